@@ -19,60 +19,48 @@ export class EventQueue<T> {
   }
 
   add(atMs: number, event: T): void {
-    const place = this.#times.push(atMs) - 1;
-    this.#orders.push(this.#added++);
-    this.#events.push(event);
-    this.#rise(place);
+    let place = this.#times.length;
+    while (place > 0) {
+      const parent = (place - 1) >> 1;
+      // On a tie the parent wins: it was added earlier.
+      if (this.#times[parent]! <= atMs) break;
+      this.#move(parent, place);
+      place = parent;
+    }
+    this.#times[place] = atMs;
+    this.#orders[place] = this.#added++;
+    this.#events[place] = event;
   }
 
   /** Removes and returns the next event. */
   take(): T | undefined {
-    if (this.#times.length === 0) return undefined;
-    this.#swap(0, this.#times.length - 1);
+    const last = this.#times.length - 1;
+    if (last < 0) return undefined;
+    const next = this.#events[0];
+    let place = 0;
+    for (let child = 1; child < last; child = 2 * place + 1) {
+      if (child + 1 < last && this.#isBefore(child + 1, child)) child += 1;
+      if (this.#isBefore(last, child)) break;
+      this.#move(child, place);
+      place = child;
+    }
+    this.#move(last, place);
     this.#times.pop();
     this.#orders.pop();
-    const next = this.#events.pop();
-    this.#sink();
+    this.#events.pop();
     return next;
   }
 
-  /** Moves what is at `from` up to its place. */
-  #rise(from: number): void {
-    let place = from;
-    while (place > 0) {
-      const parent = (place - 1) >> 1;
-      if (this.#isBefore(parent, place)) return;
-      this.#swap(parent, place);
-      place = parent;
-    }
-  }
-
-  /** Moves what is at the top down to its place. */
-  #sink(): void {
-    const size = this.#times.length;
-    let place = 0;
-    for (let child = 1; child < size; child = 2 * place + 1) {
-      if (child + 1 < size && this.#isBefore(child + 1, child)) child += 1;
-      if (this.#isBefore(place, child)) return;
-      this.#swap(place, child);
-      place = child;
-    }
-  }
-
   #isBefore(a: number, b: number): boolean {
-    const [aMs, bMs] = [this.#times[a]!, this.#times[b]!];
+    const aMs = this.#times[a]!;
+    const bMs = this.#times[b]!;
     return aMs === bMs ? this.#orders[a]! < this.#orders[b]! : aMs < bMs;
   }
 
-  #swap(a: number, b: number): void {
-    swap(this.#times, a, b);
-    swap(this.#orders, a, b);
-    swap(this.#events, a, b);
+  /** One statement per array: a shared helper makes V8 box the times. */
+  #move(from: number, to: number): void {
+    this.#times[to] = this.#times[from]!;
+    this.#orders[to] = this.#orders[from]!;
+    this.#events[to] = this.#events[from]!;
   }
-}
-
-function swap(items: unknown[], a: number, b: number): void {
-  const item = items[a]!;
-  items[a] = items[b]!;
-  items[b] = item;
 }

@@ -9,8 +9,10 @@ const ZEROS = new Uint8Array(PAGE_BYTES);
  * written again: the system takes it for written, and no later sync writes it.
  */
 export class MemoryFile {
-  /** Replaced, never changed: copies of the file share them. What lies behind the end of the file is zeros. */
+  /** Copied on write, because copies of the file share them. Bytes past the end of the file are zeros. */
   readonly #pages: Uint8Array[] = [];
+  /** The last page that was written, until a copy of the file shares it. */
+  #unshared: Uint8Array | undefined;
   #bytes = 0;
   /** What the disk has of the pages that did not get there. */
   readonly #onDisk = new Map<number, Uint8Array>();
@@ -39,7 +41,8 @@ export class MemoryFile {
       const [index, from] = placeOf(position + written);
       const before = this.#page(index);
       const part = content.subarray(written, written + PAGE_BYTES - from);
-      const page = before.slice();
+      const page = durable && before === this.#unshared ? before : before.slice();
+      this.#unshared = page;
       page.set(part, from);
       while (this.#pages.length < index) this.#pages.push(ZEROS);
       this.#pages[index] = page;
@@ -78,6 +81,7 @@ export class MemoryFile {
 
   copy(): MemoryFile {
     const copy = new MemoryFile();
+    this.#unshared = undefined;
     copy.#pages.push(...this.#pages);
     copy.#bytes = this.#bytes;
     for (const [index, page] of this.#onDisk) copy.#onDisk.set(index, page);

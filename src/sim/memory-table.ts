@@ -145,7 +145,7 @@ export class MemoryTable {
 
   #sortedKeys(): readonly string[] {
     const added = this.#added;
-    if (this.#gone.size > GONE_KEPT + this.#sorted.length) {
+    if (this.#gone.size > GONE_KEPT + this.#entries.size) {
       this.#sorted = [...this.#entries.keys()].sort(inOrder);
       this.#gone.clear();
     } else if (added.length <= INSERTED_SINGLY) {
