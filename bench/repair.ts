@@ -95,6 +95,7 @@ class Replica {
       clock: env.clock,
       store: {
         floors: store.floors,
+        checkSlot: (namespace, slot) => store.checkSlot(namespace, slot),
         queueBytes: () => store.queueBytes(),
         apply: (mutation, done) => store.apply(mutation, done),
         swap: (change, done) => store.swap(change, done),

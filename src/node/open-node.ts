@@ -2,7 +2,6 @@ import type { KvError } from './core/errors.js';
 import { STORE_LIMITS } from './core/store-limits.js';
 import { DEFAULT_SETTINGS } from './core/settings.js';
 import { rebuiltText } from './core/views/log-text.js';
-import type { NodeEnv } from './env/env.js';
 import type { Membership } from './membership/membership.js';
 import type { NodeOptions } from './node-options.js';
 import type { NodeFoundation } from './node-foundation.js';
@@ -12,7 +11,6 @@ import { EventLog } from './status/event-log.js';
 import { NodeReadiness } from './status/node-readiness.js';
 import { DiskReserve } from './store/disk-reserve.js';
 import { DurableHlc } from './store/hlc-service.js';
-import { noteRun } from './store/loss/run-note.js';
 import { openStore } from './store/open-store.js';
 
 /** What a node has in hand before its services are made: its directory, its store, its clock. */
@@ -47,8 +45,8 @@ export async function openNode(
       options: options.storage,
       isExpected: directory.plan.kind === 'member',
       acceptLoss: options.acceptLoss === true ? (what): void => tellLoss(events, what) : undefined,
-      onHidden: (what): void => void tellHidden({ env, events }, what),
     });
+    disk.reclaimFrom(store.engine.logUpkeep());
     const rebuilt = store.engine.logFigures()?.rebuilt;
     if (rebuilt !== undefined) tellRebuilt(events, rebuilt);
     const membership = (): Membership | undefined => services()?.membership;
@@ -72,21 +70,6 @@ export async function openNode(
     disk.stop();
     await directory.close();
     throw error;
-  }
-}
-
-/** The index is made again at the next start. */
-async function tellHidden(
-  { env, events }: { readonly env: Pick<NodeEnv, 'disk' | 'log'>; readonly events: EventLog },
-  what: string,
-): Promise<void> {
-  const detail = `The index of the store hides ${what}`;
-  const message = `${detail}: check the disk, then start this node again: it makes the index again from its log`;
-  events.emit({ kind: 'store', severity: 'bad', message });
-  try {
-    await noteRun(env.disk, { state: 'damaged', detail });
-  } catch (error) {
-    env.log.warn('that the index is damaged could not be noted for the next start', { error });
   }
 }
 

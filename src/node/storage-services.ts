@@ -1,5 +1,6 @@
 import { STORE_LIMITS } from './core/store-limits.js';
 import type { NodeId } from './core/metadata/cluster-metadata.js';
+import { decodeDataKey } from './core/version/data-key.js';
 import type { DamageReport } from './core/views/damage-views.js';
 import type { NodeEnv } from './env/env.js';
 import type { RepairServices } from './repair/wire-repair.js';
@@ -52,13 +53,16 @@ export function wireStorage(parts: StorageServiceParts): StorageServices {
     env: { ...env, log: env.log.child('scrub') },
     cycleMs: parts.scrubCycleMs ?? STORE_LIMITS.scrubCycleMs,
   });
+  store.engine.logUpkeep()?.onCorruptRecord((dataKey) => {
+    scrubber.suspect(decodeDataKey(dataKey));
+  });
   const tables = new TableWatch({
     ...parts,
     env: { ...env, log: env.log.child('tables') },
     folder: SHARD_FOLDER,
-    isRestorable: () => {
-      const log = store.engine.logFigures();
-      return log !== undefined && log.migration === undefined;
+    isRestorable: () => store.engine.logUpkeep()?.isRebuildable() === true,
+    onDamage: (detail) => {
+      store.reportIndexDamage(detail);
     },
   });
   const jobs = new StorageJobs({
@@ -80,7 +84,7 @@ export function wireStorage(parts: StorageServiceParts): StorageServices {
   const damage = (): DamageReport => ({
     ...store.rotten.report(),
     // A damaged table is also what the scrub cannot read of it.
-    unreadable: Math.max(scrubber.view().unreadable, tables.damaged, Number(store.hidesRecords)),
+    unreadable: Math.max(scrubber.view().unreadable, Number(store.isIndexDamaged)),
   });
   return { scrubber, tables, jobs, clearing, admin, damage };
 }

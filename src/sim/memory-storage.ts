@@ -105,6 +105,10 @@ export class MemoryStorage implements Storage {
     return { levels: [], memoryBytes: 0 };
   }
 
+  logUpkeep(): undefined {
+    return undefined;
+  }
+
   logFigures(): undefined {
     return undefined;
   }

@@ -252,17 +252,21 @@ export class SimCluster {
     const random = new SeededRandom(this.random.nextU32());
     const disk = machine.disk.session((step) => this.#holdDisk(process, step));
     const log = machine.log.logger(name);
+    const buggify: NodeEnv['buggify'] = (point) => this.buggify(point);
     const env: NodeEnv = {
       clock: process,
       random,
       disk: this.hasRecordLog
-        ? followedLog(machine.disk, new LogDisk({ disk, clock: process, random, log }, SMALL_LOG))
+        ? followedLog(
+            machine.disk,
+            new LogDisk({ disk, clock: process, random, log, buggify }, SMALL_LOG),
+          )
         : disk,
       transport: this.network.transportOf(process, peerAddressOf(name)),
       log,
       metrics,
       facts: SIM_FACTS,
-      buggify: (point) => this.buggify(point),
+      buggify,
       fatal,
     };
     return this.observer?.launched(run, env) ?? env;
@@ -308,6 +312,7 @@ const SMALL_LOG: LogLimits = {
   garbage: { from: 0.2, to: 0.35, leastBytes: 16 * 1024 },
   removals: 0.1,
   moveBytes: 4 * 1024,
+  keyFileShare: 0.8,
 };
 
 const SIM_FACTS = {

@@ -59,7 +59,8 @@ export const ALERTS = {
     next: 'Look at the disk of the node (`smartctl`), and plan its end; what is not healed yet is healed by reads and repair.',
   },
   KV_STORE_UNREADABLE: {
-    means: 'Parts of the store of a node cannot be read at all; it goes on without them.',
+    means:
+      'Part of the store of a node is unreadable. A node with a damaged index stops serving; the other replicas answer.',
     next: 'Look at its disk, then do what the alert says: start the node again, or replace it.',
   },
   KV_SEGMENTS_STUCK: {

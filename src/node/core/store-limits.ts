@@ -40,7 +40,7 @@ export const STORE_LIMITS = {
   tableCheckEveryMs: 3_600_000,
   tableCheckRestsPerWork: 9,
   tableCheckBytesPerSecond: 16 * 1024 * 1024,
-  /** For so long at most tables are checked at a start, after a run that did not close the store: some 5 GB. */
+  /** Time limit of the table check at a start: about 5 GB of index. */
   tableCheckAtStartMs: 10_000,
   /** Rotten copies that are not healed yet: how many are remembered, and how often they are looked at again. */
   scrubOwed: 1_024,

@@ -23,6 +23,7 @@ export const BUGGIFY_POINTS = {
   'metadata.forgetful-herald': 'a member is not told of a decided entry',
   'hints.small-batch': 'a replay sends one hint though more wait',
   'hints.late-forget': 'hints that were delivered are not forgotten, and are delivered again',
+  'store.rebuilt-index': 'a start discards an intact index and rebuilds it from the record log',
 } as const;
 
 export type BuggifyPoint = keyof typeof BUGGIFY_POINTS;

@@ -62,6 +62,8 @@ export interface Storage {
   figures(): Promise<StorageFigures>;
   /** What the log of its values has and does; undefined when they lie in its tables. */
   logFigures(): LogFigures | undefined;
+  /** Undefined without a record log. */
+  logUpkeep(): LogUpkeep | undefined;
   /**
    * Writes what is in memory to tables, and the tables of a range anew, without what was replaced and deleted in it. It cannot be
    * cancelled, and reads and writes go on meanwhile.
@@ -73,6 +75,22 @@ export interface Storage {
    */
   flush(): Promise<void>;
   close(): Promise<void>;
+}
+
+/** What a store asks of its record log besides reads and writes. */
+export interface LogUpkeep {
+  /** Collects the garbage that exists now; resolves early on the signal. @throws KvError KV_STORE_FAILED */
+  reclaim(signal: AbortSignal): Promise<void>;
+  /** Whether the index can be rebuilt from the log without loss. */
+  isRebuildable(): boolean;
+  /** Sets the listener for corrupt records that keep garbage collection from deleting a segment. */
+  onCorruptRecord(listener: (dataKey: Uint8Array) => void): void;
+  /** Resolves with the first damage found in the index. */
+  indexDamage(): Promise<string>;
+  /** Stops all writes and garbage collection: a decision based on a damaged index must not reach the log. */
+  reportIndexDamage(detail: string): void;
+  /** Reports damage if the index, and not the log, is why this record reads as corrupt. @throws KvError KV_STORE_FAILED */
+  checkEntry(key: Uint8Array): Promise<void>;
 }
 
 /** A file of a log folder, and its length. */

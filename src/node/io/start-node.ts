@@ -15,6 +15,7 @@ import { LogDisk } from '../store/log/log-disk.js';
 import { GrpcClientServer } from './grpc/grpc-client-server.js';
 import { GrpcTransport } from './grpc/grpc-transport.js';
 import { listenHttp, type HttpListener } from './http/http-server.js';
+import { Ballast } from './files/ballast.js';
 import { LevelDisk } from './level/level-disk.js';
 import { PrometheusMetrics } from './metrics/prometheus-metrics.js';
 import { asKvError } from './process/as-kv-error.js';
@@ -76,9 +77,11 @@ export async function startNode(config: NodeConfig, context: StartContext): Prom
     node: () => node,
     starting: () => starting,
   });
+  const disk = new LogDisk({ ...base, disk: new LevelDisk(config.dataDir) });
+  const ballast = new Ballast({ ...base, disk }, config.dataDir);
   try {
     clearReadyFile(config.readyFile);
-    const disk = new LogDisk({ ...base, disk: new LevelDisk(config.dataDir) });
+    await ballast.releaseIfFull();
     const env: NodeEnv = {
       ...base,
       disk,
@@ -114,7 +117,7 @@ export async function startNode(config: NodeConfig, context: StartContext): Prom
   }
   try {
     const finder = new PeerFinder({ env: base, node, join: config.join });
-    const running = serve({ config, log, listeners, node, failed, finder });
+    const running = serve({ config, log, listeners, node, failed, finder, ballast });
     finder.start();
     return running;
   } catch (error) {
@@ -131,8 +134,9 @@ function serve(parts: {
   readonly node: KvNode;
   readonly failed: Promise<KvError>;
   readonly finder: PeerFinder;
+  readonly ballast: Ballast;
 }): RunningNode {
-  const { config, log, listeners, node, failed, finder } = parts;
+  const { config, log, listeners, node, failed, finder, ballast } = parts;
   const follow = (): void => {
     listeners.client.setServing(node.readiness.refusesClients() === undefined);
   };
@@ -150,11 +154,15 @@ function serve(parts: {
     ...ready,
   });
   if (config.readyFile !== undefined) writeReadyFile(config.readyFile, ready);
+  const draining = new AbortController();
+  const filled = ballast.fill(draining.signal);
   return {
     facts: ready,
     failed,
     tellWaiting: (how) => tellWaiting(node, ready.listen, how),
     drain: async () => {
+      draining.abort();
+      await filled;
       // Clients hear that they must go elsewhere, and have their answers, before their sessions end.
       await Promise.all([node.leave(), finder.stop(), listeners.client.drain(CLIENT_DRAIN_MS)]);
       await node.drain();

@@ -1,4 +1,5 @@
 import { compareBytes } from '../../stdx/bytes.js';
+import { KvError } from '../core/errors.js';
 import type { LeafHashes } from '../core/grid/leaf-hashes.js';
 import { REPAIR_LIMITS } from '../core/repair/repair-limits.js';
 import type { ListedCopy } from '../core/repair/compare-copies.js';
@@ -19,7 +20,7 @@ type Question<K extends RepairQuestion['kind']> = Extract<RepairQuestion, { read
 
 export interface SlotReaderParts {
   readonly clock: Pick<Clock, 'monotonicMs'>;
-  readonly store: Pick<RepairStore, 'scan' | 'floors'>;
+  readonly store: Pick<RepairStore, 'scan' | 'floors' | 'checkSlot'>;
   readonly ownId: NodeId;
   /** Has a copy that cannot be read replaced by what a quorum of the other owners holds. */
   readonly heal: (copy: DataKey) => void;
@@ -67,6 +68,7 @@ export class SlotReader {
         if (left === 0) break;
       }
       if (left === 0) return summed.length === 0 ? [undefined] : summed;
+      await store.checkSlot(namespace, slot);
       summed.push(sums.sums());
       largest = Math.max(largest, before - left);
     }
@@ -97,6 +99,7 @@ export class SlotReader {
         }
       }
     }
+    await this.#vouchFor(namespace, slot);
     const [floor] = store.floors.within(namespace, { from: slot, to: slot + 1 });
     const until = left === 0 ? last : undefined;
     return { kind: 'listed', copies, unreadable, floorMs: floor?.value ?? 0, until };
@@ -129,6 +132,16 @@ export class SlotReader {
       }
     }
     return { copies, until: undefined };
+  }
+
+  /** The driver deletes other replicas' records that are below this floor and not listed, so the list must be complete. @throws KvError */
+  async #vouchFor(namespace: number, slot: number): Promise<void> {
+    const { store } = this.#parts;
+    const state = await store.checkSlot(namespace, slot);
+    if (state === 'corrupt') await store.floors.reset(namespace, slot);
+    const [floor] = store.floors.within(namespace, { from: slot, to: slot + 1 });
+    if (state === 'unknown' && (floor?.value ?? 0) > 0)
+      throw new KvError('KV_NOT_READY', 'the hash grid of this node is still being computed');
   }
 
   async #meet(dataKey: Uint8Array, why: 'corrupt' | 'unknown-format'): Promise<void> {

@@ -58,7 +58,8 @@ function nodeAlerts(context: ViewContext, node: NodeView): AlertView[] {
     }
     return alerts;
   }
-  if (!report.ready) {
+  // A node that stopped for damage has the alert for that instead.
+  if (!report.ready && report.damage.unreadable === 0) {
     const message = `not ready: ${report.notReadyReason}`;
     alerts.push(alert('bad', 'KV_NOT_READY', { node: node.name, message, hints: show }));
   }

@@ -12,7 +12,9 @@ export function damageAlerts({
   name,
   damage,
   log,
-}: Pick<NodeReport, 'name' | 'damage' | 'log'>): AlertView[] {
+  notReadyReason = '',
+}: Pick<NodeReport, 'name' | 'damage' | 'log'> &
+  Partial<Pick<NodeReport, 'notReadyReason'>>): AlertView[] {
   const alerts: AlertView[] = [];
   const hints = [`kv storage show --node ${name}`];
   if (damage.rotten > 0)
@@ -27,7 +29,10 @@ export function damageAlerts({
     alerts.push(
       alert('bad', 'KV_STORE_UNREADABLE', {
         node: name,
-        message: unreadableText(damage.unreadable, log),
+        message:
+          notReadyReason === ''
+            ? unreadableText(damage.unreadable, log)
+            : `stopped serving: ${notReadyReason}`,
         hints,
       }),
     );

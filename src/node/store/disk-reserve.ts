@@ -4,7 +4,7 @@ import { STORE_LIMITS } from '../core/store-limits.js';
 import type { Timer } from '../env/clock.js';
 import type { NodeEnv } from '../env/env.js';
 import type { Counter } from '../env/metrics.js';
-import type { Disk } from '../env/storage.js';
+import type { Disk, LogUpkeep } from '../env/storage.js';
 import type { EventSink } from '../services.js';
 
 export interface DiskReserveParts {
@@ -29,6 +29,8 @@ export class DiskReserve {
   #isAsking = false;
   #timer: Timer | undefined;
   #isStopped = false;
+  #log: Pick<LogUpkeep, 'reclaim'> | undefined;
+  #reclaiming: AbortController | undefined;
 
   constructor(parts: DiskReserveParts) {
     const { metrics } = parts.env;
@@ -82,6 +84,11 @@ export class DiskReserve {
     return error;
   }
 
+  /** While the disk is full, collects the garbage of this log, however small its share. */
+  reclaimFrom(log: Pick<LogUpkeep, 'reclaim'> | undefined): void {
+    this.#log = log;
+  }
+
   /** Looks now, and from now on every few seconds. */
   async start(): Promise<void> {
     await this.#look();
@@ -91,12 +98,14 @@ export class DiskReserve {
   stop(): void {
     this.#isStopped = true;
     this.#timer?.cancel();
+    this.#reclaiming?.abort();
   }
 
   #tick(): void {
     if (this.#isStopped) return;
     this.#timer = this.#parts.env.clock.after(STORE_LIMITS.diskLookMs, () => {
       void this.#look();
+      if (this.#isLow) void this.#reclaim();
       this.#tick();
     });
   }
@@ -113,6 +122,15 @@ export class DiskReserve {
       log.warn('the free space of the disk could not be read', { error });
     }
     this.#isAsking = false;
+  }
+
+  async #reclaim(): Promise<void> {
+    if (this.#reclaiming !== undefined) return;
+    this.#reclaiming = new AbortController();
+    await this.#log?.reclaim(this.#reclaiming.signal).catch((error: unknown) => {
+      this.#parts.env.log.warn('the disk is full, and garbage collection failed', { error });
+    });
+    this.#reclaiming = undefined;
   }
 
   #judge(freeBytes: number): void {

@@ -70,7 +70,7 @@ export class SequenceMarkers {
 
   #grow(batchBytes: number): void {
     this.#bytes += batchBytes;
-    if (this.#bytes - this.#notedBytes >= NOTE_BYTES) {
+    if (this.#bytes - this.#notedBytes >= Math.min(NOTE_BYTES, this.#windowBytes)) {
       this.#notes.push({ sequence: this.#last, bytes: this.#bytes });
       this.#notedBytes = this.#bytes;
     }

@@ -17,3 +17,11 @@ export function closing(): KvError {
 export function garbled(): KvError {
   return new KvError('KV_CORRUPT', 'A record that arrived does not match its checksum.');
 }
+
+/** The refusal of a store whose index is damaged, with the next step. */
+export function damagedIndex(detail: string, isRebuildable: boolean): KvError {
+  const next = isRebuildable
+    ? 'restart the node; it rebuilds the index from its log'
+    : 'replace the node, or restart it with --accept-loss';
+  return new KvError('KV_STORE_FAILED', `${detail}. Check the disk, then ${next}`);
+}

@@ -1,13 +1,14 @@
-import type { KvError } from '../core/errors.js';
+import { KvError } from '../core/errors.js';
 import { LIMITS } from '../core/limits.js';
 import { slotOf } from '../core/ring/token.js';
 import { DATA_KEYS, decodeDataKey, encodeDataKey } from '../core/version/data-key.js';
 import { decodeRecord } from '../core/version/record-codec.js';
 import type { RecordHead } from '../core/version/record.js';
 import type { NodeEnv } from '../env/env.js';
-import type { HeadEntry, KeyRange, Storage, StorageEntry, StorageOptions } from '../env/storage.js';
+import type { KeyRange, Storage, StorageEntry, StorageOptions } from '../env/storage.js';
 import type { AbsenceCheck } from './absence-check.js';
 import { writePatiently } from './background-store.js';
+import type { SlotState } from './grid/slot-check.js';
 import { StoreFloors } from './floors.js';
 import type { Readiness } from '../services.js';
 import type {
@@ -21,7 +22,7 @@ import type {
 import { RECORD_INDEXES } from './indexes/record-indexes.js';
 import { SequenceMarkers, markerWindowBytes } from './sequence-markers.js';
 import { advised, openShard, type ShardParts } from './loss/open-shard.js';
-import { noteClosed } from './loss/run-note.js';
+import { noteRun } from './loss/run-note.js';
 import type { RecoveredShard, WriterId } from './shard-recovery.js';
 import { StoreReader } from './store-reader.js';
 import { RecordBytes } from './record-bytes.js';
@@ -30,7 +31,7 @@ import { RottenCopies } from './rotten-copies.js';
 import { storeMetrics } from './store-metrics.js';
 import { STORE_OPTIONS } from './store-options.js';
 import { sizeOf, StoreWriter } from './store-writer.js';
-import { closing, garbled, newerFormat } from './store-refusals.js';
+import { closing, damagedIndex, garbled, newerFormat } from './store-refusals.js';
 import type { BatchRules } from './write-batch.js';
 
 /** The folder of the first shard in a data directory. */
@@ -52,7 +53,7 @@ export interface StoreParts {
 /** What the upkeep of a store asks of its engine. */
 export type StoreEngine = Pick<
   Storage,
-  'figures' | 'logFigures' | 'compact' | 'flush' | 'approximateSize'
+  'figures' | 'logFigures' | 'logUpkeep' | 'compact' | 'flush' | 'approximateSize'
 >;
 
 interface OpenedShard {
@@ -83,7 +84,8 @@ export class Store {
   readonly #size: RecordBytes;
   #absences: AbsenceCheck | undefined;
   #closing = false;
-  #hasFailed = false;
+  #indexDamage: KvError | undefined;
+  #damageNoted: Promise<void> | undefined;
   #load = { diskBytes: 0, atWritten: 0, atMs: 0, asking: false };
 
   private constructor(parts: StoreParts, storage: Storage, opened: OpenedShard) {
@@ -102,12 +104,19 @@ export class Store {
       rotten: () => this.rotten.report(),
       log: () => storage.logFigures(),
     });
+    const upkeep = storage.logUpkeep();
+    void upkeep?.indexDamage().then((detail) => {
+      this.reportIndexDamage(detail);
+    });
     const rules: BatchRules = {
       floorMsOf: (dataKey) => floors.ofKey(dataKey),
       onCorrupt: (dataKey) => {
         metrics.corrupt.inc();
         this.rotten.note(dataKey);
         this.#distrust(dataKey);
+        upkeep?.checkEntry(dataKey).catch((error: unknown) => {
+          parts.env.log.warn('the index entry of a corrupt record could not be checked', { error });
+        });
       },
     };
     this.#writer = new StoreWriter({
@@ -119,7 +128,8 @@ export class Store {
       derivations: [RECORD_INDEXES, this.rotten, size, ...derivations],
       markers: new SequenceMarkers(
         recovered.markers,
-        markerWindowBytes(this.#options.writeBufferBytes),
+        // A record log finds gaps by its frame numbers, and needs only the last marker.
+        upkeep === undefined ? markerWindowBytes(this.#options.writeBufferBytes) : 0,
       ),
       onFailed: (error) => {
         this.#failed(error);
@@ -157,7 +167,7 @@ export class Store {
   apply(mutation: Mutation, done: (outcome: ApplyOutcome) => void): void {
     const dataKey = encodeDataKey(mutation);
     const record = decodeRecord(dataKey, mutation.record);
-    const refusal = this.#closing ? closing() : this.#parts.refuses?.();
+    const refusal = this.#refusal() ?? this.#parts.refuses?.();
     if (refusal !== undefined) done({ kind: 'failed', error: refusal });
     else if (record === 'corrupt') done({ kind: 'failed', error: garbled() });
     else if (record === 'unknown-format') done({ kind: 'failed', error: newerFormat() });
@@ -173,7 +183,8 @@ export class Store {
   swap(change: Swap, done: (outcome: ApplyOutcome) => void): void {
     const dataKey = encodeDataKey(change);
     const by = change.by === undefined ? undefined : decodeRecord(dataKey, change.by);
-    if (this.#closing) done({ kind: 'failed', error: closing() });
+    const error = this.#refusal();
+    if (error !== undefined) done({ kind: 'failed', error });
     else if (by === 'corrupt') done({ kind: 'failed', error: garbled() });
     else if (by === 'unknown-format') done({ kind: 'failed', error: newerFormat() });
     else {
@@ -186,7 +197,8 @@ export class Store {
 
   /** Writes what is kept beside the records with one of the next batches; `done` as with `apply`. */
   writeSystem(write: SystemWrite, done: (outcome: ApplyOutcome) => void): void {
-    if (this.#closing) done({ kind: 'failed', error: closing() });
+    const error = this.#refusal();
+    if (error !== undefined) done({ kind: 'failed', error });
     else {
       const { operations, priority, deadlineMs, refuses } = write;
       const sizeBytes = sizeOf(operations) + QUEUE_OVERHEAD;
@@ -197,35 +209,33 @@ export class Store {
 
   /** Entries in order of their keys, as they are on the disk when it is asked for: what is under way is not in it. */
   scan(range: KeyRange): AsyncIterable<StorageEntry> {
+    if (this.#indexDamage !== undefined) throw this.#indexDamage;
     return this.#storage.iterate(range);
-  }
-
-  /** The same with the heads of the values. */
-  scanHeads(range: KeyRange): AsyncIterable<HeadEntry> {
-    return this.#storage.iterateHeads(range);
   }
 
   /** The copy of a key: all that was acknowledged before is seen, and nothing that a crash could take back. */
   read(query: RecordQuery, done: (outcome: ReadOutcome) => void): void {
-    if (this.#closing) done({ kind: 'failed', error: closing() });
+    const error = this.#refusal();
+    if (error !== undefined) done({ kind: 'failed', error });
     else
       this.#reader.enqueue({
         dataKey: encodeDataKey(query),
         deadlineMs: query.deadlineMs,
-        done: this.#believed(query, done),
+        done: this.#checkingAbsence(query, done),
       });
   }
 
   /** As `read`, without the value of a large record: what tells copies from each other. A value that has rotten since is not noticed. */
   readHead(query: RecordQuery, done: (outcome: ReadOutcome<RecordHead>) => void): void {
-    if (this.#closing) done({ kind: 'failed', error: closing() });
+    const error = this.#refusal();
+    if (error !== undefined) done({ kind: 'failed', error });
     else {
       const { deadlineMs } = query;
       this.#reader.enqueue({
         dataKey: encodeDataKey(query),
         deadlineMs,
         headOnly: true,
-        done: this.#believed(query, done),
+        done: this.#checkingAbsence(query, done),
       });
     }
   }
@@ -304,41 +314,58 @@ export class Store {
     this.#closing = true;
     await this.#writer.drained();
     await this.#storage.close();
-    // After a failure of the disk the next start looks at what is there.
-    if (!this.#hasFailed) await this.#noteClosed();
+    await this.#damageNoted;
   }
 
-  async #noteClosed(): Promise<void> {
-    const { disk, log } = this.#parts.env;
-    try {
-      await noteClosed(disk);
-    } catch (error) {
-      log.warn('it could not be noted that the store is closed: the next start checks it', {
-        error,
-      });
-    }
-  }
-
-  /** From now on no key is taken for absent that the storage may hide; what is hidden is met as a corrupt copy. */
+  /** From now on a key counts as missing only after this check. */
   checkAbsences(check: AbsenceCheck): void {
     this.#absences = check;
   }
 
-  /** Whether the storage hides records that it must have, until the next start. */
-  get hidesRecords(): boolean {
-    return this.#absences?.isDamaged === true;
+  /** Whether the index shows every record of a slot. Call it before acting on what a scan did not find. @throws KvError */
+  async checkSlot(namespace: number, slot: number): Promise<SlotState> {
+    const state = (await this.#absences?.check(namespace, slot)) ?? 'intact';
+    if (this.#indexDamage !== undefined) throw this.#indexDamage;
+    return state;
   }
 
-  #believed<R extends RecordHead>(
-    query: RecordQuery,
+  get isIndexDamaged(): boolean {
+    return this.#indexDamage !== undefined;
+  }
+
+  /** Stops the store: a damaged index hides records and shows older ones. The next start rebuilds it. */
+  reportIndexDamage(detail: string): void {
+    if (this.#indexDamage !== undefined) return;
+    const { env, readiness } = this.#parts;
+    const upkeep = this.#storage.logUpkeep();
+    this.#indexDamage = damagedIndex(detail, upkeep?.isRebuildable() === true);
+    upkeep?.reportIndexDamage(detail);
+    readiness.fail(this.#indexDamage);
+    this.#damageNoted = noteRun(env.disk, { state: 'damaged', detail }).catch((error: unknown) => {
+      env.log.warn('the damage could not be noted for the next start', { error });
+    });
+  }
+
+  #refusal(): KvError | undefined {
+    return this.#closing ? closing() : this.#indexDamage;
+  }
+
+  #checkingAbsence<R extends RecordHead>(
+    { namespace, token }: RecordQuery,
     done: (outcome: ReadOutcome<R>) => void,
   ): (outcome: ReadOutcome<R>) => void {
     return (outcome) => {
       if (outcome.kind !== 'missing' || this.#absences === undefined) done(outcome);
       else
-        this.#absences.check(encodeDataKey(query), (isHidden) => {
-          done(isHidden ? { kind: 'corrupt' } : outcome);
-        });
+        void this.checkSlot(namespace, slotOf(token)).then(
+          (state) => {
+            done(state === 'corrupt' ? { kind: 'corrupt' } : outcome);
+          },
+          (error: unknown) => {
+            if (!(error instanceof KvError)) throw error;
+            done({ kind: 'failed', error });
+          },
+        );
     };
   }
 
@@ -368,7 +395,7 @@ export class Store {
   }
 
   #failed(error: KvError): void {
-    this.#hasFailed = true;
+    if (this.#indexDamage !== undefined) return;
     this.#parts.env.log.error('the store failed and acknowledges nothing more', { error });
     this.#parts.readiness.fail(error);
   }

@@ -66,6 +66,7 @@ export class HintWatch {
       properties: () => storage.properties(),
       figures: () => storage.figures(),
       logFigures: () => storage.logFigures(),
+      logUpkeep: () => storage.logUpkeep(),
       compact: (range) => storage.compact(range),
       flush: () => storage.flush(),
       close: () => storage.close(),

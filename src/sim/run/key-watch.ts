@@ -70,6 +70,7 @@ export class KeyWatch {
       properties: () => storage.properties(),
       figures: () => storage.figures(),
       logFigures: () => storage.logFigures(),
+      logUpkeep: () => storage.logUpkeep(),
       compact: (range) => storage.compact(range),
       flush: () => storage.flush(),
       close: () => storage.close(),

@@ -1,14 +1,11 @@
 import { describe, expect, it } from 'vitest';
+import { STORE_LIMITS } from '../../../src/node/core/store-limits.js';
 import type { EventView } from '../../../src/node/core/views/event-views.js';
 import { DATA_KEYS } from '../../../src/node/core/version/data-key.js';
 import { eachTurn } from '../../../src/node/io/turn.js';
-import { decodeIndexEntry } from '../../../src/node/store/log/index-entry.js';
-import { LOG_FOLDER } from '../../../src/node/store/log/log-disk.js';
-import { segmentName } from '../../../src/node/store/log/segment.js';
 import { SHARD_FOLDER } from '../../../src/node/store/store.js';
 import { Scheduler } from '../../../src/sim/scheduler.js';
-import { assert } from '../../../src/stdx/assert.js';
-import { BootedCluster } from './booted-cluster.js';
+import { BootedCluster, text } from './booted-cluster.js';
 
 async function withLogs(seed: number): Promise<BootedCluster> {
   const cluster = new BootedCluster(new Scheduler(eachTurn), seed);
@@ -41,18 +38,53 @@ describe('a node whose index is lost', () => {
   });
 });
 
-describe('a node whose log is damaged where only its index is read', () => {
-  it('keeps that space, which is an alert and no fault of the cluster', async () => {
+describe('a node whose index hides an acknowledged key that another replica missed', () => {
+  it('stops serving with one event and one alert, and has the key after a restart', async () => {
+    const cluster = await withLogs(14);
+    cluster.kill('n3');
+    await cluster.execute('n2', { kind: 'put', key: 'k', value: 'kept' });
+    cluster.kill('n2');
+    const { disk } = cluster.machine('n1');
+    disk.damage(SHARD_FOLDER, disk.keys(SHARD_FOLDER, DATA_KEYS)[0]!, () => undefined);
+    await cluster.start('n3');
+    const get = { kind: 'get', key: 'k', level: 'quorum' } as const;
+    await cluster.failure(cluster.execute('n3', get));
+    await cluster.scheduler.advance(30_000);
+
+    const advice = /^stopped serving: The index hides records .+ restart the node/;
+    const events = cluster.at('n1').node.events.after(0);
+    expect(events.filter(({ message }) => message.includes('index'))).toMatchObject([
+      { severity: 'bad', message: expect.stringMatching(advice) as string },
+    ]);
+    const { alerts } = await cluster.run(cluster.at('n3').node.admin.status());
+    expect(alerts.filter(({ node }) => node === 'n1')).toMatchObject([
+      { code: 'KV_STORE_UNREADABLE', message: expect.stringMatching(advice) as string },
+    ]);
+
+    cluster.kill('n1');
+    await cluster.start('n1');
+    await cluster.scheduler.advance(5_000);
+    const read = await cluster.execute('n3', get);
+    expect(read.kind === 'read' && text(read)).toBe('kept');
+  });
+});
+
+describe('a node with a corrupt large value in its log', () => {
+  it('keeps the segment, with a warning, until the other replicas have healed the value', async () => {
     const cluster = await withLogs(82);
-    await cluster.execute('n1', { kind: 'put', key: 'small', value: 'v', level: 'all' });
+    await cluster.execute('n1', {
+      kind: 'put',
+      key: 'large',
+      value: 'v'.repeat(2_100),
+      level: 'all',
+    });
+    // The repair after the start would heal it.
+    await cluster.scheduler.advance(60_000);
     const { disk } = cluster.machine('n3');
-    const [key] = disk.keys(SHARD_FOLDER, DATA_KEYS);
-    const held = key && disk.rawValue(SHARD_FOLDER, key);
-    const place = held && decodeIndexEntry(key, held)?.place;
-    assert(place !== undefined, 'it lies in the log');
-    const part = { name: segmentName(place.segment), position: place.position, length: 1 };
-    disk.logFiles(LOG_FOLDER).damage(part, ([byte = 0]) => Uint8Array.of(byte ^ 1));
-    for (let i = 0; i < 120; i++) {
+    disk.damage(SHARD_FOLDER, disk.keys(SHARD_FOLDER, DATA_KEYS)[0]!, (value) =>
+      value.fill(0, 100, 101),
+    );
+    for (let i = 0; i < 200; i++) {
       const value = `${i}`.repeat(1_000);
       await cluster.execute('n1', { kind: 'put', key: `k${i % 5}`, value, level: 'all' });
     }
@@ -61,5 +93,8 @@ describe('a node whose log is damaged where only its index is read', () => {
     expect(alerts).toMatchObject([{ severity: 'warn', code: 'KV_SEGMENTS_STUCK', node: 'n3' }]);
     expect(alerts[0]?.message).toMatch(/^cannot free 1 segment of its log \(.+\), because a part/);
     expect(health).toBe('HEALTHY');
+    await cluster.scheduler.advance(STORE_LIMITS.scrubFirstMs + STORE_LIMITS.scrubAgainMs);
+    const healed = await cluster.run(cluster.at('n1').node.admin.status());
+    expect(healed.alerts).toMatchObject([{ severity: 'warn', code: 'KV_ROTTEN_COPIES' }]);
   });
 });

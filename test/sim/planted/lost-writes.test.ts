@@ -43,6 +43,7 @@ function withoutWaiting(storage: Storage): Storage {
     properties: () => storage.properties(),
     figures: () => storage.figures(),
     logFigures: () => storage.logFigures(),
+    logUpkeep: () => storage.logUpkeep(),
     compact: (range) => storage.compact(range),
     flush: () => storage.flush(),
     close: () => storage.close(),

@@ -85,9 +85,7 @@ describe('what must not be read is caught, when', { timeout: 120_000 }, () => {
             },
         ),
         // It would notice that the hash grid counts what is not there.
-        inMethod(AbsenceCheck.prototype, 'check', () => (_, done) => {
-          done(false);
-        }),
+        inMethod(AbsenceCheck.prototype, 'check', () => () => Promise.resolve('intact')),
       ),
       rule: 'acknowledged-write-lost',
       seeds: 5,

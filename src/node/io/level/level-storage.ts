@@ -174,6 +174,10 @@ export class LevelStorage implements Storage {
     }
   }
 
+  logUpkeep(): undefined {
+    return undefined;
+  }
+
   logFigures(): undefined {
     return undefined;
   }

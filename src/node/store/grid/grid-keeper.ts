@@ -105,7 +105,7 @@ export class GridKeeper {
   /** Computes a page; the batch that carries it makes it known. */
   async #compute(id: PageId): Promise<void> {
     const { pages, scanner } = this.#parts;
-    await scanner.scan(id, async (scan) => {
+    await scanner.scan({ id }, async (scan) => {
       pages.offer(scan);
       try {
         await this.#write();

@@ -75,7 +75,9 @@ export class GridVerifier {
       const page = id;
       if (overlaps(page, range))
         await this.#resting(() =>
-          this.#scanner.scan(page, (scan) => this.#compare(scan, range, tally)),
+          this.#scanner.scan({ id: page, readsValues: true }, (scan) =>
+            this.#compare(scan, range, tally),
+          ),
         );
       id = keys.pageAfter(id);
     }

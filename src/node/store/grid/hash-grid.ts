@@ -14,6 +14,7 @@ import { GridReader } from './grid-reader.js';
 import { recoverGrid } from './grid-recovery.js';
 import { GridVerifier, type GridVerdict, type VerifiedRange } from './grid-verifier.js';
 import { PageScanner, type GridStore } from './page-scanner.js';
+import { checkSlot, type SlotCheck } from './slot-check.js';
 
 export interface HashGridParts {
   readonly env: Pick<NodeEnv, 'clock' | 'log' | 'metrics' | 'buggify'>;
@@ -99,6 +100,17 @@ export class HashGrid implements Derivation {
     const { signal } = this.#stopping;
     const parts = { pages: this.#pages, scanner, storage, clock: env.clock, signal };
     return await new GridVerifier(parts).verify(range);
+  }
+
+  /** Compares one leaf with the heads of its records. @throws KvError when the storage fails, or the grid stops */
+  async checkSlot(namespace: number, slot: number): Promise<SlotCheck> {
+    const scanner = this.#scanner;
+    if (scanner === undefined) throw notStarted();
+    return await checkSlot(
+      { pages: this.#pages, scanner, storage: this.#parts.storage },
+      namespace,
+      slot,
+    );
   }
 
   /** Has pages computed from their records again; until then they are not known. */

@@ -2,8 +2,8 @@ import { itemHash, unreadableHash } from '../../core/grid/item-hash.js';
 import { emptyLeaves, xorAll, xorAt, type LeafHashes } from '../../core/grid/leaf-hashes.js';
 import { leafOf, PAGE_LEAVES } from '../../core/grid/leaf.js';
 import { decodeDataKey } from '../../core/version/data-key.js';
-import { decodeRecord } from '../../core/version/record-codec.js';
-import type { StorageEntry } from '../../env/storage.js';
+import type { HeadEntry } from '../../env/storage.js';
+import { decodeHead } from '../read-many.js';
 import type { PageWatch } from './page-watch.js';
 
 /**
@@ -26,12 +26,12 @@ export class PageScan {
   }
 
   /** A record of the snapshot. */
-  add({ key, value }: StorageEntry): void {
+  add({ key, head }: HeadEntry): void {
     const place = leafOf(decodeDataKey(key).token) % PAGE_LEAVES;
-    const record = decodeRecord(key, value);
+    const record = decodeHead(key, head);
     const isRecord = typeof record === 'object';
     if (!isRecord) this.#blind.add(place);
-    xorAt(this.#found, place, isRecord ? itemHash(key, record) : unreadableHash(value));
+    xorAt(this.#found, place, isRecord ? itemHash(key, record) : unreadableHash(head.bytes));
   }
 
   /** The leaves as they are now; what cannot be read counts by its bytes. */

@@ -1,6 +1,7 @@
 import { asError } from '../../../stdx/as-error.js';
 import { KvError } from '../../core/errors.js';
-import type { KeyRange, Storage, StorageEntry } from '../../env/storage.js';
+import type { HeadEntry, KeyRange, Storage } from '../../env/storage.js';
+import { wholeHeads } from '../../env/whole-head.js';
 import type { ApplyOutcome, SystemWrite } from '../mutation.js';
 import { dataFrom, dataOf, pageIdOfData, type PageId } from './grid-keys.js';
 import type { GridPages } from './grid-pages.js';
@@ -21,6 +22,15 @@ export interface PageScannerParts {
   readonly signal: AbortSignal;
 }
 
+/** Which records of a page a scan reads. */
+interface ScanScope {
+  readonly id: PageId;
+  /** Default: the whole page. */
+  readonly range?: KeyRange;
+  /** Also verifies large values. A leaf must be computed from heads alone, because an overwrite takes the head out of it. */
+  readonly readsValues?: boolean;
+}
+
 /** Reads the records of pages, for the pages to be compared with them or computed from them. */
 export class PageScanner {
   readonly #parts: PageScannerParts;
@@ -33,9 +43,15 @@ export class PageScanner {
    * Reads all records of a page and hands the scan over, while it still sees every change; after that it sees none.
    * @throws KvError when the storage fails, or the grid stops
    */
-  async scan<T>(id: PageId, use: (scan: PageScan) => Promise<T>): Promise<T> {
+  async scan<T>(
+    { id, range = dataOf(id), readsValues = false }: ScanScope,
+    use: (scan: PageScan) => Promise<T>,
+  ): Promise<T> {
     const scan = new PageScan(new PageWatch(id));
-    return await this.#watching(scan.watch, dataOf(id), async (entries) => {
+    const { storage } = this.#parts;
+    const snapshot = (): AsyncIterable<HeadEntry> =>
+      readsValues ? wholeHeads(storage.iterate(range)) : storage.iterateHeads(range);
+    return await this.#watching(scan.watch, snapshot, async (entries) => {
       for await (const entry of entries) {
         this.#refuseStop();
         scan.add(entry);
@@ -47,7 +63,9 @@ export class PageScanner {
   /** The first page from `id` on that has records, or gets some meanwhile; Infinity when there is none. `use` is told while that holds. */
   async findFrom(id: PageId, use: (first: PageId) => void): Promise<void> {
     const watch = new FirstPageWatch(id);
-    await this.#watching(watch, { ...dataFrom(id), limit: 1 }, async (entries) => {
+    const snapshot = (): AsyncIterable<HeadEntry> =>
+      this.#parts.storage.iterateHeads({ limit: 1, ...dataFrom(id) });
+    await this.#watching(watch, snapshot, async (entries) => {
       let found: PageId = Infinity;
       for await (const { key } of entries) found = pageIdOfData(key);
       this.#refuseStop();
@@ -58,19 +76,19 @@ export class PageScanner {
   /** Watches from the moment of the snapshot on: all that was derived before is durable then, and in it. */
   async #watching<T>(
     watch: Watch,
-    range: KeyRange,
-    use: (entries: AsyncIterable<StorageEntry>) => Promise<T>,
+    snapshot: () => AsyncIterable<HeadEntry>,
+    use: (entries: AsyncIterable<HeadEntry>) => Promise<T>,
   ): Promise<T> {
-    const { pages, storage, store } = this.#parts;
+    const { pages, store } = this.#parts;
     this.#refuseStop();
-    const entries = await new Promise<AsyncIterable<StorageEntry>>((resolve, reject) => {
+    const entries = await new Promise<AsyncIterable<HeadEntry>>((resolve, reject) => {
       store.atRest((failed) => {
         if (failed !== undefined) {
           reject(failed);
           return;
         }
         try {
-          resolve(storage.iterate(range));
+          resolve(snapshot());
           pages.watch(watch);
         } catch (error) {
           reject(asError(error));

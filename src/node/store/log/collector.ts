@@ -1,44 +1,36 @@
+import { asError } from '../../../stdx/as-error.js';
 import { Deferred } from '../../../stdx/deferred.js';
+import { onAbort } from '../../../stdx/on-abort.js';
 import type { LogFigures } from '../../core/views/log-views.js';
 import type { NodeEnv } from '../../env/env.js';
 import { pause } from '../../env/pause.js';
-import type { LogFields } from '../../env/log.js';
 import type { LogFolder, Storage } from '../../env/storage.js';
-import { frameEntries, type FrameOperation, type Origin } from './frame.js';
-import type { Frame } from './frame.js';
-import { decodeIndexEntry, isSamePlace } from './index-entry.js';
-import type { IndexEntry, Place } from './index-entry.js';
+import { sealU48 } from '../system-keys.js';
+import { Evacuation, type BackgroundWrite, type EvacuationStep } from './evacuation.js';
+import type { FrameOperation } from './frame.js';
+import type { Place } from './index-entry.js';
+import type { KeyFiles } from './key-files.js';
 import type { LogLimits } from './log-limits.js';
-import { isDataKey, isWholeValue } from './record-keys.js';
-import { SEGMENT_HEADER, segmentName } from './segment.js';
-import { SegmentReader } from './segment-reader.js';
+import { GAP_KEY } from './own-keys.js';
+import { segmentName } from './segment.js';
 import type { Segment, SegmentTable } from './segment-table.js';
 
-/** A copy that is written again, so that the segment where it lies can go. */
-export interface Move {
-  readonly key: Uint8Array;
-  readonly value: Uint8Array;
-  /** It is moved only if it still lies there when it is written: in the log, or in the index itself, as before there was a log. */
-  readonly from: Place | 'index';
-}
-
-/** What is written along with one of the next frames, or in one of its own. */
-export interface BackgroundWrite {
-  readonly moves: readonly Move[];
-  readonly operations: readonly FrameOperation[];
-}
-
 export interface CollectorParts {
-  readonly env: Pick<NodeEnv, 'clock' | 'log'>;
+  readonly env: Pick<NodeEnv, 'clock' | 'log' | 'disk'>;
   readonly files: LogFolder;
+  readonly keyFiles: KeyFiles;
   readonly index: Storage;
   readonly table: SegmentTable;
   readonly limits: LogLimits;
-  /** Segments below this number are not needed by a start. */
+  /** Recovery does not replay segments below this number. */
   readonly checkpointed: () => number;
   readonly checkpoint: () => Promise<void>;
+  /** The value of `GAP_KEY`, or 0. */
+  readonly gapBefore: () => number;
   /** Durable when it resolves. */
   readonly write: (write: BackgroundWrite) => Promise<void>;
+  readonly onCorrupt: (key: Uint8Array) => void;
+  readonly onIndexDamage: (detail: string) => void;
 }
 
 type CollectorFigures = Pick<
@@ -46,26 +38,47 @@ type CollectorFigures = Pick<
   'movedBytes' | 'freedSegments' | 'freedBytes' | 'stuckSegments' | 'stuckBytes'
 >;
 
-/** A copy in the segment that is collected. */
-interface Candidate {
-  readonly key: Uint8Array;
-  readonly place: Place;
+/** A request to free the garbage in all segments below a number. */
+interface Reclaim {
+  readonly below: number;
+  readonly done: Deferred<void>;
 }
 
+const WRITES_AT_ONCE = 4;
+/** The least share of the time that the collector works on a segment it has begun, and the share during a reclaim. */
+const LEAST_DUTY = 0.05;
+const RECLAIM_DUTY = 0.5;
+/** A segment with a larger live share is not worth rewriting. */
+const MOST_LIVE_SHARE = 0.95;
+/** Moves may take this share of the free space; small values are written to the index too. */
+const FREE_SHARE = 0.5;
+/** How often an idle collector looks for work, besides when garbage grows, and how soon it retries after an error. */
+const RETRY_MS = 10_000;
+/** The longest that one batch waits for the collector, and how many steps the collector may be ahead or behind. */
+const THROTTLE_MS = 50;
+const CREDIT_STEPS = 8;
+/** At the limit, writers may add this share of a victim's garbage during each of its two passes, so the log shrinks. */
+const CREDIT_PER_PASS = 0.4;
+
 /**
- * Frees segments of which little is needed: writes that again at the end of the log, and deletes the file. It begins when a share of the log is
- * garbage, and works the faster the more that is, so that the space of the log stays bounded and clients wait for little of it.
+ * The garbage collector of the log: it evacuates the segment with the least live data and deletes the file. Its share of the time
+ * grows with the share of garbage. At the upper limit, writers slow down to its pace, which bounds disk use under any load.
  */
 export class Collector {
   readonly #parts: CollectorParts;
   readonly #stopped = new AbortController();
-  /** Segments that could not be freed, with what was needed of them then: when that changes they are tried again. */
+  /** Live bytes of the segments that hold a corrupt record. A segment is retried when its count changes. */
   readonly #stuck = new Map<number, number>();
   readonly #figures = { freedSegments: 0, movedBytes: 0, freedBytes: 0 };
-  /** Writes that are under way. */
-  readonly #writing = new Set<Promise<void>>();
+  readonly #reclaims = new Set<Reclaim>();
   #sleeping: Deferred<void> | undefined;
-  #wakeAtBytes = 0;
+  #wakeAt = { garbageBytes: 0, ms: 0 };
+  #isCollecting = false;
+  /** Set while it marks. */
+  #evacuation: Evacuation | undefined;
+  /** Garbage passed by the collector, minus bytes admitted, while the log is at its limit. */
+  #creditBytes = 0;
+  #throttled: Deferred<void> | undefined;
   #running: Promise<void> = Promise.resolve();
 
   constructor(parts: CollectorParts) {
@@ -75,7 +88,7 @@ export class Collector {
   get figures(): CollectorFigures {
     const stuck = this.#stuckSegments();
     const stuckBytes = stuck.reduce((sum, { bytes }) => sum + bytes, 0);
-    return { ...this.#figures, stuckSegments: stuck.length, stuckBytes };
+    return { stuckSegments: stuck.length, stuckBytes, ...this.#figures };
   }
 
   start(): void {
@@ -88,13 +101,209 @@ export class Collector {
     await this.#running;
   }
 
-  /** Something was written: it may be time to go on. */
-  wake(): void {
-    if (this.#sleeping === undefined || this.#pressure() === 0) return;
-    if (this.#garbageBytes() >= this.#wakeAtBytes) this.#sleeping.resolve();
+  /** Call for each record that a frame replaces or removes. */
+  replaced(key: Uint8Array, place: Place): void {
+    this.#evacuation?.mark(key, place);
   }
 
-  /** Garbage that can be freed: for the sake of the rest, segments that are nearly full would be written again and again. */
+  /** Call after each frame. */
+  wake(): void {
+    if (this.#sleeping === undefined) return;
+    const { garbageBytes, ms } = this.#wakeAt;
+    if (this.#garbageBytes() >= garbageBytes || this.#parts.env.clock.monotonicMs() >= ms)
+      this.#sleeping.resolve();
+  }
+
+  /** Accounts for a batch. Returns a promise when the batch must wait for the collector. */
+  admit(bytes: number): Promise<void> | undefined {
+    if (!this.#isCollecting || this.#pressure() < 1) return undefined;
+    this.#credit(-bytes);
+    if (this.#creditBytes >= 0) return undefined;
+    const throttled = (this.#throttled ??= new Deferred());
+    const timer = this.#parts.env.clock.after(THROTTLE_MS, () => {
+      this.#release();
+    });
+    return throttled.promise.then(() => {
+      timer.cancel();
+    });
+  }
+
+  /** Frees the garbage in the segments below a number, however little the log has in total. @throws KvError */
+  async reclaim(below: number, signal: AbortSignal): Promise<void> {
+    if (signal.aborted || this.#isStopped()) return;
+    const reclaim = { below, done: new Deferred<void>() };
+    const forget = onAbort(signal, () => {
+      reclaim.done.resolve();
+    });
+    this.#reclaims.add(reclaim);
+    this.#sleeping?.resolve();
+    try {
+      await reclaim.done.promise;
+    } finally {
+      forget();
+      this.#reclaims.delete(reclaim);
+    }
+  }
+
+  async #run(): Promise<void> {
+    const { clock, disk, log } = this.#parts.env;
+    while (!this.#isStopped()) {
+      try {
+        const victim = this.#choose(((await disk.freeBytes()) ?? Infinity) * FREE_SHARE);
+        if (this.#isStopped()) break;
+        this.#isCollecting = victim !== undefined;
+        await (victim === undefined ? this.#sleep() : this.#collect(victim));
+      } catch (error) {
+        this.#isCollecting = false;
+        for (const { done } of this.#reclaims) done.reject(error);
+        if (!this.#isStopped()) log.warn('garbage collection failed; it will retry', { error });
+        await pause(clock, RETRY_MS, this.#stopped.signal);
+      }
+    }
+    this.#isCollecting = false;
+    for (const { done } of this.#reclaims) done.resolve();
+  }
+
+  #isStopped(): boolean {
+    return this.#stopped.signal.aborted;
+  }
+
+  async #sleep(): Promise<void> {
+    const { env, limits } = this.#parts;
+    this.#wakeAt = {
+      garbageBytes: this.#garbageBytes() + limits.segmentBytes.least,
+      ms: env.clock.monotonicMs() + RETRY_MS,
+    };
+    this.#sleeping = new Deferred();
+    await this.#sleeping.promise;
+    this.#sleeping = undefined;
+  }
+
+  /** The next victim whose live records fit into `roomBytes`. Ends the reclaims that have nothing left. */
+  #choose(roomBytes: number): Segment | undefined {
+    const { table, limits, gapBefore } = this.#parts;
+    const all = table.all();
+    const oldest = all[0]!;
+    const sealed = all
+      .slice(0, -1)
+      .filter((one) => one.liveBytes <= roomBytes && !this.#isStuck(one));
+    const reclaimed = this.#chooseForReclaims(sealed, oldest);
+    if (this.#pressure() === 0)
+      return reclaimed ?? sealed.find(({ number }) => number < gapBefore());
+    // A removal can go only when no older segment is left.
+    const isFullOfRemovals = table.totals.removalBytes > table.totals.bytes * limits.removals;
+    return isFullOfRemovals && sealed[0] === oldest ? oldest : leastLive(sealed, oldest);
+  }
+
+  #chooseForReclaims(sealed: readonly Segment[], oldest: Segment): Segment | undefined {
+    let victim: Segment | undefined;
+    for (const { below, done } of this.#reclaims) {
+      const older = sealed.filter(({ number }) => number < below);
+      const least = leastLive(older, oldest);
+      if (least === undefined) done.resolve();
+      victim ??= least;
+    }
+    return victim;
+  }
+
+  /** Moves records only when the index and the live count agree, and deletes the segment only when that count is zero. */
+  async #collect(victim: Segment): Promise<void> {
+    const { table, keyFiles, checkpointed, checkpoint, write, gapBefore } = this.#parts;
+    const { number } = victim;
+    if (number >= checkpointed()) await checkpoint();
+    const oldest = table.all()[0]!.number;
+    const keyFileBytes = keyFiles.lengthOf(number);
+    const evacuation = new Evacuation({ victim, oldest, keyFileBytes, ...this.#parts });
+    const credit =
+      CREDIT_PER_PASS * Math.max(1 - MOST_LIVE_SHARE, 1 - victim.liveBytes / victim.bytes);
+    this.#evacuation = evacuation;
+    // The count already includes the frame in flight; wait until the index does.
+    await write({ moves: [], operations: [] });
+    await this.#write(evacuation.markByFrames(), credit);
+    if (!evacuation.isBalanced && (evacuation.hasGap || number < gapBefore()))
+      await this.#write(evacuation.markByIndex(), credit);
+    this.#evacuation = undefined;
+    if (evacuation.isBalanced) await this.#write(evacuation.move(), credit);
+    if (!this.#isStopped()) await this.#finish(victim, evacuation);
+  }
+
+  async #finish(victim: Segment, { isBalanced, hasGap, corruptKeys }: Evacuation): Promise<void> {
+    const { number, liveBytes } = victim;
+    if (isBalanced && liveBytes === 0) await this.#drop(victim, hasGap);
+    else if (corruptKeys.length > 0) {
+      this.#stuck.set(number, liveBytes);
+      for (const key of corruptKeys) this.#parts.onCorrupt(key);
+    } else this.#parts.onIndexDamage(`The index does not match segment ${number} of the log`);
+  }
+
+  async #drop({ number, bytes }: Segment, hasGap: boolean): Promise<void> {
+    const { env, files, keyFiles, write, gapBefore } = this.#parts;
+    const operations: FrameOperation[] = [{ kind: 'drop', segment: number }];
+    if (hasGap && number > gapBefore()) {
+      operations.push({ kind: 'put-raw', key: GAP_KEY, value: sealU48(GAP_KEY, number) });
+      env.log.warn('a log segment had a damaged frame; its records are safe, but check the disk', {
+        number,
+      });
+    }
+    await write({ moves: [], operations });
+    this.#stuck.delete(number);
+    await keyFiles.remove(number);
+    await files.remove(segmentName(number));
+    this.#figures.freedSegments += 1;
+    this.#figures.freedBytes += bytes;
+  }
+
+  /** Writes the steps of an evacuation. It reads ahead: waiting for each sync would be slower than clients write. */
+  async #write(steps: AsyncIterable<EvacuationStep>, creditPerByte: number): Promise<void> {
+    const { env, write } = this.#parts;
+    const writing: Promise<Error | undefined>[] = [];
+    const settleDownTo = async (count: number): Promise<void> => {
+      while (writing.length > count) {
+        const failure = await writing.shift();
+        if (failure !== undefined) throw failure;
+      }
+    };
+    let startMs = env.clock.monotonicMs();
+    for await (const { moves, operations, movedBytes, scannedBytes } of steps) {
+      if (this.#isStopped()) break;
+      if (moves.length + operations.length > 0)
+        writing.push(write({ moves, operations }).then(() => undefined, asError));
+      this.#figures.movedBytes += movedBytes;
+      this.#credit(scannedBytes * creditPerByte);
+      await settleDownTo(WRITES_AT_ONCE - 1);
+      await this.#rest(env.clock.monotonicMs() - startMs);
+      startMs = env.clock.monotonicMs();
+    }
+    await settleDownTo(0);
+  }
+
+  async #rest(workMs: number): Promise<void> {
+    const duty = Math.max(this.#pressure(), this.#reclaims.size > 0 ? RECLAIM_DUTY : LEAST_DUTY);
+    if (duty < 1) await pause(this.#parts.env.clock, workMs * (1 / duty - 1), this.#stopped.signal);
+  }
+
+  #credit(bytes: number): void {
+    const most = CREDIT_STEPS * this.#parts.limits.moveBytes;
+    this.#creditBytes = Math.max(-most, Math.min(most, this.#creditBytes + bytes));
+    if (this.#creditBytes >= 0) this.#release();
+  }
+
+  #release(): void {
+    this.#throttled?.resolve();
+    this.#throttled = undefined;
+  }
+
+  /** From 0, with nothing to do, to 1 at the limit. Key files count, since the limit is on disk use. */
+  #pressure(): number {
+    const { table, limits, keyFiles } = this.#parts;
+    const { from, to, leastBytes } = limits.garbage;
+    const garbageBytes = this.#garbageBytes();
+    const share = (garbageBytes + keyFiles.totalBytes) / (table.totals.bytes + keyFiles.totalBytes);
+    const bySize = garbageBytes / leastBytes - 1;
+    return Math.max(0, Math.min(1, bySize, (share - from) / (to - from)));
+  }
+
+  /** Garbage outside stuck segments: counting theirs would rewrite nearly full segments forever. */
   #garbageBytes(): number {
     const { bytes, liveBytes } = this.#parts.table.totals;
     return this.#stuckSegments().reduce(
@@ -103,158 +312,21 @@ export class Collector {
     );
   }
 
-  /** Those in which nothing has changed since they could not be freed. */
   #stuckSegments(): readonly Segment[] {
-    const { table } = this.#parts;
+    if (this.#stuck.size === 0) return [];
     return [...this.#stuck.keys()]
-      .flatMap((number) => table.get(number) ?? [])
+      .flatMap((number) => this.#parts.table.get(number) ?? [])
       .filter((segment) => this.#isStuck(segment));
   }
 
   #isStuck({ number, liveBytes }: Segment): boolean {
     return this.#stuck.get(number) === liveBytes;
   }
-
-  /** From 0, where there is nothing to do, to 1, where it takes all the time that it needs. */
-  #pressure(): number {
-    const { table, limits } = this.#parts;
-    const { from, to, leastBytes } = limits.garbage;
-    const garbageBytes = this.#garbageBytes();
-    if (garbageBytes < leastBytes) return 0;
-    return Math.min(1, Math.max(0, (garbageBytes / table.totals.bytes - from) / (to - from)));
-  }
-
-  async #run(): Promise<void> {
-    const { signal } = this.#stopped;
-    while (!signal.aborted) {
-      const victim = this.#pressure() > 0 ? await this.#choose() : undefined;
-      if (victim === undefined) await this.#sleep();
-      else
-        await this.#collect(victim).catch((error: unknown) => {
-          if (!signal.aborted) this.#setAside(victim, { error });
-        });
-    }
-  }
-
-  /** Until a segment more is garbage: before, there is nothing new to choose from. */
-  async #sleep(): Promise<void> {
-    this.#wakeAtBytes = this.#garbageBytes() + this.#parts.limits.segmentBytes.least;
-    this.#sleeping = new Deferred();
-    await this.#sleeping.promise;
-    this.#sleeping = undefined;
-  }
-
-  /** The segment of which the least is needed. */
-  async #choose(): Promise<Segment | undefined> {
-    const { table, checkpointed, checkpoint, limits } = this.#parts;
-    const all = table.all();
-    const oldest = all[0]!;
-    const sealed = all.slice(0, -1).filter((one) => !this.#isStuck(one));
-    // Removals can go only when there is nothing older than they are.
-    const isFullOfRemovals = table.totals.removalBytes > table.totals.bytes * limits.removals;
-    const least = isFullOfRemovals && sealed[0] === oldest ? oldest : leastNeeded(sealed, oldest);
-    if (least === undefined) return undefined;
-    if (least.number >= checkpointed()) await checkpoint();
-    return least;
-  }
-
-  /** Writes what is needed of a segment again, and deletes it. */
-  async #collect(victim: Segment): Promise<void> {
-    const { table, files } = this.#parts;
-    const reader = new SegmentReader(files, victim);
-    const oldest = table.all()[0]!.number;
-    let isWhole = true;
-    let page = new Page();
-    for (let position = SEGMENT_HEADER; position < victim.bytes;) {
-      const next = await reader.frameAt(position);
-      // Behind a damaged frame there may be others. What it removed is not known: older segments may have copies that it still hides.
-      const frame = next ?? (await reader.findFrame(position));
-      if (next === undefined && victim.number !== oldest) isWhole = false;
-      if (frame !== undefined) page.add(frame, oldest);
-      position = frame?.end ?? victim.bytes;
-      if (page.isFull || position >= victim.bytes) {
-        isWhole = (await this.#save(reader, page)) && isWhole;
-        page = new Page();
-      }
-      if (this.#stopped.signal.aborted) return;
-    }
-    await Promise.all(this.#writing);
-    if (!isWhole || table.at(victim.number).liveBytes !== 0) {
-      this.#setAside(victim, { isWhole });
-      return;
-    }
-    // Dropped, it counts nothing any more.
-    const { bytes } = victim;
-    await this.#parts.write({ moves: [], operations: [{ kind: 'drop', segment: victim.number }] });
-    this.#stuck.delete(victim.number);
-    await files.remove(segmentName(victim.number));
-    this.#figures.freedSegments += 1;
-    this.#figures.freedBytes += bytes;
-  }
-
-  /** Writes again what the index still names of a page; false when a part of it cannot be read. */
-  async #save(reader: SegmentReader, { candidates, carried }: Page): Promise<boolean> {
-    const { env, index, limits } = this.#parts;
-    const startMs = env.clock.monotonicMs();
-    const held = await index.getMany(candidates.map(({ key }) => key));
-    let isWhole = true;
-    let moves: Move[] = [];
-    let bytes = 0;
-    for (const [at, { key, place }] of candidates.entries()) {
-      const entry = entryAt(key, held[at], place);
-      if (entry === undefined) continue;
-      const value = await wholeValue(reader, key, entry);
-      if (value === undefined) {
-        isWhole = false;
-        continue;
-      }
-      moves.push({ key, value, from: place });
-      bytes += value.length;
-      if (bytes < limits.moveBytes) continue;
-      await this.#write({ moves, operations: [] });
-      this.#figures.movedBytes += bytes;
-      await this.#rest(env.clock.monotonicMs() - startMs);
-      [moves, bytes] = [[], 0];
-    }
-    if (moves.length + carried.length > 0) await this.#write({ moves, operations: carried });
-    this.#figures.movedBytes += bytes;
-    await this.#rest(env.clock.monotonicMs() - startMs);
-    return isWhole;
-  }
-
-  /** Has it written with one of the next frames. What comes next is read meanwhile: waiting for each would be slower than clients write. */
-  async #write(write: BackgroundWrite): Promise<void> {
-    const written = this.#parts.write(write);
-    this.#writing.add(written);
-    const forget = (): void => {
-      this.#writing.delete(written);
-    };
-    // Whoever waits for it is told.
-    written.then(forget, forget);
-    if (this.#writing.size >= WRITES_AT_ONCE) await Promise.race(this.#writing);
-  }
-
-  async #rest(workMs: number): Promise<void> {
-    const pressure = Math.max(this.#pressure(), LEAST_PRESSURE);
-    const restMs = workMs * (1 / pressure - 1);
-    await pause(this.#parts.env.clock, restMs, this.#stopped.signal);
-  }
-
-  #setAside(victim: Segment, why: LogFields): void {
-    const { number, liveBytes } = this.#parts.table.get(victim.number) ?? victim;
-    this.#stuck.set(number, liveBytes);
-    this.#parts.env.log.warn('a segment of the log cannot be freed', { number, liveBytes, ...why });
-  }
 }
 
-const WRITES_AT_ONCE = 4;
-
-/** Even when there is little to do, it takes this share of the time until a segment is done. */
-const LEAST_PRESSURE = 0.05;
-
-function leastNeeded(segments: readonly Segment[], oldest: Segment): Segment | undefined {
+function leastLive(segments: readonly Segment[], oldest: Segment): Segment | undefined {
   let least: Segment | undefined;
-  let leastShare = WORTH_IT;
+  let leastShare = MOST_LIVE_SHARE;
   for (const segment of segments) {
     const removals = segment === oldest ? 0 : segment.removalBytes;
     const share = (segment.liveBytes + removals) / segment.bytes;
@@ -263,58 +335,4 @@ function leastNeeded(segments: readonly Segment[], oldest: Segment): Segment | u
     leastShare = share;
   }
   return least;
-}
-
-/** A segment of which more is needed is not worth writing again. */
-const WORTH_IT = 0.95;
-
-const PAGE = { candidates: 512, bytes: 256 * 1024 };
-
-/** What some frames of a segment have that may still be needed. */
-class Page {
-  readonly candidates: Candidate[] = [];
-  readonly carried: FrameOperation[] = [];
-  #bytes = 0;
-
-  get isFull(): boolean {
-    return this.candidates.length >= PAGE.candidates || this.#bytes >= PAGE.bytes;
-  }
-
-  /** `oldest`: number of the oldest segment. Only there, and later, can there be copies that a removal must still hide. */
-  add(frame: Frame, oldest: number): void {
-    const { segment, position, end } = frame;
-    this.#bytes += end - position;
-    for (const { operation, place } of frameEntries(frame)) {
-      if (operation.kind === 'put' && place !== undefined) {
-        this.candidates.push({ key: operation.key, place });
-      } else if (operation.kind === 'remove' && isDataKey(operation.key))
-        this.#carry(operation.key, { segment, position }, oldest);
-      else if (operation.kind === 'carried') this.#carry(operation.key, operation.origin, oldest);
-    }
-  }
-
-  #carry(key: Uint8Array, origin: Origin, oldest: number): void {
-    if (oldest < origin.segment) this.carried.push({ kind: 'carried', key, origin });
-  }
-}
-
-/** What the index holds of a key, if that lies at the place. */
-function entryAt(
-  key: Uint8Array,
-  held: Uint8Array | undefined,
-  place: Place,
-): IndexEntry | undefined {
-  const entry = held && decodeIndexEntry(key, held);
-  return entry !== undefined && isSamePlace(entry.place, place) ? entry : undefined;
-}
-
-/** The value of an entry; a small one is in two places, and one of them is enough. */
-async function wholeValue(
-  reader: SegmentReader,
-  key: Uint8Array,
-  { place, value }: IndexEntry,
-): Promise<Uint8Array | undefined> {
-  if (value !== undefined && isWholeValue(key, value, place.length)) return value;
-  const written = await reader.bytes(place.position, place.length);
-  return isWholeValue(key, written, place.length) ? written : undefined;
 }

@@ -86,6 +86,11 @@ export function readFrameHeader(bytes: Uint8Array): FrameHeader | undefined {
   return { directoryBytes: readU32be(bytes, 12), bodyBytes: readU32be(bytes, 16) };
 }
 
+/** The header and directory of an encoded frame. */
+export function headOfFrame(frame: Uint8Array): Uint8Array {
+  return frame.subarray(0, FRAME_HEADER + readU32be(frame, 12));
+}
+
 /** The frame whose header and directory `bytes` are, or undefined when they are not those that were written there. */
 export function decodeFrame(
   bytes: Uint8Array,

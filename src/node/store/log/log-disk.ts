@@ -1,7 +1,7 @@
 import type { NodeEnv } from '../../env/env.js';
 import type { Disk, Storage, StorageOptions, TableCheck } from '../../env/storage.js';
 import { hasRecordLog, noteRecordLog } from '../format.js';
-import { checkLastRun, TableDamage } from '../loss/check-tables.js';
+import { checkBeforeOpen, TableDamage } from '../loss/check-tables.js';
 import { noteRun } from '../loss/run-note.js';
 import { SHARD_FOLDER } from '../store.js';
 import type { LogLimits } from './log-limits.js';
@@ -11,10 +11,11 @@ import { IndexDamage, isRebuildable, openLogStorage } from './open-log-storage.j
 /** The folder with the values of the first shard. */
 export const LOG_FOLDER = 'log-0';
 
-/** The store is open, and the next check of it begins with its first table. */
-const NOT_CHECKED = { state: 'open', detail: '' } as const;
+/** The next check begins with the first table. */
+const NOT_CHECKED = { state: 'checked', detail: '' } as const;
 
-type LogDiskEnv = Pick<NodeEnv, 'disk' | 'clock' | 'random' | 'log'>;
+type LogDiskEnv = Pick<NodeEnv, 'disk' | 'clock' | 'random' | 'log'> &
+  Partial<Pick<NodeEnv, 'buggify'>>;
 
 /**
  * A data directory whose store keeps its values in a log; a store from before the log gets one when it is opened. The index of a log can be made from
@@ -63,7 +64,7 @@ export class LogDisk implements Disk {
     } catch (error) {
       if (!(error instanceof IndexDamage) || !hasLog) throw error;
       if (await isRebuildable(this.#disk, LOG_FOLDER)) {
-        const message = 'the index of the store is damaged, and is made again from its log';
+        const message = 'the index is damaged; rebuilding it from the record log';
         this.#env.log.warn(message, { error });
         await this.#disk.clearStorage(SHARD_FOLDER);
       } else if (this.#acceptsLoss) await this.#disk.salvageStorage(SHARD_FOLDER);
@@ -74,10 +75,13 @@ export class LogDisk implements Disk {
     }
   }
 
-  /** After a run that was cut off. @throws IndexDamage */
+  /** @throws IndexDamage */
   async #checkTables(hasLog: boolean): Promise<void> {
+    const isDiscarded = hasLog && this.#env.buggify?.('store.rebuilt-index') === true;
+    if (isDiscarded && (await isRebuildable(this.#disk, LOG_FOLDER)))
+      throw new IndexDamage('The simulator discarded the index');
     try {
-      await checkLastRun({ env: this.#env, folder: SHARD_FOLDER });
+      await checkBeforeOpen({ env: this.#env, folder: SHARD_FOLDER });
     } catch (error) {
       if (!(error instanceof TableDamage)) throw error;
       const isRestorable = hasLog && (await isRebuildable(this.#disk, LOG_FOLDER));

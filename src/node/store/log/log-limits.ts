@@ -1,30 +1,31 @@
 const MIB = 1024 * 1024;
 
-/** Sizes and times of a record log; bytes and milliseconds. */
+/** Sizes and intervals of a record log, in bytes and milliseconds. */
 export interface LogLimits {
-  /** A segment is so long; a small log has smaller ones, so that little of it lies in the one that cannot be collected yet. */
+  /** A small log has small segments, because the active one cannot be collected. */
   readonly segmentBytes: { readonly most: number; readonly least: number };
-  /** A checkpoint is taken after so many bytes, so many operations, or so long: a start applies what came after it. */
+  /** Whichever is reached first triggers a checkpoint; together they bound the replay after a crash. */
   readonly checkpoint: {
     readonly bytes: number;
     readonly operations: number;
     readonly ms: number;
   };
-  /**
-   * What share of the log may be garbage: from the first on segments are freed, at the second with all the time that it takes. Less than so many bytes are left
-   * alone.
-   */
+  /** Collection starts at the share `from` and at `leastBytes`. It runs at full speed at `to` and twice `leastBytes`. */
   readonly garbage: { readonly from: number; readonly to: number; readonly leastBytes: number };
-  /** When removals are a larger share of the log, the oldest segment is freed, whatever is in it: removals go when nothing older is left. */
+  /** Above this share of removals the oldest segment is collected, however much of it is live. */
   readonly removals: number;
-  /** Copies that are written again with one frame. */
+  /** Bytes of one step of collection or migration. */
   readonly moveBytes: number;
+  /** A segment gets a key file if that is no larger than this share of it. */
+  readonly keyFileShare: number;
 }
 
 export const LOG_LIMITS: LogLimits = {
   segmentBytes: { most: 256 * MIB, least: 4 * MIB },
   checkpoint: { bytes: 256 * MIB, operations: 200_000, ms: 5 * 60_000 },
-  garbage: { from: 0.2, to: 0.35, leastBytes: 256 * MIB },
+  // 28 % is 1.39 times the live data; the index and the segment being evacuated take the rest of 1.5.
+  garbage: { from: 0.22, to: 0.28, leastBytes: 96 * MIB },
   removals: 0.1,
   moveBytes: 256 * 1024,
+  keyFileShare: 0.05,
 };

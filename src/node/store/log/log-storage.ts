@@ -10,34 +10,41 @@ import type {
   HeadEntry,
   KeyRange,
   LogFolder,
+  LogUpkeep,
   Storage,
   StorageEntry,
   StorageFigures,
   ValueHead,
 } from '../../env/storage.js';
+import { StoreDamage } from '../../env/store-damage.js';
 import { sizeOf } from '../store-writer.js';
-import { seal, sealU48, SYSTEM_KEYS } from '../system-keys.js';
+import { seal, sealU48 } from '../system-keys.js';
 import { applyOperation } from './apply-operation.js';
-import { Collector, type BackgroundWrite } from './collector.js';
+import type { CarriedKeys } from './carried-keys.js';
+import { Collector } from './collector.js';
+import type { BackgroundWrite } from './evacuation.js';
 import { logBytesOf, NOTHING_REPLACED } from './frame.js';
 import type { FrameOperation, Replaced } from './frame.js';
 import { decodeIndexEntry, isPlainValue, isSamePlace } from './index-entry.js';
 import type { Place } from './index-entry.js';
+import type { KeyFiles } from './key-files.js';
 import type { LogLimits } from './log-limits.js';
 import { Migration } from './migration.js';
 import {
   APPLIED_KEY,
   CHECKPOINT_KEY,
+  decodeGap,
   encodeCheckpoint,
+  GAP_KEY,
   SEGMENTS_KEY,
   WHOLE_KEY,
 } from './own-keys.js';
 import type { Checkpoint } from './own-keys.js';
 import { PlaceCache, type KnownPlace } from './place-cache.js';
-import { isRecordKey } from './record-keys.js';
+import { isDataKey, isRecordKey, isWholeValue } from './record-keys.js';
 import type { RecordLog } from './record-log.js';
 import type { SegmentTable } from './segment-table.js';
-import { headOf, headsIn, lengthOf, ValueReader } from './value-reader.js';
+import { headOf, headsIn, isWholeInLog, lengthOf, ValueReader } from './value-reader.js';
 
 /** Bytes of values of one page of an iteration, and entries of it. */
 const PAGE = { entries: 256, bytes: 256 * 1024 };
@@ -46,6 +53,8 @@ export interface LogStorageParts {
   readonly env: Pick<NodeEnv, 'clock' | 'log' | 'disk'>;
   readonly index: Storage;
   readonly files: LogFolder;
+  readonly keyFiles: KeyFiles;
+  readonly carried: CarriedKeys;
   readonly table: SegmentTable;
   readonly log: RecordLog;
   readonly limits: LogLimits;
@@ -72,7 +81,7 @@ interface Write extends BackgroundWrite {
  * A batch is one frame of the log. Only when that is durable does the index learn of it, unsynced: what a crash takes from the index is in the frames
  * since the last checkpoint, and the index never names what is not there.
  */
-export class LogStorage implements Storage {
+export class LogStorage implements Storage, LogUpkeep {
   readonly #parts: LogStorageParts;
   readonly #places = new PlaceCache();
   readonly #values: ValueReader;
@@ -90,6 +99,8 @@ export class LogStorage implements Storage {
   #checkpointing: Promise<void> = Promise.resolve();
   /** The segment in which a start begins to apply frames. */
   #checkpointed = 0;
+  readonly #indexDamage = new Deferred<string>();
+  #onCorrupt: ((dataKey: Uint8Array) => void) | undefined;
   readonly #collector: Collector;
   readonly #migration: Migration;
 
@@ -104,6 +115,13 @@ export class LogStorage implements Storage {
       write,
       checkpointed: () => this.#checkpointed,
       checkpoint: () => this.checkpoint(),
+      gapBefore: () => decodeGap(parts.carried.get(GAP_KEY)),
+      onCorrupt: (key) => {
+        if (isDataKey(key)) this.#onCorrupt?.(key);
+      },
+      onIndexDamage: (detail) => {
+        this.reportIndexDamage(detail);
+      },
     });
     this.#migration = new Migration({ ...parts, write });
   }
@@ -170,7 +188,9 @@ export class LogStorage implements Storage {
 
   /** Durable when it resolves, with `sync` or without. */
   async write(operations: readonly BatchOperation[]): Promise<void> {
-    await this.#enqueue({ moves: [], operations: operations.map(frameOperation) });
+    const written = this.#enqueue({ moves: [], operations: operations.map(frameOperation) });
+    const throttled = this.#collector.admit(sizeOf(operations));
+    await (throttled === undefined ? written : Promise.all([written, throttled]));
   }
 
   async #enqueue(write: Omit<Write, 'done'>): Promise<void> {
@@ -223,6 +243,60 @@ export class LogStorage implements Storage {
     };
   }
 
+  logUpkeep(): LogUpkeep {
+    return this;
+  }
+
+  async reclaim(signal: AbortSignal): Promise<void> {
+    const { log, table, limits } = this.#parts;
+    const { bytes, liveBytes } = table.at(log.end.segment);
+    if (bytes - liveBytes > Math.max(limits.moveBytes, bytes * limits.garbage.from)) {
+      await log.sealEarly();
+      await this.#enqueue({ moves: [], operations: [] });
+    }
+    await this.#collector.reclaim(log.end.segment, signal);
+  }
+
+  isRebuildable(): boolean {
+    const { carried, table } = this.#parts;
+    const hasGap = table.all()[0]!.number < decodeGap(carried.get(GAP_KEY));
+    return carried.get(WHOLE_KEY) !== undefined && !hasGap;
+  }
+
+  onCorruptRecord(listener: (dataKey: Uint8Array) => void): void {
+    this.#onCorrupt = listener;
+  }
+
+  indexDamage(): Promise<string> {
+    return this.#indexDamage.promise;
+  }
+
+  reportIndexDamage(detail: string): void {
+    this.#fail(new StoreDamage(detail), []);
+  }
+
+  async checkEntry(key: Uint8Array): Promise<void> {
+    // Without a rebuild to gain, the record is healed like any corrupt one.
+    if (!this.isRebuildable()) return;
+    try {
+      if (await this.#isEntryDamaged(key)) this.reportIndexDamage('An index entry is damaged');
+    } catch (error) {
+      if (!(error instanceof StoreDamage)) throw error;
+      this.reportIndexDamage(error.message);
+    }
+  }
+
+  async #isEntryDamaged(key: Uint8Array): Promise<boolean> {
+    const { index, files } = this.#parts;
+    const held = await index.get(key);
+    if (held === undefined) return false;
+    const entry = decodeIndexEntry(key, held);
+    if (entry === undefined) return true;
+    const { value, place } = entry;
+    if (value === undefined || isWholeValue(key, value, place.length)) return false;
+    return await isWholeInLog(files, key, place);
+  }
+
   async compact(range: Pick<KeyRange, 'gte' | 'lt'>): Promise<void> {
     await this.#parts.index.compact(range);
   }
@@ -234,11 +308,12 @@ export class LogStorage implements Storage {
   /** The first frame of a store that has just got its log; `isWhole`: no record of it is elsewhere. */
   async begin(isWhole: boolean): Promise<void> {
     const whole = new Uint8Array(0);
-    await this.#writeFirstFrame(isWhole ? whole : undefined);
-    // Also here the log comes first: an index that holds something must have one.
     const mark: BatchOperation = isWhole
       ? { type: 'put', key: WHOLE_KEY, value: whole }
       : { type: 'del', key: WHOLE_KEY };
+    this.#parts.carried.apply(frameOperation(mark));
+    // The log comes first here too: an index that holds something must have one.
+    await this.#writeFirstFrame();
     await this.#parts.index.write([mark], { sync: false });
     await this.checkpoint();
   }
@@ -252,6 +327,7 @@ export class LogStorage implements Storage {
         env.log.warn('no checkpoint was taken: the next start applies more of the log', { error });
       });
     if (this.#isWorking) await (this.#idle ??= new Deferred<void>()).promise;
+    await this.#parts.keyFiles.idle();
     await index.close();
     await files.close();
   }
@@ -312,6 +388,7 @@ export class LogStorage implements Storage {
   /** Nothing more is written: what the log has of a batch that failed is not known. */
   #fail(error: unknown, writes: readonly Write[]): void {
     this.#failed ??= asError(error);
+    if (error instanceof StoreDamage) this.#indexDamage.resolve(error.message);
     void this.#collector.stop();
     void this.#migration.stop();
     for (const { done } of [...writes, ...this.#queue.splice(0)]) done.reject(error);
@@ -333,6 +410,7 @@ export class LogStorage implements Storage {
       const replaced = isRecord ? this.#replace(operation.key, name, place) : NOTHING_REPLACED;
       const entry = applyOperation(table, log.end.segment, { operation, replaced, place });
       if (entry !== undefined) entries.push(entry);
+      this.#parts.carried.apply(operation);
       return replaced;
     });
     const value = sealU48(APPLIED_KEY, log.end.number);
@@ -385,24 +463,21 @@ export class LogStorage implements Storage {
     this.#places.set(name, place ?? 'none');
     assert(before !== undefined, 'what is replaced was learned before');
     if (typeof before === 'string') return NOTHING_REPLACED;
+    this.#collector.replaced(key, before);
     return { segment: before.segment, bytes: logBytesOf(key, before) };
   }
 
   /** The first frame of a segment has what is not carried on from the older ones when those are collected. */
   async #beginSegment(): Promise<void> {
     this.#parts.log.turn();
-    await this.#writeFirstFrame(await this.#parts.index.get(WHOLE_KEY));
+    await this.#writeFirstFrame();
   }
 
-  async #writeFirstFrame(whole: Uint8Array | undefined): Promise<void> {
-    const { index, log, table } = this.#parts;
-    const system: FrameOperation[] = [];
-    for await (const { key, value } of index.iterate(SYSTEM_KEYS))
-      system.push({ kind: 'put-raw', key, value });
-    if (whole !== undefined) system.push({ kind: 'put-raw', key: WHOLE_KEY, value: whole });
-    const segments = seal(SEGMENTS_KEY, table.encode());
-    system.push({ kind: 'put-raw', key: SEGMENTS_KEY, value: segments });
-    await log.append(system, () => NOTHING_REPLACED);
+  async #writeFirstFrame(): Promise<void> {
+    const { carried, log, table } = this.#parts;
+    const value = seal(SEGMENTS_KEY, table.encode());
+    const segments = { kind: 'put-raw', key: SEGMENTS_KEY, value } as const;
+    await log.append([...carried.all(), segments], () => NOTHING_REPLACED);
   }
 
   #isCheckpointDue(): boolean {
@@ -420,13 +495,18 @@ export class LogStorage implements Storage {
   ): AsyncGenerator<StorageEntry, void, undefined> {
     let page: StorageEntry[] = [];
     let bytes = 0;
-    for await (const entry of entries) {
-      page.push(entry);
-      bytes += lengthOf(entry);
-      if (page.length < PAGE.entries && bytes < PAGE.bytes) continue;
-      yield* await this.#resolved(page);
-      page = [];
-      bytes = 0;
+    try {
+      for await (const entry of entries) {
+        page.push(entry);
+        bytes += lengthOf(entry);
+        if (page.length < PAGE.entries && bytes < PAGE.bytes) continue;
+        yield* await this.#resolved(page);
+        page = [];
+        bytes = 0;
+      }
+    } catch (error) {
+      if (error instanceof StoreDamage && this.isRebuildable()) this.#fail(error, []);
+      throw error;
     }
     yield* await this.#resolved(page);
   }

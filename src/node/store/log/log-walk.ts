@@ -3,7 +3,7 @@ import { StoreDamage } from '../../env/store-damage.js';
 import { frameEntries, type Frame } from './frame.js';
 import { isWholeValue } from './record-keys.js';
 import type { LogEnd } from './record-log.js';
-import { decodeSegmentHeader, numberOfSegment, SEGMENT_HEADER, segmentName } from './segment.js';
+import { decodeSegmentHeader, keyFileName, SEGMENT_HEADER, segmentName } from './segment.js';
 import type { SegmentId } from './segment.js';
 import { SegmentReader } from './segment-reader.js';
 
@@ -12,12 +12,16 @@ export class SegmentFiles {
   readonly files: LogFolder;
   /** Lengths by number. */
   readonly lengths = new Map<number, number>();
+  readonly keyFileLengths = new Map<number, number>();
+  readonly #skipsBadBlocks: boolean;
 
-  constructor(files: LogFolder, list: readonly LogFile[]) {
+  constructor(files: LogFolder, list: readonly LogFile[], skipsBadBlocks = false) {
     this.files = files;
+    this.#skipsBadBlocks = skipsBadBlocks;
     for (const { name, bytes } of list) {
-      const number = numberOfSegment(name);
-      if (number !== undefined) this.lengths.set(number, bytes);
+      const number = Number.parseInt(name, 10);
+      if (name === segmentName(number)) this.lengths.set(number, bytes);
+      if (name === keyFileName(number)) this.keyFileLengths.set(number, bytes);
     }
   }
 
@@ -28,14 +32,29 @@ export class SegmentFiles {
   /** A reader of a segment, or undefined when there is none with a whole header. */
   async open(number: number): Promise<SegmentReader | undefined> {
     if (!this.lengths.has(number)) return undefined;
-    const header = await this.files.read(segmentName(number), 0, SEGMENT_HEADER);
-    const id = decodeSegmentHeader(number, header);
-    return id && new SegmentReader(this.files, id);
+    const options = { bytes: this.lengthOf(number), skipsBadBlocks: this.#skipsBadBlocks };
+    const unverified = new SegmentReader(
+      this.files,
+      { number, seed: 0 },
+      { ...options, bytes: SEGMENT_HEADER },
+    );
+    const id = decodeSegmentHeader(number, await unverified.bytes(0, SEGMENT_HEADER));
+    return id && new SegmentReader(this.files, id, options);
   }
 
   async remove(number: number): Promise<void> {
     await this.files.remove(segmentName(number));
     this.lengths.delete(number);
+  }
+
+  /** Deletes the key files of all segments but these. */
+  async keepKeyFiles(sealed: readonly SegmentId[]): Promise<void> {
+    const kept = new Set(sealed.map(({ number }) => number));
+    for (const number of [...this.keyFileLengths.keys()]) {
+      if (kept.has(number)) continue;
+      await this.files.remove(keyFileName(number));
+      this.keyFileLengths.delete(number);
+    }
   }
 }
 
@@ -49,9 +68,6 @@ export interface WalkSteps {
   /** Called with each frame that is durable, in the order of the log. */
   readonly apply: (frame: Frame, reader: SegmentReader) => Promise<void>;
 }
-
-/** In place of the segment where the log ends, when nothing of it is left. */
-export const NONE = 0;
 
 /**
  * Walks the frames from a position to the end of the log, and makes that end durable: a frame that a crash has cut off goes, and the last one that is
@@ -73,7 +89,7 @@ export async function walkLog(
     if (steps.acceptsLoss !== true)
       throw new StoreDamage(`Segment ${from.segment} of the log is damaged or missing`);
     const later = await findLater(segments, undefined, end);
-    if (later === undefined) return { ...end, segment: NONE };
+    if (later === undefined) return end;
     reader = later.reader;
     steps.entered(reader.id);
     end = endBefore(later.frame);
@@ -107,11 +123,11 @@ export async function walkLog(
     throw new StoreDamage(
       `The log ends at frame ${end.number}, and ${steps.knownNumber} was written`,
     );
-  if (last !== undefined && end.number > steps.knownNumber && !(await isWhole(reader, last)))
+  if (last !== undefined && end.number > steps.knownNumber && !(await isWhole(readerOfLast, last)))
     end = { segment: last.segment, position: last.position, number: last.number - 1 };
   else if (last !== undefined) {
-    await writeAgain(segments, reader, last);
-    await steps.apply(last, reader);
+    await writeAgain(segments, readerOfLast, last);
+    await steps.apply(last, readerOfLast);
   }
   await cutBehind(segments, end);
   return end;

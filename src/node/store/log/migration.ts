@@ -1,18 +1,16 @@
 import { asError } from '../../../stdx/as-error.js';
 import { formatSize } from '../../../stdx/size.js';
-import { HINT_KEYS } from '../../core/hints/hint.js';
-import { DATA_KEYS } from '../../core/version/data-key.js';
 import type { MigrationFigures } from '../../core/views/log-views.js';
 import type { NodeEnv } from '../../env/env.js';
 import { pause } from '../../env/pause.js';
 import type { KeyRange, Storage } from '../../env/storage.js';
 import { keyAfter } from '../background-store.js';
 import { Pace } from '../pace.js';
-import type { BackgroundWrite, Move } from './collector.js';
+import type { BackgroundWrite, Move } from './evacuation.js';
 import { decodeIndexEntry, isPlainValue } from './index-entry.js';
 import type { LogLimits } from './log-limits.js';
 import { WHOLE_KEY } from './own-keys.js';
-import { isWholeValue } from './record-keys.js';
+import { isWholeValue, RECORD_RANGES } from './record-keys.js';
 import type { SegmentTable } from './segment-table.js';
 
 export interface MigrationParts {
@@ -34,7 +32,6 @@ const MEASURED_MS = 1_000;
 /** So much is moved before the tables are written anew. */
 const PART_BYTES = 64 * 1024 * 1024;
 const PAGE_ENTRIES = 256;
-const RANGES: readonly Span[] = [HINT_KEYS, DATA_KEYS];
 const PACE = { restsPerWork: 2, bytesPerSecond: 64 * 1024 * 1024 };
 
 type Span = Pick<KeyRange, 'gte' | 'lt'>;
@@ -84,11 +81,11 @@ export class Migration {
     const { env, index, write } = this.#parts;
     const { signal } = this.#stopped;
     if ((await index.get(WHOLE_KEY)) !== undefined) return;
-    env.log.info('the values of this store are moved into a log, beside all other work');
+    env.log.info('moving values into the record log in the background');
     for (;;) {
       this.#unreadable = 0;
-      for (const [at, range] of RANGES.entries())
-        await this.#moveRange(range, RANGES.slice(at + 1));
+      for (const [at, range] of RECORD_RANGES.entries())
+        await this.#moveRange(range, RECORD_RANGES.slice(at + 1));
       if (signal.aborted) return;
       if (this.#unreadable === 0) break;
       this.#waitFor('copies that cannot be read to be healed');

@@ -1,20 +1,26 @@
+import { KvError } from '../../core/errors.js';
 import type { NodeEnv } from '../../env/env.js';
 import type { LogFolder, Storage, StorageOptions } from '../../env/storage.js';
 import { StoreDamage } from '../../env/store-damage.js';
 import { sealU48, unsealU48 } from '../system-keys.js';
 import { applyOperation } from './apply-operation.js';
-import type { Frame } from './frame.js';
+import { CarriedKeys } from './carried-keys.js';
+import { logBytesOf, type Frame } from './frame.js';
 import { IndexBatch } from './index-batch.js';
+import { decodeIndexEntry } from './index-entry.js';
+import { KeyFiles } from './key-files.js';
 import { LOG_LIMITS, type LogLimits } from './log-limits.js';
 import { LogStorage } from './log-storage.js';
-import { NONE, SegmentFiles, walkLog } from './log-walk.js';
-import { APPLIED_KEY, CHECKPOINT_KEY, decodeCheckpoint, WHOLE_KEY } from './own-keys.js';
+import { SegmentFiles, walkLog } from './log-walk.js';
+import { APPLIED_KEY, CHECKPOINT_KEY, decodeCheckpoint, GAP_KEY } from './own-keys.js';
 import type { Checkpoint } from './own-keys.js';
+import { RECORD_RANGES } from './record-keys.js';
 import { createSegment, RecordLog, type LogEnd } from './record-log.js';
 import { findNewest, rebuildIndex } from './rebuild-index.js';
 import { SEGMENT_HEADER } from './segment.js';
 import type { SegmentReader } from './segment-reader.js';
 import { SegmentTable } from './segment-table.js';
+import { isWholeInLog } from './value-reader.js';
 
 export interface OpenLogParts {
   readonly env: Pick<NodeEnv, 'disk' | 'clock' | 'random' | 'log'>;
@@ -25,7 +31,7 @@ export interface OpenLogParts {
   /** Whether the store must have a log: one without is from before it, or new. */
   readonly hasLog: boolean;
   readonly limits?: LogLimits | undefined;
-  /** Whether a store that has lost a part of itself is opened without that; copies that lay there are met as corrupt ones. */
+  /** Whether a store that has lost a part of itself is opened without that. */
   readonly acceptsLoss?: boolean | undefined;
   /** Why the index was deleted, and is to be made again. */
   readonly rebuilt?: string | undefined;
@@ -49,7 +55,7 @@ export async function openLogStorage(parts: OpenLogParts): Promise<LogStorage> {
   let files: LogFolder | undefined;
   try {
     files = await disk.openLog(parts.logFolder);
-    const segments = new SegmentFiles(files, await files.list());
+    const segments = new SegmentFiles(files, await files.list(), parts.acceptsLoss);
     return await openFolders(parts, { index, segments });
   } catch (error) {
     await files?.close();
@@ -89,8 +95,7 @@ export async function isRebuildable(
 async function openFolders(parts: OpenLogParts, folders: OpenFolders): Promise<LogStorage> {
   const { index, segments } = folders;
   if (!parts.hasLog) {
-    // What a start that was cut off has left is not needed: all is in the index still.
-    for (const number of [...segments.lengths.keys()]) await segments.remove(number);
+    await refuseUsedLog(segments, parts.logFolder);
     return await beginLog(parts, folders);
   }
   const [sealed, applied] = await index.getMany([CHECKPOINT_KEY, APPLIED_KEY]);
@@ -102,8 +107,23 @@ async function openFolders(parts: OpenLogParts, folders: OpenFolders): Promise<L
   if (await hasFrames(segments)) return await rebuild(parts, folders);
   if (parts.acceptsLoss !== true && !(await isEmpty(index)))
     throw new StoreDamage('The log is gone');
-  for (const number of [...segments.lengths.keys()]) await segments.remove(number);
   return await beginLog(parts, folders);
+}
+
+/** An interrupted upgrade leaves one frame at most. A longer log holds records that the index does not have. */
+async function refuseUsedLog(segments: SegmentFiles, folder: string): Promise<void> {
+  for (const [number, bytes] of segments.lengths) {
+    const reader = await segments.open(number);
+    const isUsed =
+      number === 1
+        ? (await reader?.findFrame(SEGMENT_HEADER + 1)) !== undefined
+        : bytes > SEGMENT_HEADER;
+    if (isUsed)
+      throw new KvError(
+        'KV_DATA_DIR_UNUSABLE',
+        `${folder}/ holds records, but the file FORMAT does not say "kv-data 2": write that line into it. An upgrade cannot be undone`,
+      );
+  }
 }
 
 async function hasFrames(segments: SegmentFiles): Promise<boolean> {
@@ -120,12 +140,13 @@ async function isEmpty(index: Storage): Promise<boolean> {
 /** A first segment, for a store that has no log. */
 async function beginLog(parts: OpenLogParts, folders: OpenFolders): Promise<LogStorage> {
   const { index, segments } = folders;
+  for (const number of [...segments.lengths.keys()]) await segments.remove(number);
   const isWhole = await isEmpty(index);
   const id = await createSegment({ files: segments.files, random: parts.env.random }, 1);
   const table = new SegmentTable();
   table.add(id, SEGMENT_HEADER);
   const end = { segment: id.number, position: SEGMENT_HEADER, number: 0 };
-  const storage = storageOf(parts, folders, { table, end });
+  const storage = await storageOf(parts, folders, { table, end });
   await storage.begin(isWhole);
   return storage;
 }
@@ -134,10 +155,9 @@ async function rebuild(parts: OpenLogParts, folders: OpenFolders): Promise<LogSt
   const { env, acceptsLoss } = parts;
   const rebuilt = await rebuildIndex({ ...folders, env, acceptsLoss });
   await settleFiles(folders.segments, rebuilt.table, acceptsLoss);
-  // Of a loss that was accepted its operator hears anyway.
-  const why =
-    acceptsLoss === true ? undefined : (parts.rebuilt ?? 'The index was missing, or not complete');
-  const storage = storageOf(parts, folders, { ...rebuilt, why });
+  if (acceptsLoss === true) return await goOnWithoutLost(parts, folders, rebuilt);
+  const why = parts.rebuilt ?? 'The index was missing or incomplete';
+  const storage = await storageOf(parts, folders, { ...rebuilt, why });
   await storage.checkpoint();
   return storage;
 }
@@ -159,43 +179,68 @@ async function recover(
   await replay.finish(end.number);
   await settleFiles(segments, table, parts.acceptsLoss);
   if (parts.acceptsLoss === true) return await goOnWithoutLost(parts, folders, { table, end });
-  const storage = storageOf(parts, folders, { table, end });
+  const storage = await storageOf(parts, folders, { table, end });
   if (end.number > checkpoint.number) await storage.checkpoint();
   return storage;
 }
 
-/** Small values whose place in the log is lost are in the index still: they are to be written to the log again, as those from before it. */
+/** Seals what is left of a damaged log and continues in a new segment. The collector then rewrites the older ones. */
 async function goOnWithoutLost(
   parts: OpenLogParts,
   folders: OpenFolders,
   { table, end }: { readonly table: SegmentTable; readonly end: LogEnd },
 ): Promise<LogStorage> {
   const { index, segments } = folders;
-  await index.write([{ type: 'del', key: WHOLE_KEY }], { sync: true });
-  if (end.segment !== NONE) {
-    const storage = storageOf(parts, folders, { table, end });
-    await storage.checkpoint();
-    return storage;
-  }
-  const numbers = [0, ...segments.lengths.keys(), ...table.all().map(({ number }) => number)];
-  const from = { files: segments.files, random: parts.env.random };
-  const id = await createSegment(from, Math.max(...numbers) + 1);
+  const highest = Math.max(await forgetLostValues(folders, table), table.all().at(-1)?.number ?? 0);
+  const id = await createSegment({ files: segments.files, random: parts.env.random }, highest + 1);
   table.add(id, SEGMENT_HEADER);
+  await index.write([{ type: 'put', key: GAP_KEY, value: sealU48(GAP_KEY, id.number) }], {
+    sync: true,
+  });
   const begun = { segment: id.number, position: SEGMENT_HEADER, number: end.number };
-  const storage = storageOf(parts, folders, { table, end: begun });
+  const storage = await storageOf(parts, folders, { table, end: begun });
+  // The index still has the small values of lost segments: the migration appends them again.
   await storage.begin(false);
   return storage;
 }
 
-function storageOf(
+/**
+ * Deletes the index entries of lost large values, which repair would take for good copies, and recounts the live bytes.
+ * Returns the highest segment number that the index names.
+ */
+async function forgetLostValues(
+  { index, segments }: OpenFolders,
+  table: SegmentTable,
+): Promise<number> {
+  const batch = new IndexBatch(index);
+  let highest = 0;
+  for (const { number } of table.all()) table.set(number, 'liveBytes', 0);
+  for (const range of RECORD_RANGES)
+    for await (const { key, value } of index.iterate(range)) {
+      const place = decodeIndexEntry(key, value)?.place;
+      if (place === undefined) continue;
+      highest = Math.max(highest, place.segment);
+      if (place.head === undefined || (await isWholeInLog(segments.files, key, place)))
+        table.count(place.segment, 'liveBytes', logBytesOf(key, place));
+      else batch.add({ type: 'del', key });
+      if (batch.isFull) await batch.write();
+    }
+  await batch.write();
+  return highest;
+}
+
+async function storageOf(
   { env, limits = LOG_LIMITS }: OpenLogParts,
   { index, segments }: OpenFolders,
   opened: { readonly table: SegmentTable; readonly end: LogEnd; readonly why?: string | undefined },
-): LogStorage {
+): Promise<LogStorage> {
   const { table, end, why: rebuilt } = opened;
   const { files } = segments;
-  const log = new RecordLog({ files, random: env.random, table, end, limits });
-  return new LogStorage({ env, index, files, table, log, limits, rebuilt });
+  await segments.keepKeyFiles(table.all().slice(0, -1));
+  const keyFiles = new KeyFiles({ files, limits, lengths: segments.keyFileLengths });
+  const log = new RecordLog({ files, keyFiles, random: env.random, table, end, limits });
+  const carried = await CarriedKeys.read(index);
+  return new LogStorage({ env, index, files, keyFiles, carried, table, log, limits, rebuilt });
 }
 
 /** Every segment that is needed must be there in its full length; the others go. @throws StoreDamage */
@@ -207,7 +252,8 @@ async function settleFiles(
   for (const { number, bytes } of table.all()) {
     const length = segments.lengths.get(number);
     if (acceptsLoss) {
-      if (length === undefined) table.drop(number);
+      if (length === undefined || length <= SEGMENT_HEADER) table.drop(number);
+      else table.set(number, 'bytes', length);
       continue;
     }
     if (length === undefined) throw new StoreDamage(`Segment ${number} of the log is missing`);
@@ -228,8 +274,8 @@ class Replay {
   }
 
   async apply(frame: Frame, reader: SegmentReader): Promise<void> {
-    const { segment, position, end } = frame;
-    this.#table.count(segment, 'bytes', end - position);
+    const { segment, end } = frame;
+    this.#table.set(segment, 'bytes', end);
     for (const entry of await reader.entriesOf(frame)) {
       const operation = applyOperation(this.#table, segment, entry);
       if (operation !== undefined) this.#batch.add(operation);

@@ -1,5 +1,6 @@
 import { readU32be, readU48be, writeU32be, writeU48be } from '../../../stdx/bytes.js';
-import { seal, unseal } from '../system-keys.js';
+import { StoreDamage } from '../../env/store-damage.js';
+import { seal, unseal, unsealU48 } from '../system-keys.js';
 import { SegmentTable } from './segment-table.js';
 
 /** What the log keeps in its index for itself; ranges of a store end before these keys. */
@@ -14,6 +15,16 @@ export const SEGMENTS_KEY = ownKey(0x73);
 
 /** There when every record of the store is in the log, so that its index can be made from that alone. */
 export const WHOLE_KEY = ownKey(0x77);
+
+/** A segment number before which frames were lost. While an older segment exists, a rebuild could revive what those frames removed. */
+export const GAP_KEY = ownKey(0x67);
+
+/** The segment number under `GAP_KEY`; 0 when the log has no gap. @throws StoreDamage */
+export function decodeGap(sealed: Uint8Array | undefined): number {
+  const number = sealed === undefined ? 0 : unsealU48(GAP_KEY, sealed);
+  if (number === undefined) throw new StoreDamage('The note of a gap in the log is damaged');
+  return number;
+}
 
 /** Whether the log keeps something for itself under this key. */
 export function isOwnKey(key: Uint8Array): boolean {

@@ -1,23 +1,29 @@
 import { equalBytes } from '../../../stdx/bytes.js';
 import { formatDuration } from '../../../stdx/duration.js';
-import { HINT_KEYS } from '../../core/hints/hint.js';
-import { DATA_KEYS } from '../../core/version/data-key.js';
 import { decodeRecordHead } from '../../core/version/record-codec.js';
 import type { NodeEnv } from '../../env/env.js';
 import type { BatchOperation, Storage } from '../../env/storage.js';
 import { StoreDamage } from '../../env/store-damage.js';
 import { entriesOfRecord } from '../indexes/record-indexes.js';
 import { applyOperation } from './apply-operation.js';
+import { CarriedKeys } from './carried-keys.js';
 import { frameEntries, logBytesOf, type Frame, type Origin } from './frame.js';
 import { decodeIndexEntry, headOf, type IndexEntry } from './index-entry.js';
 import { IndexBatch } from './index-batch.js';
 import { walkLog, type SegmentFiles } from './log-walk.js';
-import { decodeSegments, isOwnKey, SEGMENTS_KEY, WHOLE_KEY } from './own-keys.js';
+import {
+  decodeGap,
+  decodeSegments,
+  GAP_KEY,
+  isOwnKey,
+  SEGMENTS_KEY,
+  WHOLE_KEY,
+} from './own-keys.js';
 import type { LogEnd } from './record-log.js';
-import { isDataKey, isRecordKey, isSystemKey } from './record-keys.js';
+import { isDataKey, isRecordKey, isSystemKey, RECORD_RANGES } from './record-keys.js';
 import { SEGMENT_HEADER } from './segment.js';
-import type { SegmentReader } from './segment-reader.js';
-import { SegmentTable } from './segment-table.js';
+import { SegmentReader } from './segment-reader.js';
+import { SegmentTable, type Segment } from './segment-table.js';
 
 export interface RebuildParts {
   readonly env: Pick<NodeEnv, 'clock' | 'log'>;
@@ -33,8 +39,8 @@ export interface RebuiltIndex {
   readonly end: LogEnd;
 }
 
-/** How often the log says how far a rebuild is. */
-const TOLD_MS = 10_000;
+const PROGRESS_MS = 5_000;
+const REMOVALS_AT_ONCE = 256;
 
 /** The newest segment that holds something: its first frame has what is not carried on from the older ones. */
 interface Newest {
@@ -51,12 +57,7 @@ export async function rebuildIndex(parts: RebuildParts): Promise<RebuiltIndex> {
   const { segments } = parts;
   const newest = await findNewest(segments, parts.acceptsLoss);
   const rebuild = new Rebuild(parts, newest);
-  for (const { number, bytes } of newest.older.all()) {
-    const reader = await segments.open(number);
-    if (reader !== undefined) await rebuild.addSegment(reader, bytes);
-    else if (parts.acceptsLoss !== true)
-      throw new StoreDamage(`Segment ${number} of the log is missing`);
-  }
+  for (const sealed of newest.older.all()) await rebuild.addSegment(sealed);
   const { segment, number } = newest.first;
   const from = { segment, position: SEGMENT_HEADER, number: number - 1 };
   const end = await walkLog(segments, from, {
@@ -76,7 +77,11 @@ export async function findNewest(segments: SegmentFiles, acceptsLoss = false): P
     if (reader === undefined || first === undefined) continue;
     const older = acceptsLoss ? await allBefore(segments, number) : segmentsIn(first);
     older.drop(number);
-    for (const dropped of await droppedIn(reader)) older.drop(dropped);
+    const { dropped, isWhole, gapBefore } = await notesIn(reader);
+    for (const one of dropped) older.drop(one);
+    if (!acceptsLoss && !isWhole) throw new StoreDamage('Some records were not in the log yet');
+    if (!acceptsLoss && older.all().some((one) => one.number < gapBefore))
+      throw new StoreDamage(`The log has lost frames before segment ${gapBefore}`);
     return { first, older };
   }
   throw new StoreDamage('The log is empty');
@@ -93,28 +98,32 @@ async function allBefore(segments: SegmentFiles, newest: number): Promise<Segmen
 }
 
 function segmentsIn(first: Frame): SegmentTable {
-  let segments: SegmentTable | undefined;
-  let isWhole = false;
   for (const { operation } of frameEntries(first)) {
-    if (operation.kind !== 'put-raw') continue;
-    if (equalBytes(operation.key, SEGMENTS_KEY)) segments = decodeSegments(operation.value);
-    if (equalBytes(operation.key, WHOLE_KEY)) isWhole = true;
+    if (operation.kind !== 'put-raw' || !equalBytes(operation.key, SEGMENTS_KEY)) continue;
+    const segments = decodeSegments(operation.value);
+    if (segments !== undefined) return segments;
   }
-  if (segments === undefined) throw new StoreDamage('The log does not name its segments');
-  if (!isWhole) throw new StoreDamage('Some records were not in the log yet');
-  return segments;
+  throw new StoreDamage('The log does not name its segments');
 }
 
-/** The segments that were dropped since a segment was begun. */
-async function droppedIn(reader: SegmentReader): Promise<readonly number[]> {
+/** What the newest segment says about the log as a whole. */
+interface LogNotes {
+  readonly dropped: readonly number[];
+  readonly isWhole: boolean;
+  readonly gapBefore: number;
+}
+
+async function notesIn(reader: SegmentReader): Promise<LogNotes> {
   const dropped: number[] = [];
-  let frame = await reader.frameAt(SEGMENT_HEADER);
-  while (frame !== undefined) {
+  const carried = new CarriedKeys();
+  for await (const frame of reader.frames(0)) {
+    if (typeof frame === 'number') break;
     for (const { operation } of frameEntries(frame))
       if (operation.kind === 'drop') dropped.push(operation.segment);
-    frame = await reader.frameAt(frame.end);
+      else carried.apply(operation);
   }
-  return dropped;
+  const isWhole = carried.get(WHOLE_KEY) !== undefined;
+  return { dropped, isWhole, gapBefore: decodeGap(carried.get(GAP_KEY)) };
 }
 
 class Rebuild {
@@ -122,32 +131,32 @@ class Rebuild {
   readonly #newest: Newest;
   readonly #table = new SegmentTable();
   readonly #batch: IndexBatch;
-  readonly #startMs: number;
-  readonly #totalBytes: number;
-  #bytes = 0;
-  #toldMs: number;
+  readonly #progress: Progress;
+  readonly #removals: { readonly key: Uint8Array; readonly origin: Origin }[] = [];
 
   constructor(parts: RebuildParts, newest: Newest) {
     this.#parts = parts;
     this.#newest = newest;
     this.#batch = new IndexBatch(parts.index);
-    this.#startMs = this.#toldMs = parts.env.clock.monotonicMs();
     const newestBytes = parts.segments.lengthOf(newest.first.segment);
-    this.#totalBytes = newest.older.totals.bytes + newestBytes;
+    this.#progress = new Progress(
+      parts.env,
+      'step 1 of 2',
+      newest.older.totals.bytes + newestBytes,
+    );
   }
 
-  /** All frames of a segment that was complete. @throws StoreDamage */
-  async addSegment(reader: SegmentReader, bytes: number): Promise<void> {
-    for (let position = SEGMENT_HEADER; position < bytes;) {
-      let frame = await reader.frameAt(position);
-      if (frame === undefined && this.#parts.acceptsLoss === true) {
-        frame = await reader.findFrame(position);
-        if (frame === undefined) return;
-      }
-      if (frame === undefined)
-        throw new StoreDamage(`Segment ${reader.id.number} of the log is damaged at ${position}`);
-      await this.add(frame, reader);
-      position = frame.end;
+  /** Adds a sealed segment. Its header is not needed: the table has its seed. @throws StoreDamage */
+  async addSegment(sealed: Segment): Promise<void> {
+    const { segments, acceptsLoss = false } = this.#parts;
+    const { number, bytes } = sealed;
+    if (!segments.lengths.has(number))
+      throw new StoreDamage(`Segment ${number} of the log is missing`);
+    const reader = new SegmentReader(segments.files, sealed, { bytes, skipsBadBlocks: true });
+    for await (const frame of reader.frames(segments.keyFileLengths.get(number) ?? 0)) {
+      if (typeof frame !== 'number') await this.add(frame, reader);
+      else if (!acceptsLoss)
+        throw new StoreDamage(`Segment ${number} of the log is damaged at ${frame}`);
     }
   }
 
@@ -155,17 +164,17 @@ class Rebuild {
     const { segment, position, end } = frame;
     if (this.#table.get(segment) === undefined)
       this.#table.add({ number: segment, seed: frame.seed }, SEGMENT_HEADER);
-    this.#table.count(segment, 'bytes', end - position);
+    this.#table.set(segment, 'bytes', end);
     for (const entry of await reader.entriesOf(frame)) {
       const { operation } = entry;
       const operationOfIndex = applyOperation(this.#table, segment, entry);
-      if (operation.kind === 'carried') await this.#removeOlder(operation.key, operation.origin);
+      if (operation.kind === 'carried') this.#removals.push(operation);
       else if (operationOfIndex !== undefined && this.#isWanted(operationOfIndex.key, segment))
         this.#batch.add(operationOfIndex);
     }
     if (this.#batch.isFull) await this.#batch.write();
-    this.#bytes += end - position;
-    this.#tell();
+    if (this.#removals.length >= REMOVALS_AT_ONCE) await this.#applyRemovals();
+    this.#progress.add(end - position);
   }
 
   /** What the store knows of itself is whole in the newest segment; an older state of it must not come back. All else is made from the records. */
@@ -174,40 +183,63 @@ class Rebuild {
     return segment === this.#newest.first.segment && (isSystemKey(key) || isOwnKey(key));
   }
 
-  /** A removal whose first record is gone counts against copies from before it: the key may be back. */
-  async #removeOlder(key: Uint8Array, origin: Origin): Promise<void> {
+  /** A carried removal applies only to records before its origin: the key may have been written again. */
+  async #applyRemovals(): Promise<void> {
+    const removals = this.#removals.splice(0);
     await this.#batch.write();
-    const held = await this.#parts.index.get(key);
-    const place = held && decodeIndexEntry(key, held)?.place;
-    if (place !== undefined && isBefore(place, origin)) this.#batch.add({ type: 'del', key });
+    const held = await this.#parts.index.getMany(removals.map(({ key }) => key));
+    for (const [at, { key, origin }] of removals.entries()) {
+      const place = held[at] && decodeIndexEntry(key, held[at])?.place;
+      if (place !== undefined && isBefore(place, origin)) this.#batch.add({ type: 'del', key });
+    }
   }
 
-  /** Counts what is needed of each segment, and enters the records into the other indexes of the store. */
+  /** Counts the live bytes of each segment, and fills the expiry and tombstone indexes. */
   async finish(): Promise<SegmentTable> {
+    await this.#applyRemovals();
     await this.#batch.write();
-    for (const { number, liveBytes } of this.#table.all())
-      this.#table.count(number, 'liveBytes', -liveBytes);
-    for (const range of [DATA_KEYS, HINT_KEYS])
+    const progress = new Progress(this.#parts.env, 'step 2 of 2', this.#table.totals.liveBytes);
+    for (const { number } of this.#table.all()) this.#table.set(number, 'liveBytes', 0);
+    for (const range of RECORD_RANGES)
       for await (const { key, value } of this.#parts.index.iterate(range)) {
         const entry = decodeIndexEntry(key, value);
         if (entry === undefined) continue;
-        this.#table.count(entry.place.segment, 'liveBytes', logBytesOf(key, entry.place));
+        const bytes = logBytesOf(key, entry.place);
+        this.#table.count(entry.place.segment, 'liveBytes', bytes);
+        progress.add(bytes);
         if (isDataKey(key)) for (const one of entriesOfEntry(key, entry)) this.#batch.add(one);
         if (this.#batch.isFull) await this.#batch.write();
       }
     await this.#batch.write();
     return this.#table;
   }
+}
 
-  #tell(): void {
-    const { clock, log } = this.#parts.env;
-    const nowMs = clock.monotonicMs();
-    if (nowMs - this.#toldMs < TOLD_MS) return;
-    this.#toldMs = nowMs;
-    const share = this.#bytes / Math.max(1, this.#totalBytes);
-    const leftMs = ((nowMs - this.#startMs) * (1 - share)) / share;
+/** Logs how far a step of the rebuild is, with an estimate of the time left. */
+class Progress {
+  readonly #env: RebuildParts['env'];
+  readonly #step: string;
+  readonly #totalBytes: number;
+  readonly #startMs: number;
+  #loggedMs: number;
+  #bytes = 0;
+
+  constructor(env: RebuildParts['env'], step: string, totalBytes: number) {
+    this.#env = env;
+    this.#step = step;
+    this.#totalBytes = totalBytes;
+    this.#startMs = this.#loggedMs = env.clock.monotonicMs();
+  }
+
+  add(bytes: number): void {
+    this.#bytes += bytes;
+    const nowMs = this.#env.clock.monotonicMs();
+    if (nowMs - this.#loggedMs < PROGRESS_MS) return;
+    this.#loggedMs = nowMs;
+    const share = this.#bytes / Math.max(this.#bytes, this.#totalBytes);
+    const left = formatDuration(((nowMs - this.#startMs) * (1 - share)) / share);
     const percent = Math.floor(share * 100);
-    log.info(`the index is built from the log: ${percent} %, ${formatDuration(leftMs)} left`);
+    this.#env.log.info(`rebuilding the index, ${this.#step}: ${percent} %, ${left} left`);
   }
 }
 

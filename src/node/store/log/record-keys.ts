@@ -1,8 +1,11 @@
 import { readU32be } from '../../../stdx/bytes.js';
 import { crc32c } from '../../../stdx/crc32c.js';
 import { HINT_KEYS } from '../../core/hints/hint.js';
-import { DATA_PREFIX } from '../../core/version/data-key.js';
+import { DATA_KEYS, DATA_PREFIX } from '../../core/version/data-key.js';
 import { SYSTEM_KEYS } from '../system-keys.js';
+
+/** The keys whose values are in the log. */
+export const RECORD_RANGES = [HINT_KEYS, DATA_KEYS] as const;
 
 const HINT_PREFIX = HINT_KEYS.gte[0];
 const SYSTEM_PREFIX = SYSTEM_KEYS.gte[0];

@@ -2,8 +2,9 @@ import { asError } from '../../../stdx/as-error.js';
 import { assert } from '../../../stdx/assert.js';
 import type { NodeEnv } from '../../env/env.js';
 import type { LogFolder } from '../../env/storage.js';
-import type { FrameOperation } from './frame.js';
+import { headOfFrame, type FrameOperation } from './frame.js';
 import { FrameWriter, type Placed } from './frame-writer.js';
+import type { KeyFiles } from './key-files.js';
 import type { LogLimits } from './log-limits.js';
 import { decodeSegmentHeader, encodeSegmentHeader, SALT_BYTES, SEGMENT_HEADER } from './segment.js';
 import { segmentName, type SegmentId } from './segment.js';
@@ -25,6 +26,7 @@ export interface LogEnd {
 
 export interface RecordLogParts {
   readonly files: LogFolder;
+  readonly keyFiles: KeyFiles;
   readonly random: NodeEnv['random'];
   readonly table: SegmentTable;
   readonly end: LogEnd;
@@ -51,7 +53,9 @@ export class RecordLog {
   #number: number;
   /** The segment that comes next, once its file is durable. */
   #next: SegmentId | undefined;
-  #isMaking = false;
+  /** Settles when `#next` is set, or the log has failed. */
+  #making: Promise<void> | undefined;
+  #isSealWanted = false;
   #failed: Error | undefined;
   #writtenBytes = 0;
   /** Length of the last first frame that was written. */
@@ -75,20 +79,30 @@ export class RecordLog {
 
   /** Whether the next frame begins a new segment. */
   get isTurning(): boolean {
-    return this.#next !== undefined && this.#active.bytes >= this.#mostBytes();
+    if (this.#next === undefined) return false;
+    return this.#isSealWanted || this.#active.bytes >= this.#mostBytes();
+  }
+
+  /** Makes the next frame begin a new segment, however short the active one is. */
+  async sealEarly(): Promise<void> {
+    this.#isSealWanted = true;
+    this.#makeNext();
+    await this.#making;
   }
 
   /** Begins the next segment; the next frame is to hold what must not be lost with the older ones. */
   turn(): void {
     if (this.#next === undefined) return;
+    this.#parts.keyFiles.seal(this.#active.number);
     this.#active = this.#parts.table.add(this.#next, SEGMENT_HEADER);
-    this.#next = undefined;
+    this.#next = this.#making = undefined;
+    this.#isSealWanted = false;
   }
 
   /** Appends a frame: durable when it resolves. @throws KvError KV_STORE_FAILED; nothing may be appended after that */
   async append(operations: readonly FrameOperation[], placed: Placed): Promise<void> {
     if (this.#failed !== undefined) throw this.#failed;
-    const { files, table } = this.#parts;
+    const { files, keyFiles, table } = this.#parts;
     const active = this.#active;
     const frame = this.#writer.write(
       {
@@ -101,7 +115,11 @@ export class RecordLog {
       operations,
       placed,
     );
-    if (active.bytes === SEGMENT_HEADER) this.#firstBytes = frame.length;
+    if (active.bytes === SEGMENT_HEADER) {
+      this.#firstBytes = frame.length;
+      keyFiles.begin(this.#mostBytes());
+    }
+    keyFiles.add(headOfFrame(frame));
     await files.write(segmentName(active.number), active.bytes, frame);
     table.count(active.number, 'bytes', frame.length);
     this.#number += 1;
@@ -118,12 +136,9 @@ export class RecordLog {
 
   /** Until it is there the active one grows. */
   #makeNext(): void {
-    if (this.#next !== undefined || this.#isMaking) return;
-    this.#isMaking = true;
-    createSegment(this.#parts, this.#active.number + 1).then(
+    this.#making ??= createSegment(this.#parts, this.#active.number + 1).then(
       (id) => {
         this.#next = id;
-        this.#isMaking = false;
       },
       (error: unknown) => {
         // The next frame fails by it: a full disk must not end in a segment that grows for ever.

@@ -1,33 +1,64 @@
 import type { LogFolder } from '../../env/storage.js';
+import { StoreDamage } from '../../env/store-damage.js';
 import { decodeFrame, FRAME_HEADER, FRAME_MAGIC, frameEntries, readFrameHeader } from './frame.js';
 import type { Frame, FrameEntry } from './frame.js';
-import { segmentName, type SegmentId } from './segment.js';
+import { keyFileName, SEGMENT_HEADER, segmentName, type SegmentId } from './segment.js';
 
-/** Bytes that are read at once. */
+/** Bytes of one read. */
 const WINDOW_BYTES = 256 * 1024;
+const BLOCK_BYTES = 4096;
 
-/** Reads the frames of one segment in their order, in few large reads. */
+type Files = Pick<LogFolder, 'read'>;
+
+export interface ReadOptions {
+  /** Length of the file. */
+  readonly bytes: number;
+  /** Reads a bad block as zeros, which fail their checksum. Never for the end of the log: it would pass for a torn write. */
+  readonly skipsBadBlocks: boolean;
+}
+
+/** Reads the frames of one segment in order, with few large reads. */
 export class SegmentReader {
   readonly id: SegmentId;
-  readonly #files: Pick<LogFolder, 'read'>;
-  #window: Uint8Array = new Uint8Array(0);
-  #windowAt = 0;
+  readonly #files: Files;
+  readonly #length: number;
+  readonly #file: BufferedFile;
 
-  constructor(files: Pick<LogFolder, 'read'>, id: SegmentId) {
-    this.#files = files;
+  constructor(files: Files, id: SegmentId, options: ReadOptions) {
     this.id = id;
+    this.#files = files;
+    this.#length = options.bytes;
+    this.#file = new BufferedFile(files, segmentName(id.number), options);
   }
 
-  /** The frame at a position, without its body, or undefined when none is there whole. @throws StoreDamage when it cannot be read */
+  /** The frame at a position, without its body; undefined when no valid one is there. @throws StoreDamage on a bad block */
   async frameAt(position: number): Promise<Frame | undefined> {
-    const header = readFrameHeader(await this.bytes(position, FRAME_HEADER));
-    if (header === undefined) return undefined;
-    const { number: segment, seed } = this.id;
-    const whole = await this.bytes(position, FRAME_HEADER + header.directoryBytes);
-    return decodeFrame(whole, { segment, seed, position });
+    return await this.#decode(this.#file, position, position);
   }
 
-  /** The entries of a frame, with the small values. One that has rotten is given as it is: it is met as a corrupt copy. */
+  /** The frames of a sealed segment, from its key file as far as that is valid. A number is the position of a damaged frame. */
+  async *frames(keyFileBytes: number): AsyncGenerator<Frame | number, void, undefined> {
+    const options = { bytes: keyFileBytes, skipsBadBlocks: true };
+    const keys = new BufferedFile(this.#files, keyFileName(this.id.number), options);
+    let position = SEGMENT_HEADER;
+    for (let at = 0; at < keyFileBytes;) {
+      const frame = await this.#decode(keys, at, position);
+      if (frame === undefined || frame.end > this.#length) break;
+      yield frame;
+      at += FRAME_HEADER + frame.directory.length;
+      position = frame.end;
+    }
+    while (position < this.#length) {
+      const next = await this.frameAt(position);
+      if (next === undefined) yield position;
+      const frame = next ?? (await this.findFrame(position));
+      if (frame === undefined) return;
+      yield frame;
+      position = frame.end;
+    }
+  }
+
+  /** The entries of a frame, with their small values. A corrupt value is returned as it is; its reader finds out. */
   async entriesOf(frame: Frame): Promise<readonly FrameEntry[]> {
     const entries: FrameEntry[] = [];
     for (const entry of frameEntries(frame)) {
@@ -42,34 +73,72 @@ export class SegmentReader {
     return entries;
   }
 
-  /** Up to `length` bytes from a position on: fewer at the end of the file. The view is good as long as nobody changes it. */
-  async bytes(position: number, length: number): Promise<Uint8Array> {
-    const at = position - this.#windowAt;
-    if (at >= 0 && at + length <= this.#window.length)
-      return this.#window.subarray(at, at + length);
-    const name = segmentName(this.id.number);
-    this.#window = await this.#files.read(name, position, Math.max(length, WINDOW_BYTES));
-    this.#windowAt = position;
-    return this.#window.subarray(0, length);
+  /** Up to `length` bytes from a position; fewer at the end of the file. The caller must not change them. */
+  bytes(position: number, length: number): Promise<Uint8Array> {
+    return this.#file.bytes(position, length);
   }
 
-  /** The first whole frame that begins at a position or behind it. */
+  /** The first valid frame at or after a position. */
   async findFrame(from: number): Promise<Frame | undefined> {
     for (let position = from; ;) {
       const bytes = await this.bytes(position, WINDOW_BYTES);
       if (bytes.length < FRAME_HEADER) return undefined;
       for (let at = indexOfMagic(bytes, 0); at >= 0; at = indexOfMagic(bytes, at + 1)) {
-        const frame = await this.#checked(position + at);
+        const frame = await this.frameAt(position + at);
         if (frame !== undefined) return frame;
       }
-      // The last bytes may be the beginning of what is looked for.
+      // The last bytes may be the start of the magic.
       position += bytes.length - FRAME_MAGIC.length + 1;
     }
   }
 
-  /** As `frameAt`, with a window of its own: the search goes on in this one. */
-  async #checked(position: number): Promise<Frame | undefined> {
-    return await new SegmentReader(this.#files, this.id).frameAt(position);
+  /** Decodes the frame that belongs at `position` of the segment from offset `at` of a file. */
+  async #decode(file: BufferedFile, at: number, position: number): Promise<Frame | undefined> {
+    const header = readFrameHeader(await file.bytes(at, FRAME_HEADER));
+    // The length is not verified yet: it may be damaged, or part of a user's value.
+    if (header === undefined || position + header.directoryBytes > this.#length) return undefined;
+    const head = await file.bytes(at, FRAME_HEADER + header.directoryBytes);
+    return decodeFrame(head, { segment: this.id.number, seed: this.id.seed, position });
+  }
+}
+
+class BufferedFile {
+  readonly #files: Files;
+  readonly #name: string;
+  readonly #options: ReadOptions;
+  #window: Uint8Array = new Uint8Array(0);
+  #windowAt = 0;
+
+  constructor(files: Files, name: string, options: ReadOptions) {
+    this.#files = files;
+    this.#name = name;
+    this.#options = options;
+  }
+
+  async bytes(position: number, length: number): Promise<Uint8Array> {
+    const at = position - this.#windowAt;
+    if (at >= 0 && at + length <= this.#window.length)
+      return this.#window.subarray(at, at + length);
+    const left = Math.max(0, this.#options.bytes - position);
+    this.#window = await this.#read(position, Math.min(left, Math.max(length, WINDOW_BYTES)));
+    this.#windowAt = position;
+    return this.#window.subarray(0, length);
+  }
+
+  async #read(position: number, length: number): Promise<Uint8Array> {
+    try {
+      return await this.#files.read(this.#name, position, length);
+    } catch (error) {
+      if (!(error instanceof StoreDamage) || !this.#options.skipsBadBlocks) throw error;
+    }
+    const bytes = new Uint8Array(length);
+    if ((position % BLOCK_BYTES) + length <= BLOCK_BYTES) return bytes;
+    for (let at = 0; at < length;) {
+      const blockBytes = Math.min(length - at, BLOCK_BYTES - ((position + at) % BLOCK_BYTES));
+      bytes.set(await this.#read(position + at, blockBytes), at);
+      at += blockBytes;
+    }
+    return bytes;
   }
 }
 

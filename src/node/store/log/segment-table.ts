@@ -72,6 +72,10 @@ export class SegmentTable {
     this.#totals[name] += difference;
   }
 
+  set(number: number, name: SegmentCount, value: number): void {
+    this.count(number, name, value - (this.#segments.get(number)?.[name] ?? 0));
+  }
+
   /** A copy is not needed any more. */
   release({ segment, bytes }: Replaced): void {
     this.count(segment, 'liveBytes', -bytes);

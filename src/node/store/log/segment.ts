@@ -16,16 +16,12 @@ export interface SegmentId {
   readonly seed: number;
 }
 
-const NAME = /^(\d+)\.seg$/;
-
 export function segmentName(number: number): string {
   return `${number}.seg`;
 }
 
-/** The number of a segment file, or undefined for another file. */
-export function numberOfSegment(name: string): number | undefined {
-  const [, number] = NAME.exec(name) ?? [];
-  return number === undefined ? undefined : Number(number);
+export function keyFileName(number: number): string {
+  return `${number}.keys`;
 }
 
 /** The first bytes of a new segment. */

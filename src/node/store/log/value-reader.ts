@@ -1,7 +1,7 @@
 import type { HeadEntry, LogFolder, StorageEntry, ValueHead } from '../../env/storage.js';
 import { StoreDamage } from '../../env/store-damage.js';
 import { decodeIndexEntry, isPlainValue, type IndexEntry, type Place } from './index-entry.js';
-import { isRecordKey } from './record-keys.js';
+import { isRecordKey, isWholeValue } from './record-keys.js';
 import { segmentName } from './segment.js';
 
 /** Values that are read from the log at once: syncs and reads share the threads of the process. */
@@ -67,24 +67,37 @@ export class ValueReader {
 
   /** A segment that was collected meanwhile has left its copies elsewhere: the index is asked again, once. */
   async #read({ key, place }: FarValue): Promise<Uint8Array | undefined> {
-    const value = await this.#readAt(place);
+    const { files } = this.#parts;
+    const value = await readAt(files, place);
     if (value !== UNREADABLE) return value;
     const held = await this.#parts.current(key);
     const entry = held && entryOf(key, held);
     if (entry === undefined || entry instanceof Uint8Array) return entry;
     if (entry.value !== undefined) return entry.value;
-    return entry.place.segment === place.segment ? UNREADABLE : await this.#readAt(entry.place);
+    return entry.place.segment === place.segment ? UNREADABLE : await readAt(files, entry.place);
   }
+}
 
-  async #readAt({ segment, position, length }: Place): Promise<Uint8Array> {
-    try {
-      const value = await this.#parts.files.read(segmentName(segment), position, length);
-      return value.length === length ? value : UNREADABLE;
-    } catch (error) {
-      if (error instanceof StoreDamage) return UNREADABLE;
-      throw error;
-    }
+async function readAt(
+  files: ValueReaderParts['files'],
+  { segment, position, length }: Place,
+): Promise<Uint8Array> {
+  try {
+    const value = await files.read(segmentName(segment), position, length);
+    return value.length === length ? value : UNREADABLE;
+  } catch (error) {
+    if (error instanceof StoreDamage) return UNREADABLE;
+    throw error;
   }
+}
+
+/** Whether the log holds a value of this key at the place, with a valid checksum. */
+export async function isWholeInLog(
+  files: ValueReaderParts['files'],
+  key: Uint8Array,
+  place: Place,
+): Promise<boolean> {
+  return isWholeValue(key, await readAt(files, place), place.length);
 }
 
 const UNREADABLE = new Uint8Array(0);

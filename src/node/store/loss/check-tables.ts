@@ -21,26 +21,19 @@ export class TableDamage extends StoreDamage {
 }
 
 /**
- * Refuses a store whose tables are damaged before LevelDB reads them: a damaged block may end the process, at each start again. Tables are checked unless
- * the last run has closed the store; only for some seconds, and the check after the next such end goes on where this one has stopped.
+ * Verifies the tables before LevelDB reads them, because a damaged block can abort the process. The check has a time limit; the
+ * next start continues where it stopped.
  * @throws TableDamage
  */
-export async function checkLastRun({ env, folder }: Checked): Promise<void> {
+export async function checkBeforeOpen({ env, folder }: Checked): Promise<void> {
   const { disk, clock, log } = env;
   const { state, detail } = await readRun(disk);
   if (state === 'damaged') throw new TableDamage(detail, false);
-  let last = detail;
-  if (state !== 'closed') {
-    const untilMs = clock.monotonicMs() + STORE_LIMITS.tableCheckAtStartMs;
-    const check = await checkTables({ env, folder }, { after: detail, untilMs });
-    if (check.damage !== undefined) throw check.damage;
-    last = check.last;
-    if (last !== '')
-      log.info('the last run did not close the store, and a part of its tables was checked', {
-        last,
-      });
-  }
-  await noteRun(disk, { state: 'open', detail: last });
+  const untilMs = clock.monotonicMs() + STORE_LIMITS.tableCheckAtStartMs;
+  const { damage, last } = await checkTables({ env, folder }, { after: detail, untilMs });
+  if (damage !== undefined) throw damage;
+  if (last !== '') log.info('the rest of the index is checked in the background', { last });
+  if (last !== detail) await noteRun(disk, { state: 'checked', detail: last });
 }
 
 /** Checks all tables, however long it takes, so that the store is not opened as it is when one cannot be read. */

@@ -1,30 +1,22 @@
 import { utf8Decode, utf8Encode } from '../../../stdx/bytes.js';
 import type { Disk } from '../../env/storage.js';
 
-/** What the directory says of the last run with its store. */
+/** What one run of a node leaves for the next about the tables of its index. */
 export interface RunNote {
-  /** `open`: the store is open, or the process ended without closing it. `damaged`: the run has found damage in a file of the store. */
-  readonly state: 'closed' | 'open' | 'damaged';
-  /** Of a damaged store what was found; else the last table that a start has checked, for the next check to go on behind it. */
+  readonly state: 'checked' | 'damaged';
+  /** The damage that was found; or the table after which the next check continues, empty for the first. */
   readonly detail: string;
 }
 
-/** Beside the shards: a damaged one must not be opened to learn that. */
+/** Outside the shard, because a damaged shard must not be opened. */
 const RUN_FILE = 'run';
 
-/** A directory without a note is new, or from a release that wrote none: how its last run ended is not known. */
+/** With a missing or garbled note, the check starts at the first table. */
 export async function readRun(disk: Pick<Disk, 'readFile'>): Promise<RunNote> {
   const file = await disk.readFile(RUN_FILE);
   const text = file === undefined ? '' : utf8Decode(file);
-  const [, state, detail = ''] = /^(closed|damaged) ?(.*)\n$/.exec(text) ?? [];
-  if (state === 'closed' || state === 'damaged') return { state, detail };
-  return { state: 'open', detail: /^open (.*)\n$/.exec(text)?.[1] ?? '' };
-}
-
-/** The store is closed: the next start need not check it, unless this run has found damage. Durable when it resolves. */
-export async function noteClosed(disk: Pick<Disk, 'readFile' | 'replaceFile'>): Promise<void> {
-  const { state, detail } = await readRun(disk);
-  if (state === 'open') await noteRun(disk, { state: 'closed', detail });
+  const [, state, detail = ''] = /^(checked|damaged) ?(.*)\n$/s.exec(text) ?? [];
+  return { state: state === 'damaged' ? state : 'checked', detail };
 }
 
 /** Durable when it resolves. */

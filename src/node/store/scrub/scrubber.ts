@@ -70,6 +70,11 @@ export class Scrubber {
     await this.#running;
   }
 
+  /** Reads a record ahead of the walk, and heals it if it is corrupt. */
+  suspect(copy: DataKey): void {
+    if (this.#owed.size < STORE_LIMITS.scrubOwed) this.#owed.set(keyName(copy), copy);
+  }
+
   view(): ScrubView {
     const { beganAtMs, endedAtMs, endedRecords } = this.#place;
     return {

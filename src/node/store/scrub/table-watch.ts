@@ -2,16 +2,13 @@ import { KvError } from '../../core/errors.js';
 import { STORE_LIMITS } from '../../core/store-limits.js';
 import type { NodeEnv } from '../../env/env.js';
 import { pause } from '../../env/pause.js';
-import type { TableCheck } from '../../env/storage.js';
-import type { EventSink } from '../../services.js';
 import { damageText } from '../loss/check-tables.js';
-import { noteRun } from '../loss/run-note.js';
 import { Pace } from '../pace.js';
 
 export interface TableWatchParts {
   readonly env: Pick<NodeEnv, 'clock' | 'disk' | 'log' | 'metrics'>;
   readonly folder: string;
-  readonly events: EventSink;
+  readonly onDamage: (detail: string) => void;
   /** Whether the store can be made again from its log: then a start does that for the least damage. */
   readonly isRestorable: () => boolean;
 }
@@ -41,11 +38,6 @@ export class TableWatch {
       },
       () => this.#damaged.size,
     );
-  }
-
-  /** Files that were found damaged since the start. */
-  get damaged(): number {
-    return this.#damaged.size;
   }
 
   /** Checks from now on, until it is stopped. */
@@ -87,24 +79,11 @@ export class TableWatch {
       });
       if (table === undefined) return;
       // Else changed values are found by the scrub, and healed.
-      if (!table.isReadable || (table.damage !== undefined && this.#parts.isRestorable()))
-        await this.#tell(table);
+      if (!table.isReadable || (table.damage !== undefined && this.#parts.isRestorable())) {
+        this.#damaged.add(table.name);
+        this.#parts.onDamage(damageText(folder, table));
+      }
     }
     await tables.return?.();
-  }
-
-  /** It is told once; the next start does not open the store as it is, also if the damaged file has been replaced by then: what was in it is lost. */
-  async #tell(table: TableCheck): Promise<void> {
-    const { env, folder, events } = this.#parts;
-    if (this.#damaged.has(table.name)) return;
-    const what = damageText(folder, table);
-    await noteRun(env.disk, { state: 'damaged', detail: what });
-    if (this.#damaged.size === 0)
-      events.emit({
-        kind: 'store',
-        severity: 'bad',
-        message: `${what}: check the disk, then start this node again: it makes its index anew from its log, or says what is lost`,
-      });
-    this.#damaged.add(table.name);
   }
 }

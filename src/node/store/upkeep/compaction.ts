@@ -12,7 +12,7 @@ export interface CompactionParts {
 }
 
 /**
- * Has the tables of a scope written anew, part by part, and rests after each for as long as it took: what was replaced and deleted goes,
+ * Collects the garbage of the log, then compacts the tables of a scope part by part, and rests after each for as long as it took: what was replaced and deleted goes,
  * and space comes back. Stopped between two parts, what was done stays done. @throws KvError KV_STORE_FAILED
  */
 export async function compact(
@@ -27,7 +27,9 @@ export async function compact(
     parts.length,
     parts.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0),
   );
-  job.note({ beforeBytes: tableBytes(await engine.figures()) });
+  job.note({ beforeBytes: await storeBytes(engine) });
+  // Segments mix all tokens, so a compaction of one range leaves the log alone.
+  if (scope.range === undefined) await engine.logUpkeep()?.reclaim(job.signal);
   for (const part of parts) {
     if (job.signal.aborted) break;
     const startMs = clock.monotonicMs();
@@ -36,7 +38,7 @@ export async function compact(
     const restMs = (clock.monotonicMs() - startMs) * STORE_LIMITS.compactRestsPerWork;
     if (part !== parts.at(-1)) await pause(clock, restMs, job.signal);
   }
-  job.note({ afterBytes: tableBytes(await engine.figures()) });
+  job.note({ afterBytes: await storeBytes(engine) });
 }
 
 /** Has what is only in memory, and in the log, written to tables. @throws KvError KV_STORE_FAILED */
@@ -46,6 +48,10 @@ export async function flush(engine: StoreEngine, job: JobProgress): Promise<void
   await engine.flush();
   job.step(0);
   job.note({ afterBytes: tableBytes(await engine.figures()) });
+}
+
+async function storeBytes(engine: StoreEngine): Promise<number> {
+  return tableBytes(await engine.figures()) + (engine.logFigures()?.bytes ?? 0);
 }
 
 /** Bytes of all tables. */

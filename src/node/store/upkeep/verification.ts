@@ -11,7 +11,7 @@ import type { JobProgress } from './storage-job.js';
 export type VerifiedGrid = Pick<HashGrid, 'verify' | 'recompute'>;
 
 export interface VerificationParts {
-  readonly engine: Pick<StoreEngine, 'approximateSize'>;
+  readonly engine: Pick<StoreEngine, 'approximateSize' | 'logUpkeep'>;
   readonly grid: VerifiedGrid;
   /** Throws when it is not to go on. */
   readonly checkpoint: () => void;
@@ -23,8 +23,8 @@ const PARTS = 128;
 const NAMED = 20;
 
 /**
- * Computes the hashes of a scope from its records and compares them with the grid, part by part; what differs is computed again by the
- * grid afterwards, so that a repair does not rest on it. The grid rests for as long as it works. @throws KvError
+ * Computes the hashes of a scope from its records and compares them with the grid, part by part; a difference stops the store
+ * for a rebuild of its index, or is recomputed where no rebuild is possible. The grid rests for as long as it works. @throws KvError
  */
 export async function verify(
   { engine, grid, checkpoint }: VerificationParts,
@@ -48,7 +48,6 @@ export async function verify(
     if (job.signal.aborted) break;
     checkpoint();
     const found = await grid.verify({ namespace, runs });
-    grid.recompute(found.differingPages);
     verdict = {
       pages: verdict.pages + found.pages,
       differing: verdict.differing + found.differingCount,
@@ -58,6 +57,13 @@ export async function verify(
     };
     job.note({ verdict });
     job.step(sizeBytes);
+    const upkeep = engine.logUpkeep();
+    if (found.differingCount > 0 && upkeep?.isRebuildable() === true) {
+      // Recomputing the grid from an index that hides records would make their loss permanent.
+      upkeep.reportIndexDamage('The index does not match the hash grid');
+      return;
+    }
+    grid.recompute(found.differingPages);
   }
 }
 

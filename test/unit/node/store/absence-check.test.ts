@@ -1,66 +1,94 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { slotOf } from '../../../../src/node/core/ring/token.js';
+import { SlotReader } from '../../../../src/node/repair/slot-reader.js';
 import { AbsenceCheck } from '../../../../src/node/store/absence-check.js';
 import { SHARD_FOLDER } from '../../../../src/node/store/store.js';
 import { GridUnderTest } from './grid/grid-harness.js';
 import { coordinates, dataKeyOf } from './store-harness.js';
-import { encodeDataKey } from '../../../../src/node/core/version/data-key.js';
-import type { KeyRange } from '../../../../src/node/env/storage.js';
-import { utf8Encode } from '../../../../src/stdx/bytes.js';
 
-describe('a key that the storage does not show', () => {
+describe('a key that the index does not show', () => {
   let under: GridUnderTest;
-  let damage: Uint8Array[];
 
   beforeEach(async () => {
     under = await GridUnderTest.open();
-    damage = [];
     const { clock, store, grid } = under;
-    const onDamage = (dataKey: Uint8Array): number => damage.push(dataKey);
-    store.checkAbsences(new AbsenceCheck({ clock, store, grid, onDamage }));
-    for (const key of ['a', 'b', 'c']) await under.apply({ key, ms: 5 });
+    const onDamage = store.reportIndexDamage.bind(store);
+    store.checkAbsences(new AbsenceCheck({ clock, grid, onDamage }));
+    for (const key of ['{t}a', '{t}b']) await under.apply({ key, ms: 5 });
   });
   afterEach(async () => {
     await under.grid.stop();
     await under.store.close();
   });
 
-  /** As a damaged table does it. */
+  /** As a damaged table does it: without an error. */
   function hide(key: string): void {
     under.disk.damage(SHARD_FOLDER, dataKeyOf(key), () => undefined);
   }
 
-  it('is absent when its slot has all that the hash grid counts', async () => {
-    expect(await under.textOf('never')).toBe('(missing)');
-    expect(damage).toEqual([]);
-  });
-
-  it('is met as a corrupt copy when it is hidden, and so is every absence after that', async () => {
-    hide('b');
-    expect(await under.textOf('b')).toBe('(corrupt)');
-    expect(await under.textOf('never')).toBe('(corrupt)');
-    expect(await under.textOf('a')).not.toBe('(corrupt)');
-    expect(damage).toEqual([dataKeyOf('b')]);
-  });
-
-  it('has its slot looked at once a minute', async () => {
-    const { store, clock, grid } = under;
-    let looks = 0;
-    const counted = {
-      atRest: store.atRest.bind(store),
-      scanHeads: (range: KeyRange) => {
-        looks += 1;
-        return store.scanHeads(range);
-      },
+  /** Reads a key again and again while its slot is written. */
+  async function readDuringWrites(key: string): Promise<Set<string>> {
+    const answers = new Set<string>();
+    const write = async (): Promise<void> => {
+      for (let ms = 10; ms < 200; ms++) await under.apply({ key: '{t}a', ms });
     };
-    const onDamage = (dataKey: Uint8Array): number => damage.push(dataKey);
-    const check = new AbsenceCheck({ clock, store: counted, grid, onDamage });
-    const beside = encodeDataKey({ ...coordinates('a'), key: utf8Encode('beside') });
-    const isHidden = (): Promise<boolean> =>
-      new Promise((resolve) => {
-        check.check(beside, resolve);
-      });
-    expect([await isHidden(), await isHidden(), looks]).toEqual([false, false, 1]);
-    await under.scheduler.advance(61_000);
-    expect([await isHidden(), looks]).toEqual([false, 2]);
+    const read = async (): Promise<void> => {
+      for (let i = 0; i < 50; i++) answers.add(await under.textOf(key));
+    };
+    await Promise.all([write(), read()]);
+    return answers;
+  }
+
+  it('is missing if it was never written, also while its slot changes', async () => {
+    expect(await readDuringWrites('{t}never')).toEqual(new Set(['(missing)']));
+  });
+
+  it('is not missing if it is hidden, also while its slot changes', async () => {
+    hide('{t}b');
+    expect(await readDuringWrites('{t}b')).toEqual(new Set(['(failed)']));
+  });
+
+  it('is not missing if it was hidden just after a check of its slot', async () => {
+    expect(await under.textOf('{t}never')).toBe('(missing)');
+    hide('{t}b');
+    expect(await under.textOf('{t}b')).toBe('(failed)');
+  });
+
+  it('is not missing if a corrupt record keeps its slot from being checked', async () => {
+    hide('{t}b');
+    under.disk.damage(SHARD_FOLDER, dataKeyOf('{t}a'), (value) => value.fill(0, 4));
+    expect(await under.textOf('{t}b')).toBe('(corrupt)');
+  });
+
+  it('is not missing if many hidden keys are read at once', async () => {
+    const keys = Array.from({ length: 600 }, (_, i) => `k${i}`);
+    await Promise.all(keys.map((key) => under.apply({ key, ms: 5 })));
+    keys.forEach(hide);
+    const answers = await Promise.all(keys.map((key) => under.textOf(key)));
+    expect(new Set(answers)).toEqual(new Set(['(failed)']));
+  });
+
+  it.each(['list', 'sums'] as const)(
+    'fails the %s of its slot for a repair if it is hidden',
+    async (kind) => {
+      const { clock, store } = under;
+      const reader = new SlotReader({ clock, store, ownId: 'n1', heal: () => undefined });
+      const { namespace, token } = coordinates('{t}b');
+      const slot = slotOf(token);
+      const question = { slot, after: undefined, parts: [], slots: [slot], seed: { hi: 1, lo: 2 } };
+      await reader[kind](namespace, question);
+      hide('{t}b');
+      await expect(reader[kind](namespace, question)).rejects.toThrow('The index hides records');
+    },
+  );
+
+  it('has a large slot checked again after 1 ms for each record', async () => {
+    await Promise.all(Array.from({ length: 98 }, (_, i) => under.apply({ key: `{t}${i}`, ms: 5 })));
+    expect(await under.textOf('{t}never')).toBe('(missing)');
+    hide('{t}b');
+    await under.scheduler.advance(99);
+    expect(await under.textOf('{t}never')).toBe('(missing)');
+    await under.scheduler.advance(2);
+    expect(await under.textOf('{t}never')).toBe('(failed)');
   });
 });

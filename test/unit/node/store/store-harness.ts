@@ -19,7 +19,7 @@ import { LogRecorder, MetricsRecorder } from '../../../../src/sim/recorders.js';
 import { Scheduler } from '../../../../src/sim/scheduler.js';
 import { SeededRandom } from '../../../../src/sim/seeded-random.js';
 import { SimProcess } from '../../../../src/sim/sim-process.js';
-import { murmur3_x86_32 } from '../../../../src/stdx/murmur3.js';
+import { tokenOf } from '../../../../src/node/core/ring/token.js';
 import { utf8Decode, utf8Encode } from '../../../../src/stdx/bytes.js';
 import { UnlikelyBranches } from '../unlikely-branches.js';
 
@@ -79,7 +79,7 @@ export const coordinates = (
   name: string,
 ): { namespace: number; token: number; key: Uint8Array } => {
   const key = utf8Encode(name);
-  return { namespace: 1, token: murmur3_x86_32(key, 0), key };
+  return { namespace: 1, token: tokenOf(key), key };
 };
 
 /** The data key of a test's key. */

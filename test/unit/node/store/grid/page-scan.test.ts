@@ -19,7 +19,7 @@ const NEW = copyOf({ key: 'a', ms: 2 });
 
 function scanOf(value: Uint8Array): PageScan {
   const scan = new PageScan(new PageWatch(ID));
-  scan.add({ key: KEY, value });
+  scan.add({ key: KEY, head: { bytes: value, length: value.length } });
   return scan;
 }
 

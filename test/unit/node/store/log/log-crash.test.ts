@@ -3,11 +3,11 @@ import { MemoryDisk } from '../../../../../src/sim/memory-disk.js';
 import { SeededRandom } from '../../../../../src/sim/seeded-random.js';
 import { drawnSurvivors } from '../../../../../src/sim/survivors.js';
 import { Prng } from '../../../../../src/stdx/prng.js';
-import { contentOf, countsOf, drawBatch, openLog } from './log-harness.js';
+import type { LogStorage } from '../../../../../src/node/store/log/log-storage.js';
+import { turn } from '../store-harness.js';
+import { contentOf, countsOf, drawBatch, INDEX_OPTIONS, openLog } from './log-harness.js';
 
-const BATCHES = 60;
-const RUNS = Number(process.env.RUNS ?? 60);
-const FIRST_SEED = Number(process.env.SEED ?? 1);
+const BATCHES = 30;
 
 /** A disk whose process dies at a step, as it is told. */
 class MortalDisk {
@@ -37,54 +37,98 @@ class MortalDisk {
   }
 }
 
-/** What was acknowledged, and what would be there if the batch under way had been written. */
-interface Written {
-  readonly acknowledged: Map<string, number>;
-  underWay: Map<string, number>;
-}
+/** One store through a workload, a crash, crashes during recovery, and crashes during a rebuild. */
+class CrashRun {
+  readonly #mortal = new MortalDisk();
+  readonly #workload = new Prng(1);
+  readonly #chance: SeededRandom;
+  readonly #acknowledged = new Map<string, number>();
+  /** The content if the batch in flight was written. */
+  #inFlight = new Map<string, number>();
+  #hasLog = false;
+  freedSegments = 0;
 
-async function writeMuch(disk: MemoryDisk, written: Written, random: Prng): Promise<void> {
-  const storage = await openLog(disk);
-  for (let i = 0; i < BATCHES; i++) {
-    const { operations, apply } = drawBatch(random, 10 * i);
-    written.underWay = new Map(written.acknowledged);
-    apply(written.underWay);
-    await storage.write(operations);
-    apply(written.acknowledged);
+  constructor(seed: number) {
+    this.#chance = new SeededRandom(seed);
   }
-  await storage.close();
-}
 
-/** Runs a workload whose process dies after so many steps, and again while it recovers; true when it was over before. */
-async function dieAndRecover(steps: number, seed: number): Promise<boolean> {
-  const random = new SeededRandom(seed);
-  const mortal = new MortalDisk();
-  mortal.dieAfter(steps);
-  const written: Written = { acknowledged: new Map(), underWay: new Map() };
-  const isOver = await mortal.lives(writeMuch(mortal.disk, written, new Prng(seed)));
-  mortal.disk.crash(drawnSurvivors(random));
-  for (let again = 0; again < 2; again++) {
-    mortal.dieAfter(1 + Math.floor(random.nextFloat() * 30));
-    await mortal.lives(openLog(mortal.disk));
-    mortal.disk.crash(drawnSurvivors(random));
+  async writeFormat1(batches: number): Promise<void> {
+    const index = await this.#mortal.disk.openStorage('index', INDEX_OPTIONS);
+    for (let i = 0; i < batches; i++) {
+      const { operations, apply } = drawBatch(this.#workload, 1_000 + 10 * i);
+      await index.write(operations, { sync: true });
+      apply(this.#acknowledged);
+      apply(this.#inFlight);
+    }
+    await index.close();
   }
-  mortal.dieAfter(Infinity);
-  const storage = await openLog(mortal.disk);
-  const content = await contentOf(storage);
-  const isKnown = [written.acknowledged, written.underWay].some((one) => isSame(content, one));
-  expect(isKnown, `seed ${seed}, after step ${steps}`).toBe(true);
-  await storage.close();
-  const { counted, recounted } = await countsOf(mortal.disk);
-  expect(counted, `counts of seed ${seed}, after step ${steps}`).toEqual(recounted);
-  return isOver;
+
+  /** Returns whether the workload ended before the crash. */
+  async crashAt(step: number): Promise<boolean> {
+    const isOver = await this.#crash(step, () => this.#write());
+    const content = await this.#recover(step);
+    const isKnown = [this.#acknowledged, this.#inFlight].some((one) => isSame(content, one));
+    expect(isKnown, `content after step ${step}`).toBe(true);
+    this.#mortal.disk.loseFolder('index');
+    // Derived keys are not rebuilt from the log, and a delivered hint may come back.
+    const isKept = ([name]: [string, number]): boolean =>
+      name.startsWith('h') ? content.has(name) : !name.startsWith('x');
+    const rebuilt = [...(await this.#recover(step))].filter(isKept);
+    expect(rebuilt, `rebuilt after step ${step}`).toEqual([...content].filter(isKept));
+    return isOver;
+  }
+
+  async #crash(step: number, work: () => Promise<unknown>): Promise<boolean> {
+    this.#mortal.dieAfter(step);
+    const isOver = await this.#mortal.lives(work());
+    this.#mortal.disk.crash(drawnSurvivors(this.#chance));
+    this.#mortal.dieAfter(Infinity);
+    return isOver;
+  }
+
+  async #open(): Promise<LogStorage> {
+    const storage = await openLog(this.#mortal.disk, { hasLog: this.#hasLog });
+    this.#hasLog = true;
+    return storage;
+  }
+
+  async #write(): Promise<void> {
+    const storage = await this.#open();
+    for (let i = 0; i < BATCHES; i++) {
+      const { operations, apply } = drawBatch(this.#workload, 10 * i);
+      this.#inFlight = new Map(this.#acknowledged);
+      apply(this.#inFlight);
+      await storage.write(operations);
+      apply(this.#acknowledged);
+    }
+    await storage.close();
+    this.freedSegments = storage.logFigures().freedSegments;
+  }
+
+  async #recover(step: number): Promise<Map<string, number>> {
+    for (let again = 0; again < 2; again++)
+      await this.#crash(1 + (this.#chance.nextU32() % 40), () => this.#open());
+    const storage = await this.#open();
+    while (!storage.isRebuildable()) await turn();
+    const content = await contentOf(storage);
+    await storage.close();
+    const { counted, recounted } = await countsOf(this.#mortal.disk);
+    expect(counted, `live bytes after step ${step}`).toEqual(recounted);
+    return content;
+  }
 }
 
-describe('a log storage', () => {
-  it('has all that was acknowledged, whatever the step in which its process dies', async () => {
-    const stepsOfAll = 700;
-    for (let run = 0; run < RUNS; run++) {
-      const steps = 1 + Math.floor((run * stepsOfAll) / RUNS);
-      await dieAndRecover(steps, FIRST_SEED + run);
+describe('a crash after each disk operation', () => {
+  it.each([
+    ['a new store', 0],
+    ['a store that migrates from format 1', 40],
+  ])('loses and revives nothing in %s, and its log rebuilds the same index', async (_, batches) => {
+    for (let step = 1; ; step++) {
+      const run = new CrashRun(step);
+      await run.writeFormat1(batches);
+      if (!(await run.crashAt(step))) continue;
+      expect(run.freedSegments, 'the workload rolls and collects segments').toBeGreaterThan(1);
+      return;
     }
   });
 });

@@ -1,45 +1,18 @@
 import { describe, expect, it } from 'vitest';
 import { eachTurn } from '../../../../../src/node/io/turn.js';
-import type { Storage } from '../../../../../src/node/env/storage.js';
-import { decodeIndexEntry } from '../../../../../src/node/store/log/index-entry.js';
-import type { LogStorage } from '../../../../../src/node/store/log/log-storage.js';
-import { segmentName } from '../../../../../src/node/store/log/segment.js';
 import { MemoryDisk } from '../../../../../src/sim/memory-disk.js';
 import { Scheduler } from '../../../../../src/sim/scheduler.js';
 import { SimProcess } from '../../../../../src/sim/sim-process.js';
-import { assert } from '../../../../../src/stdx/assert.js';
-import { turn } from '../store-harness.js';
-import { contentOf, INDEX_OPTIONS, keyOf, openLog, valueOf } from './log-harness.js';
-
-const LARGE = 2500;
-
-/** Writes a version of a value, which is a large one unless its key is `dsmall`. */
-async function put(storage: Storage, name: string, version: number): Promise<void> {
-  const key = keyOf(name);
-  const value = valueOf(key, version, name === 'dsmall' ? 200 : LARGE);
-  await storage.write([{ type: 'put', key, value }], { sync: true });
-}
-
-/** Only values are needed of a log: what else is in it is garbage at once. */
-async function putGarbage(storage: LogStorage): Promise<void> {
-  await storage.write([{ type: 'put', key: keyOf('x'), value: new Uint8Array(4 * LARGE) }]);
-}
-
-/** Overwrites other keys until the collector has been through all that is worth it. */
-async function fillWithGarbage(storage: Storage): Promise<void> {
-  for (let i = 0; i < 60; i++) await put(storage, `dother${i % 3}`, i);
-  for (let i = 0; i < 50; i++) await turn();
-}
-
-/** Changes a byte of a value, or before it, which is in the directory of its frame. */
-function changeInLog(disk: MemoryDisk, name: string, offset = 100): void {
-  const key = keyOf(name);
-  const held = disk.rawValue('index', key);
-  const place = held && decodeIndexEntry(key, held)?.place;
-  assert(place !== undefined, 'it lies in the log');
-  const part = { name: segmentName(place.segment), position: place.position + offset, length: 1 };
-  disk.logFiles('log').damage(part, ([byte = 0]) => Uint8Array.of(byte ^ 1));
-}
+import {
+  changeInLog,
+  fillWithGarbage,
+  INDEX_OPTIONS,
+  keyOf,
+  LARGE,
+  openLog,
+  put,
+  putGarbage,
+} from './log-harness.js';
 
 describe('what a log says of itself', () => {
   it('is its size, what is needed of it, and what was freed', async () => {
@@ -73,22 +46,6 @@ describe('what a log says of itself', () => {
     await put(storage, 'drotten', 2);
     await fillWithGarbage(storage);
     expect(storage.logFigures()).toMatchObject({ stuckSegments: 0, stuckBytes: 0 });
-    await storage.close();
-  });
-
-  it('has no more left in a segment than the frame that is damaged', async () => {
-    const disk = new MemoryDisk();
-    const storage = await openLog(disk);
-    await put(storage, 'dsmall', 1);
-    changeInLog(disk, 'dsmall', -1);
-    await put(storage, 'dlarge', 1);
-    await putGarbage(storage);
-    await fillWithGarbage(storage);
-    expect(storage.logFigures().stuckSegments).toBe(1);
-    await put(storage, 'dsmall', 2);
-    await fillWithGarbage(storage);
-    expect(storage.logFigures().stuckSegments).toBe(0);
-    expect((await contentOf(storage)).get('dlarge')).toBe(1);
     await storage.close();
   });
 

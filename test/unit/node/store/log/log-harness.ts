@@ -1,7 +1,7 @@
 import { HINT_KEYS } from '../../../../../src/node/core/hints/hint.js';
 import { DATA_KEYS } from '../../../../../src/node/core/version/data-key.js';
 import { logBytesOf } from '../../../../../src/node/store/log/frame.js';
-import { decodeIndexEntry } from '../../../../../src/node/store/log/index-entry.js';
+import { decodeIndexEntry, type Place } from '../../../../../src/node/store/log/index-entry.js';
 import { CHECKPOINT_KEY, decodeCheckpoint } from '../../../../../src/node/store/log/own-keys.js';
 import { SegmentTable } from '../../../../../src/node/store/log/segment-table.js';
 import { assert } from '../../../../../src/stdx/assert.js';
@@ -10,7 +10,10 @@ import type { LogStorage } from '../../../../../src/node/store/log/log-storage.j
 import { openLogStorage } from '../../../../../src/node/store/log/open-log-storage.js';
 import { unseal, seal } from '../../../../../src/node/store/system-keys.js';
 import type { Clock } from '../../../../../src/node/env/clock.js';
-import type { BatchOperation, Disk } from '../../../../../src/node/env/storage.js';
+import type { BatchOperation, Disk, Storage } from '../../../../../src/node/env/storage.js';
+import { segmentName } from '../../../../../src/node/store/log/segment.js';
+import type { MemoryDisk } from '../../../../../src/sim/memory-disk.js';
+import { turn } from '../store-harness.js';
 import { LogRecorder } from '../../../../../src/sim/recorders.js';
 import { SeededRandom } from '../../../../../src/sim/seeded-random.js';
 import { readU32be, utf8Decode, utf8Encode, writeU32be } from '../../../../../src/stdx/bytes.js';
@@ -23,17 +26,18 @@ const SMALL_LOG: LogLimits = {
   garbage: { from: 0.2, to: 0.35, leastBytes: 4 * 1024 },
   removals: 0.1,
   moveBytes: 2 * 1024,
+  keyFileShare: 0.25,
 };
 
-/** Time passes whenever somebody looks, and nobody waits for it. */
+/** Time passes with each reading. Short timers fire at once, long ones when nothing else is left to do. */
 function hastyClock(): Clock {
   let nowMs = 0;
   return {
     wallMs: () => nowMs,
     monotonicMs: () => (nowMs += 1),
-    after: (_, run) => {
+    after: (delayMs, run) => {
       let isCancelled = false;
-      queueMicrotask(() => {
+      void (delayMs < 50 ? Promise.resolve() : turn()).then(() => {
         if (!isCancelled) run();
       });
       return {
@@ -57,6 +61,9 @@ export async function openLog(
     readonly hasLog?: boolean;
     readonly isStarted?: boolean;
     readonly clock?: Clock;
+    readonly acceptsLoss?: boolean;
+    readonly limits?: LogLimits;
+    readonly log?: LogRecorder;
   } = {},
 ): Promise<LogStorage> {
   const { hasLog = true, isStarted = true } = options;
@@ -64,7 +71,7 @@ export async function openLog(
     disk,
     clock: options.clock ?? hastyClock(),
     random: new SeededRandom(1),
-    log: new LogRecorder().logger('log'),
+    log: (options.log ?? new LogRecorder()).logger('log'),
   };
   const storage = await openLogStorage({
     env,
@@ -72,7 +79,8 @@ export async function openLog(
     logFolder: 'log',
     options: INDEX_OPTIONS,
     hasLog,
-    limits: SMALL_LOG,
+    acceptsLoss: options.acceptsLoss,
+    limits: options.limits ?? SMALL_LOG,
   });
   if (isStarted) storage.start();
   return storage;
@@ -162,4 +170,40 @@ export async function countsOf(disk: Disk): Promise<{
   await index.close();
   const counted = new Map(table.all().map(({ number, liveBytes }) => [number, liveBytes]));
   return { counted, recounted, totalBytes: table.totals.bytes };
+}
+
+export const LARGE = 2500;
+
+/** Writes a version of a value, which is a large one unless its key is `dsmall`. */
+export async function put(storage: Storage, name: string, version: number): Promise<void> {
+  const key = keyOf(name);
+  const value = valueOf(key, version, name === 'dsmall' ? 200 : LARGE);
+  await storage.write([{ type: 'put', key, value }], { sync: true });
+}
+
+/** Only values are needed of a log: what else is in it is garbage at once. */
+export async function putGarbage(storage: LogStorage): Promise<void> {
+  await storage.write([{ type: 'put', key: keyOf('x'), value: new Uint8Array(4 * LARGE) }]);
+}
+
+/** Overwrites other keys until the collector has been through all that is worth it. */
+export async function fillWithGarbage(storage: Storage): Promise<void> {
+  for (let i = 0; i < 60; i++) await put(storage, `dother${i % 3}`, i);
+  for (let i = 0; i < 50; i++) await turn();
+}
+
+/** Where the index says that a value is. */
+export function placeOf(disk: MemoryDisk, name: string): Place {
+  const key = keyOf(name);
+  const held = disk.rawValue('index', key);
+  const place = held && decodeIndexEntry(key, held)?.place;
+  assert(place !== undefined, 'the value is in the log');
+  return place;
+}
+
+/** Flips a bit of a value; with a negative offset, of the directory of its frame. */
+export function changeInLog(disk: MemoryDisk, name: string, offset = 100): void {
+  const { segment, position } = placeOf(disk, name);
+  const part = { name: segmentName(segment), position: position + offset, length: 1 };
+  disk.logFiles('log').damage(part, ([byte = 0]) => Uint8Array.of(byte ^ 1));
 }

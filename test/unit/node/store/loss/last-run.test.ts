@@ -2,8 +2,8 @@ import { beforeEach, describe, expect, it } from 'vitest';
 import { STORE_LIMITS } from '../../../../../src/node/core/store-limits.js';
 import { StoreDamage } from '../../../../../src/node/env/store-damage.js';
 import type { Storage, TableCheck } from '../../../../../src/node/env/storage.js';
-import { checkLastRun } from '../../../../../src/node/store/loss/check-tables.js';
-import { noteClosed, noteRun, readRun } from '../../../../../src/node/store/loss/run-note.js';
+import { checkBeforeOpen } from '../../../../../src/node/store/loss/check-tables.js';
+import { noteRun, readRun } from '../../../../../src/node/store/loss/run-note.js';
 import { LogDisk } from '../../../../../src/node/store/log/log-disk.js';
 import { TableWatch } from '../../../../../src/node/store/scrub/table-watch.js';
 import { SHARD_FOLDER } from '../../../../../src/node/store/store.js';
@@ -44,51 +44,38 @@ describe('an index with a part that cannot be read', () => {
     expect(await open()).toBeUndefined();
   });
 
-  it('is not looked at when the last run has closed it', async () => {
+  it('is rebuilt after a clean stop too', async () => {
     await storage.close();
-    await noteClosed(disk);
-    expect(await open()).toBeUndefined();
+    expect(await open()).toMatch(REASON);
   });
 
-  it('is found while the node runs: that is told once, counted, and has the next start make it again', async () => {
+  it('is rebuilt when the last run noted damage that a compaction has hidden since', async () => {
+    disk.healReads(SHARD_FOLDER);
+    await storage.close();
+    await noteRun(disk, { state: 'damaged', detail: 'found earlier' });
+    expect(await open()).toBe('found earlier');
+  });
+
+  it('is found and counted while the node runs', async () => {
     const { clock, metrics, scheduler } = under;
     const told: string[] = [];
     const watch = new TableWatch({
       env: { clock, disk, metrics, log: under.log.logger('tables') },
       folder: SHARD_FOLDER,
-      events: { emit: ({ message }) => told.push(message) },
+      onDamage: (detail) => told.push(detail),
       isRestorable: () => true,
     });
     const value = (): number => metrics.value('kv_store_damaged_tables');
     watch.start();
     expect(value()).toBe(0);
-    await scheduler.advance(STORE_LIMITS.scrubFirstMs + 3 * STORE_LIMITS.tableCheckEveryMs);
-    expect(told).toEqual([
-      expect.stringMatching(/^The file shard-0.*: check the disk, then start/),
-    ]);
-    expect([value(), watch.damaged]).toEqual([1, 1]);
+    await scheduler.advance(STORE_LIMITS.scrubFirstMs + 1_000);
+    expect(told).toEqual([expect.stringMatching(REASON)]);
+    expect(value()).toBe(1);
     await scheduler.settle(watch.stop(), 1_000);
-    // A compaction has written the rest to a new table.
-    disk.healReads(SHARD_FOLDER);
-    await storage.close();
-    await noteClosed(disk);
-    expect(await open()).toMatch(REASON);
   });
 });
 
-it('a store that is closed is noted as closed, but not after a failure of the disk', async () => {
-  const under = await StoreUnderTest.open();
-  await under.store.close();
-  expect((await readRun(under.disk)).state).toBe('closed');
-  await noteRun(under.disk, { state: 'open', detail: '' });
-  await under.reopen();
-  under.disk.failWrites(SHARD_FOLDER);
-  await under.apply({ key: 'b', ms: 1 });
-  await under.store.close();
-  expect((await readRun(under.disk)).state).toBe('open');
-});
-
-describe('the check of a large store after a run that was cut off', () => {
+describe('the check of a large store at a start', () => {
   const NAMES = ['000003.ldb', '000005.ldb', '000008.ldb', '000013.ldb', '000021.ldb'];
   /** So many are checked at one start. */
   const AT_ONCE = 2;
@@ -113,7 +100,7 @@ describe('the check of a large store after a run that was cut off', () => {
       }
     }
     const { log, clock } = new StoreUnderTest();
-    await checkLastRun({
+    await checkBeforeOpen({
       env: {
         disk: { ...disk.session(() => undefined), checkTables },
         log: log.logger('store'),
@@ -141,27 +128,16 @@ describe('the check of a large store after a run that was cut off', () => {
       expect(seen.at(-1)).toBe(damaged);
     }
   });
-
-  it('is left out after a clean end, and goes on later where it was', async () => {
-    await start();
-    await noteClosed(disk);
-    await start();
-    expect(seen).toEqual([]);
-    await start();
-    expect(seen).toEqual(NAMES.slice(AT_ONCE, 2 * AT_ONCE));
-  });
 });
 
-it('a note of the last run is read as it was written, and one that is garbled counts as no clean end', async () => {
+it('a note of the last run is read as it was written, and one that is garbled restarts the check', async () => {
   const disk = new MemoryDisk();
-  expect(await readRun(disk)).toEqual({ state: 'open', detail: '' });
-  for (const state of ['open', 'closed', 'damaged'] as const)
+  expect(await readRun(disk)).toEqual({ state: 'checked', detail: '' });
+  for (const state of ['checked', 'damaged'] as const)
     for (const detail of ['', 'The file shard-0/000005.ldb is missing']) {
       await noteRun(disk, { state, detail });
       expect(await readRun(disk)).toEqual({ state, detail });
     }
-  await noteClosed(disk);
-  expect((await readRun(disk)).state).toBe('damaged');
   await disk.replaceFile('run', Uint8Array.of(0, 0, 0));
-  expect((await readRun(disk)).state).toBe('open');
+  expect((await readRun(disk)).state).toBe('checked');
 });

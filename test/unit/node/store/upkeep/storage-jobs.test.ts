@@ -39,6 +39,7 @@ beforeEach(async () => {
         memoryBytes,
       }),
       logFigures: () => undefined,
+      logUpkeep: () => undefined,
       flush: async () => {
         [memoryBytes, tableBytes] = [0, tableBytes + memoryBytes];
         flushes += 1;

@@ -1,0 +1,61 @@
+import { randomBytes } from 'node:crypto';
+import { open, rm } from 'node:fs/promises';
+import { join } from 'node:path';
+import { pause } from '../../env/pause.js';
+import type { NodeEnv } from '../../env/env.js';
+import type { Disk } from '../../env/storage.js';
+
+const MIB = 1024 * 1024;
+const BALLAST_BYTES = 64 * MIB;
+/** A disk with less free space gets no ballast. */
+const LEAST_FREE_BYTES = 2048 * MIB;
+/** The file is written late and in small steps, so it delays neither the start nor the syncs of the log. */
+const DELAY_MS = 60_000;
+const STEP = { bytes: 256 * 1024, pauseMs: 100 };
+
+type BallastEnv = Pick<NodeEnv, 'clock' | 'log'> & { readonly disk: Pick<Disk, 'freeBytes'> };
+
+/** A file that only holds space. When another program has filled the disk, deleting it lets the node start and collect its garbage. */
+export class Ballast {
+  readonly #env: BallastEnv;
+  readonly #path: string;
+
+  constructor(env: BallastEnv, dataDir: string) {
+    this.#env = env;
+    this.#path = join(dataDir, 'ballast');
+  }
+
+  /** Deletes the file if the disk is full. Call before the first write of a start. */
+  async releaseIfFull(): Promise<void> {
+    const { disk, log } = this.#env;
+    if (((await disk.freeBytes()) ?? Infinity) >= BALLAST_BYTES) return;
+    await rm(this.#path, { force: true }).catch((error: unknown) => {
+      log.warn('the disk is full, and the ballast file could not be deleted', { error });
+    });
+  }
+
+  /** Writes what is missing of the file. A failure is logged, not thrown. */
+  async fill(signal: AbortSignal): Promise<void> {
+    const { clock, disk, log } = this.#env;
+    await pause(clock, DELAY_MS, signal);
+    if (signal.aborted || ((await disk.freeBytes()) ?? 0) < LEAST_FREE_BYTES) return;
+    await this.#write(signal).catch((error: unknown) => {
+      log.warn('the ballast file could not be written', { error });
+    });
+  }
+
+  async #write(signal: AbortSignal): Promise<void> {
+    const file = await open(this.#path, 'a');
+    try {
+      const { size } = await file.stat();
+      for (let at = size; at < BALLAST_BYTES && !signal.aborted; at += STEP.bytes) {
+        // Random bytes: a compressing file system would store zeros in no space.
+        await file.appendFile(randomBytes(STEP.bytes));
+        await file.datasync();
+        await pause(this.#env.clock, STEP.pauseMs, signal);
+      }
+    } finally {
+      await file.close();
+    }
+  }
+}

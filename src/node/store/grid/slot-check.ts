@@ -1,0 +1,66 @@
+import { itemHash } from '../../core/grid/item-hash.js';
+import { emptyLeaves, hashAt, NO_RECORDS, sameHash, xorAt } from '../../core/grid/leaf-hashes.js';
+import { PAGE_LEAVES } from '../../core/grid/leaf.js';
+import type { Hash64 } from '../../../stdx/hash64.js';
+import type { Storage } from '../../env/storage.js';
+import { dataOfSlots } from '../data-range.js';
+import { decodeHead } from '../read-many.js';
+import { pageIdOf } from './grid-keys.js';
+import type { GridPages } from './grid-pages.js';
+import type { PageScanner } from './page-scanner.js';
+
+/** How a slot's records compare with its leaf. `corrupt`: a record is unreadable. `unknown`: the leaf is still being computed. */
+export type SlotState = 'intact' | 'differs' | 'corrupt' | 'unknown';
+
+export interface SlotCheck {
+  readonly state: SlotState;
+  /** Index entries that the check read. */
+  readonly records: number;
+}
+
+export interface SlotCheckParts {
+  readonly pages: GridPages;
+  readonly scanner: PageScanner;
+  readonly storage: Storage;
+}
+
+/** Compares one leaf with the heads of its records. Concurrent writes neither hide nor cause a difference. @throws KvError */
+export async function checkSlot(
+  { pages, scanner, storage }: SlotCheckParts,
+  namespace: number,
+  slot: number,
+): Promise<SlotCheck> {
+  const id = pageIdOf(namespace, slot);
+  const place = slot % PAGE_LEAVES;
+  const withLeaf = async <T>(use: (leaf: Hash64) => T): Promise<T | undefined> => {
+    if (!pages.isKnown(id)) return undefined;
+    const loaded = await pages.loader.load([id]);
+    pages.loader.release(loaded);
+    const [page] = loaded;
+    if (page?.isLoaded !== true || !pages.isKnown(id)) return undefined;
+    return use(page.leaves === undefined ? NO_RECORDS : hashAt(page.leaves, place));
+  };
+  const expected = await withLeaf((leaf) => leaf);
+  if (expected === undefined) return { state: 'unknown', records: 0 };
+  if (sameHash(expected, NO_RECORDS)) return { state: 'intact', records: 0 };
+
+  const range = dataOfSlots(namespace, { from: slot, to: slot + 1 });
+  const shown = emptyLeaves(1);
+  let records = 0;
+  for await (const { key, head } of storage.iterateHeads(range)) {
+    const record = decodeHead(key, head);
+    if (typeof record === 'object') xorAt(shown, 0, itemHash(key, record));
+    records += 1;
+  }
+  if (sameHash(expected, hashAt(shown, 0))) return { state: 'intact', records };
+
+  // A write may have come in between. This second scan waits for the writer, and accounts for every change since its snapshot.
+  const state = await scanner.scan({ id, range }, (scan) =>
+    withLeaf((leaf): SlotState => {
+      if (scan.watch.isBroken) return 'unknown';
+      if (scan.isBlind(place)) return 'corrupt';
+      return sameHash(leaf, hashAt(scan.now(), place)) ? 'intact' : 'differs';
+    }),
+  );
+  return { state: state ?? 'unknown', records };
+}

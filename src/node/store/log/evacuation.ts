@@ -1,0 +1,217 @@
+import type { LogFolder, Storage } from '../../env/storage.js';
+import { frameEntries, logBytesOf, type FrameOperation, type Origin } from './frame.js';
+import { decodeIndexEntry, isSamePlace, type Place } from './index-entry.js';
+import type { LogLimits } from './log-limits.js';
+import { isDataKey, isWholeValue, RECORD_RANGES } from './record-keys.js';
+import { SegmentReader } from './segment-reader.js';
+import type { Segment } from './segment-table.js';
+
+/** A live record that is appended to the log again. */
+export interface Move {
+  readonly key: Uint8Array;
+  readonly value: Uint8Array;
+  /** The writer skips the move unless the record is still there; `index` is a value of format 1. */
+  readonly from: Place | 'index';
+}
+
+/** Changes that share a frame with the next batch, or get their own. */
+export interface BackgroundWrite {
+  readonly moves: readonly Move[];
+  readonly operations: readonly FrameOperation[];
+}
+
+/** One bounded step of an evacuation. */
+export interface EvacuationStep extends BackgroundWrite {
+  readonly movedBytes: number;
+  /** Bytes of the segment that this step covers. */
+  readonly scannedBytes: number;
+}
+
+export interface EvacuationParts {
+  readonly files: LogFolder;
+  readonly index: Storage;
+  readonly limits: LogLimits;
+  readonly victim: Segment;
+  readonly keyFileBytes: number;
+  /** Number of the oldest segment of the log. */
+  readonly oldest: number;
+}
+
+interface Candidate {
+  readonly key: Uint8Array;
+  readonly place: Place;
+}
+
+/** The entries of a part of a segment. */
+interface Page {
+  readonly records: Candidate[];
+  readonly removals: FrameOperation[];
+  bytes: number;
+}
+
+/** Records and removals of one step. */
+const STEP_ENTRIES = 512;
+
+/**
+ * Finds what must be appended again before a segment can be deleted: its live records, and the removals that still hide older ones.
+ *
+ * It marks first and moves second. The marked bytes must equal the live count that the segment had at the start. Otherwise the index
+ * hides a record or shows an old one, and moving an old record would let it win the next rebuild.
+ */
+export class Evacuation {
+  /** A frame was unreadable, so its removals are lost. */
+  hasGap = false;
+  /** Live records that failed their checksum and stay in place; the first of them if there are many. */
+  readonly corruptKeys: Uint8Array[] = [];
+  readonly #parts: EvacuationParts;
+  /** One bit for every four bytes of the segment: a live value starts there. */
+  readonly #marks: Uint8Array;
+  /** Marks past the end of a segment that was cut short. */
+  readonly #marksPastEnd = new Set<number>();
+  #unmarkedBytes: number;
+  /** Live records in damaged frames. */
+  readonly #strays: Candidate[] = [];
+
+  constructor(parts: EvacuationParts) {
+    this.#parts = parts;
+    this.#marks = new Uint8Array((parts.victim.bytes >>> 5) + 1);
+    this.#unmarkedBytes = parts.victim.liveBytes;
+  }
+
+  /** Whether the marked records add up to the live count. */
+  get isBalanced(): boolean {
+    return this.#unmarkedBytes === 0;
+  }
+
+  /** Marks a record as live at the start. The writer calls it for each record that it replaces meanwhile. */
+  mark(key: Uint8Array, place: Place): void {
+    if (place.segment !== this.#parts.victim.number || this.#isMarked(place)) return;
+    if (place.position >>> 5 < this.#marks.length)
+      this.#marks[place.position >>> 5]! |= bitOf(place);
+    else this.#marksPastEnd.add(place.position);
+    this.#unmarkedBytes -= logBytesOf(key, place);
+  }
+
+  /** Marks the records of the segment that the index names. */
+  async *markByFrames(): AsyncGenerator<EvacuationStep, void, undefined> {
+    for await (const { records, bytes } of this.#pages()) {
+      const keys = records.map(({ key }) => key);
+      const held = keys.length === 0 ? [] : await this.#parts.index.getMany(keys);
+      for (const [at, { key, place }] of records.entries()) {
+        const entry = held[at] && decodeIndexEntry(key, held[at]);
+        if (entry !== undefined && isSamePlace(entry.place, place)) this.mark(key, place);
+      }
+      yield scanned(bytes);
+    }
+  }
+
+  /** Scans the whole index for records whose frames are damaged. */
+  async *markByIndex(): AsyncGenerator<EvacuationStep, void, undefined> {
+    const { index, victim, limits } = this.#parts;
+    let seen = 0;
+    for (const range of RECORD_RANGES)
+      for await (const { key, value } of index.iterate(range)) {
+        const place = decodeIndexEntry(key, value)?.place;
+        if (place?.segment === victim.number && !this.#isMarked(place)) {
+          this.#strays.push({ key, place });
+          this.mark(key, place);
+        }
+        if (++seen % STEP_ENTRIES === 0) yield scanned(limits.moveBytes);
+      }
+  }
+
+  /** Reads the marked records and the removals to carry. */
+  async *move(): AsyncGenerator<EvacuationStep, void, undefined> {
+    // A second reader: values are read behind the walk of the frames, and would move its window back.
+    const reader = this.#openReader();
+    for await (const page of this.#pages()) {
+      const records = page.records.filter(({ place }) => this.#isMarked(place));
+      yield await this.#read(reader, { ...page, records });
+    }
+    for (const stray of this.#strays)
+      yield await this.#read(reader, { records: [stray], removals: [], bytes: stray.place.length });
+  }
+
+  #isMarked(place: Place): boolean {
+    const bits = this.#marks[place.position >>> 5];
+    return bits === undefined
+      ? this.#marksPastEnd.has(place.position)
+      : (bits & bitOf(place)) !== 0;
+  }
+
+  #openReader(): SegmentReader {
+    const { files, victim } = this.#parts;
+    return new SegmentReader(files, victim, { bytes: victim.bytes, skipsBadBlocks: true });
+  }
+
+  async *#pages(): AsyncGenerator<Page, void, undefined> {
+    const { keyFileBytes, limits, oldest } = this.#parts;
+    let page = emptyPage();
+    for await (const frame of this.#openReader().frames(keyFileBytes)) {
+      if (typeof frame === 'number') {
+        this.hasGap = true;
+        continue;
+      }
+      page.bytes += frame.directory.length;
+      for (const { operation, place } of frameEntries(frame)) {
+        if (operation.kind === 'put' && place !== undefined) {
+          page.records.push({ key: operation.key, place });
+          page.bytes += place.length;
+        } else page.removals.push(...carriedOf(operation, frame, oldest));
+        const entries = page.records.length + page.removals.length;
+        if (entries < STEP_ENTRIES && page.bytes < limits.moveBytes) continue;
+        yield page;
+        page = emptyPage();
+      }
+    }
+    yield page;
+  }
+
+  async #read(reader: SegmentReader, { records, removals, bytes }: Page): Promise<EvacuationStep> {
+    const moves: Move[] = [];
+    let movedBytes = 0;
+    for (const { key, place } of records) {
+      const logged = await reader.bytes(place.position, place.length);
+      const value = isWholeValue(key, logged, place.length)
+        ? logged
+        : await this.#inline(key, place);
+      if (value !== undefined) moves.push({ key, value, from: place });
+      else if (this.corruptKeys.length < STEP_ENTRIES) this.corruptKeys.push(key.slice());
+      movedBytes += value?.length ?? 0;
+    }
+    return { moves, operations: removals, movedBytes, scannedBytes: bytes };
+  }
+
+  /** The index's copy of a small value. */
+  async #inline(key: Uint8Array, place: Place): Promise<Uint8Array | undefined> {
+    const held = await this.#parts.index.get(key);
+    const value = held && decodeIndexEntry(key, held)?.value;
+    return value !== undefined && isWholeValue(key, value, place.length) ? value : undefined;
+  }
+}
+
+function bitOf({ position }: Place): number {
+  return 1 << ((position >>> 2) & 7);
+}
+
+function emptyPage(): Page {
+  return { records: [], removals: [], bytes: 0 };
+}
+
+function scanned(scannedBytes: number): EvacuationStep {
+  return { moves: [], operations: [], movedBytes: 0, scannedBytes };
+}
+
+/** The removal of a record is carried on as long as a segment before its origin exists. */
+function carriedOf(
+  operation: FrameOperation,
+  frame: Origin,
+  oldest: number,
+): readonly FrameOperation[] {
+  if (operation.kind !== 'remove' && operation.kind !== 'carried') return [];
+  const { key } = operation;
+  const { segment, position } = operation.kind === 'carried' ? operation.origin : frame;
+  return isDataKey(key) && oldest < segment
+    ? [{ kind: 'carried', key, origin: { segment, position } }]
+    : [];
+}
