@@ -32,7 +32,7 @@ export class AnswerWatch {
     this.#owedSinceMs = this.#waiting > 0 ? nowMs : undefined;
   }
 
-  /** The node has said that it is not ready for clients: it is drained, or starts, or stops. */
+  /** The node refuses clients: it is drained, starting or stopping, or its store has failed. */
   declined(nowMs: number): void {
     this.#restsUntilMs = nowMs + LIMITS.notReadyRestMs;
   }

@@ -204,7 +204,9 @@ class Operation implements Sendable {
     } else if (result.code === 'KV_SUPERSEDED') {
       this.#superseded(connection, result);
     } else {
-      if (result.code === 'KV_NOT_READY') this.#declined(connection);
+      // A failed store refuses everything until a restart; asking it first would use up the retry budget.
+      if (result.code === 'KV_NOT_READY' || result.code === 'KV_STORE_FAILED')
+        this.#declined(connection);
       this.#failed(connection, result);
     }
   }

@@ -34,6 +34,7 @@ export function askReplica(
   router.send(nodeId, { request, remainingMs: owner.remainingMs() }, (reply) => {
     observeReply(context, reply);
     if (reply.kind !== 'failed') router.noteAnswer(nodeId);
+    else if (reply.code === 'KV_STORE_FAILED') router.noteSilence(nodeId);
     const verified = verifyReply(attempt.dataKey, reply);
     if (verified.reply.kind === 'corrupt')
       context.reportCorrupt({ namespace: route.namespace.name, key, nodeId });

@@ -5,6 +5,7 @@ import { DATA_KEYS } from '../../../src/node/core/version/data-key.js';
 import { eachTurn } from '../../../src/node/io/turn.js';
 import { SHARD_FOLDER } from '../../../src/node/store/store.js';
 import { Scheduler } from '../../../src/sim/scheduler.js';
+import { eachAtOnce } from '../../../src/stdx/at-once.js';
 import { BootedCluster, text } from './booted-cluster.js';
 
 async function withLogs(seed: number): Promise<BootedCluster> {
@@ -97,4 +98,22 @@ describe('a node with a corrupt large value in its log', () => {
     const healed = await cluster.run(cluster.at('n1').node.admin.status());
     expect(healed.alerts).toMatchObject([{ severity: 'warn', code: 'KV_ROTTEN_COPIES' }]);
   });
+});
+
+it('a client keeps its pace when one node stops serving for a failed disk', async () => {
+  const cluster = await withLogs(83);
+  const { client } = cluster.client('app');
+  await cluster.run(client.put('k', 'v'));
+  const readAll = async (): Promise<number> => {
+    const startMs = cluster.scheduler.nowMs();
+    // More than the retry budget covers, if every third read went to the stopped node first.
+    await cluster.run(
+      eachAtOnce(Array(6_000).keys(), 50, async (n) => void (await client.get(`k${n}`))),
+    );
+    return cluster.scheduler.nowMs() - startMs;
+  };
+  const healthyMs = await readAll();
+  cluster.machine('n2').disk.failWrites(SHARD_FOLDER);
+  await cluster.until(() => cluster.at('n2').node.readiness.notReady() !== undefined, 60_000);
+  expect(await readAll()).toBeLessThan(1.2 * healthyMs);
 });
