@@ -1,8 +1,10 @@
 /** The Castagnoli polynomial 0x1edc6f41, bits reversed. */
 const POLYNOMIAL = 0x82f63b78;
 
-// Slicing by 8: TABLE[256 * k + b] is the checksum of byte `b` followed by `k` zero bytes.
+// Slicing by 8 and 16: TABLE[256 * k + b] is the checksum of byte `b` followed by `k` zero bytes.
 const TABLE = buildTable();
+/** From this length on, reading whole words pays for the view that it needs. */
+const WORDS_FROM = 256;
 
 /**
  * The CRC-32C of `bytes`, unsigned, as iSCSI and LevelDB use it.
@@ -10,8 +12,10 @@ const TABLE = buildTable();
  */
 export function crc32c(bytes: Uint8Array, previous = 0, length = bytes.length): number {
   const whole = length - (length % 8);
+  const wordBytes = length < WORDS_FROM ? 0 : length - (length % 16);
   let crc = ~previous;
-  for (let i = 0; i < whole; i += 8) {
+  if (wordBytes > 0) crc = sumWords(new DataView(bytes.buffer, bytes.byteOffset, wordBytes), crc);
+  for (let i = wordBytes; i < whole; i += 8) {
     crc ^= bytes[i]! | (bytes[i + 1]! << 8) | (bytes[i + 2]! << 16) | (bytes[i + 3]! << 24);
     crc =
       TABLE[1792 + (crc & 0xff)]! ^
@@ -27,8 +31,39 @@ export function crc32c(bytes: Uint8Array, previous = 0, length = bytes.length): 
   return ~crc >>> 0;
 }
 
+function sumWords(view: DataView, start: number): number {
+  const table = TABLE;
+  const length = view.byteLength;
+  let crc = start | 0;
+  for (let i = 0; i < length; i += 16) {
+    const a = view.getInt32(i, true) ^ crc;
+    const b = view.getInt32(i + 4, true);
+    const c = view.getInt32(i + 8, true);
+    const d = view.getInt32(i + 12, true);
+    // `a` comes last: only it waits for the previous round.
+    crc =
+      table[768 + (d & 0xff)]! ^
+      table[512 + ((d >>> 8) & 0xff)]! ^
+      table[256 + ((d >>> 16) & 0xff)]! ^
+      table[d >>> 24]! ^
+      table[1792 + (c & 0xff)]! ^
+      table[1536 + ((c >>> 8) & 0xff)]! ^
+      table[1280 + ((c >>> 16) & 0xff)]! ^
+      table[1024 + (c >>> 24)]! ^
+      table[2816 + (b & 0xff)]! ^
+      table[2560 + ((b >>> 8) & 0xff)]! ^
+      table[2304 + ((b >>> 16) & 0xff)]! ^
+      table[2048 + (b >>> 24)]! ^
+      table[3840 + (a & 0xff)]! ^
+      table[3584 + ((a >>> 8) & 0xff)]! ^
+      table[3328 + ((a >>> 16) & 0xff)]! ^
+      table[3072 + (a >>> 24)]!;
+  }
+  return crc;
+}
+
 function buildTable(): Int32Array {
-  const table = new Int32Array(8 * 256);
+  const table = new Int32Array(16 * 256);
   for (let byte = 0; byte < 256; byte++) {
     let crc = byte;
     for (let bit = 0; bit < 8; bit++) crc = (crc >>> 1) ^ (crc & 1 ? POLYNOMIAL : 0);
