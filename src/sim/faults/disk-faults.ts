@@ -111,6 +111,8 @@ export class DiskFaults {
 
   /** Says whether there was a record that could rot. */
   rot({ node }: FaultOf<'rot'>): boolean {
+    // Until recovery has run, the index may name places that the log has left.
+    if (this.#world.cluster.find(node)?.isUp() !== true) return false;
     const key = damageOneRecord(this.#world.cluster.machine(node).disk, this.#parts.random);
     this.#tell(
       node,

@@ -18,7 +18,7 @@ function recordsOf(cluster: BootedCluster, name: string): number {
   return cluster.machine(name).disk.keys(SHARD_FOLDER, DATA_KEYS).length;
 }
 
-it('a node whose disk has become slow is given records more slowly, and gets all of them', async () => {
+it('a node that serves clients from a slow disk is given records more slowly, and gets all of them', async () => {
   const keep = vi.spyOn(HintService.prototype, 'keep').mockImplementation((_, done) => {
     done?.(false);
   });
@@ -29,7 +29,12 @@ it('a node whose disk has become slow is given records more slowly, and gets all
   await cluster.start('n3');
   expect(rateOf(cluster)).toBe(MOST);
   cluster.diskDelayMs = (machine, step) => (machine === 'n3' && step === 'sync' ? SLOW_MS : 0);
-  await cluster.until(() => rateOf(cluster) < MOST / 4, 300_000);
+  const isSlowed = (): boolean => rateOf(cluster) < REPAIR_LIMITS.carefulBytesPerSecond;
+  for (let reads = 0; reads < 6_000 && !isSlowed(); reads++) {
+    await cluster.execute('n3', { kind: 'get', key: 'other', level: 'one' });
+    await cluster.scheduler.advance(20);
+  }
+  expect(isSlowed()).toBe(true);
   await cluster.until(() => recordsOf(cluster, 'n3') === 60, 600_000);
   expect(rateOf(cluster)).toBeGreaterThanOrEqual(REPAIR_LIMITS.leastBytesPerSecond);
   keep.mockRestore();

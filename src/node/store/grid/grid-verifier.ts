@@ -9,6 +9,7 @@ import type { PageId } from './grid-keys.js';
 import type { GridPages } from './grid-pages.js';
 import type { PageScan } from './page-scan.js';
 import type { PageScanner } from './page-scanner.js';
+import { compareSlot } from './slot-check.js';
 
 /** Which leaves are compared with their records. */
 export interface VerifiedRange {
@@ -102,6 +103,11 @@ export class GridVerifier {
     return first;
   }
 
+  /** The scan may have read a newer value than its snapshot names, if the collector deleted the old one's segment. Heads cannot change. */
+  async #stillDiffers(id: PageId, leaf: number): Promise<boolean> {
+    return (await compareSlot(this.#parts, keys.namespaceOf(id), leaf)) === 'differs';
+  }
+
   #first(range: KeyRange): ReturnType<Storage['iterate']> {
     return this.#storage.iterate({ ...range, limit: 1 });
   }
@@ -118,14 +124,14 @@ export class GridVerifier {
       return;
     }
     const found = scan.now();
-    const held = page.leaves ?? emptyLeaves(PAGE_LEAVES);
+    const held = page.leaves?.slice() ?? emptyLeaves(PAGE_LEAVES);
     const before = tally.differingCount;
     for (let place = 0; place < PAGE_LEAVES; place++) {
       const leaf = keys.firstLeafOf(id) + place;
       if (range !== undefined && !range.runs.some((run) => run.from <= leaf && leaf < run.to))
         continue;
       if (scan.isBlind(place)) tally.unreadable += 1;
-      else if (!isSameAt(held, found, place)) {
+      else if (!isSameAt(held, found, place) && (await this.#stillDiffers(id, leaf))) {
         tally.differingCount += 1;
         if (tally.differing.length < TOLD)
           tally.differing.push({ namespace: keys.namespaceOf(id), leaf });

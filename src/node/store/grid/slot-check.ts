@@ -24,43 +24,57 @@ export interface SlotCheckParts {
   readonly storage: Storage;
 }
 
-/** Compares one leaf with the heads of its records. Concurrent writes neither hide nor cause a difference. @throws KvError */
+/** Whether the index shows all records of a slot. The usual answer does not wait for the writer. @throws KvError */
 export async function checkSlot(
-  { pages, scanner, storage }: SlotCheckParts,
+  parts: SlotCheckParts,
   namespace: number,
   slot: number,
 ): Promise<SlotCheck> {
-  const id = pageIdOf(namespace, slot);
-  const place = slot % PAGE_LEAVES;
-  const withLeaf = async <T>(use: (leaf: Hash64) => T): Promise<T | undefined> => {
-    if (!pages.isKnown(id)) return undefined;
-    const loaded = await pages.loader.load([id]);
-    pages.loader.release(loaded);
-    const [page] = loaded;
-    if (page?.isLoaded !== true || !pages.isKnown(id)) return undefined;
-    return use(page.leaves === undefined ? NO_RECORDS : hashAt(page.leaves, place));
-  };
-  const expected = await withLeaf((leaf) => leaf);
+  const expected = await withLeaf(parts.pages, { namespace, slot }, (leaf) => leaf);
   if (expected === undefined) return { state: 'unknown', records: 0 };
   if (sameHash(expected, NO_RECORDS)) return { state: 'intact', records: 0 };
-
   const range = dataOfSlots(namespace, { from: slot, to: slot + 1 });
   const shown = emptyLeaves(1);
   let records = 0;
-  for await (const { key, head } of storage.iterateHeads(range)) {
+  for await (const { key, head } of parts.storage.iterateHeads(range)) {
     const record = decodeHead(key, head);
     if (typeof record === 'object') xorAt(shown, 0, itemHash(key, record));
     records += 1;
   }
   if (sameHash(expected, hashAt(shown, 0))) return { state: 'intact', records };
+  // A write may have come between the leaf and the scan.
+  return { state: await compareSlot(parts, namespace, slot), records };
+}
 
-  // A write may have come in between. This second scan waits for the writer, and accounts for every change since its snapshot.
-  const state = await scanner.scan({ id, range }, (scan) =>
-    withLeaf((leaf): SlotState => {
+/** Compares one leaf with the heads of its records. Concurrent writes neither hide nor cause a difference. @throws KvError */
+export async function compareSlot(
+  { pages, scanner }: SlotCheckParts,
+  namespace: number,
+  slot: number,
+): Promise<SlotState> {
+  const range = dataOfSlots(namespace, { from: slot, to: slot + 1 });
+  const place = slot % PAGE_LEAVES;
+  const state = await scanner.scan({ id: pageIdOf(namespace, slot), range }, (scan) =>
+    withLeaf(pages, { namespace, slot }, (leaf): SlotState => {
       if (scan.watch.isBroken) return 'unknown';
       if (scan.isBlind(place)) return 'corrupt';
       return sameHash(leaf, hashAt(scan.now(), place)) ? 'intact' : 'differs';
     }),
   );
-  return { state: state ?? 'unknown', records };
+  return state ?? 'unknown';
+}
+
+/** Calls `use` while the leaf is current; undefined when its page is not known. */
+async function withLeaf<T>(
+  pages: GridPages,
+  { namespace, slot }: { readonly namespace: number; readonly slot: number },
+  use: (leaf: Hash64) => T,
+): Promise<T | undefined> {
+  const id = pageIdOf(namespace, slot);
+  if (!pages.isKnown(id)) return undefined;
+  const loaded = await pages.loader.load([id]);
+  pages.loader.release(loaded);
+  const [page] = loaded;
+  if (page?.isLoaded !== true || !pages.isKnown(id)) return undefined;
+  return use(page.leaves === undefined ? NO_RECORDS : hashAt(page.leaves, slot % PAGE_LEAVES));
 }

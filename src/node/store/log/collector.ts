@@ -210,7 +210,7 @@ export class Collector {
   async #collect(victim: Segment): Promise<void> {
     const { table, keyFiles, checkpointed, checkpoint, write, gapBefore } = this.#parts;
     const { number } = victim;
-    if (number >= checkpointed()) await checkpoint();
+    while (number >= checkpointed()) await checkpoint();
     const oldest = table.all()[0]!.number;
     const keyFileBytes = keyFiles.lengthOf(number);
     const evacuation = new Evacuation({ victim, oldest, keyFileBytes, ...this.#parts });

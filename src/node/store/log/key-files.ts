@@ -1,5 +1,6 @@
 import { asError } from '../../../stdx/as-error.js';
 import type { LogFolder } from '../../env/storage.js';
+import { StoreDamage } from '../../env/store-damage.js';
 import type { LogLimits } from './log-limits.js';
 import { keyFileName } from './segment.js';
 
@@ -76,7 +77,16 @@ export class KeyFiles {
   async remove(segment: number): Promise<void> {
     await this.idle();
     this.#totalBytes -= this.lengthOf(segment);
-    if (this.#lengths.delete(segment)) await this.#parts.files.remove(keyFileName(segment));
+    if (!this.#lengths.delete(segment)) return;
+    const { files } = this.#parts;
+    try {
+      await files.read(keyFileName(segment), 0, 1);
+    } catch (error) {
+      // It was deleted by hand, and a failed removal would stop the log. The next start sweeps an unreadable one.
+      if (error instanceof StoreDamage) return;
+      throw error;
+    }
+    await files.remove(keyFileName(segment));
   }
 
   async #write(segment: number, content: Uint8Array): Promise<void> {

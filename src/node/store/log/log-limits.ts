@@ -23,8 +23,8 @@ export interface LogLimits {
 export const LOG_LIMITS: LogLimits = {
   segmentBytes: { most: 256 * MIB, least: 4 * MIB },
   checkpoint: { bytes: 256 * MIB, operations: 200_000, ms: 5 * 60_000 },
-  // 28 % is 1.39 times the live data; the index and the segment being evacuated take the rest of 1.5.
-  garbage: { from: 0.22, to: 0.28, leastBytes: 96 * MIB },
+  // 29 % is 1.41 times the live data; the index and the segment being evacuated take the rest of 1.5.
+  garbage: { from: 0.25, to: 0.29, leastBytes: 96 * MIB },
   removals: 0.1,
   moveBytes: 256 * 1024,
   keyFileShare: 0.05,

@@ -52,6 +52,8 @@ const PAGE = { entries: 256, bytes: 256 * 1024 };
 export interface LogStorageParts {
   readonly env: Pick<NodeEnv, 'clock' | 'log' | 'disk'>;
   readonly index: Storage;
+  /** Folder of the index. */
+  readonly folder: string;
   readonly files: LogFolder;
   readonly keyFiles: KeyFiles;
   readonly carried: CarriedKeys;
@@ -97,8 +99,9 @@ export class LogStorage implements Storage, LogUpkeep {
   #since = { writtenBytes: 0, operations: 0, ms: 0 };
   /** Settles with the last checkpoint that was asked for. */
   #checkpointing: Promise<void> = Promise.resolve();
-  /** The segment in which a start begins to apply frames. */
-  #checkpointed = 0;
+  #queuedCheckpoints = 0;
+  /** The segments of the last two checkpoints. The last is only in LevelDB's log, where damage can silently undo it. */
+  #checkpointed = { last: 0, previous: 0 };
   readonly #indexDamage = new Deferred<string>();
   #onCorrupt: ((dataKey: Uint8Array) => void) | undefined;
   readonly #collector: Collector;
@@ -110,20 +113,19 @@ export class LogStorage implements Storage, LogUpkeep {
     this.#values = new ValueReader({ files, current: (key) => index.get(key) });
     this.#since.ms = parts.env.clock.monotonicMs();
     const write = (background: BackgroundWrite): Promise<void> => this.#enqueue(background);
+    const onIndexDamage = this.reportIndexDamage.bind(this);
     this.#collector = new Collector({
       ...parts,
       write,
-      checkpointed: () => this.#checkpointed,
+      checkpointed: () => this.#checkpointed.previous,
       checkpoint: () => this.checkpoint(),
       gapBefore: () => decodeGap(parts.carried.get(GAP_KEY)),
       onCorrupt: (key) => {
         if (isDataKey(key)) this.#onCorrupt?.(key);
       },
-      onIndexDamage: (detail) => {
-        this.reportIndexDamage(detail);
-      },
+      onIndexDamage,
     });
-    this.#migration = new Migration({ ...parts, write });
+    this.#migration = new Migration({ ...parts, write, onIndexDamage });
   }
 
   /** Begins the work in the background: garbage is freed, and values from before the log are moved into it. */
@@ -334,6 +336,7 @@ export class LogStorage implements Storage, LogUpkeep {
 
   /** Has all that was written until now in synced tables of the index; one after the other. @throws KvError KV_STORE_FAILED */
   async checkpoint(): Promise<void> {
+    this.#queuedCheckpoints += 1;
     const taken = this.#checkpointing.then(() => this.#takeCheckpoint());
     // Whoever asked is told by `taken`; the next one begins all the same.
     this.#checkpointing = taken.catch(() => undefined);
@@ -342,6 +345,7 @@ export class LogStorage implements Storage, LogUpkeep {
 
   async #takeCheckpoint(): Promise<void> {
     const { env, index, log, table } = this.#parts;
+    this.#queuedCheckpoints -= 1;
     const noted = await new Promise<Checkpoint>((resolve, reject) => {
       this.#since = {
         writtenBytes: log.writtenBytes,
@@ -356,7 +360,7 @@ export class LogStorage implements Storage, LogUpkeep {
     await index.flush();
     const value = encodeCheckpoint(noted);
     await index.write([{ type: 'put', key: CHECKPOINT_KEY, value }], { sync: true });
-    this.#checkpointed = noted.segment;
+    this.#checkpointed = { last: noted.segment, previous: this.#checkpointed.last };
   }
 
   async #work(): Promise<void> {
@@ -372,7 +376,7 @@ export class LogStorage implements Storage, LogUpkeep {
           done.resolve();
         }
         writes = [];
-        if (this.#isCheckpointDue())
+        if (this.#queuedCheckpoints === 0 && this.#isCheckpointDue())
           this.checkpoint().catch((error: unknown) => {
             this.#fail(error, []);
           });

@@ -13,11 +13,11 @@ export class SegmentFiles {
   /** Lengths by number. */
   readonly lengths = new Map<number, number>();
   readonly keyFileLengths = new Map<number, number>();
-  readonly #skipsBadBlocks: boolean;
+  readonly #acceptsLoss: boolean;
 
-  constructor(files: LogFolder, list: readonly LogFile[], skipsBadBlocks = false) {
+  constructor(files: LogFolder, list: readonly LogFile[], acceptsLoss = false) {
     this.files = files;
-    this.#skipsBadBlocks = skipsBadBlocks;
+    this.#acceptsLoss = acceptsLoss;
     for (const { name, bytes } of list) {
       const number = Number.parseInt(name, 10);
       if (name === segmentName(number)) this.lengths.set(number, bytes);
@@ -29,16 +29,19 @@ export class SegmentFiles {
     return this.lengths.get(number) ?? 0;
   }
 
-  /** A reader of a segment, or undefined when there is none with a whole header. */
+  /** A reader of a segment, or undefined when there is none with a whole header. @throws StoreDamage */
   async open(number: number): Promise<SegmentReader | undefined> {
     if (!this.lengths.has(number)) return undefined;
-    const options = { bytes: this.lengthOf(number), skipsBadBlocks: this.#skipsBadBlocks };
+    const options = { bytes: this.lengthOf(number), skipsBadBlocks: this.#acceptsLoss };
     const unverified = new SegmentReader(
       this.files,
       { number, seed: 0 },
       { ...options, bytes: SEGMENT_HEADER },
     );
     const id = decodeSegmentHeader(number, await unverified.bytes(0, SEGMENT_HEADER));
+    // A header is durable before the first frame is written, so this is no torn write.
+    if (id === undefined && options.bytes > SEGMENT_HEADER && !this.#acceptsLoss)
+      throw new StoreDamage(`The header of segment ${number} of the log is damaged`);
     return id && new SegmentReader(this.files, id, options);
   }
 

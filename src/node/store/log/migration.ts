@@ -5,9 +5,10 @@ import type { NodeEnv } from '../../env/env.js';
 import { pause } from '../../env/pause.js';
 import type { KeyRange, Storage } from '../../env/storage.js';
 import { keyAfter } from '../background-store.js';
+import { damageText } from '../loss/check-tables.js';
 import { Pace } from '../pace.js';
 import type { BackgroundWrite, Move } from './evacuation.js';
-import { decodeIndexEntry, isPlainValue } from './index-entry.js';
+import { decodeIndexEntry } from './index-entry.js';
 import type { LogLimits } from './log-limits.js';
 import { WHOLE_KEY } from './own-keys.js';
 import { isWholeValue, RECORD_RANGES } from './record-keys.js';
@@ -16,6 +17,10 @@ import type { SegmentTable } from './segment-table.js';
 export interface MigrationParts {
   readonly env: Pick<NodeEnv, 'clock' | 'log' | 'disk'>;
   readonly index: Storage;
+  /** Folder of the index. */
+  readonly folder: string;
+  /** Stops the migration too. */
+  readonly onIndexDamage: (detail: string) => void;
   readonly table: SegmentTable;
   readonly limits: LogLimits;
   /** Durable when it resolves. */
@@ -82,6 +87,8 @@ export class Migration {
     const { signal } = this.#stopped;
     if ((await index.get(WHOLE_KEY)) !== undefined) return;
     env.log.info('moving values into the record log in the background');
+    await this.#measure(RECORD_RANGES);
+    await this.#checkTables();
     for (;;) {
       this.#unreadable = 0;
       for (const [at, range] of RECORD_RANGES.entries())
@@ -95,6 +102,17 @@ export class Migration {
     await write({ moves: [], operations });
     this.#figures = undefined;
     env.log.info('all values of this store are in its log', { movedBytes: this.#movedBytes });
+  }
+
+  /** LevelDB would skip a damaged block, and the compactions of the migration would hide that for good. */
+  async #checkTables(): Promise<void> {
+    const { env, folder, onIndexDamage } = this.#parts;
+    const { signal } = this.#stopped;
+    for await (const table of env.disk.checkTables(folder)) {
+      if (!table.isReadable) onIndexDamage(damageText(folder, table));
+      await pause(env.clock, (1000 * table.bytes) / PACE.bytesPerSecond, signal);
+      if (signal.aborted) return;
+    }
   }
 
   /** `later`: what is to be gone over after it. */
@@ -148,9 +166,9 @@ export class Migration {
 
   /** A value that is not in the log: from before it, or a small one whose segment is lost. */
   #outsideLog(key: Uint8Array, held: Uint8Array): Omit<Move, 'key'> | undefined {
-    if (isPlainValue(held)) return { value: held, from: 'index' };
     const entry = decodeIndexEntry(key, held);
-    if (entry?.value === undefined) return undefined;
+    if (entry === undefined) return { value: held, from: 'index' };
+    if (entry.value === undefined) return undefined;
     const isLost = this.#parts.table.get(entry.place.segment) === undefined;
     return isLost ? { value: entry.value, from: entry.place } : undefined;
   }

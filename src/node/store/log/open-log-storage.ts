@@ -103,7 +103,8 @@ async function openFolders(parts: OpenLogParts, folders: OpenFolders): Promise<L
   const knownNumber = applied === undefined ? 0 : unsealU48(APPLIED_KEY, applied);
   if (checkpoint !== undefined && knownNumber !== undefined)
     return await recover(parts, folders, { checkpoint, knownNumber });
-  if (sealed !== undefined) throw new IndexDamage('What the index knows of the log is damaged');
+  if (sealed !== undefined && parts.acceptsLoss !== true)
+    throw new IndexDamage('What the index knows of the log is damaged');
   if (await hasFrames(segments)) return await rebuild(parts, folders);
   if (parts.acceptsLoss !== true && !(await isEmpty(index)))
     throw new StoreDamage('The log is gone');
@@ -127,7 +128,7 @@ async function refuseUsedLog(segments: SegmentFiles, folder: string): Promise<vo
 }
 
 async function hasFrames(segments: SegmentFiles): Promise<boolean> {
-  for (const number of segments.lengths.keys())
+  for (const number of [...segments.lengths.keys()].sort((a, b) => b - a))
     if ((await (await segments.open(number))?.findFrame(SEGMENT_HEADER)) !== undefined) return true;
   return false;
 }
@@ -230,7 +231,7 @@ async function forgetLostValues(
 }
 
 async function storageOf(
-  { env, limits = LOG_LIMITS }: OpenLogParts,
+  { env, folder, limits = LOG_LIMITS }: OpenLogParts,
   { index, segments }: OpenFolders,
   opened: { readonly table: SegmentTable; readonly end: LogEnd; readonly why?: string | undefined },
 ): Promise<LogStorage> {
@@ -240,7 +241,18 @@ async function storageOf(
   const keyFiles = new KeyFiles({ files, limits, lengths: segments.keyFileLengths });
   const log = new RecordLog({ files, keyFiles, random: env.random, table, end, limits });
   const carried = await CarriedKeys.read(index);
-  return new LogStorage({ env, index, files, keyFiles, carried, table, log, limits, rebuilt });
+  return new LogStorage({
+    env,
+    folder,
+    index,
+    files,
+    keyFiles,
+    carried,
+    table,
+    log,
+    limits,
+    rebuilt,
+  });
 }
 
 /** Every segment that is needed must be there in its full length; the others go. @throws StoreDamage */

@@ -78,7 +78,8 @@ export async function findNewest(segments: SegmentFiles, acceptsLoss = false): P
     const older = acceptsLoss ? await allBefore(segments, number) : segmentsIn(first);
     older.drop(number);
     const { dropped, isWhole, gapBefore } = await notesIn(reader);
-    for (const one of dropped) older.drop(one);
+    // The drop of a file that still exists may be in a torn frame; the replay decides.
+    for (const one of dropped) if (!segments.lengths.has(one)) older.drop(one);
     if (!acceptsLoss && !isWhole) throw new StoreDamage('Some records were not in the log yet');
     if (!acceptsLoss && older.all().some((one) => one.number < gapBefore))
       throw new StoreDamage(`The log has lost frames before segment ${gapBefore}`);

@@ -2,6 +2,7 @@ import { KvError } from '../../core/errors.js';
 import type { NodeEnv } from '../../env/env.js';
 import type { Storage, StorageOptions } from '../../env/storage.js';
 import { StoreDamage } from '../../env/store-damage.js';
+import { hasRecordLog } from '../format.js';
 import { recoverShard, type RecoveredShard } from '../shard-recovery.js';
 import { beginAnew } from './begin-anew.js';
 import { noteDamage } from './check-tables.js';
@@ -66,6 +67,9 @@ async function openWithout(
   // An acceptance that was cut off goes on: nobody has heard of the node since.
   const count = noted.state === 'begun' ? noted.count : noted.count + 1;
   await noteLoss(disk, { state: 'begun', count });
+  // An interrupted acceptance may have left a log that opens, but whose index names lost values.
+  if (noted.state === 'begun' && (await hasRecordLog(disk)))
+    await disk.salvageStorage(parts.folder);
   const storage = await openReadable(parts);
   try {
     await beginAnew(storage, parts.env, count);

@@ -8,6 +8,7 @@ import {
   contentOf,
   countsOf,
   fillWithGarbage,
+  INDEX_OPTIONS,
   keyOf,
   openLog,
   placeOf,
@@ -166,4 +167,46 @@ it('a log with records is not deleted when the directory claims format 1', async
   await storage.close();
   await expect(openLog(disk, { hasLog: false })).rejects.toThrow('does not say "kv-data 2"');
   expect((await contentOf(await openLog(disk))).get('dkey')).toBe(1);
+});
+
+describe('a rebuild that meets a damaged segment header', () => {
+  function damageHeader(name: string): void {
+    const part = { name: segmentName(placeOf(disk, name).segment), position: 0, length: 1 };
+    disk.logFiles('log').damage(part, () => Uint8Array.of(0));
+  }
+
+  it('needs none of a sealed segment', async () => {
+    await putMany('dkey', 10);
+    damageHeader('dkey0');
+    await expectRebuildToKeep(await contentOf(storage));
+  });
+
+  it('refuses to take the newest segment for an empty one', async () => {
+    await putMany('dkey', 11);
+    await put(storage, 'dsmall', 1);
+    await storage.close();
+    damageHeader('dsmall');
+    disk.loseFolder('index');
+    await expect(openLog(disk)).rejects.toThrow(/The header of segment \d+ of the log is damaged/);
+  });
+});
+
+it('a key file that was deleted by hand does not stop the store', async () => {
+  await fillWithGarbage(storage);
+  disk.logFiles('log').apply({ kind: 'remove', name: keyFileName(1) }, true);
+  storage.start();
+  await storage.reclaim(NEVER);
+  expect(fileNames()).not.toContain(segmentName(1));
+});
+
+it('a migration stops at a damaged table before it moves anything', async () => {
+  disk = new MemoryDisk();
+  const index = await disk.openStorage('index', INDEX_OPTIONS);
+  await put(index, 'dkey', 1);
+  await index.close();
+  disk.failReads('index', keyOf('dother'));
+  storage = await openLog(disk, { hasLog: false });
+  await turn();
+  expect(storage.isRebuildable()).toBe(false);
+  await expect(put(storage, 'dlater', 1)).rejects.toThrow('has 1 unreadable keys');
 });
