@@ -1,10 +1,10 @@
-import { readFileSync } from 'node:fs';
 import { pathToFileURL } from 'node:url';
 import type { KvClient } from '../src/client/client.js';
 import { Histogram } from '../src/stdx/histogram.js';
-import { utf8Encode } from '../src/stdx/bytes.js';
 import { startRealCluster } from './real-cluster.js';
 import { printReport } from './report.js';
+import { DataSet } from './steady-load.js';
+import { cpuSeconds } from './usage.js';
 
 /** One case: what is done, how large, how many at once. */
 interface Case {
@@ -13,7 +13,7 @@ interface Case {
   readonly inFlight: number;
 }
 
-interface Round {
+export interface Round {
   readonly perSecond: number;
   readonly p50Ms: number;
   readonly p99Ms: number;
@@ -35,7 +35,7 @@ export async function run(options: { readonly json: boolean }): Promise<void> {
   const rows = [];
   try {
     for (const valueBytes of [1_024, 10_240]) {
-      await fill(client, valueBytes);
+      await new DataSet('user', KEYS, valueBytes).load(client);
       for (const operation of ['put', 'get'] as const) {
         for (const inFlight of [64, 256])
           rows.push(
@@ -77,9 +77,13 @@ async function measure(target: Target, one: Case): Promise<object> {
 }
 
 /** Keeps `inFlight` operations going for a while. */
-async function load({ client, pids }: Target, one: Case, durationMs: number): Promise<Round> {
+export async function load(
+  { client, pids }: Target,
+  one: Case,
+  durationMs: number,
+): Promise<Round> {
   const histogram = new Histogram();
-  const value = new Uint8Array(one.valueBytes).fill(120);
+  const data = new DataSet('user', KEYS, one.valueBytes);
   const nodesBefore = cpuSeconds(pids);
   const ownBefore = process.cpuUsage();
   const startMs = performance.now();
@@ -88,10 +92,10 @@ async function load({ client, pids }: Target, one: Case, durationMs: number): Pr
   let next = 0;
   const worker = async (): Promise<void> => {
     while (performance.now() < endMs) {
-      const key = keyOf((next++ * 7_919) % KEYS);
+      const key = data.key(next++ * 7_919);
       const beganMs = performance.now();
       try {
-        if (one.operation === 'put') await client.put(key, value, { level: 'quorum' });
+        if (one.operation === 'put') await client.put(key, data.value(next), { level: 'quorum' });
         else await client.get(key, { level: 'quorum' });
         histogram.record(performance.now() - beganMs);
       } catch {
@@ -110,26 +114,6 @@ async function load({ client, pids }: Target, one: Case, durationMs: number): Pr
     p99Ms: histogram.percentile(99),
     failed,
   };
-}
-
-/** User and system time of processes, all threads; Linux counts it in hundredths of a second. */
-function cpuSeconds(pids: readonly number[]): number {
-  return pids.reduce((sum, pid) => {
-    const fields = readFileSync(`/proc/${pid}/stat`, 'utf8').split(') ')[1]?.split(' ') ?? [];
-    return sum + (Number(fields[11]) + Number(fields[12])) / 100;
-  }, 0);
-}
-
-async function fill(client: KvClient, valueBytes: number): Promise<void> {
-  const value = new Uint8Array(valueBytes).fill(120);
-  for (let i = 0; i < KEYS; i += 256) {
-    const keys = Array.from({ length: Math.min(256, KEYS - i) }, (_, j) => keyOf(i + j));
-    await Promise.all(keys.map((key) => client.put(key, value, { level: 'quorum' })));
-  }
-}
-
-function keyOf(i: number): Uint8Array {
-  return utf8Encode(`user:${i}`);
 }
 
 function round(value: number): number {

@@ -22,6 +22,9 @@ const ALL = [
   'clients',
   'mission',
   'space',
+  'refill',
+  'scale',
+  'puts',
 ];
 /** What runs without a name: the others take minutes. */
 const USUAL = ['cluster', 'store', 'allocation', 'start'];

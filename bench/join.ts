@@ -1,12 +1,11 @@
 import { parseArgs } from 'node:util';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { KvError } from '../src/node/core/errors.js';
 import type { KvClient } from '../src/client/client.js';
-import type { TopologyChange, TopologyView } from '../src/node/core/views/topology-views.js';
 import { planProgress } from '../src/node/core/topology/plan-progress.js';
-import { utf8Encode } from '../src/stdx/bytes.js';
-import { Histogram } from '../src/stdx/histogram.js';
-import { formatSize, parseSize } from '../src/stdx/size.js';
+import { formatSize } from '../src/stdx/size.js';
+import { sizeOf } from './flags.js';
+import { order, orderWhenAccepted } from './plans.js';
+import { DataSet, SteadyLoad, type Phase } from './steady-load.js';
 import { plainCopyRate } from './join/plain-copy.js';
 import { startRealCluster, type RealCluster } from './real-cluster.js';
 import { printReport } from './report.js';
@@ -34,108 +33,9 @@ const OTHER_BYTES = 1_024;
 const BEFORE_MS = 30_000;
 const MOST_MS = 20 * 60_000;
 const NO_LIMIT = 16 * 1024 ** 3;
-const dataBytes = bytesOf('--data', flags.data);
-const limit = flags.limit === 'none' ? NO_LIMIT : bytesOf('--limit', flags.limit);
+const dataBytes = sizeOf('--data', flags.data);
+const limit = flags.limit === 'none' ? NO_LIMIT : sizeOf('--limit', flags.limit);
 const rate = Number(flags.rate);
-
-function bytesOf(flag: string, text: string): number {
-  const bytes = parseSize(text);
-  if (bytes === undefined) throw new Error(`${flag}: ${text} is no size, such as 1400MiB`);
-  return bytes;
-}
-
-interface Phase {
-  readonly latency: Histogram;
-  failed: number;
-}
-
-/** Operations that are due at a steady rate, whether the cluster keeps up or not. */
-class SteadyLoad {
-  readonly #client: KvClient;
-  readonly #underWay = new Set<Promise<void>>();
-  readonly #timer: NodeJS.Timeout;
-  readonly #startMs = performance.now();
-  #next = 0;
-  phase: Phase = newPhase();
-
-  constructor(client: KvClient) {
-    this.#client = client;
-    this.#timer = setInterval(() => {
-      this.#due();
-    }, 5);
-  }
-
-  async stop(): Promise<void> {
-    clearInterval(this.#timer);
-    await Promise.all(this.#underWay);
-  }
-
-  #due(): void {
-    const dueCount = ((performance.now() - this.#startMs) / 1000) * rate;
-    while (this.#next < dueCount) {
-      const running = this.#one(this.#next, this.#startMs + (this.#next * 1000) / rate);
-      this.#next += 1;
-      this.#underWay.add(running);
-      void running.finally(() => this.#underWay.delete(running));
-    }
-  }
-
-  async #one(i: number, dueMs: number): Promise<void> {
-    const { phase } = this;
-    const key = otherKey((i * 7_919) % OTHER_KEYS);
-    try {
-      if (i % 2 === 0) await this.#client.put(key, OTHER_VALUE, { level: 'quorum' });
-      else await this.#client.get(key, { level: 'quorum' });
-      phase.latency.record(performance.now() - dueMs);
-    } catch (error) {
-      if (!(error instanceof KvError)) throw error;
-      phase.failed += 1;
-    }
-  }
-}
-
-const OTHER_VALUE = new Uint8Array(OTHER_BYTES).fill(120);
-
-function otherKey(i: number): Uint8Array {
-  return utf8Encode(`other:${i}`);
-}
-
-function newPhase(): Phase {
-  return { latency: new Histogram(), failed: 0 };
-}
-
-async function fill(client: KvClient): Promise<void> {
-  const count = Math.ceil(dataBytes / VALUE_BYTES);
-  const value = new Uint8Array(VALUE_BYTES).fill(120);
-  const each = async (total: number, put: (i: number) => Promise<unknown>): Promise<void> => {
-    let next = 0;
-    const worker = async (): Promise<void> => {
-      while (next < total) await put(next++);
-    };
-    await Promise.all(Array.from({ length: 32 }, worker));
-  };
-  await each(OTHER_KEYS, (i) => client.put(otherKey(i), OTHER_VALUE, { level: 'all' }));
-  await each(count, (i) => client.put(utf8Encode(`data:${i}`), value, { level: 'quorum' }));
-}
-
-async function order(client: KvClient, change: TopologyChange): Promise<TopologyView> {
-  return await client.askAny((node, ms) =>
-    node.changeTopology({ change, checks: 'enabled', commit: false, dryRun: false }, ms),
-  );
-}
-
-/** The others see a node that has just come as up some seconds later; until then the plan is refused. */
-async function begin(client: KvClient): Promise<void> {
-  for (let tries = 1; ; tries++) {
-    try {
-      await order(client, { action: 'commit' });
-      return;
-    } catch (error) {
-      if (!(error instanceof KvError) || tries === 30) throw error;
-      await sleep(500);
-    }
-  }
-}
 
 interface Moved {
   readonly seconds: number;
@@ -151,7 +51,7 @@ async function join(
   { name, lookMs }: { readonly name: string; readonly lookMs: number },
 ): Promise<Moved> {
   await cluster.add(name);
-  await begin(client);
+  await orderWhenAccepted(client, { action: 'commit' });
   const beganMs = performance.now();
   let bytes = 0;
   let movingMs = 0;
@@ -192,17 +92,17 @@ async function run(): Promise<void> {
   const client = cluster.client();
   try {
     process.stderr.write(`putting ${formatSize(dataBytes)} of values of 10 KB\n`);
-    await fill(client);
+    const other = new DataSet('other', OTHER_KEYS, OTHER_BYTES);
+    await other.load(client);
+    await new DataSet('data', Math.ceil(dataBytes / VALUE_BYTES), VALUE_BYTES).load(client);
     await order(client, { action: 'limit', bytesPerSecond: limit });
     // What LevelDB does with what it was given is over.
     await sleep(20_000);
-    const load = new SteadyLoad(client);
+    const load = new SteadyLoad(client, other, rate);
     const phases = new Map<string, Phase>();
     const measure = async <T>(name: string, action: () => Promise<T>): Promise<T> => {
       process.stderr.write(`${name}\n`);
-      const phase = newPhase();
-      load.phase = phase;
-      phases.set(name, phase);
+      phases.set(name, load.nextPhase());
       return await action();
     };
     await measure('warm', () => sleep(5_000));

@@ -1,11 +1,12 @@
-import { readFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import type { KvClient } from '../src/client/client.js';
 import { STORE_OPTIONS } from '../src/node/store/store-options.js';
 import { utf8Encode } from '../src/stdx/bytes.js';
-import { formatSize, parseSize } from '../src/stdx/size.js';
-import { startRealCluster } from './real-cluster.js';
+import { formatSize } from '../src/stdx/size.js';
+import { numberOf, sizeOf } from './flags.js';
+import { bytesIn, cpuSeconds } from './usage.js';
+import { startRealCluster, type RealCluster } from './real-cluster.js';
 import { printReport } from './report.js';
 import { Figures, StallMeter } from './sustained/figures.js';
 
@@ -76,18 +77,6 @@ function parseOptions(words: readonly string[]): Options {
     keys: Math.ceil(dataBytes / valueBytes),
     json: values.json,
   };
-}
-
-function numberOf(name: string, text: string): number {
-  const value = Number(text);
-  if (text.trim() !== '' && value >= 0 && value < Infinity) return value;
-  throw new Error(`${name} must be a number, not "${text}"`);
-}
-
-function sizeOf(name: string, text: string): number {
-  const bytes = parseSize(text);
-  if (bytes !== undefined && bytes > 0) return bytes;
-  throw new Error(`${name} must be a size such as 10KiB, not "${text}"`);
 }
 
 /** A key of a namespace of `keys` keys; successive operations touch keys far apart. */
@@ -217,12 +206,15 @@ function rowsOf(minutes: readonly Minute[]): readonly object[] {
   });
 }
 
-/** User and system time of processes, all threads, in seconds; Linux counts it in hundredths. */
-function cpuSeconds(pids: readonly number[]): number {
-  return pids.reduce((sum, pid) => {
-    const fields = readFileSync(`/proc/${pid}/stat`, 'utf8').split(') ')[1]?.split(' ') ?? [];
-    return sum + (Number(fields[11]) + Number(fields[12])) / 100;
-  }, 0);
+/** What garbage collection did on each node, and the disk use it left. */
+async function diskRows(cluster: RealCluster, client: KvClient): Promise<readonly object[]> {
+  return (await client.status()).nodes.map(({ name, report }) => ({
+    node: name,
+    diskOverRecords: (bytesIn(cluster.directoryOf(name)) / (report?.loadBytes ?? NaN)).toFixed(2),
+    freedSegments: report?.log?.freedSegments,
+    written: formatSize(report?.log?.writtenBytes ?? 0),
+    moved: formatSize(report?.log?.movedBytes ?? 0),
+  }));
 }
 
 async function measure(options: Options): Promise<void> {
@@ -246,6 +238,7 @@ async function measure(options: Options): Promise<void> {
     };
     const title = `${options.writes} quorum writes and ${options.reads} quorum reads of ${formatSize(options.valueBytes)} a second, ${options.keys} keys, three nodes and the client; cores used: nodes ${cores.nodes}, client ${cores.client}`;
     printReport(title, rowsOf(mission.minutes), options);
+    printReport('the record logs at the end', await diskRows(cluster, client), options);
   } finally {
     await client.close();
     await cluster.stop();

@@ -10,34 +10,44 @@ import { systemEnv } from '../src/client/grpc/system-env.js';
 import type { Endpoint } from '../src/client/transport.js';
 
 const LAUNCHER = fileURLToPath(new URL('../bin/run.js', import.meta.url));
-const START_MS = 30_000;
+/** A start may include a rebuild of the index. */
+const START_MS = 600_000;
+/** Options of Node.js for the nodes, such as `--cpu-prof`. */
+const NODE_ARGS = process.env.BENCH_NODE_ARGS?.split(' ') ?? [];
 
 /** Node processes on loopback, with fresh data in a temporary directory. */
 export interface RealCluster {
   readonly endpoints: readonly Endpoint[];
   readonly pids: readonly number[];
   client(): KvClient;
+  directoryOf(name: string): string;
   /** Starts one more, which waits to join. */
   add(name: string): Promise<void>;
+  /** Ends a node, and waits for its exit. */
+  kill(name: string, signal: NodeJS.Signals): Promise<void>;
+  /** Starts an ended node on its old client port. */
+  restart(name: string, flags?: readonly string[]): Promise<void>;
   stop(): Promise<void>;
 }
 
-/** Starts `count` processes of the built program, and waits until all agree; `nodeArgs` are for Node.js, as `--cpu-prof`. */
-export async function startRealCluster(
-  count: number,
-  nodeArgs: readonly string[] = [],
-): Promise<RealCluster> {
+/** Starts `count` processes of a built program, and waits until all agree. */
+export async function startRealCluster(count: number, launcher = LAUNCHER): Promise<RealCluster> {
   const dir = mkdtempSync(join(tmpdir(), 'kv-bench-'));
-  const children: ChildProcess[] = [];
-  const endpoints: Endpoint[] = [];
-  for (let i = 1; i <= count; i++) {
-    const first = endpoints[0];
-    const entry =
-      first === undefined ? ['--init'] : ['--join', `${first.host}:${String(first.port)}`];
-    const { child, endpoint } = await startNode(join(dir, `n${i}`), entry, nodeArgs);
-    children.push(child);
-    endpoints.push(endpoint);
-  }
+  const nodes = new Map<string, StartedNode>();
+  const start = async (name: string, flags: readonly string[]): Promise<void> => {
+    const listen = ['--listen', `127.0.0.1:${nodes.get(name)?.endpoint.port ?? 0}`];
+    const ports = ['--peer-listen', '127.0.0.1:0', '--http-listen', '127.0.0.1:0'];
+    nodes.set(name, await startNode(launcher, join(dir, name), [...listen, ...ports, ...flags]));
+  };
+  const add = (name: string): Promise<void> =>
+    start(name, ['--join', `127.0.0.1:${nodes.get('n1')?.endpoint.port}`]);
+  // A benchmark that dies must not leave nodes behind.
+  process.once('exit', () => {
+    for (const { child } of nodes.values()) child.kill('SIGKILL');
+  });
+  await start('n1', ['--init']);
+  for (let i = 2; i <= count; i++) await add(`n${i}`);
+  const endpoints = [...nodes.values()].map(({ endpoint }) => endpoint);
   const client = (): KvClient => {
     const env = systemEnv();
     return new KvClient({ ...env, endpoints, transport: new GrpcClientTransport(env) });
@@ -45,39 +55,46 @@ export async function startRealCluster(
   await agreed(client(), count);
   return {
     endpoints,
-    pids: children.flatMap((child) => child.pid ?? []),
-    client,
-    add: async (name) => {
-      const entry = ['--join', `${endpoints[0]?.host}:${endpoints[0]?.port}`];
-      const { child } = await startNode(join(dir, name), entry, nodeArgs);
-      children.push(child);
+    get pids() {
+      return [...nodes.values()].flatMap(({ child }) => child.pid ?? []);
     },
+    client,
+    directoryOf: (name) => join(dir, name),
+    add,
+    kill: (name, signal) => ended(nodes.get(name)?.child, signal),
+    restart: (name, flags = []) => start(name, flags),
     stop: async () => {
-      await Promise.all(children.map(ended));
+      await Promise.all([...nodes.values()].map(({ child }) => ended(child, 'SIGTERM')));
       rmSync(dir, { recursive: true, force: true });
     },
   };
 }
 
+interface StartedNode {
+  readonly child: ChildProcess;
+  readonly endpoint: Endpoint;
+}
+
 async function startNode(
+  launcher: string,
   dir: string,
-  entry: readonly string[],
-  nodeArgs: readonly string[],
-): Promise<{ child: ChildProcess; endpoint: Endpoint }> {
+  flags: readonly string[],
+): Promise<StartedNode> {
   const ready = `${dir}.json`;
   const name = basename(dir);
+  rmSync(ready, { force: true });
   const child = spawn(
     process.execPath,
     [
-      ...nodeArgs,
-      ...[LAUNCHER, 'node', 'start', '--name', name, '--host', name, '--data-dir', dir],
-      ...['--listen', '127.0.0.1:0', '--ready-file', ready, '--log-level', 'error', ...entry],
+      ...NODE_ARGS,
+      ...[launcher, 'node', 'start', '--name', name, '--host', name, '--data-dir', dir],
+      ...['--ready-file', ready, '--log-level', 'error', ...flags],
     ],
     { stdio: ['ignore', 'inherit', 'inherit'] },
   );
   const deadlineMs = performance.now() + START_MS;
   while (!existsSync(ready)) {
-    if (child.exitCode !== null || performance.now() > deadlineMs)
+    if ((child.exitCode ?? child.signalCode) !== null || performance.now() > deadlineMs)
       throw new Error(`${name} did not start`);
     await sleep(20);
   }
@@ -97,9 +114,9 @@ async function agreed(client: KvClient, count: number): Promise<void> {
   client.close();
 }
 
-async function ended(child: ChildProcess): Promise<void> {
-  if (child.exitCode !== null || child.signalCode !== null) return;
+async function ended(child: ChildProcess | undefined, signal: NodeJS.Signals): Promise<void> {
+  if (child?.exitCode !== null || child.signalCode !== null) return;
   const exit = new Promise((resolve) => child.once('exit', resolve));
-  child.kill('SIGTERM');
+  child.kill(signal);
   await exit;
 }

@@ -1,4 +1,4 @@
-import { mkdtemp, readdir, rm, stat } from 'node:fs/promises';
+import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
@@ -8,35 +8,21 @@ import { Store } from '../src/node/store/store.js';
 import { parseSize } from '../src/stdx/size.js';
 import { Bench, benchEnv } from './store.js';
 import { printReport } from './report.js';
+import { bytesIn } from './usage.js';
 
 /**
  * What a store takes on the disk for its records while they are overwritten as fast as it goes, each key as often as any other: the data is loaded, then
  * written over so many times.
  */
-const USAGE = `npm run bench -- space [--size 10KiB] [--data 200MiB] [--times 3] [--json]
+const USAGE = `npm run bench -- space [--size 10KiB] [--data 800MiB] [--times 3] [--json]
 `;
 const IN_FLIGHT = 64;
 const PARTS_PER_TIME = 2;
 
-async function bytesIn(folder: string): Promise<number> {
-  let bytes = 0;
-  for (const entry of await readdir(folder, { withFileTypes: true })) {
-    const path = join(folder, entry.name);
-    // A file may go while it is looked at.
-    if (entry.isDirectory()) bytes += await bytesIn(path);
-    else
-      bytes += await stat(path).then(
-        ({ size }) => size,
-        () => 0,
-      );
-  }
-  return bytes;
-}
-
 const { values } = parseArgs({
   options: {
     size: { type: 'string', default: '10KiB' },
-    data: { type: 'string', default: '200MiB' },
+    data: { type: 'string', default: '800MiB' },
     times: { type: 'string', default: '3' },
     json: { type: 'boolean', default: false },
   },
@@ -67,7 +53,7 @@ try {
     const log = store.engine.logFigures();
     rows.push({
       what,
-      diskOverRecords: ((await bytesIn(path)) / store.recordBytes()).toFixed(2),
+      diskOverRecords: (bytesIn(path) / store.recordBytes()).toFixed(2),
       logOverNeeded: log === undefined ? '-' : (log.bytes / log.neededBytes).toFixed(2),
       movedShare: log === undefined ? '-' : (log.movedBytes / log.writtenBytes).toFixed(2),
       perSecond: Math.round(round.perSecond),

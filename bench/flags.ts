@@ -1,0 +1,13 @@
+import { parseSize } from '../src/stdx/size.js';
+
+export function numberOf(name: string, text: string): number {
+  const value = Number(text);
+  if (text.trim() !== '' && value >= 0 && value < Infinity) return value;
+  throw new Error(`${name} must be a number, not "${text}"`);
+}
+
+export function sizeOf(name: string, text: string): number {
+  const bytes = parseSize(text);
+  if (bytes !== undefined && bytes > 0) return bytes;
+  throw new Error(`${name} must be a size such as 10KiB, not "${text}"`);
+}

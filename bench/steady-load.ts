@@ -1,0 +1,104 @@
+import type { KvClient } from '../src/client/client.js';
+import { KvError } from '../src/node/core/errors.js';
+import { eachAtOnce } from '../src/stdx/at-once.js';
+import { utf8Encode } from '../src/stdx/bytes.js';
+import { Histogram } from '../src/stdx/histogram.js';
+import { randomBytes } from 'node:crypto';
+
+/** Numbered keys whose values have one size and do not compress. */
+export class DataSet {
+  readonly keys: number;
+  readonly #prefix: string;
+  readonly #valueBytes: number;
+  readonly #noise: Uint8Array;
+
+  constructor(prefix: string, keys: number, valueBytes: number) {
+    this.keys = keys;
+    this.#prefix = prefix;
+    this.#valueBytes = valueBytes;
+    this.#noise = new Uint8Array(randomBytes(NOISE_BYTES + valueBytes));
+  }
+
+  key(n: number): Uint8Array {
+    return utf8Encode(`${this.#prefix}:${n % this.keys}`);
+  }
+
+  value(n: number): Uint8Array {
+    const at = (n * 7_919) % NOISE_BYTES;
+    return this.#noise.subarray(at, at + this.#valueBytes);
+  }
+
+  /** Writes the keys from `first` on to all replicas. */
+  async load(client: KvClient, first = 0): Promise<void> {
+    const inFlight = this.#valueBytes > 2048 ? 64 : 1024;
+    await eachAtOnce(numbers(first, this.keys), inFlight, async (n) => {
+      await client.put(this.key(n), this.value(n), { level: 'all', timeoutMs: 60_000 });
+    });
+  }
+}
+
+const NOISE_BYTES = 4 * 1024 * 1024;
+
+function* numbers(from: number, to: number): Generator<number> {
+  for (let n = from; n < to; n++) yield n;
+}
+
+export interface Phase {
+  readonly latency: Histogram;
+  failed: number;
+}
+
+/** Quorum puts and gets in turn at a fixed rate. Latency counts from when an operation was due. */
+export class SteadyLoad {
+  readonly #client: KvClient;
+  readonly #data: DataSet;
+  readonly #perSecond: number;
+  readonly #underWay = new Set<Promise<void>>();
+  readonly #timer: NodeJS.Timeout;
+  readonly #startMs = performance.now();
+  #next = 0;
+  #phase: Phase = { latency: new Histogram(), failed: 0 };
+
+  constructor(client: KvClient, data: DataSet, perSecond: number) {
+    this.#client = client;
+    this.#data = data;
+    this.#perSecond = perSecond;
+    this.#timer = setInterval(() => {
+      this.#due();
+    }, 5).unref();
+  }
+
+  /** Collects the operations that are due from now until the next call. */
+  nextPhase(): Phase {
+    this.#phase = { latency: new Histogram(), failed: 0 };
+    return this.#phase;
+  }
+
+  async stop(): Promise<void> {
+    clearInterval(this.#timer);
+    await Promise.all(this.#underWay);
+  }
+
+  #due(): void {
+    const dueCount = ((performance.now() - this.#startMs) / 1000) * this.#perSecond;
+    while (this.#next < dueCount) {
+      const running = this.#one(this.#next, this.#startMs + (this.#next * 1000) / this.#perSecond);
+      this.#next += 1;
+      this.#underWay.add(running);
+      void running.finally(() => this.#underWay.delete(running));
+    }
+  }
+
+  async #one(i: number, dueMs: number): Promise<void> {
+    const phase = this.#phase;
+    const key = this.#data.key(i * 7_919);
+    try {
+      if (i % 2 === 0) await this.#client.put(key, this.#data.value(i), { level: 'quorum' });
+      else if (!(await this.#client.get(key, { level: 'quorum' })).found) phase.failed += 1;
+      phase.latency.record(performance.now() - dueMs);
+    } catch (error) {
+      if (!(error instanceof KvError)) throw error;
+      phase.failed += 1;
+    }
+  }
+}

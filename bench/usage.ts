@@ -1,0 +1,24 @@
+import { readdirSync, readFileSync, statSync } from 'node:fs';
+import { join } from 'node:path';
+
+/** User and system time of processes, all threads, in seconds; Linux counts it in hundredths. */
+export function cpuSeconds(pids: readonly number[]): number {
+  return pids.reduce((sum, pid) => {
+    const fields = readFileSync(`/proc/${pid}/stat`, 'utf8').split(') ')[1]?.split(' ') ?? [];
+    return sum + (Number(fields[11]) + Number(fields[12])) / 100;
+  }, 0);
+}
+
+/** Resident memory of a process without mapped files, which the kernel can drop. */
+export function memoryBytes(pid: number): number {
+  return 1024 * Number(/RssAnon:\s+(\d+)/.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))?.[1]);
+}
+
+/** Bytes of the record log and the index in a data directory. */
+export function bytesIn(directory: string): number {
+  return ['log-0', 'shard-0']
+    .flatMap((folder) =>
+      readdirSync(join(directory, folder)).map((name) => join(directory, folder, name)),
+    )
+    .reduce((sum, path) => sum + (statSync(path, { throwIfNoEntry: false })?.size ?? 0), 0);
+}
