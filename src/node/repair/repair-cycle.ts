@@ -96,18 +96,22 @@ export class RepairCycle {
     return { nowMs, beganMs };
   }
 
-  #schedule(): void {
-    const { clock, cycleMs, stopping } = this.#parts;
+  /** `isCatchingUp`: the last turn moved records, so the next range probably lacks some too. */
+  #schedule(isCatchingUp = false): void {
+    const { clock, cycleMs, stopping, recovery } = this.#parts;
     if (stopping.aborted) return;
     const turnMs = cycleMs / Math.max(1, this.#known.length);
-    this.#timer = clock.after(Math.min(REPAIR_LIMITS.lookMs, turnMs), () => {
-      this.#running = this.#turn().then(() => {
-        this.#schedule();
+    const lookMs =
+      isCatchingUp || !recovery.isOver() ? REPAIR_LIMITS.catchUpLookMs : REPAIR_LIMITS.lookMs;
+    this.#timer = clock.after(Math.min(lookMs, turnMs), () => {
+      this.#running = this.#turn().then((hasMoved) => {
+        this.#schedule(hasMoved);
       });
     });
   }
 
-  async #turn(): Promise<void> {
+  /** Returns whether it moved records. */
+  async #turn(): Promise<boolean> {
     let next: RepairProgress | undefined;
     try {
       await this.#parts.times.recover();
@@ -115,14 +119,15 @@ export class RepairCycle {
       await this.#recover();
       await this.#beginTimes();
       next = this.#turns.next(this.#known);
-      if (next !== undefined) await this.#repair(next);
+      return next !== undefined && (await this.#repair(next));
     } catch (error) {
       if (!(error instanceof KvError)) throw error;
       this.#failed(next, error);
+      return false;
     }
   }
 
-  async #repair(next: RepairProgress): Promise<void> {
+  async #repair(next: RepairProgress): Promise<boolean> {
     const { clock, repairs, stopping } = this.#parts;
     const startMs = clock.monotonicMs();
     next.triedMs = startMs;
@@ -130,16 +135,17 @@ export class RepairCycle {
     const order = { signal: stopping, bytesPerSecond: REPAIR_LIMITS.bytesPerSecond };
     const end = await repairs.run(next.group, order);
     next.doneMs = startMs;
-    if (end === 'alone') return;
+    if (end === 'alone') return false;
     this.#count(end);
     // The others are equal now; with this owner it is tried again, as seldom as any that fails.
     const [refusal] = end.refusals.values();
     if (refusal !== undefined) throw refusal;
     this.#succeeded(next);
-    if (!end.isWhole) return;
+    if (!end.isWhole) return false;
     next.repairedMs = startMs;
     next.wholeMs = startMs;
     next.boots = boots;
+    return end.sent > 0;
   }
 
   #count(end: Exclude<GroupRepairEnd, 'alone'>): void {

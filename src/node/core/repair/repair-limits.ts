@@ -26,6 +26,8 @@ export const REPAIR_LIMITS = {
   cycleMs: 24 * 3_600_000,
   /** It is asked so often whether a range waits whose owners are together again. */
   lookMs: 3_000,
+  /** The same while a node catches up: resting 3 s after each range would take longer than the copying. */
+  catchUpLookMs: 100,
   /** A repair that failed is tried again after so long. */
   againMs: 15_000,
   bytesPerSecond: 8 * 1024 * 1024,
