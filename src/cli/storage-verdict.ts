@@ -39,7 +39,7 @@ export function verdictLines(job: StorageJobView): readonly string[] {
     const more = differing > named.length ? ' ..' : '';
     lines.push(
       `${node} DIFFERS: the hashes of ${differing} slots are not those of their records (${named.join(' ')}${more}); ${compared}`,
-      '  they are computed again now: verify the node again, and replace it if it differs again',
+      '  check the disk, restart the node and verify again; replace it if it still differs',
     );
   }
   if (unreadable > 0)

@@ -60,7 +60,7 @@ const COLUMNS: readonly Column<StorageJobView>[] = [
     drop: 1,
   },
   {
-    title: 'TABLES BEFORE',
+    title: 'BEFORE',
     align: 'right',
     cell: ({ beforeBytes }) => sizeOf(beforeBytes),
     drop: 2,

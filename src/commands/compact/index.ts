@@ -9,8 +9,8 @@ import { NODE_FLAG, RANGE_FLAG, StorageCommand } from '../../cli/storage-command
 export default class Compact extends StorageCommand {
   static override readonly summary = 'compact tables, dropping obsolete records';
 
-  static override readonly description = `LevelDB does this by itself as data is written; this makes space at once, after many deletes for example. Nodes do it one
-after the other, each part by part with a rest after it. Ctrl-C detaches: the node that is at it goes on.`;
+  static override readonly description = `Nodes free space by themselves as data is written; this frees it now, for example after many deletes. It collects the
+garbage of the record log and compacts the index; with --range, only the index. Nodes take turns. Ctrl-C detaches; the current node continues.`;
 
   static override readonly examples = [
     '<%= config.bin %> <%= command.id %> --node n2',

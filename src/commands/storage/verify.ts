@@ -7,7 +7,7 @@ export default class StorageVerify extends StorageCommand {
     'compute the hashes of all records and compare them with the hash grid';
 
   static override readonly description = `The grid is what repairs compare replicas by. It reads every record, slowly: other traffic goes first. Exit code 5 says that
-something differs or cannot be read; what differs is computed again by itself. Exit code 75 says that not everything was compared: a node did not
+something differs or cannot be read; a node whose records differ stops serving, and rebuilds its index at a restart. Exit code 75 says that not everything was compared: a node did not
 answer, or has not computed all hashes yet. Ctrl-C ends it.`;
 
   static override readonly examples = [

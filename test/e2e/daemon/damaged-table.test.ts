@@ -39,7 +39,7 @@ it('a node that was killed, and has 4 KiB of zeros in a table, makes its index a
   }
 
   const again = await startNode(stage, 'n1');
-  const told = await again.process.line(/the index of the store is damaged, and is made again/);
+  const told = await again.process.line(/the index is damaged; rebuilding it/);
   expect(told).toMatch(/The file shard-0\/\d+\.ldb has a damaged block at byte \d+/);
   const reader = clientOf(again);
   const found = await Promise.all(values.map((_, i) => reader.get(utf8Encode(`k${i}`))));

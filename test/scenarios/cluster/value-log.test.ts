@@ -1,9 +1,12 @@
 import { describe, expect, it } from 'vitest';
+import { REPAIR_LIMITS } from '../../../src/node/core/repair/repair-limits.js';
 import { STORE_LIMITS } from '../../../src/node/core/store-limits.js';
 import type { EventView } from '../../../src/node/core/views/event-views.js';
 import { DATA_KEYS } from '../../../src/node/core/version/data-key.js';
 import { eachTurn } from '../../../src/node/io/turn.js';
+import { LOG_FOLDER } from '../../../src/node/store/log/log-disk.js';
 import { SHARD_FOLDER } from '../../../src/node/store/store.js';
+import { LOSS_KEY } from '../../../src/node/store/system-keys.js';
 import { Scheduler } from '../../../src/sim/scheduler.js';
 import { eachAtOnce } from '../../../src/stdx/at-once.js';
 import { BootedCluster, text } from './booted-cluster.js';
@@ -30,7 +33,7 @@ describe('a node whose index is lost', () => {
     const events = await toldAtStart();
     expect(events).toMatchObject([{ kind: 'store', severity: 'warn' }]);
     expect(events[0]?.message).toMatch(
-      /^this node made the damaged index of its store again from the log, and has lost nothing: check its disk \(The .+\)$/,
+      /^this node rebuilt its index from the record log: check the disk \(The .+\)$/,
     );
     const { shards } = await cluster.run(cluster.at('n2').node.admin.upkeep.view());
     expect(events[0]?.message).toContain(shards[0]?.log?.rebuilt);
@@ -108,7 +111,9 @@ it('a client keeps its pace when one node stops serving for a failed disk', asyn
     const startMs = cluster.scheduler.nowMs();
     // More than the retry budget covers, if every third read went to the stopped node first.
     await cluster.run(
-      eachAtOnce(Array(6_000).keys(), 50, async (n) => void (await client.get(`k${n}`))),
+      eachAtOnce(Array(6_000).keys(), 50, async (n) => {
+        await client.get(`k${n}`);
+      }),
     );
     return cluster.scheduler.nowMs() - startMs;
   };
@@ -116,4 +121,44 @@ it('a client keeps its pace when one node stops serving for a failed disk', asyn
   cluster.machine('n2').disk.failWrites(SHARD_FOLDER);
   await cluster.until(() => cluster.at('n2').node.readiness.notReady() !== undefined, 60_000);
   expect(await readAll()).toBeLessThan(1.2 * healthyMs);
+});
+
+it('a verification that finds a hidden record stops the node and leaves the grid alone', async () => {
+  const cluster = await withLogs(84);
+  await cluster.execute('n1', { kind: 'put', key: 'k', value: 'kept', level: 'all' });
+  const { disk } = cluster.machine('n1');
+  disk.damage(SHARD_FOLDER, disk.keys(SHARD_FOLDER, DATA_KEYS)[0]!, () => undefined);
+  const { admin, readiness } = cluster.at('n1').node;
+  admin.upkeep.job({ kind: 'verify', action: 'start', range: undefined });
+  await cluster.scheduler.advance(1_000);
+  expect(readiness.notReady()?.message).toMatch(/^The index does not match the hash grid/);
+});
+
+it.each(['kv compact', 'a full disk'])('%s frees garbage below the threshold', async (cause) => {
+  const cluster = await withLogs(85);
+  for (let i = 0; i < 3; i++)
+    await cluster.execute('n1', { kind: 'put', key: 'k', value: 'v'.repeat(3_000), level: 'all' });
+  const { upkeep } = cluster.at('n1').node.admin;
+  const freedBytes = async (): Promise<number | undefined> => {
+    await cluster.scheduler.advance(5_000);
+    return (await cluster.run(upkeep.view())).shards[0]?.log?.freedBytes;
+  };
+  expect(await freedBytes()).toBe(0);
+  if (cause === 'kv compact') upkeep.job({ kind: 'compact', action: 'start', range: undefined });
+  else cluster.machine('n1').disk.setFreeBytes(1_000_000);
+  expect(await freedBytes()).toBeGreaterThan(6_000);
+});
+
+it('a node that lost its store is refilled without a rest between ranges', async () => {
+  const cluster = await withLogs(86);
+  for (let i = 0; i < 100; i++)
+    await cluster.execute('n1', { kind: 'put', key: `k${i}`, value: 'v', level: 'all' });
+  cluster.kill('n2');
+  const { disk } = cluster.machine('n2');
+  for (const folder of [SHARD_FOLDER, LOG_FOLDER]) disk.loseFolder(folder);
+  cluster.startOptions = { acceptLoss: true };
+  await cluster.start('n2');
+  await cluster.scheduler.advance(REPAIR_LIMITS.lookMs + 500);
+  expect(disk.keys(SHARD_FOLDER, DATA_KEYS)).toHaveLength(100);
+  expect(disk.valueOf(SHARD_FOLDER, LOSS_KEY)).toBeUndefined();
 });

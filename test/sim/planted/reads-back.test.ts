@@ -22,14 +22,14 @@ vi.mock('../../../src/node/core/quorum/read-repair.js', async (importOriginal) =
 
 const NODES = ['n1', 'n2', 'n3'];
 
-/** Disks are slow, and one node after the other loses power: of writes that are given up some copies have been written. */
+/** Disks are slow, and one node after the other loses power: of writes that are given up some copies have been written. Each node has the time to start before the next cut. */
 const CRASHES: readonly ScheduledFault[] = [
   ...NODES.map((node): ScheduledFault => ({
     atMs: 2_000,
-    fault: { kind: 'disk-slow', node, stepMs: 120, forMs: 30_000 },
+    fault: { kind: 'disk-slow', node, stepMs: 120, forMs: 66_000 },
   })),
   ...[...NODES, ...NODES, ...NODES].map((node, i): ScheduledFault => ({
-    atMs: 4_000 + i * 3_000,
+    atMs: 4_000 + i * 7_000,
     fault: { kind: 'crash', node, forMs: 1_500, underWay: 'lost' },
   })),
 ];
@@ -46,7 +46,7 @@ describe('quorum reads go back, and that is caught, when', { timeout: 120_000 },
       rule: 'read-went-back',
       seeds: 12,
       nodes: 3,
-      minutes: 0.6,
+      minutes: 1.2,
       faults: CRASHES,
     });
   });

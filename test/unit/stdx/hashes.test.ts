@@ -78,3 +78,14 @@ describe('hash64', () => {
     expect(hash64(bytes, { hi: 1, lo: 1 })).not.toEqual(hash64(bytes, { hi: 0, lo: 1 }));
   });
 });
+
+it('the CRC-32C of a long array, at any offset, equals that of its bytes one by one', () => {
+  const all = Uint8Array.from({ length: 600 }, (_, i) => Math.imul(i, 2_654_435_761) >>> 24);
+  for (let length = 250; length < 590; length++) {
+    const bytes = all.subarray(length % 7);
+    const single = bytes
+      .subarray(0, length)
+      .reduce((crc, byte) => crc32c(Uint8Array.of(byte), crc), 9);
+    expect(crc32c(bytes, 9, length)).toBe(single);
+  }
+});

@@ -19,5 +19,5 @@ export function migrationText({ leftBytes, waitsFor }: MigrationFigures): string
 
 /** That an index was made again, to go behind the name of a node, or "this node". */
 export function rebuiltText(why: string): string {
-  return `made the damaged index of its store again from the log, and has lost nothing: check its disk (${why})`;
+  return `rebuilt its index from the record log: check the disk (${why})`;
 }

@@ -96,7 +96,7 @@ export interface StorageJobView {
   /** Parts of the work, and those that are done. */
   readonly parts: number;
   readonly doneParts: number;
-  /** Bytes of tables before a compaction, and after it. */
+  /** Bytes before and after the job: tables, and for a compaction the record log too. */
   readonly beforeBytes: number;
   readonly afterBytes: number;
   /** Why it failed, or empty. */

@@ -114,7 +114,7 @@ export class StorageJobs {
     this.#differing.inc(verdict?.differing ?? 0);
     const differs = (verdict?.differing ?? 0) > 0;
     const found = differs
-      ? `: the hashes of ${verdict?.differing ?? 0} slots are not those of their records, and are computed again`
+      ? `: the hashes of ${verdict?.differing ?? 0} slots are not those of their records`
       : '';
     const ended = state === 'failed' ? `failed: ${reason}` : `is ${state}`;
     const severity = differs ? 'bad' : state === 'failed' ? 'warn' : 'info';

@@ -10,10 +10,12 @@ import {
   fillWithGarbage,
   INDEX_OPTIONS,
   keyOf,
+  LARGE,
   openLog,
   placeOf,
   put,
   putGarbage,
+  valueOf,
 } from './log-harness.js';
 
 const NEVER = new AbortController().signal;
@@ -101,11 +103,10 @@ describe('a damaged frame', () => {
   it('does not keep its segment, and a rebuild does not revive what it removed', async () => {
     await put(storage, 'dsmall', 1);
     await putMany('dkey', 6);
-    const value = await storage.get(keyOf('dkey5'));
     await storage.write([
       { type: 'del', key: keyOf('dsmall') },
       { type: 'put', key: keyOf('x'), value: new Uint8Array(20_000) },
-      { type: 'put', key: keyOf('dkey5'), value: value! },
+      { type: 'put', key: keyOf('dkey5'), value: valueOf(keyOf('dkey5'), 5, LARGE) },
     ]);
     changeInLog(disk, 'dkey5', -1);
     const { segment } = placeOf(disk, 'dkey5');
