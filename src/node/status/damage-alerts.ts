@@ -17,7 +17,9 @@ export function damageAlerts({
   Partial<Pick<NodeReport, 'notReadyReason'>>): AlertView[] {
   const alerts: AlertView[] = [];
   const hints = [`kv storage show --node ${name}`];
-  if (damage.rotten > 0)
+  // Records behind a damaged index read as corrupt; that is one fault, not two.
+  const isStopped = damage.unreadable > 0 && notReadyReason !== '';
+  if (damage.rotten > 0 && !isStopped)
     alerts.push(
       alert(damage.unhealed > 0 ? 'bad' : 'warn', 'KV_ROTTEN_COPIES', {
         node: name,

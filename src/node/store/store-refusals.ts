@@ -21,7 +21,10 @@ export function garbled(): KvError {
 /** The refusal of a store whose index is damaged, with the next step. */
 export function damagedIndex(detail: string, isRebuildable: boolean): KvError {
   const next = isRebuildable
-    ? 'restart the node; it rebuilds the index from its log'
+    ? 'restart the node to rebuild it'
     : 'replace the node, or restart it with --accept-loss';
-  return new KvError('KV_STORE_FAILED', `${detail}. Check the disk, then ${next}`);
+  return new KvError(
+    'KV_STORE_FAILED',
+    `The index is damaged. Check the disk, then ${next} (${detail})`,
+  );
 }

@@ -37,13 +37,15 @@ export function stateWord(state: ShownState, forMs: number): Span {
 }
 
 /** The letter of a member; `~` for one in maintenance, whose being down is no alarm. */
-export function nodeMark({ state, membership, maintenance, viewing }: NodeView): Span {
+export function nodeMark({ state, membership, maintenance, viewing, report }: NodeView): Span {
   if (maintenance && membership === 'normal') return span('~', 'warn');
+  if (state === 'up' && report?.ready === false) return span('!', 'warn');
   return stateMark(state, viewing);
 }
 
 /** The state of a member in words, so many ms after it was told. */
-export function nodeWord({ state, forMs, maintenance }: NodeView, elapsedMs: number): Span {
+export function nodeWord({ state, forMs, maintenance, report }: NodeView, elapsedMs: number): Span {
+  if (state === 'up' && report?.ready === false) return span('not ready', 'warn');
   const word = stateWord(state, forMs + elapsedMs);
   if (!maintenance) return word;
   return span(state === 'up' ? 'maintenance' : word.text, 'warn');

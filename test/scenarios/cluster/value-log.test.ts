@@ -9,6 +9,7 @@ import { SHARD_FOLDER } from '../../../src/node/store/store.js';
 import { LOSS_KEY } from '../../../src/node/store/system-keys.js';
 import { Scheduler } from '../../../src/sim/scheduler.js';
 import { eachAtOnce } from '../../../src/stdx/at-once.js';
+import { nodeMark, nodeWord } from '../../../src/tui/views/node-state.js';
 import { BootedCluster, text } from './booted-cluster.js';
 
 async function withLogs(seed: number): Promise<BootedCluster> {
@@ -55,12 +56,16 @@ describe('a node whose index hides an acknowledged key that another replica miss
     await cluster.failure(cluster.execute('n3', get));
     await cluster.scheduler.advance(30_000);
 
-    const advice = /^stopped serving: The index hides records .+ restart the node/;
+    const advice = /^stopped serving: The index is damaged\. .+ restart the node .+ hides records/;
     const events = cluster.at('n1').node.events.after(0);
     expect(events.filter(({ message }) => message.includes('index'))).toMatchObject([
       { severity: 'bad', message: expect.stringMatching(advice) as string },
     ]);
-    const { alerts } = await cluster.run(cluster.at('n3').node.admin.status());
+    const { alerts, nodes } = await cluster.run(cluster.at('n3').node.admin.status());
+    const rows = nodes.map(
+      (node) => `${nodeMark(node).text} ${node.name} ${nodeWord(node, 0).text}`,
+    );
+    expect(rows).toContain('! n1 not ready');
     expect(alerts.filter(({ node }) => node === 'n1')).toMatchObject([
       { code: 'KV_STORE_UNREADABLE', message: expect.stringMatching(advice) as string },
     ]);
@@ -131,7 +136,7 @@ it('a verification that finds a hidden record stops the node and leaves the grid
   const { admin, readiness } = cluster.at('n1').node;
   admin.upkeep.job({ kind: 'verify', action: 'start', range: undefined });
   await cluster.scheduler.advance(1_000);
-  expect(readiness.notReady()?.message).toMatch(/^The index does not match the hash grid/);
+  expect(readiness.notReady()?.message).toMatch(/The index does not match the hash grid/);
 });
 
 it.each(['kv compact', 'a full disk'])('%s frees garbage below the threshold', async (cause) => {

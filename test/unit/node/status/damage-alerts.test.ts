@@ -28,6 +28,13 @@ describe('the alerts about what a node cannot read of its store', () => {
     ]);
   });
 
+  it('are one when the node has stopped for a damaged index', () => {
+    const damage = { rotten: 1, unhealed: 1, unreadable: 1 };
+    expect(damageAlerts({ name: 'n3', damage, notReadyReason: 'why' })).toMatchObject([
+      { code: 'KV_STORE_UNREADABLE', message: 'stopped serving: why' },
+    ]);
+  });
+
   it('are worse while some are not healed', () => {
     expect(told({ rotten: 1, unhealed: 1, unreadable: 0 })[0]).toMatch(
       /^bad KV_ROTTEN_COPIES met 1 rotten copy in its store within a day, 1 not healed yet:/,
