@@ -12,10 +12,10 @@ import { eachAtOnce } from '../../../src/stdx/at-once.js';
 import { nodeMark, nodeWord } from '../../../src/tui/views/node-state.js';
 import { BootedCluster, text } from './booted-cluster.js';
 
-async function withLogs(seed: number): Promise<BootedCluster> {
+async function withLogs(seed: number, size = 3): Promise<BootedCluster> {
   const cluster = new BootedCluster(new Scheduler(eachTurn), seed);
   cluster.hasRecordLog = true;
-  await cluster.boot(3);
+  await cluster.boot(size);
   return cluster;
 }
 
@@ -87,8 +87,8 @@ describe('a node with a corrupt large value in its log', () => {
       value: 'v'.repeat(2_100),
       level: 'all',
     });
-    // The repair after the start would heal it.
-    await cluster.scheduler.advance(60_000);
+    // The first repair and the first scrub would heal it.
+    await cluster.scheduler.advance(STORE_LIMITS.scrubFirstMs + 5_000);
     const { disk } = cluster.machine('n3');
     disk.damage(SHARD_FOLDER, disk.keys(SHARD_FOLDER, DATA_KEYS)[0]!, (value) =>
       value.fill(0, 100, 101),
@@ -102,7 +102,7 @@ describe('a node with a corrupt large value in its log', () => {
     expect(alerts).toMatchObject([{ severity: 'warn', code: 'KV_SEGMENTS_STUCK', node: 'n3' }]);
     expect(alerts[0]?.message).toMatch(/^cannot free 1 segment of its log \(.+\), because a part/);
     expect(health).toBe('HEALTHY');
-    await cluster.scheduler.advance(STORE_LIMITS.scrubFirstMs + STORE_LIMITS.scrubAgainMs);
+    await cluster.scheduler.advance(2 * STORE_LIMITS.scrubAgainMs);
     const healed = await cluster.run(cluster.at('n1').node.admin.status());
     expect(healed.alerts).toMatchObject([{ severity: 'warn', code: 'KV_ROTTEN_COPIES' }]);
   });
@@ -155,15 +155,17 @@ it.each(['kv compact', 'a full disk'])('%s frees garbage below the threshold', a
 });
 
 it('a node that lost its store is refilled without a rest between ranges', async () => {
-  const cluster = await withLogs(86);
-  for (let i = 0; i < 100; i++)
+  const cluster = await withLogs(86, 4);
+  for (let i = 0; i < 300; i++)
     await cluster.execute('n1', { kind: 'put', key: `k${i}`, value: 'v', level: 'all' });
+  await cluster.scheduler.advance(60_000);
   cluster.kill('n2');
   const { disk } = cluster.machine('n2');
+  const held = disk.keys(SHARD_FOLDER, DATA_KEYS);
   for (const folder of [SHARD_FOLDER, LOG_FOLDER]) disk.loseFolder(folder);
   cluster.startOptions = { acceptLoss: true };
   await cluster.start('n2');
-  await cluster.scheduler.advance(REPAIR_LIMITS.lookMs + 500);
-  expect(disk.keys(SHARD_FOLDER, DATA_KEYS)).toHaveLength(100);
+  await cluster.scheduler.advance(REPAIR_LIMITS.lookMs + 1_000);
+  expect(disk.keys(SHARD_FOLDER, DATA_KEYS)).toEqual(held);
   expect(disk.valueOf(SHARD_FOLDER, LOSS_KEY)).toBeUndefined();
 });

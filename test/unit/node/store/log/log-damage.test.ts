@@ -1,5 +1,6 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import type { LogStorage } from '../../../../../src/node/store/log/log-storage.js';
+import { decodeGap, GAP_KEY } from '../../../../../src/node/store/log/own-keys.js';
 import { keyFileName, segmentName } from '../../../../../src/node/store/log/segment.js';
 import { MemoryDisk } from '../../../../../src/sim/memory-disk.js';
 import { turn } from '../store-harness.js';
@@ -115,6 +116,7 @@ describe('a damaged frame', () => {
     await storage.reclaim(NEVER);
     await turn();
     expect(fileNames()).not.toContain(segmentName(segment));
+    expect(decodeGap(await storage.get(GAP_KEY))).toBe(segment);
     const content = await contentOf(storage);
     expect([content.get('dkey5'), content.has('dsmall')]).toEqual([5, false]);
     await expectRebuildToKeep(content);
