@@ -39,7 +39,7 @@ export function verdictLines(job: StorageJobView): readonly string[] {
     const more = differing > named.length ? ' ..' : '';
     lines.push(
       `${node} DIFFERS: the hashes of ${differing} slots are not those of their records (${named.join(' ')}${more}); ${compared}`,
-      '  check the disk, restart the node and verify again; replace it if it still differs',
+      '  check the disk, restart, and verify the node again; replace it if it still differs',
     );
   }
   if (unreadable > 0)

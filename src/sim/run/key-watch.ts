@@ -56,29 +56,16 @@ export class KeyWatch {
   }
 
   #watchStorage(name: string, storage: Storage): Storage {
-    return {
-      get: (key) => storage.get(key),
-      getMany: async (keys) => {
-        const values = await storage.getMany(keys);
-        for (const [i, key] of keys.entries()) this.#tellRead(name, key, values[i]);
-        return values;
-      },
-      getHeads: (keys, forWrite) => storage.getHeads(keys, forWrite),
-      iterate: (range) => storage.iterate(range),
-      iterateHeads: (range) => storage.iterateHeads(range),
-      approximateSize: (range) => storage.approximateSize(range),
-      properties: () => storage.properties(),
-      figures: () => storage.figures(),
-      logFigures: () => storage.logFigures(),
-      logUpkeep: () => storage.logUpkeep(),
-      compact: (range) => storage.compact(range),
-      flush: () => storage.flush(),
-      close: () => storage.close(),
-      write: async (batch, options) => {
-        await storage.write(batch, options);
-        for (const operation of batch) this.#tellWrite(name, operation);
-      },
-    };
+    return replacing(storage, {
+      getMany: (keys) =>
+        observed(storage.getMany(keys), (values) => {
+          for (const [i, key] of keys.entries()) this.#tellRead(name, key, values[i]);
+        }),
+      write: (batch, options) =>
+        observed(storage.write(batch, options), () => {
+          for (const operation of batch) this.#tellWrite(name, operation);
+        }),
+    });
   }
 
   /** What a node finds for itself; what it finds for a peer is told as its answer. */
@@ -134,4 +121,10 @@ function valueText(value: Uint8Array): string {
   const text = utf8Decode(value);
   const end = text.indexOf('|');
   return end < 0 ? text : text.slice(0, end);
+}
+
+/** Returns the same promise: one more `await` would reorder the node's microtasks and change the trace. The node handles a rejection. */
+function observed<T>(promise: Promise<T>, see: (value: T) => void): Promise<T> {
+  promise.then(see, () => undefined);
+  return promise;
 }

@@ -92,7 +92,7 @@ describe('a node whose index is damaged', () => {
     for (const name of readdirSync(folder))
       if (/^MANIFEST|\.ldb$/.test(name)) rmSync(join(folder, name));
     const { process: again, ready } = await cluster.startNode('n3');
-    await again.line(/the index of the store is damaged, and is made again from its log/);
+    await again.line(/the index is damaged; rebuilding it from the record log/);
     const found = await stage.command(['get', 'k3', '-c', 'one', '-e', ready.listen]);
     expect(found.stdout.trim()).toBe('v3');
   });

@@ -14,6 +14,8 @@ const RARE: readonly BuggifyPoint[] = [
   'metadata.eager-upkeep',
   'hints.small-batch',
   'hints.late-forget',
+  // Asked once per start, and only with a record log: the seeded runs take it.
+  'store.rebuilt-index',
 ];
 
 describe('a cluster in which the unlikely is done at every fourth occasion', () => {

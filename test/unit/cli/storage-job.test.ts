@@ -102,7 +102,7 @@ describe('a verdict', () => {
     expect(verdictExit(all(of({}), of(verdict)))).toBe(5);
     const [first, second] = verdictLines(of(verdict));
     expect(first).toMatch(says);
-    expect(second).toMatch(/: verify the node again/);
+    expect(second).toMatch(/verify the node again/);
   });
 
   it('is 74 when the work failed', () => {

@@ -77,7 +77,8 @@ export class LogDisk implements Disk {
 
   /** @throws IndexDamage */
   async #checkTables(hasLog: boolean): Promise<void> {
-    const isDiscarded = hasLog && this.#env.buggify?.('store.rebuilt-index') === true;
+    const { buggify } = this.#env;
+    const isDiscarded = hasLog && buggify !== undefined && buggify('store.rebuilt-index');
     if (isDiscarded && (await isRebuildable(this.#disk, LOG_FOLDER)))
       throw new IndexDamage('The simulator discarded the index');
     try {
