@@ -5,9 +5,10 @@
  */
 const layers = {
   stdx: '^src/stdx/',
-  core: '^src/node/core/',
-  env: '^src/node/env/',
-  procedures: '^src/node/(?!core/|env/|io/)',
+  core: '^src/core/',
+  env: '^src/env/',
+  rpc: '^src/rpc/',
+  procedures: '^src/node/(?!io/)',
   client: '^src/client/(?!grpc/)',
   clientGrpc: '^src/client/grpc/',
   io: '^src/node/io/',
@@ -23,10 +24,11 @@ const allowed = {
   stdx: [],
   core: ['stdx'],
   env: ['core', 'stdx'],
+  rpc: ['generated', 'env', 'core', 'stdx'],
   procedures: ['env', 'core', 'stdx'],
   client: ['clientGrpc', 'env', 'core', 'stdx'],
-  clientGrpc: ['client', 'generated', 'env', 'core', 'stdx'],
-  io: ['procedures', 'client', 'clientGrpc', 'generated', 'env', 'core', 'stdx'],
+  clientGrpc: ['client', 'rpc', 'generated', 'env', 'core', 'stdx'],
+  io: ['procedures', 'rpc', 'generated', 'env', 'core', 'stdx'],
   sim: ['procedures', 'client', 'env', 'core', 'stdx'],
   generated: [],
   tui: ['client', 'clientGrpc', 'core', 'stdx'],
@@ -38,6 +40,7 @@ const why = {
   stdx: 'stdx knows nothing of databases, so that it can be read and tested alone.',
   core: 'core decides on values alone, so that a law or an oracle can check every decision.',
   env: 'env says what a node may ask of the world, in the words of core.',
+  rpc: 'rpc serves both ends of a connection, so it depends on neither.',
   procedures:
     'procedures reach the world only through env, so that they also run in the simulator.',
   client:
@@ -76,9 +79,9 @@ const packageRules = [
     'One folder knows the storage engine, so it can be replaced.',
     ['classic-level', ['^src/node/io/level/']],
   ),
-  packageRule('grpc-in-grpc', 'Two folders know gRPC: the server side and the client side.', [
+  packageRule('grpc-in-grpc', 'Only the server, the client and their shared framing use gRPC.', [
     '@grpc|grpc-health-check',
-    ['^src/node/io/grpc/', '^src/client/grpc/', '^src/generated/'],
+    ['^src/node/io/grpc/', layers.clientGrpc, layers.rpc, layers.generated],
   ]),
   packageRule('oclif-in-cli', 'A node does not depend on the program that starts it.', [
     '@oclif',
@@ -104,7 +107,10 @@ const otherRules = [
     name: 'generated-in-grpc',
     comment: 'The wire format is translated at the edge; the rest speaks core/messages.',
     severity: 'error',
-    from: { path: '^src/', pathNot: ['^src/node/io/grpc/', layers.clientGrpc, layers.generated] },
+    from: {
+      path: '^src/',
+      pathNot: ['^src/node/io/grpc/', layers.clientGrpc, layers.rpc, layers.generated],
+    },
     to: { path: layers.generated },
   },
   {
@@ -112,7 +118,7 @@ const otherRules = [
     comment: 'Not even through another module: what the simulator loads must be repeatable.',
     severity: 'error',
     from: { path: layers.sim },
-    to: { path: [layers.clientGrpc, layers.io, layers.generated], reachable: true },
+    to: { path: [layers.clientGrpc, layers.rpc, layers.io, layers.generated], reachable: true },
   },
   {
     name: 'dashboard-on-demand',

@@ -7,7 +7,7 @@ import tseslint from 'typescript-eslint';
  * .dependency-cruiser.cjs; what they may touch without importing it is checked here.
  */
 const deterministic = {
-  files: ['src/stdx/**', 'src/node/**', 'src/sim/**', 'src/client/**'],
+  files: ['src/stdx/**', 'src/core/**', 'src/env/**', 'src/node/**', 'src/sim/**', 'src/client/**'],
   ignores: ['src/node/io/**', 'src/client/grpc/**'],
 };
 

@@ -1,6 +1,6 @@
 import { pathToFileURL } from 'node:url';
 import Table from 'cli-table3';
-import { Ring } from '../src/node/core/ring/ring.js';
+import { Ring } from '../src/core/ring/ring.js';
 import { moveFiguresOf, ringFiguresOf } from '../src/sim/ring/ring-figures.js';
 import { growRing, type RingLayout } from '../src/sim/ring/ring-layout.js';
 import { medianOf } from '../src/stdx/median.js';

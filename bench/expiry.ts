@@ -1,11 +1,10 @@
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { LIMITS } from '../src/node/core/limits.js';
-import { DEFAULT_SETTINGS } from '../src/node/core/settings.js';
-import type { DataKey } from '../src/node/core/version/data-key.js';
-import { encodeDataKey } from '../src/node/core/version/data-key.js';
-import { encodeRecord } from '../src/node/core/version/record-codec.js';
+import { LIMITS } from '../src/core/limits.js';
+import { DEFAULT_SETTINGS } from '../src/core/settings.js';
+import { encodeDataKey, type DataKey } from '../src/core/version/data-key.js';
+import { encodeRecord } from '../src/core/version/record-codec.js';
 import { LevelDisk } from '../src/node/io/level/level-disk.js';
 import { letHeapGrow } from '../src/node/io/process/heap.js';
 import { openStore } from '../src/node/store/open-store.js';

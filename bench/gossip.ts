@@ -1,5 +1,5 @@
 import Table from 'cli-table3';
-import { GOSSIP_LIMITS } from '../src/node/core/membership/gossip-limits.js';
+import { GOSSIP_LIMITS } from '../src/core/gossip-limits.js';
 import { FullExchange, type ExchangeBytes } from '../src/sim/gossip/full-exchange.js';
 import { roundsToReachAll } from '../src/sim/gossip/spread.js';
 import { medianOf } from '../src/stdx/median.js';

@@ -41,10 +41,10 @@ async function measure(what: Case): Promise<object> {
     await mkdtemp(join(tmpdir(), 'kv-bench-grid-')),
     await mkdtemp(join(tmpdir(), 'kv-bench-grid-')),
   ];
-  const [plainEnv, gridEnv] = paths.map((path) => benchEnv(new LevelDisk(path)));
-  if (plainEnv === undefined || gridEnv === undefined) throw new Error('there are two paths');
+  const [plainEnv, treeEnv] = paths.map((path) => benchEnv(new LevelDisk(path)));
+  if (plainEnv === undefined || treeEnv === undefined) throw new Error('there are two paths');
   const plain = await Store.open({ env: plainEnv, readiness });
-  const { store, grid } = await openStore({ env: gridEnv, readiness });
+  const { store, grid } = await openStore({ env: treeEnv, readiness });
   const [without, with_] = [new Bench(plain), new Bench(store)];
   const count = Math.min(ROUND_COUNT, Math.floor(ROUND_BYTES / what.valueBytes));
   const pairs: (readonly [Round, Round])[] = [];

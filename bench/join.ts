@@ -1,14 +1,14 @@
-import { parseArgs } from 'node:util';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { parseArgs } from 'node:util';
 import type { KvClient } from '../src/client/client.js';
-import { planProgress } from '../src/node/core/topology/plan-progress.js';
+import { planProgress } from '../src/core/topology/plan-progress.js';
 import { formatSize } from '../src/stdx/size.js';
 import { sizeOf } from './flags.js';
-import { order, orderWhenAccepted } from './plans.js';
-import { DataSet, SteadyLoad, type Phase } from './steady-load.js';
 import { plainCopyRate } from './join/plain-copy.js';
+import { order, orderWhenAccepted } from './plans.js';
 import { startRealCluster, type RealCluster } from './real-cluster.js';
 import { printReport } from './report.js';
+import { DataSet, SteadyLoad, type Phase } from './steady-load.js';
 
 /**
  * A fourth node joins three that hold data, while quorum operations come at a steady rate; latency counts from when one was due. Then a fifth one joins

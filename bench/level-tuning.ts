@@ -2,7 +2,7 @@ import { mkdtemp, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
-import type { BatchOperation } from '../src/node/env/storage.js';
+import type { BatchOperation } from '../src/env/storage.js';
 import { LevelStorage } from '../src/node/io/level/level-storage.js';
 import { Prng } from '../src/stdx/prng.js';
 import { printReport } from './report.js';

@@ -5,10 +5,10 @@ import { STORE_OPTIONS } from '../src/node/store/store-options.js';
 import { utf8Encode } from '../src/stdx/bytes.js';
 import { formatSize } from '../src/stdx/size.js';
 import { numberOf, sizeOf } from './flags.js';
-import { bytesIn, cpuSeconds } from './usage.js';
 import { startRealCluster, type RealCluster } from './real-cluster.js';
 import { printReport } from './report.js';
 import { Figures, StallMeter } from './sustained/figures.js';
+import { bytesIn, cpuSeconds } from './usage.js';
 
 /**
  * The load of one node of the design point (300 nodes, 100,000 quorum writes and 500,000 quorum reads of 10 KB a second), on three nodes

@@ -2,7 +2,7 @@ import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
-import type { NodeReport } from '../src/node/core/views/node-views.js';
+import type { NodeReport } from '../src/core/views/node-views.js';
 import { numberOf, sizeOf } from './flags.js';
 import { order, orderWhenAccepted } from './plans.js';
 import { startRealCluster } from './real-cluster.js';

@@ -1,19 +1,19 @@
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import type { RepairQuestion, RepairReply } from '../src/node/core/repair/repair-messages.js';
-import { repairReplyBytes, repairRequestBytes } from '../src/node/core/repair/repair-size.js';
-import { SLOT_COUNT, SLOT_SIZE } from '../src/node/core/ring/token.js';
-import { encodeDataKey } from '../src/node/core/version/data-key.js';
-import { encodeRecord } from '../src/node/core/version/record-codec.js';
+import type { RepairQuestion, RepairReply } from '../src/core/repair/repair-messages.js';
+import { SLOT_COUNT, SLOT_SIZE } from '../src/core/ring/token.js';
+import { encodeDataKey } from '../src/core/version/data-key.js';
+import { encodeRecord } from '../src/core/version/record-codec.js';
 import { LevelDisk } from '../src/node/io/level/level-disk.js';
 import { clusterViewOf } from '../src/node/metadata/cluster-view.js';
 import { RangeRepair } from '../src/node/repair/range-repair.js';
 import { RepairReplica } from '../src/node/repair/repair-replica.js';
+import { repairReplyBytes, repairRequestBytes } from '../src/node/repair/repair-size.js';
 import { RepairTimes } from '../src/node/repair/repair-times.js';
 import { openStore, type OpenedStore } from '../src/node/store/open-store.js';
 import { Prng } from '../src/stdx/prng.js';
-import { clusterOfSize, idOf } from '../test/unit/node/core/metadata/states.js';
+import { clusterOfSize, idOf } from '../test/unit/core/metadata/states.js';
 import { printReport } from './report.js';
 import { benchEnv } from './store.js';
 

@@ -4,10 +4,9 @@ import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { LevelDisk } from '../src/node/io/level/level-disk.js';
 import { Store } from '../src/node/store/store.js';
-
 import { parseSize } from '../src/stdx/size.js';
-import { Bench, benchEnv } from './store.js';
 import { printReport } from './report.js';
+import { Bench, benchEnv } from './store.js';
 import { bytesIn } from './usage.js';
 
 /**

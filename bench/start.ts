@@ -1,7 +1,7 @@
 import { spawnSync } from 'node:child_process';
 import { fileURLToPath, pathToFileURL } from 'node:url';
-import { printReport } from './report.js';
 import { startRealCluster } from './real-cluster.js';
+import { printReport } from './report.js';
 
 const LAUNCHER = fileURLToPath(new URL('../bin/run.js', import.meta.url));
 const ROUNDS = 15;

@@ -1,9 +1,9 @@
+import { randomBytes } from 'node:crypto';
 import type { KvClient } from '../src/client/client.js';
-import { KvError } from '../src/node/core/errors.js';
+import { KvError } from '../src/core/errors.js';
 import { eachAtOnce } from '../src/stdx/at-once.js';
 import { utf8Encode } from '../src/stdx/bytes.js';
 import { Histogram } from '../src/stdx/histogram.js';
-import { randomBytes } from 'node:crypto';
 
 /** Numbered keys whose values have one size and do not compress. */
 export class DataSet {

@@ -1,8 +1,8 @@
 import { fork } from 'node:child_process';
 import { connect, createServer, type AddressInfo, type Socket } from 'node:net';
 import { fileURLToPath, pathToFileURL } from 'node:url';
-import type { DataReply, DataRequest, Hello } from '../src/node/core/messages.js';
-import type { PeerHandler, PeerLink } from '../src/node/env/transport.js';
+import type { DataReply, DataRequest, Hello } from '../src/core/messages.js';
+import type { PeerHandler, PeerLink } from '../src/env/transport.js';
 import { GrpcTransport } from '../src/node/io/grpc/grpc-transport.js';
 import { SystemClock } from '../src/node/io/system-clock.js';
 import { SystemRandom } from '../src/node/io/system-random.js';

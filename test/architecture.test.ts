@@ -55,9 +55,12 @@ describe('layers', () => {
 type Breach = readonly [path: string, imports: string, rule: string];
 
 const breaches: readonly Breach[] = [
-  ['src/stdx/a.ts', '../node/core/target.js', 'layer-stdx'],
-  ['src/node/core/a.ts', '../env/target.js', 'layer-core'],
-  ['src/node/env/a.ts', '../store/target.js', 'layer-env'],
+  ['src/stdx/a.ts', '../core/target.js', 'layer-stdx'],
+  ['src/core/a.ts', '../env/target.js', 'layer-core'],
+  ['src/env/a.ts', '../node/store/target.js', 'layer-env'],
+  ['src/rpc/a.ts', '../client/target.js', 'layer-rpc'],
+  ['src/node/io/m.ts', '../../client/grpc/target.js', 'layer-io'],
+  ['src/node/store/e.ts', '../../rpc/target.js', 'layer-procedures'],
   ['src/node/store/a.ts', '../io/target.js', 'layer-procedures'],
   ['src/node/a.ts', './io/target.js', 'layer-procedures'],
   ['src/node/store/b.ts', '../../client/target.js', 'layer-procedures'],
@@ -78,8 +81,8 @@ const breaches: readonly Breach[] = [
   ['src/cli/c.ts', 'ink', 'ink-in-tui'],
   ['src/commands/b.ts', 'react', 'ink-in-tui'],
   ['src/stdx/b.ts', 'node:fs', 'nothing-but-source'],
-  ['src/node/core/b.ts', 'zod', 'nothing-but-source'],
-  ['src/node/env/b.ts', 'node:timers', 'nothing-but-source'],
+  ['src/core/b.ts', 'zod', 'nothing-but-source'],
+  ['src/env/b.ts', 'node:timers', 'nothing-but-source'],
   ['src/node/store/d.ts', 'node:crypto', 'nothing-but-source'],
   ['src/client/b.ts', 'zod', 'nothing-but-source'],
   ['src/sim/b.ts', 'node:perf_hooks', 'nothing-but-source'],
@@ -100,7 +103,7 @@ const allowed: readonly (readonly [path: string, imports: string])[] = [
   ['src/client/grpc/ok.ts', '../../generated/target.js'],
   ['src/commands/ok.ts', '@oclif/core'],
   ['src/tui/ok.ts', 'ink'],
-  ['src/node/store/ok.ts', '../env/target.js'],
+  ['src/node/store/ok.ts', '../../env/target.js'],
   ['src/sim/ok.ts', '../node/store/target.js'],
 ];
 
@@ -124,15 +127,7 @@ async function plant(folder: string): Promise<void> {
     await write(`node_modules/${name}/index.js`, '');
   }
 
-  const layers = [
-    'stdx',
-    'node/core',
-    'node/env',
-    'node/store',
-    'node/io',
-    'client',
-    'client/grpc',
-  ];
+  const layers = ['stdx', 'core', 'env', 'rpc', 'node/store', 'node/io', 'client', 'client/grpc'];
   for (const layer of [...layers, 'sim', 'generated', 'tui', 'cli', 'commands']) {
     await write(`src/${layer}/target.ts`, 'export const target = 1;\n');
   }

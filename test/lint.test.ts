@@ -63,13 +63,17 @@ describe('lint rules', () => {
     expect(await lint('src/stdx/assert.ts', `${lines.join('\n')}\n`)).toEqual([]);
   });
 
-  it.each(['src/stdx/assert.ts', 'src/node/node.ts', 'src/sim/wire.ts', 'src/client/client.ts'])(
-    'keep a loop over the fields of an object out of %s',
-    async (path) => {
-      const loop = 'export const f = (x: object): void => {\n  for (const k in x) f({ k });\n};\n';
-      expect(await lint(path, loop)).toEqual(['2 no-restricted-syntax']);
-    },
-  );
+  it.each([
+    'src/stdx/assert.ts',
+    'src/core/limits.ts',
+    'src/env/clock.ts',
+    'src/node/node.ts',
+    'src/sim/wire.ts',
+    'src/client/client.ts',
+  ])('keep a loop over the fields of an object out of %s', async (path) => {
+    const loop = 'export const f = (x: object): void => {\n  for (const k in x) f({ k });\n};\n';
+    expect(await lint(path, loop)).toEqual(['2 no-restricted-syntax']);
+  });
 
   it('let the layers at the edge read clocks and paths', async () => {
     const text = 'export const now = Date.now();\nexport const here = import.meta.url;\n';

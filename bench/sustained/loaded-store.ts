@@ -1,8 +1,7 @@
 import { readFile } from 'node:fs/promises';
-import type { DataKey } from '../../src/node/core/version/data-key.js';
-import { encodeDataKey } from '../../src/node/core/version/data-key.js';
-import { encodeRecord } from '../../src/node/core/version/record-codec.js';
-import type { LevelFigures } from '../../src/node/env/storage.js';
+import { encodeDataKey, type DataKey } from '../../src/core/version/data-key.js';
+import { encodeRecord } from '../../src/core/version/record-codec.js';
+import type { LevelFigures } from '../../src/env/storage.js';
 import { LevelDisk } from '../../src/node/io/level/level-disk.js';
 import { openStore, type OpenedStore } from '../../src/node/store/open-store.js';
 import { Prng } from '../../src/stdx/prng.js';

@@ -1,6 +1,5 @@
-import type { Interfaces } from '@oclif/core';
-import { Command, Errors } from '@oclif/core';
-import { KvError } from '../node/core/errors.js';
+import { Command, Errors, type Interfaces } from '@oclif/core';
+import { KvError } from '../core/errors.js';
 import { isSwitchedOn } from '../stdx/variables.js';
 import { advised, adviseWith, type Advise } from './advice.js';
 import {

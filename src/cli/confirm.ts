@@ -1,6 +1,6 @@
 import { createInterface } from 'node:readline';
 import { isatty } from 'node:tty';
-import { KvError } from '../node/core/errors.js';
+import { KvError } from '../core/errors.js';
 import { Interrupted } from './exit-codes.js';
 import { terminalText } from './terminal-text.js';
 

@@ -1,12 +1,13 @@
 import type { KvClient } from '../client/client.js';
 import type { NodeEndpoint } from '../client/node-calls.js';
-import type { AdminCalls, Endpoint } from '../client/transport.js';
-import { KvError } from '../node/core/errors.js';
-import type { EventView, WatchTick } from '../node/core/views/event-views.js';
-import type { HintsAction, HintsDone } from '../node/core/views/hint-views.js';
-import type { RepairAnswer, RepairCall, RepairJobView } from '../node/core/views/repair-views.js';
-import type { OwnersView } from '../node/core/views/ring-views.js';
-import type { TopologyView } from '../node/core/views/topology-views.js';
+import type { Endpoint } from '../client/transport.js';
+import type { AdminCalls } from '../core/admin-calls.js';
+import { KvError } from '../core/errors.js';
+import type { EventView, WatchTick } from '../core/views/event-views.js';
+import type { HintsAction, HintsDone } from '../core/views/hint-views.js';
+import type { RepairAnswer, RepairCall, RepairJobView } from '../core/views/repair-views.js';
+import type { OwnersView } from '../core/views/ring-views.js';
+import type { TopologyView } from '../core/views/topology-views.js';
 import { parseAddress } from '../node/io/config/host-port.js';
 import type { PlanChange, SourceNode, TickOptions, TickSource } from '../tui/source.js';
 

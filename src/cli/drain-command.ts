@@ -1,10 +1,10 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { Args } from '@oclif/core';
 import type { KvClient } from '../client/client.js';
-import { KvError } from '../node/core/errors.js';
-import { LIMITS } from '../node/core/limits.js';
-import type { DrainView } from '../node/core/views/node-views.js';
-import type { StatusView } from '../node/core/views/status-views.js';
+import { KvError } from '../core/errors.js';
+import { LIMITS } from '../core/limits.js';
+import type { DrainView } from '../core/views/node-views.js';
+import type { StatusView } from '../core/views/status-views.js';
 import { ClientCommand, type ConnectionFlags } from './client-command.js';
 import { askEach, nodesNamed, type AskedNode } from './each-node.js';
 import type { Look } from './look.js';

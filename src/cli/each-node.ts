@@ -1,9 +1,9 @@
 import type { KvClient } from '../client/client.js';
 import type { NodeEndpoint } from '../client/node-calls.js';
-import { ERRORS, KvError } from '../node/core/errors.js';
-import { unknownNode } from '../node/core/metadata/unknown-node.js';
-import type { NodeView } from '../node/core/views/node-views.js';
-import type { StatusView } from '../node/core/views/status-views.js';
+import { ERRORS, KvError } from '../core/errors.js';
+import { unknownNode } from '../core/metadata/unknown-node.js';
+import type { NodeView } from '../core/views/node-views.js';
+import type { StatusView } from '../core/views/status-views.js';
 import { parseAddress } from '../node/io/config/host-port.js';
 import type { MissingPart } from './envelope.js';
 

@@ -1,5 +1,5 @@
-import { OUTPUT_FORMATS, type OutputFormat } from './flags.js';
 import type { ColourChoice } from './colour.js';
+import { OUTPUT_FORMATS, type OutputFormat } from './flags.js';
 
 /** What has to be known before the command line is parsed, because parsing it may fail. */
 export interface EarlyFlags {

@@ -1,4 +1,4 @@
-import type { KvError } from '../node/core/errors.js';
+import type { KvError } from '../core/errors.js';
 import type { Failure } from './exit-codes.js';
 
 /** Version of the JSON that commands print; grows when a field changes its meaning or goes away. */

@@ -1,7 +1,7 @@
-import type { KvError, ReplicaReport } from '../node/core/errors.js';
-import { nextCommands } from '../node/core/next-commands.js';
+import type { KvError, ReplicaReport } from '../core/errors.js';
 import { advised, type Advise } from './advice.js';
 import type { Paint, Role } from './colour.js';
+import { nextCommands } from './next-commands.js';
 import { cleanText } from './show-key.js';
 import { textWidth, wrapText } from './text-width.js';
 

@@ -1,5 +1,5 @@
 import { Errors } from '@oclif/core';
-import { KvError } from '../node/core/errors.js';
+import { KvError } from '../core/errors.js';
 import { isSwitchedOn } from '../stdx/variables.js';
 import { colourPaint, plainPaint, wantsColour } from './colour.js';
 import { earlyFlags } from './early-flags.js';

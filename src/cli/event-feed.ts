@@ -1,4 +1,4 @@
-import type { EventView } from '../node/core/views/event-views.js';
+import type { EventView } from '../core/views/event-views.js';
 
 /** What a look at the events of one node has brought. */
 export interface FreshEvents {

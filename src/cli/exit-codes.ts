@@ -1,5 +1,5 @@
 import { Errors } from '@oclif/core';
-import { KvError } from '../node/core/errors.js';
+import { KvError } from '../core/errors.js';
 
 /** Exit codes that no error code stands for; those of errors are in their table. */
 export const EXIT = {

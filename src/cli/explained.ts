@@ -1,13 +1,7 @@
-import { ALERTS, isAlertCode, type AlertCode, type AlertRow } from '../node/core/alert-codes.js';
-import {
-  ERRORS,
-  isErrorCode,
-  KvError,
-  type ErrorCode,
-  type ErrorRow,
-} from '../node/core/errors.js';
-import { nextCommands } from '../node/core/next-commands.js';
+import { ALERTS, isAlertCode, type AlertCode, type AlertRow } from '../core/alert-codes.js';
+import { ERRORS, isErrorCode, KvError, type ErrorCode, type ErrorRow } from '../core/errors.js';
 import { nearest } from '../stdx/nearest.js';
+import { nextCommands } from './next-commands.js';
 
 /** A code with what is known of it. */
 export type Explained =

@@ -1,6 +1,6 @@
 import { Flags } from '@oclif/core';
-import { KvError } from '../node/core/errors.js';
-import { CONSISTENCY_LEVELS, parseLevel } from '../node/core/quorum/consistency-level.js';
+import { CONSISTENCY_LEVELS, parseLevel } from '../core/consistency-level.js';
+import { KvError } from '../core/errors.js';
 import { parsePath } from '../node/io/config/paths.js';
 import { parseDuration } from '../stdx/duration.js';
 import { KEY_ENCODINGS } from './keys.js';

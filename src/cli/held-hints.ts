@@ -1,5 +1,5 @@
-import { hintsByTarget, type TargetHints } from '../node/core/hints/hints-view.js';
-import type { StatusView } from '../node/core/views/status-views.js';
+import { hintsByTarget, type TargetHints } from '../core/views/hints-view.js';
+import type { StatusView } from '../core/views/status-views.js';
 import type { Warning } from './envelope.js';
 
 /** Hints that a replay leaves where they are, and why. */

@@ -1,8 +1,8 @@
 import { Args, Flags } from '@oclif/core';
 import type { KvClient } from '../client/client.js';
-import { hintsByTarget, type TargetHints } from '../node/core/hints/hints-view.js';
-import type { HintsAction } from '../node/core/views/hint-views.js';
-import type { StatusView } from '../node/core/views/status-views.js';
+import type { HintsAction } from '../core/views/hint-views.js';
+import { hintsByTarget, type TargetHints } from '../core/views/hints-view.js';
+import type { StatusView } from '../core/views/status-views.js';
 import { ClientCommand, type ConnectionFlags } from './client-command.js';
 import { askEach, missingExit, nodesNamed } from './each-node.js';
 import { missingWarnings } from './envelope.js';

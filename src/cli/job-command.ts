@@ -1,7 +1,7 @@
 import { Args } from '@oclif/core';
 import type { KvClient } from '../client/client.js';
-import type { PlanView, TopologyChange, TopologyView } from '../node/core/views/topology-views.js';
-import { jobOf } from '../node/core/topology/plan-job.js';
+import { jobOf } from '../core/topology/plan-job.js';
+import type { PlanView, TopologyChange, TopologyView } from '../core/views/topology-views.js';
 import { EXIT } from './exit-codes.js';
 import type { Look } from './look.js';
 import { endedOfJob, endedText, planOfJob } from './plan-job.js';

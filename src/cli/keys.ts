@@ -1,5 +1,5 @@
-import { KvError } from '../node/core/errors.js';
-import { LIMITS } from '../node/core/limits.js';
+import { KvError } from '../core/errors.js';
+import { LIMITS } from '../core/limits.js';
 import { fromHex, toHex, utf8DecodeStrict, utf8Encode } from '../stdx/bytes.js';
 
 export const KEY_ENCODINGS = ['utf8', 'hex', 'base64'] as const;

@@ -1,6 +1,6 @@
 import type { NodeEndpoint } from '../client/node-calls.js';
-import { KvError } from '../node/core/errors.js';
-import type { RepairJobView } from '../node/core/views/repair-views.js';
+import { KvError } from '../core/errors.js';
+import type { RepairJobView } from '../core/views/repair-views.js';
 import type { MissingPart } from './envelope.js';
 
 /** A repair, and where it is driven. */

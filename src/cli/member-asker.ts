@@ -1,9 +1,9 @@
 import type { KvClient } from '../client/client.js';
 import { mergeErrors } from '../client/merge-errors.js';
 import type { NodeEndpoint } from '../client/node-calls.js';
-import type { AdminCalls } from '../client/transport.js';
-import { KvError } from '../node/core/errors.js';
-import type { DescribedNode, DescribeView } from '../node/core/views/describe-views.js';
+import type { AdminCalls } from '../core/admin-calls.js';
+import { KvError } from '../core/errors.js';
+import type { DescribedNode, DescribeView } from '../core/views/describe-views.js';
 
 /** The client port of the node that a description came from. @throws KvError KV_NOT_READY when it is no member yet */
 export function describedEndpoint({ nodeId, nodes }: DescribeView): NodeEndpoint {

@@ -1,6 +1,6 @@
 import type { KvClient } from '../client/client.js';
-import type { DescribeView } from '../node/core/views/describe-views.js';
-import type { NamespaceChange, NamespaceChanged } from '../node/core/views/namespace-views.js';
+import type { DescribeView } from '../core/views/describe-views.js';
+import type { NamespaceChange, NamespaceChanged } from '../core/views/namespace-views.js';
 import type { Warning } from './envelope.js';
 import { describedEndpoint } from './member-asker.js';
 import { renderNamespaceChanged } from './render/namespaces.js';

@@ -1,10 +1,10 @@
 import { Flags } from '@oclif/core';
-import { KvError } from '../node/core/errors.js';
-import { LIMITS } from '../node/core/limits.js';
-import type { NamespaceSpec } from '../node/core/metadata/cluster-metadata.js';
-import { isName } from '../node/core/metadata/member-rules.js';
-import { parseLevel } from '../node/core/quorum/consistency-level.js';
-import type { DescribeView } from '../node/core/views/describe-views.js';
+import { parseLevel } from '../core/consistency-level.js';
+import { KvError } from '../core/errors.js';
+import { LIMITS } from '../core/limits.js';
+import type { NamespaceSpec } from '../core/metadata/cluster-metadata.js';
+import { isName } from '../core/metadata/member-rules.js';
+import type { DescribeView } from '../core/views/describe-views.js';
 import { parseDuration } from '../stdx/duration.js';
 
 /** Which namespace the keys of a command are in. */

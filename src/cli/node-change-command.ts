@@ -1,9 +1,9 @@
 import type { Interfaces } from '@oclif/core';
+import type { TopologyChange } from '../core/views/topology-views.js';
 import type { ConnectionFlags } from './client-command.js';
 import { confirmByName } from './confirm.js';
-import type { NODE_CHANGE_FLAGS } from './topology-flags.js';
 import { TopologyCommand } from './topology-command.js';
-import type { TopologyChange } from '../node/core/views/topology-views.js';
+import type { NODE_CHANGE_FLAGS } from './topology-flags.js';
 
 type NodeChangeFlags = ConnectionFlags & Interfaces.InferredFlags<typeof NODE_CHANGE_FLAGS>;
 

@@ -1,8 +1,8 @@
 import { existsSync } from 'node:fs';
 import { isatty } from 'node:tty';
+import { KvError } from '../core/errors.js';
 import type { DashboardOptions, runDashboard } from '../tui/main.js';
 import type { TickSource } from '../tui/source.js';
-import { KvError } from '../node/core/errors.js';
 
 interface Tui {
   readonly runDashboard: typeof runDashboard;

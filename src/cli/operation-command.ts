@@ -1,5 +1,5 @@
 import type { ReadResult, WriteResult } from '../client/client.js';
-import type { TraceView } from '../node/core/views/trace-views.js';
+import type { TraceView } from '../core/views/trace-views.js';
 import { ClientCommand } from './client-command.js';
 import { eachKey } from './each-key.js';
 import type { Operation } from './operation-error.js';

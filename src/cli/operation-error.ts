@@ -1,4 +1,4 @@
-import { KvError } from '../node/core/errors.js';
+import { KvError } from '../core/errors.js';
 import { keyCommand, showKey } from './show-key.js';
 
 export interface Operation {

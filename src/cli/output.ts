@@ -1,4 +1,4 @@
-import { KvError } from '../node/core/errors.js';
+import { KvError } from '../core/errors.js';
 import { terminalText } from './terminal-text.js';
 
 /** What is used of a stream that is written to. */

@@ -1,6 +1,6 @@
-import type { DescribedNode } from '../node/core/views/describe-views.js';
-import type { NamespaceView } from '../node/core/views/namespace-views.js';
-import type { PlannedChangeView } from '../node/core/views/topology-views.js';
+import type { DescribedNode } from '../core/views/describe-views.js';
+import type { NamespaceView } from '../core/views/namespace-views.js';
+import type { PlannedChangeView } from '../core/views/topology-views.js';
 import { unreachable } from '../stdx/unreachable.js';
 
 export type PlanEnd = 'done' | 'cancelled';

@@ -1,12 +1,8 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { KvError } from '../node/core/errors.js';
-import type {
-  PlannedChangeView,
-  PlanView,
-  TopologyView,
-} from '../node/core/views/topology-views.js';
+import { KvError } from '../core/errors.js';
+import { jobOf } from '../core/topology/plan-job.js';
+import type { PlannedChangeView, PlanView, TopologyView } from '../core/views/topology-views.js';
 import type { MemberAsker } from './member-asker.js';
-import { jobOf } from '../node/core/topology/plan-job.js';
 import { planEnd, type PlanEnd } from './plan-end.js';
 
 const POLL_MS = 500;

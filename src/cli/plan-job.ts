@@ -1,8 +1,8 @@
-import { KvError } from '../node/core/errors.js';
+import { KvError } from '../core/errors.js';
+import type { EndedPlan } from '../core/metadata/cluster-metadata.js';
+import { jobOf } from '../core/topology/plan-job.js';
+import type { PlanView, TopologyView } from '../core/views/topology-views.js';
 import { cleanText } from './show-key.js';
-import { jobOf } from '../node/core/topology/plan-job.js';
-import type { EndedPlan } from '../node/core/metadata/cluster-metadata.js';
-import type { PlanView, TopologyView } from '../node/core/views/topology-views.js';
 
 const JOB = /^p-(\d{1,15})$/;
 

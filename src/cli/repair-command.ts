@@ -1,19 +1,19 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { KvClient } from '../client/client.js';
 import type { NodeEndpoint } from '../client/node-calls.js';
-import { KvError } from '../node/core/errors.js';
-import type { RepairJobView } from '../node/core/views/repair-views.js';
-import type { NodeView } from '../node/core/views/node-views.js';
-import type { StatusView } from '../node/core/views/status-views.js';
+import { KvError } from '../core/errors.js';
+import type { NodeView } from '../core/views/node-views.js';
+import type { RepairJobView } from '../core/views/repair-views.js';
+import type { StatusView } from '../core/views/status-views.js';
 import { parseAddress } from '../node/io/config/host-port.js';
 import { ClientCommand } from './client-command.js';
 import { missingWarnings, type MissingPart, type Warning } from './envelope.js';
 import { Interrupted } from './exit-codes.js';
 import type { FoundRepair } from './known-repairs.js';
+import { ReaderGone } from './output.js';
 import { adviceLines } from './render/lines.js';
 import { countOf, renderRepairJob, repairProgress } from './render/repair.js';
 import { repairsOfAll, type FoundRepairs } from './repairs-of-all.js';
-import { ReaderGone } from './output.js';
 import { Progress } from './sim/progress.js';
 
 const POLL_MS = 250;

@@ -1,5 +1,5 @@
 import type { KvClient } from '../client/client.js';
-import type { StatusView } from '../node/core/views/status-views.js';
+import type { StatusView } from '../core/views/status-views.js';
 import { askNodes } from './each-node.js';
 import type { FoundRepair, KnownRepairs } from './known-repairs.js';
 

@@ -1,16 +1,16 @@
 import type { ReadResult, WriteResult } from '../client/client.js';
-import { clustersText, type EndpointCluster } from '../client/cluster-pin.js';
-import { hintsByTarget, repairMarks } from '../node/core/hints/hints-view.js';
-import { formatVersion } from '../node/core/version/version.js';
-import { jobOf } from '../node/core/topology/plan-job.js';
-import type { GossipView } from '../node/core/views/gossip-views.js';
-import type { NodeDetailView, NodeView } from '../node/core/views/node-views.js';
-import type { OwnersView, RingView } from '../node/core/views/ring-views.js';
-import type { StatusView } from '../node/core/views/status-views.js';
+import { jobOf } from '../core/topology/plan-job.js';
+import { formatVersion } from '../core/version/version.js';
+import { clustersText, type EndpointCluster } from '../core/views/describe-views.js';
+import type { GossipView } from '../core/views/gossip-views.js';
+import { hintsByTarget, repairMarks } from '../core/views/hints-view.js';
+import type { NodeDetailView, NodeView } from '../core/views/node-views.js';
+import type { OwnersView, RingView } from '../core/views/ring-views.js';
+import type { StatusView } from '../core/views/status-views.js';
 import { missingWarnings, type Facts, type MissingPart, type Warning } from './envelope.js';
-import type { PlannedRingView } from './ring/show-view.js';
-import { streamRows } from './render/streams.js';
 import { encodeKey, encodeValue, type KeyEncoding } from './keys.js';
+import { streamRows } from './render/streams.js';
+import type { PlannedRingView } from './ring/show-view.js';
 
 /** One key of `get` and `exists`; `value` is left out when it is not wanted. */
 export function readItem(

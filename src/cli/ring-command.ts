@@ -1,5 +1,5 @@
-import { ClientCommand, type ConnectionFlags } from './client-command.js';
 import type { Answer } from './base-command.js';
+import { ClientCommand, type ConnectionFlags } from './client-command.js';
 import { askRing } from './ring/ask-ring.js';
 import { ringPicture, type RingPicture } from './ring/ring-picture.js';
 

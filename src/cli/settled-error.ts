@@ -1,4 +1,4 @@
-import { KvError } from '../node/core/errors.js';
+import { KvError } from '../core/errors.js';
 import type { Settled } from './each-key.js';
 import { DONE, operationError, type Operation } from './operation-error.js';
 import { showKey } from './show-key.js';

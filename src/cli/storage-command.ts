@@ -1,12 +1,12 @@
 import { Flags } from '@oclif/core';
-import type { StorageJobRequest, StorageJobView } from '../node/core/views/storage-views.js';
+import type { StorageJobRequest, StorageJobView } from '../core/views/storage-views.js';
 import { ClientCommand, type ConnectionFlags } from './client-command.js';
 import { askNodes, type AskedNode, type NodeAnswers } from './each-node.js';
 import { missingWarnings, type Facts } from './envelope.js';
 import { Interrupted } from './exit-codes.js';
+import { progressOf } from './render/storage-jobs.js';
 import { Progress } from './sim/progress.js';
 import { followJob } from './storage-job.js';
-import { progressOf } from './render/storage-jobs.js';
 import { tokenRangeFlag } from './token-range.js';
 
 /** Which node is meant, when not all of them. */

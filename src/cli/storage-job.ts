@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { KvError } from '../node/core/errors.js';
+import { KvError } from '../core/errors.js';
+import type { StorageJobRequest, StorageJobView } from '../core/views/storage-views.js';
 import { Interrupted } from './exit-codes.js';
-import type { StorageJobRequest, StorageJobView } from '../node/core/views/storage-views.js';
 
 const ASK_MS = 300;
 

@@ -1,5 +1,5 @@
-import { ERRORS } from '../node/core/errors.js';
-import type { StorageJobView } from '../node/core/views/storage-views.js';
+import { ERRORS } from '../core/errors.js';
+import type { StorageJobView } from '../core/views/storage-views.js';
 import { hex32 } from '../stdx/bytes.js';
 import { formatDuration } from '../stdx/duration.js';
 import type { NodeAnswers } from './each-node.js';

@@ -1,6 +1,6 @@
 import { Flags } from '@oclif/core';
-import { KvError } from '../node/core/errors.js';
-import { RING_SIZE } from '../node/core/ring/token.js';
+import { KvError } from '../core/errors.js';
+import { RING_SIZE } from '../core/ring/token.js';
 
 /** Tokens from `start` to below `end`; it wraps when `end` is not above `start`. */
 export interface TokenRangeValue {

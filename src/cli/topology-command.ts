@@ -1,25 +1,25 @@
 import type { KvClient } from '../client/client.js';
-import { KvError } from '../node/core/errors.js';
-import { blockersOf } from '../node/core/topology/plan-blockers.js';
-import { commitCommand, laxerChecks } from '../node/core/views/plan-words.js';
-import type { DescribeView } from '../node/core/views/describe-views.js';
+import { KvError } from '../core/errors.js';
+import { blockersOf } from '../core/topology/plan-blockers.js';
+import { jobOf } from '../core/topology/plan-job.js';
+import type { DescribeView } from '../core/views/describe-views.js';
+import { commitCommand, laxerChecks } from '../core/views/plan-words.js';
 import type {
   PlanCheck,
   PlanChecks,
   PlanView,
   TopologyChange,
   TopologyView,
-} from '../node/core/views/topology-views.js';
+} from '../core/views/topology-views.js';
 import { ClientCommand, type ConnectionFlags } from './client-command.js';
 import { hasUser } from './confirm.js';
 import { EXIT, Interrupted } from './exit-codes.js';
 import { describedEndpoint, MemberAsker } from './member-asker.js';
 import { followPlan, type EndedPlan } from './plan-follower.js';
-import { jobOf } from '../node/core/topology/plan-job.js';
-import { PlanTeller } from './plan-teller.js';
+import { PlanProgressPrinter } from './plan-progress-printer.js';
 import { adviceLines, document } from './render/lines.js';
-import { renderPlan } from './render/plan.js';
 import { changesText, waitingText } from './render/plan-words.js';
+import { renderPlan } from './render/plan.js';
 
 /** A cluster that was asked who it is: orders go to the node that answered. */
 export interface Described {
@@ -115,7 +115,7 @@ export abstract class TopologyCommand extends ClientCommand {
   /** Follows a plan to its end, with progress on standard error; Ctrl-C leaves it to itself. @throws KvError, Interrupted */
   protected async follow(asked: Described, plan: PlanView, signal: AbortSignal): Promise<void> {
     const asker = new MemberAsker(asked.client, asked.described);
-    const teller = new PlanTeller({
+    const teller = new PlanProgressPrinter({
       ...{ format: this.format, quiet: this.quiet, look: () => this.noteLook },
       output: this.output,
     });

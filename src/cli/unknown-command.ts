@@ -1,13 +1,13 @@
 import type { Command, Hook } from '@oclif/core';
-import { KvError } from '../node/core/errors.js';
+import { KvError } from '../core/errors.js';
 import { editDistance } from '../stdx/nearest.js';
+import { shellQuote } from '../stdx/shell-words.js';
 import { isHarmless } from './advice.js';
 import { colourPaint, plainPaint, wantsColour } from './colour.js';
 import { earlyFlags } from './early-flags.js';
 import { errorEnvelope } from './envelope.js';
 import { errorText } from './error-text.js';
 import { commandOfOthers, listsKeys } from './other-words.js';
-import { shellQuote } from '../stdx/shell-words.js';
 import { terminalText } from './terminal-text.js';
 
 /** Commands that are named when several are equally likely. */

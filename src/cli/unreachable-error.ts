@@ -1,4 +1,4 @@
-import { KvError } from '../node/core/errors.js';
+import { KvError } from '../core/errors.js';
 
 /** What begins with an address says why that address did not answer, and not yet what that means. */
 const ADDRESS = /^\S+:\d+: /;

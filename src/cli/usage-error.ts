@@ -1,9 +1,9 @@
 import { Errors } from '@oclif/core';
-import { KvError } from '../node/core/errors.js';
+import { KvError } from '../core/errors.js';
 import { nearest } from '../stdx/nearest.js';
+import { shellQuote } from '../stdx/shell-words.js';
 import { isHarmless } from './advice.js';
 import { flagOfOthers } from './other-words.js';
-import { shellQuote } from '../stdx/shell-words.js';
 
 /** What a command accepts, to name the nearest of it. */
 export interface Accepts {

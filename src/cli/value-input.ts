@@ -1,7 +1,7 @@
 import { createReadStream, fstatSync, readFileSync, type Stats } from 'node:fs';
 import { isatty } from 'node:tty';
-import { KvError } from '../node/core/errors.js';
-import { LIMITS } from '../node/core/limits.js';
+import { KvError } from '../core/errors.js';
+import { LIMITS } from '../core/limits.js';
 import { formatSize } from '../stdx/size.js';
 import { argumentBytes } from './keys.js';
 

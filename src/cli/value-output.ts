@@ -1,5 +1,5 @@
 import type { ReadResult } from '../client/client.js';
-import { KvError } from '../node/core/errors.js';
+import { KvError } from '../core/errors.js';
 import { concatBytes, toHex, utf8DecodeStrict, utf8Encode } from '../stdx/bytes.js';
 import { formatSize } from '../stdx/size.js';
 import { encodeKey, type KeyEncoding } from './keys.js';

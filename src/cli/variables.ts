@@ -1,7 +1,7 @@
-import { nearest } from '../stdx/nearest.js';
-import { readVariable, type Variables } from '../stdx/variables.js';
 import { isOfService } from '../node/io/config/kubernetes.js';
 import { variableOf } from '../node/io/config/node-settings.js';
+import { nearest } from '../stdx/nearest.js';
+import { readVariable, type Variables } from '../stdx/variables.js';
 
 /** Variables that commands read, beside those of `kv node start`. */
 export const CLI_VARIABLES: readonly string[] = [

@@ -1,5 +1,5 @@
-import type { KvError } from '../node/core/errors.js';
-import type { Clock } from '../node/env/clock.js';
+import type { KvError } from '../core/errors.js';
+import type { Clock } from '../env/clock.js';
 import type { Connections } from './connections.js';
 import type { ClientConnection, Endpoint } from './transport.js';
 

@@ -1,5 +1,5 @@
-import { nearest, shortened } from '../stdx/nearest.js';
 import { utf8Encode } from '../stdx/bytes.js';
+import { nearest, shortened } from '../stdx/nearest.js';
 
 /** A key or a value: a string is stored as UTF-8, the others as the bytes that they hold. */
 export type BytesLike = string | Uint8Array | ArrayBuffer;

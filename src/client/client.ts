@@ -1,42 +1,56 @@
 // Programs whose own settings leave `lib` at an older one could not compile `Symbol.asyncDispose` below.
 /// <reference lib="esnext.disposable" preserve="true" />
-import { KvError } from '../node/core/errors.js';
-import { LIMITS } from '../node/core/limits.js';
-import type { ClientRequest, ClientResult } from '../node/core/operations.js';
-import { keyRefusal, valueRefusal } from '../node/core/size-refusals.js';
-import { Hlc } from '../node/core/version/hlc.js';
-import { ttlRefusal } from '../node/core/version/time-to-live.js';
-import type { Version } from '../node/core/version/version.js';
-import type { DescribeView } from '../node/core/views/describe-views.js';
-import type { EventView, WatchTick } from '../node/core/views/event-views.js';
-import type { GossipView } from '../node/core/views/gossip-views.js';
-import type { HintsAction, HintsDone } from '../node/core/views/hint-views.js';
-import type { NamespacesView } from '../node/core/views/namespace-views.js';
-import type { NodeDetailView } from '../node/core/views/node-views.js';
-import type { RepairAnswer } from '../node/core/views/repair-views.js';
-import type { OwnersQuery, OwnersView, RingView } from '../node/core/views/ring-views.js';
-import type { StatusView } from '../node/core/views/status-views.js';
-import type { Clock } from '../node/env/clock.js';
-import type { Random } from '../node/env/random.js';
+import type { AdminCalls } from '../core/admin-calls.js';
+import { KvError } from '../core/errors.js';
+import { LIMITS } from '../core/limits.js';
+import type { ClientRequest, ClientResult } from '../core/operations.js';
+import { keyRefusal, valueRefusal } from '../core/size-refusals.js';
+import { Hlc } from '../core/version/hlc.js';
+import { ttlRefusal } from '../core/version/time-to-live.js';
+import type { Version } from '../core/version/version.js';
+import type { DescribeView, EndpointCluster } from '../core/views/describe-views.js';
+import type { EventView, WatchTick } from '../core/views/event-views.js';
+import type { GossipView } from '../core/views/gossip-views.js';
+import type { HintsAction, HintsDone } from '../core/views/hint-views.js';
+import type { NamespacesView } from '../core/views/namespace-views.js';
+import type { NodeDetailView } from '../core/views/node-views.js';
+import type { RepairAnswer } from '../core/views/repair-views.js';
+import type { OwnersQuery, OwnersView, RingView } from '../core/views/ring-views.js';
+import type { StatusView } from '../core/views/status-views.js';
+import type { Clock } from '../env/clock.js';
+import type { Random } from '../env/random.js';
 import { readU32be } from '../stdx/bytes.js';
 import { AnswerOrder } from './answer-order.js';
-import { bytesOf, checkOptions, FLAG, MILLISECONDS, NUMBER, TEXT } from './arguments.js';
-import type { BytesLike, OptionChecks } from './arguments.js';
-import { ClusterPin, type EndpointCluster } from './cluster-pin.js';
+import {
+  bytesOf,
+  checkOptions,
+  FLAG,
+  MILLISECONDS,
+  NUMBER,
+  TEXT,
+  type BytesLike,
+  type OptionChecks,
+} from './arguments.js';
+import { ClusterPin } from './cluster-pin.js';
 import { addressOf, Connections } from './connections.js';
 import { getResult, type GetResult } from './get-result.js';
 import { entriesOf, keysOf, runMany } from './many-keys.js';
-import { CLIENT_OPTIONS, ENDPOINT, HINTS_ACTION, OPERATION_OPTIONS } from './options.js';
-import type { ConsistencyLevel } from './options.js';
-import { repairCall, type RepairOrder } from './repair-order.js';
 import { mergeErrors } from './merge-errors.js';
 import { NodeCalls, type NodeEndpoint } from './node-calls.js';
-import { runOperation, type OperationContext } from './operation.js';
 import { OperationWindow } from './operation-window.js';
+import { runOperation, type OperationContext } from './operation.js';
+import {
+  CLIENT_OPTIONS,
+  ENDPOINT,
+  HINTS_ACTION,
+  OPERATION_OPTIONS,
+  type ConsistencyLevel,
+} from './options.js';
 import { allRoutes, isLocal, type RouteSources, type Routing } from './policies/route-policy.js';
+import { repairCall, type RepairOrder } from './repair-order.js';
 import { RetryBudget } from './retry-budget.js';
 import { RingCopy } from './ring-copy.js';
-import type { AdminCalls, ClientTransport, Endpoint } from './transport.js';
+import type { ClientTransport, Endpoint } from './transport.js';
 
 export interface ClientOptions {
   /** Nodes to begin with; the others are learned from them. */

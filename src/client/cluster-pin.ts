@@ -1,15 +1,13 @@
-import { KvError } from '../node/core/errors.js';
-import { LIMITS } from '../node/core/limits.js';
-import type { DescribeView } from '../node/core/views/describe-views.js';
-import type { Clock } from '../node/env/clock.js';
+import { KvError } from '../core/errors.js';
+import { LIMITS } from '../core/limits.js';
+import {
+  clustersText,
+  type DescribeView,
+  type EndpointCluster,
+} from '../core/views/describe-views.js';
+import type { Clock } from '../env/clock.js';
 import { addressOf } from './connections.js';
 import type { ClientConnection } from './transport.js';
-
-/** The cluster of one endpoint. */
-export interface EndpointCluster extends Pick<DescribeView, 'clusterId' | 'cluster'> {
-  /** `host:port` */
-  readonly address: string;
-}
 
 export interface ClusterPinParts {
   readonly clock: Clock;
@@ -130,16 +128,4 @@ function notFoundHere(found: readonly EndpointCluster[]): KvError {
     `the key was not found, but the endpoints belong to different clusters: ${clustersText(found)}`,
     { hints: [`kv status -e ${found.map(({ address }) => address).join(',')}`] },
   );
-}
-
-/** Which endpoints belong to which cluster: `n1:7400 to kv (5f…), n2:7400 and n3:7400 to kv (a0…)`. */
-export function clustersText(found: readonly EndpointCluster[]): string {
-  const ids = [...new Set(found.map(({ clusterId }) => clusterId))];
-  return ids
-    .map((id) => {
-      const members = found.filter(({ clusterId }) => clusterId === id);
-      const addresses = members.map(({ address }) => address).join(' and ');
-      return `${addresses} to ${members[0]?.cluster ?? ''} (${id})`;
-    })
-    .join(', ');
 }

@@ -1,7 +1,7 @@
-import { KvError } from '../node/core/errors.js';
-import { LIMITS } from '../node/core/limits.js';
-import type { Clock } from '../node/env/clock.js';
-import { AnswerWatch } from './answer-watch.js';
+import { KvError } from '../core/errors.js';
+import { LIMITS } from '../core/limits.js';
+import type { Clock } from '../env/clock.js';
+import { NodeHealth } from './node-health.js';
 import type { AdmitsCluster, ClientConnection, ClientTransport, Endpoint } from './transport.js';
 
 /** One connection per endpoint, made at the first use, kept until the client closes. */
@@ -12,7 +12,7 @@ export class Connections {
   readonly #byAddress = new Map<string, ClientConnection>();
   /** Endpoint objects live as long as a token map, so most look-ups need no text. */
   #byObject = new WeakMap<Endpoint, ClientConnection>();
-  readonly #watches = new WeakMap<ClientConnection, AnswerWatch>();
+  readonly #watches = new WeakMap<ClientConnection, NodeHealth>();
   /** When each silent node was last asked whether it is still there. */
   readonly #askedMs = new WeakMap<ClientConnection, number>();
   #closed = false;
@@ -43,10 +43,10 @@ export class Connections {
   }
 
   /** What is known of the answers that come over a connection. */
-  watchOf(connection: ClientConnection): AnswerWatch {
+  watchOf(connection: ClientConnection): NodeHealth {
     let watch = this.#watches.get(connection);
     if (watch === undefined) {
-      watch = new AnswerWatch();
+      watch = new NodeHealth();
       this.#watches.set(connection, watch);
     }
     return watch;
@@ -87,7 +87,7 @@ export class Connections {
   }
 
   /** No operation is spent on finding out that a node goes on. */
-  #ask(connection: ClientConnection, watch: AnswerWatch): void {
+  #ask(connection: ClientConnection, watch: NodeHealth): void {
     const nowMs = this.#clock.monotonicMs();
     const askedMs = this.#askedMs.get(connection) ?? Number.NEGATIVE_INFINITY;
     if (nowMs - askedMs < LIMITS.silentNodeAskMs) return;

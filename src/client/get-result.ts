@@ -1,6 +1,6 @@
-import type { ClientResult } from '../node/core/operations.js';
-import type { Version } from '../node/core/version/version.js';
-import type { TraceView } from '../node/core/views/trace-views.js';
+import type { ClientResult } from '../core/operations.js';
+import type { Version } from '../core/version/version.js';
+import type { TraceView } from '../core/views/trace-views.js';
 import { toHex, utf8DecodeStrict } from '../stdx/bytes.js';
 import { shortened } from '../stdx/nearest.js';
 

@@ -1,4 +1,4 @@
-import { KvError } from '../node/core/errors.js';
+import { KvError } from '../core/errors.js';
 import { toHex } from '../stdx/bytes.js';
 import { bytesOf, type BytesLike } from './arguments.js';
 

@@ -1,4 +1,4 @@
-import { KvError } from '../node/core/errors.js';
+import { KvError } from '../core/errors.js';
 
 /** Errors that are told word by word: the hundredth node that refuses says nothing new. */
 const TOLD = 5;

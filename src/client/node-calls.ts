@@ -1,11 +1,12 @@
-import { KvError } from '../node/core/errors.js';
-import type { WatchTick } from '../node/core/views/event-views.js';
-import type { Clock } from '../node/env/clock.js';
+import type { AdminCalls } from '../core/admin-calls.js';
+import { KvError } from '../core/errors.js';
+import type { WatchTick } from '../core/views/event-views.js';
+import type { Clock } from '../env/clock.js';
 import type { AnswerOrder } from './answer-order.js';
 import { addressOf, type Connections } from './connections.js';
 import { mergeErrors } from './merge-errors.js';
 import { NotForwarded } from './not-forwarded.js';
-import type { AdminCalls, ClientConnection, Endpoint } from './transport.js';
+import type { ClientConnection, Endpoint } from './transport.js';
 
 /** A node of the cluster, and where it says that clients find it. */
 export interface NodeEndpoint extends Endpoint {

@@ -1,4 +1,4 @@
-import { KvError } from '../node/core/errors.js';
+import { KvError } from '../core/errors.js';
 
 /** A node did not pass a call on, and the node that it was meant for was not asked: another way to it may be tried. */
 export class NotForwarded extends KvError {

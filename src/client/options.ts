@@ -1,4 +1,4 @@
-import type { CONSISTENCY_LEVELS } from '../node/core/quorum/consistency-level.js';
+import type { CONSISTENCY_LEVELS } from '../core/consistency-level.js';
 import {
   FLAG,
   MILLISECONDS,

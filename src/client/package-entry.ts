@@ -13,5 +13,5 @@ export { KvManyError } from './many-keys.js';
 export type { KeyFailure } from './many-keys.js';
 export type { ConsistencyLevel } from './options.js';
 export type { Endpoint } from './transport.js';
-export { ERRORS, KvError, isErrorCode } from '../node/core/errors.js';
-export type { ErrorCode, Outcome, ReplicaReport } from '../node/core/errors.js';
+export { ERRORS, KvError, isErrorCode } from '../core/errors.js';
+export type { ErrorCode, Outcome, ReplicaReport } from '../core/errors.js';

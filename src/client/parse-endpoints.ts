@@ -1,4 +1,4 @@
-import { KvError } from '../node/core/errors.js';
+import { KvError } from '../core/errors.js';
 import { shortened } from '../stdx/nearest.js';
 import type { Endpoint } from './transport.js';
 

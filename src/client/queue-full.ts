@@ -1,4 +1,4 @@
-import { KvError } from '../node/core/errors.js';
+import { KvError } from '../core/errors.js';
 
 /** A connection refuses an operation by itself, since too much waits for the node: the node has not answered anything. */
 export class QueueFull extends KvError {

@@ -1,4 +1,4 @@
-import type { RepairCall, RepairScope } from '../node/core/views/repair-views.js';
+import type { RepairCall, RepairScope } from '../core/views/repair-views.js';
 import { bytesOf, type BytesLike } from './arguments.js';
 
 /** What a program asks of the repairs of a node; the key of a scope may be a string. */

@@ -1,4 +1,4 @@
-import { LIMITS } from '../node/core/limits.js';
+import { LIMITS } from '../core/limits.js';
 
 /** Bounds how much retries may add to the load: each costs a token, each success gives back a part of one, and so does time. */
 export class RetryBudget {

@@ -1,9 +1,10 @@
-import { KvError } from '../node/core/errors.js';
-import { LIMITS } from '../node/core/limits.js';
-import type { DescribeView } from '../node/core/views/describe-views.js';
-import type { Clock } from '../node/env/clock.js';
+import type { AdminCalls } from '../core/admin-calls.js';
+import { KvError } from '../core/errors.js';
+import { LIMITS } from '../core/limits.js';
+import type { DescribeView } from '../core/views/describe-views.js';
+import type { Clock } from '../env/clock.js';
 import { TokenMap } from './token-map.js';
-import type { AdminCalls, ClientConnection } from './transport.js';
+import type { ClientConnection } from './transport.js';
 
 export interface RingCopyParts {
   readonly clock: Clock;

@@ -1,7 +1,7 @@
-import { Placement } from '../node/core/ring/placement.js';
-import { Ring } from '../node/core/ring/ring.js';
-import { tokenOf } from '../node/core/ring/token.js';
-import type { DescribedNode, DescribeView } from '../node/core/views/describe-views.js';
+import { Placement } from '../core/ring/placement.js';
+import { Ring } from '../core/ring/ring.js';
+import { tokenOf } from '../core/ring/token.js';
+import type { DescribedNode, DescribeView } from '../core/views/describe-views.js';
 import { addressOf } from './connections.js';
 import type { Endpoint } from './transport.js';
 

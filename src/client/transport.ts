@@ -1,60 +1,11 @@
-import type { KvError } from '../node/core/errors.js';
-import type { ClientRequest, ClientResult } from '../node/core/operations.js';
-import type { DescribeView } from '../node/core/views/describe-views.js';
-import type { EventView, WatchTick } from '../node/core/views/event-views.js';
-import type { GossipView } from '../node/core/views/gossip-views.js';
-import type { HintsAction, HintsDone } from '../node/core/views/hint-views.js';
-import type {
-  NamespaceChange,
-  NamespaceChanged,
-  NamespacesView,
-} from '../node/core/views/namespace-views.js';
-import type { DrainView, NodeDetailView } from '../node/core/views/node-views.js';
-import type { RepairAnswer, RepairCall } from '../node/core/views/repair-views.js';
-import type { OwnersQuery, OwnersView, RingView } from '../node/core/views/ring-views.js';
-import type {
-  StorageJobRequest,
-  StorageJobView,
-  StorageView,
-  TombstonesView,
-} from '../node/core/views/storage-views.js';
-import type { TopologyOrder, TopologyView } from '../node/core/views/topology-views.js';
-import type { StatusView } from '../node/core/views/status-views.js';
+import type { AdminCalls } from '../core/admin-calls.js';
+import type { KvError } from '../core/errors.js';
+import type { ClientRequest, ClientResult } from '../core/operations.js';
 
 /** A client listener of a node. */
 export interface Endpoint {
   readonly host: string;
   readonly port: number;
-}
-
-/** The administrative questions that any node answers for the whole cluster. */
-export interface AdminCalls {
-  describe(timeoutMs: number): Promise<DescribeView>;
-  status(timeoutMs: number): Promise<StatusView>;
-  ring(options: { readonly all: boolean }, timeoutMs: number): Promise<RingView>;
-  /** Plans, begins, shows or ends repairs that the node that is asked drives. */
-  repair(call: RepairCall, timeoutMs: number): Promise<RepairAnswer>;
-  owners(key: Uint8Array, options: OwnersQuery, timeoutMs: number): Promise<OwnersView>;
-  gossip(timeoutMs: number): Promise<GossipView>;
-  node(name: string, timeoutMs: number): Promise<NodeDetailView>;
-  events(options: { readonly limit: number }, timeoutMs: number): Promise<readonly EventView[]>;
-  /** Does something with the hints of the node that is asked; an empty target is all nodes that missed writes. */
-  hints(action: HintsAction, target: string, timeoutMs: number): Promise<HintsDone>;
-  /** The store of the node that is asked. */
-  storage(timeoutMs: number): Promise<StorageView>;
-  /** The deletes that the node that is asked still keeps. */
-  tombstones(timeoutMs: number): Promise<TombstonesView>;
-  /** Work on the store of the node that is asked. */
-  storageJob(request: StorageJobRequest, timeoutMs: number): Promise<StorageJobView>;
-  namespaces(timeoutMs: number): Promise<NamespacesView>;
-  changeNamespace(change: NamespaceChange, timeoutMs: number): Promise<NamespaceChanged>;
-  topology(timeoutMs: number): Promise<TopologyView>;
-  /** Resolves when it is decided; a plan that it begins goes on. */
-  changeTopology(order: TopologyOrder, timeoutMs: number): Promise<TopologyView>;
-  /** Sends the clients of the node that is asked elsewhere, or takes them again. */
-  drain(drained: boolean, timeoutMs: number): Promise<DrainView>;
-  /** Ticks until `signal` aborts (then it ends quietly) or the stream breaks (then it throws). */
-  watch(options: { readonly intervalMs: number }, signal: AbortSignal): AsyncIterable<WatchTick>;
 }
 
 /**

@@ -1,6 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Flags } from '@oclif/core';
-import type { KvClient } from '../client/client.js';
 import {
   ClientCommand,
   untilInterrupted,
@@ -11,14 +10,15 @@ import { askEach, type NodeAnswers } from '../cli/each-node.js';
 import { missingWarnings } from '../cli/envelope.js';
 import { chosenEvents, EventFeed, type EventFilter } from '../cli/event-feed.js';
 import { durationFlag } from '../cli/flags.js';
-import { document } from '../cli/render/lines.js';
-import { EventLines } from '../cli/render/events.js';
 import { MissingNodes } from '../cli/missing-nodes.js';
+import { EventLines } from '../cli/render/events.js';
+import { document } from '../cli/render/lines.js';
 import { RoamingClient } from '../cli/roaming-client.js';
-import { KvError } from '../node/core/errors.js';
-import { LIMITS } from '../node/core/limits.js';
-import type { EventView } from '../node/core/views/event-views.js';
-import type { StatusView } from '../node/core/views/status-views.js';
+import type { KvClient } from '../client/client.js';
+import { KvError } from '../core/errors.js';
+import { LIMITS } from '../core/limits.js';
+import type { EventView } from '../core/views/event-views.js';
+import type { StatusView } from '../core/views/status-views.js';
 
 const INTERVAL_MS = 2_000;
 const SHOWN = 100;

@@ -1,16 +1,16 @@
 import { writeFile } from 'node:fs/promises';
 import { Args, Flags } from '@oclif/core';
-import type { ReadResult } from '../client/client.js';
 import { EXIT } from '../cli/exit-codes.js';
 import { KEY_FLAGS, LEVEL_FLAGS, pathFlag } from '../cli/flags.js';
 import { givenFlags } from '../cli/given-flags.js';
 import { parseKey } from '../cli/keys.js';
 import { NAMESPACE_FLAG } from '../cli/namespace-flags.js';
 import { OperationCommand, type Finished } from '../cli/operation-command.js';
-import { frameValues, printableValue, type ValueForm } from '../cli/value-output.js';
 import { readItem } from '../cli/results.js';
 import { showKey } from '../cli/show-key.js';
-import { KvError } from '../node/core/errors.js';
+import { frameValues, printableValue, type ValueForm } from '../cli/value-output.js';
+import type { ReadResult } from '../client/client.js';
+import { KvError } from '../core/errors.js';
 
 /** Reads keys; the bytes of a value are written as they are. */
 export default class Get extends OperationCommand {

@@ -8,7 +8,7 @@ import { renderWritten } from '../cli/render/written.js';
 import { writeWarnings, writtenItem } from '../cli/results.js';
 import { isPrintable } from '../cli/show-key.js';
 import { readValue } from '../cli/value-input.js';
-import { ttlRefusal } from '../node/core/version/time-to-live.js';
+import { ttlRefusal } from '../core/version/time-to-live.js';
 
 /** Writes one key. */
 export default class Put extends OperationCommand {

@@ -1,5 +1,4 @@
 import { Flags } from '@oclif/core';
-import type { EndpointCluster } from '../client/cluster-pin.js';
 import {
   ClientCommand,
   untilInterrupted,
@@ -13,9 +12,10 @@ import { otherClusters, statusFacts } from '../cli/results.js';
 import { RoamingClient } from '../cli/roaming-client.js';
 import { isAtMost, watchStatus, type HealthName, type WatchEnd } from '../cli/status-watch.js';
 import { WatchText } from '../cli/watch-text.js';
-import { KvError } from '../node/core/errors.js';
-import { LIMITS } from '../node/core/limits.js';
-import type { StatusView } from '../node/core/views/status-views.js';
+import { KvError } from '../core/errors.js';
+import { LIMITS } from '../core/limits.js';
+import type { EndpointCluster } from '../core/views/describe-views.js';
+import type { StatusView } from '../core/views/status-views.js';
 
 const INTERVAL_MS = 2000;
 /** How long `--until` waits when nothing is said. */

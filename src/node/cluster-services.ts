@@ -1,16 +1,16 @@
-import type { KvError } from './core/errors.js';
-import { FACT, FAILED } from './core/membership/fact-names.js';
-import { WIRE_VERSION, type Hello } from './core/messages.js';
-import { METADATA_FORMAT, type ClusterMetadata } from './core/metadata/cluster-metadata.js';
-import { historyOf } from './core/metadata/recoveries.js';
+import type { KvError } from '../core/errors.js';
+import { WIRE_VERSION, type Hello } from '../core/messages.js';
+import { METADATA_FORMAT, type ClusterMetadata } from '../core/metadata/cluster-metadata.js';
+import { historyOf } from '../core/metadata/recoveries.js';
+import type { EventLog } from './admin/event-log.js';
 import { Departure } from './identity/departure.js';
 import { OtherClusters } from './identity/other-clusters.js';
 import { PeerAdmission } from './identity/peer-admission.js';
 import { PeerMemoryKeeper } from './identity/peer-memory-keeper.js';
+import { FACT, FAILED } from './membership/fact-names.js';
 import { Membership } from './membership/membership.js';
 import { LogService } from './metadata/metadata-service.js';
 import type { NodeFoundation } from './node-foundation.js';
-import type { EventLog } from './status/event-log.js';
 
 /** What a node knows of the cluster and of its nodes. */
 export interface ClusterServices {

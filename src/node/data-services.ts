@@ -1,5 +1,5 @@
-import { LIMITS } from './core/limits.js';
-import type { DataKey } from './core/version/data-key.js';
+import { LIMITS } from '../core/limits.js';
+import type { DataKey } from '../core/version/data-key.js';
 import type { ByteBudget } from './admission/byte-budget.js';
 import { Coordinator } from './coordinator/coordinator.js';
 import { HintService, type HintServiceParts } from './hints/hint-service.js';

@@ -1,4 +1,4 @@
-import { refusesIdentity, type KvError } from './core/errors.js';
+import { refusesIdentity, type KvError } from '../core/errors.js';
 import type {
   ControlReply,
   ControlRequest,
@@ -6,10 +6,10 @@ import type {
   Hello,
   MetaReply,
   MetaRequest,
-} from './core/messages.js';
-import type { RepairReply, RepairRequest } from './core/repair/repair-messages.js';
-import type { NodeReport } from './core/views/node-views.js';
-import type { DataCall, PeerAddress, PeerHandler } from './env/transport.js';
+} from '../core/messages.js';
+import type { RepairReply, RepairRequest } from '../core/repair/repair-messages.js';
+import type { NodeReport } from '../core/views/node-views.js';
+import type { DataCall, PeerAddress, PeerHandler } from '../env/transport.js';
 import type { Departure } from './identity/departure.js';
 import type { OtherClusters } from './identity/other-clusters.js';
 import type { PeerAdmission } from './identity/peer-admission.js';

@@ -1,6 +1,6 @@
-import { KvError } from './core/errors.js';
-import type { NodeDescriptor } from './core/metadata/cluster-metadata.js';
-import type { NodeEnv } from './env/env.js';
+import { KvError } from '../core/errors.js';
+import type { NodeDescriptor } from '../core/metadata/cluster-metadata.js';
+import type { NodeEnv } from '../env/env.js';
 import { writeIdentity } from './identity/identity-file.js';
 import { initCluster } from './metadata/init-cluster.js';
 import { joinCluster } from './metadata/join-cluster.js';

@@ -1,11 +1,11 @@
-import type { KvError } from './core/errors.js';
-import type { NodeEnv } from './env/env.js';
+import type { KvError } from '../core/errors.js';
+import type { NodeEnv } from '../env/env.js';
+import type { EventLog } from './admin/event-log.js';
+import type { NodeReadiness } from './admin/node-readiness.js';
 import type { OpenedDirectory } from './open-directory.js';
 import type { AnswerAdminCall } from './services.js';
-import type { EventLog } from './status/event-log.js';
-import type { NodeReadiness } from './status/node-readiness.js';
 import type { DiskReserve } from './store/disk-reserve.js';
-import type { HashGrid } from './store/grid/hash-grid.js';
+import type { HashTree } from './store/hash-tree/hash-tree.js';
 import type { DurableHlc } from './store/hlc-service.js';
 import type { Store } from './store/store.js';
 
@@ -14,7 +14,7 @@ export interface NodeFoundation {
   readonly env: NodeEnv;
   readonly directory: OpenedDirectory;
   readonly store: Store;
-  readonly grid: HashGrid;
+  readonly grid: HashTree;
   readonly hlc: DurableHlc;
   readonly events: EventLog;
   readonly readiness: NodeReadiness;

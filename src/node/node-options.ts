@@ -1,6 +1,6 @@
-import type { NodeAddresses, NodeDescriptor } from './core/metadata/cluster-metadata.js';
-import type { NodeEnv } from './env/env.js';
-import type { StorageOptions } from './env/storage.js';
+import type { NodeAddresses, NodeDescriptor } from '../core/metadata/cluster-metadata.js';
+import type { NodeEnv } from '../env/env.js';
+import type { StorageOptions } from '../env/storage.js';
 import type { NodeIntent } from './open-directory.js';
 import type { AnswerAdminCall } from './services.js';
 

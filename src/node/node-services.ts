@@ -1,25 +1,25 @@
-import { LIMITS } from './core/limits.js';
-import type { ClientLoad } from './core/repair/repair-messages.js';
-import type { NodeDetailView } from './core/views/node-views.js';
+import { LIMITS } from '../core/limits.js';
+import type { ClientLoad } from '../core/repair/repair-messages.js';
+import type { NodeDetailView } from '../core/views/node-views.js';
+import { AdminForwarder } from './admin/admin-forwarder.js';
+import { AdminService } from './admin/admin-service.js';
+import { reporter } from './admin/node-report.js';
 import { AdmittedReplica } from './admission/admitted-replica.js';
 import { ByteBudget } from './admission/byte-budget.js';
-import { ClientWatch } from './admission/client-watch.js';
+import { ClientLoadMonitor } from './admission/client-load-monitor.js';
 import { wireCluster, type ClusterServices } from './cluster-services.js';
 import { wireData, type DataServices } from './data-services.js';
 import { Dispatch } from './dispatch.js';
 import type { HintService } from './hints/hint-service.js';
 import type { NodeFoundation } from './node-foundation.js';
+import { wireTopology, type TopologyServices } from './rebalance/wire-topology.js';
 import { wireRepair, type RepairServices } from './repair/wire-repair.js';
-import { AdminForwarder } from './status/admin-forwarder.js';
-import { AdminService } from './status/admin-service.js';
-import { reporter } from './status/node-report.js';
 import { wireStorage, type StorageServices } from './storage-services.js';
-import { wireTopology, type TopologyServices } from './topology/wire-topology.js';
 
 /** The procedures of one node, wired to each other. */
 export interface NodeServices extends ClusterServices, DataServices {
   readonly budget: ByteBudget;
-  readonly clients: ClientWatch;
+  readonly clients: ClientLoadMonitor;
   readonly repair: RepairServices;
   readonly storage: StorageServices;
   readonly topology: TopologyServices;
@@ -50,7 +50,7 @@ export function wireServices(foundation: NodeFoundation): NodeServices {
   const data = wireData(foundation, { ...parts, recovery }, budget);
   const { replica, coordinator, hints, heal } = data;
   const marks = (): HintService['marks'] => hints.marks;
-  const watch = new ClientWatch({ ...env, served: () => replica.served() });
+  const watch = new ClientLoadMonitor({ ...env, served: () => replica.served() });
   const clients = (): ClientLoad => watch.load();
   const repair = wireRepair({ ...parts, ...foundation, boot: boot.boot, marks, heal, clients });
   const report = reporter({

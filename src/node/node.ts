@@ -1,23 +1,23 @@
-import { KvError } from './core/errors.js';
-import { LIMITS } from './core/limits.js';
-import { formatAddresses } from './core/membership/address-fact.js';
-import { FACT } from './core/membership/fact-names.js';
-import type { ClusterMetadata, NodeDescriptor } from './core/metadata/cluster-metadata.js';
-import type { ClientRequest, ClientResult } from './core/operations.js';
-import { DEFAULT_SETTINGS, type ClusterSettings } from './core/settings.js';
-import type { Timer } from './env/clock.js';
-import type { HintService } from './hints/hint-service.js';
+import { KvError } from '../core/errors.js';
+import { LIMITS } from '../core/limits.js';
+import type { ClusterMetadata, NodeDescriptor } from '../core/metadata/cluster-metadata.js';
+import type { ClientRequest, ClientResult } from '../core/operations.js';
+import { DEFAULT_SETTINGS, type ClusterSettings } from '../core/settings.js';
+import type { Timer } from '../env/clock.js';
+import type { AdminForwarder } from './admin/admin-forwarder.js';
+import type { AdminService } from './admin/admin-service.js';
+import type { EventLog } from './admin/event-log.js';
+import type { NodeReadiness } from './admin/node-readiness.js';
 import { enterCluster } from './enter-cluster.js';
+import type { HintService } from './hints/hint-service.js';
+import { formatAddresses } from './membership/address-fact.js';
+import { FACT } from './membership/fact-names.js';
 import type { NodeOptions } from './node-options.js';
 import { wireServices, type NodeServices } from './node-services.js';
 import { openNode, type OpenedNode } from './open-node.js';
 import type { MetadataService } from './services.js';
-import type { AdminForwarder } from './status/admin-forwarder.js';
-import type { AdminService } from './status/admin-service.js';
-import type { EventLog } from './status/event-log.js';
-import type { NodeReadiness } from './status/node-readiness.js';
-import type { HashGrid } from './store/grid/hash-grid.js';
 import { DroppedCleaner } from './store/dropped/dropped-cleaner.js';
+import type { HashTree } from './store/hash-tree/hash-tree.js';
 import { Sweeper } from './store/sweep/sweeper.js';
 
 const HOUSEKEEPING_MS = 1_000;
@@ -119,7 +119,7 @@ export class KvNode {
   }
 
   /** The hashes of its records, per slot of the ring. */
-  get grid(): HashGrid {
+  get grid(): HashTree {
     return this.#opened.grid;
   }
 

@@ -1,20 +1,20 @@
-import type { KvError } from './core/errors.js';
-import type { AdminCall, DataReply, DataRequest } from './core/messages.js';
+import type { KvError } from '../core/errors.js';
+import type { AdminCall, DataReply, DataRequest } from '../core/messages.js';
 import type {
   ClusterMetadata,
   MetadataChange,
   Namespace,
   NodeId,
   NodeAddresses,
-} from './core/metadata/cluster-metadata.js';
-import type { Placement } from './core/ring/placement.js';
-import type { Ring } from './core/ring/ring.js';
-import type { Token } from './core/ring/token.js';
-import type { Owners } from './core/topology/owners.js';
-import type { Stamp, Version } from './core/version/version.js';
-import type { EventView } from './core/views/event-views.js';
-import type { LivenessState, SightingView } from './core/views/node-views.js';
-import type { PeerLink } from './env/transport.js';
+} from '../core/metadata/cluster-metadata.js';
+import type { Placement } from '../core/ring/placement.js';
+import type { Ring } from '../core/ring/ring.js';
+import type { Token } from '../core/ring/token.js';
+import type { Owners } from '../core/topology/owners.js';
+import type { Stamp, Version } from '../core/version/version.js';
+import type { EventView } from '../core/views/event-views.js';
+import type { LivenessState, SightingView } from '../core/views/node-views.js';
+import type { PeerLink } from '../env/transport.js';
 
 /**
  * What the procedures of a node ask of each other. Each is implemented by one folder and wired in `node.ts`;

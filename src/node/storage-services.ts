@@ -1,14 +1,17 @@
-import { STORE_LIMITS } from './core/store-limits.js';
-import type { NodeId } from './core/metadata/cluster-metadata.js';
-import { decodeDataKey } from './core/version/data-key.js';
-import type { DamageReport } from './core/views/damage-views.js';
-import type { NodeEnv } from './env/env.js';
+import type { NodeId } from '../core/metadata/cluster-metadata.js';
+import { STORE_LIMITS } from '../core/store-limits.js';
+import { decodeDataKey } from '../core/version/data-key.js';
+import type { DamageReport } from '../core/views/damage-views.js';
+import type { NodeEnv } from '../env/env.js';
+import { StorageAdmin } from './admin/storage-admin.js';
 import type { RepairServices } from './repair/wire-repair.js';
 import type { EventSink, LivenessService, MetadataService, PeerDirectory } from './services.js';
-import { StorageAdmin } from './status/storage-admin.js';
-import { LeftoverCleaner, type LeftoverCleanerParts } from './store/clear/leftover-cleaner.js';
+import {
+  UnownedRangeCleaner,
+  type UnownedRangeCleanerParts,
+} from './store/clear/unowned-range-cleaner.js';
 import type { DiskReserve } from './store/disk-reserve.js';
-import type { HashGrid } from './store/grid/hash-grid.js';
+import type { HashTree } from './store/hash-tree/hash-tree.js';
 import { Scrubber, type ScrubberParts } from './store/scrub/scrubber.js';
 import { TableWatch } from './store/scrub/table-watch.js';
 import { SHARD_FOLDER, type Store } from './store/store.js';
@@ -19,7 +22,7 @@ export interface StorageServiceParts {
   readonly ownId: NodeId;
   readonly name: string;
   readonly store: Store;
-  readonly grid: HashGrid;
+  readonly grid: HashTree;
   readonly disk: DiskReserve;
   readonly metadata: MetadataService;
   readonly liveness: LivenessService;
@@ -28,7 +31,7 @@ export interface StorageServiceParts {
   readonly heal: ScrubberParts['heal'];
   readonly repair: Pick<RepairServices, 'times' | 'cycle'>;
   /** Whether clients are served here, and wait. */
-  readonly clients: LeftoverCleanerParts['clients'];
+  readonly clients: UnownedRangeCleanerParts['clients'];
   /** In what time all records are read once. */
   readonly scrubCycleMs?: number | undefined;
 }
@@ -39,7 +42,7 @@ export interface StorageServices {
   readonly tables: TableWatch;
   readonly jobs: StorageJobs;
   /** Removes what this node holds of ranges that are not its own. */
-  readonly clearing: LeftoverCleaner;
+  readonly clearing: UnownedRangeCleaner;
   readonly admin: StorageAdmin;
   /** What is known of the store that cannot be read. */
   damage(): DamageReport;
@@ -71,7 +74,7 @@ export function wireStorage(parts: StorageServiceParts): StorageServices {
     engine: store.engine,
     namespaces: () => metadata.current()?.metadata.namespaces.map(({ id }) => id) ?? [],
   });
-  const clearing = new LeftoverCleaner({
+  const clearing = new UnownedRangeCleaner({
     ...parts,
     env: { ...env, log: env.log.child('clear') },
     forgetTimes: (namespace, runs) => repair.times.forget(namespace, runs),

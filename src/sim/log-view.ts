@@ -1,4 +1,4 @@
-import type { Disk, KeyRange, Storage } from '../node/env/storage.js';
+import type { Disk, KeyRange, Storage } from '../env/storage.js';
 import { decodeIndexEntry, encodeIndexEntry } from '../node/store/log/index-entry.js';
 import { LOG_FOLDER } from '../node/store/log/log-disk.js';
 import { isOwnKey } from '../node/store/log/own-keys.js';

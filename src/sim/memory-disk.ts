@@ -1,5 +1,4 @@
-import { assert } from '../stdx/assert.js';
-import { KvError } from '../node/core/errors.js';
+import { KvError } from '../core/errors.js';
 import type {
   Disk,
   KeyRange,
@@ -7,13 +6,13 @@ import type {
   Storage,
   StorageOptions,
   TableCheck,
-} from '../node/env/storage.js';
-import { StoreDamage } from '../node/env/store-damage.js';
+} from '../env/storage.js';
+import { StoreDamage } from '../env/store-damage.js';
+import { assert } from '../stdx/assert.js';
+import { byteText } from '../stdx/byte-text.js';
 import { MemoryFiles } from './memory-files.js';
 import { MemoryLogFolder } from './memory-log-folder.js';
-import { MemoryStorage, silence } from './memory-storage.js';
-import type { DiskHold, FolderFaults } from './memory-storage.js';
-import { byteText } from '../stdx/byte-text.js';
+import { MemoryStorage, silence, type DiskHold, type FolderFaults } from './memory-storage.js';
 import { MemoryTable } from './memory-table.js';
 import type { Survivors } from './survivors.js';
 

@@ -1,6 +1,6 @@
+import type { LogFile } from '../env/storage.js';
+import { StoreDamage } from '../env/store-damage.js';
 import { assert } from '../stdx/assert.js';
-import type { LogFile } from '../node/env/storage.js';
-import { StoreDamage } from '../node/env/store-damage.js';
 import { MemoryFile } from './memory-file.js';
 import type { Survivors } from './survivors.js';
 

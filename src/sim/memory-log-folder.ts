@@ -1,8 +1,7 @@
-import { KvError } from '../node/core/errors.js';
-import type { LogFile, LogFolder } from '../node/env/storage.js';
+import { KvError } from '../core/errors.js';
+import type { LogFile, LogFolder } from '../env/storage.js';
 import type { FileChange, MemoryFiles } from './memory-files.js';
-import { silence } from './memory-storage.js';
-import type { DiskHold, DiskStep, FolderFaults } from './memory-storage.js';
+import { silence, type DiskHold, type DiskStep, type FolderFaults } from './memory-storage.js';
 
 export interface MemoryLogFolderParts {
   readonly files: MemoryFiles;

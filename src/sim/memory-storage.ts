@@ -1,4 +1,4 @@
-import { KvError } from '../node/core/errors.js';
+import { KvError } from '../core/errors.js';
 import type {
   BatchOperation,
   HeadEntry,
@@ -7,8 +7,8 @@ import type {
   StorageEntry,
   StorageFigures,
   ValueHead,
-} from '../node/env/storage.js';
-import { wholeHead, wholeHeads } from '../node/env/whole-head.js';
+} from '../env/storage.js';
+import { wholeHead, wholeHeads } from '../env/whole-head.js';
 import { byteText } from '../stdx/byte-text.js';
 import type { MemoryTable } from './memory-table.js';
 

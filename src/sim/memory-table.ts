@@ -1,5 +1,5 @@
+import type { BatchOperation, StorageEntry } from '../env/storage.js';
 import { byteText } from '../stdx/byte-text.js';
-import type { BatchOperation, StorageEntry } from '../node/env/storage.js';
 import type { Survivors } from './survivors.js';
 
 interface Batch {

@@ -1,5 +1,5 @@
-import type { Random } from '../node/env/random.js';
-import type { PeerAddress, Transport } from '../node/env/transport.js';
+import type { Random } from '../env/random.js';
+import type { PeerAddress, Transport } from '../env/transport.js';
 import { assert } from '../stdx/assert.js';
 import type { Scheduler } from './scheduler.js';
 import { SimLink } from './sim-link.js';

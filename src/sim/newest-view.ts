@@ -1,4 +1,4 @@
-import { decodeDataKey } from '../node/core/version/data-key.js';
+import { decodeDataKey } from '../core/version/data-key.js';
 import type { ClusterView } from '../node/services.js';
 import type { SimCluster } from './sim-cluster.js';
 

@@ -1,4 +1,4 @@
-import { KvError } from '../node/core/errors.js';
+import { KvError } from '../core/errors.js';
 import { once } from './once.js';
 import type { SimProcess } from './sim-process.js';
 import type { Listener } from './wire.js';

@@ -1,5 +1,5 @@
-import type { LogFields, Logger } from '../node/env/log.js';
-import type { GaugesSpec, Labels, Metrics, MetricSpec } from '../node/env/metrics.js';
+import type { LogFields, Logger } from '../env/log.js';
+import type { GaugesSpec, Labels, Metrics, MetricSpec } from '../env/metrics.js';
 
 export interface LogLine {
   readonly level: 'debug' | 'info' | 'warn' | 'error';

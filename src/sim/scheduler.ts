@@ -1,5 +1,5 @@
+import type { Timer } from '../env/clock.js';
 import { assert } from '../stdx/assert.js';
-import type { Timer } from '../node/env/clock.js';
 import { EventQueue } from './event-queue.js';
 import { Trace } from './trace.js';
 

@@ -1,31 +1,31 @@
 import type { ClientConnection, Endpoint } from '../client/transport.js';
-import { KvError } from '../node/core/errors.js';
-import { LIMITS } from '../node/core/limits.js';
-import type { ClientRequest, ClientResult } from '../node/core/operations.js';
-import type { DescribeView } from '../node/core/views/describe-views.js';
-import type { EventView, WatchTick } from '../node/core/views/event-views.js';
-import type { GossipView } from '../node/core/views/gossip-views.js';
-import type { HintsAction, HintsDone } from '../node/core/views/hint-views.js';
+import { KvError } from '../core/errors.js';
+import { LIMITS } from '../core/limits.js';
+import type { ClientRequest, ClientResult } from '../core/operations.js';
+import type { DescribeView } from '../core/views/describe-views.js';
+import type { EventView, WatchTick } from '../core/views/event-views.js';
+import type { GossipView } from '../core/views/gossip-views.js';
+import type { HintsAction, HintsDone } from '../core/views/hint-views.js';
 import type {
   NamespaceChange,
   NamespaceChanged,
   NamespacesView,
-} from '../node/core/views/namespace-views.js';
-import type { DrainView, NodeDetailView } from '../node/core/views/node-views.js';
-import type { RepairAnswer, RepairCall } from '../node/core/views/repair-views.js';
-import type { OwnersQuery, OwnersView, RingView } from '../node/core/views/ring-views.js';
-import type { StatusView } from '../node/core/views/status-views.js';
+} from '../core/views/namespace-views.js';
+import type { DrainView, NodeDetailView } from '../core/views/node-views.js';
+import type { RepairAnswer, RepairCall } from '../core/views/repair-views.js';
+import type { OwnersQuery, OwnersView, RingView } from '../core/views/ring-views.js';
+import type { StatusView } from '../core/views/status-views.js';
 import type {
   StorageJobRequest,
   StorageJobView,
   StorageView,
   TombstonesView,
-} from '../node/core/views/storage-views.js';
+} from '../core/views/storage-views.js';
+import type { TopologyOrder, TopologyView } from '../core/views/topology-views.js';
+import type { AdminService } from '../node/admin/admin-service.js';
 import type { KvNode } from '../node/node.js';
-import type { AdminService } from '../node/status/admin-service.js';
 import type { SimNetwork } from './network.js';
 import type { SimProcess } from './sim-process.js';
-import type { TopologyOrder, TopologyView } from '../node/core/views/topology-views.js';
 import { SMALL_BYTES, type Connection } from './wire.js';
 
 /** A node that runs, as a client's connection finds it. */

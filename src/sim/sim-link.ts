@@ -1,5 +1,5 @@
-import { KvError, refusesIdentity } from '../node/core/errors.js';
-import { LIMITS } from '../node/core/limits.js';
+import { KvError, refusesIdentity } from '../core/errors.js';
+import { LIMITS } from '../core/limits.js';
 import type {
   ControlReply,
   ControlRequest,
@@ -8,16 +8,16 @@ import type {
   Hello,
   MetaReply,
   MetaRequest,
-} from '../node/core/messages.js';
-import type { RepairReply, RepairRequest } from '../node/core/repair/repair-messages.js';
-import { repairReplyBytes, repairRequestBytes } from '../node/core/repair/repair-size.js';
-import type { LinkState, PeerAddress, PeerLink } from '../node/env/transport.js';
+} from '../core/messages.js';
+import type { RepairReply, RepairRequest } from '../core/repair/repair-messages.js';
+import type { LinkState, PeerAddress, PeerLink } from '../env/transport.js';
+import { repairReplyBytes, repairRequestBytes } from '../node/repair/repair-size.js';
 import { assert } from '../stdx/assert.js';
 import { Backoff } from '../stdx/backoff.js';
-import { PeerExchanges, type Pending, type Send } from './peer-exchanges.js';
 import { once } from './once.js';
-import { SMALL_BYTES, type Connection, type Listener, type SimWire } from './wire.js';
+import { PeerExchanges, type Pending, type Send } from './peer-exchanges.js';
 import type { SimProcess } from './sim-process.js';
+import { SMALL_BYTES, type Connection, type Listener, type SimWire } from './wire.js';
 
 /** What a call weighs on a link beside the usual, in bytes. */
 interface CallWeight<Reply> {

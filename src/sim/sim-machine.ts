@@ -1,4 +1,4 @@
-import type { NodeAddresses } from '../node/core/metadata/cluster-metadata.js';
+import type { NodeAddresses } from '../core/metadata/cluster-metadata.js';
 import type { MachineClock } from './machine-clock.js';
 import type { MemoryDisk } from './memory-disk.js';
 import type { LogRecorder } from './recorders.js';

@@ -1,4 +1,4 @@
-import type { Clock, Timer } from '../node/env/clock.js';
+import type { Clock, Timer } from '../env/clock.js';
 import { MachineClock } from './machine-clock.js';
 import type { Scheduler } from './scheduler.js';
 

@@ -1,4 +1,4 @@
-import type { Random } from '../node/env/random.js';
+import type { Random } from '../env/random.js';
 
 /** A batch of an ordered map, a page or the length of a log file, or the name that a file gets or loses. */
 export type CrashPiece = 'batch' | 'page' | 'length' | 'name';

@@ -1,6 +1,6 @@
-import type { Hello } from '../node/core/messages.js';
-import type { Random } from '../node/env/random.js';
-import type { PeerAddress, PeerHandler } from '../node/env/transport.js';
+import type { Hello } from '../core/messages.js';
+import type { Random } from '../env/random.js';
+import type { PeerAddress, PeerHandler } from '../env/transport.js';
 import type { SimProcess } from './sim-process.js';
 
 /** A process that accepts peers at an address. */

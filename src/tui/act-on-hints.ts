@@ -1,4 +1,4 @@
-import type { NodeView } from '../node/core/views/node-views.js';
+import type { NodeView } from '../core/views/node-views.js';
 import type { ActEnd } from './act-end.js';
 import { messageOf, withDeadline } from './deadline.js';
 import type { HintAct } from './hint-act.js';

@@ -1,5 +1,5 @@
-import { jobOf } from '../node/core/topology/plan-job.js';
-import type { NodeView } from '../node/core/views/node-views.js';
+import { jobOf } from '../core/topology/plan-job.js';
+import type { NodeView } from '../core/views/node-views.js';
 import type { ActEnd } from './act-end.js';
 import { messageOf, withDeadline } from './deadline.js';
 import type { JobAct, PlanAct, RepairAct } from './job-act.js';

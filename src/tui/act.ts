@@ -1,4 +1,4 @@
-import { jobOf } from '../node/core/topology/plan-job.js';
+import { jobOf } from '../core/topology/plan-job.js';
 import type { HintAct } from './hint-act.js';
 import type { JobAct } from './job-act.js';
 import { clean } from './line.js';

@@ -1,15 +1,15 @@
-import type { NodeView } from '../node/core/views/node-views.js';
-import { commandLine, type Act } from './act.js';
+import type { NodeView } from '../core/views/node-views.js';
 import type { ActEnd } from './act-end.js';
 import { actOnHints } from './act-on-hints.js';
 import { actOnJob } from './act-on-job.js';
+import { commandLine, type Act } from './act.js';
 import type { Command, Effect } from './actions.js';
 import { messageOf, withDeadline } from './deadline.js';
 import { Follower } from './follower.js';
 import { frame } from './frame.js';
 import { JobWatch } from './job-watch.js';
-import type { Stroke } from './keys.js';
 import { commandsFor } from './keymap.js';
+import type { Stroke } from './keys.js';
 import { plain } from './line.js';
 import { saveSnapshot } from './snapshot.js';
 import type { SourceNode, TickSource } from './source.js';

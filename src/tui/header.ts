@@ -1,7 +1,7 @@
-import { planProgress } from '../node/core/topology/plan-progress.js';
-import { percent } from '../node/core/views/plan-words.js';
-import { refusedWritesText } from '../node/core/views/refused-writes.js';
-import type { StatusView } from '../node/core/views/status-views.js';
+import { planProgress } from '../core/topology/plan-progress.js';
+import { percent } from '../core/views/plan-words.js';
+import { refusedWritesText } from '../core/views/refused-writes.js';
+import type { StatusView } from '../core/views/status-views.js';
 import {
   formatAge,
   formatClock,

@@ -1,4 +1,4 @@
-import type { HintsAction } from '../node/core/views/hint-views.js';
+import type { HintsAction } from '../core/views/hint-views.js';
 
 /** What may be done from here with the hints for a node; to give them up takes the command line, which asks for the name. */
 export interface HintAct {

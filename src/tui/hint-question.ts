@@ -1,4 +1,4 @@
-import type { TargetHints } from '../node/core/hints/hints-view.js';
+import type { TargetHints } from '../core/views/hints-view.js';
 import type { Command } from './actions.js';
 import type { HintAct } from './hint-act.js';
 import { askFor, refuse } from './question.js';

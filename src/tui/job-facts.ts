@@ -1,5 +1,5 @@
-import type { RepairJobView } from '../node/core/views/repair-views.js';
-import type { TopologyView } from '../node/core/views/topology-views.js';
+import type { RepairJobView } from '../core/views/repair-views.js';
+import type { TopologyView } from '../core/views/topology-views.js';
 
 /** The repairs that one node drives, as it said last. */
 export interface NodeRepairs {

@@ -1,6 +1,6 @@
-import { jobOf } from '../node/core/topology/plan-job.js';
-import type { RepairJobView } from '../node/core/views/repair-views.js';
-import type { PlanView } from '../node/core/views/topology-views.js';
+import { jobOf } from '../core/topology/plan-job.js';
+import type { RepairJobView } from '../core/views/repair-views.js';
+import type { PlanView } from '../core/views/topology-views.js';
 import type { Command } from './actions.js';
 import type { JobRow } from './job-rows.js';
 import { askFor, refuse } from './question.js';

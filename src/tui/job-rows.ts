@@ -1,10 +1,10 @@
-import { jobOf } from '../node/core/topology/plan-job.js';
-import { planProgress } from '../node/core/topology/plan-progress.js';
-import { changesText, waitingText } from '../node/core/views/plan-words.js';
-import { repairProblem, repairState } from '../node/core/views/repair-words.js';
-import type { RepairJobView } from '../node/core/views/repair-views.js';
-import type { StatusView } from '../node/core/views/status-views.js';
-import type { PlannedChangeView, PlanView } from '../node/core/views/topology-views.js';
+import { jobOf } from '../core/topology/plan-job.js';
+import { planProgress } from '../core/topology/plan-progress.js';
+import { changesText, waitingText } from '../core/views/plan-words.js';
+import type { RepairJobView } from '../core/views/repair-views.js';
+import { repairProblem, repairState } from '../core/views/repair-words.js';
+import type { StatusView } from '../core/views/status-views.js';
+import type { PlannedChangeView, PlanView } from '../core/views/topology-views.js';
 import { matches } from './rows.js';
 import { shownFacts, type Facts, type State } from './state.js';
 import { rateOf } from './tracks.js';

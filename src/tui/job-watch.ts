@@ -1,5 +1,5 @@
-import type { NodeView } from '../node/core/views/node-views.js';
-import type { StatusView } from '../node/core/views/status-views.js';
+import type { NodeView } from '../core/views/node-views.js';
+import type { StatusView } from '../core/views/status-views.js';
 import type { Action } from './actions.js';
 import { messageOf, withDeadline } from './deadline.js';
 import type { RepairsAnswer } from './job-facts.js';

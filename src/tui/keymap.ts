@@ -1,10 +1,10 @@
 import type { Command } from './actions.js';
 import { bindingOf } from './bindings.js';
-import { answerCommands } from './question.js';
 import type { Stroke } from './keys.js';
-import { quitCommand } from './quit.js';
 import { tooSmall } from './layout.js';
 import { promptCommands } from './prompt.js';
+import { answerCommands } from './question.js';
+import { quitCommand } from './quit.js';
 import type { State } from './state.js';
 import { selectedId } from './views/registry.js';
 

@@ -1,5 +1,5 @@
-import type { StatusView } from '../node/core/views/status-views.js';
-import type { PlanNodeView, TopologyView } from '../node/core/views/topology-views.js';
+import type { StatusView } from '../core/views/status-views.js';
+import type { PlanNodeView, TopologyView } from '../core/views/topology-views.js';
 import { shownFacts, type State } from './state.js';
 
 /** What a node is to become: it gets ranges as a new owner, or gives all of its own away. */

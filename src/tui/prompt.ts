@@ -1,6 +1,6 @@
+import { parseDuration } from '../stdx/duration.js';
 import type { Action, Command } from './actions.js';
 import { COMMANDS } from './command-list.js';
-import { parseDuration } from '../stdx/duration.js';
 import type { Stroke } from './keys.js';
 import { quitCommand } from './quit.js';
 import { shownFacts, type Prompt, type State } from './state.js';

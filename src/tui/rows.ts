@@ -1,8 +1,8 @@
-import { hintsByTarget, type TargetHints } from '../node/core/hints/hints-view.js';
-import type { EventView } from '../node/core/views/event-views.js';
-import type { GossipNodeView, ObserverView } from '../node/core/views/gossip-views.js';
-import type { NodeView } from '../node/core/views/node-views.js';
-import type { RingNodeView } from '../node/core/views/ring-views.js';
+import type { EventView } from '../core/views/event-views.js';
+import type { GossipNodeView, ObserverView } from '../core/views/gossip-views.js';
+import { hintsByTarget, type TargetHints } from '../core/views/hints-view.js';
+import type { NodeView } from '../core/views/node-views.js';
+import type { RingNodeView } from '../core/views/ring-views.js';
 import { clean } from './line.js';
 import { shownFacts, type Severity, type State } from './state.js';
 

@@ -1,8 +1,8 @@
-import type { EventView, WatchTick } from '../node/core/views/event-views.js';
-import type { HintsAction, HintsDone } from '../node/core/views/hint-views.js';
-import type { RepairJobView } from '../node/core/views/repair-views.js';
-import type { OwnersView } from '../node/core/views/ring-views.js';
-import type { TopologyView } from '../node/core/views/topology-views.js';
+import type { EventView, WatchTick } from '../core/views/event-views.js';
+import type { HintsAction, HintsDone } from '../core/views/hint-views.js';
+import type { RepairJobView } from '../core/views/repair-views.js';
+import type { OwnersView } from '../core/views/ring-views.js';
+import type { TopologyView } from '../core/views/topology-views.js';
 
 /** A node to be asked, as the last view of the cluster named it. */
 export interface SourceNode {

@@ -1,5 +1,5 @@
-import type { EventView, WatchTick } from '../node/core/views/event-views.js';
-import type { OwnersView } from '../node/core/views/ring-views.js';
+import type { EventView, WatchTick } from '../core/views/event-views.js';
+import type { OwnersView } from '../core/views/ring-views.js';
 import type { Question } from './act.js';
 import { NO_HISTORY, type History } from './history.js';
 import { NO_JOBS, type JobFacts } from './job-facts.js';

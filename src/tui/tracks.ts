@@ -1,8 +1,8 @@
-import { jobOf } from '../node/core/topology/plan-job.js';
-import { planProgress } from '../node/core/topology/plan-progress.js';
-import type { PlanReport } from '../node/core/views/plan-views.js';
-import type { RepairJobView } from '../node/core/views/repair-views.js';
-import type { StatusView } from '../node/core/views/status-views.js';
+import { jobOf } from '../core/topology/plan-job.js';
+import { planProgress } from '../core/topology/plan-progress.js';
+import type { PlanReport } from '../core/views/plan-views.js';
+import type { RepairJobView } from '../core/views/repair-views.js';
+import type { StatusView } from '../core/views/status-views.js';
 import type { Sample } from './widgets/spark.js';
 
 /** As many as the widest sparkline has cells. */

@@ -1,4 +1,4 @@
-import type { TargetHints } from '../node/core/hints/hints-view.js';
+import type { TargetHints } from '../core/views/hints-view.js';
 import { act, does, effect, type Binding } from './binding.js';
 import { askHints } from './hint-question.js';
 import { askCancel, askPause } from './job-question.js';

@@ -1,4 +1,4 @@
-import type { Transport } from '../../src/node/env/transport.js';
+import type { Transport } from '../../src/env/transport.js';
 import { GrpcTransport } from '../../src/node/io/grpc/grpc-transport.js';
 import { SystemClock } from '../../src/node/io/system-clock.js';
 import { SystemRandom } from '../../src/node/io/system-random.js';

@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { KvError } from '../../src/node/core/errors.js';
-import type { Disk, LogFolder } from '../../src/node/env/storage.js';
-import { StoreDamage } from '../../src/node/env/store-damage.js';
+import { KvError } from '../../src/core/errors.js';
+import type { Disk, LogFolder } from '../../src/env/storage.js';
+import { StoreDamage } from '../../src/env/store-damage.js';
 import { equalBytes, utf8Decode, utf8Encode } from '../../src/stdx/bytes.js';
 
 /** A data directory for one test, which `remove` takes away again. */

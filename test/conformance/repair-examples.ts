@@ -1,4 +1,4 @@
-import type { RepairQuestion, RepairReply } from '../../src/node/core/repair/repair-messages.js';
+import type { RepairQuestion, RepairReply } from '../../src/core/repair/repair-messages.js';
 
 const version = { ms: 1_767_225_600_123, logical: 7, writerHi: 0xdead_beef, writerLo: 1 };
 const dataKey = Uint8Array.of(0x64, 0, 0, 0, 1, 0, 0, 0x10, 0, 0x6b);

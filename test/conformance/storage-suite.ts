@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { KvError } from '../../src/node/core/errors.js';
-import type { BatchOperation, Disk, KeyRange, Storage } from '../../src/node/env/storage.js';
+import { KvError } from '../../src/core/errors.js';
+import type { BatchOperation, Disk, KeyRange, Storage } from '../../src/env/storage.js';
 import { compareBytes, utf8Decode, utf8Encode } from '../../src/stdx/bytes.js';
 import { Prng } from '../../src/stdx/prng.js';
 

@@ -1,14 +1,14 @@
-import type { KvError } from '../../src/node/core/errors.js';
+import type { KvError } from '../../src/core/errors.js';
 import type {
   DataReply,
   DataRequest,
   Hello,
   ReadRequest,
   WriteRequest,
-} from '../../src/node/core/messages.js';
-import type { RepairReply, RepairRequest } from '../../src/node/core/repair/repair-messages.js';
-import { RECORD_OVERHEAD } from '../../src/node/core/version/record-codec.js';
-import type { PeerAddress, PeerHandler } from '../../src/node/env/transport.js';
+} from '../../src/core/messages.js';
+import type { RepairReply, RepairRequest } from '../../src/core/repair/repair-messages.js';
+import { RECORD_OVERHEAD } from '../../src/core/version/record-codec.js';
+import type { PeerAddress, PeerHandler } from '../../src/env/transport.js';
 
 /** The clock of every reply. */
 export const STAMP = { ms: 1_767_225_600_123, logical: 7 };

@@ -1,11 +1,11 @@
-import { REPAIR_EXAMPLES } from './repair-examples.js';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { KvError } from '../../src/node/core/errors.js';
-import { LIMITS } from '../../src/node/core/limits.js';
-import type { DataReply, DataRequest } from '../../src/node/core/messages.js';
-import { RECORD_OVERHEAD } from '../../src/node/core/version/record-codec.js';
-import type { PeerAddress, PeerLink, Transport } from '../../src/node/env/transport.js';
+import { KvError } from '../../src/core/errors.js';
+import { LIMITS } from '../../src/core/limits.js';
+import type { DataReply, DataRequest } from '../../src/core/messages.js';
+import { RECORD_OVERHEAD } from '../../src/core/version/record-codec.js';
+import type { PeerAddress, PeerLink, Transport } from '../../src/env/transport.js';
 import { assert } from '../../src/stdx/assert.js';
+import { REPAIR_EXAMPLES } from './repair-examples.js';
 import { read, STAMP, TestNode, write } from './transport-node.js';
 
 /** What is left of a deadline is seldom a whole number. */

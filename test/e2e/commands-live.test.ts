@@ -1,16 +1,16 @@
-import { once } from 'node:events';
-import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
-import { openSync } from 'node:fs';
 import { spawn } from 'node:child_process';
-import { createInterface } from 'node:readline';
+import { once } from 'node:events';
+import { openSync } from 'node:fs';
+import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { createInterface } from 'node:readline';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { drainSuite } from './drain-suite.js';
 import { eventsSuite } from './events-suite.js';
 import { kill, runKv, startKv, TestNodes, type NodeProcess } from './kv-process.js';
-import { pipeKv, pipesSuite } from './pipes-suite.js';
 import { namespaceSuite } from './namespace-suite.js';
-import { drainSuite } from './drain-suite.js';
+import { pipeKv, pipesSuite } from './pipes-suite.js';
 import { topologySuite } from './topology-suite.js';
 
 const everyByte = Uint8Array.from({ length: 1024 }, (_, i) => i % 256);

@@ -1,8 +1,8 @@
+import { once } from 'node:events';
 import { createServer as createHttpServer } from 'node:http';
 import { createServer, type AddressInfo, type Server } from 'node:net';
-import { once } from 'node:events';
 import { describe, expect, it } from 'vitest';
-import { ERRORS } from '../../src/node/core/errors.js';
+import { ERRORS } from '../../src/core/errors.js';
 import { runKv } from './kv-process.js';
 import { unusedAddress } from './unused-address.js';
 

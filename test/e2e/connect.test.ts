@@ -1,7 +1,7 @@
 import { createServer, type AddressInfo, type Socket } from 'node:net';
 import { afterAll, afterEach, beforeAll, describe, expect, it, vi } from 'vitest';
 import { connect } from '../../src/client/grpc/connect.js';
-import { KvError } from '../../src/node/core/errors.js';
+import { KvError } from '../../src/core/errors.js';
 import { startNode } from './real-node.js';
 import { Stage } from './stage.js';
 import { unusedAddress } from './unused-address.js';

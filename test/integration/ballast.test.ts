@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
-import type { Clock } from '../../src/node/env/clock.js';
+import type { Clock } from '../../src/env/clock.js';
 import { Ballast } from '../../src/node/io/files/ballast.js';
 import { SystemClock } from '../../src/node/io/system-clock.js';
 import { LogRecorder } from '../../src/sim/recorders.js';

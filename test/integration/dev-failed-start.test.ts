@@ -7,7 +7,7 @@ import { nodePaths } from '../../src/cli/dev/dev-dir.js';
 import { NodeProcess } from '../../src/cli/dev/node-process.js';
 import { errorEnvelope } from '../../src/cli/envelope.js';
 import { failureOf } from '../../src/cli/exit-codes.js';
-import { KvError } from '../../src/node/core/errors.js';
+import { KvError } from '../../src/core/errors.js';
 
 let dir: string;
 

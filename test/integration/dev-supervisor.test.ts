@@ -5,8 +5,8 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { askControl } from '../../src/cli/dev/control-socket.js';
 import { devPaths } from '../../src/cli/dev/dev-dir.js';
 import { Supervisor, type ClusterProbe } from '../../src/cli/dev/supervisor.js';
-import { KvError } from '../../src/node/core/errors.js';
-import type { NodeView } from '../../src/node/core/views/node-views.js';
+import { KvError } from '../../src/core/errors.js';
+import type { NodeView } from '../../src/core/views/node-views.js';
 import { assert } from '../../src/stdx/assert.js';
 import { healthyStatus } from '../unit/cli/example-views.js';
 

@@ -2,7 +2,7 @@ import type {
   NamespaceChange,
   NamespaceChanged,
   NamespacesView,
-} from '../../src/node/core/views/namespace-views.js';
+} from '../../src/core/views/namespace-views.js';
 
 const ORDERS = {
   id: 4,

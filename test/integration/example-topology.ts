@@ -4,7 +4,7 @@ import type {
   TopologyChange,
   TopologyOrder,
   TopologyView,
-} from '../../src/node/core/views/topology-views.js';
+} from '../../src/core/views/topology-views.js';
 
 const NOTHING = { node: '', replaces: '', namespace: '', replication: {} } as const;
 

@@ -2,13 +2,13 @@ import { Metadata } from '@grpc/grpc-js';
 import { expect, it } from 'vitest';
 import { KvClient } from '../../src/client/client.js';
 import { GrpcClientTransport } from '../../src/client/grpc/grpc-client-transport.js';
-import { decodeClientFrame } from '../../src/client/grpc/wire/client-frame.js';
-import { ProtoWriter } from '../../src/client/grpc/wire/proto-writer.js';
-import { writeOpResult } from '../../src/client/grpc/wire/server-frame.js';
 import { KvService } from '../../src/generated/kv/v1/kv.js';
 import { GrpcListener } from '../../src/node/io/grpc/grpc-listener.js';
 import { rawMethod } from '../../src/node/io/grpc/raw-method.js';
 import type { FrameServerCall } from '../../src/node/io/grpc/serving-stream.js';
+import { decodeClientFrame } from '../../src/rpc/wire/client-frame.js';
+import { ProtoWriter } from '../../src/rpc/wire/proto-writer.js';
+import { writeOpResult } from '../../src/rpc/wire/server-frame.js';
 import { utf8Decode } from '../../src/stdx/bytes.js';
 import { realEnv } from './grpc-fixtures.js';
 

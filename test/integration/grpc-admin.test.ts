@@ -1,15 +1,14 @@
 import { setMaxListeners } from 'node:events';
 import { afterEach, describe, expect, it } from 'vitest';
-import { KvError } from '../../src/node/core/errors.js';
-import { LIMITS } from '../../src/node/core/limits.js';
-import type { WatchTick } from '../../src/node/core/views/event-views.js';
+import { KvError } from '../../src/core/errors.js';
+import { LIMITS } from '../../src/core/limits.js';
+import type { WatchTick } from '../../src/core/views/event-views.js';
 import { nextTurn } from '../../src/node/io/turn.js';
+import { exampleJobs, exampleStorage, exampleTombstones } from '../unit/cli/example-storage.js';
 import { NAMESPACE_CHANGED, NAMESPACE_CHANGES, NAMESPACES } from './example-namespaces.js';
 import { TOPOLOGY, TOPOLOGY_ORDERS } from './example-topology.js';
 import { DESCRIBE, EVENTS, GOSSIP, NODE, OWNERS, RING, STATUS } from './example-views.js';
-import { exampleJobs, exampleStorage, exampleTombstones } from '../unit/cli/example-storage.js';
-import { openClientPort } from './grpc-fixtures.js';
-import type { ClientPort, ClientPortOptions } from './grpc-fixtures.js';
+import { openClientPort, type ClientPort, type ClientPortOptions } from './grpc-fixtures.js';
 
 const TICK: WatchTick = { status: STATUS, ring: RING, gossip: GOSSIP, events: EVENTS };
 

@@ -1,16 +1,15 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { LIMITS } from '../../src/core/limits.js';
+import type { DataReply } from '../../src/core/messages.js';
 import { PeerService } from '../../src/generated/kv/peer/v1/peer.js';
 import { KvService } from '../../src/generated/kv/v1/kv.js';
-import { ProtoWriter } from '../../src/client/grpc/wire/proto-writer.js';
-import { cutIntoChunks } from '../../src/client/grpc/wire/chunk.js';
-import { SESSION_CHUNK_FIELD, writeClientOp } from '../../src/client/grpc/wire/client-frame.js';
-import { LIMITS } from '../../src/node/core/limits.js';
-import type { DataReply } from '../../src/node/core/messages.js';
-import { encodeHello } from '../../src/node/io/grpc/wire/peer-frame.js';
 import { nextTurn } from '../../src/node/io/turn.js';
+import { cutIntoChunks } from '../../src/rpc/wire/chunk.js';
+import { SESSION_CHUNK_FIELD, writeClientOp } from '../../src/rpc/wire/client-frame.js';
+import { encodeHello } from '../../src/rpc/wire/peer-frame.js';
+import { ProtoWriter } from '../../src/rpc/wire/proto-writer.js';
+import { openClientPort, openPeer, READ, type ClientPort, type OpenPeer } from './grpc-fixtures.js';
 import { RawStream, sendRaw } from './raw-peer.js';
-import { openClientPort, openPeer, READ } from './grpc-fixtures.js';
-import type { ClientPort, OpenPeer } from './grpc-fixtures.js';
 
 const PREFACE = 'PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n';
 

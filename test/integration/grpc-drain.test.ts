@@ -1,12 +1,11 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { writeClientOp } from '../../src/client/grpc/wire/client-frame.js';
-import { ProtoWriter } from '../../src/client/grpc/wire/proto-writer.js';
-import { decodeServerFrame } from '../../src/client/grpc/wire/server-frame.js';
+import type { ClientRequest } from '../../src/core/operations.js';
 import { KvService } from '../../src/generated/kv/v1/kv.js';
-import type { ClientRequest } from '../../src/node/core/operations.js';
 import { nextTurn } from '../../src/node/io/turn.js';
-import { openClientPort } from './grpc-fixtures.js';
-import type { ClientPort } from './grpc-fixtures.js';
+import { writeClientOp } from '../../src/rpc/wire/client-frame.js';
+import { ProtoWriter } from '../../src/rpc/wire/proto-writer.js';
+import { decodeServerFrame } from '../../src/rpc/wire/server-frame.js';
+import { openClientPort, type ClientPort } from './grpc-fixtures.js';
 import { RawStream } from './raw-peer.js';
 
 const GET: ClientRequest = {

@@ -1,12 +1,11 @@
 import { createServer as createHttpServer } from 'node:http';
-import { createServer } from 'node:net';
-import type { Server } from 'node:net';
+import { createServer, type Server } from 'node:net';
 import { afterEach, describe, expect, it } from 'vitest';
 import { GrpcClientTransport } from '../../src/client/grpc/grpc-client-transport.js';
-import type { ClientRequest } from '../../src/node/core/operations.js';
+import type { ClientRequest } from '../../src/core/operations.js';
+import type { Clock } from '../../src/env/clock.js';
 import { GrpcClientServer } from '../../src/node/io/grpc/grpc-client-server.js';
 import { nextTurn } from '../../src/node/io/turn.js';
-import type { Clock } from '../../src/node/env/clock.js';
 import { assert } from '../../src/stdx/assert.js';
 import { openPeer, realEnv } from './grpc-fixtures.js';
 

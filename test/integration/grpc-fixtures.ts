@@ -1,14 +1,16 @@
 import { GrpcClientTransport } from '../../src/client/grpc/grpc-client-transport.js';
-import type { AdminCalls, ClientConnection } from '../../src/client/transport.js';
+import type { ClientConnection } from '../../src/client/transport.js';
+import type { AdminCalls } from '../../src/core/admin-calls.js';
+import type { KvError } from '../../src/core/errors.js';
+import type { DataReply, Hello, ReadRequest } from '../../src/core/messages.js';
+import type { ClientRequest, ClientResult } from '../../src/core/operations.js';
+import type { PeerAddress } from '../../src/env/transport.js';
 import { PeerService } from '../../src/generated/kv/peer/v1/peer.js';
-import { utf8Encode } from '../../src/stdx/bytes.js';
-import type { KvError } from '../../src/node/core/errors.js';
-import type { DataReply, Hello, ReadRequest } from '../../src/node/core/messages.js';
-import type { ClientRequest, ClientResult } from '../../src/node/core/operations.js';
-import type { PeerAddress } from '../../src/node/env/transport.js';
 import type { CallContext, ClientFacade } from '../../src/node/io/grpc/client-facade.js';
-import { GrpcClientServer } from '../../src/node/io/grpc/grpc-client-server.js';
-import type { ClientServerEnv } from '../../src/node/io/grpc/grpc-client-server.js';
+import {
+  GrpcClientServer,
+  type ClientServerEnv,
+} from '../../src/node/io/grpc/grpc-client-server.js';
 import { GrpcListener } from '../../src/node/io/grpc/grpc-listener.js';
 import { GrpcTransport } from '../../src/node/io/grpc/grpc-transport.js';
 import { rawMethod } from '../../src/node/io/grpc/raw-method.js';
@@ -16,6 +18,7 @@ import type { FrameServerCall } from '../../src/node/io/grpc/serving-stream.js';
 import { SystemClock } from '../../src/node/io/system-clock.js';
 import { SystemRandom } from '../../src/node/io/system-random.js';
 import { LogRecorder, MetricsRecorder } from '../../src/sim/recorders.js';
+import { utf8Encode } from '../../src/stdx/bytes.js';
 
 const STAMP = { ms: 1_767_225_600_123, logical: 7 };
 const LOOPBACK = { host: '127.0.0.1', port: 0 };

@@ -1,18 +1,22 @@
 import { afterEach, describe, expect, it } from 'vitest';
 import { KvClient } from '../../src/client/client.js';
 import { GrpcClientTransport } from '../../src/client/grpc/grpc-client-transport.js';
-import type { AdminCalls } from '../../src/client/transport.js';
+import type { AdminCalls } from '../../src/core/admin-calls.js';
+import { KvError } from '../../src/core/errors.js';
+import type { AdminCall } from '../../src/core/messages.js';
+import type { WatchTick } from '../../src/core/views/event-views.js';
 import { AdminService } from '../../src/generated/kv/v1/admin.js';
-import { KvError } from '../../src/node/core/errors.js';
-import type { AdminCall } from '../../src/node/core/messages.js';
-import type { WatchTick } from '../../src/node/core/views/event-views.js';
+import type { Forwarded } from '../../src/node/admin/admin-forwarder.js';
 import { GrpcListener } from '../../src/node/io/grpc/grpc-listener.js';
-import type { Forwarded } from '../../src/node/status/admin-forwarder.js';
 import { assert } from '../../src/stdx/assert.js';
 import { exampleStorage } from '../unit/cli/example-storage.js';
 import { EVENTS, GOSSIP, RING, STATUS } from './example-views.js';
-import { openClientPort, realEnv } from './grpc-fixtures.js';
-import type { ClientPort, ClientPortOptions } from './grpc-fixtures.js';
+import {
+  openClientPort,
+  realEnv,
+  type ClientPort,
+  type ClientPortOptions,
+} from './grpc-fixtures.js';
 
 const STORAGE = exampleStorage[2]!;
 const TICK: WatchTick = { status: STATUS, ring: RING, gossip: GOSSIP, events: EVENTS };

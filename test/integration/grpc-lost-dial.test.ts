@@ -1,14 +1,13 @@
 import { once } from 'node:events';
-import { connect, createServer } from 'node:net';
-import type { AddressInfo, Server, Socket } from 'node:net';
+import { connect, createServer, type AddressInfo, type Server, type Socket } from 'node:net';
 import { ChannelCredentials } from '@grpc/grpc-js';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { Connection } from '../../src/client/grpc/connection.js';
-import { DialCredentials } from '../../src/client/grpc/dial-credentials.js';
-import { StreamLink } from '../../src/client/grpc/stream-link.js';
 import { AdminService } from '../../src/generated/kv/v1/admin.js';
 import { KvService } from '../../src/generated/kv/v1/kv.js';
 import { nextTurn } from '../../src/node/io/turn.js';
+import { Connection } from '../../src/rpc/connection.js';
+import { DialCredentials } from '../../src/rpc/dial-credentials.js';
+import { StreamLink } from '../../src/rpc/stream-link.js';
 import { openClientPort, realEnv } from './grpc-fixtures.js';
 
 const BOUNDS = { dialMs: 10, redialMs: 50 };

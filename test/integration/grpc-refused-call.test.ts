@@ -1,11 +1,9 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { Connection } from '../../src/client/grpc/connection.js';
-import { AdminService } from '../../src/generated/kv/v1/admin.js';
-import type { DrainResponse } from '../../src/generated/kv/v1/admin.js';
-import { KvError } from '../../src/node/core/errors.js';
+import { KvError } from '../../src/core/errors.js';
+import { AdminService, type DrainResponse } from '../../src/generated/kv/v1/admin.js';
 import { nextTurn } from '../../src/node/io/turn.js';
-import { openClientPort, realEnv } from './grpc-fixtures.js';
-import type { ClientPort } from './grpc-fixtures.js';
+import { Connection } from '../../src/rpc/connection.js';
+import { openClientPort, realEnv, type ClientPort } from './grpc-fixtures.js';
 
 const DRAINED: DrainResponse = { node: 'n1', drained: true, queuedBytes: 0 };
 

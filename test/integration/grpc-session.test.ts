@@ -1,19 +1,24 @@
 import { afterEach, describe, expect, it } from 'vitest';
-import { KvService } from '../../src/generated/kv/v1/kv.js';
-import { ProtoWriter } from '../../src/client/grpc/wire/proto-writer.js';
-import { writeClientOp } from '../../src/client/grpc/wire/client-frame.js';
 import { GrpcClientTransport } from '../../src/client/grpc/grpc-client-transport.js';
-import { assert } from '../../src/stdx/assert.js';
-import { utf8Encode } from '../../src/stdx/bytes.js';
-import { KvError } from '../../src/node/core/errors.js';
-import { LIMITS } from '../../src/node/core/limits.js';
-import type { ClientRequest, ClientResult } from '../../src/node/core/operations.js';
+import { KvError } from '../../src/core/errors.js';
+import { LIMITS } from '../../src/core/limits.js';
+import type { ClientRequest, ClientResult } from '../../src/core/operations.js';
+import { KvService } from '../../src/generated/kv/v1/kv.js';
 import { GrpcClientServer } from '../../src/node/io/grpc/grpc-client-server.js';
 import { nextTurn } from '../../src/node/io/turn.js';
-import { RawStream } from './raw-peer.js';
+import { writeClientOp } from '../../src/rpc/wire/client-frame.js';
+import { ProtoWriter } from '../../src/rpc/wire/proto-writer.js';
+import { assert } from '../../src/stdx/assert.js';
+import { utf8Encode } from '../../src/stdx/bytes.js';
 import { TRACE } from './example-views.js';
-import { openClientPort, realEnv, unasked } from './grpc-fixtures.js';
-import type { ClientPort, ClientPortOptions } from './grpc-fixtures.js';
+import {
+  openClientPort,
+  realEnv,
+  unasked,
+  type ClientPort,
+  type ClientPortOptions,
+} from './grpc-fixtures.js';
+import { RawStream } from './raw-peer.js';
 
 const VERSION = { ms: 1_767_225_600_123, logical: 7, writerHi: 0xdead_beef, writerLo: 1 };
 const BASE = { namespace: 'default', key: utf8Encode('k'), level: 'quorum', trace: false };

@@ -1,13 +1,11 @@
-import { fork } from 'node:child_process';
-import type { ChildProcess } from 'node:child_process';
+import { fork, type ChildProcess } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { LIMITS } from '../../src/node/core/limits.js';
-import type { DataReply } from '../../src/node/core/messages.js';
-import type { PeerLink } from '../../src/node/env/transport.js';
+import { LIMITS } from '../../src/core/limits.js';
+import type { DataReply } from '../../src/core/messages.js';
+import type { PeerLink } from '../../src/env/transport.js';
 import { nextTurn } from '../../src/node/io/turn.js';
-import { openPeer, READ } from './grpc-fixtures.js';
-import type { OpenPeer } from './grpc-fixtures.js';
+import { openPeer, READ, type OpenPeer } from './grpc-fixtures.js';
 
 function ask(link: PeerLink, remainingMs: number): Promise<DataReply> {
   return new Promise((resolve) => {

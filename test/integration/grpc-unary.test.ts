@@ -1,19 +1,23 @@
-import { Client, credentials, Metadata, status as codes } from '@grpc/grpc-js';
-import type { MethodDefinition } from '@grpc/grpc-js';
+import {
+  Client,
+  credentials,
+  Metadata,
+  status as codes,
+  type MethodDefinition,
+} from '@grpc/grpc-js';
 import { service as healthService } from 'grpc-health-check';
 import { afterEach, describe, expect, it } from 'vitest';
-import { decodeError } from '../../src/client/grpc/wire/error-message.js';
-import { versionToBytes } from '../../src/client/grpc/wire/version-bytes.js';
+import { KvError } from '../../src/core/errors.js';
+import type { ClientResult } from '../../src/core/operations.js';
 import { KvService } from '../../src/generated/kv/v1/kv.js';
-import { KvError } from '../../src/node/core/errors.js';
-import type { ClientResult } from '../../src/node/core/operations.js';
+import { nextTurn } from '../../src/node/io/turn.js';
+import { decodeError } from '../../src/rpc/wire/error-message.js';
+import { ProtoWriter } from '../../src/rpc/wire/proto-writer.js';
+import { versionToBytes } from '../../src/rpc/wire/version-bytes.js';
 import { assert } from '../../src/stdx/assert.js';
 import { utf8Decode, utf8Encode } from '../../src/stdx/bytes.js';
-import { ProtoWriter } from '../../src/client/grpc/wire/proto-writer.js';
-import { nextTurn } from '../../src/node/io/turn.js';
+import { openClientPort, type ClientPort, type ClientPortOptions } from './grpc-fixtures.js';
 import { RawStream } from './raw-peer.js';
-import { openClientPort } from './grpc-fixtures.js';
-import type { ClientPort, ClientPortOptions } from './grpc-fixtures.js';
 
 const VERSION = { ms: 1_767_225_600_123, logical: 7, writerHi: 0xdead_beef, writerLo: 1 };
 const KEY = utf8Encode('k');

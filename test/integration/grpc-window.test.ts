@@ -2,9 +2,9 @@ import { once } from 'node:events';
 import { connect, createServer, type ServerHttp2Stream } from 'node:http2';
 import type { AddressInfo } from 'node:net';
 import { expect, it } from 'vitest';
-import { WINDOW_BYTES } from '../../src/client/grpc/channel-options.js';
-import { Connection } from '../../src/client/grpc/connection.js';
-import { FrameSender } from '../../src/client/grpc/frame-sender.js';
+import { WINDOW_BYTES } from '../../src/rpc/channel-options.js';
+import { Connection } from '../../src/rpc/connection.js';
+import { FrameSender } from '../../src/rpc/frame-sender.js';
 import { openPeer, realEnv } from './grpc-fixtures.js';
 
 it('a node lets a peer send more than the usual 64 KiB before it reads', async () => {

@@ -2,7 +2,7 @@ import { mkdtemp, readdir, readFile, rm, truncate, writeFile } from 'node:fs/pro
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import type { BatchOperation, Storage, TableCheck } from '../../src/node/env/storage.js';
+import type { BatchOperation, Storage, TableCheck } from '../../src/env/storage.js';
 import { LevelDisk } from '../../src/node/io/level/level-disk.js';
 import { checkTable } from '../../src/node/io/level/tables/check-table.js';
 import {

@@ -1,14 +1,22 @@
 import { readSync } from 'node:fs';
-import { link, mkdtemp, open, rename, rm, symlink, writeFile } from 'node:fs/promises';
-import type { FileHandle } from 'node:fs/promises';
+import {
+  link,
+  mkdtemp,
+  open,
+  rename,
+  rm,
+  symlink,
+  writeFile,
+  type FileHandle,
+} from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { OpenFiles } from '../../src/node/io/files/open-files.js';
 import { SpaceRelease } from '../../src/node/io/files/space-release.js';
 import { LevelDisk } from '../../src/node/io/level/level-disk.js';
-import { Deferred } from '../../src/stdx/deferred.js';
 import { utf8Decode, utf8Encode } from '../../src/stdx/bytes.js';
+import { Deferred } from '../../src/stdx/deferred.js';
 
 const MIB = 1024 * 1024;
 

@@ -1,7 +1,11 @@
-import { connect } from 'node:net';
-import type { Socket } from 'node:net';
-import { Client, credentials, Metadata } from '@grpc/grpc-js';
-import type { ClientDuplexStream, StatusObject } from '@grpc/grpc-js';
+import { connect, type Socket } from 'node:net';
+import {
+  Client,
+  credentials,
+  Metadata,
+  type ClientDuplexStream,
+  type StatusObject,
+} from '@grpc/grpc-js';
 
 const asIs = (bytes: Buffer): Buffer => bytes;
 

@@ -4,7 +4,7 @@ import { KvClient } from '../../src/client/client.js';
 import { GrpcClientTransport } from '../../src/client/grpc/grpc-client-transport.js';
 import { systemEnv } from '../../src/client/grpc/system-env.js';
 import type { Endpoint } from '../../src/client/transport.js';
-import type { ClientRequest, ClientResult } from '../../src/node/core/operations.js';
+import type { ClientRequest, ClientResult } from '../../src/core/operations.js';
 import { utf8Encode } from '../../src/stdx/bytes.js';
 import { openClientPort, type ClientPort } from './grpc-fixtures.js';
 

@@ -1,5 +1,5 @@
-import type { NodeEnv } from '../../src/node/env/env.js';
-import type { Disk } from '../../src/node/env/storage.js';
+import type { NodeEnv } from '../../src/env/env.js';
+import type { Disk } from '../../src/env/storage.js';
 import { openStore, type OpenedStore } from '../../src/node/store/open-store.js';
 import { Store } from '../../src/node/store/store.js';
 import { LogRecorder, MetricsRecorder } from '../../src/sim/recorders.js';
@@ -41,7 +41,7 @@ export async function openSmall(disk: Disk): Promise<Store> {
 }
 
 /** The same with its hash grid, as a node has it. */
-export async function openSmallWithGrid(
+export async function openSmallWithTree(
   disk: Disk,
   acceptLoss?: (what: string) => void,
 ): Promise<OpenedStore> {

@@ -1,5 +1,4 @@
-import { spawn } from 'node:child_process';
-import type { ChildProcess } from 'node:child_process';
+import { spawn, type ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdir, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -9,11 +8,10 @@ import { fileURLToPath } from 'node:url';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { LevelDisk } from '../../src/node/io/level/level-disk.js';
 import type { ReadOutcome } from '../../src/node/store/mutation.js';
-import { SHARD_FOLDER } from '../../src/node/store/store.js';
-import type { Store } from '../../src/node/store/store.js';
+import { SHARD_FOLDER, type Store } from '../../src/node/store/store.js';
 import { utf8Decode } from '../../src/stdx/bytes.js';
 import { mutation } from '../unit/node/store/store-harness.js';
-import { openSmall, openSmallWithGrid } from './store-env.js';
+import { openSmall, openSmallWithTree } from './store-env.js';
 
 let path: string;
 let children: ChildProcess[];
@@ -66,7 +64,7 @@ describe('a process that is killed', () => {
       if (acknowledged.length === 3000) child.kill('SIGKILL');
     }
     await disk.lock();
-    const { store, grid } = await openSmallWithGrid(disk);
+    const { store, grid } = await openSmallWithTree(disk);
     expect(acknowledged.length).toBeGreaterThanOrEqual(3000);
     const texts = await Promise.all(acknowledged.map((index) => textOf(store, `k${index}`)));
     expect(texts).toEqual(acknowledged.map((index) => `v${index + 1}`));
@@ -107,7 +105,7 @@ it('a store that has records and no hash grid gets one, and keeps it over a rest
   const plain = await openSmall(disk);
   for (let i = 0; i < 200; i++) await apply(plain, `k${i}`, 1);
   await plain.close();
-  const { store, grid } = await openSmallWithGrid(disk);
+  const { store, grid } = await openSmallWithTree(disk);
   expect(grid.isComplete()).toBe(false);
   for (let i = 0; i < 300; i++) await apply(store, `k${i}`, 2);
   await expect.poll(() => grid.isComplete(), { timeout: 60_000 }).toBe(true);
@@ -118,7 +116,7 @@ it('a store that has records and no hash grid gets one, and keeps it over a rest
   await grid.stop();
   await verdict;
   await store.close();
-  const again = await openSmallWithGrid(disk);
+  const again = await openSmallWithTree(disk);
   expect(await again.grid.root(1, [{ from: 0, to: 2 ** 20 }])).toEqual(roots);
   await again.grid.stop();
   await again.store.close();

@@ -6,7 +6,7 @@ import { LevelDisk } from '../../src/node/io/level/level-disk.js';
 import type { OpenedStore } from '../../src/node/store/open-store.js';
 import { SHARD_FOLDER } from '../../src/node/store/store.js';
 import { mutation } from '../unit/node/store/store-harness.js';
-import { openSmallWithGrid } from './store-env.js';
+import { openSmallWithTree } from './store-env.js';
 
 const RECORDS = 600;
 
@@ -20,7 +20,7 @@ beforeEach(async () => {
   path = await mkdtemp(join(tmpdir(), 'kv-loss-'));
   disk = new LevelDisk(path);
   lost = [];
-  const { store, grid } = await openSmallWithGrid(disk);
+  const { store, grid } = await openSmallWithTree(disk);
   for (let i = 0; i < RECORDS; i += 50)
     await Promise.all(
       Array.from({ length: 50 }, (_, k) => {
@@ -67,7 +67,7 @@ async function cutLog(file: string): Promise<void> {
 }
 
 function accepting(): Promise<OpenedStore> {
-  return openSmallWithGrid(disk, (what) => lost.push(what));
+  return openSmallWithTree(disk, (what) => lost.push(what));
 }
 
 async function keysIn({ store }: OpenedStore): Promise<number> {
@@ -107,7 +107,7 @@ describe.each([
 
   it('is refused, and told what to do next', async () => {
     for (let i = 0; i < 2; i++)
-      await expect(openSmallWithGrid(disk)).rejects.toMatchObject({
+      await expect(openSmallWithTree(disk)).rejects.toMatchObject({
         code: 'KV_STORE_FAILED',
         message: expect.stringMatching(
           /replace the node, or start it with --accept-loss/,
@@ -132,7 +132,7 @@ describe.each([
     expect(kind).toBe('written');
     const sequence = store.sequence();
     await closed(opened);
-    const again = await openSmallWithGrid(disk);
+    const again = await openSmallWithTree(disk);
     expect(again.store.sequence()).toBeGreaterThanOrEqual(sequence);
     await closed(again);
   });
@@ -164,10 +164,10 @@ it('an acceptance that was cut off must be given again', async () => {
   await damage(/^MANIFEST/, remove);
   await disk.replaceFile('loss', new TextEncoder().encode('begun\n'));
   await disk.salvageStorage(SHARD_FOLDER);
-  await expect(openSmallWithGrid(disk)).rejects.toMatchObject({
+  await expect(openSmallWithTree(disk)).rejects.toMatchObject({
     message: expect.stringContaining('was cut off') as string,
   });
   await closed(await accepting());
   expect(lost).toHaveLength(1);
-  await closed(await openSmallWithGrid(disk));
+  await closed(await openSmallWithTree(disk));
 });

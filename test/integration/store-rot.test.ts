@@ -8,7 +8,7 @@ import { SHARD_FOLDER } from '../../src/node/store/store.js';
 import { utf8Decode } from '../../src/stdx/bytes.js';
 import { Prng } from '../../src/stdx/prng.js';
 import { mutation } from '../unit/node/store/store-harness.js';
-import { openSmallWithGrid, storeEnv } from './store-env.js';
+import { openSmallWithTree, storeEnv } from './store-env.js';
 
 const RECORDS = 400;
 
@@ -41,7 +41,7 @@ async function flipBytes(): Promise<void> {
 }
 
 it('bytes that change in a table are found by the scrub, and what heals them makes the store whole', async () => {
-  const first = await openSmallWithGrid(disk);
+  const first = await openSmallWithTree(disk);
   for (let i = 0; i < RECORDS; i += 50)
     await Promise.all(
       Array.from(
@@ -60,7 +60,7 @@ it('bytes that change in a table are found by the scrub, and what heals them mak
   await first.store.close();
   await flipBytes();
 
-  const { store, grid } = await openSmallWithGrid(disk);
+  const { store, grid } = await openSmallWithTree(disk);
   const healed = new Set<string>();
   const scrubber = new Scrubber({
     env: storeEnv(disk),

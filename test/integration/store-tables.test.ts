@@ -2,14 +2,14 @@ import { cp, mkdir, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/pr
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import type { Disk } from '../../src/node/env/storage.js';
+import type { Disk } from '../../src/env/storage.js';
 import { LevelDisk } from '../../src/node/io/level/level-disk.js';
-import type { OpenedStore } from '../../src/node/store/open-store.js';
 import { LogDisk } from '../../src/node/store/log/log-disk.js';
+import type { OpenedStore } from '../../src/node/store/open-store.js';
 import { SHARD_FOLDER, type Store } from '../../src/node/store/store.js';
 import { Prng } from '../../src/stdx/prng.js';
 import { mutation } from '../unit/node/store/store-harness.js';
-import { openSmallWithGrid, storeEnv } from './store-env.js';
+import { openSmallWithTree, storeEnv } from './store-env.js';
 
 const RECORDS = 2_000;
 /** What a disk loses at once. */
@@ -33,7 +33,7 @@ beforeAll(async () => {
   for (const { kind, diskOf } of STORES) {
     const running = join(path, `${kind}-closed`);
     await mkdir(running);
-    const opened = await openSmallWithGrid(diskOf(running));
+    const opened = await openSmallWithTree(diskOf(running));
     await fill(opened.store);
     // The files of a process that is killed now.
     await cp(running, join(path, `${kind}-killed`), { recursive: true });
@@ -95,7 +95,7 @@ describe('4 KiB of zeros in a table', () => {
   it.each(SHARES)(
     'after a run that was killed have the index made again, and nothing is lost: at %d of its length',
     async (share) => {
-      const opened = await openSmallWithGrid(await withZeros('logged-killed', share));
+      const opened = await openSmallWithTree(await withZeros('logged-killed', share));
       expect(opened.store.engine.logFigures()?.rebuilt).toMatch(
         /^The file shard-0\/\d+\.ldb (has|does) /,
       );
@@ -109,7 +109,7 @@ describe('4 KiB of zeros in a table', () => {
     async (share) => {
       const disk = await withZeros('old-killed', share);
       for (let i = 0; i < 2; i++)
-        await expect(openSmallWithGrid(disk)).rejects.toMatchObject({
+        await expect(openSmallWithTree(disk)).rejects.toMatchObject({
           code: 'KV_STORE_FAILED',
           message: expect.stringMatching(
             /^The file shard-0\/\d+\.ldb (has|does) .*: acknowledged writes are lost here\. Check the disk/,
@@ -127,19 +127,19 @@ describe('4 KiB of zeros in a table', () => {
     const { share, directory, left } = row;
     const disk = await withZeros(directory, share);
     const lost: string[] = [];
-    const opened = await openSmallWithGrid(disk, (what) => lost.push(what));
+    const opened = await openSmallWithTree(disk, (what) => lost.push(what));
     expect(lost).toHaveLength(1);
     const found = await recordsIn(opened);
     expect(found).toBeGreaterThanOrEqual(left);
     expect(found).toBeLessThan(RECORDS);
     await closed(opened);
-    await closed(await openSmallWithGrid(disk));
+    await closed(await openSmallWithTree(disk));
   });
 
   it('lose nothing when a loss is accepted that the log makes good', async () => {
     const disk = await withZeros('logged-closed', 0.5);
     const lost: string[] = [];
-    const opened = await openSmallWithGrid(disk, (what) => lost.push(what));
+    const opened = await openSmallWithTree(disk, (what) => lost.push(what));
     expect(lost).toEqual([]);
     expect(await recordsIn(opened)).toBe(RECORDS);
     await closed(opened);
@@ -161,7 +161,7 @@ it('a value from before the record log that has changed in a table keeps no stor
     changed += 1;
   }
   expect(changed).toBeGreaterThan(0);
-  const opened = await openSmallWithGrid(nodeDisk(image));
+  const opened = await openSmallWithTree(nodeDisk(image));
   const { kind } = await new Promise<{ kind: string }>((resolve) =>
     opened.store.read(mutation({ key: 'large', ms: 1 }), resolve),
   );
@@ -171,7 +171,7 @@ it('a value from before the record log that has changed in a table keeps no stor
 
 it('a store that was killed, and one that was closed, open as they are when their tables are whole', async () => {
   for (const ended of ['killed', 'closed']) {
-    const opened = await openSmallWithGrid(nodeDisk(join(path, `logged-${ended}`)));
+    const opened = await openSmallWithTree(nodeDisk(join(path, `logged-${ended}`)));
     expect(opened.store.engine.logFigures()).toMatchObject({ rebuilt: undefined });
     await closed(opened);
   }

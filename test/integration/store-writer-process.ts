@@ -2,10 +2,10 @@
  * Writes to the store of a directory until it is killed, and prints the number of each acknowledged write.
  * `node --import tsx store-writer-process.ts DIRECTORY`; prints `locked` when another process has the directory.
  */
-import { KvError } from '../../src/node/core/errors.js';
+import { KvError } from '../../src/core/errors.js';
 import { LevelDisk } from '../../src/node/io/level/level-disk.js';
 import { mutation } from '../unit/node/store/store-harness.js';
-import { openSmallWithGrid } from './store-env.js';
+import { openSmallWithTree } from './store-env.js';
 
 const IN_FLIGHT = 16;
 
@@ -17,7 +17,7 @@ async function main(path: string): Promise<void> {
     console.log(error instanceof KvError ? `refused ${error.code} ${error.message}` : error);
     return;
   }
-  const { store } = await openSmallWithGrid(disk);
+  const { store } = await openSmallWithTree(disk);
   console.log('open');
   let next = 0;
   const write = (): void => {

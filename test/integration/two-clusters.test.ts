@@ -1,7 +1,7 @@
 import { afterEach, describe, expect, it } from 'vitest';
 import { KvClient } from '../../src/client/client.js';
 import { GrpcClientTransport } from '../../src/client/grpc/grpc-client-transport.js';
-import type { ClientResult } from '../../src/node/core/operations.js';
+import type { ClientResult } from '../../src/core/operations.js';
 import { utf8Encode } from '../../src/stdx/bytes.js';
 import { DESCRIBE } from './example-views.js';
 import { openClientPort, realEnv, type ClientPort } from './grpc-fixtures.js';

@@ -1,11 +1,10 @@
 import fc from 'fast-check';
-import { ERRORS, KvError } from '../../src/node/core/errors.js';
-import type { ErrorCode } from '../../src/node/core/errors.js';
-import type { DataReply, DataRequest } from '../../src/node/core/messages.js';
-import type { ClientRequest, ClientResult } from '../../src/node/core/operations.js';
-import { RECORD_OVERHEAD } from '../../src/node/core/version/record-codec.js';
-import type { Stamp, Version } from '../../src/node/core/version/version.js';
-import type { TraceView } from '../../src/node/core/views/trace-views.js';
+import { ERRORS, KvError, type ErrorCode } from '../../src/core/errors.js';
+import type { DataReply, DataRequest } from '../../src/core/messages.js';
+import type { ClientRequest, ClientResult } from '../../src/core/operations.js';
+import { RECORD_OVERHEAD } from '../../src/core/version/record-codec.js';
+import type { Stamp, Version } from '../../src/core/version/version.js';
+import type { TraceView } from '../../src/core/views/trace-views.js';
 
 const u32 = fc.nat(0xffff_ffff);
 const u53 = fc.maxSafeNat();

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
-import { encodeDataKey } from '../../src/node/core/version/data-key.js';
-import type { RecordContent } from '../../src/node/core/version/record.js';
-import type { Version } from '../../src/node/core/version/version.js';
+import { encodeDataKey } from '../../src/core/version/data-key.js';
+import type { RecordContent } from '../../src/core/version/record.js';
+import type { Version } from '../../src/core/version/version.js';
 
 const u16 = fc.integer({ min: 0, max: 0xffff });
 const u32 = fc.integer({ min: 0, max: 0xffff_ffff });

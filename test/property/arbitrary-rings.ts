@@ -1,7 +1,7 @@
 import fc from 'fast-check';
-import type { Replication } from '../../src/node/core/ring/placement.js';
-import type { RingMember } from '../../src/node/core/ring/ring.js';
-import { SLOT_COUNT, SLOT_SIZE } from '../../src/node/core/ring/token.js';
+import type { Replication } from '../../src/core/ring/placement.js';
+import type { RingMember } from '../../src/core/ring/ring.js';
+import { SLOT_COUNT, SLOT_SIZE } from '../../src/core/ring/token.js';
 
 export interface RingCase {
   readonly members: readonly RingMember[];

@@ -1,8 +1,13 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
+import { compareVersions } from '../../src/core/version/version.js';
 import { checkHistory } from '../../src/sim/check/check-history.js';
-import { byKey, settledWrites } from '../../src/sim/check/key-history.js';
-import type { AnsweredRead, KeyHistory } from '../../src/sim/check/key-history.js';
+import {
+  byKey,
+  settledWrites,
+  type AnsweredRead,
+  type KeyHistory,
+} from '../../src/sim/check/key-history.js';
 import { linearize } from '../../src/sim/check/linearizability/linearize.js';
 import {
   isEligible,
@@ -12,7 +17,6 @@ import { registerModel } from '../../src/sim/check/linearizability/register-mode
 import { lostWrites } from '../../src/sim/check/lost-writes.js';
 import { versionsBack } from '../../src/sim/check/versions-back.js';
 import type { HistoryOperation, Violation } from '../../src/sim/workload/history.js';
-import { compareVersions } from '../../src/node/core/version/version.js';
 import { Prng } from '../../src/stdx/prng.js';
 import { SimulatedRegister, type RegisterRun } from '../unit/sim/check/simulated-register.js';
 import { isLinearizableByBruteForce } from './linearizability/brute-force.js';

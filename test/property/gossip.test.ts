@@ -1,5 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
+import type { EndpointDelta } from '../../src/core/messages.js';
 import {
   beat,
   mergeEndpoints,
@@ -7,16 +8,15 @@ import {
   stateFact,
   versionOf,
   type EndpointState,
-} from '../../src/node/core/membership/endpoint-state.js';
-import { EndpointTable } from '../../src/node/core/membership/endpoint-table.js';
+} from '../../src/node/membership/endpoint-state.js';
+import { EndpointTable } from '../../src/node/membership/endpoint-table.js';
+import { gossipBytes } from '../../src/node/membership/gossip-size.js';
 import {
   answerDigests,
   applyDeltas,
   deltasFor,
   makeDigests,
-} from '../../src/node/core/membership/gossip.js';
-import { gossipBytes } from '../../src/node/core/membership/gossip-size.js';
-import type { EndpointDelta } from '../../src/node/core/messages.js';
+} from '../../src/node/membership/gossip.js';
 
 const NODE = '00000000000000aa';
 

@@ -1,8 +1,7 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { Hlc, LOGICAL_MAX } from '../../src/node/core/version/hlc.js';
-import { compareStamps } from '../../src/node/core/version/version.js';
-import type { Stamp } from '../../src/node/core/version/version.js';
+import { Hlc, LOGICAL_MAX } from '../../src/core/version/hlc.js';
+import { compareStamps, type Stamp } from '../../src/core/version/version.js';
 
 const wall = fc.oneof(fc.integer({ min: 0, max: 50 }), fc.integer({ min: 0, max: 2 ** 47 }));
 const nearby: fc.Arbitrary<Stamp> = fc.record({

@@ -1,11 +1,11 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { DEFAULT_NAMESPACE } from '../../src/node/core/metadata/namespaces.js';
-import { Placement } from '../../src/node/core/ring/placement.js';
-import { Ring } from '../../src/node/core/ring/ring.js';
-import { slotOf } from '../../src/node/core/ring/token.js';
-import { OwnerMap } from '../../src/node/core/topology/owners.js';
-import { findLeftovers } from '../../src/node/store/clear/find-leftovers.js';
+import { DEFAULT_NAMESPACE } from '../../src/core/metadata/namespaces.js';
+import { Placement } from '../../src/core/ring/placement.js';
+import { Ring } from '../../src/core/ring/ring.js';
+import { slotOf } from '../../src/core/ring/token.js';
+import { OwnerMap } from '../../src/core/topology/owners.js';
+import { findUnownedRanges } from '../../src/node/store/clear/find-unowned-ranges.js';
 import { Pace } from '../../src/node/store/pace.js';
 import { ClearUnderTest } from '../unit/node/store/clear/clear-harness.js';
 import { keyToken, ringCase } from './arbitrary-rings.js';
@@ -31,7 +31,7 @@ it('what is found as leftovers is every record of ranges of other nodes, and no 
 
       const pace = new Pace(under.clock, { restsPerWork: 1, bytesPerSecond: 1e9 });
       const search = { store: under.store, pace, ownId: OWN, view };
-      const finding = findLeftovers(search, DEFAULT_NAMESPACE, new AbortController().signal);
+      const finding = findUnownedRanges(search, DEFAULT_NAMESPACE, new AbortController().signal);
       const runs = await under.scheduler.settle(finding, 60_000);
 
       const isFound = (token: number): boolean =>

@@ -1,15 +1,15 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import type { ClusterMetadata } from '../../src/node/core/metadata/cluster-metadata.js';
-import { canonicalJson } from '../../src/node/core/metadata/canonical-json.js';
+import { canonicalJson } from '../../src/core/metadata/canonical-json.js';
+import type { ClusterMetadata } from '../../src/core/metadata/cluster-metadata.js';
 import {
   decodeSnapshot,
   encodeEntry,
   encodeSnapshot,
-} from '../../src/node/core/metadata/metadata-codec.js';
-import { effectiveReplication } from '../../src/node/core/metadata/replication.js';
-import { nextVoters, targetVoters, voterCountFor } from '../../src/node/core/metadata/voters.js';
-import { after, clusterOf, idOf, nextEntry, nodeOf } from '../unit/node/core/metadata/states.js';
+} from '../../src/core/metadata/metadata-codec.js';
+import { effectiveReplication } from '../../src/core/metadata/replication.js';
+import { nextVoters, targetVoters, voterCountFor } from '../../src/core/metadata/voters.js';
+import { after, clusterOf, idOf, nextEntry, nodeOf } from '../unit/core/metadata/states.js';
 
 const place = fc.record({
   host: fc.constantFrom('h1', 'h2', 'h3', 'h4'),

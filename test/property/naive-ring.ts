@@ -1,7 +1,7 @@
-import type { Replication } from '../../src/node/core/ring/placement.js';
-import type { RingMember } from '../../src/node/core/ring/ring.js';
-import { RING_SIZE, SLOT_COUNT, SLOT_SIZE } from '../../src/node/core/ring/token.js';
-import type { Allocation } from '../../src/node/core/ring/token-allocation.js';
+import type { Replication } from '../../src/core/ring/placement.js';
+import type { RingMember } from '../../src/core/ring/ring.js';
+import type { Allocation } from '../../src/core/ring/token-allocation.js';
+import { RING_SIZE, SLOT_COUNT, SLOT_SIZE } from '../../src/core/ring/token.js';
 
 /** The members in the order in which a walk from `token` meets them first: by clockwise distance, from scratch. */
 export function naiveWalk(members: readonly RingMember[], token: number): readonly RingMember[] {

@@ -2,19 +2,24 @@ import type {
   MetadataChange,
   MetadataEntry,
   NodeDescriptor,
-} from '../../src/node/core/metadata/cluster-metadata.js';
-import type { MetadataLog } from '../../src/node/core/metadata/metadata-log.js';
+} from '../../src/core/metadata/cluster-metadata.js';
 import {
   appendEntry,
   EMPTY_LOG,
   epochOf,
   logAfter,
-} from '../../src/node/core/metadata/metadata-log.js';
-import { learn, vote, type VoterState } from '../../src/node/core/metadata/voter.js';
-import { FRESH_ACCEPTOR } from '../../src/node/core/paxos/acceptor.js';
-import type { Proposal, VoterAnswer } from '../../src/node/core/paxos/proposer.js';
-import { propose, requestOf, step } from '../../src/node/core/paxos/proposer.js';
-import { DEFAULT_SETTINGS } from '../../src/node/core/settings.js';
+  type MetadataLog,
+} from '../../src/core/metadata/metadata-log.js';
+import { learn, vote, type VoterState } from '../../src/core/metadata/voter.js';
+import { FRESH_ACCEPTOR } from '../../src/core/paxos/acceptor.js';
+import { DEFAULT_SETTINGS } from '../../src/core/settings.js';
+import {
+  propose,
+  requestOf,
+  step,
+  type Proposal,
+  type VoterAnswer,
+} from '../../src/node/metadata/proposer.js';
 import { assert } from '../../src/stdx/assert.js';
 import { Prng } from '../../src/stdx/prng.js';
 

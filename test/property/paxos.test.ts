@@ -1,8 +1,8 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { epochOf, logAfter } from '../../src/node/core/metadata/metadata-log.js';
-import { decideOnce } from './single-decree.js';
+import { epochOf, logAfter } from '../../src/core/metadata/metadata-log.js';
 import { PaxosSchedule, type Weather } from './paxos-schedule.js';
+import { decideOnce } from './single-decree.js';
 
 const storm: Weather = { lose: 10, duplicate: 15, crash: 4, propose: 6, pull: 4 };
 const anyWeather: fc.Arbitrary<Weather> = fc.record({

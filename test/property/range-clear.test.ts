@@ -1,8 +1,8 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import type { SlotRun } from '../../src/node/core/repair/slot-map.js';
-import { SLOT_SIZE, slotOf } from '../../src/node/core/ring/token.js';
-import { decodeRecord } from '../../src/node/core/version/record-codec.js';
+import type { SlotRun } from '../../src/core/repair/slot-map.js';
+import { SLOT_SIZE, slotOf } from '../../src/core/ring/token.js';
+import { decodeRecord } from '../../src/core/version/record-codec.js';
 import { SHARD_FOLDER } from '../../src/node/store/store.js';
 import { Prng } from '../../src/stdx/prng.js';
 import { ClearUnderTest, keyAt, type PutShape } from '../unit/node/store/clear/clear-harness.js';
@@ -26,7 +26,7 @@ class Run {
   readonly #whole = new Map<number, readonly PutShape[]>();
   #clearing: Promise<unknown> = Promise.resolve();
   #abort = new AbortController();
-  isRotten = false;
+  isCorrupt = false;
   cutOff = 0;
 
   constructor(seed: number, under: ClearUnderTest) {
@@ -62,11 +62,11 @@ class Run {
     expect(this.#held()).toEqual(others);
     expect(under.store.floors.within(1, run)).toEqual([{ ...run, value: 0 }]);
     expect(under.times.oldest(1, [run])).toBe(0);
-    if (!this.isRotten) expect(indexEntries(under)).toEqual(wantedEntries(under));
-    await this.#checkGrid(run);
+    if (!this.isCorrupt) expect(indexEntries(under)).toEqual(wantedEntries(under));
+    await this.#checkTree(run);
     await under.cleared([WHOLE]);
-    await this.#checkGrid(WHOLE);
-    if (!this.isRotten) expect(indexEntries(under)).toEqual([]);
+    await this.#checkTree(WHOLE);
+    if (!this.isCorrupt) expect(indexEntries(under)).toEqual([]);
   }
 
   #run(): SlotRun {
@@ -88,7 +88,7 @@ class Run {
     const held = this.#held();
     const shape = held[this.#prng.int(held.length + 1)];
     if (shape === undefined) return;
-    this.isRotten = true;
+    this.isCorrupt = true;
     this.#under.rot(shape);
   }
 
@@ -142,7 +142,7 @@ class Run {
     return PLACES.filter((place) => disk.valueOf(SHARD_FOLDER, keyAt(place)) !== undefined);
   }
 
-  async #checkGrid(empty: SlotRun): Promise<void> {
+  async #checkTree(empty: SlotRun): Promise<void> {
     const { grid } = this.#under;
     await this.#under.complete();
     expect(await grid.root(1, [empty])).toEqual({ hi: 0, lo: 0 });

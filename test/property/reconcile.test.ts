@@ -1,10 +1,10 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { decodeRecord, encodeRecord } from '../../src/node/core/version/record-codec.js';
-import { compareRecords, reconcile } from '../../src/node/core/version/reconcile.js';
-import type { StoredRecord } from '../../src/node/core/version/record.js';
-import { encodeDataKey } from '../../src/node/core/version/data-key.js';
-import { compareVersions } from '../../src/node/core/version/version.js';
+import { encodeDataKey } from '../../src/core/version/data-key.js';
+import { compareRecords, reconcile } from '../../src/core/version/reconcile.js';
+import { decodeRecord, encodeRecord } from '../../src/core/version/record-codec.js';
+import type { StoredRecord } from '../../src/core/version/record.js';
+import { compareVersions } from '../../src/core/version/version.js';
 import { utf8Encode } from '../../src/stdx/bytes.js';
 import { contents } from './arbitrary-records.js';
 

@@ -1,15 +1,15 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { compareBytes } from '../../src/stdx/bytes.js';
-import { crc32c } from '../../src/stdx/crc32c.js';
-import { decodeDataKey, encodeDataKey } from '../../src/node/core/version/data-key.js';
+import { decodeDataKey, encodeDataKey } from '../../src/core/version/data-key.js';
 import {
   decodeRecord,
   encodeRecord,
   RECORD_OVERHEAD,
   versionOfRecord,
-} from '../../src/node/core/version/record-codec.js';
-import { compareVersions } from '../../src/node/core/version/version.js';
+} from '../../src/core/version/record-codec.js';
+import { compareVersions } from '../../src/core/version/version.js';
+import { compareBytes } from '../../src/stdx/bytes.js';
+import { crc32c } from '../../src/stdx/crc32c.js';
 import { contents, dataKeys, versions } from './arbitrary-records.js';
 
 it('what is encoded is decoded', () => {

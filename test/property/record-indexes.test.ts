@@ -2,8 +2,7 @@ import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { Prng } from '../../src/stdx/prng.js';
 import { indexEntries, wantedEntries } from '../unit/node/store/indexes/index-contents.js';
-import { StoreUnderTest, turn } from '../unit/node/store/store-harness.js';
-import type { Shape } from '../unit/node/store/store-harness.js';
+import { StoreUnderTest, turn, type Shape } from '../unit/node/store/store-harness.js';
 
 const KEYS = ['a', 'b', 'c'];
 

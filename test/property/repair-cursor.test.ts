@@ -5,10 +5,10 @@ import {
   cursorAt,
   groupsLeft,
   keptCursor,
-} from '../../src/node/core/repair/repair-cursor.js';
-import type { RepairGroup } from '../../src/node/core/repair/repair-groups.js';
-import type { RepairJobRecord } from '../../src/node/core/repair/repair-job-record.js';
-import { plannedRepair } from '../../src/node/core/repair/resume-repair.js';
+} from '../../src/node/repair/repair-cursor.js';
+import type { RepairGroup } from '../../src/node/repair/repair-groups.js';
+import type { RepairJobRecord } from '../../src/node/repair/repair-job-record.js';
+import { plannedRepair } from '../../src/node/repair/resume-repair.js';
 
 const groupsOf = (count: number, owners = ['a', 'b']): readonly RepairGroup[] =>
   Array.from({ length: count }, (_, i) => ({

@@ -1,21 +1,21 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { BadFrame } from '../../src/client/grpc/wire/bad-frame.js';
+import { KvError } from '../../src/core/errors.js';
+import type { RepairQuestion, RepairReply } from '../../src/core/repair/repair-messages.js';
+import { SLOT_PARTS, type PartRun } from '../../src/core/repair/slot-parts.js';
+import { SLOT_COUNT } from '../../src/core/ring/token.js';
 import {
   RepairRequest as RequestMessage,
   RepairResponse as ResponseMessage,
 } from '../../src/generated/kv/peer/v1/peer.js';
-import type { RepairQuestion, RepairReply } from '../../src/node/core/repair/repair-messages.js';
-import { SLOT_PARTS, type PartRun } from '../../src/node/core/repair/slot-parts.js';
-import { KvError } from '../../src/node/core/errors.js';
 import type { RangeRepairResult } from '../../src/node/repair/range-result.js';
-import { SLOT_COUNT } from '../../src/node/core/ring/token.js';
+import { BadFrame } from '../../src/rpc/wire/bad-frame.js';
 import {
   repairQuestionOf,
   repairReplyBody,
   repairReplyOf,
   repairRequestBody,
-} from '../../src/node/io/grpc/wire/repair-message.js';
+} from '../../src/rpc/wire/repair-message.js';
 import { ThreeReplicas } from '../unit/node/repair/three-replicas.js';
 
 const u32 = fc.nat(0xffff_ffff);
@@ -165,7 +165,7 @@ describe('a repair that lists parts of slots', () => {
         expect(await endOf(whole)).toEqual(done);
         expect(inParts.contents()).toEqual(whole.contents());
         const floors = [inParts, whole].map((replicas) =>
-          [0, 1, 2].map((i) => replicas.floorOf('@0:', i)),
+          [0, 1, 2].map((i) => replicas.watermarkOf('@0:', i)),
         );
         expect(floors[0]).toEqual(floors[1]);
         expect(listed).toBeLessThanOrEqual(whole.listed);

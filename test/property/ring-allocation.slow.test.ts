@@ -1,8 +1,8 @@
 import { expect, it } from 'vitest';
-import { imbalanceOf, ownershipOf } from '../../src/node/core/ring/ownership.js';
-import { movementBetween } from '../../src/node/core/ring/range-movement.js';
-import { Ring } from '../../src/node/core/ring/ring.js';
-import { growingRing } from '../../src/node/core/ring/ring-growth.js';
+import { imbalanceOf, ownershipOf } from '../../src/core/ring/ownership.js';
+import { movementBetween } from '../../src/core/ring/range-movement.js';
+import { growingRing } from '../../src/core/ring/ring-growth.js';
+import { Ring } from '../../src/core/ring/ring.js';
 import { Prng } from '../../src/stdx/prng.js';
 
 const REPLICATION = { dc1: 3 };

@@ -1,17 +1,13 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { JoinShares } from '../../src/node/core/ring/join-shares.js';
-import {
-  imbalanceOf,
-  imbalanceWithinRacks,
-  ownershipOf,
-} from '../../src/node/core/ring/ownership.js';
-import { movementBetween } from '../../src/node/core/ring/range-movement.js';
-import { Ring } from '../../src/node/core/ring/ring.js';
-import { type Growth, growingRing } from '../../src/node/core/ring/ring-growth.js';
-import { SLOT_COUNT, SLOT_SIZE } from '../../src/node/core/ring/token.js';
-import { TokenChain } from '../../src/node/core/ring/token-chain.js';
-import { dataCentreOf, type Place } from '../../src/node/core/ring/topology.js';
+import { JoinShares } from '../../src/core/ring/join-shares.js';
+import { imbalanceOf, imbalanceWithinRacks, ownershipOf } from '../../src/core/ring/ownership.js';
+import { movementBetween } from '../../src/core/ring/range-movement.js';
+import { type Growth, growingRing } from '../../src/core/ring/ring-growth.js';
+import { Ring } from '../../src/core/ring/ring.js';
+import { TokenChain } from '../../src/core/ring/token-chain.js';
+import { SLOT_COUNT, SLOT_SIZE } from '../../src/core/ring/token.js';
+import { dataCentreOf, type Place } from '../../src/core/ring/topology.js';
 import { Prng } from '../../src/stdx/prng.js';
 import { randomTokens } from './naive-ring.js';
 

@@ -1,8 +1,8 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { Placement } from '../../src/node/core/ring/placement.js';
-import { Ring, type RingMember } from '../../src/node/core/ring/ring.js';
-import { distanceBetween, RING_SIZE, SLOT_SIZE } from '../../src/node/core/ring/token.js';
+import { Placement } from '../../src/core/ring/placement.js';
+import { Ring, type RingMember } from '../../src/core/ring/ring.js';
+import { distanceBetween, RING_SIZE, SLOT_SIZE } from '../../src/core/ring/token.js';
 import { keyToken, ringCase, type RingCase } from './arbitrary-rings.js';
 import { naiveReplicas, naiveWalk } from './naive-ring.js';
 

@@ -1,10 +1,13 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { readMarkers, SequenceMarkers } from '../../src/node/store/sequence-markers.js';
-import type { MarkerWindow } from '../../src/node/store/sequence-markers.js';
+import type { BatchOperation, Storage } from '../../src/env/storage.js';
+import {
+  readMarkers,
+  SequenceMarkers,
+  type MarkerWindow,
+} from '../../src/node/store/sequence-markers.js';
 import { markerKey, sequenceOf } from '../../src/node/store/system-keys.js';
 import { MemoryDisk } from '../../src/sim/memory-disk.js';
-import type { BatchOperation, Storage } from '../../src/node/env/storage.js';
 
 const MB = 1024 * 1024;
 const WINDOW = 8 * MB;

@@ -1,7 +1,6 @@
-import type { MetadataEntry } from '../../src/node/core/metadata/cluster-metadata.js';
-import { accept, FRESH_ACCEPTOR, prepare } from '../../src/node/core/paxos/acceptor.js';
-import type { Proposal } from '../../src/node/core/paxos/proposer.js';
-import { propose, requestOf, step } from '../../src/node/core/paxos/proposer.js';
+import type { MetadataEntry } from '../../src/core/metadata/cluster-metadata.js';
+import { accept, FRESH_ACCEPTOR, prepare } from '../../src/core/paxos/acceptor.js';
+import { propose, requestOf, step, type Proposal } from '../../src/node/metadata/proposer.js';
 import { Prng } from '../../src/stdx/prng.js';
 
 /** A proposer that forgets its ballots now and then, and so uses them again. */

@@ -1,13 +1,18 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { decodeRecord } from '../../src/node/core/version/record-codec.js';
-import { compareRecords, reconcile } from '../../src/node/core/version/reconcile.js';
-import type { StoredRecord } from '../../src/node/core/version/record.js';
+import { compareRecords, reconcile } from '../../src/core/version/reconcile.js';
+import { decodeRecord } from '../../src/core/version/record-codec.js';
+import type { StoredRecord } from '../../src/core/version/record.js';
 import type { ApplyOutcome, ReadOutcome } from '../../src/node/store/mutation.js';
 import { SHARD_FOLDER } from '../../src/node/store/store.js';
 import { Prng } from '../../src/stdx/prng.js';
-import { dataKeyOf, mutation, StoreUnderTest, turn } from '../unit/node/store/store-harness.js';
-import type { Shape } from '../unit/node/store/store-harness.js';
+import {
+  dataKeyOf,
+  mutation,
+  StoreUnderTest,
+  turn,
+  type Shape,
+} from '../unit/node/store/store-harness.js';
 
 const KEYS = ['a', 'b', 'c'];
 

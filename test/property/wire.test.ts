@@ -1,25 +1,31 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { BadFrame } from '../../src/client/grpc/wire/bad-frame.js';
-import {
-  clientOpBytes,
-  decodeClientFrame,
-  writeClientOp,
-} from '../../src/client/grpc/wire/client-frame.js';
-import type { ClientOp } from '../../src/client/grpc/wire/client-frame.js';
-import { ProtoWriter } from '../../src/client/grpc/wire/proto-writer.js';
-import { decodeServerFrame, writeOpResult } from '../../src/client/grpc/wire/server-frame.js';
-import type { OpResult } from '../../src/client/grpc/wire/server-frame.js';
+import { KvError } from '../../src/core/errors.js';
+import type { DataReply, DataRequest } from '../../src/core/messages.js';
 import { DataFrame as DataMessage } from '../../src/generated/kv/peer/v1/peer.js';
 import {
   ClientFrame as ClientMessage,
   ServerFrame as ServerMessage,
 } from '../../src/generated/kv/v1/kv.js';
-import { KvError } from '../../src/node/core/errors.js';
-import type { DataReply, DataRequest } from '../../src/node/core/messages.js';
-import { dataCodec } from '../../src/node/io/grpc/wire/data-codec.js';
-import { decodePeerFrame } from '../../src/node/io/grpc/wire/peer-frame.js';
-import type { NumberedReply, NumberedRequest } from '../../src/node/io/grpc/wire/peer-frame.js';
+import { BadFrame } from '../../src/rpc/wire/bad-frame.js';
+import {
+  clientOpBytes,
+  decodeClientFrame,
+  writeClientOp,
+  type ClientOp,
+} from '../../src/rpc/wire/client-frame.js';
+import { dataCodec } from '../../src/rpc/wire/data-codec.js';
+import {
+  decodePeerFrame,
+  type NumberedReply,
+  type NumberedRequest,
+} from '../../src/rpc/wire/peer-frame.js';
+import { ProtoWriter } from '../../src/rpc/wire/proto-writer.js';
+import {
+  decodeServerFrame,
+  writeOpResult,
+  type OpResult,
+} from '../../src/rpc/wire/server-frame.js';
 import {
   clientRequests,
   clientResults,

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { DEFAULT_SETTINGS } from '../../src/node/core/settings.js';
+import { DEFAULT_SETTINGS } from '../../src/core/settings.js';
 import type { SimReport } from '../../src/sim/run/report.js';
 import { brokenRules, runSeed } from './run-seed.js';
 

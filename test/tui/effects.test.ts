@@ -2,7 +2,7 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
-import type { HintsDone } from '../../src/node/core/views/hint-views.js';
+import type { HintsDone } from '../../src/core/views/hint-views.js';
 import { Deferred } from '../../src/stdx/deferred.js';
 import { ENTER, LEAVE, open } from './open-dashboard.js';
 

@@ -1,17 +1,17 @@
-import type { EventView, WatchTick } from '../../src/node/core/views/event-views.js';
-import type { GossipNodeView } from '../../src/node/core/views/gossip-views.js';
-import type { HintReport } from '../../src/node/core/views/hint-views.js';
-import type { LogFigures } from '../../src/node/core/views/log-views.js';
+import type { EventView, WatchTick } from '../../src/core/views/event-views.js';
+import type { GossipNodeView } from '../../src/core/views/gossip-views.js';
+import type { HintReport } from '../../src/core/views/hint-views.js';
+import type { LogFigures } from '../../src/core/views/log-views.js';
 import type {
   LivenessState,
   NodeReport,
   NodeView,
   ShownState,
   SightingView,
-} from '../../src/node/core/views/node-views.js';
-import type { RingNodeView } from '../../src/node/core/views/ring-views.js';
-import type { AlertView, StatusView } from '../../src/node/core/views/status-views.js';
-import type { PlannedChangeView } from '../../src/node/core/views/topology-views.js';
+} from '../../src/core/views/node-views.js';
+import type { RingNodeView } from '../../src/core/views/ring-views.js';
+import type { AlertView, StatusView } from '../../src/core/views/status-views.js';
+import type { PlannedChangeView } from '../../src/core/views/topology-views.js';
 import { fakePlanReport, fakePlanView, type FakePlan } from './fake-plan.js';
 
 /** A made-up cluster at one moment; the same description always gives the same facts. */

@@ -1,11 +1,11 @@
-import type { PlanReport } from '../../src/node/core/views/plan-views.js';
-import type { RepairJobView } from '../../src/node/core/views/repair-views.js';
+import type { PlanReport } from '../../src/core/views/plan-views.js';
+import type { RepairJobView } from '../../src/core/views/repair-views.js';
 import type {
   PlannedChangeView,
   PlanNodeView,
   PlanView,
   TopologyView,
-} from '../../src/node/core/views/topology-views.js';
+} from '../../src/core/views/topology-views.js';
 
 const GIB = 1024 ** 3;
 const MIB = 1024 ** 2;

@@ -1,11 +1,11 @@
-import type { WatchTick } from '../../src/node/core/views/event-views.js';
-import type { HintsAction, HintsDone } from '../../src/node/core/views/hint-views.js';
-import type { OwnersView } from '../../src/node/core/views/ring-views.js';
-import type { RepairJobView } from '../../src/node/core/views/repair-views.js';
-import type { TopologyView } from '../../src/node/core/views/topology-views.js';
+import type { WatchTick } from '../../src/core/views/event-views.js';
+import type { HintsAction, HintsDone } from '../../src/core/views/hint-views.js';
+import type { RepairJobView } from '../../src/core/views/repair-views.js';
+import type { OwnersView } from '../../src/core/views/ring-views.js';
+import type { TopologyView } from '../../src/core/views/topology-views.js';
 import type { SourceNode, TickOptions, TickSource } from '../../src/tui/source.js';
-import { fakeTopology } from './fake-plan.js';
 import { fakeTick, type FakeCluster } from './fake-cluster.js';
+import { fakeTopology } from './fake-plan.js';
 
 /** The owners of any key in the made-up cluster. */
 export function fakeOwners(key: Uint8Array, viewedFrom = 'n1'): OwnersView {

@@ -1,6 +1,5 @@
 import type { Key } from 'ink';
 import { describe, expect, it } from 'vitest';
-
 import { frame } from '../../src/tui/frame.js';
 import { globalBindings } from '../../src/tui/global-bindings.js';
 import { strokesOf } from '../../src/tui/keys.js';

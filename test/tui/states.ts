@@ -1,4 +1,4 @@
-import type { WatchTick } from '../../src/node/core/views/event-views.js';
+import type { WatchTick } from '../../src/core/views/event-views.js';
 import type { Action } from '../../src/tui/actions.js';
 import { commandsFor } from '../../src/tui/keymap.js';
 import type { Stroke } from '../../src/tui/keys.js';

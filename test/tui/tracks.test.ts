@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import type { StatusView } from '../../src/node/core/views/status-views.js';
+import type { StatusView } from '../../src/core/views/status-views.js';
 import {
   leftMsOf,
   NO_TRACKS,

@@ -11,6 +11,7 @@ import {
   spread,
 } from '../../src/tui/line.js';
 import { makeTheme } from '../../src/tui/theme.js';
+import { wrap } from '../../src/tui/views/events.js';
 import { bar, stackedBar } from '../../src/tui/widgets/bar.js';
 import { fit } from '../../src/tui/widgets/fit.js';
 import { histogram } from '../../src/tui/widgets/histogram.js';
@@ -19,7 +20,6 @@ import { position, scrollbar, scrollTo } from '../../src/tui/widgets/scroll.js';
 import { sparkline } from '../../src/tui/widgets/spark.js';
 import { drawTable, sortRows, type Column } from '../../src/tui/widgets/table.js';
 import { mostlyPrimary, tokenCell } from '../../src/tui/widgets/token-bar.js';
-import { wrap } from '../../src/tui/views/events.js';
 import { fakeTick, SIX_NODES } from './fake-cluster.js';
 
 const { glyphs } = makeTheme({ color: false, ascii: false });

@@ -1,9 +1,9 @@
 import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import { EXIT } from '../../src/cli/exit-codes.js';
-import { ALERTS, type AlertCode, type AlertRow } from '../../src/node/core/alert-codes.js';
-import { ERRORS, type ErrorCode, type ErrorRow } from '../../src/node/core/errors.js';
-import { nextCommands } from '../../src/node/core/next-commands.js';
+import { nextCommands } from '../../src/cli/next-commands.js';
+import { ALERTS, type AlertCode, type AlertRow } from '../../src/core/alert-codes.js';
+import { ERRORS, type ErrorCode, type ErrorRow } from '../../src/core/errors.js';
 
 const page = readFileSync(new URL('../../docs/errors.md', import.meta.url), 'utf8');
 const rows = Object.entries(ERRORS) as [ErrorCode, ErrorRow][]; // keys of the table

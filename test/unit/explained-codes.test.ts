@@ -4,7 +4,7 @@ import { fileURLToPath } from 'node:url';
 import { describe, expect, it } from 'vitest';
 import { allCodes, explained } from '../../src/cli/explained.js';
 import { CLI_VARIABLES } from '../../src/cli/variables.js';
-import { ALERTS } from '../../src/node/core/alert-codes.js';
+import { ALERTS } from '../../src/core/alert-codes.js';
 
 const src = fileURLToPath(new URL('../../src', import.meta.url));
 

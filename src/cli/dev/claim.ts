@@ -1,6 +1,6 @@
 import { existsSync, mkdirSync, readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { KvError } from '../../node/core/errors.js';
+import { KvError } from '../../core/errors.js';
 import { LevelDisk } from '../../node/io/level/level-disk.js';
 import { askControl, serveControl, type ControlRequest } from './control-socket.js';
 import type { DevPaths } from './dev-dir.js';

@@ -1,6 +1,6 @@
 import { rmSync } from 'node:fs';
 import { createConnection, createServer, type Server, type Socket } from 'node:net';
-import { isErrorCode, KvError } from '../../node/core/errors.js';
+import { isErrorCode, KvError } from '../../core/errors.js';
 import type { DevState } from './dev-state.js';
 
 /** What `kv dev ...` asks of the supervisor that runs. */

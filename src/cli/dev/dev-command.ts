@@ -1,10 +1,10 @@
 import { Flags } from '@oclif/core';
-import { KvError } from '../../node/core/errors.js';
+import { KvError } from '../../core/errors.js';
 import { BaseCommand } from '../base-command.js';
 import { pathFlag } from '../flags.js';
+import type { Look } from '../look.js';
 import { adviceLines } from '../render/lines.js';
 import { renderTable, type Column } from '../table.js';
-import type { Look } from '../look.js';
 import { askControl, type ControlRequest } from './control-socket.js';
 import { devDir, devPaths } from './dev-dir.js';
 import { devHint, nodesHint } from './dev-hint.js';

@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
-import { KvError } from '../../node/core/errors.js';
+import { KvError } from '../../core/errors.js';
 import { parsePath } from '../../node/io/config/paths.js';
 import { readVariable } from '../../stdx/variables.js';
 

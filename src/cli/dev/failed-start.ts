@@ -1,5 +1,5 @@
 import { existsSync, readFileSync, statSync } from 'node:fs';
-import { isErrorCode, KvError } from '../../node/core/errors.js';
+import { isErrorCode, KvError } from '../../core/errors.js';
 import { shellQuote } from '../../stdx/shell-words.js';
 
 /** Lines that are told of a process that has not said why it ended. */

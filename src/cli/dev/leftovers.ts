@@ -1,6 +1,6 @@
 import { existsSync, rmSync } from 'node:fs';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { LevelDisk } from '../../node/io/level/level-disk.js';
 import { nodePaths, type DevPaths } from './dev-dir.js';
 import { isAlive, readDevState, type DevNode } from './dev-state.js';

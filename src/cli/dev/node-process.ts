@@ -1,7 +1,7 @@
 import { spawn, type ChildProcess } from 'node:child_process';
 import { closeSync, existsSync, mkdirSync, openSync, rmSync, watch } from 'node:fs';
 import { basename, dirname } from 'node:path';
-import { KvError } from '../../node/core/errors.js';
+import { KvError } from '../../core/errors.js';
 import { nodePaths, type NodePaths } from './dev-dir.js';
 import { devHint } from './dev-hint.js';
 import type { DevNode, DevNodeState } from './dev-state.js';

@@ -1,5 +1,5 @@
 import { createServer } from 'node:net';
-import { KvError } from '../../node/core/errors.js';
+import { KvError } from '../../core/errors.js';
 
 /** The three ports of one node on loopback. */
 export interface NodePorts {

@@ -1,6 +1,6 @@
-import { KvError } from '../../node/core/errors.js';
-import { unknownNode } from '../../node/core/metadata/unknown-node.js';
-import type { StatusView } from '../../node/core/views/status-views.js';
+import { KvError } from '../../core/errors.js';
+import { unknownNode } from '../../core/metadata/unknown-node.js';
+import type { StatusView } from '../../core/views/status-views.js';
 import { shellQuote } from '../../stdx/shell-words.js';
 import { claim, type Claim } from './claim.js';
 import type { ControlRequest } from './control-socket.js';

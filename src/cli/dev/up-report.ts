@@ -1,4 +1,4 @@
-import type { ErrorCode } from '../../node/core/errors.js';
+import type { ErrorCode } from '../../core/errors.js';
 import type { DevState } from './dev-state.js';
 
 /** What the process behind `kv dev up` tells the one that started it. */

@@ -1,4 +1,4 @@
-import type { StatusView } from '../../node/core/views/status-views.js';
+import type { StatusView } from '../../core/views/status-views.js';
 import type { Look } from '../look.js';
 import { cleanText } from '../show-key.js';
 import { wrapText } from '../text-width.js';

@@ -1,7 +1,7 @@
-import type { AlertCode, AlertRow } from '../../node/core/alert-codes.js';
-import type { ErrorCode, ErrorRow } from '../../node/core/errors.js';
-import { nextCommands } from '../../node/core/next-commands.js';
+import type { AlertCode, AlertRow } from '../../core/alert-codes.js';
+import type { ErrorCode, ErrorRow } from '../../core/errors.js';
 import type { Look } from '../look.js';
+import { nextCommands } from '../next-commands.js';
 import { renderTable } from '../table.js';
 import { wrapText } from '../text-width.js';
 import { adviceLines, document } from './lines.js';

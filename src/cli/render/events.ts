@@ -1,4 +1,4 @@
-import type { EventView } from '../../node/core/views/event-views.js';
+import type { EventView } from '../../core/views/event-views.js';
 import { tableWidth, type Look } from '../look.js';
 import { cleanText } from '../show-key.js';
 import { padText, textWidth, wrapText } from '../text-width.js';

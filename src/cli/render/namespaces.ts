@@ -2,7 +2,7 @@ import type {
   NamespaceChanged,
   NamespacesView,
   NamespaceView,
-} from '../../node/core/views/namespace-views.js';
+} from '../../core/views/namespace-views.js';
 import { formatDuration } from '../../stdx/duration.js';
 import type { Look } from '../look.js';
 import { cleanText } from '../show-key.js';

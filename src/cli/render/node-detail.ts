@@ -3,7 +3,7 @@ import type {
   NodeReport,
   NodeView,
   OperationView,
-} from '../../node/core/views/node-views.js';
+} from '../../core/views/node-views.js';
 import { formatDuration } from '../../stdx/duration.js';
 import { formatAge, formatRate, formatShare, UNKNOWN } from '../../stdx/figures.js';
 import { formatSize } from '../../stdx/size.js';

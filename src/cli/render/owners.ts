@@ -1,10 +1,10 @@
-import { parseVersion } from '../../node/core/version/version.js';
-import { heldCopy, type OwnersView, type OwnerView } from '../../node/core/views/ring-views.js';
+import { parseVersion } from '../../core/version/version.js';
+import { heldCopy, type OwnersView, type OwnerView } from '../../core/views/ring-views.js';
 import { hex32, utf8DecodeStrict } from '../../stdx/bytes.js';
 import { formatDuration } from '../../stdx/duration.js';
 import { UNKNOWN } from '../../stdx/figures.js';
-import { formatSize } from '../../stdx/size.js';
 import { shellQuote } from '../../stdx/shell-words.js';
+import { formatSize } from '../../stdx/size.js';
 import { tableWidth, type Look } from '../look.js';
 import { cleanText, keyCommand, showKey } from '../show-key.js';
 import { renderTable, type Column } from '../table.js';

@@ -1,8 +1,8 @@
-import type { PlanReport } from '../../node/core/views/plan-views.js';
-import type { StatusView } from '../../node/core/views/status-views.js';
+import { jobOf } from '../../core/topology/plan-job.js';
+import type { PlanReport } from '../../core/views/plan-views.js';
+import type { StatusView } from '../../core/views/status-views.js';
 import type { Look } from '../look.js';
 import { wrapText } from '../text-width.js';
-import { jobOf } from '../../node/core/topology/plan-job.js';
 import { flow } from './lines.js';
 import { planParts, waitingText } from './plan-words.js';
 

@@ -1,15 +1,15 @@
-import type { PlanView, TopologyView } from '../../node/core/views/topology-views.js';
-import type { RepairJobView } from '../../node/core/views/repair-views.js';
-import { percent } from '../../node/core/views/plan-words.js';
+import { jobOf } from '../../core/topology/plan-job.js';
+import { percent } from '../../core/views/plan-words.js';
+import type { RepairJobView } from '../../core/views/repair-views.js';
+import type { PlanView, TopologyView } from '../../core/views/topology-views.js';
 import { UNKNOWN } from '../../stdx/figures.js';
 import { silentText, type KnownRepairs } from '../known-repairs.js';
 import type { Look } from '../look.js';
-import { jobOf } from '../../node/core/topology/plan-job.js';
 import { cleanText } from '../show-key.js';
 import { renderTable, type Column } from '../table.js';
 import { document } from './lines.js';
-import { progressOf } from './plan.js';
 import { changesText } from './plan-words.js';
+import { progressOf } from './plan.js';
 
 /** One row of the list of what runs. */
 export interface JobRow {

@@ -1,14 +1,14 @@
-import type { PlanNodeView, PlanView, TopologyView } from '../../node/core/views/topology-views.js';
-import { pausedText, percent, planWaits as waitsOf } from '../../node/core/views/plan-words.js';
+import { jobOf } from '../../core/topology/plan-job.js';
+import { pausedText, percent, planWaits as waitsOf } from '../../core/views/plan-words.js';
+import type { PlanNodeView, PlanView, TopologyView } from '../../core/views/topology-views.js';
 import { formatSize } from '../../stdx/size.js';
 import type { Look } from '../look.js';
-import { jobOf } from '../../node/core/topology/plan-job.js';
 import { cleanText } from '../show-key.js';
 import { renderTable } from '../table.js';
 import { clipText } from '../text-width.js';
 import { document } from './lines.js';
-import { nodeColumns, planHead, progressOf } from './plan.js';
 import { changesText } from './plan-words.js';
+import { nodeColumns, planHead, progressOf } from './plan.js';
 
 type Running = TopologyView & { readonly plan: PlanView };
 

@@ -1,6 +1,6 @@
-import type { PlanReport } from '../../node/core/views/plan-views.js';
-import * as words from '../../node/core/views/plan-words.js';
-import type { PlannedChangeView, PlanView } from '../../node/core/views/topology-views.js';
+import type { PlanReport } from '../../core/views/plan-views.js';
+import * as words from '../../core/views/plan-words.js';
+import type { PlannedChangeView, PlanView } from '../../core/views/topology-views.js';
 import { cleanText } from '../show-key.js';
 import { wrapText } from '../text-width.js';
 import { document } from './lines.js';

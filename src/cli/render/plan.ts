@@ -1,6 +1,8 @@
-import { blockersOf } from '../../node/core/topology/plan-blockers.js';
-import { planProgress } from '../../node/core/topology/plan-progress.js';
-import { shownStateOf, type ShownState } from '../../node/core/views/node-views.js';
+import { blockersOf } from '../../core/topology/plan-blockers.js';
+import { jobOf } from '../../core/topology/plan-job.js';
+import { planProgress } from '../../core/topology/plan-progress.js';
+import { shownStateOf, type ShownState } from '../../core/views/node-views.js';
+import { copiedText, pausedText, percent } from '../../core/views/plan-words.js';
 import type {
   PlanCheck,
   PlanChecks,
@@ -8,13 +10,11 @@ import type {
   PlanPreview,
   PlanView,
   TopologyView,
-} from '../../node/core/views/topology-views.js';
-import { copiedText, pausedText, percent } from '../../node/core/views/plan-words.js';
+} from '../../core/views/topology-views.js';
 import { formatDuration } from '../../stdx/duration.js';
 import { formatShare, UNKNOWN } from '../../stdx/figures.js';
 import { formatSize } from '../../stdx/size.js';
 import type { Look } from '../look.js';
-import { jobOf } from '../../node/core/topology/plan-job.js';
 import { cleanText } from '../show-key.js';
 import { renderTable, type Column } from '../table.js';
 import { wrapText } from '../text-width.js';

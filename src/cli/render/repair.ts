@@ -1,11 +1,11 @@
-import type { RepairJobView, RepairPlanView } from '../../node/core/views/repair-views.js';
+import type { RepairJobView, RepairPlanView } from '../../core/views/repair-views.js';
 import {
   repairProblem,
   repairRestarts,
   repairSlowness,
   repairState,
   repairStep,
-} from '../../node/core/views/repair-words.js';
+} from '../../core/views/repair-words.js';
 import { formatDuration } from '../../stdx/duration.js';
 import { UNKNOWN } from '../../stdx/figures.js';
 import { formatSize } from '../../stdx/size.js';

@@ -1,9 +1,9 @@
 import { formatDuration } from '../../stdx/duration.js';
 import { formatShare, UNKNOWN } from '../../stdx/figures.js';
+import { shellQuote } from '../../stdx/shell-words.js';
 import { formatSize } from '../../stdx/size.js';
 import type { Look } from '../look.js';
 import type { DiffView, Movement, Moves } from '../ring/diff-view.js';
-import { shellQuote } from '../../stdx/shell-words.js';
 import { cleanText } from '../show-key.js';
 import { renderTable, type Column } from '../table.js';
 import { adviceLines, document, flow } from './lines.js';

@@ -1,6 +1,6 @@
-import { DEFAULT_NAMESPACE } from '../../node/core/metadata/namespaces.js';
-import type { Copies, PendingFrame, RingFrame } from '../ring/ring-frame.js';
+import { DEFAULT_NAMESPACE } from '../../core/metadata/namespaces.js';
 import type { Look } from '../look.js';
+import type { Copies, PendingFrame, RingFrame } from '../ring/ring-frame.js';
 import { cleanText } from '../show-key.js';
 import { adviceLines, flow } from './lines.js';
 import { changesText, waitingText } from './plan-words.js';

@@ -2,10 +2,10 @@ import type { Look } from '../look.js';
 import type { SimulateView } from '../ring/simulate-view.js';
 import { cleanText } from '../show-key.js';
 import { document, flow } from './lines.js';
+import { countOf } from './repair.js';
 import { balanceTables } from './ring-balance.js';
 import { movesLines } from './ring-diff.js';
 import { copiesChange, frameLines } from './ring-frame.js';
-import { countOf } from './repair.js';
 
 /** What would become of the ring: who would be there, what would move, and how even it would be. */
 export function renderSimulation(view: SimulateView, look: Look): string {

@@ -3,7 +3,7 @@ import type {
   RangeView,
   RingNodeView,
   RingView,
-} from '../../node/core/views/ring-views.js';
+} from '../../core/views/ring-views.js';
 import { formatShare } from '../../stdx/figures.js';
 import { tableWidth, type Look } from '../look.js';
 import type { RangeRow } from '../ring/ranges-view.js';

@@ -1,8 +1,8 @@
-import { hintsByTarget, type TargetHints } from '../../node/core/hints/hints-view.js';
-import { isLate, oldestRepair } from '../../node/core/repair/oldest-repair.js';
-import type { NodeView, OperationView } from '../../node/core/views/node-views.js';
-import { refusedWritesText } from '../../node/core/views/refused-writes.js';
-import type { StatusView } from '../../node/core/views/status-views.js';
+import { isLate, oldestRepair } from '../../core/repair/oldest-repair.js';
+import { hintsByTarget, type TargetHints } from '../../core/views/hints-view.js';
+import type { NodeView, OperationView } from '../../core/views/node-views.js';
+import { refusedWritesText } from '../../core/views/refused-writes.js';
+import type { StatusView } from '../../core/views/status-views.js';
 import { formatDuration } from '../../stdx/duration.js';
 import { formatRate, formatShare, UNKNOWN } from '../../stdx/figures.js';
 import { formatSize } from '../../stdx/size.js';

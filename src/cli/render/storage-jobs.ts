@@ -1,4 +1,4 @@
-import type { StorageJobView } from '../../node/core/views/storage-views.js';
+import type { StorageJobView } from '../../core/views/storage-views.js';
 import { hex32 } from '../../stdx/bytes.js';
 import { formatDuration } from '../../stdx/duration.js';
 import { formatShare, UNKNOWN } from '../../stdx/figures.js';

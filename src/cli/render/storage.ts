@@ -1,8 +1,8 @@
-import type { ScrubView, ShardView, StorageView } from '../../node/core/views/storage-views.js';
-import { rottenText, unreadableText } from '../../node/core/views/damage-text.js';
-import { migrationText, rebuiltText, stuckText } from '../../node/core/views/log-text.js';
-import type { LogFigures } from '../../node/core/views/log-views.js';
-import { lostForGoodText, recoveryText } from '../../node/core/repair/recovery-text.js';
+import { lostForGoodText, recoveryText } from '../../core/repair/recovery-text.js';
+import { corruptionText, unreadableText } from '../../core/views/damage-text.js';
+import { migrationText, rebuiltText, stuckText } from '../../core/views/log-text.js';
+import type { LogFigures } from '../../core/views/log-views.js';
+import type { ScrubView, ShardView, StorageView } from '../../core/views/storage-views.js';
 import { formatDuration } from '../../stdx/duration.js';
 import { formatCount, formatShare, UNKNOWN } from '../../stdx/figures.js';
 import { formatSize } from '../../stdx/size.js';
@@ -170,7 +170,7 @@ function troubleLines(
   if (forGood !== '') lines.push(['bad', `${node} ${cleanText(forGood)}`]);
   if (scrub.unreadable > 0) lines.push(['bad', `${node} ${unreadableText(scrub.unreadable, log)}`]);
   if (rotten.rotten > 0)
-    lines.push([rotten.unhealed > 0 ? 'bad' : 'warn', `${node} ${rottenText(rotten)}`]);
+    lines.push([rotten.unhealed > 0 ? 'bad' : 'warn', `${node} ${corruptionText(rotten)}`]);
   if (log !== undefined) lines.push(...logTrouble(node, log));
   if (!gridComplete)
     lines.push([

@@ -1,7 +1,7 @@
-import { jobOf } from '../../node/core/topology/plan-job.js';
-import type { PlanStream } from '../../node/core/views/plan-views.js';
-import { changesText, planWaits } from '../../node/core/views/plan-words.js';
-import type { StatusView } from '../../node/core/views/status-views.js';
+import { jobOf } from '../../core/topology/plan-job.js';
+import type { PlanStream } from '../../core/views/plan-views.js';
+import { changesText, planWaits } from '../../core/views/plan-words.js';
+import type { StatusView } from '../../core/views/status-views.js';
 import { formatDuration } from '../../stdx/duration.js';
 import { UNKNOWN } from '../../stdx/figures.js';
 import { formatSize } from '../../stdx/size.js';

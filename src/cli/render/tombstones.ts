@@ -2,7 +2,7 @@ import type {
   HeldRange,
   NamespaceTombstones,
   TombstonesView,
-} from '../../node/core/views/storage-views.js';
+} from '../../core/views/storage-views.js';
 import { hex32 } from '../../stdx/bytes.js';
 import { formatDuration } from '../../stdx/duration.js';
 import { formatCount, UNKNOWN } from '../../stdx/figures.js';

@@ -1,5 +1,5 @@
 import type { WriteResult } from '../../client/client.js';
-import { formatVersion } from '../../node/core/version/version.js';
+import { formatVersion } from '../../core/version/version.js';
 import { formatDuration } from '../../stdx/duration.js';
 import type { Look } from '../look.js';
 import { showKey } from '../show-key.js';

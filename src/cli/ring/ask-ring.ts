@@ -1,7 +1,7 @@
 import type { KvClient } from '../../client/client.js';
-import type { AdminCalls } from '../../client/transport.js';
-import { KvError } from '../../node/core/errors.js';
-import type { RingView } from '../../node/core/views/ring-views.js';
+import type { AdminCalls } from '../../core/admin-calls.js';
+import { KvError } from '../../core/errors.js';
+import type { RingView } from '../../core/views/ring-views.js';
 import type { RingAnswers } from './ring-picture.js';
 
 /** How often answers are asked for until all are of one epoch. */

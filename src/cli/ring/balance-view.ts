@@ -1,10 +1,10 @@
-import type { NodeId } from '../../node/core/metadata/cluster-metadata.js';
-import { ringMembers } from '../../node/core/metadata/replication.js';
-import { nodeShares } from '../../node/core/ring/node-shares.js';
-import type { OwnerPiece } from '../../node/core/ring/owner-pieces.js';
-import { imbalanceOf } from '../../node/core/ring/ownership.js';
-import type { LayoutMember, RingLayout } from '../../node/core/ring/ring-layout.js';
-import type { ShownState } from '../../node/core/views/node-views.js';
+import type { NodeId } from '../../core/metadata/cluster-metadata.js';
+import { ringMembers } from '../../core/metadata/replication.js';
+import { nodeShares } from '../../core/ring/node-shares.js';
+import type { OwnerPiece } from '../../core/ring/owner-pieces.js';
+import { imbalanceOf } from '../../core/ring/ownership.js';
+import type { LayoutMember, RingLayout } from '../../core/ring/ring-layout.js';
+import type { ShownState } from '../../core/views/node-views.js';
 import { compareNames } from '../../stdx/compare-names.js';
 import { becomingOf, type Becoming } from './becoming.js';
 import { namespaceRing, type RingFrame } from './ring-frame.js';

@@ -1,4 +1,4 @@
-import type { PlannedChangeView } from '../../node/core/views/topology-views.js';
+import type { PlannedChangeView } from '../../core/views/topology-views.js';
 
 /** What a node is to become: it takes ranges on, or gives all of them up. */
 export type Becoming = 'joining' | 'leaving';

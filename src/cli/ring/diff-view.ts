@@ -1,9 +1,9 @@
-import type { NodeId } from '../../node/core/metadata/cluster-metadata.js';
-import { DEFAULT_NAMESPACE } from '../../node/core/metadata/namespaces.js';
-import { bytesOfRing } from '../../node/core/ring/bytes-of-ring.js';
-import { nodeShares } from '../../node/core/ring/node-shares.js';
-import { copiesMade, ownerMovements } from '../../node/core/ring/owner-movements.js';
-import { changesOwners, type OwnerPiece } from '../../node/core/ring/owner-pieces.js';
+import type { NodeId } from '../../core/metadata/cluster-metadata.js';
+import { DEFAULT_NAMESPACE } from '../../core/metadata/namespaces.js';
+import { bytesOfRing } from '../../core/ring/bytes-of-ring.js';
+import { nodeShares } from '../../core/ring/node-shares.js';
+import { copiesMade, ownerMovements } from '../../core/ring/owner-movements.js';
+import { changesOwners, type OwnerPiece } from '../../core/ring/owner-pieces.js';
 import { namespaceRing, type RingFrame } from './ring-frame.js';
 import type { RingPicture } from './ring-picture.js';
 

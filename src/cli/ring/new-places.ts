@@ -1,8 +1,8 @@
-import { KvError } from '../../node/core/errors.js';
-import type { NodeId } from '../../node/core/metadata/cluster-metadata.js';
-import { ringMembers } from '../../node/core/metadata/replication.js';
-import type { RingLayout } from '../../node/core/ring/ring-layout.js';
-import type { Place } from '../../node/core/ring/topology.js';
+import { KvError } from '../../core/errors.js';
+import type { NodeId } from '../../core/metadata/cluster-metadata.js';
+import { ringMembers } from '../../core/metadata/replication.js';
+import type { RingLayout } from '../../core/ring/ring-layout.js';
+import type { Place } from '../../core/ring/topology.js';
 
 /** Where nodes that nobody has started yet are to stand. */
 export interface PlacesWanted {

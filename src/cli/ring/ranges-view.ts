@@ -1,11 +1,11 @@
-import type { NodeId } from '../../node/core/metadata/cluster-metadata.js';
-import { unknownNode } from '../../node/core/metadata/unknown-node.js';
+import type { NodeId } from '../../core/metadata/cluster-metadata.js';
+import { unknownNode } from '../../core/metadata/unknown-node.js';
 import {
   changesOwners,
   gainersOf,
   losersOf,
   type OwnerPiece,
-} from '../../node/core/ring/owner-pieces.js';
+} from '../../core/ring/owner-pieces.js';
 import { namespaceRing, type RingFrame } from './ring-frame.js';
 import type { RingPicture } from './ring-picture.js';
 

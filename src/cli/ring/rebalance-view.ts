@@ -1,6 +1,6 @@
-import { imbalanceWithinRacks, ownershipOf } from '../../node/core/ring/ownership.js';
-import { rebalanceMoves } from '../../node/core/ring/rebalance.js';
-import { ringOf } from '../../node/core/ring/ring-layout.js';
+import { imbalanceWithinRacks, ownershipOf } from '../../core/ring/ownership.js';
+import { rebalanceMoves } from '../../core/ring/rebalance.js';
+import { ringOf } from '../../core/ring/ring-layout.js';
 import { nameIn } from './ring-frame.js';
 import type { RingPicture } from './ring-picture.js';
 

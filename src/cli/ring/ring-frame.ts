@@ -1,15 +1,15 @@
-import type { NodeId } from '../../node/core/metadata/cluster-metadata.js';
-import { namespaceNamed } from '../../node/core/metadata/namespaces.js';
-import { effectiveReplication } from '../../node/core/metadata/replication.js';
-import { ownerPieces, type OwnerPiece } from '../../node/core/ring/owner-pieces.js';
+import type { NodeId } from '../../core/metadata/cluster-metadata.js';
+import { namespaceNamed } from '../../core/metadata/namespaces.js';
+import { effectiveReplication } from '../../core/metadata/replication.js';
+import { ownerPieces, type OwnerPiece } from '../../core/ring/owner-pieces.js';
 import {
   type LayoutNamespace,
   placedRing,
   ringOf,
   type RingLayout,
-} from '../../node/core/ring/ring-layout.js';
-import { jobOf } from '../../node/core/topology/plan-job.js';
-import type { PlannedChangeView, PlanView } from '../../node/core/views/topology-views.js';
+} from '../../core/ring/ring-layout.js';
+import { jobOf } from '../../core/topology/plan-job.js';
+import type { PlannedChangeView, PlanView } from '../../core/views/topology-views.js';
 import type { RingPicture } from './ring-picture.js';
 
 /** Copies of each key in each data centre. */

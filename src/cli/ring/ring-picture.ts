@@ -1,12 +1,12 @@
-import type { NodeId } from '../../node/core/metadata/cluster-metadata.js';
-import type { LayoutMember, RingLayout } from '../../node/core/ring/ring-layout.js';
-import { stateAfter } from '../../node/core/topology/planned-state.js';
-import type { PlannedChange } from '../../node/core/topology/topology-plan.js';
-import type { DescribedNode, DescribeView } from '../../node/core/views/describe-views.js';
-import type { NamespacesView } from '../../node/core/views/namespace-views.js';
-import type { ShownState } from '../../node/core/views/node-views.js';
-import type { StatusView } from '../../node/core/views/status-views.js';
-import type { PlannedChangeView, PlanView } from '../../node/core/views/topology-views.js';
+import type { NodeId } from '../../core/metadata/cluster-metadata.js';
+import type { LayoutMember, RingLayout } from '../../core/ring/ring-layout.js';
+import { stateAfter } from '../../core/topology/planned-state.js';
+import type { PlannedChange } from '../../core/topology/topology-plan.js';
+import type { DescribedNode, DescribeView } from '../../core/views/describe-views.js';
+import type { NamespacesView } from '../../core/views/namespace-views.js';
+import type { ShownState } from '../../core/views/node-views.js';
+import type { StatusView } from '../../core/views/status-views.js';
+import type { PlannedChangeView, PlanView } from '../../core/views/topology-views.js';
 import type { Warning } from '../envelope.js';
 
 /** What one node answered, at one epoch. */

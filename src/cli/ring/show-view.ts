@@ -1,5 +1,5 @@
-import type { RingView } from '../../node/core/views/ring-views.js';
-import { nodeShares } from '../../node/core/ring/node-shares.js';
+import { nodeShares } from '../../core/ring/node-shares.js';
+import type { RingView } from '../../core/views/ring-views.js';
 import { becomingOf, type Becoming } from './becoming.js';
 import { rangesView, type RangeRow } from './ranges-view.js';
 import { namespaceRing, type PendingFrame } from './ring-frame.js';

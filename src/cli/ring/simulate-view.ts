@@ -1,9 +1,9 @@
-import { KvError } from '../../node/core/errors.js';
-import { namespaceNamed } from '../../node/core/metadata/namespaces.js';
-import { effectiveReplication, ringMembers } from '../../node/core/metadata/replication.js';
-import { ownerPieces } from '../../node/core/ring/owner-pieces.js';
-import { placedRing, ringOf, type RingLayout } from '../../node/core/ring/ring-layout.js';
-import { layoutAfter } from '../../node/core/ring/what-if.js';
+import { KvError } from '../../core/errors.js';
+import { namespaceNamed } from '../../core/metadata/namespaces.js';
+import { effectiveReplication, ringMembers } from '../../core/metadata/replication.js';
+import { ownerPieces } from '../../core/ring/owner-pieces.js';
+import { placedRing, ringOf, type RingLayout } from '../../core/ring/ring-layout.js';
+import { layoutAfter } from '../../core/ring/what-if.js';
 import { Prng } from '../../stdx/prng.js';
 import { balanceOf, type Balance } from './balance-view.js';
 import { bytesIn, movesOf, type Moves } from './diff-view.js';

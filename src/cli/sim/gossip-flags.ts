@@ -1,5 +1,5 @@
 import { Flags } from '@oclif/core';
-import { KvError } from '../../node/core/errors.js';
+import { KvError } from '../../core/errors.js';
 import type { GossipEngine, GossipPlan } from './measure-gossip.js';
 import { seedRange } from './sim-flags.js';
 import { wholeWithin, within } from './within.js';

@@ -1,4 +1,4 @@
-import { GOSSIP_LIMITS } from '../../node/core/membership/gossip-limits.js';
+import { GOSSIP_LIMITS } from '../../core/gossip-limits.js';
 import { formatDuration } from '../../stdx/duration.js';
 import type { GossipReport, GossipRow } from './measure-gossip.js';
 

@@ -1,4 +1,4 @@
-import { GOSSIP_LIMITS } from '../../node/core/membership/gossip-limits.js';
+import { GOSSIP_LIMITS } from '../../core/gossip-limits.js';
 import { eachTurn } from '../../node/io/turn.js';
 import { FullExchange } from '../../sim/gossip/full-exchange.js';
 import {
@@ -11,8 +11,8 @@ import { ModelRun } from '../../sim/gossip/model/model-run.js';
 import { roundsToReachAll } from '../../sim/gossip/spread.js';
 import { WholeRun } from '../../sim/gossip/whole/whole-run.js';
 import { Scheduler } from '../../sim/scheduler.js';
-import type { Tell } from './tell.js';
 import { medianOf } from '../../stdx/median.js';
+import type { Tell } from './tell.js';
 
 export type GossipEngine = 'whole' | 'model';
 

@@ -1,6 +1,6 @@
-import { formatCount, formatRate } from '../../stdx/figures.js';
-import { formatDuration } from '../../stdx/duration.js';
 import type { StoryLine } from '../../sim/run/story.js';
+import { formatDuration } from '../../stdx/duration.js';
+import { formatCount, formatRate } from '../../stdx/figures.js';
 import type { Look } from '../look.js';
 import { document, flow } from '../render/lines.js';
 import { cleanText } from '../show-key.js';

@@ -1,13 +1,13 @@
-import { GOSSIP_LIMITS } from '../../node/core/membership/gossip-limits.js';
+import { GOSSIP_LIMITS } from '../../core/gossip-limits.js';
 import { formatDuration } from '../../stdx/duration.js';
 import { formatCount } from '../../stdx/figures.js';
+import { medianOf } from '../../stdx/median.js';
 import { formatSize } from '../../stdx/size.js';
 import type { Look } from '../look.js';
 import { document, flow } from '../render/lines.js';
 import { renderTable, type Column } from '../table.js';
 import { gossipGoals } from './gossip-goals.js';
 import type { GossipReport, GossipRow } from './measure-gossip.js';
-import { medianOf } from '../../stdx/median.js';
 
 const COLUMNS: readonly Column<GossipRow>[] = [
   { title: 'LOSS', align: 'right', cell: ({ lossPercent }) => percent(lossPercent) },

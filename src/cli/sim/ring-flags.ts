@@ -1,5 +1,5 @@
 import { Flags } from '@oclif/core';
-import { LIMITS } from '../../node/core/limits.js';
+import { LIMITS } from '../../core/limits.js';
 import type { RingPlan } from './measure-ring.js';
 import { seedRange } from './sim-flags.js';
 import { wholeWithin } from './within.js';

@@ -1,6 +1,6 @@
-import { minimize } from '../../sim/faults/shrink-schedule.js';
 import { formatScenario } from '../../sim/faults/format-scenario.js';
 import type { Scenario } from '../../sim/faults/scenario.js';
+import { minimize } from '../../sim/faults/shrink-schedule.js';
 import type { SimReport } from '../../sim/run/report.js';
 import type { SimOptions } from '../../sim/run/sim-options.js';
 import { storyOf, type StoryLine } from '../../sim/run/story.js';

@@ -1,7 +1,11 @@
 import { readFile } from 'node:fs/promises';
 import { availableParallelism } from 'node:os';
 import { Flags } from '@oclif/core';
-import { KvError } from '../../node/core/errors.js';
+import { KvError } from '../../core/errors.js';
+import { parsePath } from '../../node/io/config/paths.js';
+import { endOf, machinesOf } from '../../sim/faults/fault-parts.js';
+import { formatFault } from '../../sim/faults/format-scenario.js';
+import type { Intensity } from '../../sim/faults/random-schedule.js';
 import { parseScenario } from '../../sim/faults/scenario-file.js';
 import {
   durationOf,
@@ -9,12 +13,8 @@ import {
   SCENARIO_LIMITS,
   type Scenario,
 } from '../../sim/faults/scenario.js';
-import { endOf, machinesOf } from '../../sim/faults/fault-parts.js';
-import { formatFault } from '../../sim/faults/format-scenario.js';
-import { parsePath } from '../../node/io/config/paths.js';
 import { decodeText } from '../../stdx/decode-text.js';
 import { nearest } from '../../stdx/nearest.js';
-import type { Intensity } from '../../sim/faults/random-schedule.js';
 import { wholeWithin, within } from './within.js';
 
 /** Seeds from the first to the last, both run. */

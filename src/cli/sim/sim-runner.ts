@@ -1,6 +1,6 @@
 import type { SimReport } from '../../sim/run/report.js';
-import { simulate } from '../../sim/run/simulate.js';
 import type { SimHost, SimOptions } from '../../sim/run/sim-options.js';
+import { simulate } from '../../sim/run/simulate.js';
 
 /** Called now and then with the virtual time of a run that has passed, of all that will. */
 export type TellPassed = NonNullable<SimHost['tell']>;

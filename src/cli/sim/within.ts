@@ -1,4 +1,4 @@
-import { KvError } from '../../node/core/errors.js';
+import { KvError } from '../../core/errors.js';
 
 /** The number that a flag says, if it is in range. @throws KvError KV_USAGE naming what was given */
 export function within(

@@ -1,5 +1,5 @@
-import { KvError } from '../../node/core/errors.js';
-import { LIMITS } from '../../node/core/limits.js';
+import { KvError } from '../../core/errors.js';
+import { LIMITS } from '../../core/limits.js';
 import { arrayOf, check, checkOptions, type Check, type OptionChecks } from '../arguments.js';
 import { KvClient, type ClientOptions } from '../client.js';
 import { mergeErrors } from '../merge-errors.js';

@@ -1,18 +1,21 @@
 import type { MethodDefinition } from '@grpc/grpc-js';
-import { AdminService } from '../../generated/kv/v1/admin.js';
-import type { ForwardResponse, TickResponse } from '../../generated/kv/v1/admin.js';
-import { KvError } from '../../node/core/errors.js';
-import { LIMITS } from '../../node/core/limits.js';
-import type { WatchTick } from '../../node/core/views/event-views.js';
-import type { Clock } from '../../node/env/clock.js';
+import { KvError } from '../../core/errors.js';
+import { LIMITS } from '../../core/limits.js';
+import type { WatchTick } from '../../core/views/event-views.js';
+import type { Clock } from '../../env/clock.js';
+import { pause } from '../../env/pause.js';
+import {
+  AdminService,
+  type ForwardResponse,
+  type TickResponse,
+} from '../../generated/kv/v1/admin.js';
+import { addressOf, type Connection, type Target } from '../../rpc/connection.js';
+import type { AdminCaller } from '../../rpc/grpc-admin-calls.js';
+import { BadFrame } from '../../rpc/wire/bad-frame.js';
+import { errorFromMessage } from '../../rpc/wire/error-message.js';
+import { tickFromMessage } from '../../rpc/wire/gossip-message.js';
+import { required } from '../../rpc/wire/required.js';
 import { NotForwarded } from '../not-forwarded.js';
-import { addressOf, type Connection, type Target } from './connection.js';
-import type { AdminCaller } from './grpc-admin-calls.js';
-import { pause } from '../../node/env/pause.js';
-import { BadFrame } from './wire/bad-frame.js';
-import { errorFromMessage } from './wire/error-message.js';
-import { tickFromMessage } from './wire/gossip-message.js';
-import { required } from './wire/required.js';
 
 /** The shortest time between two ticks, as for a watch. */
 const LEAST_INTERVAL_MS = 100;

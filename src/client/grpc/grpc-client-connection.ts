@@ -1,12 +1,12 @@
-import type { KvError } from '../../node/core/errors.js';
-import type { ClientRequest, ClientResult } from '../../node/core/operations.js';
-import type { AdminCalls, AdmitsCluster, ClientConnection, Endpoint } from '../transport.js';
-import { Connection } from './connection.js';
+import type { AdminCalls } from '../../core/admin-calls.js';
+import type { KvError } from '../../core/errors.js';
+import type { ClientRequest, ClientResult } from '../../core/operations.js';
+import { Connection } from '../../rpc/connection.js';
+import { directCaller, GrpcAdminCalls } from '../../rpc/grpc-admin-calls.js';
+import type { AdmitsCluster, ClientConnection, Endpoint } from '../transport.js';
 import { ForwardingCaller } from './forwarding-caller.js';
-import { GrpcAdminCalls } from './grpc-admin-calls.js';
 import { SessionStream } from './session-stream.js';
 import type { SystemEnv } from './system-env.js';
-import { watchTicks } from './watch-ticks.js';
 
 /** One node over gRPC: operations over a session, questions as unary calls, on one connection. */
 export class GrpcClientConnection extends GrpcAdminCalls implements ClientConnection {
@@ -25,12 +25,7 @@ export class GrpcClientConnection extends GrpcAdminCalls implements ClientConnec
     }: { readonly dialMs?: number | undefined; readonly admits?: AdmitsCluster | undefined },
   ) {
     const connection = new Connection(endpoint, env.clock, { dialMs });
-    super({
-      target: endpoint,
-      unary: (method, request, timeoutMs) => connection.unary(method, request, timeoutMs),
-      order: (method, request, timeoutMs) => connection.order(method, request, timeoutMs),
-      watch: (intervalMs, signal) => watchTicks(connection, intervalMs, signal),
-    });
+    super(directCaller(connection));
     this.endpoint = endpoint;
     this.#env = env;
     this.#connection = connection;

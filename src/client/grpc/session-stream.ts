@@ -1,22 +1,20 @@
+import { KvError } from '../../core/errors.js';
+import { LIMITS } from '../../core/limits.js';
+import type { ClientRequest, ClientResult } from '../../core/operations.js';
+import type { Clock } from '../../env/clock.js';
 import { KvService } from '../../generated/kv/v1/kv.js';
-import { KvError } from '../../node/core/errors.js';
-import { LIMITS } from '../../node/core/limits.js';
-import type { ClientRequest, ClientResult } from '../../node/core/operations.js';
-import type { Clock } from '../../node/env/clock.js';
+import { CLUSTER_HEADER } from '../../rpc/channel-options.js';
+import type { Connection } from '../../rpc/connection.js';
+import { FrameSender } from '../../rpc/frame-sender.js';
+import { PendingTable, type Awaited } from '../../rpc/pending-table.js';
+import { StreamLink, type StreamOwner, type StreamState } from '../../rpc/stream-link.js';
+import { ChunkAssembly } from '../../rpc/wire/chunk.js';
+import { clientOpBytes, SESSION_CHUNK_FIELD, writeClientOp } from '../../rpc/wire/client-frame.js';
+import type { ProtoWriter } from '../../rpc/wire/proto-writer.js';
+import { decodeServerFrame, type OpResult } from '../../rpc/wire/server-frame.js';
 import { QueueFull } from '../queue-full.js';
 import type { AdmitsCluster } from '../transport.js';
-import type { Connection } from './connection.js';
-import { FrameSender } from './frame-sender.js';
 import type { SystemEnv } from './system-env.js';
-import { PendingTable } from './pending-table.js';
-import type { Awaited } from './pending-table.js';
-import { StreamLink } from './stream-link.js';
-import type { StreamOwner, StreamState } from './stream-link.js';
-import { ChunkAssembly } from './wire/chunk.js';
-import { clientOpBytes, SESSION_CHUNK_FIELD, writeClientOp } from './wire/client-frame.js';
-import type { ProtoWriter } from './wire/proto-writer.js';
-import { decodeServerFrame } from './wire/server-frame.js';
-import type { OpResult } from './wire/server-frame.js';
 
 /** A line that carries so many bytes in a ms takes half of the time that a node may be silent for the longest message. */
 const FAST = (2 * LIMITS.streamMessageBytes) / LIMITS.requestMs;
@@ -82,9 +80,6 @@ class Operation implements Awaited {
     this.done(sent ? unanswered(this.request, error.message) : error);
   }
 }
-
-/** The node says in its headers which cluster it belongs to, before it is sent an operation; one of the first release does not. */
-export const CLUSTER_HEADER = 'kv-cluster-id';
 
 /** The session with one node: operations of a turn travel together, answers come by id. */
 export class SessionStream {

@@ -1,5 +1,5 @@
-import type { Clock } from '../../node/env/clock.js';
-import type { Random } from '../../node/env/random.js';
+import type { Clock } from '../../env/clock.js';
+import type { Random } from '../../env/random.js';
 
 /** Time, and chance for the jitter of reconnects, as a client outside a node has them. */
 export interface SystemEnv {

@@ -1,4 +1,4 @@
-import type { KvError } from '../../node/core/errors.js';
+import type { KvError } from '../../core/errors.js';
 import { unreachable } from '../../stdx/unreachable.js';
 
 /** How an operation waits: the first `atOnce` times not at all, then for delays that grow to `mostMs`. */

@@ -1,5 +1,4 @@
-import type { Connections } from '../connections.js';
-import { addressOf } from '../connections.js';
+import { addressOf, type Connections } from '../connections.js';
 import type { RoutedNode, TokenMap } from '../token-map.js';
 import type { ClientConnection, Endpoint } from '../transport.js';
 

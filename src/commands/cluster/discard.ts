@@ -3,8 +3,8 @@ import { confirmYes } from '../../cli/confirm.js';
 import { changesText, discardedText } from '../../cli/render/plan-words.js';
 import { TopologyCommand, topologyResult } from '../../cli/topology-command.js';
 import { NO_INPUT_FLAG, YES_FLAG } from '../../cli/topology-flags.js';
-import { KvError } from '../../node/core/errors.js';
-import type { PlannedChangeView, TopologyView } from '../../node/core/views/topology-views.js';
+import { KvError } from '../../core/errors.js';
+import type { PlannedChangeView, TopologyView } from '../../core/views/topology-views.js';
 
 /** Takes back what is staged. */
 export default class ClusterDiscard extends TopologyCommand {

@@ -2,9 +2,9 @@ import { ClientCommand } from '../../cli/client-command.js';
 import { renderPlan } from '../../cli/render/plan.js';
 import { topologyResult } from '../../cli/topology-command.js';
 import { CHECKS_FLAG } from '../../cli/topology-flags.js';
-import { blockersOf } from '../../node/core/topology/plan-blockers.js';
-import { planCommands, stagedCommands } from '../../node/core/views/plan-words.js';
-import type { PlanChecks, TopologyView } from '../../node/core/views/topology-views.js';
+import { blockersOf } from '../../core/topology/plan-blockers.js';
+import { planCommands, stagedCommands } from '../../core/views/plan-words.js';
+import type { PlanChecks, TopologyView } from '../../core/views/topology-views.js';
 
 /** What is to change of the ring, or changes. */
 export default class ClusterPlan extends ClientCommand {

@@ -2,10 +2,10 @@ import { Flags } from '@oclif/core';
 import { confirmByName } from '../../cli/confirm.js';
 import type { Look } from '../../cli/look.js';
 import { adviceLines, document } from '../../cli/render/lines.js';
+import { cleanText } from '../../cli/show-key.js';
 import { TopologyCommand } from '../../cli/topology-command.js';
 import { NO_INPUT_FLAG } from '../../cli/topology-flags.js';
-import { cleanText } from '../../cli/show-key.js';
-import type { StatusView } from '../../node/core/views/status-views.js';
+import type { StatusView } from '../../core/views/status-views.js';
 
 /** Gives the cluster other voters when a majority of them is lost for good. */
 export default class ClusterRecover extends TopologyCommand {

@@ -2,8 +2,8 @@ import { Flags } from '@oclif/core';
 import { missingExit } from '../../cli/each-node.js';
 import { adviceLines } from '../../cli/render/lines.js';
 import { renderJobs } from '../../cli/render/storage-jobs.js';
-import { failedExit } from '../../cli/storage-verdict.js';
 import { NODE_FLAG, RANGE_FLAG, StorageCommand } from '../../cli/storage-command.js';
+import { failedExit } from '../../cli/storage-verdict.js';
 
 /** Has tables written anew. */
 export default class Compact extends StorageCommand {

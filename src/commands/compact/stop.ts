@@ -1,6 +1,6 @@
 import { missingExit } from '../../cli/each-node.js';
 import { NODE_FLAG, StorageCommand } from '../../cli/storage-command.js';
-import type { StorageJobView } from '../../node/core/views/storage-views.js';
+import type { StorageJobView } from '../../core/views/storage-views.js';
 
 /** Ends compactions. */
 export default class CompactStop extends StorageCommand {

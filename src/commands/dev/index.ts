@@ -13,7 +13,7 @@ import { hasTerminal, openDashboard } from '../../cli/open-dashboard.js';
 import { adviceLines } from '../../cli/render/lines.js';
 import { renderStatus } from '../../cli/render/status.js';
 import { statusFacts } from '../../cli/results.js';
-import type { StatusView } from '../../node/core/views/status-views.js';
+import type { StatusView } from '../../core/views/status-views.js';
 
 const TICK_MS = 1_000;
 

@@ -6,7 +6,7 @@ import { devDir, devPaths } from '../../cli/dev/dev-dir.js';
 import type { DevState } from '../../cli/dev/dev-state.js';
 import { LAUNCHER } from '../../cli/dev/launcher.js';
 import type { UpReport } from '../../cli/dev/up-report.js';
-import { KvError } from '../../node/core/errors.js';
+import { KvError } from '../../core/errors.js';
 
 /** Starts the local cluster in the background. */
 export default class DevUp extends DevCommand {

@@ -4,7 +4,7 @@ import { endedOfJob, planOfJob } from '../../cli/plan-job.js';
 import { changesText } from '../../cli/render/plan-words.js';
 import { NO_INPUT_FLAG, YES_FLAG } from '../../cli/topology-flags.js';
 import type { KvClient } from '../../client/client.js';
-import type { PlanView } from '../../node/core/views/topology-views.js';
+import type { PlanView } from '../../core/views/topology-views.js';
 
 /** Takes a plan back. */
 export default class JobCancel extends JobCommand {

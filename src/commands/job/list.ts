@@ -1,9 +1,9 @@
 import { ClientCommand } from '../../cli/client-command.js';
 import { missingWarnings } from '../../cli/envelope.js';
-import { jobRows, renderJobRows } from '../../cli/render/plan-jobs.js';
 import { endedText } from '../../cli/plan-job.js';
+import { jobRows, renderJobRows } from '../../cli/render/plan-jobs.js';
 import { repairsOfAll } from '../../cli/repairs-of-all.js';
-import type { TopologyView } from '../../node/core/views/topology-views.js';
+import type { TopologyView } from '../../core/views/topology-views.js';
 
 /** What runs now. */
 export default class JobList extends ClientCommand {

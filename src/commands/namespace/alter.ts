@@ -15,8 +15,8 @@ import { sameCopies } from '../../cli/plan-end.js';
 import { countsText } from '../../cli/render/namespaces.js';
 import type { Described } from '../../cli/topology-command.js';
 import { planFlags, stageFlag, YES_FLAG } from '../../cli/topology-flags.js';
-import { KvError } from '../../node/core/errors.js';
-import { namespaceNamed } from '../../node/core/metadata/namespaces.js';
+import { KvError } from '../../core/errors.js';
+import { namespaceNamed } from '../../core/metadata/namespaces.js';
 
 /** These are about the plan that another replication needs. */
 const REPLICATION_FLAGS = {

@@ -1,7 +1,7 @@
 import { Args, Flags } from '@oclif/core';
 import { confirmByName } from '../../cli/confirm.js';
 import { NamespaceCommand } from '../../cli/namespace-command.js';
-import { unknownNamespace } from '../../node/core/metadata/namespaces.js';
+import { unknownNamespace } from '../../core/metadata/namespaces.js';
 
 /** Drops a namespace with all that is in it. */
 export default class NamespaceDrop extends NamespaceCommand {

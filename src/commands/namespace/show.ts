@@ -1,7 +1,7 @@
 import { Args } from '@oclif/core';
 import { ClientCommand } from '../../cli/client-command.js';
 import { renderNamespace } from '../../cli/render/namespaces.js';
-import { unknownNamespace } from '../../node/core/metadata/namespaces.js';
+import { unknownNamespace } from '../../core/metadata/namespaces.js';
 
 /** One namespace. */
 export default class NamespaceShow extends ClientCommand {

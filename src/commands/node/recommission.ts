@@ -1,8 +1,8 @@
 import { Args } from '@oclif/core';
-import { jobOf } from '../../node/core/topology/plan-job.js';
 import { TopologyCommand, topologyResult } from '../../cli/topology-command.js';
-import { KvError } from '../../node/core/errors.js';
-import type { PlannedChangeView, TopologyView } from '../../node/core/views/topology-views.js';
+import { KvError } from '../../core/errors.js';
+import { jobOf } from '../../core/topology/plan-job.js';
+import type { PlannedChangeView, TopologyView } from '../../core/views/topology-views.js';
 
 /** Keeps a node that was to leave. */
 export default class NodeRecommission extends TopologyCommand {

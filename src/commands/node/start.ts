@@ -1,6 +1,6 @@
 import { Flags } from '@oclif/core';
-import { confirmByName, hasUser } from '../../cli/confirm.js';
 import { BaseCommand } from '../../cli/base-command.js';
+import { confirmByName, hasUser } from '../../cli/confirm.js';
 import { CONFIG_FLAG, nodeFlags, settingsOf } from '../../cli/node-flags.js';
 import { startAgain } from '../../cli/start-again.js';
 import { terminalText } from '../../cli/terminal-text.js';

@@ -1,19 +1,15 @@
 import { Flags } from '@oclif/core';
-import type { KvClient } from '../../client/client.js';
 import { KEY_FLAGS } from '../../cli/flags.js';
 import { parseKey } from '../../cli/keys.js';
 import { adviceLines, document } from '../../cli/render/lines.js';
 import { blockers, renderRepairPlan, type ShownRepairPlan } from '../../cli/render/repair.js';
 import { endpointOf, RepairCommand } from '../../cli/repair-command.js';
 import { tokenRangeFlag } from '../../cli/token-range.js';
-import { KvError } from '../../node/core/errors.js';
-import { scopeText } from '../../node/core/repair/scope-text.js';
-import type {
-  RepairAnswer,
-  RepairPlanView,
-  RepairScope,
-} from '../../node/core/views/repair-views.js';
-import type { StatusView } from '../../node/core/views/status-views.js';
+import type { KvClient } from '../../client/client.js';
+import { KvError } from '../../core/errors.js';
+import { scopeText } from '../../core/repair/scope-text.js';
+import type { RepairAnswer, RepairPlanView, RepairScope } from '../../core/views/repair-views.js';
+import type { StatusView } from '../../core/views/status-views.js';
 
 /** Repairs ranges now. */
 export default class Repair extends RepairCommand {

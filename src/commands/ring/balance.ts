@@ -1,8 +1,8 @@
-import { paragraphs } from '../../cli/paragraphs.js';
-import { RingCommand } from '../../cli/ring-command.js';
-import { renderBalance } from '../../cli/render/ring-balance.js';
-import { balanceView } from '../../cli/ring/balance-view.js';
 import { NAMESPACE_FLAG } from '../../cli/namespace-flags.js';
+import { paragraphs } from '../../cli/paragraphs.js';
+import { renderBalance } from '../../cli/render/ring-balance.js';
+import { RingCommand } from '../../cli/ring-command.js';
+import { balanceView } from '../../cli/ring/balance-view.js';
 import { frameResult } from '../../cli/ring/frame-result.js';
 
 /** How even the ring is. */

@@ -1,8 +1,8 @@
-import { paragraphs } from '../../cli/paragraphs.js';
-import { RingCommand } from '../../cli/ring-command.js';
-import { renderDiff } from '../../cli/render/ring-diff.js';
-import { diffView } from '../../cli/ring/diff-view.js';
 import { NAMESPACE_FLAG } from '../../cli/namespace-flags.js';
+import { paragraphs } from '../../cli/paragraphs.js';
+import { renderDiff } from '../../cli/render/ring-diff.js';
+import { RingCommand } from '../../cli/ring-command.js';
+import { diffView } from '../../cli/ring/diff-view.js';
 import { frameResult } from '../../cli/ring/frame-result.js';
 
 /** The ring now, and as it is to be. */

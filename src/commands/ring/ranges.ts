@@ -1,10 +1,10 @@
 import { Args, Flags } from '@oclif/core';
-import { paragraphs } from '../../cli/paragraphs.js';
-import { RingCommand } from '../../cli/ring-command.js';
-import { renderRanges } from '../../cli/render/ring-ranges.js';
-import { rangesView } from '../../cli/ring/ranges-view.js';
 import { NAMESPACE_FLAG } from '../../cli/namespace-flags.js';
+import { paragraphs } from '../../cli/paragraphs.js';
+import { renderRanges } from '../../cli/render/ring-ranges.js';
+import { RingCommand } from '../../cli/ring-command.js';
 import { frameResult } from '../../cli/ring/frame-result.js';
+import { rangesView } from '../../cli/ring/ranges-view.js';
 
 /** The ranges of a node, or all. */
 export default class RingRanges extends RingCommand {

@@ -1,13 +1,13 @@
 import { Flags } from '@oclif/core';
-import { paragraphs } from '../../cli/paragraphs.js';
-import { RingCommand } from '../../cli/ring-command.js';
-import { renderSimulation } from '../../cli/render/ring-simulate.js';
 import { NAMESPACE_FLAG } from '../../cli/namespace-flags.js';
+import { paragraphs } from '../../cli/paragraphs.js';
+import { renderSimulation } from '../../cli/render/ring-simulate.js';
+import { RingCommand } from '../../cli/ring-command.js';
 import { frameResult } from '../../cli/ring/frame-result.js';
 import { simulateView, type Trial } from '../../cli/ring/simulate-view.js';
 import { wholeWithin } from '../../cli/sim/within.js';
-import { KvError } from '../../node/core/errors.js';
-import { LIMITS } from '../../node/core/limits.js';
+import { KvError } from '../../core/errors.js';
+import { LIMITS } from '../../core/limits.js';
 
 const ADD_MOST = 100;
 

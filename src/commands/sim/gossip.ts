@@ -5,7 +5,7 @@ import { gossipGoals } from '../../cli/sim/gossip-goals.js';
 import { measureGossip, type GossipPlan, type GossipReport } from '../../cli/sim/measure-gossip.js';
 import { Progress } from '../../cli/sim/progress.js';
 import { renderGossipReport } from '../../cli/sim/render-gossip.js';
-import { GOSSIP_LIMITS } from '../../node/core/membership/gossip-limits.js';
+import { GOSSIP_LIMITS } from '../../core/gossip-limits.js';
 
 /** What gossip costs at any size, and how often it errs where messages are lost. */
 export default class SimGossip extends BaseCommand {

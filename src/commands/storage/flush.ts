@@ -1,6 +1,6 @@
 import { missingExit } from '../../cli/each-node.js';
-import { failedExit } from '../../cli/storage-verdict.js';
 import { NODE_FLAG, StorageCommand } from '../../cli/storage-command.js';
+import { failedExit } from '../../cli/storage-verdict.js';
 import { formatDuration } from '../../stdx/duration.js';
 import { formatSize } from '../../stdx/size.js';
 

@@ -1,5 +1,5 @@
-import { verdictExit, verdictLines } from '../../cli/storage-verdict.js';
 import { NODE_FLAG, RANGE_FLAG, StorageCommand } from '../../cli/storage-command.js';
+import { verdictExit, verdictLines } from '../../cli/storage-verdict.js';
 
 /** Compares the hash grid with the records. */
 export default class StorageVerify extends StorageCommand {

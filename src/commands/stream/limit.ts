@@ -2,8 +2,8 @@ import { Args } from '@oclif/core';
 import { limitText } from '../../cli/render/streams.js';
 import { streamsFacts } from '../../cli/results.js';
 import { TopologyCommand } from '../../cli/topology-command.js';
-import { KvError } from '../../node/core/errors.js';
-import { LIMITS } from '../../node/core/limits.js';
+import { KvError } from '../../core/errors.js';
+import { LIMITS } from '../../core/limits.js';
 import { formatSize, parseSize } from '../../stdx/size.js';
 
 /** What stands for the usual rate. */

@@ -1,4 +1,4 @@
-import type { DataReply, DataRequest } from '../core/messages.js';
+import type { DataReply, DataRequest } from '../../core/messages.js';
 import type { ReplicaService } from '../services.js';
 import { REQUEST_OVERHEAD_BYTES, type ByteBudget } from './byte-budget.js';
 

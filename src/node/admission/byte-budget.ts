@@ -1,6 +1,6 @@
+import { KvError } from '../../core/errors.js';
 import { assert } from '../../stdx/assert.js';
 import { formatSize } from '../../stdx/size.js';
-import { KvError } from '../core/errors.js';
 
 /** What one request costs beside its bytes: the objects that carry it. */
 export const REQUEST_OVERHEAD_BYTES = 512;

@@ -1,7 +1,7 @@
-import type { ReadRequest } from '../core/messages.js';
-import type { ReadAsk } from '../core/quorum/read-quorum.js';
+import type { ReadRequest } from '../../core/messages.js';
 import { observeReply, type OperationContext } from './operation-context.js';
 import { noteOfRead, verifyReply, type ReadAttempt, type VerifiedReply } from './read-attempt.js';
+import type { ReadAsk } from './read-quorum.js';
 import type { TraceRecorder } from './trace-recorder.js';
 
 /** The read that an attempt belongs to. */

@@ -1,7 +1,7 @@
-import type { ErrorCode } from '../core/errors.js';
-import type { ClientRequest } from '../core/operations.js';
-import { CONSISTENCY_LEVELS } from '../core/quorum/consistency-level.js';
-import type { Counter, Metrics, Observer } from '../env/metrics.js';
+import { CONSISTENCY_LEVELS } from '../../core/consistency-level.js';
+import type { ErrorCode } from '../../core/errors.js';
+import type { ClientRequest } from '../../core/operations.js';
+import type { Counter, Metrics, Observer } from '../../env/metrics.js';
 
 type OperationKind = ClientRequest['kind'];
 

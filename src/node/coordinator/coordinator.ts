@@ -1,15 +1,14 @@
-import { KvError } from '../core/errors.js';
-import { LIMITS } from '../core/limits.js';
-import type { DataReply, DataRequest } from '../core/messages.js';
-import type { NodeId } from '../core/metadata/cluster-metadata.js';
-import type { ClientRequest, ClientResult } from '../core/operations.js';
-import { neededIn } from '../core/quorum/requirement.js';
-import { tokenOf } from '../core/ring/token.js';
-import type { OperationView } from '../core/views/node-views.js';
-import type { Buggify } from '../env/buggify.js';
-import type { Clock } from '../env/clock.js';
-import type { Logger } from '../env/log.js';
-import type { Metrics } from '../env/metrics.js';
+import { KvError } from '../../core/errors.js';
+import { LIMITS } from '../../core/limits.js';
+import type { DataReply, DataRequest } from '../../core/messages.js';
+import type { NodeId } from '../../core/metadata/cluster-metadata.js';
+import type { ClientRequest, ClientResult } from '../../core/operations.js';
+import { tokenOf } from '../../core/ring/token.js';
+import type { OperationView } from '../../core/views/node-views.js';
+import type { Buggify } from '../../env/buggify.js';
+import type { Clock } from '../../env/clock.js';
+import type { Logger } from '../../env/log.js';
+import type { Metrics } from '../../env/metrics.js';
 import type { ByteBudget } from '../admission/byte-budget.js';
 import type {
   HintKeeper,
@@ -20,18 +19,19 @@ import type {
   Readiness,
   ReplicaService,
 } from '../services.js';
-import { Admission, sizeOfRequest } from './admission-check.js';
 import { CoordinatorMetrics } from './coordinator-metrics.js';
 import { CorruptHealer } from './corrupt-healer.js';
-import { MissedWrites } from './missed-writes.js';
+import { HintedHandoff } from './hinted-handoff.js';
 import { inspectCopies, type Inspection } from './inspect.js';
 import type { CorruptCopy, OperationContext } from './operation-context.js';
 import { OperationStats } from './operation-stats.js';
 import { OperationTimers } from './operation-timers.js';
-import { PlanBook } from './plan-book.js';
 import type { ReadResult } from './read-attempt.js';
 import { ReadOperation } from './read-operation.js';
+import { ReplicaPlanCache } from './replica-plan-cache.js';
 import { ReplicaRouter } from './replica-router.js';
+import { RequestValidator, sizeOfRequest } from './request-validation.js';
+import { neededIn } from './requirement.js';
 import { TraceRecorder } from './trace-recorder.js';
 import type { WriteClientRequest } from './write-attempt.js';
 import { WriteOperation } from './write-operation.js';
@@ -71,21 +71,21 @@ export class Coordinator {
   readonly #parts: CoordinatorParts;
   readonly #context: OperationContext;
   readonly #metrics: CoordinatorMetrics;
-  readonly #admission: Admission;
-  readonly #missed: MissedWrites;
+  readonly #admission: RequestValidator;
+  readonly #missed: HintedHandoff;
   readonly #reads: OperationStats;
   readonly #writes: OperationStats;
-  #plans: PlanBook | undefined;
+  #plans: ReplicaPlanCache | undefined;
 
   constructor(parts: CoordinatorParts) {
     this.#parts = parts;
     const { clock, buggify, hlc, metadata } = parts;
     this.#metrics = new CoordinatorMetrics(parts.metrics);
-    this.#admission = new Admission(parts);
+    this.#admission = new RequestValidator(parts);
     this.#reads = new OperationStats(clock);
     this.#writes = new OperationStats(clock);
     const timers = new OperationTimers(clock, LIMITS.timerStepMs);
-    this.#missed = new MissedWrites(parts.hints, timers);
+    this.#missed = new HintedHandoff(parts.hints, timers);
     this.#context = {
       clock,
       buggify,
@@ -253,10 +253,10 @@ export class Coordinator {
     done(result);
   }
 
-  #currentPlans(): PlanBook | undefined {
+  #currentPlans(): ReplicaPlanCache | undefined {
     const view = this.#parts.metadata.current();
     if (view === undefined) return undefined;
-    if (this.#plans?.view !== view) this.#plans = new PlanBook(view, this.#parts.ownId);
+    if (this.#plans?.view !== view) this.#plans = new ReplicaPlanCache(view, this.#parts.ownId);
     return this.#plans;
   }
 

@@ -1,7 +1,7 @@
-import { KvError } from '../core/errors.js';
-import { LIMITS } from '../core/limits.js';
-import type { DataRequest } from '../core/messages.js';
-import type { Logger } from '../env/log.js';
+import { KvError } from '../../core/errors.js';
+import { LIMITS } from '../../core/limits.js';
+import type { DataRequest } from '../../core/messages.js';
+import type { Logger } from '../../env/log.js';
 import { HealAttempts } from './heal-attempts.js';
 import type { CorruptCopy, OperationContext } from './operation-context.js';
 import type { ReadResult } from './read-attempt.js';

@@ -1,7 +1,7 @@
+import { LIMITS } from '../../core/limits.js';
 import { assert } from '../../stdx/assert.js';
 import { toHex } from '../../stdx/bytes.js';
 import { LruCache } from '../../stdx/lru-cache.js';
-import { LIMITS } from '../core/limits.js';
 import type { CorruptCopy } from './operation-context.js';
 
 interface Failed {

@@ -1,13 +1,13 @@
-import type { DataReply } from '../core/messages.js';
-import type { NodeId } from '../core/metadata/cluster-metadata.js';
-import type { ReplicaOutcome } from '../core/quorum/replica-outcome.js';
-import type { ReplicaPlan } from '../core/quorum/replica-plan.js';
-import type { Buggify } from '../env/buggify.js';
-import type { Clock } from '../env/clock.js';
+import type { DataReply } from '../../core/messages.js';
+import type { NodeId } from '../../core/metadata/cluster-metadata.js';
+import type { Buggify } from '../../env/buggify.js';
+import type { Clock } from '../../env/clock.js';
 import type { HlcService, MetadataService } from '../services.js';
 import type { CoordinatorMetrics } from './coordinator-metrics.js';
 import type { OperationTimers } from './operation-timers.js';
-import type { PlanBook } from './plan-book.js';
+import type { ReplicaOutcome } from './replica-outcome.js';
+import type { ReplicaPlanCache } from './replica-plan-cache.js';
+import type { ReplicaPlan } from './replica-plan.js';
 import type { ReplicaRouter } from './replica-router.js';
 import type { TraceRecorder } from './trace-recorder.js';
 
@@ -28,7 +28,7 @@ export interface OperationContext {
   readonly timers: OperationTimers;
   readonly metrics: CoordinatorMetrics;
   /** The plans of the newest epoch; undefined while the node belongs to no cluster. */
-  readonly plans: () => PlanBook | undefined;
+  readonly plans: () => ReplicaPlanCache | undefined;
   /** Has a corrupt copy replaced, beside the operation that met it. */
   readonly reportCorrupt: (copy: CorruptCopy) => void;
 }

@@ -1,4 +1,4 @@
-import type { Clock, Timer } from '../env/clock.js';
+import type { Clock, Timer } from '../../env/clock.js';
 
 /** What a timer calls; an operation has one at a time, and sets it again for its next stage. */
 export interface Timed {

@@ -1,12 +1,12 @@
+import type { DataReply, RecordDigest } from '../../core/messages.js';
+import { encodeDataKey } from '../../core/version/data-key.js';
+import { reconcile } from '../../core/version/reconcile.js';
+import { digestOf, decodeRecord } from '../../core/version/record-codec.js';
+import type { StoredRecord } from '../../core/version/record.js';
+import { formatVersion } from '../../core/version/version.js';
 import { assert } from '../../stdx/assert.js';
-import { reconcile } from '../core/version/reconcile.js';
-import { formatVersion } from '../core/version/version.js';
-import type { DataReply, RecordDigest } from '../core/messages.js';
-import { ReadQuorum, type ReadAnswer } from '../core/quorum/read-quorum.js';
-import { encodeDataKey } from '../core/version/data-key.js';
-import type { StoredRecord } from '../core/version/record.js';
-import { digestOf, decodeRecord } from '../core/version/record-codec.js';
 import type { AttemptProgress, Replied } from './operation-context.js';
+import { ReadQuorum, type ReadAnswer } from './read-quorum.js';
 import type { Route } from './route.js';
 
 /** What a read wants, and of whom. */

@@ -1,12 +1,11 @@
-import { digestOf } from '../core/version/record-codec.js';
-import { KvError } from '../core/errors.js';
-import { LIMITS } from '../core/limits.js';
-import { explainFailedRead, explainFailedSpread } from '../core/quorum/read-failure.js';
-import { tokenOf } from '../core/ring/token.js';
-import { effectiveView } from '../core/version/expiry.js';
-
-import { formatVersion } from '../core/version/version.js';
+import { KvError } from '../../core/errors.js';
+import { LIMITS } from '../../core/limits.js';
+import { tokenOf } from '../../core/ring/token.js';
+import { effectiveView } from '../../core/version/expiry.js';
+import { digestOf } from '../../core/version/record-codec.js';
+import { formatVersion } from '../../core/version/version.js';
 import { askReplica, type ReadOwner } from './ask-replica.js';
+import { isExpiredHere } from './local-expiry.js';
 import { outcomesOf, traceSkipped, type OperationContext } from './operation-context.js';
 import { OperationTimer, type Timed } from './operation-timers.js';
 import {
@@ -20,10 +19,10 @@ import {
   type ReadResult,
   type VerifiedReply,
 } from './read-attempt.js';
-import { isExpiredHere } from './own-expiry.js';
-import { clockSpread, repairSpread } from './read-spreads.js';
+import { explainFailedRead, explainFailedWriteBack } from './read-failure.js';
+import { ReadRepair, type WriteBack } from './read-repair.js';
+import { clockWriteBack, repairWriteBack } from './read-spreads.js';
 import { findRoute, newerPlacement, type Route } from './route.js';
-import { SpreadStage, type Spread } from './spread-stage.js';
 import type { TraceRecorder } from './trace-recorder.js';
 
 export interface ReadTask {
@@ -47,7 +46,7 @@ export class ReadOperation implements Timed, ReadOwner {
   readonly #timer = new OperationTimer(this);
   readonly #token: number;
   #attempt: ReadAttempt | undefined;
-  #spread: SpreadStage | undefined;
+  #spread: ReadRepair | undefined;
   #advancing = false;
   /** Questions sent so far. */
   #asked = 0;
@@ -175,7 +174,7 @@ export class ReadOperation implements Timed, ReadOwner {
     metrics.readRepairs.inc();
     const wins = `${formatVersion(record.version)} wins`;
     this.trace?.note(router.nameOf(router.ownId), 'MISMATCH', wins);
-    const repair = repairSpread(attempt, record, this.#task.question.key);
+    const repair = repairWriteBack(attempt, record, this.#task.question.key);
     this.#spreadOut(attempt, repair, (taken) => {
       const repaired = taken.map((i) => router.nameOf(attempt.plan.replicas[i]!.nodeId));
       this.#judgeExpiry(attempt, { digest: digestOf(record), record, repaired });
@@ -193,7 +192,7 @@ export class ReadOperation implements Timed, ReadOwner {
     }
     const result: ReadResult = { found, route: attempt.route, ...agreed };
     const { key } = this.#task.question;
-    const clock = found ? undefined : clockSpread(attempt, { digest, key, now });
+    const clock = found ? undefined : clockWriteBack(attempt, { digest, key, now });
     if (clock === undefined) this.#answer(attempt, result);
     else
       this.#spreadOut(attempt, clock, () => {
@@ -203,18 +202,18 @@ export class ReadOperation implements Timed, ReadOwner {
 
   #spreadOut(
     attempt: ReadAttempt,
-    spread: Spread,
-    onSpread: (taken: readonly number[]) => void,
+    spread: WriteBack,
+    onWrittenBack: (taken: readonly number[]) => void,
   ): void {
     const { deadlineMs, trace } = this.#task;
-    this.#spread = new SpreadStage(this.context, {
+    this.#spread = new ReadRepair(this.context, {
       attempt,
       spread,
       deadlineMs,
       trace,
       onEnd: (end) => {
         if (end.kind === 'fenced') this.#replan(end.epoch);
-        else if (end.kind === 'spread') onSpread(end.taken);
+        else if (end.kind === 'spread') onWrittenBack(end.taken);
         else this.#fail();
       },
     });
@@ -266,7 +265,9 @@ export class ReadOperation implements Timed, ReadOwner {
       timedOut: this.remainingMs() <= 0,
     };
     this.#finish(
-      spread === undefined ? explainFailedRead(failed) : explainFailedSpread(spread.what, failed),
+      spread === undefined
+        ? explainFailedRead(failed)
+        : explainFailedWriteBack(spread.what, failed),
     );
   }
 

@@ -1,14 +1,18 @@
-import { digestOf } from '../core/version/record-codec.js';
-import type { RecordDigest } from '../core/messages.js';
-import { planReadRepair } from '../core/quorum/read-repair.js';
-import { planSpread } from '../core/quorum/spread.js';
-import type { StoredRecord } from '../core/version/record.js';
-import type { Stamp } from '../core/version/version.js';
+import type { RecordDigest } from '../../core/messages.js';
+import { digestOf } from '../../core/version/record-codec.js';
+import type { StoredRecord } from '../../core/version/record.js';
+import type { Stamp } from '../../core/version/version.js';
 import type { ReadAttempt } from './read-attempt.js';
-import type { Spread } from './spread-stage.js';
+import { planReadRepair } from './read-repair-rule.js';
+import type { WriteBack } from './read-repair.js';
+import { planWriteBack } from './write-back-plan.js';
 
 /** Writes the winner back to those that answered with something else; one that holds something newer by now has it as well. */
-export function repairSpread(attempt: ReadAttempt, winner: StoredRecord, key: Uint8Array): Spread {
+export function repairWriteBack(
+  attempt: ReadAttempt,
+  winner: StoredRecord,
+  key: Uint8Array,
+): WriteBack {
   const { plan, quorum, route } = attempt;
   const { targets, quorum: confirmations } = planReadRepair({
     requirement: route.spread,
@@ -43,10 +47,10 @@ export interface NotFound {
  * later read that does not meet it must not find the value again. Undefined when enough of them have reached it, and when
  * the key is missing or deleted at any time.
  */
-export function clockSpread(
+export function clockWriteBack(
   attempt: ReadAttempt,
   { digest, key, now }: NotFound,
-): Spread | undefined {
+): WriteBack | undefined {
   const expiresAtMs = digest?.expiresAtMs;
   if (expiresAtMs === undefined || digest?.tombstone === true) return undefined;
   const { plan, quorum, replies, route } = attempt;
@@ -55,7 +59,7 @@ export function clockSpread(
     if (quorum.answerOf(replica) === undefined || reply === undefined) return 'unknown';
     return 'stamp' in reply && reply.stamp.ms >= expiresAtMs ? 'has' : 'lacks';
   });
-  const spread = planSpread(route.spread, holdings);
+  const spread = planWriteBack(route.spread, holdings);
   if (spread.quorum.verdict() === 'acknowledged') return undefined;
   const { epoch, namespace } = plan;
   return {

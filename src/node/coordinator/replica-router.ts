@@ -1,10 +1,10 @@
-import { LIMITS } from '../core/limits.js';
-import type { DataReply, DataRequest } from '../core/messages.js';
-import type { NodeId } from '../core/metadata/cluster-metadata.js';
-import type { ReplicaSighting } from '../core/quorum/replica-outcome.js';
-import type { ReplicaPlan } from '../core/quorum/replica-plan.js';
-import type { Clock } from '../env/clock.js';
+import { LIMITS } from '../../core/limits.js';
+import type { DataReply, DataRequest } from '../../core/messages.js';
+import type { NodeId } from '../../core/metadata/cluster-metadata.js';
+import type { Clock } from '../../env/clock.js';
 import type { LivenessService, PeerDirectory, ReplicaService } from '../services.js';
+import type { ReplicaSighting } from './replica-outcome.js';
+import type { ReplicaPlan } from './replica-plan.js';
 
 export interface ReplicaRouterParts {
   readonly ownId: NodeId;

@@ -1,8 +1,8 @@
-import { KvError } from '../core/errors.js';
-import type { Namespace } from '../core/metadata/cluster-metadata.js';
-import { findUnavailable, unavailable } from '../core/quorum/explain.js';
+import { KvError } from '../../core/errors.js';
+import type { Namespace } from '../../core/metadata/cluster-metadata.js';
+import { findUnavailable, unavailable } from './explain.js';
 import type { OperationContext } from './operation-context.js';
-import type { PlanBook, PlannedRequest, PlanQuery } from './plan-book.js';
+import type { ReplicaPlanCache, PlannedRequest, PlanQuery } from './replica-plan-cache.js';
 
 /** What an operation wants routed. */
 export interface RouteQuery extends PlanQuery {
@@ -12,7 +12,7 @@ export interface RouteQuery extends PlanQuery {
 
 /** Where an operation goes under the newest epoch, with enough replicas alive for its level. */
 export interface Route extends PlannedRequest {
-  readonly book: PlanBook;
+  readonly planCache: ReplicaPlanCache;
   readonly namespace: Namespace;
   /** By position in the plan. */
   readonly alive: readonly boolean[];
@@ -20,12 +20,12 @@ export interface Route extends PlannedRequest {
 
 /** The route of an operation, or the error to answer with before anything is sent. */
 export function findRoute(context: OperationContext, query: RouteQuery): Route | KvError {
-  const book = context.plans();
-  if (book === undefined)
+  const planCache = context.plans();
+  if (planCache === undefined)
     return new KvError('KV_NOT_READY', 'the node has not entered its cluster yet');
-  const namespace = book.namespace(query.namespace);
+  const namespace = planCache.namespace(query.namespace);
   if (namespace instanceof KvError) return namespace;
-  const planned = book.request(namespace, query);
+  const planned = planCache.request(namespace, query);
   if (planned instanceof KvError) return planned;
   const { plan, requirement, spread, preferred } = planned;
   const alive = context.router.aliveOf(plan);
@@ -34,7 +34,7 @@ export function findRoute(context: OperationContext, query: RouteQuery): Route |
   const short = requirement.level === 'any' ? undefined : findUnavailable(requirement, alive);
   if (short !== undefined)
     return unavailable(query.operation, short, context.router.sightingsOf(plan));
-  return { book, namespace, plan, requirement, spread, preferred, alive };
+  return { planCache, namespace, plan, requirement, spread, preferred, alive };
 }
 
 function anyRead(): KvError {

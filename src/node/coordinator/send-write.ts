@@ -1,4 +1,4 @@
-import type { DataReply } from '../core/messages.js';
+import type { DataReply } from '../../core/messages.js';
 import { observeReply, traceSkipped, type OperationContext } from './operation-context.js';
 import type { TraceRecorder } from './trace-recorder.js';
 import { noteOfWrite, type WriteAttempt } from './write-attempt.js';

@@ -1,5 +1,5 @@
-import type { TraceStep, TraceView } from '../core/views/trace-views.js';
-import type { Clock } from '../env/clock.js';
+import type { TraceStep, TraceView } from '../../core/views/trace-views.js';
+import type { Clock } from '../../env/clock.js';
 
 /** What is known of a traced operation when it ends. */
 export type TraceSummary = Omit<TraceView, 'steps' | 'tookMs'>;

@@ -1,13 +1,13 @@
-import type { DataReply, WriteRequest } from '../core/messages.js';
-import type { Namespace } from '../core/metadata/cluster-metadata.js';
-import type { ClientRequest } from '../core/operations.js';
-import type { OwnerSet } from '../core/quorum/replica-plan.js';
-import { WriteQuorum } from '../core/quorum/write-quorum.js';
-import { encodeDataKey } from '../core/version/data-key.js';
-import { encodeRecord } from '../core/version/record-codec.js';
-import { compareVersions, formatVersion, type Version } from '../core/version/version.js';
+import type { DataReply, WriteRequest } from '../../core/messages.js';
+import type { Namespace } from '../../core/metadata/cluster-metadata.js';
+import type { ClientRequest } from '../../core/operations.js';
+import { encodeDataKey } from '../../core/version/data-key.js';
+import { encodeRecord } from '../../core/version/record-codec.js';
+import { compareVersions, formatVersion, type Version } from '../../core/version/version.js';
 import type { AttemptProgress, OperationContext, Replied } from './operation-context.js';
+import type { OwnerSet } from './replica-plan.js';
 import type { Route } from './route.js';
+import { WriteQuorum } from './write-quorum.js';
 
 export type WriteClientRequest = Extract<ClientRequest, { kind: 'put' | 'delete' }>;
 

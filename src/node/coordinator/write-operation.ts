@@ -1,14 +1,13 @@
-import { KvError } from '../core/errors.js';
-import { LIMITS } from '../core/limits.js';
-import type { DataReply } from '../core/messages.js';
-import { provesNotApplied } from '../core/quorum/replica-outcome.js';
-import { explainFailedWrite, type FailedWrite } from '../core/quorum/write-failure.js';
-import { tokenOf } from '../core/ring/token.js';
-import { formatVersion, type Version } from '../core/version/version.js';
+import { KvError } from '../../core/errors.js';
+import { LIMITS } from '../../core/limits.js';
+import type { DataReply } from '../../core/messages.js';
+import { tokenOf } from '../../core/ring/token.js';
+import { formatVersion, type Version } from '../../core/version/version.js';
 import type { HlcService } from '../services.js';
-import type { MissedWrites } from './missed-writes.js';
+import type { HintedHandoff } from './hinted-handoff.js';
 import { outcomesOf, type OperationContext } from './operation-context.js';
 import { OperationTimer, type Timed } from './operation-timers.js';
+import { provesNotApplied } from './replica-outcome.js';
 import { findRoute, newerPlacement } from './route.js';
 import { sendWrite, type AttemptOwner } from './send-write.js';
 import type { TraceRecorder } from './trace-recorder.js';
@@ -21,6 +20,7 @@ import {
   takesHints,
   type WriteAttempt,
 } from './write-attempt.js';
+import { explainFailedWrite, type FailedWrite } from './write-failure.js';
 import type { WriteResult, WriteTask } from './write-task.js';
 
 /**
@@ -32,7 +32,7 @@ import type { WriteResult, WriteTask } from './write-task.js';
 export class WriteOperation implements Timed, AttemptOwner {
   readonly context: OperationContext;
   readonly trace: TraceRecorder | undefined;
-  readonly #missed: MissedWrites;
+  readonly #missed: HintedHandoff;
   readonly #task: WriteTask;
   readonly #timer = new OperationTimer(this);
   readonly #token: number;
@@ -44,7 +44,7 @@ export class WriteOperation implements Timed, AttemptOwner {
   #replans = 0;
   #finished = false;
 
-  constructor(context: OperationContext, missed: MissedWrites, task: WriteTask) {
+  constructor(context: OperationContext, missed: HintedHandoff, task: WriteTask) {
     this.context = context;
     this.#missed = missed;
     this.#task = task;
@@ -80,7 +80,7 @@ export class WriteOperation implements Timed, AttemptOwner {
       return;
     }
     // The first write of a cluster opens it, so that nobody joins empty beside data.
-    if (!route.book.view.metadata.opened) {
+    if (!route.planCache.view.metadata.opened) {
       this.#planAfter(this.context.metadata.open(this.remainingMs()));
       return;
     }
@@ -177,7 +177,7 @@ export class WriteOperation implements Timed, AttemptOwner {
       return;
     }
     const { route, plan, version } = attempt;
-    const shortfall = route.book.shortfall(route.namespace, plan);
+    const shortfall = route.planCache.shortfall(route.namespace, plan);
     this.#finish({
       version,
       route,

@@ -1,5 +1,5 @@
-import type { KvError } from '../core/errors.js';
-import type { Version } from '../core/version/version.js';
+import type { KvError } from '../../core/errors.js';
+import type { Version } from '../../core/version/version.js';
 import type { Route } from './route.js';
 import type { TraceRecorder } from './trace-recorder.js';
 import type { WriteClientRequest } from './write-attempt.js';

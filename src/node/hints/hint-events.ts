@@ -1,6 +1,6 @@
-import { LIMITS } from '../core/limits.js';
-import type { NodeId } from '../core/metadata/cluster-metadata.js';
-import type { Clock } from '../env/clock.js';
+import { LIMITS } from '../../core/limits.js';
+import type { NodeId } from '../../core/metadata/cluster-metadata.js';
+import type { Clock } from '../../env/clock.js';
 import type { EventSink } from '../services.js';
 import type { KeepOutcome } from './hint-store.js';
 

@@ -1,4 +1,4 @@
-import type { Counter, Metrics } from '../env/metrics.js';
+import type { Counter, Metrics } from '../../env/metrics.js';
 
 /** What is counted of hints. */
 export interface HintMetrics {

@@ -1,14 +1,13 @@
+import { KvError } from '../../core/errors.js';
+import { LIMITS } from '../../core/limits.js';
+import type { NodeId } from '../../core/metadata/cluster-metadata.js';
+import { DEFAULT_SETTINGS, type ClusterSettings } from '../../core/settings.js';
+import type { HintReport } from '../../core/views/hint-views.js';
+import type { Buggify } from '../../env/buggify.js';
+import type { Clock, Timer } from '../../env/clock.js';
+import type { Logger } from '../../env/log.js';
+import type { Metrics } from '../../env/metrics.js';
 import { assert } from '../../stdx/assert.js';
-import { KvError } from '../core/errors.js';
-import { windowLeftMs } from '../core/hints/hint-bounds.js';
-import { LIMITS } from '../core/limits.js';
-import type { NodeId } from '../core/metadata/cluster-metadata.js';
-import { DEFAULT_SETTINGS, type ClusterSettings } from '../core/settings.js';
-import type { HintReport } from '../core/views/hint-views.js';
-import type { Buggify } from '../env/buggify.js';
-import type { Clock, Timer } from '../env/clock.js';
-import type { Logger } from '../env/log.js';
-import type { Metrics } from '../env/metrics.js';
 import type {
   EventSink,
   HintKeeper,
@@ -18,11 +17,12 @@ import type {
   MissedWrite,
   PeerDirectory,
 } from '../services.js';
+import { DirtySlots } from './dirty-slots.js';
+import { windowLeftMs } from './hint-bounds.js';
 import { HintDelivery, type CorruptTarget, type SendToReplica } from './hint-delivery.js';
 import { HintEvents } from './hint-events.js';
 import { hintMetrics, type HintMetrics } from './hint-metrics.js';
 import { HintStore } from './hint-store.js';
-import { RepairMarks } from './repair-marks.js';
 import type { SystemStore } from './system-store.js';
 import { TargetReplay } from './target-replay.js';
 
@@ -51,7 +51,7 @@ export interface HintServiceParts {
  * It works only while there are hints, behind live traffic, and stops between two batches.
  */
 export class HintService implements HintKeeper {
-  readonly marks: RepairMarks;
+  readonly marks: DirtySlots;
   readonly #parts: HintServiceParts;
   readonly #hints: HintStore;
   readonly #delivery: HintDelivery;
@@ -69,7 +69,7 @@ export class HintService implements HintKeeper {
     const { store, clock, hlc, boot, isDiskFull, events, peers } = parts;
     const nowMs = (): number => hlc.ownMs();
     this.#parts = parts;
-    this.marks = new RepairMarks({ store, clock, nowMs });
+    this.marks = new DirtySlots({ store, clock, nowMs });
     const bounds = (): ClusterSettings => this.#settings();
     this.#hints = new HintStore({ store, marks: this.marks, nowMs, boot, bounds, isDiskFull });
     this.#delivery = new HintDelivery(parts);

@@ -1,4 +1,11 @@
+import { LIMITS } from '../../core/limits.js';
+import type { NodeId } from '../../core/metadata/cluster-metadata.js';
+import { slotOf } from '../../core/ring/token.js';
+import type { BatchOperation } from '../../env/storage.js';
 import { assert } from '../../stdx/assert.js';
+import type { DirtySlots } from './dirty-slots.js';
+import { refusalOf, type HintBounds } from './hint-bounds.js';
+import { HintTallies } from './hint-tallies.js';
 import {
   decodeHint,
   decodeHintKey,
@@ -8,20 +15,13 @@ import {
   hintsFor,
   type Hint,
   type HintId,
-} from '../core/hints/hint.js';
-import { refusalOf, type HintBounds } from '../core/hints/hint-bounds.js';
-import { LIMITS } from '../core/limits.js';
-import type { NodeId } from '../core/metadata/cluster-metadata.js';
-import { slotOf } from '../core/ring/token.js';
-import type { MarkedSlot } from '../core/hints/repair-mark.js';
-import type { BatchOperation } from '../env/storage.js';
-import { HintTallies } from './hint-tallies.js';
-import type { RepairMarks } from './repair-marks.js';
+} from './hint.js';
+import type { MarkedSlot } from './repair-mark.js';
 import type { SystemStore } from './system-store.js';
 
 export interface HintStoreParts {
   readonly store: SystemStore;
-  readonly marks: RepairMarks;
+  readonly marks: DirtySlots;
   /** The time that windows are judged by. */
   readonly nowMs: () => number;
   /** Times that this node has started: its hints are told from those of earlier starts by it. */

@@ -1,5 +1,5 @@
+import type { NodeId } from '../../core/metadata/cluster-metadata.js';
 import { assert } from '../../stdx/assert.js';
-import type { NodeId } from '../core/metadata/cluster-metadata.js';
 
 /** What a holder keeps for one target. */
 export interface HintTally {

@@ -1,4 +1,4 @@
-import type { KeyRange, StorageEntry } from '../env/storage.js';
+import type { KeyRange, StorageEntry } from '../../env/storage.js';
 import type { ApplyOutcome, SystemWrite } from '../store/mutation.js';
 
 /** What hints and marks ask of the store beside whose records they are kept. */

@@ -1,3 +1,11 @@
+import { LIMITS } from '../../core/limits.js';
+import type { NodeId } from '../../core/metadata/cluster-metadata.js';
+import type { Buggify } from '../../env/buggify.js';
+import type { Clock, Timer } from '../../env/clock.js';
+import { Rate } from '../../stdx/rate.js';
+import type { HintDelivery } from './hint-delivery.js';
+import type { HintMetrics } from './hint-metrics.js';
+import type { HintStore, StoredHint } from './hint-store.js';
 import {
   batchBytes,
   faster,
@@ -6,15 +14,7 @@ import {
   pauseMs,
   slower,
   type ReplayPace,
-} from '../core/hints/replay-pace.js';
-import { LIMITS } from '../core/limits.js';
-import type { NodeId } from '../core/metadata/cluster-metadata.js';
-import type { Buggify } from '../env/buggify.js';
-import type { Clock, Timer } from '../env/clock.js';
-import { Rate } from '../../stdx/rate.js';
-import type { HintDelivery } from './hint-delivery.js';
-import type { HintMetrics } from './hint-metrics.js';
-import type { HintStore, StoredHint } from './hint-store.js';
+} from './replay-pace.js';
 
 export interface TargetReplayParts {
   readonly target: NodeId;

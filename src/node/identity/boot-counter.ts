@@ -1,10 +1,10 @@
+import { KvError } from '../../core/errors.js';
+import { canonicalJson } from '../../core/metadata/canonical-json.js';
+import { JsonReader } from '../../core/metadata/json-reader.js';
+import { checkId } from '../../core/metadata/member-rules.js';
+import type { Random } from '../../env/random.js';
+import type { Disk } from '../../env/storage.js';
 import { toHex, utf8Encode } from '../../stdx/bytes.js';
-import { KvError } from '../core/errors.js';
-import { canonicalJson } from '../core/metadata/canonical-json.js';
-import { JsonReader } from '../core/metadata/json-reader.js';
-import { checkId } from '../core/metadata/member-rules.js';
-import type { Random } from '../env/random.js';
-import type { Disk } from '../env/storage.js';
 import { IDENTITY_FILE, parseSmallFile, readIdentity } from './identity-file.js';
 
 /** One start of a node: how many there were, this one included, and a value that no other start has. */

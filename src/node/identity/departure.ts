@@ -1,6 +1,6 @@
-import type { KvError } from '../core/errors.js';
-import { LeftCluster } from '../core/left-cluster.js';
-import type { ClusterMetadata, NodeDescriptor } from '../core/metadata/cluster-metadata.js';
+import type { KvError } from '../../core/errors.js';
+import { LeftCluster } from '../../core/left-cluster.js';
+import type { ClusterMetadata, NodeDescriptor } from '../../core/metadata/cluster-metadata.js';
 
 /** Knows whether this node was to leave by a plan: then that it is removed is no failure, but how it learns that it has left. */
 export class Departure {

@@ -1,9 +1,9 @@
+import { KvError } from '../../core/errors.js';
+import { canonicalJson } from '../../core/metadata/canonical-json.js';
+import { JsonReader } from '../../core/metadata/json-reader.js';
+import { checkId, checkName } from '../../core/metadata/member-rules.js';
+import type { Disk } from '../../env/storage.js';
 import { utf8Encode } from '../../stdx/bytes.js';
-import { KvError } from '../core/errors.js';
-import { canonicalJson } from '../core/metadata/canonical-json.js';
-import { JsonReader } from '../core/metadata/json-reader.js';
-import { checkId, checkName } from '../core/metadata/member-rules.js';
-import type { Disk } from '../env/storage.js';
 
 /** Who a data directory belongs to; never changed once written. */
 export interface Identity {

@@ -1,13 +1,12 @@
+import { KvError } from '../../core/errors.js';
+import type { ClusterMetadata } from '../../core/metadata/cluster-metadata.js';
+import { memberOf } from '../../core/metadata/member-of.js';
+import { checkId, checkName } from '../../core/metadata/member-rules.js';
+import type { Random } from '../../env/random.js';
+import type { Disk } from '../../env/storage.js';
 import { toHex } from '../../stdx/bytes.js';
 import { unreachable } from '../../stdx/unreachable.js';
-import { KvError } from '../core/errors.js';
-import type { ClusterMetadata } from '../core/metadata/cluster-metadata.js';
-import { checkId, checkName } from '../core/metadata/member-rules.js';
-import { memberOf } from '../core/metadata/member-of.js';
-import type { Random } from '../env/random.js';
-import type { Disk } from '../env/storage.js';
-import type { Identity } from './identity-file.js';
-import { readIdentity, writeIdentity } from './identity-file.js';
+import { readIdentity, writeIdentity, type Identity } from './identity-file.js';
 
 /** What the one who starts the node wants of the directory. */
 export type StartIntent =

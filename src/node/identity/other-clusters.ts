@@ -1,6 +1,6 @@
-import type { Hello } from '../core/messages.js';
-import type { Clock } from '../env/clock.js';
-import type { PeerAddress } from '../env/transport.js';
+import type { Hello } from '../../core/messages.js';
+import type { Clock } from '../../env/clock.js';
+import type { PeerAddress } from '../../env/transport.js';
 
 /** A node of another cluster that was met where only this cluster should be. */
 export interface OtherNode {

@@ -1,13 +1,13 @@
+import { KvError } from '../../core/errors.js';
+import { LIMITS } from '../../core/limits.js';
+import type { Hello } from '../../core/messages.js';
+import type { ClusterMetadata } from '../../core/metadata/cluster-metadata.js';
+import { type Asked, refuseRequest } from '../../core/metadata/peer-rights.js';
+import type { LogHistory } from '../../core/metadata/recoveries.js';
+import type { EventView } from '../../core/views/event-views.js';
 import { LruCache } from '../../stdx/lru-cache.js';
-import { KvError } from '../core/errors.js';
-import { LIMITS } from '../core/limits.js';
-import type { Hello } from '../core/messages.js';
-import type { ClusterMetadata } from '../core/metadata/cluster-metadata.js';
-import { type Asked, refuseRequest } from '../core/metadata/peer-rights.js';
-import type { LogHistory } from '../core/metadata/recoveries.js';
-import type { EventView } from '../core/views/event-views.js';
 import type { EventSink } from '../services.js';
-import { admitHello, claimOf, cloneError, refuseHistory } from './admission-of-peers.js';
+import { validateHello, claimOf, cloneError, refuseHistory } from './hello-validation.js';
 import type { PeerMemory, SeenStart, StartClaim } from './peer-memory.js';
 
 export interface PeerAdmissionOptions {
@@ -47,7 +47,7 @@ export class PeerAdmission {
   admit(remote: Hello): KvError | undefined {
     const { own, metadata, events } = this.#options;
     const seen = this.#memory.seen(remote.nodeId);
-    const refusal = admitHello({ own: own(), remote, metadata: metadata(), seen });
+    const refusal = validateHello({ own: own(), remote, metadata: metadata(), seen });
     // What a node of another cluster says of itself is nothing to remember.
     const isStranger = refusal?.code === 'KV_CLUSTER_MISMATCH';
     if (remote.nodeId !== own().nodeId && !isStranger) this.#memory.observe(claimOf(remote));

@@ -1,8 +1,8 @@
-import { KvError } from '../core/errors.js';
-import { LIMITS } from '../core/limits.js';
-import type { NodeId } from '../core/metadata/cluster-metadata.js';
-import type { Clock, Timer } from '../env/clock.js';
-import type { BatchOperation, Storage } from '../env/storage.js';
+import { KvError } from '../../core/errors.js';
+import { LIMITS } from '../../core/limits.js';
+import type { NodeId } from '../../core/metadata/cluster-metadata.js';
+import type { Clock, Timer } from '../../env/clock.js';
+import type { BatchOperation, Storage } from '../../env/storage.js';
 import { putSealed, unsealed } from '../metadata/sealed-record.js';
 import { PeerMemory, type MemoryChange, type SeenStart } from './peer-memory.js';
 import { decodeSeen, encodeSeen, PEER_KEYS, peerKey, peerOf } from './peer-record.js';

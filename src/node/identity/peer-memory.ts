@@ -1,7 +1,7 @@
+import { LIMITS } from '../../core/limits.js';
+import type { NodeId } from '../../core/metadata/cluster-metadata.js';
 import { LruCache } from '../../stdx/lru-cache.js';
 import { unreachable } from '../../stdx/unreachable.js';
-import { LIMITS } from '../core/limits.js';
-import type { NodeId } from '../core/metadata/cluster-metadata.js';
 
 /** What is known of one start of a node. */
 export interface SeenStart {

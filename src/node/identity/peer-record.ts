@@ -1,9 +1,9 @@
+import { KvError } from '../../core/errors.js';
+import { canonicalJson } from '../../core/metadata/canonical-json.js';
+import type { NodeId } from '../../core/metadata/cluster-metadata.js';
+import { JsonReader } from '../../core/metadata/json-reader.js';
+import { isId } from '../../core/metadata/member-rules.js';
 import { fromHex, toHex, utf8Encode } from '../../stdx/bytes.js';
-import { KvError } from '../core/errors.js';
-import { canonicalJson } from '../core/metadata/canonical-json.js';
-import type { NodeId } from '../core/metadata/cluster-metadata.js';
-import { JsonReader } from '../core/metadata/json-reader.js';
-import { isId } from '../core/metadata/member-rules.js';
 import type { SeenStart } from './peer-memory.js';
 
 /** First byte of the keys in `meta/`; docs/storage-format.md draws them. */

@@ -1,8 +1,8 @@
-import { pause } from '../env/pause.js';
-import type { AdminCalls } from '../../client/transport.js';
-import type { KvError } from '../core/errors.js';
-import type { WatchTick } from '../core/views/event-views.js';
-import type { Clock } from '../env/clock.js';
+import type { AdminCalls } from '../../core/admin-calls.js';
+import type { KvError } from '../../core/errors.js';
+import type { WatchTick } from '../../core/views/event-views.js';
+import type { Clock } from '../../env/clock.js';
+import { pause } from '../../env/pause.js';
 import type { KvNode } from '../node.js';
 import type { ClientFacade } from './grpc/client-facade.js';
 

@@ -1,4 +1,4 @@
-import { KvError } from '../core/errors.js';
+import { KvError } from '../../core/errors.js';
 import { Backoff } from '../../stdx/backoff.js';
 import { formatAddress, type HostPort } from './config/host-port.js';
 import { askSeeds, clusterIn, type FoundCluster, type SeedAnswer, type SeedEnv } from './seeds.js';

@@ -1,9 +1,9 @@
-import { GrpcClientTransport } from '../../client/grpc/grpc-client-transport.js';
-import { KvError } from '../core/errors.js';
-import { LIMITS } from '../core/limits.js';
-import type { NodeEnv } from '../env/env.js';
+import { KvError } from '../../core/errors.js';
+import { LIMITS } from '../../core/limits.js';
+import type { NodeEnv } from '../../env/env.js';
+import { pause } from '../../env/pause.js';
+import { describeAt } from '../../rpc/grpc-admin-calls.js';
 import type { KvNode } from '../node.js';
-import { pause } from '../env/pause.js';
 import { formatAddress, type HostPort } from './config/host-port.js';
 
 export interface PeerFinderParts {
@@ -43,21 +43,19 @@ export class PeerFinder {
   async #run(): Promise<void> {
     const { env, node, join } = this.#parts;
     const { signal } = this.#abort;
-    const transport = new GrpcClientTransport(env);
     if (join.length === 0) return;
     for (;;) {
       // Whoever starts among others has heard of them by then, and asks nobody.
       await pause(env.clock, ASK_AGAIN_MS, signal);
       if (signal.aborted || !node.peers.isAlone()) return;
-      await Promise.all(join.map((endpoint) => this.#ask(transport, endpoint)));
+      await Promise.all(join.map((endpoint) => this.#ask(endpoint)));
     }
   }
 
-  async #ask(transport: GrpcClientTransport, endpoint: HostPort): Promise<void> {
+  async #ask(endpoint: HostPort): Promise<void> {
     const { env, node } = this.#parts;
-    const connection = transport.connect(endpoint);
     try {
-      const view = await connection.describe(LIMITS.requestMs);
+      const view = await describeAt(endpoint, env.clock, LIMITS.requestMs);
       // What it says of itself is true now; where it takes the others to be may be long ago.
       const there = view.nodes.find(({ nodeId }) => nodeId === view.nodeId);
       if (there === undefined || view.clusterId !== node.clusterId()) return;
@@ -73,8 +71,6 @@ export class PeerFinder {
         address: formatAddress(endpoint),
         code: error.code,
       });
-    } finally {
-      connection.close();
     }
   }
 }

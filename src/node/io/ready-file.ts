@@ -1,7 +1,7 @@
 import { accessSync, constants, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname } from 'node:path';
-import { KvError } from '../core/errors.js';
-import type { NodeAddresses } from '../core/metadata/cluster-metadata.js';
+import { KvError } from '../../core/errors.js';
+import type { NodeAddresses } from '../../core/metadata/cluster-metadata.js';
 import type { KvNode } from '../node.js';
 import { formatAddress, type HostPort } from './config/host-port.js';
 import type { NodeConfig } from './config/node-config.js';

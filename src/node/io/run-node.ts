@@ -1,14 +1,14 @@
 import type { DestinationStream } from 'pino';
+import { KvError } from '../../core/errors.js';
+import { readIdentity } from '../identity/identity-file.js';
 import type { RawSettings } from './config/gather-settings.js';
 import { namedTilde, nodeConfig, type NodeConfig } from './config/node-config.js';
+import { LevelDisk } from './level/level-disk.js';
 import { reloadAtHangup, runDaemon, type DaemonEnd } from './process/daemon.js';
 import { letHeapGrow } from './process/heap.js';
 import { logLines } from './process/log-lines.js';
 import { PinoLogger } from './process/pino-logger.js';
 import { pretty } from './process/pretty-log.js';
-import { KvError } from '../core/errors.js';
-import { readIdentity } from '../identity/identity-file.js';
-import { LevelDisk } from './level/level-disk.js';
 import { startNode, type RunningNode } from './start-node.js';
 import type { WaitingHow } from './waiting-node.js';
 

@@ -1,10 +1,9 @@
-import { clustersText } from '../../client/cluster-pin.js';
-import { GrpcClientTransport } from '../../client/grpc/grpc-client-transport.js';
-import { KvError } from '../core/errors.js';
-import { LIMITS } from '../core/limits.js';
-import type { DescribeView } from '../core/views/describe-views.js';
-import type { NodeEnv } from '../env/env.js';
-import type { PeerAddress } from '../env/transport.js';
+import { KvError } from '../../core/errors.js';
+import { LIMITS } from '../../core/limits.js';
+import { clustersText, type DescribeView } from '../../core/views/describe-views.js';
+import type { NodeEnv } from '../../env/env.js';
+import type { PeerAddress } from '../../env/transport.js';
+import { describeAt } from '../../rpc/grpc-admin-calls.js';
 import { Backoff } from '../../stdx/backoff.js';
 import { formatAddress, type HostPort } from './config/host-port.js';
 
@@ -33,18 +32,14 @@ export async function askSeeds(
   env: SeedEnv,
   timeoutMs: number = LIMITS.requestMs,
 ): Promise<readonly SeedAnswer[]> {
-  const transport = new GrpcClientTransport(env);
   return await Promise.all(
     join.map(async (endpoint): Promise<SeedAnswer> => {
       const address = formatAddress(endpoint);
-      const connection = transport.connect(endpoint);
       try {
-        return { address, view: await connection.describe(timeoutMs) };
+        return { address, view: await describeAt(endpoint, env.clock, timeoutMs) };
       } catch (error) {
         if (!(error instanceof KvError)) throw error;
         return { address, error };
-      } finally {
-        connection.close();
       }
     }),
   );

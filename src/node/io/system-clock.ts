@@ -1,4 +1,4 @@
-import type { Clock, Timer } from '../env/clock.js';
+import type { Clock, Timer } from '../../env/clock.js';
 
 /** The clock of this machine. */
 export class SystemClock implements Clock {

@@ -1,5 +1,5 @@
 import { randomBytes } from 'node:crypto';
-import type { Random } from '../env/random.js';
+import type { Random } from '../../env/random.js';
 
 /** Bytes drawn from the operating system at once: one call costs as much as a hundred small draws. */
 const POOL_BYTES = 4096;

@@ -1,8 +1,8 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { KvError } from '../core/errors.js';
-import { LIMITS } from '../core/limits.js';
-import { jobOf } from '../core/topology/plan-job.js';
-import type { PlannedChangeView } from '../core/views/topology-views.js';
+import { KvError } from '../../core/errors.js';
+import { LIMITS } from '../../core/limits.js';
+import { jobOf } from '../../core/topology/plan-job.js';
+import type { PlannedChangeView } from '../../core/views/topology-views.js';
 import type { KvNode } from '../node.js';
 
 /** What is done for a node that waits to join a cluster that holds data. */

@@ -1,10 +1,10 @@
+import { GOSSIP_LIMITS } from '../../core/gossip-limits.js';
+import { LIMITS } from '../../core/limits.js';
+import type { NodeId } from '../../core/metadata/cluster-metadata.js';
+import type { Clock, Timer } from '../../env/clock.js';
 import { Deferred } from '../../stdx/deferred.js';
-import { LIMITS } from '../core/limits.js';
-import { GOSSIP_LIMITS } from '../core/membership/gossip-limits.js';
-import type { ClockOffsets, OwnClocks } from '../core/membership/clock-offset.js';
-import { sample, type Draw } from '../core/membership/peer-selection.js';
-import type { NodeId } from '../core/metadata/cluster-metadata.js';
-import type { Clock, Timer } from '../env/clock.js';
+import type { ClockOffsets, OwnClocks } from './clock-offset.js';
+import { sample, type Draw } from './peer-selection.js';
 import type { Prober } from './prober.js';
 
 export interface ClockComparisonParts {

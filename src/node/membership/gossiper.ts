@@ -1,8 +1,15 @@
-import { KvError } from '../core/errors.js';
-import { GOSSIP_LIMITS } from '../core/membership/gossip-limits.js';
-import type { ClockOffsets } from '../core/membership/clock-offset.js';
-import { beat } from '../core/membership/endpoint-state.js';
-import type { EndpointTable } from '../core/membership/endpoint-table.js';
+import { KvError } from '../../core/errors.js';
+import { GOSSIP_LIMITS } from '../../core/gossip-limits.js';
+import type { ControlReply, EndpointDelta } from '../../core/messages.js';
+import type { NodeId } from '../../core/metadata/cluster-metadata.js';
+import type { Buggify } from '../../env/buggify.js';
+import type { Clock } from '../../env/clock.js';
+import type { Logger } from '../../env/log.js';
+import type { PeerLink } from '../../env/transport.js';
+import type { ClockOffsets } from './clock-offset.js';
+import { beat } from './endpoint-state.js';
+import type { EndpointTable } from './endpoint-table.js';
+import { gossipBytes } from './gossip-size.js';
 import {
   answerDigests,
   applyDeltas,
@@ -11,21 +18,9 @@ import {
   type AppliedDeltas,
   type Digests,
   type GossipTurn,
-} from '../core/membership/gossip.js';
-import { gossipBytes } from '../core/membership/gossip-size.js';
-import {
-  sample,
-  selectPeers,
-  type Candidates,
-  type Draw,
-} from '../core/membership/peer-selection.js';
-import type { ControlReply, EndpointDelta } from '../core/messages.js';
-import type { NodeId } from '../core/metadata/cluster-metadata.js';
-import type { Buggify } from '../env/buggify.js';
-import type { Clock } from '../env/clock.js';
-import type { Logger } from '../env/log.js';
-import type { PeerLink } from '../env/transport.js';
+} from './gossip.js';
 import type { MembershipMetrics } from './membership-metrics.js';
+import { sample, selectPeers, type Candidates, type Draw } from './peer-selection.js';
 
 /** A message that is small on purpose: a few digests, or two or three deltas. */
 const SMALL_MESSAGE_BYTES = 320;

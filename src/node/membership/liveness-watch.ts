@@ -1,19 +1,19 @@
+import { GOSSIP_LIMITS } from '../../core/gossip-limits.js';
+import type { NodeId } from '../../core/metadata/cluster-metadata.js';
+import type { EventView } from '../../core/views/event-views.js';
+import type { LivenessState } from '../../core/views/node-views.js';
+import type { Buggify } from '../../env/buggify.js';
+import type { Clock, Timer } from '../../env/clock.js';
+import type { EventSink } from '../services.js';
 import {
   FailureDetector,
   type Diagnosis,
   type ProbeTicket,
   type Transition,
-} from '../core/membership/failure-detector.js';
-import type { Leaving } from '../core/membership/suspicion.js';
-import { GOSSIP_LIMITS } from '../core/membership/gossip-limits.js';
-import type { NodeId } from '../core/metadata/cluster-metadata.js';
-import type { EventView } from '../core/views/event-views.js';
-import type { LivenessState } from '../core/views/node-views.js';
-import type { Buggify } from '../env/buggify.js';
-import type { Clock, Timer } from '../env/clock.js';
-import type { EventSink } from '../services.js';
+} from './failure-detector.js';
 import type { MembershipMetrics } from './membership-metrics.js';
 import type { Prober } from './prober.js';
+import type { Leaving } from './suspicion.js';
 
 export interface LivenessWatchOptions {
   readonly clock: Clock;

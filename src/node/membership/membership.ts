@@ -1,34 +1,38 @@
-import { KvError } from '../core/errors.js';
-import { statedAddresses } from '../core/membership/address-fact.js';
-import { GOSSIP_LIMITS } from '../core/membership/gossip-limits.js';
-import { ClockOffsets, type OwnClocks } from '../core/membership/clock-offset.js';
+import { KvError } from '../../core/errors.js';
+import { GOSSIP_LIMITS } from '../../core/gossip-limits.js';
+import type { ControlReply, ControlRequest, Hello } from '../../core/messages.js';
+import type {
+  ClusterMetadata,
+  NodeAddresses,
+  NodeId,
+} from '../../core/metadata/cluster-metadata.js';
+import type { LivenessState, SightingView } from '../../core/views/node-views.js';
+import type { Timer } from '../../env/clock.js';
+import type { NodeEnv } from '../../env/env.js';
+import type { PeerAddress, PeerLink } from '../../env/transport.js';
+import { unreachable } from '../../stdx/unreachable.js';
+import type { EventSink, LivenessService, PeerDirectory } from '../services.js';
+import { statedAddresses } from './address-fact.js';
+import { ClockComparison } from './clock-comparison.js';
+import { ClockOffsets, type OwnClocks } from './clock-offset.js';
 import {
   newEndpoint,
   stateFact,
   factOf,
   type EndpointState,
   type Incarnation,
-} from '../core/membership/endpoint-state.js';
-import { EndpointTable } from '../core/membership/endpoint-table.js';
-import { FACT, FAILED, STOPPING } from '../core/membership/fact-names.js';
-import type { Candidates, Draw } from '../core/membership/peer-selection.js';
-import type { ControlReply, ControlRequest, Hello } from '../core/messages.js';
-import type { ClusterMetadata, NodeAddresses, NodeId } from '../core/metadata/cluster-metadata.js';
-import type { LivenessState, SightingView } from '../core/views/node-views.js';
-import type { Timer } from '../env/clock.js';
-import type { NodeEnv } from '../env/env.js';
-import type { PeerAddress, PeerLink } from '../env/transport.js';
-import type { EventSink, LivenessService, PeerDirectory } from '../services.js';
-import { unreachable } from '../../stdx/unreachable.js';
-import { ClockComparison } from './clock-comparison.js';
-import { EndpointNews, type PeerSeen } from './endpoint-news.js';
+} from './endpoint-state.js';
+import { EndpointTable } from './endpoint-table.js';
+import { FACT, FAILED, STOPPING } from './fact-names.js';
+import { GossipEvents, type PeerSeen } from './gossip-events.js';
 import { Gossiper } from './gossiper.js';
+import { LivenessView } from './liveness-view.js';
 import { LivenessWatch } from './liveness-watch.js';
 import { MembershipMetrics } from './membership-metrics.js';
 import { PeerLinks } from './peer-links.js';
+import type { Candidates, Draw } from './peer-selection.js';
 import { Prober } from './prober.js';
 import { Roster } from './roster.js';
-import { Sightings } from './sightings.js';
 
 /** Rounds between two looks for tombstones that may go. */
 const TOMBSTONE_ROUNDS = 60;
@@ -57,8 +61,8 @@ export class Membership implements LivenessService, PeerDirectory {
   readonly #metrics: MembershipMetrics;
   readonly #prober: Prober;
   readonly #watch: LivenessWatch;
-  readonly #sightings: Sightings;
-  readonly #news: EndpointNews;
+  readonly #sightings: LivenessView;
+  readonly #news: GossipEvents;
   readonly #gossiper: Gossiper;
   #roundTimer: Timer | undefined;
   #stopped = false;
@@ -85,7 +89,7 @@ export class Membership implements LivenessService, PeerDirectory {
       nameOf,
     };
     this.#watch = new LivenessWatch(watching);
-    this.#sightings = new Sightings({
+    this.#sightings = new LivenessView({
       clock,
       self,
       table: this.#table,
@@ -95,7 +99,7 @@ export class Membership implements LivenessService, PeerDirectory {
       clockOffsetOf: (nodeId) => this.#clocks.offsetOf(nodeId, this.#ownClocks()),
     });
     const told = { self, roster: this.#roster, watch: this.#watch };
-    this.#news = new EndpointNews({ ...told, onEpochSeen, onPeerSeen });
+    this.#news = new GossipEvents({ ...told, onEpochSeen, onPeerSeen });
     this.#gossiper = new Gossiper({
       clock,
       buggify,

@@ -1,5 +1,5 @@
-import type { NodeId } from '../core/metadata/cluster-metadata.js';
-import type { PeerAddress, PeerLink, Transport } from '../env/transport.js';
+import type { NodeId } from '../../core/metadata/cluster-metadata.js';
+import type { PeerAddress, PeerLink, Transport } from '../../env/transport.js';
 
 interface Entry {
   readonly address: PeerAddress;

@@ -1,10 +1,10 @@
-import { KvError } from '../core/errors.js';
-import { GOSSIP_LIMITS } from '../core/membership/gossip-limits.js';
-import type { ClockOffsets } from '../core/membership/clock-offset.js';
-import { sample, type Draw } from '../core/membership/peer-selection.js';
-import type { NodeId } from '../core/metadata/cluster-metadata.js';
-import type { Clock } from '../env/clock.js';
-import type { PeerLink } from '../env/transport.js';
+import { KvError } from '../../core/errors.js';
+import { GOSSIP_LIMITS } from '../../core/gossip-limits.js';
+import type { NodeId } from '../../core/metadata/cluster-metadata.js';
+import type { Clock } from '../../env/clock.js';
+import type { PeerLink } from '../../env/transport.js';
+import type { ClockOffsets } from './clock-offset.js';
+import { sample, type Draw } from './peer-selection.js';
 
 export interface ProberOptions {
   readonly clock: Clock;

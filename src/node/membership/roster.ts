@@ -1,9 +1,9 @@
-import { statedAddresses } from '../core/membership/address-fact.js';
-import { isTombstone, isTombstoneSpent, tombstoneOf } from '../core/membership/departed.js';
-import type { EndpointTable } from '../core/membership/endpoint-table.js';
-import type { ClusterMetadata, Member, NodeId } from '../core/metadata/cluster-metadata.js';
-import type { Clock } from '../env/clock.js';
-import type { PeerAddress } from '../env/transport.js';
+import type { ClusterMetadata, Member, NodeId } from '../../core/metadata/cluster-metadata.js';
+import type { Clock } from '../../env/clock.js';
+import type { PeerAddress } from '../../env/transport.js';
+import { statedAddresses } from './address-fact.js';
+import { isTombstone, isTombstoneSpent, tombstoneOf } from './departed.js';
+import type { EndpointTable } from './endpoint-table.js';
 import type { PeerLinks } from './peer-links.js';
 
 export interface RosterOptions {

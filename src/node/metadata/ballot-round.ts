@@ -1,8 +1,7 @@
+import type { NodeId } from '../../core/metadata/cluster-metadata.js';
+import type { VoteRequest } from '../../core/metadata/voter.js';
 import { Deferred } from '../../stdx/deferred.js';
-import type { NodeId } from '../core/metadata/cluster-metadata.js';
-import type { VoteRequest } from '../core/metadata/voter.js';
-import type { Proposal, VoterAnswer } from '../core/paxos/proposer.js';
-import { requestOf, step } from '../core/paxos/proposer.js';
+import { requestOf, step, type Proposal, type VoterAnswer } from './proposer.js';
 
 /** Asks one voter; never rejects but for a bug. */
 export type AskVoter = (voter: NodeId, request: VoteRequest) => Promise<VoterAnswer>;

@@ -1,26 +1,29 @@
+import { KvError } from '../../core/errors.js';
+import { LIMITS } from '../../core/limits.js';
+import type {
+  MetadataChange,
+  MetadataEntry,
+  NodeId,
+} from '../../core/metadata/cluster-metadata.js';
+import { formatOf } from '../../core/metadata/metadata-format.js';
+import { applyEntry } from '../../core/metadata/transformations.js';
+import type { Buggify } from '../../env/buggify.js';
+import type { Clock } from '../../env/clock.js';
+import type { Counter, Metrics } from '../../env/metrics.js';
+import type { Random } from '../../env/random.js';
 import { assert } from '../../stdx/assert.js';
 import { Backoff } from '../../stdx/backoff.js';
 import { toHex } from '../../stdx/bytes.js';
 import { Semaphore, SemaphoreFull } from '../../stdx/semaphore.js';
 import { unreachable } from '../../stdx/unreachable.js';
-import { KvError } from '../core/errors.js';
-import { LIMITS } from '../core/limits.js';
-import type { MetadataChange, MetadataEntry, NodeId } from '../core/metadata/cluster-metadata.js';
-import { formatOf } from '../core/metadata/metadata-format.js';
-import { applyEntry } from '../core/metadata/transformations.js';
-import { propose } from '../core/paxos/proposer.js';
-import type { Buggify } from '../env/buggify.js';
-import type { Clock } from '../env/clock.js';
-import type { Counter, Metrics } from '../env/metrics.js';
-import type { Random } from '../env/random.js';
 import type { ClusterView, LivenessService, PeerDirectory } from '../services.js';
-import type { RoundEnd } from './ballot-round.js';
-import { runBallot } from './ballot-round.js';
-import type { EntryHerald } from './entry-herald.js';
-import type { LogKeeper } from './log-keeper.js';
+import { runBallot, type RoundEnd } from './ballot-round.js';
+import type { CommitBroadcaster } from './commit-broadcaster.js';
 import type { LogPuller } from './log-puller.js';
+import type { LogReplica } from './log-replica.js';
 import { noMajority, outrun } from './no-majority.js';
 import { refuseUnreadable } from './older-members.js';
+import { propose } from './proposer.js';
 import type { VoterCaller } from './voter-caller.js';
 
 export interface ChangeDriverOptions {
@@ -29,10 +32,10 @@ export interface ChangeDriverOptions {
   readonly buggify: Buggify;
   readonly random: Random;
   readonly metrics: Metrics;
-  readonly keeper: LogKeeper;
+  readonly keeper: LogReplica;
   readonly puller: LogPuller;
   readonly caller: VoterCaller;
-  readonly herald: EntryHerald;
+  readonly broadcaster: CommitBroadcaster;
   readonly directory: PeerDirectory;
   readonly liveness: LivenessService;
 }
@@ -199,11 +202,11 @@ export class ChangeDriver {
 
   /** A change of voters waits until a majority of the new ones has stored it: an old one may stop after that. */
   async #publish(entry: MetadataEntry): Promise<void> {
-    const { keeper, herald } = this.#options;
+    const { keeper, broadcaster } = this.#options;
     await keeper.learn([entry]);
     const state = keeper.state();
     if (state === undefined) return;
-    const told = herald.tell(entry, state);
+    const told = broadcaster.tell(entry, state);
     if (entry.change.kind === 'voters') await told;
     else void told;
   }

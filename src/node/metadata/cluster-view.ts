@@ -1,10 +1,10 @@
-import type { ClusterMetadata, Namespace } from '../core/metadata/cluster-metadata.js';
-import { canonicalJson } from '../core/metadata/canonical-json.js';
-import { effectiveReplication, ringMembers } from '../core/metadata/replication.js';
-import { Placement } from '../core/ring/placement.js';
-import { Ring } from '../core/ring/ring.js';
-import { OwnerMap } from '../core/topology/owners.js';
-import { stateAfter } from '../core/topology/planned-state.js';
+import { canonicalJson } from '../../core/metadata/canonical-json.js';
+import type { ClusterMetadata, Namespace } from '../../core/metadata/cluster-metadata.js';
+import { effectiveReplication, ringMembers } from '../../core/metadata/replication.js';
+import { Placement } from '../../core/ring/placement.js';
+import { Ring } from '../../core/ring/ring.js';
+import { OwnerMap } from '../../core/topology/owners.js';
+import { stateAfter } from '../../core/topology/planned-state.js';
 import type { ClusterView, PlannedView } from '../services.js';
 
 /** A view that can hand its ring and placements on to the next epoch. */

@@ -1,6 +1,6 @@
+import { KvError } from '../../core/errors.js';
+import type { Clock, Timer } from '../../env/clock.js';
 import { Deferred } from '../../stdx/deferred.js';
-import { KvError } from '../core/errors.js';
-import type { Clock, Timer } from '../env/clock.js';
 
 interface Waiter {
   readonly epoch: number;

@@ -1,10 +1,10 @@
+import { KvError } from '../../core/errors.js';
+import type { NodeDescriptor } from '../../core/metadata/cluster-metadata.js';
+import type { ClusterSettings } from '../../core/settings.js';
+import type { Random } from '../../env/random.js';
 import { toHex } from '../../stdx/bytes.js';
-import type { NodeDescriptor } from '../core/metadata/cluster-metadata.js';
-import { KvError } from '../core/errors.js';
-import type { ClusterSettings } from '../core/settings.js';
-import type { Random } from '../env/random.js';
 import type { ClusterView } from '../services.js';
-import { checkVnodes } from './join-desk.js';
+import { checkVnodes } from './admit-member.js';
 import type { LogService } from './metadata-service.js';
 import { chooseTokens } from './token-choice.js';
 

@@ -1,11 +1,11 @@
+import { KvError } from '../../core/errors.js';
+import { LIMITS } from '../../core/limits.js';
+import type { NodeDescriptor } from '../../core/metadata/cluster-metadata.js';
+import { memberOf } from '../../core/metadata/member-of.js';
+import type { Clock } from '../../env/clock.js';
+import type { Random } from '../../env/random.js';
+import type { PeerLink } from '../../env/transport.js';
 import { Backoff } from '../../stdx/backoff.js';
-import { KvError } from '../core/errors.js';
-import { LIMITS } from '../core/limits.js';
-import type { NodeDescriptor } from '../core/metadata/cluster-metadata.js';
-import { memberOf } from '../core/metadata/member-of.js';
-import type { Clock } from '../env/clock.js';
-import type { Random } from '../env/random.js';
-import type { PeerLink } from '../env/transport.js';
 import type { ClusterView } from '../services.js';
 import type { LogService } from './metadata-service.js';
 

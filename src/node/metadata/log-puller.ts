@@ -1,21 +1,21 @@
-import { KvError } from '../core/errors.js';
-import { LIMITS } from '../core/limits.js';
-import type { NodeId } from '../core/metadata/cluster-metadata.js';
-import type { Buggify } from '../env/buggify.js';
-import type { Clock, Timer } from '../env/clock.js';
-import type { Logger } from '../env/log.js';
-import type { Counter, Metrics } from '../env/metrics.js';
-import type { Random } from '../env/random.js';
-import type { PeerLink } from '../env/transport.js';
+import { KvError } from '../../core/errors.js';
+import { LIMITS } from '../../core/limits.js';
+import type { NodeId } from '../../core/metadata/cluster-metadata.js';
+import type { Buggify } from '../../env/buggify.js';
+import type { Clock, Timer } from '../../env/clock.js';
+import type { Logger } from '../../env/log.js';
+import type { Counter, Metrics } from '../../env/metrics.js';
+import type { Random } from '../../env/random.js';
+import type { PeerLink } from '../../env/transport.js';
 import type { LivenessService, PeerDirectory } from '../services.js';
-import type { LogKeeper } from './log-keeper.js';
+import type { LogReplica } from './log-replica.js';
 
 /** Between two attempts while somebody waits: half of it at least. */
 const RETRY_MS = 100;
 
 export interface LogPullerOptions {
   readonly self: NodeId;
-  readonly keeper: LogKeeper;
+  readonly keeper: LogReplica;
   readonly clock: Clock;
   readonly buggify: Buggify;
   readonly random: Random;
@@ -56,7 +56,7 @@ export class LogPuller {
     if (!this.#running) void this.#run();
   }
 
-  /** Takes over what one peer has beyond this node. @throws KvError of the link, or as `LogKeeper.learn` */
+  /** Takes over what one peer has beyond this node. @throws KvError of the link, or as `LogReplica.learn` */
   async pullFrom(link: PeerLink, remainingMs: number): Promise<void> {
     const { keeper, buggify } = this.#options;
     const timeoutMs = Math.min(remainingMs, LIMITS.metadataPullMs);

@@ -1,30 +1,30 @@
+import { KvError } from '../../core/errors.js';
+import { LIMITS } from '../../core/limits.js';
+import type { MetadataEntry, NodeId } from '../../core/metadata/cluster-metadata.js';
+import { applyEntry } from '../../core/metadata/transformations.js';
+import type { Clock } from '../../env/clock.js';
+import type { Random } from '../../env/random.js';
 import { assert } from '../../stdx/assert.js';
 import { Backoff } from '../../stdx/backoff.js';
 import { toHex } from '../../stdx/bytes.js';
 import { unreachable } from '../../stdx/unreachable.js';
-import { KvError } from '../core/errors.js';
-import { LIMITS } from '../core/limits.js';
-import type { MetadataEntry, NodeId } from '../core/metadata/cluster-metadata.js';
-import { applyEntry } from '../core/metadata/transformations.js';
-import { explainVoters, proposeRecovery } from '../core/paxos/proposer.js';
-import type { Clock } from '../env/clock.js';
-import type { Random } from '../env/random.js';
 import type { ClusterView, PeerDirectory } from '../services.js';
 import { runBallot, type RoundEnd } from './ballot-round.js';
-import type { EntryHerald } from './entry-herald.js';
-import type { LogKeeper } from './log-keeper.js';
+import type { CommitBroadcaster } from './commit-broadcaster.js';
 import type { LogPuller } from './log-puller.js';
+import type { LogReplica } from './log-replica.js';
 import { outrun } from './no-majority.js';
+import { explainVoters, proposeRecovery } from './proposer.js';
 import type { VoterCaller } from './voter-caller.js';
 
 export interface LogRecoveryParts {
   readonly self: NodeId;
   readonly clock: Clock;
   readonly random: Random;
-  readonly keeper: LogKeeper;
+  readonly keeper: LogReplica;
   readonly puller: LogPuller;
   readonly caller: VoterCaller;
-  readonly herald: EntryHerald;
+  readonly broadcaster: CommitBroadcaster;
   readonly directory: PeerDirectory;
 }
 
@@ -47,7 +47,7 @@ export async function recoverLog(
   order: RecoveryOrder,
   remainingMs: number,
 ): Promise<ClusterView> {
-  const { clock, random, keeper, herald, puller } = parts;
+  const { clock, random, keeper, broadcaster, puller } = parts;
   const deadlineMs = clock.monotonicMs() + remainingMs;
   const leftMs = (): number => deadlineMs - clock.monotonicMs();
   const backoff = new Backoff({ ...BACKOFF_MS, random: () => random.nextFloat() });
@@ -73,7 +73,7 @@ export async function recoverLog(
       case 'decided': {
         await keeper.learn([phase.entry]);
         const state = keeper.state();
-        if (state !== undefined) void herald.tell(phase.entry, state);
+        if (state !== undefined) void broadcaster.tell(phase.entry, state);
         continue;
       }
       case 'overtaken':

@@ -1,23 +1,23 @@
-import { KvError } from '../core/errors.js';
-import { LIMITS } from '../core/limits.js';
-import { canonicalJson } from '../core/metadata/canonical-json.js';
+import { KvError } from '../../core/errors.js';
+import { LIMITS } from '../../core/limits.js';
+import { canonicalJson } from '../../core/metadata/canonical-json.js';
 import type {
   ClusterMetadata,
   Member,
   MetadataChange,
   NodeDescriptor,
   NodeId,
-} from '../core/metadata/cluster-metadata.js';
-import { memberOf } from '../core/metadata/member-of.js';
-import { removedIdentity, sameLocation } from '../core/metadata/member-changes.js';
-import { nextVoters } from '../core/metadata/voters.js';
-import type { Buggify } from '../env/buggify.js';
-import type { Clock, Timer } from '../env/clock.js';
-import type { Logger } from '../env/log.js';
-import type { Random } from '../env/random.js';
+} from '../../core/metadata/cluster-metadata.js';
+import { removedIdentity, sameLocation } from '../../core/metadata/member-changes.js';
+import { memberOf } from '../../core/metadata/member-of.js';
+import { nextVoters } from '../../core/metadata/voters.js';
+import type { Buggify } from '../../env/buggify.js';
+import type { Clock, Timer } from '../../env/clock.js';
+import type { Logger } from '../../env/log.js';
+import type { Random } from '../../env/random.js';
 import type { ClusterView, LivenessService, Readiness } from '../services.js';
 import type { ChangeDriver } from './change-driver.js';
-import type { LogKeeper } from './log-keeper.js';
+import type { LogReplica } from './log-replica.js';
 
 export interface LogUpkeepOptions {
   readonly self: NodeId;
@@ -25,7 +25,7 @@ export interface LogUpkeepOptions {
   readonly buggify: Buggify;
   readonly random: Random;
   readonly log: Logger;
-  readonly keeper: LogKeeper;
+  readonly keeper: LogReplica;
   readonly driver: ChangeDriver;
   readonly liveness: LivenessService;
   /** A node that starts has no vote yet, and may not know what was decided while it was away: it proposes nothing. */

@@ -1,10 +1,10 @@
+import { KvError } from '../../core/errors.js';
+import { LIMITS } from '../../core/limits.js';
+import type { VoterState } from '../../core/metadata/voter.js';
+import type { Buggify } from '../../env/buggify.js';
+import type { Clock } from '../../env/clock.js';
+import type { Storage } from '../../env/storage.js';
 import { Semaphore, SemaphoreFull } from '../../stdx/semaphore.js';
-import { KvError } from '../core/errors.js';
-import { LIMITS } from '../core/limits.js';
-import type { VoterState } from '../core/metadata/voter.js';
-import type { Buggify } from '../env/buggify.js';
-import type { Clock } from '../env/clock.js';
-import type { Storage } from '../env/storage.js';
 import { changesBetween } from './metadata-store.js';
 
 /** A write that is delayed on purpose; a ballot waits longer, until the third in a row. */

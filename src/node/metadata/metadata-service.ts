@@ -1,18 +1,18 @@
-import { unreachable } from '../../stdx/unreachable.js';
-import { KvError } from '../core/errors.js';
-import { LIMITS } from '../core/limits.js';
-import type { Hello, MetaReply, MetaRequest } from '../core/messages.js';
+import { KvError } from '../../core/errors.js';
+import { LIMITS } from '../../core/limits.js';
+import type { Hello, MetaReply, MetaRequest } from '../../core/messages.js';
 import type {
   MetadataChange,
   MetadataEntry,
   NodeDescriptor,
   NodeId,
-} from '../core/metadata/cluster-metadata.js';
-import { refuseRequest } from '../core/metadata/peer-rights.js';
-import type { VoteRequest, VoterState } from '../core/metadata/voter.js';
-import type { NodeEnv } from '../env/env.js';
-import type { Storage } from '../env/storage.js';
-import type { PeerLink } from '../env/transport.js';
+} from '../../core/metadata/cluster-metadata.js';
+import { refuseRequest } from '../../core/metadata/peer-rights.js';
+import type { VoteRequest, VoterState } from '../../core/metadata/voter.js';
+import type { NodeEnv } from '../../env/env.js';
+import type { Storage } from '../../env/storage.js';
+import type { PeerLink } from '../../env/transport.js';
+import { unreachable } from '../../stdx/unreachable.js';
 import type {
   ClusterView,
   EventSink,
@@ -21,12 +21,12 @@ import type {
   PeerDirectory,
   Readiness,
 } from '../services.js';
+import { admitMember } from './admit-member.js';
 import { ChangeDriver } from './change-driver.js';
-import { EntryHerald } from './entry-herald.js';
-import { admitJoiner } from './join-desk.js';
-import { LogKeeper } from './log-keeper.js';
+import { CommitBroadcaster } from './commit-broadcaster.js';
 import { LogPuller } from './log-puller.js';
 import { recoverLog, type LogRecoveryParts, type RecoveryOrder } from './log-recovery.js';
+import { LogReplica } from './log-replica.js';
 import { LogUpkeep } from './log-upkeep.js';
 import { VoterCaller } from './voter-caller.js';
 
@@ -53,7 +53,7 @@ type JoinAsked = Extract<MetaRequest, { kind: 'join' }>;
 /** The metadata log of one node: its part in deciding it, its copy of it, and the changes that this node proposes. */
 export class LogService implements MetadataService {
   readonly #options: LogServiceOptions;
-  readonly #keeper: LogKeeper;
+  readonly #keeper: LogReplica;
   readonly #puller: LogPuller;
   readonly #driver: ChangeDriver;
   readonly #upkeep: LogUpkeep;
@@ -67,14 +67,14 @@ export class LogService implements MetadataService {
     const onFailed = (error: KvError): void => readiness.fail(error);
     const onFatal = (error: KvError): void => this.#end(error);
     this.#options = options;
-    this.#keeper = new LogKeeper({ ...options, ...env, onFailed, onFatal });
+    this.#keeper = new LogReplica({ ...options, ...env, onFailed, onFatal });
     const keeper = this.#keeper;
     const parts = { ...env, log, self, directory, liveness, readiness, keeper, onFatal };
     this.#puller = new LogPuller(parts);
     const caller = new VoterCaller(parts);
-    const herald = new EntryHerald(parts);
-    this.#recovery = { ...parts, puller: this.#puller, caller, herald };
-    this.#driver = new ChangeDriver({ ...parts, puller: this.#puller, caller, herald });
+    const broadcaster = new CommitBroadcaster(parts);
+    this.#recovery = { ...parts, puller: this.#puller, caller, broadcaster };
+    this.#driver = new ChangeDriver({ ...parts, puller: this.#puller, caller, broadcaster });
     this.#upkeep = new LogUpkeep({ ...parts, driver: this.#driver });
   }
 
@@ -180,7 +180,7 @@ export class LogService implements MetadataService {
   async #admit(request: JoinAsked, remainingMs: number): Promise<MetaReply> {
     const parts = { driver: this.#driver, random: this.#options.env.random };
     try {
-      return await admitJoiner(parts, request, remainingMs);
+      return await admitMember(parts, request, remainingMs);
     } catch (error) {
       if (!(error instanceof KvError) || error.code !== 'KV_STORE_FAILED') throw error;
       const message = `the member that was asked cannot let anybody in: ${error.message}`;

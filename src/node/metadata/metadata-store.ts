@@ -1,6 +1,5 @@
-import { writeU48be } from '../../stdx/bytes.js';
-import { KvError } from '../core/errors.js';
-import type { MetadataEntry } from '../core/metadata/cluster-metadata.js';
+import { KvError } from '../../core/errors.js';
+import type { MetadataEntry } from '../../core/metadata/cluster-metadata.js';
 import {
   decodeAcceptor,
   decodeEntry,
@@ -8,12 +7,18 @@ import {
   encodeAcceptor,
   encodeEntry,
   encodeSnapshot,
-} from '../core/metadata/metadata-codec.js';
-import type { MetadataLog } from '../core/metadata/metadata-log.js';
-import { appendEntry, EMPTY_LOG, epochOf, logFromSnapshot } from '../core/metadata/metadata-log.js';
-import type { VoterState } from '../core/metadata/voter.js';
-import { FRESH_ACCEPTOR } from '../core/paxos/acceptor.js';
-import type { BatchOperation, Storage } from '../env/storage.js';
+} from '../../core/metadata/metadata-codec.js';
+import {
+  appendEntry,
+  EMPTY_LOG,
+  epochOf,
+  logFromSnapshot,
+  type MetadataLog,
+} from '../../core/metadata/metadata-log.js';
+import type { VoterState } from '../../core/metadata/voter.js';
+import { FRESH_ACCEPTOR } from '../../core/paxos/acceptor.js';
+import type { BatchOperation, Storage } from '../../env/storage.js';
+import { writeU48be } from '../../stdx/bytes.js';
 import { putSealed, unsealed } from './sealed-record.js';
 
 /** First bytes of the keys in `meta/`; docs/storage-format.md draws them. */

@@ -1,8 +1,8 @@
-import { KvError } from '../core/errors.js';
-import type { NodeId } from '../core/metadata/cluster-metadata.js';
-import { majority } from '../core/metadata/voters.js';
-import { explainVoters } from '../core/paxos/proposer.js';
+import { KvError } from '../../core/errors.js';
+import type { NodeId } from '../../core/metadata/cluster-metadata.js';
+import { majority } from '../../core/metadata/voters.js';
 import type { RoundEnd } from './ballot-round.js';
+import { explainVoters } from './proposer.js';
 
 /**
  * The error for a change that found no majority of voters: who answers, who does not.

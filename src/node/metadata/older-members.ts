@@ -1,7 +1,7 @@
-import { KvError } from '../core/errors.js';
-import { GOSSIP_LIMITS } from '../core/membership/gossip-limits.js';
-import type { Hello } from '../core/messages.js';
-import type { ClusterMetadata, NodeId } from '../core/metadata/cluster-metadata.js';
+import { KvError } from '../../core/errors.js';
+import { GOSSIP_LIMITS } from '../../core/gossip-limits.js';
+import type { Hello } from '../../core/messages.js';
+import type { ClusterMetadata, NodeId } from '../../core/metadata/cluster-metadata.js';
 import type { LivenessService, PeerDirectory } from '../services.js';
 
 /** How the other nodes are reached. */

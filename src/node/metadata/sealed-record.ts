@@ -1,6 +1,6 @@
+import type { BatchOperation } from '../../env/storage.js';
 import { concatBytes, readU32be, writeU32be } from '../../stdx/bytes.js';
 import { crc32c } from '../../stdx/crc32c.js';
-import type { BatchOperation } from '../env/storage.js';
 
 const CHECKSUM_BYTES = 4;
 

@@ -1,9 +1,9 @@
-import type { ClusterMetadata, NodeDescriptor } from '../core/metadata/cluster-metadata.js';
-import { ringMembers } from '../core/metadata/replication.js';
-import { Ring } from '../core/ring/ring.js';
-import { allocateTokens } from '../core/ring/token-allocation.js';
-import type { ClusterSettings } from '../core/settings.js';
-import type { Random } from '../env/random.js';
+import type { ClusterMetadata, NodeDescriptor } from '../../core/metadata/cluster-metadata.js';
+import { ringMembers } from '../../core/metadata/replication.js';
+import { Ring } from '../../core/ring/ring.js';
+import { allocateTokens } from '../../core/ring/token-allocation.js';
+import type { ClusterSettings } from '../../core/settings.js';
+import type { Random } from '../../env/random.js';
 
 /** What the tokens of a newcomer depend on. */
 export interface Newcomer {

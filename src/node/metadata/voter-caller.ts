@@ -1,17 +1,17 @@
+import { KvError } from '../../core/errors.js';
+import { LIMITS } from '../../core/limits.js';
+import type { MetaReply } from '../../core/messages.js';
+import type { NodeId } from '../../core/metadata/cluster-metadata.js';
+import type { VoteRequest } from '../../core/metadata/voter.js';
+import type { PeerLink } from '../../env/transport.js';
 import { formatDuration } from '../../stdx/duration.js';
-import { KvError } from '../core/errors.js';
-import { LIMITS } from '../core/limits.js';
-import type { MetaReply } from '../core/messages.js';
-import type { NodeId } from '../core/metadata/cluster-metadata.js';
-import type { VoteRequest } from '../core/metadata/voter.js';
-import type { VoterAnswer } from '../core/paxos/proposer.js';
-import type { PeerLink } from '../env/transport.js';
 import type { LivenessService, PeerDirectory, Readiness } from '../services.js';
-import type { LogKeeper } from './log-keeper.js';
+import type { LogReplica } from './log-replica.js';
+import type { VoterAnswer } from './proposer.js';
 
 export interface VoterCallerOptions {
   readonly self: NodeId;
-  readonly keeper: LogKeeper;
+  readonly keeper: LogReplica;
   readonly directory: PeerDirectory;
   readonly liveness: LivenessService;
   readonly readiness: Pick<Readiness, 'refusesToVote'>;

@@ -1,8 +1,8 @@
-import { tokenOfData } from '../core/version/data-key.js';
-import { slotOf } from '../core/ring/token.js';
-import type { LeafRun } from '../core/grid/leaf-runs.js';
-import type { RepairReply } from '../core/repair/repair-messages.js';
-import type { Random } from '../env/random.js';
+import type { LeafRun } from '../../core/hash-tree/leaf-runs.js';
+import type { RepairReply } from '../../core/repair/repair-messages.js';
+import { slotOf } from '../../core/ring/token.js';
+import { tokenOfData } from '../../core/version/data-key.js';
+import type { Random } from '../../env/random.js';
 import type { RangeRepairResult } from './range-result.js';
 import { askFor, type RepairPartner } from './repair-partner.js';
 

@@ -1,20 +1,20 @@
-import { KvError } from '../core/errors.js';
-import { REPAIR_LIMITS } from '../core/repair/repair-limits.js';
-import type { NodeId } from '../core/metadata/cluster-metadata.js';
-import { forgottenAgeMs } from '../core/repair/forgotten-age.js';
-import { isCurrent, type RepairGroup } from '../core/repair/repair-groups.js';
-import type { RepairQuestion, RepairReply } from '../core/repair/repair-messages.js';
-import type { ClusterSettings } from '../core/settings.js';
-import type { Clock } from '../env/clock.js';
-import type { Random } from '../env/random.js';
+import { KvError } from '../../core/errors.js';
+import type { NodeId } from '../../core/metadata/cluster-metadata.js';
+import type { RepairQuestion, RepairReply } from '../../core/repair/repair-messages.js';
+import type { ClusterSettings } from '../../core/settings.js';
+import type { Clock } from '../../env/clock.js';
+import { pause } from '../../env/pause.js';
+import type { Random } from '../../env/random.js';
+import { streamRateOf } from '../rebalance/planned-views.js';
 import type { HlcService, LivenessService, MetadataService, PeerDirectory } from '../services.js';
-import type { StoreFloors } from '../store/floors.js';
-import { pause } from '../env/pause.js';
-import { streamRateOf } from '../topology/planned-views.js';
+import type { PurgeWatermarks } from '../store/purge-watermarks.js';
+import { forgottenAgeMs } from './forgotten-age.js';
 import { RangeRepair } from './range-repair.js';
 import { NOTHING_DONE, sumOf, type RangeRepairResult } from './range-result.js';
-import { notingRefusals, type RepairPartner } from './repair-partner.js';
+import { isCurrent, type RepairGroup } from './repair-groups.js';
+import { REPAIR_LIMITS } from './repair-limits.js';
 import { RepairPace } from './repair-pace.js';
+import { notingRefusals, type RepairPartner } from './repair-partner.js';
 import type { RepairReplica } from './repair-replica.js';
 
 export interface GroupRepairParts {
@@ -26,7 +26,7 @@ export interface GroupRepairParts {
   readonly peers: PeerDirectory;
   readonly replica: RepairReplica;
   readonly hlc: HlcService;
-  readonly floors: StoreFloors;
+  readonly floors: PurgeWatermarks;
 }
 
 /** Who wants a repair, and how it may go. */
@@ -199,7 +199,7 @@ export class GroupRepairs {
     const held = runs.flatMap((run) => floors.within(namespace, run));
     const lowest = held.reduce((least, { value }) => Math.min(least, value), Infinity);
     // Each rise is a synced write on every owner; where deletes are kept for minutes only, it is worth it more often.
-    return floorMs - lowest >= Math.min(REPAIR_LIMITS.floorStepMs, settings.graceMs / 2)
+    return floorMs - lowest >= Math.min(REPAIR_LIMITS.watermarkStepMs, settings.graceMs / 2)
       ? floorMs
       : 0;
   }

@@ -1,9 +1,9 @@
-import { KvError } from '../core/errors.js';
-import { REPAIR_LIMITS } from '../core/repair/repair-limits.js';
-import type { RepairJobRecord } from '../core/repair/repair-job-record.js';
-import type { Clock, Timer } from '../env/clock.js';
-import type { Logger } from '../env/log.js';
+import { KvError } from '../../core/errors.js';
+import type { Clock, Timer } from '../../env/clock.js';
+import type { Logger } from '../../env/log.js';
+import type { RepairJobRecord } from './repair-job-record.js';
 import type { RepairJobStore } from './repair-job-store.js';
+import { REPAIR_LIMITS } from './repair-limits.js';
 
 export interface JobKeeperParts {
   readonly clock: Clock;

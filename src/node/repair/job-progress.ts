@@ -1,12 +1,12 @@
-import { cursorAfter } from '../core/repair/repair-cursor.js';
-import type { RepairGroup } from '../core/repair/repair-groups.js';
-import type { RepairJobRecord } from '../core/repair/repair-job-record.js';
-import { plannedRepair } from '../core/repair/resume-repair.js';
-import { scopeText } from '../core/repair/scope-text.js';
-import type { RepairJobState, RepairJobView } from '../core/views/repair-views.js';
-import type { Clock } from '../env/clock.js';
+import { scopeText } from '../../core/repair/scope-text.js';
+import type { RepairJobState, RepairJobView } from '../../core/views/repair-views.js';
+import type { Clock } from '../../env/clock.js';
 import type { GroupRepairEnd } from './group-repair.js';
 import { NOTHING_DONE, sumOf, type RangeRepairResult } from './range-result.js';
+import { cursorAfter } from './repair-cursor.js';
+import type { RepairGroup } from './repair-groups.js';
+import type { RepairJobRecord } from './repair-job-record.js';
+import { plannedRepair } from './resume-repair.js';
 
 /** What became of a group of ranges: `alone` has nothing to be compared with, and `empty` no data yet. */
 export type GroupOutcome = GroupRepairEnd | 'empty' | 'failed';

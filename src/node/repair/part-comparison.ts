@@ -1,8 +1,8 @@
-import { KvError } from '../core/errors.js';
-import { REPAIR_LIMITS } from '../core/repair/repair-limits.js';
-import type { RepairReply } from '../core/repair/repair-messages.js';
-import { differingParts, type PartRun } from '../core/repair/slot-parts.js';
-import type { Random } from '../env/random.js';
+import { KvError } from '../../core/errors.js';
+import type { RepairReply } from '../../core/repair/repair-messages.js';
+import { differingParts, type PartRun } from '../../core/repair/slot-parts.js';
+import type { Random } from '../../env/random.js';
+import { REPAIR_LIMITS } from './repair-limits.js';
 import { askFor, type RepairPartner } from './repair-partner.js';
 
 /** In which parts a slot differs; all of it when it is not known. */

@@ -1,10 +1,10 @@
-import { KvError } from '../core/errors.js';
-import { REPAIR_LIMITS } from '../core/repair/repair-limits.js';
-import type { ValuedRun } from '../core/repair/slot-map.js';
-import { RING_SIZE, SLOT_SIZE } from '../core/ring/token.js';
-import type { Clock } from '../env/clock.js';
+import { KvError } from '../../core/errors.js';
+import type { ValuedRun } from '../../core/repair/slot-map.js';
+import { RING_SIZE, SLOT_SIZE } from '../../core/ring/token.js';
+import type { Clock } from '../../env/clock.js';
 import { Pace } from '../store/pace.js';
 import { purgeTombstones } from '../store/tombstones/purge-tombstones.js';
+import { REPAIR_LIMITS } from './repair-limits.js';
 import type { RepairStore } from './repair-store.js';
 
 /** What is to be purged: slots with their floors, ascending, and where an earlier purge of them has ended. */

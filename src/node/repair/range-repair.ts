@@ -1,24 +1,24 @@
-import { eachAtOnce } from '../../stdx/at-once.js';
-import { compareBytes, equalBytes, toHex } from '../../stdx/bytes.js';
-import { KvError } from '../core/errors.js';
-import type { LeafRun } from '../core/grid/leaf-runs.js';
-import { REPAIR_LIMITS } from '../core/repair/repair-limits.js';
-import { compareCopies, type CopyTask, type ListedCopy } from '../core/repair/compare-copies.js';
+import { KvError } from '../../core/errors.js';
+import type { LeafRun } from '../../core/hash-tree/leaf-runs.js';
+import { compareCopies, type CopyTask, type ListedCopy } from '../../core/repair/compare-copies.js';
 import type {
   DroppedCopy,
   RepairQuestion,
   RepairReply,
   SentCopy,
-} from '../core/repair/repair-messages.js';
-import { SlotMap, type ValuedRun } from '../core/repair/slot-map.js';
-import { isInParts } from '../core/repair/slot-parts.js';
-import { tokenOfData } from '../core/version/data-key.js';
-import type { Random } from '../env/random.js';
+} from '../../core/repair/repair-messages.js';
+import { SlotMap, type ValuedRun } from '../../core/repair/slot-map.js';
+import { isInParts } from '../../core/repair/slot-parts.js';
+import { tokenOfData } from '../../core/version/data-key.js';
+import type { Random } from '../../env/random.js';
+import { eachAtOnce } from '../../stdx/at-once.js';
+import { compareBytes, equalBytes, toHex } from '../../stdx/bytes.js';
 import { PartComparison, type SlotDifference } from './part-comparison.js';
+import { RangeDiff } from './range-diff.js';
 import { NOTHING_DONE, sumOf, type RangeRepairResult } from './range-result.js';
 import { RecordFetch } from './record-fetch.js';
+import { REPAIR_LIMITS } from './repair-limits.js';
 import { askFor, type RepairPartner } from './repair-partner.js';
-import { SlotSearch } from './slot-search.js';
 import { UnreadableCopies } from './unreadable-copies.js';
 
 /** What is repaired: slots that have one set of owners. */
@@ -108,8 +108,9 @@ export class RangeRepair {
     const places = [...partners.keys()];
     if (isWhole && this.#unreadable.count() > 0) {
       // Who has lost something has no floors, and answers no reads before it is told, which the healing may need. It has all that can still be read.
-      const lacksFloor = (i: number): boolean => begun[i]!.floors.some(({ value }) => value === 0);
-      const early = places.filter((i) => lacksFloor(i) && this.#unreadable.hasNoneAt(i));
+      const lacksWatermark = (i: number): boolean =>
+        begun[i]!.floors.some(({ value }) => value === 0);
+      const early = places.filter((i) => lacksWatermark(i) && this.#unreadable.hasNoneAt(i));
       await complete(early, 0);
     }
     await this.#awaitHealing();
@@ -121,10 +122,10 @@ export class RangeRepair {
   }
 
   /** @param gainers places of the partners that lack most of what is there */
-  #searchFor(gainers: readonly number[]): SlotSearch {
+  #searchFor(gainers: readonly number[]): RangeDiff {
     const { bulkPace: pace } = this.#parts;
     const add = this.#add.bind(this);
-    return new SlotSearch({
+    return new RangeDiff({
       ...this.#parts,
       ...{ partners: this.#plan.partners, gainers, pace, add },
     });
@@ -155,7 +156,7 @@ export class RangeRepair {
     this.#parts.onDone?.(this.#tally);
   }
 
-  async #repairSlots(search: SlotSearch, slots: readonly number[]): Promise<void> {
+  async #repairSlots(search: RangeDiff, slots: readonly number[]): Promise<void> {
     // What moves differs because somebody lacks it, and not because a write is under way.
     if (this.#plan.isMoving !== true) {
       this.#step('wait');

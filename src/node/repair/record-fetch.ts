@@ -1,6 +1,6 @@
+import { KvError } from '../../core/errors.js';
 import { Semaphore } from '../../stdx/semaphore.js';
-import { KvError } from '../core/errors.js';
-import { REPAIR_LIMITS } from '../core/repair/repair-limits.js';
+import { REPAIR_LIMITS } from './repair-limits.js';
 import { askFor, type RepairPartner } from './repair-partner.js';
 
 export interface RecordFetchParts {

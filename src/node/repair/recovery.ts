@@ -1,13 +1,13 @@
-import { lostForGoodText } from '../core/repair/recovery-text.js';
-import type { NodeId } from '../core/metadata/cluster-metadata.js';
-import type { RepairGroup } from '../core/repair/repair-groups.js';
-import type { SlotRun } from '../core/repair/slot-map.js';
-import { slotOf, type Token } from '../core/ring/token.js';
-import type { RecoveryReport } from '../core/views/repair-views.js';
-import type { Clock } from '../env/clock.js';
+import type { NodeId } from '../../core/metadata/cluster-metadata.js';
+import { lostForGoodText } from '../../core/repair/recovery-text.js';
+import type { SlotRun } from '../../core/repair/slot-map.js';
+import { slotOf, type Token } from '../../core/ring/token.js';
+import type { RecoveryReport } from '../../core/views/repair-views.js';
+import type { Clock } from '../../env/clock.js';
 import type { EventSink, LivenessService, MetadataService } from '../services.js';
 import { writePatiently, type BackgroundStore } from '../store/background-store.js';
 import { LOSS_KEY } from '../store/system-keys.js';
+import type { RepairGroup } from './repair-groups.js';
 import type { RepairTimes } from './repair-times.js';
 
 export interface RecoveryParts {

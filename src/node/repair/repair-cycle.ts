@@ -1,20 +1,20 @@
-import { KvError } from '../core/errors.js';
-import { REPAIR_LIMITS } from '../core/repair/repair-limits.js';
-import type { ClusterMetadata } from '../core/metadata/cluster-metadata.js';
-import { repairGroups, type RepairGroup } from '../core/repair/repair-groups.js';
-import type { SlotRun } from '../core/repair/slot-map.js';
-import type { RepairReport } from '../core/views/repair-views.js';
-import type { Timer } from '../env/clock.js';
-import type { Logger } from '../env/log.js';
+import { KvError } from '../../core/errors.js';
+import type { ClusterMetadata } from '../../core/metadata/cluster-metadata.js';
+import type { SlotRun } from '../../core/repair/slot-map.js';
+import type { RepairReport } from '../../core/views/repair-views.js';
+import type { Timer } from '../../env/clock.js';
+import type { Logger } from '../../env/log.js';
 import type { ClusterView, EventSink, MetadataService, PeerDirectory } from '../services.js';
 import type { GroupRepairEnd } from './group-repair.js';
 import type { Recovery } from './recovery.js';
+import { repairGroups, type RepairGroup } from './repair-groups.js';
+import { REPAIR_LIMITS } from './repair-limits.js';
 import type { RepairMetrics } from './repair-metrics.js';
 import { freshProgress, type RepairProgress } from './repair-progress.js';
 import type { MendReply } from './repair-replica.js';
-import { RepairTurns, type RepairTurnsParts } from './repair-turns.js';
+import { RepairScheduler, type RepairSchedulerParts } from './repair-scheduler.js';
 
-export interface RepairCycleParts extends RepairTurnsParts {
+export interface RepairCycleParts extends RepairSchedulerParts {
   readonly log: Logger;
   readonly metadata: MetadataService;
   readonly peers: Pick<PeerDirectory, 'nameOf'>;
@@ -34,7 +34,7 @@ const FAILURES_TOLD = 5;
  */
 export class RepairCycle {
   readonly #parts: RepairCycleParts;
-  readonly #turns: RepairTurns;
+  readonly #turns: RepairScheduler;
   #known: readonly RepairProgress[] = [];
   /** What the groups that are known were made of. */
   #learnt: Pick<ClusterMetadata, 'placementEpoch' | 'namespaces'> | undefined;
@@ -45,7 +45,7 @@ export class RepairCycle {
 
   constructor(parts: RepairCycleParts) {
     this.#parts = parts;
-    this.#turns = new RepairTurns(parts);
+    this.#turns = new RepairScheduler(parts);
   }
 
   start(): void {

@@ -1,12 +1,7 @@
-import { KvError } from '../core/errors.js';
-import { STORE_LIMITS } from '../core/store-limits.js';
-import {
-  decodeRepairJob,
-  encodeRepairJob,
-  type RepairJobRecord,
-} from '../core/repair/repair-job-record.js';
-import type { Clock } from '../env/clock.js';
-import type { Logger } from '../env/log.js';
+import { KvError } from '../../core/errors.js';
+import { STORE_LIMITS } from '../../core/store-limits.js';
+import type { Clock } from '../../env/clock.js';
+import type { Logger } from '../../env/log.js';
 import { writeBeside, type BackgroundStore } from '../store/background-store.js';
 import {
   numberOfRepairJob,
@@ -15,6 +10,7 @@ import {
   seal,
   unseal,
 } from '../store/system-keys.js';
+import { decodeRepairJob, encodeRepairJob, type RepairJobRecord } from './repair-job-record.js';
 
 export interface RepairJobStoreParts {
   readonly store: Pick<BackgroundStore, 'scan' | 'writeSystem'>;

@@ -1,22 +1,22 @@
-import { KvError } from '../core/errors.js';
-import { REPAIR_LIMITS } from '../core/repair/repair-limits.js';
-import type { NodeId } from '../core/metadata/cluster-metadata.js';
-import { groupsLeft } from '../core/repair/repair-cursor.js';
-import { groupsNow, type RepairGroup } from '../core/repair/repair-groups.js';
-import { SLOT_SIZE } from '../core/ring/token.js';
-import type { RepairJobView } from '../core/views/repair-views.js';
+import { KvError } from '../../core/errors.js';
+import type { NodeId } from '../../core/metadata/cluster-metadata.js';
+import { SLOT_SIZE } from '../../core/ring/token.js';
+import type { RepairJobView } from '../../core/views/repair-views.js';
+import { pause } from '../../env/pause.js';
 import { hex32 } from '../../stdx/bytes.js';
 import type { EventSink, MetadataService, PeerDirectory } from '../services.js';
-import { pause } from '../env/pause.js';
 import {
   bothOf,
   type ComparedGroup,
   type GroupRepairEnd,
   type GroupRepairs,
 } from './group-repair.js';
-import { JobProgress, type GroupOutcome } from './job-progress.js';
 import { JobKeeper, type JobKeeperParts } from './job-keeper.js';
+import { JobProgress, type GroupOutcome } from './job-progress.js';
+import { groupsLeft } from './repair-cursor.js';
+import { groupsNow, type RepairGroup } from './repair-groups.js';
 import type { KeptRepairJob } from './repair-job-store.js';
+import { REPAIR_LIMITS } from './repair-limits.js';
 import type { RepairMetrics } from './repair-metrics.js';
 import { slownessOf } from './repair-pace.js';
 

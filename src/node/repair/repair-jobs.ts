@@ -1,16 +1,16 @@
-import { KvError } from '../core/errors.js';
-import { REPAIR_LIMITS } from '../core/repair/repair-limits.js';
-import { cursorAt } from '../core/repair/repair-cursor.js';
-import type { RepairGroup } from '../core/repair/repair-groups.js';
-import type { RepairJobRecord } from '../core/repair/repair-job-record.js';
-import { rangesOf, resumedRepair } from '../core/repair/resume-repair.js';
-import type { RepairJobView, RepairPlanView, RepairScope } from '../core/views/repair-views.js';
-import type { Random } from '../env/random.js';
+import { KvError } from '../../core/errors.js';
+import type { RepairJobView, RepairPlanView, RepairScope } from '../../core/views/repair-views.js';
+import type { Random } from '../../env/random.js';
 import type { ClusterView } from '../services.js';
 import { NOTHING_DONE } from './range-result.js';
-import { RepairJob, type RepairJobParts } from './repair-job.js';
+import { cursorAt } from './repair-cursor.js';
+import type { RepairGroup } from './repair-groups.js';
+import type { RepairJobRecord } from './repair-job-record.js';
 import type { KeptRepairJob } from './repair-job-store.js';
+import { RepairJob, type RepairJobParts } from './repair-job.js';
+import { REPAIR_LIMITS } from './repair-limits.js';
 import { groupsInScope, planOf } from './repair-scope.js';
+import { rangesOf, resumedRepair } from './resume-repair.js';
 
 export interface RepairJobsParts extends RepairJobParts {
   readonly random: Random;

@@ -1,6 +1,6 @@
-import { REPAIR_LIMITS } from '../core/repair/repair-limits.js';
-import type { RepairReport } from '../core/views/repair-views.js';
-import type { Counter, Metrics } from '../env/metrics.js';
+import type { RepairReport } from '../../core/views/repair-views.js';
+import type { Counter, Metrics } from '../../env/metrics.js';
+import { REPAIR_LIMITS } from './repair-limits.js';
 import type { PaceOfNode } from './repair-pace.js';
 
 /** What is counted of repairs that this node drives. */

@@ -1,9 +1,9 @@
-import { KvError } from '../core/errors.js';
-import { REPAIR_LIMITS } from '../core/repair/repair-limits.js';
-import type { NodeId } from '../core/metadata/cluster-metadata.js';
-import { loweredRate, raisedRate } from '../core/pace/rate-steps.js';
-import type { RepairQuestion, RepairReply } from '../core/repair/repair-messages.js';
-import type { Clock } from '../env/clock.js';
+import { KvError } from '../../core/errors.js';
+import type { NodeId } from '../../core/metadata/cluster-metadata.js';
+import { loweredRate, raisedRate } from '../../core/rate-steps.js';
+import type { RepairQuestion, RepairReply } from '../../core/repair/repair-messages.js';
+import type { Clock } from '../../env/clock.js';
+import { REPAIR_LIMITS } from './repair-limits.js';
 import type { RepairPartner } from './repair-partner.js';
 
 /** How fast a node is given records, and what it was slowed down by; empty when it takes all that it may get. */

@@ -1,5 +1,5 @@
-import { KvError } from '../core/errors.js';
-import type { RepairQuestion, RepairReply } from '../core/repair/repair-messages.js';
+import { KvError } from '../../core/errors.js';
+import type { RepairQuestion, RepairReply } from '../../core/repair/repair-messages.js';
 
 /** A replica that takes part in a repair, the own node included. */
 export interface RepairPartner {

@@ -1,4 +1,4 @@
-import type { RepairGroup } from '../core/repair/repair-groups.js';
+import type { RepairGroup } from './repair-groups.js';
 
 /** What is known of one group of ranges; times are monotonic, and those of this process. */
 export interface RepairProgress {

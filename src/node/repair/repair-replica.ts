@@ -1,10 +1,7 @@
-import { KvError } from '../core/errors.js';
-import { splitRuns, type LeafRun } from '../core/grid/leaf-runs.js';
-import type { Hash64 } from '../../stdx/hash64.js';
-import { emptyLeaves, xorAt, type LeafHashes } from '../core/grid/leaf-hashes.js';
-import { REPAIR_LIMITS } from '../core/repair/repair-limits.js';
-import type { NodeId } from '../core/metadata/cluster-metadata.js';
-import { forgottenAgeMs } from '../core/repair/forgotten-age.js';
+import { KvError } from '../../core/errors.js';
+import { emptyLeaves, xorAt, type LeafHashes } from '../../core/hash-tree/leaf-hashes.js';
+import { splitRuns, type LeafRun } from '../../core/hash-tree/leaf-runs.js';
+import type { NodeId } from '../../core/metadata/cluster-metadata.js';
 import type {
   ClientLoad,
   DroppedCopy,
@@ -12,23 +9,26 @@ import type {
   RepairReply,
   RepairRequest,
   SentCopy,
-} from '../core/repair/repair-messages.js';
-import type { SlotRun } from '../core/repair/slot-map.js';
-import { SLOT_SIZE, slotOf } from '../core/ring/token.js';
-import { isMovingToken } from '../core/topology/owners.js';
-import { decodeDataKey, type DataKey } from '../core/version/data-key.js';
-import { versionOfRecord } from '../core/version/record-codec.js';
-import type { Clock } from '../env/clock.js';
+} from '../../core/repair/repair-messages.js';
+import type { SlotRun } from '../../core/repair/slot-map.js';
+import { SLOT_SIZE, slotOf } from '../../core/ring/token.js';
+import { isMovingToken } from '../../core/topology/owners.js';
+import { decodeDataKey, type DataKey } from '../../core/version/data-key.js';
+import { versionOfRecord } from '../../core/version/record-codec.js';
+import type { Clock } from '../../env/clock.js';
+import type { Hash64 } from '../../stdx/hash64.js';
 import type { HlcService, MetadataService } from '../services.js';
 import { readCopy, swapCopy } from '../store/background-store.js';
 import type { ApplyOutcome } from '../store/mutation.js';
+import { forgottenAgeMs } from './forgotten-age.js';
 import type { PurgeEnd, PurgeRequest, PurgeRuns } from './purge-run.js';
+import { REPAIR_LIMITS } from './repair-limits.js';
 import type { RepairStore } from './repair-store.js';
 import type { RepairTimes } from './repair-times.js';
 import { SlotReader } from './slot-reader.js';
 
 /** What repair asks of the hash grid: undefined while some leaves are not known. */
-interface RepairGrid {
+interface RepairTree {
   roots(
     namespace: number,
     pieces: readonly (readonly LeafRun[])[],
@@ -46,7 +46,7 @@ export interface RepairReplicaParts {
   readonly boot: number;
   readonly clock: Clock;
   readonly store: RepairStore;
-  readonly grid: RepairGrid;
+  readonly grid: RepairTree;
   readonly hlc: HlcService;
   readonly metadata: MetadataService;
   /** Removes the tombstones of runs of slots up to their floors, as far as the time of one question goes. @throws KvError */

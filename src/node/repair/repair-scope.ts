@@ -1,12 +1,12 @@
-import { leafRunsOf, leavesIn, type LeafRun } from '../core/grid/leaf-runs.js';
-import { REPAIR_LIMITS } from '../core/repair/repair-limits.js';
-import type { ClusterMetadata, NodeId } from '../core/metadata/cluster-metadata.js';
-import { unknownNamespace } from '../core/metadata/namespaces.js';
-import { unknownNode } from '../core/metadata/unknown-node.js';
-import { repairGroups, type RepairGroup } from '../core/repair/repair-groups.js';
-import { RING_SIZE, SLOT_SIZE, slotOf, tokenOf } from '../core/ring/token.js';
-import type { RepairPlanView, RepairScope } from '../core/views/repair-views.js';
+import { leafRunsOf, leavesIn, type LeafRun } from '../../core/hash-tree/leaf-runs.js';
+import type { ClusterMetadata, NodeId } from '../../core/metadata/cluster-metadata.js';
+import { unknownNamespace } from '../../core/metadata/namespaces.js';
+import { unknownNode } from '../../core/metadata/unknown-node.js';
+import { RING_SIZE, SLOT_SIZE, slotOf, tokenOf } from '../../core/ring/token.js';
+import type { RepairPlanView, RepairScope } from '../../core/views/repair-views.js';
 import type { ClusterView } from '../services.js';
+import { repairGroups, type RepairGroup } from './repair-groups.js';
+import { REPAIR_LIMITS } from './repair-limits.js';
 
 /** The groups that a scope means. @throws KvError KV_USAGE for a node, KV_NAMESPACE_UNKNOWN for a namespace that does not exist */
 export function groupsInScope(view: ClusterView, scope: RepairScope): readonly RepairGroup[] {

@@ -1,9 +1,9 @@
-import { KvError } from '../core/errors.js';
-import { STORE_LIMITS } from '../core/store-limits.js';
-import { SlotMap, type SlotRun } from '../core/repair/slot-map.js';
-import type { Clock } from '../env/clock.js';
-import type { Logger } from '../env/log.js';
-import type { BatchOperation } from '../env/storage.js';
+import { KvError } from '../../core/errors.js';
+import { SlotMap, type SlotRun } from '../../core/repair/slot-map.js';
+import { STORE_LIMITS } from '../../core/store-limits.js';
+import type { Clock } from '../../env/clock.js';
+import type { Logger } from '../../env/log.js';
+import type { BatchOperation } from '../../env/storage.js';
 import { writeBeside, writePatiently, type BackgroundStore } from '../store/background-store.js';
 import { sealRuns, unsealRuns } from '../store/sealed-runs.js';
 import { namespaceOfKey, REPAIR_TIMES, repairTimesKey } from '../store/system-keys.js';

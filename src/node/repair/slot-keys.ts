@@ -1,8 +1,8 @@
-import type { SlotRun } from '../core/repair/slot-map.js';
-import { tokensOfParts, WHOLE_SLOT, type PartRun } from '../core/repair/slot-parts.js';
-import { RING_SIZE } from '../core/ring/token.js';
-import { encodeDataKey } from '../core/version/data-key.js';
-import type { KeyRange } from '../env/storage.js';
+import type { SlotRun } from '../../core/repair/slot-map.js';
+import { tokensOfParts, WHOLE_SLOT, type PartRun } from '../../core/repair/slot-parts.js';
+import { RING_SIZE } from '../../core/ring/token.js';
+import { encodeDataKey } from '../../core/version/data-key.js';
+import type { KeyRange } from '../../env/storage.js';
 
 const NO_KEY = new Uint8Array(0);
 

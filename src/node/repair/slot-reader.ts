@@ -1,18 +1,17 @@
+import { KvError } from '../../core/errors.js';
+import type { LeafHashes } from '../../core/hash-tree/leaf-hashes.js';
+import type { NodeId } from '../../core/metadata/cluster-metadata.js';
+import type { ListedCopy } from '../../core/repair/compare-copies.js';
+import type { RepairQuestion, RepairReply, SentCopy } from '../../core/repair/repair-messages.js';
+import { PartSums, WHOLE_SLOT } from '../../core/repair/slot-parts.js';
+import { slotOf } from '../../core/ring/token.js';
+import { decodeDataKey, tokenOfData, type DataKey } from '../../core/version/data-key.js';
+import { digestOf, decodeRecord } from '../../core/version/record-codec.js';
+import type { Clock } from '../../env/clock.js';
 import { compareBytes } from '../../stdx/bytes.js';
-import { KvError } from '../core/errors.js';
-import type { LeafHashes } from '../core/grid/leaf-hashes.js';
-import { REPAIR_LIMITS } from '../core/repair/repair-limits.js';
-import type { ListedCopy } from '../core/repair/compare-copies.js';
-import type { NodeId } from '../core/metadata/cluster-metadata.js';
-import { copyHash, unreadableHash } from '../core/repair/copy-hash.js';
-import type { RepairQuestion, RepairReply, SentCopy } from '../core/repair/repair-messages.js';
-import { PartSums, WHOLE_SLOT } from '../core/repair/slot-parts.js';
-import { slotOf } from '../core/ring/token.js';
-import { decodeDataKey, tokenOfData, type DataKey } from '../core/version/data-key.js';
-import { digestOf, decodeRecord } from '../core/version/record-codec.js';
-
-import type { Clock } from '../env/clock.js';
 import { keyAfter } from '../store/background-store.js';
+import { copyHash, unreadableHash } from './copy-hash.js';
+import { REPAIR_LIMITS } from './repair-limits.js';
 import type { RepairStore } from './repair-store.js';
 import { runKeys, slotKeys, type BoundedKeys } from './slot-keys.js';
 

@@ -1,4 +1,4 @@
-import type { ReplicaList } from '../core/repair/compare-copies.js';
+import type { ReplicaList } from '../../core/repair/compare-copies.js';
 import type { SlotDifference } from './part-comparison.js';
 
 interface Noted {

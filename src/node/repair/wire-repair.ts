@@ -1,6 +1,5 @@
-import { REPAIR_LIMITS } from '../core/repair/repair-limits.js';
-import type { NodeId } from '../core/metadata/cluster-metadata.js';
-import type { NodeEnv } from '../env/env.js';
+import type { NodeId } from '../../core/metadata/cluster-metadata.js';
+import type { NodeEnv } from '../../env/env.js';
 import type {
   EventSink,
   HlcService,
@@ -8,13 +7,14 @@ import type {
   MetadataService,
   PeerDirectory,
 } from '../services.js';
+import { DirtySlotRepair, type MarkedSlots } from './dirty-slot-repair.js';
 import { GroupRepairs } from './group-repair.js';
-import { MarkRepair, type MarkedSlots } from './mark-repair.js';
 import { purgeOf } from './purge-run.js';
 import { Recovery, type RecoveryParts } from './recovery.js';
 import { RepairCycle } from './repair-cycle.js';
 import { RepairJobStore } from './repair-job-store.js';
 import { RepairJobs } from './repair-jobs.js';
+import { REPAIR_LIMITS } from './repair-limits.js';
 import { repairMetrics } from './repair-metrics.js';
 import { RepairReplica, type RepairReplicaParts } from './repair-replica.js';
 import type { RepairStore } from './repair-store.js';
@@ -86,7 +86,7 @@ export function wireRepair(foundation: RepairFoundation): RepairServices {
   });
   const kept = new RepairJobStore({ store, clock, log });
   const jobs = new RepairJobs({ ...foundation, clock, log, random, repairs, metrics, kept });
-  const marked = new MarkRepair({ ...foundation, clock, log, repairs });
+  const marked = new DirtySlotRepair({ ...foundation, clock, log, repairs });
   return {
     replica,
     cycle,

@@ -1,21 +1,20 @@
-import { KvError } from '../core/errors.js';
-import { LIMITS } from '../core/limits.js';
+import { KvError } from '../../core/errors.js';
+import { LIMITS } from '../../core/limits.js';
 import type {
   DataReply,
   DataRequest,
   DiscardRequest,
   ReadRequest,
   WriteRequest,
-} from '../core/messages.js';
-import type { NodeId } from '../core/metadata/cluster-metadata.js';
-import { forgottenAgeMs } from '../core/repair/forgotten-age.js';
-import { tokenOf } from '../core/ring/token.js';
-
-import { digestOf, RECORD_OVERHEAD, versionOfRecord } from '../core/version/record-codec.js';
-import type { RecordHead, StoredRecord } from '../core/version/record.js';
-import { highestOf } from '../core/version/hlc.js';
-import type { Version } from '../core/version/version.js';
-import type { Clock } from '../env/clock.js';
+} from '../../core/messages.js';
+import type { NodeId } from '../../core/metadata/cluster-metadata.js';
+import { tokenOf } from '../../core/ring/token.js';
+import { highestOf } from '../../core/version/hlc.js';
+import { digestOf, RECORD_OVERHEAD, versionOfRecord } from '../../core/version/record-codec.js';
+import type { RecordHead, StoredRecord } from '../../core/version/record.js';
+import type { Version } from '../../core/version/version.js';
+import type { Clock } from '../../env/clock.js';
+import { forgottenAgeMs } from '../repair/forgotten-age.js';
 import type { ClusterView, HlcService, MetadataService, ReplicaService } from '../services.js';
 import type { ApplyOutcome, Mutation, ReadOutcome, RecordQuery, Swap } from '../store/mutation.js';
 

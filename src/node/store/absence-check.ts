@@ -1,13 +1,13 @@
+import { KvError } from '../../core/errors.js';
+import { LEAF_COUNT } from '../../core/hash-tree/leaf.js';
+import { SLOT_SIZE } from '../../core/ring/token.js';
+import { STORE_LIMITS } from '../../core/store-limits.js';
+import type { Clock } from '../../env/clock.js';
 import { hex32 } from '../../stdx/bytes.js';
 import { LruCache } from '../../stdx/lru-cache.js';
 import { Semaphore } from '../../stdx/semaphore.js';
-import { KvError } from '../core/errors.js';
-import { LEAF_COUNT } from '../core/grid/leaf.js';
-import { SLOT_SIZE } from '../core/ring/token.js';
-import { STORE_LIMITS } from '../core/store-limits.js';
-import type { Clock } from '../env/clock.js';
-import type { HashGrid } from './grid/hash-grid.js';
-import type { SlotState } from './grid/slot-check.js';
+import type { HashTree } from './hash-tree/hash-tree.js';
+import type { SlotState } from './hash-tree/slot-check.js';
 
 /**
  * A slot with fewer records is checked at every miss. A larger one stays trusted for 1 ms per record, up to a minute, so misses on one
@@ -18,7 +18,7 @@ const CHECKS = { permits: 32, maxWaiting: STORE_LIMITS.readQueueKeys };
 
 export interface AbsenceCheckParts {
   readonly clock: Pick<Clock, 'monotonicMs'>;
-  readonly grid: Pick<HashGrid, 'checkSlot'>;
+  readonly grid: Pick<HashTree, 'checkSlot'>;
   readonly onDamage: (detail: string) => void;
 }
 

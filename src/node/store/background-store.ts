@@ -1,7 +1,7 @@
-import { KvError } from '../core/errors.js';
-import { decodeDataKey, type DataKey } from '../core/version/data-key.js';
-import type { Clock } from '../env/clock.js';
-import type { BatchOperation, StorageEntry, KeyRange } from '../env/storage.js';
+import { KvError } from '../../core/errors.js';
+import { decodeDataKey, type DataKey } from '../../core/version/data-key.js';
+import type { Clock } from '../../env/clock.js';
+import type { BatchOperation, StorageEntry, KeyRange } from '../../env/storage.js';
 import type {
   ApplyOutcome,
   ReadOutcome,

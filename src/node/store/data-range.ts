@@ -1,7 +1,7 @@
-import { RING_SIZE, SLOT_SIZE } from '../core/ring/token.js';
-import type { SlotRun } from '../core/repair/slot-map.js';
-import { encodeDataKey } from '../core/version/data-key.js';
-import type { KeyRange } from '../env/storage.js';
+import type { SlotRun } from '../../core/repair/slot-map.js';
+import { RING_SIZE, SLOT_SIZE } from '../../core/ring/token.js';
+import { encodeDataKey } from '../../core/version/data-key.js';
+import type { KeyRange } from '../../env/storage.js';
 
 const NO_KEY = new Uint8Array(0);
 

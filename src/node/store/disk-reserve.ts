@@ -1,10 +1,10 @@
+import { KvError } from '../../core/errors.js';
+import { STORE_LIMITS } from '../../core/store-limits.js';
+import type { Timer } from '../../env/clock.js';
+import type { NodeEnv } from '../../env/env.js';
+import type { Counter } from '../../env/metrics.js';
+import type { Disk, LogUpkeep } from '../../env/storage.js';
 import { formatSize } from '../../stdx/size.js';
-import { KvError } from '../core/errors.js';
-import { STORE_LIMITS } from '../core/store-limits.js';
-import type { Timer } from '../env/clock.js';
-import type { NodeEnv } from '../env/env.js';
-import type { Counter } from '../env/metrics.js';
-import type { Disk, LogUpkeep } from '../env/storage.js';
 import type { EventSink } from '../services.js';
 
 export interface DiskReserveParts {

@@ -1,6 +1,6 @@
+import { KvError } from '../../core/errors.js';
+import type { Disk } from '../../env/storage.js';
 import { utf8Decode, utf8Encode } from '../../stdx/bytes.js';
-import { KvError } from '../core/errors.js';
-import type { Disk } from '../env/storage.js';
 
 /** The file that names the format of everything else in a data directory. */
 export const FORMAT_FILE = 'FORMAT';

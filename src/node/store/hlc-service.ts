@@ -1,10 +1,10 @@
-import { KvError } from '../core/errors.js';
-import { LIMITS } from '../core/limits.js';
-import type { ClusterSettings } from '../core/settings.js';
-import { Hlc } from '../core/version/hlc.js';
-import type { Stamp, Version } from '../core/version/version.js';
-import type { Buggify } from '../env/buggify.js';
-import type { Clock, Timer } from '../env/clock.js';
+import { KvError } from '../../core/errors.js';
+import { LIMITS } from '../../core/limits.js';
+import type { ClusterSettings } from '../../core/settings.js';
+import { Hlc } from '../../core/version/hlc.js';
+import type { Stamp, Version } from '../../core/version/version.js';
+import type { Buggify } from '../../env/buggify.js';
+import type { Clock, Timer } from '../../env/clock.js';
 import type { HlcService } from '../services.js';
 import type { WriterId } from './shard-recovery.js';
 

@@ -1,5 +1,5 @@
+import { STORE_LIMITS } from '../../core/store-limits.js';
 import { FifoQueue } from '../../stdx/fifo-queue.js';
-import { STORE_LIMITS } from '../core/store-limits.js';
 import type { Mutation, PendingMutation } from './mutation.js';
 
 /** What a batch holds so far, in bytes. */

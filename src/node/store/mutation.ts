@@ -1,7 +1,7 @@
-import type { KvError } from '../core/errors.js';
-import type { RecordHead, StoredRecord } from '../core/version/record.js';
-import type { Version } from '../core/version/version.js';
-import type { BatchOperation } from '../env/storage.js';
+import type { KvError } from '../../core/errors.js';
+import type { RecordHead, StoredRecord } from '../../core/version/record.js';
+import type { Version } from '../../core/version/version.js';
+import type { BatchOperation } from '../../env/storage.js';
 
 /** A record on its way into the store. */
 export interface Mutation {

@@ -1,6 +1,6 @@
-import type { ClientLoad } from '../core/repair/repair-messages.js';
-import type { Clock } from '../env/clock.js';
-import { pause } from '../env/pause.js';
+import type { ClientLoad } from '../../core/repair/repair-messages.js';
+import type { Clock } from '../../env/clock.js';
+import { pause } from '../../env/pause.js';
 
 /** How much of a store background work may take. */
 export interface PaceBounds {

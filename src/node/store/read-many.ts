@@ -1,7 +1,10 @@
-import { decodeRecord, decodeRecordHead } from '../core/version/record-codec.js';
-import type { DecodedHead } from '../core/version/record-codec.js';
-import type { StoredRecord } from '../core/version/record.js';
-import type { Storage, ValueHead } from '../env/storage.js';
+import {
+  decodeRecord,
+  decodeRecordHead,
+  type DecodedHead,
+} from '../../core/version/record-codec.js';
+import type { StoredRecord } from '../../core/version/record.js';
+import type { Storage, ValueHead } from '../../env/storage.js';
 
 /** What a storage gave for a key: its bytes or its head, nothing, or the news that it cannot read the block. */
 export type Raw<T> = T | 'unreadable' | undefined;

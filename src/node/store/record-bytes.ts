@@ -1,6 +1,6 @@
+import { DATA_KEYS } from '../../core/version/data-key.js';
+import type { BatchOperation, Storage } from '../../env/storage.js';
 import { readU48be, writeU48be } from '../../stdx/bytes.js';
-import { DATA_KEYS } from '../core/version/data-key.js';
-import type { BatchOperation, Storage } from '../env/storage.js';
 import type { Derivation, RecordChange } from './record-change.js';
 import { seal, SIZE_KEY, unseal } from './system-keys.js';
 

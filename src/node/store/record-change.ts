@@ -1,6 +1,6 @@
-import type { DecodedHead } from '../core/version/record-codec.js';
-import type { StoredRecord } from '../core/version/record.js';
-import type { BatchOperation } from '../env/storage.js';
+import type { DecodedHead } from '../../core/version/record-codec.js';
+import type { StoredRecord } from '../../core/version/record.js';
+import type { BatchOperation } from '../../env/storage.js';
 
 /** What one batch makes of one copy. */
 export interface RecordChange {

@@ -1,5 +1,5 @@
+import type { ValuedRun } from '../../core/repair/slot-map.js';
 import { readU32be, readU48be, writeU32be, writeU48be } from '../../stdx/bytes.js';
-import type { ValuedRun } from '../core/repair/slot-map.js';
 import { seal, unseal } from './system-keys.js';
 
 const RUN_BYTES = 14;

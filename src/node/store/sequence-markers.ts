@@ -1,8 +1,8 @@
+import { LIMITS } from '../../core/limits.js';
+import { STORE_LIMITS } from '../../core/store-limits.js';
+import type { BatchOperation, Storage } from '../../env/storage.js';
+import { StoreDamage } from '../../env/store-damage.js';
 import { FifoQueue } from '../../stdx/fifo-queue.js';
-import { LIMITS } from '../core/limits.js';
-import { STORE_LIMITS } from '../core/store-limits.js';
-import type { BatchOperation, Storage } from '../env/storage.js';
-import { StoreDamage } from '../env/store-damage.js';
 import { markerKey, MARKERS, sealU48, sequenceOf, unsealU48 } from './system-keys.js';
 
 /** Bytes between two points at which the growth of the log is noted; markers go in runs of this many bytes. */
@@ -23,8 +23,8 @@ export interface MarkerWindow {
  * write buffer and the batch that passed it. Bytes are counted before the overhead of the log, so the count errs to keeping.
  */
 export function markerWindowBytes(writeBufferBytes: number): number {
-  const gridBytes = STORE_LIMITS.gridPagesPerFullBatch * 8192;
-  const largestBatch = STORE_LIMITS.writerBatchBytes + LIMITS.valueBytesHard + gridBytes;
+  const treeBytes = STORE_LIMITS.treePagesPerFullBatch * 8192;
+  const largestBatch = STORE_LIMITS.writerBatchBytes + LIMITS.valueBytesHard + treeBytes;
   return 2 * (writeBufferBytes + largestBatch);
 }
 

@@ -1,12 +1,19 @@
+import type { Random } from '../../env/random.js';
+import type { BatchOperation, Storage } from '../../env/storage.js';
+import { StoreDamage } from '../../env/store-damage.js';
 import { readU32be } from '../../stdx/bytes.js';
-import type { Random } from '../env/random.js';
-import type { BatchOperation, Storage } from '../env/storage.js';
-import { StoreDamage } from '../env/store-damage.js';
 import { INDEXES } from './indexes/index-builder.js';
-import { damaged, readMarkers, SequenceMarkers } from './sequence-markers.js';
-import type { MarkerWindow } from './sequence-markers.js';
-import { CEILING_KEY, INDEXED_KEY, LOSS_KEY, seal, sealU48 } from './system-keys.js';
-import { unseal, unsealU48, WRITER_KEY } from './system-keys.js';
+import { damaged, readMarkers, SequenceMarkers, type MarkerWindow } from './sequence-markers.js';
+import {
+  CEILING_KEY,
+  INDEXED_KEY,
+  LOSS_KEY,
+  seal,
+  sealU48,
+  unseal,
+  unsealU48,
+  WRITER_KEY,
+} from './system-keys.js';
 
 /** Signs the versions of one shard: 64 random bits, never used by another shard or after a loss of the disk. */
 export interface WriterId {

@@ -1,6 +1,6 @@
-import type { RottenReport } from '../core/views/damage-views.js';
-import type { LogFigures } from '../core/views/log-views.js';
-import type { Metrics, Observer, Counter } from '../env/metrics.js';
+import type { CorruptionReport } from '../../core/views/damage-views.js';
+import type { LogFigures } from '../../core/views/log-views.js';
+import type { Metrics, Observer, Counter } from '../../env/metrics.js';
 
 /** What the store counts. */
 export interface StoreMetrics {
@@ -21,7 +21,7 @@ export function storeMetrics(
   read: {
     readonly queueBytes: () => number;
     readonly sequence: () => number;
-    readonly rotten: () => RottenReport;
+    readonly rotten: () => CorruptionReport;
     readonly log: () => LogFigures | undefined;
   },
 ): StoreMetrics {

@@ -1,4 +1,4 @@
-import type { StorageOptions } from '../env/storage.js';
+import type { StorageOptions } from '../../env/storage.js';
 
 /**
  * How the store tunes its ordered map: a large buffer, so that little is written twice, and small tables, so that none takes the disk for long

@@ -1,11 +1,11 @@
+import { KvError } from '../../core/errors.js';
+import { STORE_LIMITS } from '../../core/store-limits.js';
+import { decodeRecord } from '../../core/version/record-codec.js';
+import type { RecordHead } from '../../core/version/record.js';
+import type { Buggify } from '../../env/buggify.js';
+import type { Clock } from '../../env/clock.js';
+import type { Storage } from '../../env/storage.js';
 import { FifoQueue } from '../../stdx/fifo-queue.js';
-import { KvError } from '../core/errors.js';
-import { STORE_LIMITS } from '../core/store-limits.js';
-import { decodeRecord } from '../core/version/record-codec.js';
-import type { RecordHead } from '../core/version/record.js';
-import type { Buggify } from '../env/buggify.js';
-import type { Clock } from '../env/clock.js';
-import type { Storage } from '../env/storage.js';
 import type { ReadOutcome } from './mutation.js';
 import { decodeHead, readHeads, readMany, type Raw } from './read-many.js';
 import type { StoreMetrics } from './store-metrics.js';
@@ -137,7 +137,7 @@ export class StoreReader {
       return { kind: 'corrupt' };
     }
     // Whether a tombstone of that age has gone already must make no difference to anybody.
-    if (record.tombstone && record.version.ms <= rules.floorMsOf(dataKey))
+    if (record.tombstone && record.version.ms <= rules.watermarkMsOf(dataKey))
       return { kind: 'missing' };
     return { kind: 'found', record };
   }

@@ -1,4 +1,4 @@
-import { KvError } from '../core/errors.js';
+import { KvError } from '../../core/errors.js';
 
 /** The answer for a record that a newer version of kv wrote. */
 export function newerFormat(): KvError {

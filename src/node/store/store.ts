@@ -1,16 +1,19 @@
-import { KvError } from '../core/errors.js';
-import { LIMITS } from '../core/limits.js';
-import { slotOf } from '../core/ring/token.js';
-import { DATA_KEYS, decodeDataKey, encodeDataKey } from '../core/version/data-key.js';
-import { decodeRecord } from '../core/version/record-codec.js';
-import type { RecordHead } from '../core/version/record.js';
-import type { NodeEnv } from '../env/env.js';
-import type { KeyRange, Storage, StorageEntry, StorageOptions } from '../env/storage.js';
+import { KvError } from '../../core/errors.js';
+import { LIMITS } from '../../core/limits.js';
+import { slotOf } from '../../core/ring/token.js';
+import { DATA_KEYS, decodeDataKey, encodeDataKey } from '../../core/version/data-key.js';
+import { decodeRecord } from '../../core/version/record-codec.js';
+import type { RecordHead } from '../../core/version/record.js';
+import type { NodeEnv } from '../../env/env.js';
+import type { KeyRange, Storage, StorageEntry, StorageOptions } from '../../env/storage.js';
+import type { Readiness } from '../services.js';
 import type { AbsenceCheck } from './absence-check.js';
 import { writePatiently } from './background-store.js';
-import type { SlotState } from './grid/slot-check.js';
-import { StoreFloors } from './floors.js';
-import type { Readiness } from '../services.js';
+import { CorruptRecords } from './corrupt-records.js';
+import type { SlotState } from './hash-tree/slot-check.js';
+import { RECORD_INDEXES } from './indexes/record-indexes.js';
+import { advised, openShard, type ShardParts } from './loss/open-shard.js';
+import { noteRun } from './loss/run-note.js';
 import type {
   ApplyOutcome,
   Mutation,
@@ -19,19 +22,16 @@ import type {
   Swap,
   SystemWrite,
 } from './mutation.js';
-import { RECORD_INDEXES } from './indexes/record-indexes.js';
-import { SequenceMarkers, markerWindowBytes } from './sequence-markers.js';
-import { advised, openShard, type ShardParts } from './loss/open-shard.js';
-import { noteRun } from './loss/run-note.js';
-import type { RecoveredShard, WriterId } from './shard-recovery.js';
-import { StoreReader } from './store-reader.js';
+import { PurgeWatermarks } from './purge-watermarks.js';
 import { RecordBytes } from './record-bytes.js';
 import type { Derivation } from './record-change.js';
-import { RottenCopies } from './rotten-copies.js';
+import { SequenceMarkers, markerWindowBytes } from './sequence-markers.js';
+import type { RecoveredShard, WriterId } from './shard-recovery.js';
 import { storeMetrics } from './store-metrics.js';
 import { STORE_OPTIONS } from './store-options.js';
-import { sizeOf, StoreWriter } from './store-writer.js';
+import { StoreReader } from './store-reader.js';
 import { closing, damagedIndex, garbled, newerFormat } from './store-refusals.js';
+import { sizeOf, StoreWriter } from './store-writer.js';
 import type { BatchRules } from './write-batch.js';
 
 /** The folder of the first shard in a data directory. */
@@ -59,7 +59,7 @@ export type StoreEngine = Pick<
 interface OpenedShard {
   readonly recovered: RecoveredShard;
   readonly derivations: readonly Derivation[];
-  readonly floors: StoreFloors;
+  readonly floors: PurgeWatermarks;
   readonly size: RecordBytes;
 }
 
@@ -72,9 +72,9 @@ const QUEUE_OVERHEAD = 64;
  */
 export class Store {
   /** How far its slots are complete. */
-  readonly floors: StoreFloors;
+  readonly floors: PurgeWatermarks;
   /** The copies that it could not read. */
-  readonly rotten: RottenCopies;
+  readonly rotten: CorruptRecords;
   readonly #parts: StoreParts;
   readonly #storage: Storage;
   readonly #recovered: RecoveredShard;
@@ -97,7 +97,7 @@ export class Store {
     this.#options = parts.options ?? STORE_OPTIONS;
     this.floors = floors;
     this.#size = size;
-    this.rotten = new RottenCopies(clock);
+    this.rotten = new CorruptRecords(clock);
     const metrics = storeMetrics(parts.env.metrics, {
       queueBytes: () => this.#writer.queueBytes,
       sequence: () => this.#writer.sequence,
@@ -109,7 +109,7 @@ export class Store {
       this.reportIndexDamage(detail);
     });
     const rules: BatchRules = {
-      floorMsOf: (dataKey) => floors.ofKey(dataKey),
+      watermarkMsOf: (dataKey) => floors.ofKey(dataKey),
       onCorrupt: (dataKey) => {
         metrics.corrupt.inc();
         this.rotten.note(dataKey);
@@ -151,7 +151,7 @@ export class Store {
       const { last } = recovered.markers;
       const size = await RecordBytes.open(storage, last);
       const derivations = (await parts.derivations?.(storage, last)) ?? [];
-      const floors = await StoreFloors.read(storage, (namespace) => {
+      const floors = await PurgeWatermarks.read(storage, (namespace) => {
         parts.env.log.warn('the floors of a namespace are damaged and begin at 0', { namespace });
       });
       const store = new Store(parts, storage, { recovered, derivations, floors, size });

@@ -62,7 +62,7 @@ export function numberOfRepairJob(key: Uint8Array): number {
 }
 
 /** The key of the floors of a namespace: `m | f | namespace u32be`. */
-export function floorKey(namespace: number): Uint8Array {
+export function watermarkKey(namespace: number): Uint8Array {
   return keyOfNumber(FLOORS.gte, namespace);
 }
 

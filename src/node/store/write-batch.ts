@@ -1,12 +1,13 @@
+import type { KvError } from '../../core/errors.js';
+import { highestOf } from '../../core/version/hlc.js';
+import { compareHeads, compareRecords } from '../../core/version/reconcile.js';
+import type { DecodedHead } from '../../core/version/record-codec.js';
+import type { RecordHead, StoredRecord } from '../../core/version/record.js';
+import { compareVersions } from '../../core/version/version.js';
+import type { BatchOperation, ValueHead } from '../../env/storage.js';
 import { assert } from '../../stdx/assert.js';
-import type { KvError } from '../core/errors.js';
-import type { DecodedHead } from '../core/version/record-codec.js';
-import type { RecordHead, StoredRecord } from '../core/version/record.js';
-import { compareHeads, compareRecords } from '../core/version/reconcile.js';
-import { highestOf } from '../core/version/hlc.js';
-import { compareVersions } from '../core/version/version.js';
 import { byteText } from '../../stdx/byte-text.js';
-import type { BatchOperation, ValueHead } from '../env/storage.js';
+import type { BatchLoad } from './mutation-queue.js';
 import type {
   ApplyOutcome,
   Mutation,
@@ -16,10 +17,9 @@ import type {
   PendingSwap,
   PendingSystem,
 } from './mutation.js';
-import { newerFormat } from './store-refusals.js';
-import type { RecordChange } from './record-change.js';
-import type { BatchLoad } from './mutation-queue.js';
 import { decodeHead, type Raw } from './read-many.js';
+import type { RecordChange } from './record-change.js';
+import { newerFormat } from './store-refusals.js';
 
 /** What is held of a key while a batch is made; `unread` until the storage has answered. */
 type Copy = StoredRecord | DecodedHead | 'unread' | undefined;
@@ -27,7 +27,7 @@ type Copy = StoredRecord | DecodedHead | 'unread' | undefined;
 /** What a batch asks of its store. */
 export interface BatchRules {
   /** Stamps up to this many ms are no news for the slot of the key. */
-  readonly floorMsOf: (dataKey: Uint8Array) => number;
+  readonly watermarkMsOf: (dataKey: Uint8Array) => number;
   /** Told of a copy that cannot be read, before anything is decided about it. */
   readonly onCorrupt: (dataKey: Uint8Array) => void;
 }
@@ -177,7 +177,7 @@ export class WriteBatch implements BatchLoad {
       if (error !== undefined) return { kind: 'failed', error };
       return this.#decideEntry(slot, expected);
     }
-    return merge(slot, pending, this.#rules.floorMsOf(slot.dataKey));
+    return merge(slot, pending, this.#rules.watermarkMsOf(slot.dataKey));
   }
 
   #decideEntry(slot: Slot, { entry, belongsTo, replace }: StaleEntry): ApplyOutcome {

@@ -1,4 +1,4 @@
-import { formatVersion } from '../../node/core/version/version.js';
+import { formatVersion } from '../../core/version/version.js';
 import { describeOperation } from './describe-operation.js';
 import type { AnsweredRead } from './key-history.js';
 

@@ -1,5 +1,5 @@
+import { compareVersions } from '../../core/version/version.js';
 import { Heap } from '../../stdx/heap.js';
-import { compareVersions } from '../../node/core/version/version.js';
 import type { HistoryVersion, Violation } from '../workload/history.js';
 import { describeAnswer } from './describe-answer.js';
 import { describeOperation } from './describe-operation.js';

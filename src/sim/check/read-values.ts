@@ -1,4 +1,4 @@
-import { formatVersion } from '../../node/core/version/version.js';
+import { formatVersion } from '../../core/version/version.js';
 import type { Violation } from '../workload/history.js';
 import { describeAnswer } from './describe-answer.js';
 import { describeOperation } from './describe-operation.js';

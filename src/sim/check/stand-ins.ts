@@ -1,5 +1,5 @@
+import { compareVersions } from '../../core/version/version.js';
 import { Heap } from '../../stdx/heap.js';
-import { compareVersions } from '../../node/core/version/version.js';
 import type { HistoryVersion } from '../workload/history.js';
 import type { AnsweredRead, AttemptedWrite, KeyHistory } from './key-history.js';
 import { Sweep } from './sweep.js';

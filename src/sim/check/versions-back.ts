@@ -1,4 +1,4 @@
-import { compareVersions, formatVersion } from '../../node/core/version/version.js';
+import { compareVersions, formatVersion } from '../../core/version/version.js';
 import type {
   HistoryEnd,
   HistoryOperation,

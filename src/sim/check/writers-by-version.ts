@@ -1,4 +1,4 @@
-import { formatVersion } from '../../node/core/version/version.js';
+import { formatVersion } from '../../core/version/version.js';
 import type { HistoryVersion } from '../workload/history.js';
 import type { AttemptedWrite, KeyHistory } from './key-history.js';
 

@@ -1,12 +1,12 @@
-import type { Random } from '../../node/env/random.js';
+import type { Random } from '../../env/random.js';
 import { LOG_FOLDER } from '../../node/store/log/log-disk.js';
 import { SHARD_FOLDER } from '../../node/store/store.js';
 import type { MemoryDisk } from '../memory-disk.js';
-import type { World } from '../run/world.js';
 import type { NodeRun } from '../node-run.js';
+import type { World } from '../run/world.js';
 import type { SimProcess } from '../sim-process.js';
-import type { Fault, ScheduledFault } from './fault.js';
 import type { FaultOf } from './fault-parts.js';
+import type { Fault, ScheduledFault } from './fault.js';
 import { damageOneRecord } from './rot.js';
 
 /**

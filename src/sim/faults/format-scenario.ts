@@ -1,6 +1,6 @@
 import { unreachable } from '../../stdx/unreachable.js';
-import type { Fault } from './fault.js';
 import type { FaultOf } from './fault-parts.js';
+import type { Fault } from './fault.js';
 import type { Scenario } from './scenario.js';
 
 const UNITS = [

@@ -1,11 +1,11 @@
-import type { Random } from '../../node/env/random.js';
+import type { Random } from '../../env/random.js';
 import type { MemoryDisk } from '../memory-disk.js';
 import type { World } from '../run/world.js';
 import type { SimProcess } from '../sim-process.js';
 import { drawnSurvivors } from '../survivors.js';
 import { DiskFaults } from './disk-faults.js';
-import type { Fault, ScheduledFault } from './fault.js';
 import { isLasting, machinesOf, type FaultOf } from './fault-parts.js';
+import type { Fault, ScheduledFault } from './fault.js';
 import { formatFault } from './format-scenario.js';
 import { NetworkFaults } from './network-faults.js';
 

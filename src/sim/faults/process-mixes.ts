@@ -1,5 +1,5 @@
-import { LIMITS } from '../../node/core/limits.js';
-import { GOSSIP_LIMITS } from '../../node/core/membership/gossip-limits.js';
+import { GOSSIP_LIMITS } from '../../core/gossip-limits.js';
+import { LIMITS } from '../../core/limits.js';
 import type { SchedulePlan } from './schedule-plan.js';
 
 /** After a crash a node needs so long until it serves again; what strikes before is meant to strike a start. */

@@ -1,6 +1,6 @@
-import type { Random } from '../../node/env/random.js';
-import type { ScheduledFault } from './fault.js';
+import type { Random } from '../../env/random.js';
 import { MIXES } from './fault-mixes.js';
+import type { ScheduledFault } from './fault.js';
 import { strikeForgetting } from './forgetting-mixes.js';
 import { SchedulePlan } from './schedule-plan.js';
 

@@ -1,5 +1,5 @@
-import type { Random } from '../../node/env/random.js';
-import { DATA_KEYS, decodeDataKey } from '../../node/core/version/data-key.js';
+import { DATA_KEYS, decodeDataKey } from '../../core/version/data-key.js';
+import type { Random } from '../../env/random.js';
 import { SHARD_FOLDER } from '../../node/store/store.js';
 import { utf8Decode } from '../../stdx/bytes.js';
 import type { MemoryDisk } from '../memory-disk.js';

@@ -1,12 +1,12 @@
-import { LIMITS } from '../../node/core/limits.js';
-import { DEFAULT_SETTINGS } from '../../node/core/settings.js';
+import { LIMITS } from '../../core/limits.js';
+import { DEFAULT_SETTINGS } from '../../core/settings.js';
 import { formatDuration } from '../../stdx/duration.js';
-import type { Fault, ScheduledFault } from './fault.js';
 import { endOf } from './fault-parts.js';
+import type { Fault, ScheduledFault } from './fault.js';
 import { formatFault } from './format-scenario.js';
 import { readFault } from './read-fault.js';
-import { durationOf, type Scenario, SCENARIO_DEFAULTS, SCENARIO_LIMITS } from './scenario.js';
 import { ScenarioLine } from './scenario-line.js';
+import { durationOf, type Scenario, SCENARIO_DEFAULTS, SCENARIO_LIMITS } from './scenario.js';
 
 type Draft = { -readonly [Key in keyof Scenario]: Scenario[Key] } & { faults: ScheduledFault[] };
 

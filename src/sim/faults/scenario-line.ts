@@ -1,4 +1,4 @@
-import { KvError } from '../../node/core/errors.js';
+import { KvError } from '../../core/errors.js';
 import { parseDuration } from '../../stdx/duration.js';
 
 /** Beyond this, milliseconds would still be exact, and nobody means it. */

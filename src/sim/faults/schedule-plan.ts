@@ -1,7 +1,7 @@
 import { assert } from '../../stdx/assert.js';
 import { Prng } from '../../stdx/prng.js';
-import type { Fault, ScheduledFault } from './fault.js';
 import { endOf } from './fault-parts.js';
+import type { Fault, ScheduledFault } from './fault.js';
 import { namesOf } from './machine-list.js';
 
 export interface SchedulePlanOptions {

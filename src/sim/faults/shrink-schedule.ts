@@ -1,6 +1,6 @@
-import type { Fault, ScheduledFault } from './fault.js';
 import { isLasting, lastEndOf, machinesOf } from './fault-parts.js';
 import { faultUnits } from './fault-units.js';
+import type { Fault, ScheduledFault } from './fault.js';
 import { formatScenario } from './format-scenario.js';
 import { durationOf, type Scenario } from './scenario.js';
 

@@ -1,12 +1,12 @@
-import { EndpointTable } from '../../node/core/membership/endpoint-table.js';
-import type { EndpointState } from '../../node/core/membership/endpoint-state.js';
+import type { EndpointState } from '../../node/membership/endpoint-state.js';
+import { EndpointTable } from '../../node/membership/endpoint-table.js';
+import { gossipBytes } from '../../node/membership/gossip-size.js';
 import {
   answerDigests,
   applyDeltas,
   deltasFor,
   makeDigests,
-} from '../../node/core/membership/gossip.js';
-import { gossipBytes } from '../../node/core/membership/gossip-size.js';
+} from '../../node/membership/gossip.js';
 import { idOf } from './gossip-members.js';
 import { oneRoundLater, standingEndpoint } from './standing-endpoint.js';
 

@@ -1,11 +1,11 @@
-import { formatAddresses } from '../../node/core/membership/address-fact.js';
-import { WIRE_VERSION, type Hello } from '../../node/core/messages.js';
+import { WIRE_VERSION, type Hello } from '../../core/messages.js';
 import type {
   ClusterMetadata,
   Member,
   NodeAddresses,
-} from '../../node/core/metadata/cluster-metadata.js';
-import { DEFAULT_SETTINGS } from '../../node/core/settings.js';
+} from '../../core/metadata/cluster-metadata.js';
+import { DEFAULT_SETTINGS } from '../../core/settings.js';
+import { formatAddresses } from '../../node/membership/address-fact.js';
 
 const BOOT = 12;
 const VOTERS = 5;

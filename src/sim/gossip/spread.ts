@@ -1,14 +1,14 @@
-import { GOSSIP_LIMITS } from '../../node/core/membership/gossip-limits.js';
-import { factOf, stateFact } from '../../node/core/membership/endpoint-state.js';
-import { EndpointTable } from '../../node/core/membership/endpoint-table.js';
-import { FACT } from '../../node/core/membership/fact-names.js';
+import { GOSSIP_LIMITS } from '../../core/gossip-limits.js';
+import { factOf, stateFact } from '../../node/membership/endpoint-state.js';
+import { EndpointTable } from '../../node/membership/endpoint-table.js';
+import { FACT } from '../../node/membership/fact-names.js';
 import {
   answerDigests,
   applyDeltas,
   deltasFor,
   makeDigests,
-} from '../../node/core/membership/gossip.js';
-import { selectPeers } from '../../node/core/membership/peer-selection.js';
+} from '../../node/membership/gossip.js';
+import { selectPeers } from '../../node/membership/peer-selection.js';
 import { Prng } from '../../stdx/prng.js';
 import { idOf } from './gossip-members.js';
 import type { LivenessScene } from './liveness-run.js';

@@ -3,8 +3,8 @@ import {
   newEndpoint,
   stateFact,
   type EndpointState,
-} from '../../node/core/membership/endpoint-state.js';
-import { FACT } from '../../node/core/membership/fact-names.js';
+} from '../../node/membership/endpoint-state.js';
+import { FACT } from '../../node/membership/fact-names.js';
 import { factsOf, helloOf } from './gossip-members.js';
 
 /** A node as the others know it some rounds after its start: all its facts stated, as many heartbeats as rounds. */

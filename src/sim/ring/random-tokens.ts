@@ -1,5 +1,5 @@
-import { SLOT_COUNT, SLOT_SIZE, type Token } from '../../node/core/ring/token.js';
-import type { Allocation } from '../../node/core/ring/token-allocation.js';
+import type { Allocation } from '../../core/ring/token-allocation.js';
+import { SLOT_COUNT, SLOT_SIZE, type Token } from '../../core/ring/token.js';
 
 /** Free tokens drawn at random, sorted: the naive oracle that allocation is compared with. */
 export function drawTokens({

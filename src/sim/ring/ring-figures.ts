@@ -1,7 +1,7 @@
-import { failureExposureOf } from '../../node/core/ring/failure-exposure.js';
-import { imbalanceOf, imbalanceWithinRacks, ownershipOf } from '../../node/core/ring/ownership.js';
-import { movementBetween } from '../../node/core/ring/range-movement.js';
-import { Ring } from '../../node/core/ring/ring.js';
+import { failureExposureOf } from '../../core/ring/failure-exposure.js';
+import { imbalanceOf, imbalanceWithinRacks, ownershipOf } from '../../core/ring/ownership.js';
+import { movementBetween } from '../../core/ring/range-movement.js';
+import { Ring } from '../../core/ring/ring.js';
 import { replicationOf, type RingLayout } from './ring-layout.js';
 
 /** How evenly a ring is shared, and what failures of two nodes at once may cost. */

@@ -1,8 +1,8 @@
-import type { Replication } from '../../node/core/ring/placement.js';
-import type { Ring } from '../../node/core/ring/ring.js';
-import { growingRing } from '../../node/core/ring/ring-growth.js';
-import { allocateTokens, type Allocation } from '../../node/core/ring/token-allocation.js';
-import type { Token } from '../../node/core/ring/token.js';
+import type { Replication } from '../../core/ring/placement.js';
+import { growingRing } from '../../core/ring/ring-growth.js';
+import type { Ring } from '../../core/ring/ring.js';
+import { allocateTokens, type Allocation } from '../../core/ring/token-allocation.js';
+import type { Token } from '../../core/ring/token.js';
 import { Prng } from '../../stdx/prng.js';
 import { drawTokens } from './random-tokens.js';
 

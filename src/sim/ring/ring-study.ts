@@ -1,7 +1,7 @@
+import { Ring } from '../../core/ring/ring.js';
 import { assert } from '../../stdx/assert.js';
 import { medianOf } from '../../stdx/median.js';
 import { Prng } from '../../stdx/prng.js';
-import { Ring } from '../../node/core/ring/ring.js';
 import {
   moveFiguresOf,
   ringFiguresOf,

@@ -1,5 +1,5 @@
-import { BUGGIFY_POINTS, type Buggify, type BuggifyPoint } from '../../node/env/buggify.js';
-import type { Random } from '../../node/env/random.js';
+import { BUGGIFY_POINTS, type Buggify, type BuggifyPoint } from '../../env/buggify.js';
+import type { Random } from '../../env/random.js';
 
 /** Half of the points are on in a run, so that rare branches also meet usual ones. */
 const ON_SHARE = 0.5;

@@ -1,14 +1,14 @@
-import { tokenOf } from '../../node/core/ring/token.js';
-import { encodeDataKey } from '../../node/core/version/data-key.js';
-import { decodeRecord } from '../../node/core/version/record-codec.js';
-import { compareVersions } from '../../node/core/version/version.js';
+import { tokenOf } from '../../core/ring/token.js';
+import { encodeDataKey } from '../../core/version/data-key.js';
+import { decodeRecord } from '../../core/version/record-codec.js';
+import { compareVersions } from '../../core/version/version.js';
 import { SHARD_FOLDER } from '../../node/store/store.js';
 import { equalBytes, utf8Encode } from '../../stdx/bytes.js';
 import { newestViewOf } from '../newest-view.js';
 import type { SimCluster } from '../sim-cluster.js';
 import type { SimClient } from '../workload/sim-client.js';
 import type { Findings } from './findings.js';
-import { floorOnDisk } from './floor-on-disk.js';
+import { watermarkOnDisk } from './watermark-on-disk.js';
 import type { World } from './world.js';
 
 /** After the last fault all nodes must see all nodes up, and hold one epoch and one ring, within this time. */
@@ -53,7 +53,7 @@ async function repaired(world: World, keys: readonly string[], findings: Finding
   let differing = keys;
   for (let waitedMs = 0; waitedMs < REPAIR_MS; waitedMs += LOOK_MS) {
     differing = differing.filter(
-      (key) => differenceOf(world, key) !== undefined && !isRotten(world, key),
+      (key) => differenceOf(world, key) !== undefined && !isCorrupt(world, key),
     );
     if (differing.length === 0) return;
     await world.cluster.scheduler.advance(LOOK_MS);
@@ -104,7 +104,7 @@ function differenceOf(world: World, key: string): string | undefined {
 }
 
 /** Whether a copy has rotted since it was written: repair compares what was written, so the next one who reads it finds it. */
-function isRotten(world: World, key: string): boolean {
+function isCorrupt(world: World, key: string): boolean {
   const { dataKey, copies } = copiesOf(world, key);
   return copies.some(({ copy }) => copy.length > 0 && decodeRecord(dataKey, copy) === 'corrupt');
 }
@@ -127,7 +127,7 @@ function copiesOf(world: World, key: string): Copies {
     .running()
     .filter(({ node }) => owners.includes(node.nodeId))
     .map(({ machine: { name, disk } }) => ({ name, disk }));
-  const floorMs = Math.max(0, ...disks.map(({ disk }) => floorOnDisk(disk, dataKey)));
+  const floorMs = Math.max(0, ...disks.map(({ disk }) => watermarkOnDisk(disk, dataKey)));
   const wallMs = world.clocks.lowestMs();
   const copies = disks.map(({ name, disk }) => {
     const copy = disk.valueOf(SHARD_FOLDER, dataKey);

@@ -1,6 +1,6 @@
-import { KvError } from '../../node/core/errors.js';
-import type { Random } from '../../node/env/random.js';
-import type { Transport } from '../../node/env/transport.js';
+import { KvError } from '../../core/errors.js';
+import type { Random } from '../../env/random.js';
+import type { Transport } from '../../env/transport.js';
 import { delegating, withHandler } from './handler-tap.js';
 
 /** The share of questions that are refused, in the runs in which any are. */

@@ -1,4 +1,4 @@
-import type { PeerHandler, Transport } from '../../node/env/transport.js';
+import type { PeerHandler, Transport } from '../../env/transport.js';
 
 /** The transport, with its handler wrapped. */
 export function withHandler(

@@ -1,11 +1,11 @@
-import { decodeHint, decodeHintKey, HINT_KEYS, type HintId } from '../../node/core/hints/hint.js';
-import { encodeMarkKey } from '../../node/core/hints/repair-mark.js';
-import { slotOf } from '../../node/core/ring/token.js';
-import { encodeDataKey } from '../../node/core/version/data-key.js';
-import { decodeRecord } from '../../node/core/version/record-codec.js';
-import { compareVersions, formatVersion } from '../../node/core/version/version.js';
-import type { NodeEnv } from '../../node/env/env.js';
-import type { BatchOperation, Storage } from '../../node/env/storage.js';
+import { slotOf } from '../../core/ring/token.js';
+import { encodeDataKey } from '../../core/version/data-key.js';
+import { decodeRecord } from '../../core/version/record-codec.js';
+import { compareVersions, formatVersion } from '../../core/version/version.js';
+import type { NodeEnv } from '../../env/env.js';
+import type { BatchOperation, Storage } from '../../env/storage.js';
+import { decodeHint, decodeHintKey, HINT_KEYS, type HintId } from '../../node/hints/hint.js';
+import { encodeMarkKey } from '../../node/hints/repair-mark.js';
 import { SHARD_FOLDER } from '../../node/store/store.js';
 import { equalBytes, utf8Decode } from '../../stdx/bytes.js';
 import { ownersOfData } from '../newest-view.js';
@@ -13,8 +13,8 @@ import type { NodeRun } from '../node-run.js';
 import type { SimCluster } from '../sim-cluster.js';
 import type { SimMachine } from '../sim-machine.js';
 import type { Findings } from './findings.js';
-import { floorOnDisk } from './floor-on-disk.js';
 import { replacing } from './replacing.js';
+import { watermarkOnDisk } from './watermark-on-disk.js';
 
 /** Once all faults are over and all nodes are up, every hint is delivered, or its slot marked, within this time. */
 const END_MS = 60_000;
@@ -134,7 +134,7 @@ function missingOn(target: SimMachine, hint: Brought): string | undefined {
   const brought = decodeRecord(dataKey, hint.record);
   if (typeof brought !== 'object') return undefined;
   // What is that old is no news: the target is complete up to its floor, whatever became of the record since.
-  if (brought.version.ms <= floorOnDisk(target.disk, dataKey)) return undefined;
+  if (brought.version.ms <= watermarkOnDisk(target.disk, dataKey)) return undefined;
   const stored = target.disk.valueOf(SHARD_FOLDER, dataKey);
   // What is deleted, or has expired, may have been purged since.
   if (stored === undefined)

@@ -1,6 +1,5 @@
-import { DATA_KEYS } from '../../node/core/version/data-key.js';
-import { decodeRecord } from '../../node/core/version/record-codec.js';
-import type { DecodedRecord } from '../../node/core/version/record-codec.js';
+import { DATA_KEYS } from '../../core/version/data-key.js';
+import { decodeRecord, type DecodedRecord } from '../../core/version/record-codec.js';
 import {
   expiryKey,
   readTombstoneKey,

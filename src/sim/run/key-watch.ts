@@ -1,9 +1,9 @@
-import type { DataReply, DataRequest } from '../../node/core/messages.js';
-import { DATA_PREFIX, decodeDataKey } from '../../node/core/version/data-key.js';
-import { decodeRecord } from '../../node/core/version/record-codec.js';
-import { formatVersion } from '../../node/core/version/version.js';
-import type { NodeEnv } from '../../node/env/env.js';
-import type { BatchOperation, Storage } from '../../node/env/storage.js';
+import type { DataReply, DataRequest } from '../../core/messages.js';
+import { DATA_PREFIX, decodeDataKey } from '../../core/version/data-key.js';
+import { decodeRecord } from '../../core/version/record-codec.js';
+import { formatVersion } from '../../core/version/version.js';
+import type { NodeEnv } from '../../env/env.js';
+import type { BatchOperation, Storage } from '../../env/storage.js';
 import { SHARD_FOLDER } from '../../node/store/store.js';
 import { utf8Decode, utf8Encode, equalBytes } from '../../stdx/bytes.js';
 import type { NodeRun } from '../node-run.js';

@@ -1,9 +1,9 @@
-import type { Hello, WriteRequest } from '../../node/core/messages.js';
-import { tokenOf } from '../../node/core/ring/token.js';
-import { encodeDataKey } from '../../node/core/version/data-key.js';
-import { decodeRecord } from '../../node/core/version/record-codec.js';
-import type { Random } from '../../node/env/random.js';
-import type { DataCall, PeerHandler, Transport } from '../../node/env/transport.js';
+import type { Hello, WriteRequest } from '../../core/messages.js';
+import { tokenOf } from '../../core/ring/token.js';
+import { encodeDataKey } from '../../core/version/data-key.js';
+import { decodeRecord } from '../../core/version/record-codec.js';
+import type { Random } from '../../env/random.js';
+import type { DataCall, PeerHandler, Transport } from '../../env/transport.js';
 import { toHex } from '../../stdx/bytes.js';
 import type { NodeRun } from '../node-run.js';
 import type { SimProcess } from '../sim-process.js';

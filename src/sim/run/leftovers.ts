@@ -1,4 +1,4 @@
-import { DATA_KEYS, decodeDataKey } from '../../node/core/version/data-key.js';
+import { DATA_KEYS, decodeDataKey } from '../../core/version/data-key.js';
 import { SHARD_FOLDER } from '../../node/store/store.js';
 import { utf8Decode } from '../../stdx/bytes.js';
 import { ownersOfData } from '../newest-view.js';

@@ -1,6 +1,6 @@
-import { canonicalJson } from '../../node/core/metadata/canonical-json.js';
-import type { MetaReply } from '../../node/core/messages.js';
-import type { Transport } from '../../node/env/transport.js';
+import type { MetaReply } from '../../core/messages.js';
+import { canonicalJson } from '../../core/metadata/canonical-json.js';
+import type { Transport } from '../../env/transport.js';
 import type { ClusterView } from '../../node/services.js';
 import type { NodeRun } from '../node-run.js';
 import type { SimProcess } from '../sim-process.js';

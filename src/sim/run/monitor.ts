@@ -1,9 +1,9 @@
-import { LIMITS } from '../../node/core/limits.js';
-import { STORE_LIMITS } from '../../node/core/store-limits.js';
-import type { Fault, ScheduledFault } from '../faults/fault.js';
+import { LIMITS } from '../../core/limits.js';
+import { STORE_LIMITS } from '../../core/store-limits.js';
 import { isLasting, machinesOf } from '../faults/fault-parts.js';
-import type { NodeRun } from '../node-run.js';
+import type { Fault, ScheduledFault } from '../faults/fault.js';
 import { newestViewOf } from '../newest-view.js';
+import type { NodeRun } from '../node-run.js';
 import type { SimClient } from '../workload/sim-client.js';
 import type { Findings } from './findings.js';
 import type { World } from './world.js';

@@ -1,6 +1,6 @@
-import { KvError } from '../../node/core/errors.js';
-import type { Member, MetadataChange } from '../../node/core/metadata/cluster-metadata.js';
-import type { Random } from '../../node/env/random.js';
+import { KvError } from '../../core/errors.js';
+import type { Member, MetadataChange } from '../../core/metadata/cluster-metadata.js';
+import type { Random } from '../../env/random.js';
 import type { NodeRun } from '../node-run.js';
 import type { SimCluster } from '../sim-cluster.js';
 import { pick } from '../workload/key-space.js';

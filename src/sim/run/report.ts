@@ -2,8 +2,8 @@ import type { Fault, ScheduledFault } from '../faults/fault.js';
 import type { Traffic } from '../network.js';
 import type { HistoryOperation, Violation } from '../workload/history.js';
 import type { ChronicleLine } from './chronicle.js';
-import type { Forgotten } from './floor-watch.js';
 import type { RingChanges } from './ring-operator.js';
+import type { Forgotten } from './watermark-watch.js';
 
 /** What one run of the simulator did, and found. */
 export interface SimReport {

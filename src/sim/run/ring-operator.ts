@@ -1,8 +1,8 @@
-import { KvError } from '../../node/core/errors.js';
-import type { ClusterMetadata, Member } from '../../node/core/metadata/cluster-metadata.js';
-import type { PlannedChange } from '../../node/core/topology/topology-plan.js';
-import type { TopologyChange, TopologyOrder } from '../../node/core/views/topology-views.js';
-import type { Random } from '../../node/env/random.js';
+import { KvError } from '../../core/errors.js';
+import type { ClusterMetadata, Member } from '../../core/metadata/cluster-metadata.js';
+import type { PlannedChange } from '../../core/topology/topology-plan.js';
+import type { TopologyChange, TopologyOrder } from '../../core/views/topology-views.js';
+import type { Random } from '../../env/random.js';
 import type { ClusterView } from '../../node/services.js';
 import { newestViewOf } from '../newest-view.js';
 import type { NodeRun } from '../node-run.js';

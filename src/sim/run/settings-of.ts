@@ -1,5 +1,5 @@
-import { DEFAULT_SETTINGS, type ClusterSettings } from '../../node/core/settings.js';
-import type { Random } from '../../node/env/random.js';
+import { DEFAULT_SETTINGS, type ClusterSettings } from '../../core/settings.js';
+import type { Random } from '../../env/random.js';
 import { pick } from '../workload/key-space.js';
 
 /** Short enough that deletes are forgotten within a run of two minutes; most absences are shorter than the last, and many longer than the first. */

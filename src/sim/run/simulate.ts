@@ -1,7 +1,7 @@
-import { KvError } from '../../node/core/errors.js';
+import { KvError } from '../../core/errors.js';
 import { checkHistory } from '../check/check-history.js';
-import { FaultInjector } from '../faults/injector.js';
 import type { ScheduledFault } from '../faults/fault.js';
+import { FaultInjector } from '../faults/injector.js';
 import { randomSchedule } from '../faults/random-schedule.js';
 import { Scheduler } from '../scheduler.js';
 import { SimCluster } from '../sim-cluster.js';
@@ -16,25 +16,25 @@ import { checkConvergence } from './convergence.js';
 import { describeError } from './describe-error.js';
 import { FailingRepairs } from './failing-repairs.js';
 import { Findings } from './findings.js';
-import { FloorWatch } from './floor-watch.js';
-import { GridWatch } from './grid-watch.js';
-import { IndexWatch } from './index-watch.js';
-import { checkIdle } from './idle.js';
 import { HintWatch } from './hint-watch.js';
+import { checkIdle } from './idle.js';
+import { IndexWatch } from './index-watch.js';
 import { KeyWatch } from './key-watch.js';
-import { checkLeftovers } from './leftovers.js';
 import { LateCopies } from './late-copies.js';
+import { checkLeftovers } from './leftovers.js';
 import { MetadataWatch } from './metadata-watch.js';
 import { Monitor } from './monitor.js';
 import { operationTally } from './operation-tally.js';
 import { Operator } from './operator.js';
-import { RingOperator } from './ring-operator.js';
 import type { SimReport } from './report.js';
+import { RingOperator } from './ring-operator.js';
 import { EndedByGuard, RunGuard } from './run-guard.js';
-import type { SimHost, SimOptions } from './sim-options.js';
 import { settingsOf } from './settings-of.js';
+import type { SimHost, SimOptions } from './sim-options.js';
 import { Supervisor } from './supervisor.js';
+import { TreeWatch } from './tree-watch.js';
 import { diskMs, networkOf } from './usual-delays.js';
+import { WatermarkWatch } from './watermark-watch.js';
 import { chanceOf, type World } from './world.js';
 
 const MINUTE_MS = 60_000;
@@ -65,10 +65,10 @@ class Simulation {
   readonly #world: World;
   readonly #injector: FaultInjector;
   readonly #metadata: MetadataWatch;
-  readonly #grids: GridWatch;
+  readonly #grids: TreeWatch;
   readonly #indexes: IndexWatch;
   readonly #hints: HintWatch;
-  readonly #floors: FloorWatch;
+  readonly #floors: WatermarkWatch;
   readonly #repairs: FailingRepairs;
   readonly #lateCopies: LateCopies;
   readonly #monitor: Monitor;
@@ -116,12 +116,12 @@ class Simulation {
     this.#metadata = new MetadataWatch(this.#findings, (process) =>
       this.#injector.isImpostor(process),
     );
-    this.#grids = new GridWatch(this.#findings);
+    this.#grids = new TreeWatch(this.#findings);
     this.#indexes = new IndexWatch(this.#findings);
     this.#hints = new HintWatch(this.#cluster, this.#findings);
     this.#repairs = new FailingRepairs(chanceOf(seed, 'repairs'));
     this.#lateCopies = new LateCopies(chanceOf(seed, 'late copies'));
-    this.#floors = new FloorWatch({
+    this.#floors = new WatermarkWatch({
       world: this.#world,
       findings: this.#findings,
       isWrongDisk: (one) => this.#injector.isWrongDisk(one),

@@ -1,4 +1,4 @@
-import { formatVersion } from '../../node/core/version/version.js';
+import { formatVersion } from '../../core/version/version.js';
 import { describeOperation } from '../check/describe-operation.js';
 import type { HistoryOperation, Violation } from '../workload/history.js';
 import type { ChronicleLine } from './chronicle.js';

@@ -1,4 +1,4 @@
-import { KvError, refusesIdentity } from '../../node/core/errors.js';
+import { KvError, refusesIdentity } from '../../core/errors.js';
 import type { NodeIntent } from '../../node/open-directory.js';
 import type { NodeRun } from '../node-run.js';
 import type { Scheduler } from '../scheduler.js';

@@ -1,7 +1,7 @@
 import type { Fault } from '../faults/fault.js';
-import type { Forgotten } from './floor-watch.js';
-import type { RingChanges } from './ring-operator.js';
 import type { SimReport } from './report.js';
+import type { RingChanges } from './ring-operator.js';
+import type { Forgotten } from './watermark-watch.js';
 
 /** What many runs did together. */
 export interface Totals {

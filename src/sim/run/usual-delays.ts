@@ -1,4 +1,4 @@
-import type { Random } from '../../node/env/random.js';
+import type { Random } from '../../env/random.js';
 import type { NetworkOptions } from '../network.js';
 
 /** Each link has a latency of its own, with a tail: one message in a hundred takes up to 20 ms more. */

@@ -1,4 +1,4 @@
-import type { Random } from '../../node/env/random.js';
+import type { Random } from '../../env/random.js';
 import { Prng } from '../../stdx/prng.js';
 import type { SimCluster } from '../sim-cluster.js';
 import type { SimProcess } from '../sim-process.js';

@@ -1,4 +1,4 @@
-import type { Random } from '../../node/env/random.js';
+import type { Random } from '../../env/random.js';
 
 /**
  * What clients do to a key. `register`: one client writes it, all read it, at quorum. `hot`: few keys, everybody, at quorum and above.

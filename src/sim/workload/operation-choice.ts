@@ -1,4 +1,4 @@
-import type { Random } from '../../node/env/random.js';
+import type { Random } from '../../env/random.js';
 import type { KeySpace, SimKey } from './key-space.js';
 import type { Intent } from './recorder.js';
 

@@ -1,7 +1,7 @@
 import type { KvClient } from '../../client/client.js';
-import { KvError } from '../../node/core/errors.js';
-import type { ClientRequest } from '../../node/core/operations.js';
-import type { Random } from '../../node/env/random.js';
+import { KvError } from '../../core/errors.js';
+import type { ClientRequest } from '../../core/operations.js';
+import type { Random } from '../../env/random.js';
 import { utf8Decode, utf8Encode } from '../../stdx/bytes.js';
 import type { SimProcess } from '../sim-process.js';
 import type { HistoryResult } from './history.js';

@@ -1,5 +1,5 @@
-import { GOSSIP_LIMITS } from '../../node/core/membership/gossip-limits.js';
-import type { GossipNodeView } from '../../node/core/views/gossip-views.js';
+import { GOSSIP_LIMITS } from '../../core/gossip-limits.js';
+import type { GossipNodeView } from '../../core/views/gossip-views.js';
 import { formatAge, formatLatency, UNKNOWN } from '../format.js';
 import { clean, padText, span, type Line, type Role } from '../line.js';
 import type { Glyphs } from '../theme.js';

@@ -1,5 +1,5 @@
-import type { TargetHints } from '../../node/core/hints/hints-view.js';
-import type { NodeView } from '../../node/core/views/node-views.js';
+import type { TargetHints } from '../../core/views/hints-view.js';
+import type { NodeView } from '../../core/views/node-views.js';
 import { formatSize } from '../../stdx/size.js';
 import { formatAge, formatCount, UNKNOWN } from '../format.js';
 import { clean, span, type Line, type Role, type Span } from '../line.js';

@@ -1,5 +1,5 @@
-import { hintsByTarget, repairMarks, type TargetHints } from '../../node/core/hints/hints-view.js';
-import type { StatusView } from '../../node/core/views/status-views.js';
+import { hintsByTarget, repairMarks, type TargetHints } from '../../core/views/hints-view.js';
+import type { StatusView } from '../../core/views/status-views.js';
 import { formatSize } from '../../stdx/size.js';
 import { adviceLine } from '../advice-line.js';
 import { formatCount } from '../format.js';

@@ -1,4 +1,4 @@
-import { percent } from '../../node/core/views/plan-words.js';
+import { percent } from '../../core/views/plan-words.js';
 import { formatSize } from '../../stdx/size.js';
 import { formatCount, UNKNOWN } from '../format.js';
 import type { JobRow } from '../job-rows.js';

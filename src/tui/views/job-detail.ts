@@ -1,13 +1,13 @@
+import { formatSize } from '../../stdx/size.js';
 import { adviceLine } from '../advice-line.js';
 import type { JobRow } from '../job-rows.js';
 import type { Area } from '../layout.js';
 import { clean, clip, span, type Line } from '../line.js';
 import { shownFacts, type State } from '../state.js';
 import type { Theme } from '../theme.js';
+import { ratesOf } from '../tracks.js';
 import { rule } from '../widgets/rule.js';
 import { largestKnown, spark, type Sample } from '../widgets/spark.js';
-import { ratesOf } from '../tracks.js';
-import { formatSize } from '../../stdx/size.js';
 import type { Detail, DetailRoom } from './detail.js';
 import { planDetail, stagedDetail } from './plan-detail.js';
 import { repairDetail } from './repair-detail.js';

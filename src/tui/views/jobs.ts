@@ -1,5 +1,5 @@
-import type { EventView } from '../../node/core/views/event-views.js';
-import type { StatusView } from '../../node/core/views/status-views.js';
+import type { EventView } from '../../core/views/event-views.js';
+import type { StatusView } from '../../core/views/status-views.js';
 import { formatSize } from '../../stdx/size.js';
 import { adviceLine } from '../advice-line.js';
 import { allJobs, jobRows, type JobRow } from '../job-rows.js';

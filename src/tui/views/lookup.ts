@@ -1,4 +1,4 @@
-import { heldCopy, type OwnersView, type OwnerView } from '../../node/core/views/ring-views.js';
+import { heldCopy, type OwnersView, type OwnerView } from '../../core/views/ring-views.js';
 import { formatSize } from '../../stdx/size.js';
 import { formatToken } from '../format.js';
 import type { Area } from '../layout.js';

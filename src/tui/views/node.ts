@@ -1,4 +1,4 @@
-import type { NodeView } from '../../node/core/views/node-views.js';
+import type { NodeView } from '../../core/views/node-views.js';
 import { formatAge, formatLatency, UNKNOWN } from '../format.js';
 import { trendOf } from '../history.js';
 import { bodyArea, ROOMY_COLUMNS } from '../layout.js';
@@ -9,7 +9,6 @@ import type { Theme } from '../theme.js';
 import { rule } from '../widgets/rule.js';
 import { largestKnown, spark } from '../widgets/spark.js';
 import { drawTable, widest, type Column } from '../widgets/table.js';
-import { nodeMark, stateMark } from './node-state.js';
 import {
   factLine,
   identityFacts,
@@ -18,6 +17,7 @@ import {
   type Fact,
   type Sighting,
 } from './node-facts.js';
+import { nodeMark, stateMark } from './node-state.js';
 import {
   ordered,
   selectedIndex,

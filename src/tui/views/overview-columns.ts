@@ -1,4 +1,4 @@
-import type { NodeView } from '../../node/core/views/node-views.js';
+import type { NodeView } from '../../core/views/node-views.js';
 import { formatSize } from '../../stdx/size.js';
 import {
   formatCount,

@@ -1,6 +1,6 @@
-import { hintsByTarget } from '../../node/core/hints/hints-view.js';
-import type { NodeView } from '../../node/core/views/node-views.js';
-import type { AlertView } from '../../node/core/views/status-views.js';
+import { hintsByTarget } from '../../core/views/hints-view.js';
+import type { NodeView } from '../../core/views/node-views.js';
+import type { AlertView } from '../../core/views/status-views.js';
 import { pasted } from '../advice-line.js';
 import { trendOf } from '../history.js';
 import { bodyArea, ROOMY_COLUMNS, type Area } from '../layout.js';
@@ -14,8 +14,8 @@ import { drawTable } from '../widgets/table.js';
 import { eventLine } from './event-line.js';
 import { nodeMark } from './node-state.js';
 import { nodeColumns } from './overview-columns.js';
-import { planLine } from './plan-line.js';
 import { trendLines, TREND_ROWS } from './overview-trends.js';
+import { planLine } from './plan-line.js';
 import { verdictLines } from './verdict.js';
 import {
   ordered,

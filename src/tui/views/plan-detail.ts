@@ -1,8 +1,8 @@
-import { describeStep } from '../../node/core/topology/describe-plan.js';
-import { jobOf } from '../../node/core/topology/plan-job.js';
-import { planProgress } from '../../node/core/topology/plan-progress.js';
-import { copiedText, percent, planWaits } from '../../node/core/views/plan-words.js';
-import type { PlanPreview, PlanView, TopologyView } from '../../node/core/views/topology-views.js';
+import { describeStep } from '../../core/topology/describe-plan.js';
+import { jobOf } from '../../core/topology/plan-job.js';
+import { planProgress } from '../../core/topology/plan-progress.js';
+import { copiedText, percent, planWaits } from '../../core/views/plan-words.js';
+import type { PlanPreview, PlanView, TopologyView } from '../../core/views/topology-views.js';
 import { formatDuration } from '../../stdx/duration.js';
 import { formatSize } from '../../stdx/size.js';
 import { clean, joinFitting, span, type Line } from '../line.js';

@@ -1,5 +1,5 @@
-import { changesText, planParts, waitingText } from '../../node/core/views/plan-words.js';
-import type { StatusView } from '../../node/core/views/status-views.js';
+import { changesText, planParts, waitingText } from '../../core/views/plan-words.js';
+import type { StatusView } from '../../core/views/status-views.js';
 import { clean, clip, joinFitting, lineWidth, span, type Line } from '../line.js';
 import type { Theme } from '../theme.js';
 

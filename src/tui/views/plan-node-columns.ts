@@ -1,8 +1,8 @@
-import { jobOf } from '../../node/core/topology/plan-job.js';
-import type { ShownState } from '../../node/core/views/node-views.js';
-import type { PlanReport } from '../../node/core/views/plan-views.js';
-import type { StatusView } from '../../node/core/views/status-views.js';
-import type { PlanNodeView, TopologyView } from '../../node/core/views/topology-views.js';
+import { jobOf } from '../../core/topology/plan-job.js';
+import type { ShownState } from '../../core/views/node-views.js';
+import type { PlanReport } from '../../core/views/plan-views.js';
+import type { StatusView } from '../../core/views/status-views.js';
+import type { PlanNodeView, TopologyView } from '../../core/views/topology-views.js';
 import { formatSize } from '../../stdx/size.js';
 import { formatCount, formatShare, UNKNOWN } from '../format.js';
 import { clean, span, type Line } from '../line.js';

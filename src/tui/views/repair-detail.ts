@@ -1,10 +1,10 @@
-import type { RepairJobView } from '../../node/core/views/repair-views.js';
+import type { RepairJobView } from '../../core/views/repair-views.js';
 import {
   repairProblem,
   repairRestarts,
   repairSlowness,
   repairStep,
-} from '../../node/core/views/repair-words.js';
+} from '../../core/views/repair-words.js';
 import { formatDuration } from '../../stdx/duration.js';
 import { formatSize } from '../../stdx/size.js';
 import { formatClock, formatCount } from '../format.js';

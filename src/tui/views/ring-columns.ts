@@ -1,10 +1,10 @@
-import type { RingNodeView } from '../../node/core/views/ring-views.js';
-import type { PlanNodeView } from '../../node/core/views/topology-views.js';
+import type { RingNodeView } from '../../core/views/ring-views.js';
+import type { PlanNodeView } from '../../core/views/topology-views.js';
 import { formatShare } from '../format.js';
+import { ROOMY_COLUMNS } from '../layout.js';
 import { clean, padText, span, type Line, type Role } from '../line.js';
 import { largest, level } from '../widgets/spark.js';
 import { widest, type Column } from '../widgets/table.js';
-import { ROOMY_COLUMNS } from '../layout.js';
 import { stateWord } from './node-state.js';
 import { afterSpan } from './plan-node-columns.js';
 

@@ -1,6 +1,5 @@
-import type { RingView } from '../../node/core/views/ring-views.js';
-import type { Line, Role, Span } from '../line.js';
-import { span } from '../line.js';
+import type { RingView } from '../../core/views/ring-views.js';
+import { span, type Line, type Role, type Span } from '../line.js';
 
 const SPACE = 2 ** 32;
 const LETTERS = 'ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789';

@@ -1,7 +1,7 @@
 import { readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { ERRORS } from '../../../src/node/core/errors.js';
+import { ERRORS } from '../../../src/core/errors.js';
 import { LOG_FOLDER } from '../../../src/node/store/log/log-disk.js';
 import { SHARD_FOLDER } from '../../../src/node/store/store.js';
 import { RealCluster } from '../real-cluster.js';

@@ -1,5 +1,5 @@
 import type { KvClient } from '../../../src/client/client.js';
-import { KvError } from '../../../src/node/core/errors.js';
+import { KvError } from '../../../src/core/errors.js';
 import { utf8Decode, utf8Encode } from '../../../src/stdx/bytes.js';
 
 const KEYS_PER_LOOP = 16;

@@ -1,8 +1,8 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { encodeHello } from '../../../src/node/io/grpc/wire/peer-frame.js';
-import { LIMITS } from '../../../src/node/core/limits.js';
-import { KvService } from '../../../src/generated/kv/v1/kv.js';
+import { LIMITS } from '../../../src/core/limits.js';
 import { PeerService } from '../../../src/generated/kv/peer/v1/peer.js';
+import { KvService } from '../../../src/generated/kv/v1/kv.js';
+import { encodeHello } from '../../../src/rpc/wire/peer-frame.js';
 import { RawStream, sendRaw } from '../../integration/raw-peer.js';
 import { endpointOf, startNode, type RealNode } from '../real-node.js';
 import { Stage } from '../stage.js';

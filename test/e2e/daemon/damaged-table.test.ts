@@ -1,8 +1,8 @@
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import type { KvClient } from '../../../src/client/client.js';
 import { connect } from '../../../src/cli/connect.js';
+import type { KvClient } from '../../../src/client/client.js';
 import { SHARD_FOLDER } from '../../../src/node/store/store.js';
 import { utf8Encode } from '../../../src/stdx/bytes.js';
 import { Prng } from '../../../src/stdx/prng.js';

@@ -3,13 +3,13 @@ import { once } from 'node:events';
 import { existsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import type { KvClient } from '../../../src/client/client.js';
 import { connect } from '../../../src/cli/connect.js';
+import type { KvClient } from '../../../src/client/client.js';
 import { utf8Decode, utf8Encode } from '../../../src/stdx/bytes.js';
 import { RealCluster } from '../real-cluster.js';
-import { ROOT } from '../staged-process.js';
 import { nodeArguments, startNode, whenReady, type RealNode } from '../real-node.js';
 import { Stage } from '../stage.js';
+import { ROOT } from '../staged-process.js';
 
 let stage: Stage;
 

@@ -1,10 +1,9 @@
-import { createServer, type AddressInfo, type Server } from 'node:net';
 import { cpSync, mkdirSync, writeFileSync } from 'node:fs';
+import { createServer, type AddressInfo, type Server } from 'node:net';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import type { CommandEnd } from '../stage.js';
 import { nodeArguments, startNode, type RealNode } from '../real-node.js';
-import { Stage } from '../stage.js';
+import { Stage, type CommandEnd } from '../stage.js';
 
 let stage: Stage;
 let n1: RealNode;

@@ -2,8 +2,8 @@ import { once } from 'node:events';
 import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { isAlive } from '../staged-process.js';
 import { Stage, type CommandEnd, type JsonEnd } from '../stage.js';
+import { isAlive } from '../staged-process.js';
 import { endLocalCluster, gone, processesOf, recordedState } from './local-cluster.js';
 
 let stage: Stage;

@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { isAlive, type StagedProcess } from '../staged-process.js';
 import { Stage, type CommandEnd } from '../stage.js';
+import { isAlive, type StagedProcess } from '../staged-process.js';
 import { endLocalCluster, gone, processesOf, recordedState } from './local-cluster.js';
 
 let stage: Stage;

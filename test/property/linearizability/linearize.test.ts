@@ -7,10 +7,10 @@ import type {
   Model,
   PossibleEffect,
 } from '../../../src/sim/check/linearizability/model.js';
-import { registerModel } from '../../../src/sim/check/linearizability/register-model.js';
-import type {
-  Content,
-  RegisterOperation,
+import {
+  registerModel,
+  type Content,
+  type RegisterOperation,
 } from '../../../src/sim/check/linearizability/register-model.js';
 import { isLinearizableByBruteForce } from './brute-force.js';
 

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
-import type { RecordDigest } from '../../../src/node/core/messages.js';
-import type { Requirement } from '../../../src/node/core/quorum/requirement.js';
+import type { RecordDigest } from '../../../src/core/messages.js';
+import type { Requirement } from '../../../src/node/coordinator/requirement.js';
 
 /** Requirements with one to three groups that the replicas can meet when all of them answer; groups may overlap, as in a move. */
 export function arbitraryRequirement(replicas: number): fc.Arbitrary<Requirement> {

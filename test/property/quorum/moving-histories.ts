@@ -1,6 +1,6 @@
 import fc from 'fast-check';
-import { arbitraryLevels, arbitraryMove } from './moving-plans.js';
 import type { MoveEvent } from './moving-model.js';
+import { arbitraryLevels, arbitraryMove } from './moving-plans.js';
 
 /** What happens while a key moves: writes and reads by old and new plans, steps that some hear of, repairs that some take part in. */
 export const movingHistories = arbitraryMove.chain((move) => {

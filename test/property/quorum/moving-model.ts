@@ -1,11 +1,11 @@
-import type { RecordDigest } from '../../../src/node/core/messages.js';
-import { ReadQuorum } from '../../../src/node/core/quorum/read-quorum.js';
-import { planReadRepair } from '../../../src/node/core/quorum/read-repair.js';
-import type { ReplicaPlan } from '../../../src/node/core/quorum/replica-plan.js';
-import type { Requirement, RequirementUse } from '../../../src/node/core/quorum/requirement.js';
-import type { WriteQuorum } from '../../../src/node/core/quorum/write-quorum.js';
-import { isCovered, isFenced, type OwnerFacts } from '../../../src/node/core/topology/fencing.js';
-import type { Owners } from '../../../src/node/core/topology/owners.js';
+import type { RecordDigest } from '../../../src/core/messages.js';
+import { isCovered, isFenced, type OwnerFacts } from '../../../src/core/topology/fencing.js';
+import type { Owners } from '../../../src/core/topology/owners.js';
+import { ReadQuorum } from '../../../src/node/coordinator/read-quorum.js';
+import { planReadRepair } from '../../../src/node/coordinator/read-repair-rule.js';
+import type { ReplicaPlan } from '../../../src/node/coordinator/replica-plan.js';
+import type { Requirement, RequirementUse } from '../../../src/node/coordinator/requirement.js';
+import type { WriteQuorum } from '../../../src/node/coordinator/write-quorum.js';
 import { assert } from '../../../src/stdx/assert.js';
 import {
   askedIn,

@@ -1,12 +1,12 @@
 import fc from 'fast-check';
-import { KvError } from '../../../src/node/core/errors.js';
-import type { CountedLevel } from '../../../src/node/core/quorum/consistency-level.js';
-import { makeReplicaPlan, type ReplicaPlan } from '../../../src/node/core/quorum/replica-plan.js';
+import type { CountedLevel } from '../../../src/core/consistency-level.js';
+import { KvError } from '../../../src/core/errors.js';
+import { makeReplicaPlan, type ReplicaPlan } from '../../../src/node/coordinator/replica-plan.js';
 import {
   requirementOf,
   type Requirement,
   type RequirementUse,
-} from '../../../src/node/core/quorum/requirement.js';
+} from '../../../src/node/coordinator/requirement.js';
 
 /** Nodes by their numbers; two sets of owners among them that are not the same. */
 export interface Move {

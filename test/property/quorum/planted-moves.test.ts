@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { afterEach, describe, expect, it, vi } from 'vitest';
-import type * as FencingModule from '../../../src/node/core/topology/fencing.js';
-import type * as RequirementModule from '../../../src/node/core/quorum/requirement.js';
+import type * as FencingModule from '../../../src/core/topology/fencing.js';
+import type * as RequirementModule from '../../../src/node/coordinator/requirement.js';
 import { movingHistories } from './moving-histories.js';
 import { MovingModel, type MoveEvent } from './moving-model.js';
 import { arbitraryLevels, arbitraryMove } from './moving-plans.js';
@@ -15,7 +15,7 @@ type Mistake =
 
 const planted = vi.hoisted((): { mistake: Mistake | undefined } => ({ mistake: undefined }));
 
-vi.mock('../../../src/node/core/topology/fencing.js', async (importOriginal) => {
+vi.mock('../../../src/core/topology/fencing.js', async (importOriginal) => {
   const original = await importOriginal<typeof FencingModule>();
   const isCovered: typeof original.isCovered = (owners, facts) => {
     const { old, next, write } = owners;
@@ -29,7 +29,7 @@ vi.mock('../../../src/node/core/topology/fencing.js', async (importOriginal) => 
   return { ...original, isCovered };
 });
 
-vi.mock('../../../src/node/core/quorum/requirement.js', async (importOriginal) => {
+vi.mock('../../../src/node/coordinator/requirement.js', async (importOriginal) => {
   const original = await importOriginal<typeof RequirementModule>();
   type Ask = typeof original.requirementOf;
   /** As if the replicas at these places were all that there are. */

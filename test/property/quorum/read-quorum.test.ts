@@ -1,13 +1,13 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import type { RecordDigest } from '../../../src/node/core/messages.js';
+import type { RecordDigest } from '../../../src/core/messages.js';
 import {
   ReadQuorum,
   type ReadAsk,
   type ReadStep,
-} from '../../../src/node/core/quorum/read-quorum.js';
-import { compareDigests, sameDigest } from '../../../src/node/core/quorum/record-digest.js';
-import type { Requirement } from '../../../src/node/core/quorum/requirement.js';
+} from '../../../src/node/coordinator/read-quorum.js';
+import { compareDigests, sameDigest } from '../../../src/node/coordinator/record-digest.js';
+import type { Requirement } from '../../../src/node/coordinator/requirement.js';
 import { arbitraryDigest, arbitraryRequirement } from './arbitraries.js';
 
 /** What a replica does with each question: the copies it has at the first and at a later one, and whether it is lost instead. */

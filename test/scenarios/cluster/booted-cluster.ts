@@ -1,12 +1,12 @@
-import type { ClientRequest, ClientResult } from '../../../src/node/core/operations.js';
-import { KvError } from '../../../src/node/core/errors.js';
-import type { MetadataChange } from '../../../src/node/core/metadata/cluster-metadata.js';
-import { tokenOf } from '../../../src/node/core/ring/token.js';
-import type { Version } from '../../../src/node/core/version/version.js';
+import { KvError } from '../../../src/core/errors.js';
+import type { MetadataChange } from '../../../src/core/metadata/cluster-metadata.js';
+import type { ClientRequest, ClientResult } from '../../../src/core/operations.js';
+import { tokenOf } from '../../../src/core/ring/token.js';
+import type { Version } from '../../../src/core/version/version.js';
 import { eachTurn } from '../../../src/node/io/turn.js';
 import type { ClusterView } from '../../../src/node/services.js';
-import { Scheduler } from '../../../src/sim/scheduler.js';
 import type { NodeRun } from '../../../src/sim/node-run.js';
+import { Scheduler } from '../../../src/sim/scheduler.js';
 import { SimCluster } from '../../../src/sim/sim-cluster.js';
 import { assert } from '../../../src/stdx/assert.js';
 import { utf8Decode, utf8Encode } from '../../../src/stdx/bytes.js';

@@ -1,11 +1,11 @@
-import { decodeDataKey, DATA_KEYS } from '../../../src/node/core/version/data-key.js';
+import { decodeDataKey, DATA_KEYS } from '../../../src/core/version/data-key.js';
 import type {
   TopologyChange,
   TopologyOrder,
   TopologyView,
-} from '../../../src/node/core/views/topology-views.js';
-import { SHARD_FOLDER } from '../../../src/node/store/store.js';
+} from '../../../src/core/views/topology-views.js';
 import { eachTurn } from '../../../src/node/io/turn.js';
+import { SHARD_FOLDER } from '../../../src/node/store/store.js';
 import { Scheduler } from '../../../src/sim/scheduler.js';
 import type { SimCluster } from '../../../src/sim/sim-cluster.js';
 import { peerAddressOf } from '../../../src/sim/sim-machine.js';

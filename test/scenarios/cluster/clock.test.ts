@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { compareVersions, type Version } from '../../../src/node/core/version/version.js';
+import { compareVersions, type Version } from '../../../src/core/version/version.js';
 import { BootedCluster } from './booted-cluster.js';
 
 /** Lets a node stamp writes of different keys, one after the other. */

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { toHex } from '../../../src/stdx/bytes.js';
 import { SHARD_FOLDER } from '../../../src/node/store/store.js';
+import { toHex } from '../../../src/stdx/bytes.js';
 import { MOVE_MS } from './changing-cluster.js';
 import { momentsOf, type Moment } from './crash-moments.js';
 import { DECOMMISSION, JOIN } from './crashed-plans.js';

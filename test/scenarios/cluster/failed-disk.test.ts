@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import type { KvError } from '../../../src/node/core/errors.js';
+import type { KvError } from '../../../src/core/errors.js';
 import { peerAddressOf } from '../../../src/sim/sim-machine.js';
 import { utf8Encode } from '../../../src/stdx/bytes.js';
 import { BootedCluster, text } from './booted-cluster.js';

@@ -1,8 +1,8 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { KvError } from '../../../src/node/core/errors.js';
-import { LIMITS } from '../../../src/node/core/limits.js';
-import type { AdminCall } from '../../../src/node/core/messages.js';
-import type { Forwarded } from '../../../src/node/status/admin-forwarder.js';
+import { KvError } from '../../../src/core/errors.js';
+import { LIMITS } from '../../../src/core/limits.js';
+import type { AdminCall } from '../../../src/core/messages.js';
+import type { Forwarded } from '../../../src/node/admin/admin-forwarder.js';
 import { utf8Decode, utf8Encode } from '../../../src/stdx/bytes.js';
 import { ChangingCluster } from './changing-cluster.js';
 import { olderNodes, VERSION_1 } from './older-node.js';

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { STORE_LIMITS } from '../../../src/node/core/store-limits.js';
+import { STORE_LIMITS } from '../../../src/core/store-limits.js';
 import { utf8Encode } from '../../../src/stdx/bytes.js';
 import { BootedCluster, text } from './booted-cluster.js';
 

@@ -1,13 +1,13 @@
 import { vi } from 'vitest';
-import type { RepairGroup } from '../../../src/node/core/repair/repair-groups.js';
-import { REPAIR_LIMITS } from '../../../src/node/core/repair/repair-limits.js';
-import type { NamespaceChange } from '../../../src/node/core/views/namespace-views.js';
+import type { NamespaceChange } from '../../../src/core/views/namespace-views.js';
 import type {
   RepairCall,
   RepairJobView,
   RepairScope,
-} from '../../../src/node/core/views/repair-views.js';
+} from '../../../src/core/views/repair-views.js';
 import { GroupRepairs } from '../../../src/node/repair/group-repair.js';
+import type { RepairGroup } from '../../../src/node/repair/repair-groups.js';
+import { REPAIR_LIMITS } from '../../../src/node/repair/repair-limits.js';
 import { BootedCluster } from './booted-cluster.js';
 
 /** After so long what a repair has done is kept. */

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { LIMITS } from '../../../src/node/core/limits.js';
-import { utf8Encode } from '../../../src/stdx/bytes.js';
+import { LIMITS } from '../../../src/core/limits.js';
 import { clientAddressOf } from '../../../src/sim/sim-machine.js';
+import { utf8Encode } from '../../../src/stdx/bytes.js';
 import { BootedCluster, text } from './booted-cluster.js';
 
 const KEY = utf8Encode('k');

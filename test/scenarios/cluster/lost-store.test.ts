@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { DATA_KEYS, decodeDataKey } from '../../../src/node/core/version/data-key.js';
-import { DELTAS } from '../../../src/node/store/grid/grid-keys.js';
+import { DATA_KEYS, decodeDataKey } from '../../../src/core/version/data-key.js';
+import { DELTAS } from '../../../src/node/store/hash-tree/tree-keys.js';
 import { SHARD_FOLDER } from '../../../src/node/store/store.js';
 import { LOSS_KEY, MARKERS } from '../../../src/node/store/system-keys.js';
 import type { MemoryDisk } from '../../../src/sim/memory-disk.js';

@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { tokenOf } from '../../../src/node/core/ring/token.js';
+import { tokenOf } from '../../../src/core/ring/token.js';
 import { assert } from '../../../src/stdx/assert.js';
 import { utf8Decode, utf8Encode } from '../../../src/stdx/bytes.js';
 import { ChangingCluster, KEYS, MOVE_MS } from './changing-cluster.js';

@@ -1,9 +1,6 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { decodeDataKey, DATA_KEYS } from '../../../src/node/core/version/data-key.js';
-import type {
-  NamespaceChange,
-  NamespaceChanged,
-} from '../../../src/node/core/views/namespace-views.js';
+import { decodeDataKey, DATA_KEYS } from '../../../src/core/version/data-key.js';
+import type { NamespaceChange, NamespaceChanged } from '../../../src/core/views/namespace-views.js';
 import { SHARD_FOLDER } from '../../../src/node/store/store.js';
 import { assert } from '../../../src/stdx/assert.js';
 import { BootedCluster, text, type NodeOperation } from './booted-cluster.js';

@@ -1,9 +1,9 @@
-import { KvError } from '../../../src/node/core/errors.js';
-import type { Hello, MetaReply, MetaRequest } from '../../../src/node/core/messages.js';
-import type { MetadataEntry } from '../../../src/node/core/metadata/cluster-metadata.js';
-import { formatOf } from '../../../src/node/core/metadata/metadata-format.js';
-import type { NodeEnv } from '../../../src/node/env/env.js';
-import type { PeerHandler, PeerLink, Transport } from '../../../src/node/env/transport.js';
+import { KvError } from '../../../src/core/errors.js';
+import type { Hello, MetaReply, MetaRequest } from '../../../src/core/messages.js';
+import type { MetadataEntry } from '../../../src/core/metadata/cluster-metadata.js';
+import { formatOf } from '../../../src/core/metadata/metadata-format.js';
+import type { NodeEnv } from '../../../src/env/env.js';
+import type { PeerHandler, PeerLink, Transport } from '../../../src/env/transport.js';
 import type { ClusterObserver } from '../../../src/sim/sim-cluster.js';
 
 /** What a node of an earlier version says that it knows. */

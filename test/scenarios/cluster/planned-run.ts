@@ -1,5 +1,5 @@
-import { KvError } from '../../../src/node/core/errors.js';
-import type { TopologyChange } from '../../../src/node/core/views/topology-views.js';
+import { KvError } from '../../../src/core/errors.js';
+import type { TopologyChange } from '../../../src/core/views/topology-views.js';
 import { eachTurn } from '../../../src/node/io/turn.js';
 import type { MemoryDisk } from '../../../src/sim/memory-disk.js';
 import { Scheduler } from '../../../src/sim/scheduler.js';

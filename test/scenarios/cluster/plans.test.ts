@@ -1,7 +1,7 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { LIMITS } from '../../../src/node/core/limits.js';
-import { blockersOf } from '../../../src/node/core/topology/plan-blockers.js';
-import type { PlanCheck, TopologyChange } from '../../../src/node/core/views/topology-views.js';
+import { LIMITS } from '../../../src/core/limits.js';
+import { blockersOf } from '../../../src/core/topology/plan-blockers.js';
+import type { PlanCheck, TopologyChange } from '../../../src/core/views/topology-views.js';
 import { ChangingCluster, KEYS, MOVE_MS } from './changing-cluster.js';
 
 let cluster: ChangingCluster;

@@ -1,7 +1,7 @@
 import { afterEach, describe, expect, it, vi } from 'vitest';
-import { STORE_LIMITS } from '../../../src/node/core/store-limits.js';
-import { tokenOf } from '../../../src/node/core/ring/token.js';
-import { DATA_KEYS } from '../../../src/node/core/version/data-key.js';
+import { tokenOf } from '../../../src/core/ring/token.js';
+import { STORE_LIMITS } from '../../../src/core/store-limits.js';
+import { DATA_KEYS } from '../../../src/core/version/data-key.js';
 import { HintService } from '../../../src/node/hints/hint-service.js';
 import { SHARD_FOLDER } from '../../../src/node/store/store.js';
 import type { MemoryDisk } from '../../../src/sim/memory-disk.js';

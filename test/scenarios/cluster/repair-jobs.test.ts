@@ -1,13 +1,13 @@
 import { beforeEach, describe, expect, it, vi } from 'vitest';
-import { KvError } from '../../../src/node/core/errors.js';
+import { KvError } from '../../../src/core/errors.js';
+import { SLOT_SIZE } from '../../../src/core/ring/token.js';
 import type {
   RepairCall,
   RepairJobView,
   RepairScope,
-} from '../../../src/node/core/views/repair-views.js';
-import { REPAIR_LIMITS } from '../../../src/node/core/repair/repair-limits.js';
-import { SLOT_SIZE } from '../../../src/node/core/ring/token.js';
+} from '../../../src/core/views/repair-views.js';
 import { GroupRepairs } from '../../../src/node/repair/group-repair.js';
+import { REPAIR_LIMITS } from '../../../src/node/repair/repair-limits.js';
 import { RepairTimes } from '../../../src/node/repair/repair-times.js';
 import { SHARD_FOLDER } from '../../../src/node/store/store.js';
 import { assert } from '../../../src/stdx/assert.js';

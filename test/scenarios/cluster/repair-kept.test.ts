@@ -1,8 +1,8 @@
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
-import { KvError } from '../../../src/node/core/errors.js';
-import { REPAIR_LIMITS } from '../../../src/node/core/repair/repair-limits.js';
-import type { RepairJobView } from '../../../src/node/core/views/repair-views.js';
+import { KvError } from '../../../src/core/errors.js';
+import type { RepairJobView } from '../../../src/core/views/repair-views.js';
 import { RepairJobStore } from '../../../src/node/repair/repair-job-store.js';
+import { REPAIR_LIMITS } from '../../../src/node/repair/repair-limits.js';
 import { SHARD_FOLDER } from '../../../src/node/store/store.js';
 import { MARKERS, REPAIR_JOBS } from '../../../src/node/store/system-keys.js';
 import { HeldRepairs, KEPT_MS } from './held-repairs.js';

@@ -1,7 +1,7 @@
 import { describe, expect, it, vi } from 'vitest';
-import { KvError } from '../../../src/node/core/errors.js';
-import { repairGroups } from '../../../src/node/core/repair/repair-groups.js';
+import { KvError } from '../../../src/core/errors.js';
 import { RangeRepair } from '../../../src/node/repair/range-repair.js';
+import { repairGroups } from '../../../src/node/repair/repair-groups.js';
 import { BootedCluster } from './booted-cluster.js';
 
 /** What the simulated nodes are told: in this time every range is repaired. */

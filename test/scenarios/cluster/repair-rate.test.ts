@@ -1,7 +1,7 @@
 import { expect, it, vi } from 'vitest';
-import { REPAIR_LIMITS } from '../../../src/node/core/repair/repair-limits.js';
-import { DATA_KEYS } from '../../../src/node/core/version/data-key.js';
+import { DATA_KEYS } from '../../../src/core/version/data-key.js';
 import { HintService } from '../../../src/node/hints/hint-service.js';
+import { REPAIR_LIMITS } from '../../../src/node/repair/repair-limits.js';
 import { SHARD_FOLDER } from '../../../src/node/store/store.js';
 import { BootedCluster } from './booted-cluster.js';
 

@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
-import type { RepairGroup } from '../../../src/node/core/repair/repair-groups.js';
-import { REPAIR_LIMITS } from '../../../src/node/core/repair/repair-limits.js';
+import type { RepairGroup } from '../../../src/node/repair/repair-groups.js';
+import { REPAIR_LIMITS } from '../../../src/node/repair/repair-limits.js';
 import { HeldRepairs, KEPT_MS } from './held-repairs.js';
 
 let held: HeldRepairs;

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import type { NodeAddresses } from '../../../src/node/core/metadata/cluster-metadata.js';
+import type { NodeAddresses } from '../../../src/core/metadata/cluster-metadata.js';
 import { addressesOf } from '../../../src/sim/sim-machine.js';
 import { BootedCluster } from './booted-cluster.js';
 

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { DEFAULT_SETTINGS } from '../../../src/node/core/settings.js';
-import type { AlertView } from '../../../src/node/core/views/status-views.js';
+import { DEFAULT_SETTINGS } from '../../../src/core/settings.js';
+import type { AlertView } from '../../../src/core/views/status-views.js';
 import { MemoryDisk } from '../../../src/sim/memory-disk.js';
 import type { SimCluster } from '../../../src/sim/sim-cluster.js';
 import { BootedCluster } from './booted-cluster.js';

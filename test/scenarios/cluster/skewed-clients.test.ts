@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import type { KvClient } from '../../../src/client/client.js';
-import { KvError } from '../../../src/node/core/errors.js';
+import { KvError } from '../../../src/core/errors.js';
 import { utf8Encode } from '../../../src/stdx/bytes.js';
 import { BootedCluster, text } from './booted-cluster.js';
 import { lostWrites, type HistoryEvent } from './write-history.js';

@@ -1,11 +1,11 @@
-import { KvError } from '../../../src/node/core/errors.js';
-import { majority } from '../../../src/node/core/metadata/voters.js';
-import { DEFAULT_NAMESPACE } from '../../../src/node/core/metadata/namespaces.js';
-import { encodeDataKey } from '../../../src/node/core/version/data-key.js';
-import { decodeRecord } from '../../../src/node/core/version/record-codec.js';
-import { tokenOf } from '../../../src/node/core/ring/token.js';
-import { SHARD_FOLDER } from '../../../src/node/store/store.js';
 import type { KvClient } from '../../../src/client/client.js';
+import { KvError } from '../../../src/core/errors.js';
+import { DEFAULT_NAMESPACE } from '../../../src/core/metadata/namespaces.js';
+import { majority } from '../../../src/core/metadata/voters.js';
+import { tokenOf } from '../../../src/core/ring/token.js';
+import { encodeDataKey } from '../../../src/core/version/data-key.js';
+import { decodeRecord } from '../../../src/core/version/record-codec.js';
+import { SHARD_FOLDER } from '../../../src/node/store/store.js';
 import { assert } from '../../../src/stdx/assert.js';
 import { utf8Decode, utf8Encode } from '../../../src/stdx/bytes.js';
 import { KEYS, type ChangingCluster } from './changing-cluster.js';

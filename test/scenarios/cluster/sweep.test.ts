@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { tokenOf } from '../../../src/node/core/ring/token.js';
-import { encodeDataKey } from '../../../src/node/core/version/data-key.js';
-import { decodeRecord } from '../../../src/node/core/version/record-codec.js';
+import { tokenOf } from '../../../src/core/ring/token.js';
+import { encodeDataKey } from '../../../src/core/version/data-key.js';
+import { decodeRecord } from '../../../src/core/version/record-codec.js';
 import { SHARD_FOLDER } from '../../../src/node/store/store.js';
 import { utf8Encode } from '../../../src/stdx/bytes.js';
 import { BootedCluster, text } from './booted-cluster.js';

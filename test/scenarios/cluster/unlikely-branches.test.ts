@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { KvError } from '../../../src/node/core/errors.js';
-import { BUGGIFY_POINTS, type BuggifyPoint } from '../../../src/node/env/buggify.js';
+import { KvError } from '../../../src/core/errors.js';
+import { BUGGIFY_POINTS, type BuggifyPoint } from '../../../src/env/buggify.js';
 import { utf8Encode } from '../../../src/stdx/bytes.js';
 import { Prng } from '../../../src/stdx/prng.js';
 import { BootedCluster, text } from './booted-cluster.js';

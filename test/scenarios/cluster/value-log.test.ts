@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
-import { REPAIR_LIMITS } from '../../../src/node/core/repair/repair-limits.js';
-import { STORE_LIMITS } from '../../../src/node/core/store-limits.js';
-import type { EventView } from '../../../src/node/core/views/event-views.js';
-import { DATA_KEYS } from '../../../src/node/core/version/data-key.js';
+import { STORE_LIMITS } from '../../../src/core/store-limits.js';
+import { DATA_KEYS } from '../../../src/core/version/data-key.js';
+import type { EventView } from '../../../src/core/views/event-views.js';
 import { eachTurn } from '../../../src/node/io/turn.js';
+import { REPAIR_LIMITS } from '../../../src/node/repair/repair-limits.js';
 import { LOG_FOLDER } from '../../../src/node/store/log/log-disk.js';
 import { SHARD_FOLDER } from '../../../src/node/store/store.js';
 import { LOSS_KEY } from '../../../src/node/store/system-keys.js';

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { LIMITS } from '../../../src/node/core/limits.js';
-import { DEFAULT_SETTINGS } from '../../../src/node/core/settings.js';
-import type { Version } from '../../../src/node/core/version/version.js';
+import { LIMITS } from '../../../src/core/limits.js';
+import { DEFAULT_SETTINGS } from '../../../src/core/settings.js';
+import type { Version } from '../../../src/core/version/version.js';
 import { eachTurn } from '../../../src/node/io/turn.js';
 import { Scheduler } from '../../../src/sim/scheduler.js';
 import { peerAddressOf } from '../../../src/sim/sim-machine.js';

@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { DEFAULT_SETTINGS } from '../../../src/node/core/settings.js';
+import { DEFAULT_SETTINGS } from '../../../src/core/settings.js';
 import { BootedCluster, text } from '../cluster/booted-cluster.js';
 
 let cluster: BootedCluster;

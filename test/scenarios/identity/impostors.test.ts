@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import type { PeerLink } from '../../../src/node/env/transport.js';
+import type { PeerLink } from '../../../src/env/transport.js';
 import { failureOf } from '../metadata/changes.js';
 import { LogCluster } from '../metadata/log-cluster.js';
 

@@ -1,18 +1,18 @@
-import { eachTurn } from '../../../src/node/io/turn.js';
-import { KvError } from '../../../src/node/core/errors.js';
-import { formatAddresses } from '../../../src/node/core/membership/address-fact.js';
-import { FACT } from '../../../src/node/core/membership/fact-names.js';
-import { WIRE_VERSION, type Hello } from '../../../src/node/core/messages.js';
+import { KvError } from '../../../src/core/errors.js';
+import { WIRE_VERSION, type Hello } from '../../../src/core/messages.js';
 import type {
   ClusterMetadata,
   Member,
   MembershipState,
-} from '../../../src/node/core/metadata/cluster-metadata.js';
-import { DEFAULT_SETTINGS } from '../../../src/node/core/settings.js';
-import type { EventView } from '../../../src/node/core/views/event-views.js';
-import type { LivenessState } from '../../../src/node/core/views/node-views.js';
-import type { Transport } from '../../../src/node/env/transport.js';
-import type { PeerSeen } from '../../../src/node/membership/endpoint-news.js';
+} from '../../../src/core/metadata/cluster-metadata.js';
+import { DEFAULT_SETTINGS } from '../../../src/core/settings.js';
+import type { EventView } from '../../../src/core/views/event-views.js';
+import type { LivenessState } from '../../../src/core/views/node-views.js';
+import type { Transport } from '../../../src/env/transport.js';
+import { eachTurn } from '../../../src/node/io/turn.js';
+import { formatAddresses } from '../../../src/node/membership/address-fact.js';
+import { FACT } from '../../../src/node/membership/fact-names.js';
+import type { PeerSeen } from '../../../src/node/membership/gossip-events.js';
 import { Membership } from '../../../src/node/membership/membership.js';
 import { SimNetwork } from '../../../src/sim/network.js';
 import { LogRecorder, MetricsRecorder } from '../../../src/sim/recorders.js';

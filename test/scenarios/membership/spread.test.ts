@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { FACT } from '../../../src/node/core/membership/fact-names.js';
+import { FACT } from '../../../src/node/membership/fact-names.js';
 import { GossipCluster } from './gossip-cluster.js';
 
 describe('an update', () => {

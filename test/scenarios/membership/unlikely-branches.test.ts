@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { GOSSIP_LIMITS } from '../../../src/node/core/membership/gossip-limits.js';
+import { GOSSIP_LIMITS } from '../../../src/core/gossip-limits.js';
 import { GossipCluster } from './gossip-cluster.js';
 
 const sentBytes = (cluster: GossipCluster): number =>

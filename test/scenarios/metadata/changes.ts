@@ -1,5 +1,5 @@
-import { KvError } from '../../../src/node/core/errors.js';
-import type { MetadataChange } from '../../../src/node/core/metadata/cluster-metadata.js';
+import { KvError } from '../../../src/core/errors.js';
+import type { MetadataChange } from '../../../src/core/metadata/cluster-metadata.js';
 import type { ClusterView } from '../../../src/node/services.js';
 import { assert } from '../../../src/stdx/assert.js';
 

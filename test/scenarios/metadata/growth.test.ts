@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import type { NodeDescriptor } from '../../../src/node/core/metadata/cluster-metadata.js';
+import type { NodeDescriptor } from '../../../src/core/metadata/cluster-metadata.js';
 import { failureOf } from './changes.js';
 import { LogCluster } from './log-cluster.js';
 

@@ -6,8 +6,7 @@ import { Scheduler } from '../../../src/sim/scheduler.js';
 import { SeededRandom } from '../../../src/sim/seeded-random.js';
 import { assert } from '../../../src/stdx/assert.js';
 import { UnlikelyBranches } from '../../unit/node/unlikely-branches.js';
-import type { LogNode, NodeOptions, NodeStart } from './log-node.js';
-import { startLogNode } from './log-node.js';
+import { startLogNode, type LogNode, type NodeOptions, type NodeStart } from './log-node.js';
 
 /** Nodes that run identity, membership and the metadata log over the simulated network, disks and a virtual clock. */
 export class LogCluster {

@@ -1,15 +1,17 @@
-import { FACT } from '../../../src/node/core/membership/fact-names.js';
-import { type Hello, WIRE_VERSION } from '../../../src/node/core/messages.js';
-import type { NodeDescriptor } from '../../../src/node/core/metadata/cluster-metadata.js';
-import { METADATA_FORMAT } from '../../../src/node/core/metadata/cluster-metadata.js';
-import { DEFAULT_SETTINGS } from '../../../src/node/core/settings.js';
-import { KvError } from '../../../src/node/core/errors.js';
-import type { PeerHandler, Transport } from '../../../src/node/env/transport.js';
+import { KvError } from '../../../src/core/errors.js';
+import { type Hello, WIRE_VERSION } from '../../../src/core/messages.js';
+import {
+  METADATA_FORMAT,
+  type NodeDescriptor,
+} from '../../../src/core/metadata/cluster-metadata.js';
+import { DEFAULT_SETTINGS } from '../../../src/core/settings.js';
+import type { PeerHandler, Transport } from '../../../src/env/transport.js';
 import { countBoot, type Boot } from '../../../src/node/identity/boot-counter.js';
-import { settleIdentity, type StartIntent } from '../../../src/node/identity/identity.js';
 import { writeIdentity } from '../../../src/node/identity/identity-file.js';
+import { settleIdentity, type StartIntent } from '../../../src/node/identity/identity.js';
 import { PeerAdmission } from '../../../src/node/identity/peer-admission.js';
 import { PeerMemory } from '../../../src/node/identity/peer-memory.js';
+import { FACT } from '../../../src/node/membership/fact-names.js';
 import { Membership } from '../../../src/node/membership/membership.js';
 import { initCluster } from '../../../src/node/metadata/init-cluster.js';
 import { joinCluster } from '../../../src/node/metadata/join-cluster.js';
@@ -17,8 +19,8 @@ import { LogService } from '../../../src/node/metadata/metadata-service.js';
 import { loadMetadata } from '../../../src/node/metadata/metadata-store.js';
 import type { ClusterView } from '../../../src/node/services.js';
 import type { MemoryDisk } from '../../../src/sim/memory-disk.js';
-import { LogRecorder, MetricsRecorder } from '../../../src/sim/recorders.js';
 import type { SimNetwork } from '../../../src/sim/network.js';
+import { LogRecorder, MetricsRecorder } from '../../../src/sim/recorders.js';
 import type { Scheduler } from '../../../src/sim/scheduler.js';
 import { SeededRandom } from '../../../src/sim/seeded-random.js';
 import { SimProcess } from '../../../src/sim/sim-process.js';

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { LIMITS } from '../../../src/node/core/limits.js';
+import { LIMITS } from '../../../src/core/limits.js';
 import { failureOf, release } from './changes.js';
 import { LogCluster } from './log-cluster.js';
 

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { KvError } from '../../../src/node/core/errors.js';
+import { KvError } from '../../../src/core/errors.js';
 import { Prng } from '../../../src/stdx/prng.js';
 import { release } from './changes.js';
 import { LogCluster } from './log-cluster.js';

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { BUGGIFY_POINTS, type BuggifyPoint } from '../../../src/node/env/buggify.js';
+import { BUGGIFY_POINTS, type BuggifyPoint } from '../../../src/env/buggify.js';
 import { release } from './changes.js';
 import { LogCluster } from './log-cluster.js';
 
@@ -77,9 +77,9 @@ describe('the metadata log', () => {
 
   it('reaches members that were never told, by gossip of the epoch', async () => {
     const cluster = await LogCluster.of(4);
-    cluster.unlikely.choose('metadata.forgetful-herald');
+    cluster.unlikely.choose('metadata.forgetful-broadcaster');
     await cluster.run(cluster.node('n1').service.change(release('0.3', 'n2'), 5_000));
-    expect(cluster.unlikely.taken('metadata.forgetful-herald')).toBeGreaterThanOrEqual(3);
+    expect(cluster.unlikely.taken('metadata.forgetful-broadcaster')).toBeGreaterThanOrEqual(3);
     expect(cluster.epoch('n4')).toBeLessThan(cluster.epoch('n1'));
     await cluster.until(() => cluster.epoch('n4') === cluster.epoch('n1'), 10_000);
     await expectAgreement(cluster);
@@ -87,7 +87,7 @@ describe('the metadata log', () => {
 
   it('changes its voters though nobody is told of them', async () => {
     const cluster = await LogCluster.of(2);
-    cluster.unlikely.choose('metadata.forgetful-herald');
+    cluster.unlikely.choose('metadata.forgetful-broadcaster');
     await cluster.join('n3', 'n1');
     await cluster.settle();
     expect(cluster.voters('n3')).toEqual(['n1', 'n2', 'n3']);

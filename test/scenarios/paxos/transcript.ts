@@ -1,12 +1,16 @@
-import type { MetadataChange } from '../../../src/node/core/metadata/cluster-metadata.js';
-import { epochOf, logAfter } from '../../../src/node/core/metadata/metadata-log.js';
-import { applyEntry } from '../../../src/node/core/metadata/transformations.js';
-import { learn, vote, type VoterState } from '../../../src/node/core/metadata/voter.js';
-import { FRESH_ACCEPTOR } from '../../../src/node/core/paxos/acceptor.js';
-import type { Ballot } from '../../../src/node/core/paxos/ballot.js';
-import type { Proposal, VoterAnswer } from '../../../src/node/core/paxos/proposer.js';
-import { propose, requestOf, step } from '../../../src/node/core/paxos/proposer.js';
-import type { MetadataEntry } from '../../../src/node/core/metadata/cluster-metadata.js';
+import type { MetadataChange, MetadataEntry } from '../../../src/core/metadata/cluster-metadata.js';
+import { epochOf, logAfter } from '../../../src/core/metadata/metadata-log.js';
+import { applyEntry } from '../../../src/core/metadata/transformations.js';
+import { learn, vote, type VoterState } from '../../../src/core/metadata/voter.js';
+import { FRESH_ACCEPTOR } from '../../../src/core/paxos/acceptor.js';
+import type { Ballot } from '../../../src/core/paxos/ballot.js';
+import {
+  propose,
+  requestOf,
+  step,
+  type Proposal,
+  type VoterAnswer,
+} from '../../../src/node/metadata/proposer.js';
 import { assert } from '../../../src/stdx/assert.js';
 import { descriptorOf, logOfMembers } from '../../property/paxos-schedule.js';
 

@@ -1,6 +1,6 @@
 import { describe, it, vi } from 'vitest';
 import type * as ByteBudgetModule from '../../../src/node/admission/byte-budget.js';
-import type * as LimitsModule from '../../../src/node/core/limits.js';
+import type * as LimitsModule from '../../../src/core/limits.js';
 import type { ScheduledFault } from '../../../src/sim/faults/fault.js';
 import { expectCaught, named } from './find-violation.js';
 
@@ -9,7 +9,7 @@ type Mistake = 'a bound in kilobytes';
 const planted = vi.hoisted((): { mistake: Mistake | undefined } => ({ mistake: undefined }));
 
 // Bounds that a simulated load can reach, with the mistake and without.
-vi.mock('../../../src/node/core/limits.js', async (importOriginal) => {
+vi.mock('../../../src/core/limits.js', async (importOriginal) => {
   const { LIMITS } = await importOriginal<typeof LimitsModule>();
   return { LIMITS: { ...LIMITS, nodeQueueBytes: 22_000, clientQueueBytes: 16_000 } };
 });

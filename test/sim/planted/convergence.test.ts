@@ -1,5 +1,5 @@
 import { afterEach, describe, it, vi } from 'vitest';
-import type * as SuspicionModule from '../../../src/node/core/membership/suspicion.js';
+import type * as SuspicionModule from '../../../src/node/membership/suspicion.js';
 import { LogPuller } from '../../../src/node/metadata/log-puller.js';
 import { RepairCycle } from '../../../src/node/repair/repair-cycle.js';
 import { Store } from '../../../src/node/store/store.js';
@@ -10,7 +10,7 @@ type Mistake = 'down is for ever';
 
 const planted = vi.hoisted((): { mistake: Mistake | undefined } => ({ mistake: undefined }));
 
-vi.mock('../../../src/node/core/membership/suspicion.js', async (importOriginal) => {
+vi.mock('../../../src/node/membership/suspicion.js', async (importOriginal) => {
   const original = await importOriginal<typeof SuspicionModule>();
   const judge: typeof original.judge = (belief, evidence, nowMs) =>
     planted.mistake === 'down is for ever' && belief.kind === 'down'

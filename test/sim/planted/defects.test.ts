@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, describe, it } from 'vitest';
-import { FailureDetector } from '../../../src/node/core/membership/failure-detector.js';
+import { FailureDetector } from '../../../src/node/membership/failure-detector.js';
 import { Membership } from '../../../src/node/membership/membership.js';
-import { EntryHerald } from '../../../src/node/metadata/entry-herald.js';
+import { CommitBroadcaster } from '../../../src/node/metadata/commit-broadcaster.js';
 import { DurableHlc } from '../../../src/node/store/hlc-service.js';
 import { expectCaught, inMethod, type Hunt } from './find-violation.js';
 
@@ -47,7 +47,7 @@ describe('a defect is caught, when', { timeout: 120_000 }, () => {
   it('a promise is rejected that nobody waits for', async () => {
     await expectCaught({
       ...RUN,
-      plant: inMethod(EntryHerald.prototype, 'tell', () => () => Promise.reject(defect())),
+      plant: inMethod(CommitBroadcaster.prototype, 'tell', () => () => Promise.reject(defect())),
     });
   });
 

@@ -1,5 +1,5 @@
 import { expect } from 'vitest';
-import { DEFAULT_SETTINGS } from '../../../src/node/core/settings.js';
+import { DEFAULT_SETTINGS } from '../../../src/core/settings.js';
 import type { ScheduledFault } from '../../../src/sim/faults/fault.js';
 import type { SimOptions } from '../../../src/sim/run/sim-options.js';
 import type { RuleName } from '../../../src/sim/workload/history.js';

@@ -1,5 +1,5 @@
 import { describe, it, vi } from 'vitest';
-import type { NodeId } from '../../../src/node/core/metadata/cluster-metadata.js';
+import type { NodeId } from '../../../src/core/metadata/cluster-metadata.js';
 import { GroupRepairs } from '../../../src/node/repair/group-repair.js';
 import type * as PurgeRunModule from '../../../src/node/repair/purge-run.js';
 import { DurableHlc } from '../../../src/node/store/hlc-service.js';
@@ -35,9 +35,9 @@ vi.mock('../../../src/node/store/write-batch.js', async (importOriginal) => {
 
     constructor(rules: WriteBatchModule.BatchRules) {
       const news = new Set<string>();
-      const floorMsOf: typeof rules.floorMsOf = (dataKey) =>
-        news.has(toHex(dataKey)) ? 0 : rules.floorMsOf(dataKey);
-      super({ ...rules, floorMsOf });
+      const watermarkMsOf: typeof rules.watermarkMsOf = (dataKey) =>
+        news.has(toHex(dataKey)) ? 0 : rules.watermarkMsOf(dataKey);
+      super({ ...rules, watermarkMsOf });
       this.#news = news;
     }
 

@@ -1,7 +1,7 @@
 import { describe, expect, it, vi } from 'vitest';
 import type * as OperationModule from '../../../src/client/operation.js';
-import { KvError } from '../../../src/node/core/errors.js';
-import type * as ReadQuorumModule from '../../../src/node/core/quorum/read-quorum.js';
+import { KvError } from '../../../src/core/errors.js';
+import type * as ReadQuorumModule from '../../../src/node/coordinator/read-quorum.js';
 import type { ScheduledFault } from '../../../src/sim/faults/fault.js';
 import { CUT_OFF, expectCaught, named } from './find-violation.js';
 
@@ -9,7 +9,7 @@ type Mistake = 'one answer is enough' | 'goes on in the background';
 
 const planted = vi.hoisted((): { mistake: Mistake | undefined } => ({ mistake: undefined }));
 
-vi.mock('../../../src/node/core/quorum/read-quorum.js', async (importOriginal) => {
+vi.mock('../../../src/node/coordinator/read-quorum.js', async (importOriginal) => {
   const original = await importOriginal<typeof ReadQuorumModule>();
   class ReadQuorum extends original.ReadQuorum {
     constructor(plan: ReadQuorumModule.ReadPlan, replicas: number) {

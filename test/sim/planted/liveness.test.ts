@@ -1,9 +1,9 @@
 import { describe, it, vi } from 'vitest';
 import type * as OperationModule from '../../../src/client/operation.js';
 import { ByteBudget } from '../../../src/node/admission/byte-budget.js';
-import { KvError } from '../../../src/node/core/errors.js';
-import type * as PhiAccrualModule from '../../../src/node/core/membership/phi-accrual.js';
-import type * as SuspicionModule from '../../../src/node/core/membership/suspicion.js';
+import { KvError } from '../../../src/core/errors.js';
+import type * as PhiAccrualModule from '../../../src/node/membership/phi-accrual.js';
+import type * as SuspicionModule from '../../../src/node/membership/suspicion.js';
 import { LogService } from '../../../src/node/metadata/metadata-service.js';
 import { Store } from '../../../src/node/store/store.js';
 import type { Fault, ScheduledFault } from '../../../src/sim/faults/fault.js';
@@ -13,7 +13,7 @@ type Mistake = 'silence is death' | 'a failure is not told';
 
 const planted = vi.hoisted((): { mistake: Mistake | undefined } => ({ mistake: undefined }));
 
-vi.mock('../../../src/node/core/membership/suspicion.js', async (importOriginal) => {
+vi.mock('../../../src/node/membership/suspicion.js', async (importOriginal) => {
   const original = await importOriginal<typeof SuspicionModule>();
   const judge: typeof original.judge = (belief, evidence, nowMs) =>
     planted.mistake === 'silence is death' && evidence.kind === 'silence'
@@ -22,7 +22,7 @@ vi.mock('../../../src/node/core/membership/suspicion.js', async (importOriginal)
   return { ...original, judge };
 });
 
-vi.mock('../../../src/node/core/membership/phi-accrual.js', async (importOriginal) => {
+vi.mock('../../../src/node/membership/phi-accrual.js', async (importOriginal) => {
   const original = await importOriginal<typeof PhiAccrualModule>();
   const forgotten = (): number => (planted.mistake === 'silence is death' ? 2.3026 : 1);
   const phiOf: typeof original.phiOf = (window, ageMs) =>

@@ -1,8 +1,8 @@
 import { describe, it, vi } from 'vitest';
 import { Coordinator } from '../../../src/node/coordinator/coordinator.js';
 import type * as WriteAttemptModule from '../../../src/node/coordinator/write-attempt.js';
-import { WriteQuorum } from '../../../src/node/core/quorum/write-quorum.js';
-import type { Storage } from '../../../src/node/env/storage.js';
+import { WriteQuorum } from '../../../src/node/coordinator/write-quorum.js';
+import type { Storage } from '../../../src/env/storage.js';
 import type * as StoreWriterModule from '../../../src/node/store/store-writer.js';
 import type { ScheduledFault } from '../../../src/sim/faults/fault.js';
 import { CUT_OFF, expectCaught, inMethod, named } from './find-violation.js';

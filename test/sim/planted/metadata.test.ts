@@ -1,7 +1,7 @@
 import { describe, it, vi } from 'vitest';
-import type * as AcceptorModule from '../../../src/node/core/paxos/acceptor.js';
-import type * as ProposerModule from '../../../src/node/core/paxos/proposer.js';
-import { LogKeeper } from '../../../src/node/metadata/log-keeper.js';
+import type * as AcceptorModule from '../../../src/core/paxos/acceptor.js';
+import type * as ProposerModule from '../../../src/node/metadata/proposer.js';
+import { LogReplica } from '../../../src/node/metadata/log-replica.js';
 import type * as MetadataStoreModule from '../../../src/node/metadata/metadata-store.js';
 import type { ScheduledFault } from '../../../src/sim/faults/fault.js';
 import { expectCaught, inMethod, named, RESTLESS } from './find-violation.js';
@@ -10,7 +10,7 @@ type Mistake = 'promises nothing' | 'persists no vote' | 'proposes its own';
 
 const planted = vi.hoisted((): { mistake: Mistake | undefined } => ({ mistake: undefined }));
 
-vi.mock('../../../src/node/core/paxos/acceptor.js', async (importOriginal) => {
+vi.mock('../../../src/core/paxos/acceptor.js', async (importOriginal) => {
   const original = await importOriginal<typeof AcceptorModule>();
   const prepare: typeof original.prepare = (state, ballot) => {
     const step = original.prepare(state, ballot);
@@ -19,7 +19,7 @@ vi.mock('../../../src/node/core/paxos/acceptor.js', async (importOriginal) => {
   return { ...original, prepare };
 });
 
-vi.mock('../../../src/node/core/paxos/proposer.js', async (importOriginal) => {
+vi.mock('../../../src/node/metadata/proposer.js', async (importOriginal) => {
   const original = await importOriginal<typeof ProposerModule>();
   const step: typeof original.step = (proposal, from, answer) =>
     planted.mistake === 'proposes its own' && answer.kind === 'promised'
@@ -96,10 +96,10 @@ describe('two truths of one epoch are caught, when', { timeout: 120_000 }, () =>
   it('a node gives entries the next epochs in the order in which they arrive', async () => {
     await expectCaught({
       plant: inMethod(
-        LogKeeper.prototype,
+        LogReplica.prototype,
         'learn',
         (learn) =>
-          async function (this: LogKeeper, entries) {
+          async function (this: LogReplica, entries) {
             const fresh = entries.filter(({ id }) => !this.hasApplied(new Set([id])));
             const next = this.epoch() + 1;
             const numbered = fresh.map((entry, i) => ({ ...entry, epoch: next + i }));

@@ -1,11 +1,11 @@
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
-import type * as FencingModule from '../../../src/node/core/topology/fencing.js';
-import type { Owners } from '../../../src/node/core/topology/owners.js';
-import { DEFAULT_SETTINGS } from '../../../src/node/core/settings.js';
+import type * as FencingModule from '../../../src/core/topology/fencing.js';
+import type { Owners } from '../../../src/core/topology/owners.js';
+import { DEFAULT_SETTINGS } from '../../../src/core/settings.js';
 import { eachTurn } from '../../../src/node/io/turn.js';
 import { GroupRepairs, type GroupRepairOrder } from '../../../src/node/repair/group-repair.js';
 import { RepairCycle } from '../../../src/node/repair/repair-cycle.js';
-import { LeftoverCleaner } from '../../../src/node/store/clear/leftover-cleaner.js';
+import { UnownedRangeCleaner } from '../../../src/node/store/clear/unowned-range-cleaner.js';
 import { Scheduler } from '../../../src/sim/scheduler.js';
 import { ChangingCluster, KEYS } from '../../scenarios/cluster/changing-cluster.js';
 import { inMethod } from './find-violation.js';
@@ -14,7 +14,7 @@ import { keepNoHints } from './keep-no-hints.js';
 /** The owners that were last asked about, from which a mistake learns who gains a range. */
 const asked = vi.hoisted((): { owners: Owners | undefined } => ({ owners: undefined }));
 
-vi.mock('../../../src/node/core/topology/fencing.js', async (importOriginal) => {
+vi.mock('../../../src/core/topology/fencing.js', async (importOriginal) => {
   const original = await importOriginal<typeof FencingModule>();
   const isCovered: typeof original.isCovered = (owners, facts) => {
     asked.owners = owners;
@@ -168,7 +168,7 @@ describe('a write that one old owner of three has missed is lost by a move when'
 describe('what was deleted comes back by a move when', SLOW, () => {
   // No part of the mistake: it would have removed most of what the node has left before it is given the range again.
   beforeEach(() => {
-    vi.spyOn(LeftoverCleaner.prototype, 'start').mockReturnValue();
+    vi.spyOn(UnownedRangeCleaner.prototype, 'start').mockReturnValue();
   });
 
   /** Keys that n4 has a copy of, that are deleted, whose deletion is forgotten, and that are there again when n4 leaves. */
@@ -197,7 +197,7 @@ describe('what was deleted comes back by a move when', SLOW, () => {
   }
 
   it('who gains a range again has not removed what it had of it', async () => {
-    const plant = inMethod(LeftoverCleaner.prototype, 'clear', () => () => Promise.resolve(0));
+    const plant = inMethod(UnownedRangeCleaner.prototype, 'clear', () => () => Promise.resolve(0));
     await expectCaught(plant, revivedKeys);
   });
 });

@@ -1,6 +1,6 @@
 import { describe, it } from 'vitest';
 import { GroupRepairs } from '../../../src/node/repair/group-repair.js';
-import { LeftoverCleaner } from '../../../src/node/store/clear/leftover-cleaner.js';
+import { UnownedRangeCleaner } from '../../../src/node/store/clear/unowned-range-cleaner.js';
 import { expectCaught, inMethod } from './find-violation.js';
 
 describe('the ring changes wrongly, and that is caught, when', { timeout: 600_000 }, () => {
@@ -18,7 +18,7 @@ describe('the ring changes wrongly, and that is caught, when', { timeout: 600_00
   });
 
   it('who loses a range keeps what it had of it', async () => {
-    const plant = inMethod(LeftoverCleaner.prototype, 'start', () => () => undefined);
+    const plant = inMethod(UnownedRangeCleaner.prototype, 'start', () => () => undefined);
     await expectCaught({ seeds: 3, minutes: 1.5, ringChanges: true, plant, rule: 'left-over' });
   });
 });

@@ -1,9 +1,9 @@
 import { describe, it, vi } from 'vitest';
-import type * as RecordDigestModule from '../../../src/node/core/quorum/record-digest.js';
-import type * as ReplicaOutcomeModule from '../../../src/node/core/quorum/replica-outcome.js';
-import type * as ExpiryModule from '../../../src/node/core/version/expiry.js';
-import { decodeRecord } from '../../../src/node/core/version/record-codec.js';
-import type { BatchOperation } from '../../../src/node/env/storage.js';
+import type * as RecordDigestModule from '../../../src/node/coordinator/record-digest.js';
+import type * as ReplicaOutcomeModule from '../../../src/node/coordinator/replica-outcome.js';
+import type * as ExpiryModule from '../../../src/core/version/expiry.js';
+import { decodeRecord } from '../../../src/core/version/record-codec.js';
+import type { BatchOperation } from '../../../src/env/storage.js';
 import { AbsenceCheck } from '../../../src/node/store/absence-check.js';
 import { WriteBatch } from '../../../src/node/store/write-batch.js';
 import type { ScheduledFault } from '../../../src/sim/faults/fault.js';
@@ -14,7 +14,7 @@ type Mistake =
 
 const planted = vi.hoisted((): { mistake: Mistake | undefined } => ({ mistake: undefined }));
 
-vi.mock('../../../src/node/core/quorum/record-digest.js', async (importOriginal) => {
+vi.mock('../../../src/node/coordinator/record-digest.js', async (importOriginal) => {
   const original = await importOriginal<typeof RecordDigestModule>();
   const compareDigests: typeof original.compareDigests = (...digests) => {
     if (planted.mistake !== 'a tombstone is no copy') return original.compareDigests(...digests);
@@ -24,7 +24,7 @@ vi.mock('../../../src/node/core/quorum/record-digest.js', async (importOriginal)
   return { ...original, compareDigests };
 });
 
-vi.mock('../../../src/node/core/version/expiry.js', async (importOriginal) => {
+vi.mock('../../../src/core/version/expiry.js', async (importOriginal) => {
   const original = await importOriginal<typeof ExpiryModule>();
   const effectiveView: typeof original.effectiveView = (record, at) =>
     planted.mistake === 'nothing expires'
@@ -33,7 +33,7 @@ vi.mock('../../../src/node/core/version/expiry.js', async (importOriginal) => {
   return { ...original, effectiveView };
 });
 
-vi.mock('../../../src/node/core/quorum/replica-outcome.js', async (importOriginal) => {
+vi.mock('../../../src/node/coordinator/replica-outcome.js', async (importOriginal) => {
   const original = await importOriginal<typeof ReplicaOutcomeModule>();
   const provesNotApplied: typeof original.provesNotApplied = (outcome) =>
     planted.mistake === 'what nobody confirmed is not applied'

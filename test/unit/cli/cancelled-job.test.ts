@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import JobCancel from '../../../src/commands/job/cancel.js';
-import { KvError } from '../../../src/node/core/errors.js';
-import type { EndedPlan } from '../../../src/node/core/metadata/cluster-metadata.js';
+import { KvError } from '../../../src/core/errors.js';
+import type { EndedPlan } from '../../../src/core/metadata/cluster-metadata.js';
 import { noPlan, runningPlan } from './example-plans.js';
 import { runCommand } from './run-command.js';
 

@@ -1,10 +1,10 @@
 import { describe, expect, it } from 'vitest';
 import { askEach, askNodes } from '../../../src/cli/each-node.js';
 import { unreachableError } from '../../../src/cli/unreachable-error.js';
+import { ERRORS, KvError } from '../../../src/core/errors.js';
+import { eachTurn } from '../../../src/node/io/turn.js';
 import { Scheduler } from '../../../src/sim/scheduler.js';
 import { SimCluster } from '../../../src/sim/sim-cluster.js';
-import { eachTurn } from '../../../src/node/io/turn.js';
-import { ERRORS, KvError } from '../../../src/node/core/errors.js';
 import { healthyStatus } from './example-views.js';
 
 describe('a node that is named', () => {

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { chooseEndpoints } from '../../../src/cli/endpoints.js';
 import { unreachableError } from '../../../src/cli/unreachable-error.js';
-import { KvError } from '../../../src/node/core/errors.js';
+import { KvError } from '../../../src/core/errors.js';
 
 const local = { host: '127.0.0.1', port: 7400 };
 

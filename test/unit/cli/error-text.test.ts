@@ -2,11 +2,11 @@ import { describe, expect, it } from 'vitest';
 import { plainPaint } from '../../../src/cli/colour.js';
 import { errorText } from '../../../src/cli/error-text.js';
 import { operationError, type Operation } from '../../../src/cli/operation-error.js';
-import { KvError } from '../../../src/node/core/errors.js';
-import { unavailable } from '../../../src/node/core/quorum/explain.js';
-import { explainFailedRead } from '../../../src/node/core/quorum/read-failure.js';
-import type { ReplicaOutcome } from '../../../src/node/core/quorum/replica-outcome.js';
-import { explainFailedWrite } from '../../../src/node/core/quorum/write-failure.js';
+import { KvError } from '../../../src/core/errors.js';
+import { unavailable } from '../../../src/node/coordinator/explain.js';
+import { explainFailedRead } from '../../../src/node/coordinator/read-failure.js';
+import type { ReplicaOutcome } from '../../../src/node/coordinator/replica-outcome.js';
+import { explainFailedWrite } from '../../../src/node/coordinator/write-failure.js';
 import { utf8Encode } from '../../../src/stdx/bytes.js';
 
 const put: Operation = {

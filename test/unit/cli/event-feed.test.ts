@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { chosenEvents, EventFeed } from '../../../src/cli/event-feed.js';
-import type { EventView } from '../../../src/node/core/views/event-views.js';
+import type { EventView } from '../../../src/core/views/event-views.js';
 
 function event(sequence: number, more: Partial<EventView> = {}): EventView {
   return {

@@ -1,11 +1,11 @@
-import type { PlanReport } from '../../../src/node/core/views/plan-views.js';
+import type { PlanReport } from '../../../src/core/views/plan-views.js';
 import type {
   PlanNodeView,
   PlanPreview,
   PlanView,
   PlannedChangeView,
   TopologyView,
-} from '../../../src/node/core/views/topology-views.js';
+} from '../../../src/core/views/topology-views.js';
 
 const GIB = 1024 ** 3;
 const NOTHING = { node: '', replaces: '', namespace: '', replication: {} } as const;

@@ -1,4 +1,4 @@
-import type { RepairJobState, RepairJobView } from '../../../src/node/core/views/repair-views.js';
+import type { RepairJobState, RepairJobView } from '../../../src/core/views/repair-views.js';
 
 /** A repair of nothing. */
 export function repairJob(id: string, state: RepairJobState): RepairJobView {

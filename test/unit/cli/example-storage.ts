@@ -1,4 +1,4 @@
-import type { LogFigures } from '../../../src/node/core/views/log-views.js';
+import type { LogFigures } from '../../../src/core/views/log-views.js';
 import type {
   HeldRange,
   ShardView,
@@ -6,7 +6,7 @@ import type {
   StorageView,
   NamespaceTombstones,
   TombstonesView,
-} from '../../../src/node/core/views/storage-views.js';
+} from '../../../src/core/views/storage-views.js';
 import { NO_JOB } from '../../../src/node/store/upkeep/storage-job.js';
 
 const MIB = 1024 * 1024;

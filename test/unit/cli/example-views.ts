@@ -1,14 +1,14 @@
-import type { GossipNodeView, GossipView } from '../../../src/node/core/views/gossip-views.js';
+import type { GossipNodeView, GossipView } from '../../../src/core/views/gossip-views.js';
 import type {
   LivenessState,
   NodeDetailView,
   NodeReport,
   NodeView,
   ShownState,
-} from '../../../src/node/core/views/node-views.js';
-import type { OwnersView, RingView } from '../../../src/node/core/views/ring-views.js';
-import type { StatusView } from '../../../src/node/core/views/status-views.js';
-import type { TraceView } from '../../../src/node/core/views/trace-views.js';
+} from '../../../src/core/views/node-views.js';
+import type { OwnersView, RingView } from '../../../src/core/views/ring-views.js';
+import type { StatusView } from '../../../src/core/views/status-views.js';
+import type { TraceView } from '../../../src/core/views/trace-views.js';
 import { utf8Encode } from '../../../src/stdx/bytes.js';
 import { keptForN4 } from './example-hints.js';
 

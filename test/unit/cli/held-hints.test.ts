@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
 import { heldHints } from '../../../src/cli/held-hints.js';
 import { hintsFacts } from '../../../src/cli/results.js';
-import type { HintReport } from '../../../src/node/core/views/hint-views.js';
-import type { LivenessState } from '../../../src/node/core/views/node-views.js';
-import type { StatusView } from '../../../src/node/core/views/status-views.js';
+import type { HintReport } from '../../../src/core/views/hint-views.js';
+import type { LivenessState } from '../../../src/core/views/node-views.js';
+import type { StatusView } from '../../../src/core/views/status-views.js';
 import { exampleStatus } from './example-views.js';
 
 /** The example, in which n1 and n2 keep hints for n4, with n4 as it is told, and the hints in these states. */

@@ -1,9 +1,9 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { encodeKey, encodeValue, KEY_ENCODINGS, parseKey } from '../../../src/cli/keys.js';
-import { shellQuote } from '../../../src/stdx/shell-words.js';
 import { keyCommand, showKey } from '../../../src/cli/show-key.js';
 import { utf8Encode } from '../../../src/stdx/bytes.js';
+import { shellQuote } from '../../../src/stdx/shell-words.js';
 
 const bytes = (...values: readonly number[]): Uint8Array => Uint8Array.from(values);
 

@@ -5,8 +5,8 @@ import {
   type FoundRepair,
   type KnownRepairs,
 } from '../../../src/cli/known-repairs.js';
-import { KvError } from '../../../src/node/core/errors.js';
-import type { RepairJobState } from '../../../src/node/core/views/repair-views.js';
+import { KvError } from '../../../src/core/errors.js';
+import type { RepairJobState } from '../../../src/core/views/repair-views.js';
 import { repairJob } from './example-repair.js';
 
 const SILENT = [{ node: 'n1', error: { code: 'KV_UNREACHABLE', message: 'it is normal' } }];

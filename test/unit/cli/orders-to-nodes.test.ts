@@ -1,20 +1,20 @@
 import { describe, expect, it, vi } from 'vitest';
+import { PLAIN_LOOK } from '../../../src/cli/look.js';
+import { renderWritten } from '../../../src/cli/render/written.js';
+import type { WriteResult } from '../../../src/client/client.js';
 import Compact from '../../../src/commands/compact/index.js';
 import HintsPause from '../../../src/commands/hints/pause.js';
 import HintsPurge from '../../../src/commands/hints/purge.js';
 import RepairStatus from '../../../src/commands/repair/status.js';
 import StorageFlush from '../../../src/commands/storage/flush.js';
-import { KvError, type ErrorCode } from '../../../src/node/core/errors.js';
-import type { StorageJobView } from '../../../src/node/core/views/storage-views.js';
+import { KvError, type ErrorCode } from '../../../src/core/errors.js';
+import type { HintsDone } from '../../../src/core/views/hint-views.js';
+import type { RepairAnswer } from '../../../src/core/views/repair-views.js';
+import type { StorageJobView } from '../../../src/core/views/storage-views.js';
 import { NO_JOB } from '../../../src/node/store/upkeep/storage-job.js';
-import { exampleStatus, healthyStatus } from './example-views.js';
-import type { WriteResult } from '../../../src/client/client.js';
-import { PLAIN_LOOK } from '../../../src/cli/look.js';
-import { renderWritten } from '../../../src/cli/render/written.js';
-import type { HintsDone } from '../../../src/node/core/views/hint-views.js';
-import type { RepairAnswer } from '../../../src/node/core/views/repair-views.js';
 import { utf8Encode } from '../../../src/stdx/bytes.js';
 import { repairJob } from './example-repair.js';
+import { exampleStatus, healthyStatus } from './example-views.js';
 import { runCommand } from './run-command.js';
 
 const done: StorageJobView = { ...NO_JOB, node: 'n1', kind: 'compact', state: 'done' };

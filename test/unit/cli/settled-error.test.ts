@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import type { Settled } from '../../../src/cli/each-key.js';
 import { givenFlags } from '../../../src/cli/given-flags.js';
 import { settledError } from '../../../src/cli/settled-error.js';
-import { KvError } from '../../../src/node/core/errors.js';
+import { KvError } from '../../../src/core/errors.js';
 import { utf8Encode } from '../../../src/stdx/bytes.js';
 
 const refused = new KvError('KV_UNAVAILABLE', 'all needs 3 of 3 replicas, 2 are alive');

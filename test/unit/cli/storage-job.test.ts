@@ -4,7 +4,7 @@ import { progressOf } from '../../../src/cli/render/storage-jobs.js';
 import { followJob } from '../../../src/cli/storage-job.js';
 import { verdictExit, verdictLines } from '../../../src/cli/storage-verdict.js';
 import { parseTokenRange } from '../../../src/cli/token-range.js';
-import type { StorageJobView, VerdictView } from '../../../src/node/core/views/storage-views.js';
+import type { StorageJobView, VerdictView } from '../../../src/core/views/storage-views.js';
 import { NO_JOB } from '../../../src/node/store/upkeep/storage-job.js';
 
 const running: StorageJobView = {

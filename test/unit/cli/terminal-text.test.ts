@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { colourPaint } from '../../../src/cli/colour.js';
 import { errorText } from '../../../src/cli/error-text.js';
 import { terminalText } from '../../../src/cli/terminal-text.js';
-import { KvError } from '../../../src/node/core/errors.js';
+import { KvError } from '../../../src/core/errors.js';
 
 const terminal = { isTTY: true, columns: 60 };
 const hints = ['kv cluster plan', 'kv cluster commit --checks enabled --endpoint 192.0.2.1:7400'];

@@ -9,7 +9,7 @@ import {
   type Input,
   type ValueSource,
 } from '../../../src/cli/value-input.js';
-import { LIMITS } from '../../../src/node/core/limits.js';
+import { LIMITS } from '../../../src/core/limits.js';
 
 let folder: string;
 let file: string;

@@ -1,9 +1,9 @@
 import { readFileSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { describe, expect, it } from 'vitest';
+import { devDir } from '../../../src/cli/dev/dev-dir.js';
 import { CLI_VARIABLES, trimVariables, variableNotes } from '../../../src/cli/variables.js';
 import { isSwitchedOn, readVariable } from '../../../src/stdx/variables.js';
-import { devDir } from '../../../src/cli/dev/dev-dir.js';
 
 describe('a variable', () => {
   it('has no outer white space, and is not set when nothing is left', () => {

@@ -1,10 +1,15 @@
 import { runInNewContext } from 'node:vm';
 import { describe, expect, it } from 'vitest';
-import { KvClient } from '../../../src/client/client.js';
 import { bytesOf, type BytesLike } from '../../../src/client/arguments.js';
+import { KvClient } from '../../../src/client/client.js';
 import { utf8Decode, utf8Encode } from '../../../src/stdx/bytes.js';
-import { acknowledged, answerAsStore, ScriptedNodes, versionOf } from './scripted-nodes.js';
-import type { ScriptedOptions } from './scripted-nodes.js';
+import {
+  acknowledged,
+  answerAsStore,
+  ScriptedNodes,
+  versionOf,
+  type ScriptedOptions,
+} from './scripted-nodes.js';
 
 /** As plain JavaScript passes arguments: without types. */
 const untyped = (value: unknown): never => value as never;

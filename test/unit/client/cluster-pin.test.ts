@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import type { DescribeView } from '../../../src/node/core/views/describe-views.js';
+import type { DescribeView } from '../../../src/core/views/describe-views.js';
 import { DESCRIBE } from '../../integration/example-views.js';
 import { answerAsStore, ScriptedNodes } from './scripted-nodes.js';
 

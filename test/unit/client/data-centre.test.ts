@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { KvError } from '../../../src/node/core/errors.js';
-import type { DescribedNode, DescribeView } from '../../../src/node/core/views/describe-views.js';
+import { KvError } from '../../../src/core/errors.js';
+import type { DescribedNode, DescribeView } from '../../../src/core/views/describe-views.js';
 import { utf8Encode } from '../../../src/stdx/bytes.js';
 import { DESCRIBE } from '../../integration/example-views.js';
 import {

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { KvError } from '../../../src/node/core/errors.js';
+import { KvError } from '../../../src/core/errors.js';
 import { ScriptedNodes } from './scripted-nodes.js';
 
 it('an error of a node names the line of the program that called', async () => {

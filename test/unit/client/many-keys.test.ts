@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { KvManyError } from '../../../src/client/many-keys.js';
-import { KvError } from '../../../src/node/core/errors.js';
+import { KvError } from '../../../src/core/errors.js';
 import { utf8Decode, utf8Encode } from '../../../src/stdx/bytes.js';
 import { answerAsStore, ScriptedNodes } from './scripted-nodes.js';
 

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { KvError } from '../../../src/node/core/errors.js';
+import { KvError } from '../../../src/core/errors.js';
 import { utf8Encode } from '../../../src/stdx/bytes.js';
 import { acknowledged, ScriptedNodes } from './scripted-nodes.js';
 

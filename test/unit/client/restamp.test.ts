@@ -1,13 +1,9 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { WriteResult } from '../../../src/client/client.js';
-import { KvError } from '../../../src/node/core/errors.js';
-import { LIMITS } from '../../../src/node/core/limits.js';
-import {
-  compareVersions,
-  formatVersion,
-  type Version,
-} from '../../../src/node/core/version/version.js';
+import { KvError } from '../../../src/core/errors.js';
+import { LIMITS } from '../../../src/core/limits.js';
+import { compareVersions, formatVersion, type Version } from '../../../src/core/version/version.js';
 import { assert } from '../../../src/stdx/assert.js';
 import { utf8Encode } from '../../../src/stdx/bytes.js';
 import {

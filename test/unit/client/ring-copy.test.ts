@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import type { DescribedNode, DescribeView } from '../../../src/node/core/views/describe-views.js';
+import type { DescribedNode, DescribeView } from '../../../src/core/views/describe-views.js';
 import { utf8Encode } from '../../../src/stdx/bytes.js';
 import { DESCRIBE } from '../../integration/example-views.js';
 import { acknowledged, ScriptedNodes } from './scripted-nodes.js';

@@ -1,9 +1,9 @@
 import { KvClient, type ClientOptions } from '../../../src/client/client.js';
 import type { ClientConnection, ClientTransport, Endpoint } from '../../../src/client/transport.js';
-import { KvError } from '../../../src/node/core/errors.js';
-import type { ClientRequest, ClientResult } from '../../../src/node/core/operations.js';
-import type { Version } from '../../../src/node/core/version/version.js';
-import type { DescribeView } from '../../../src/node/core/views/describe-views.js';
+import { KvError } from '../../../src/core/errors.js';
+import type { ClientRequest, ClientResult } from '../../../src/core/operations.js';
+import type { Version } from '../../../src/core/version/version.js';
+import type { DescribeView } from '../../../src/core/views/describe-views.js';
 import { eachTurn } from '../../../src/node/io/turn.js';
 import { Scheduler } from '../../../src/sim/scheduler.js';
 import { SeededRandom } from '../../../src/sim/seeded-random.js';

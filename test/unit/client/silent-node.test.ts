@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { QueueFull } from '../../../src/client/queue-full.js';
-import { LIMITS } from '../../../src/node/core/limits.js';
+import { LIMITS } from '../../../src/core/limits.js';
 import { utf8Encode } from '../../../src/stdx/bytes.js';
 import { acknowledged, ScriptedNodes } from './scripted-nodes.js';
 

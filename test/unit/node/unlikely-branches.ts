@@ -1,4 +1,4 @@
-import type { Buggify, BuggifyPoint } from '../../../src/node/env/buggify.js';
+import type { Buggify, BuggifyPoint } from '../../../src/env/buggify.js';
 
 /** A buggify that a test steers: it says yes at the points that were chosen, as often as was asked for, and no elsewhere. */
 export class UnlikelyBranches {

@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import type { Storage } from '../../../src/node/env/storage.js';
+import type { Storage } from '../../../src/env/storage.js';
 import { MemoryDisk } from '../../../src/sim/memory-disk.js';
 import { utf8Decode, utf8Encode } from '../../../src/stdx/bytes.js';
 import { Gate, turn } from '../node/store/store-harness.js';

@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import type { LogFolder } from '../../../src/node/env/storage.js';
-import { StoreDamage } from '../../../src/node/env/store-damage.js';
+import type { LogFolder } from '../../../src/env/storage.js';
+import { StoreDamage } from '../../../src/env/store-damage.js';
 import { MemoryDisk } from '../../../src/sim/memory-disk.js';
 import { SeededRandom } from '../../../src/sim/seeded-random.js';
 import { drawnSurvivors, type CrashPiece, type Survivors } from '../../../src/sim/survivors.js';

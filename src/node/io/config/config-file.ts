@@ -1,7 +1,7 @@
 import { closeSync, openSync, readSync } from 'node:fs';
 import { parse, TomlError } from 'smol-toml';
+import { KvError } from '../../../core/errors.js';
 import { decodeText, type DecodedText } from '../../../stdx/decode-text.js';
-import { KvError } from '../../core/errors.js';
 import { keyPlaces, parsed, type KeyPlace, type Place } from './toml-places.js';
 
 /** A key of a settings file, and where it stands. */

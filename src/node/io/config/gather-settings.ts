@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs';
+import { KvError } from '../../../core/errors.js';
 import { nearest } from '../../../stdx/nearest.js';
 import { readVariable, type Variables } from '../../../stdx/variables.js';
-import { KvError } from '../../core/errors.js';
 import { ConfigFile, type FileEntry } from './config-file.js';
 import { isOfService } from './kubernetes.js';
 import {

@@ -1,8 +1,8 @@
 import { existsSync } from 'node:fs';
 import { hostname } from 'node:os';
 import { join } from 'node:path';
-import { KvError } from '../../core/errors.js';
-import { STORE_LIMITS } from '../../core/store-limits.js';
+import { KvError } from '../../../core/errors.js';
+import { STORE_LIMITS } from '../../../core/store-limits.js';
 import { IDENTITY_FILE } from '../../identity/identity-file.js';
 import type { RawSettings } from './gather-settings.js';
 import { isWildcard, parsePort, type HostPort } from './host-port.js';

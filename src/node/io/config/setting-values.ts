@@ -1,5 +1,5 @@
+import { LIMITS } from '../../../core/limits.js';
 import { parseSize } from '../../../stdx/size.js';
-import { LIMITS } from '../../core/limits.js';
 import { isWildcard, parseAddress, splitList, type HostPort } from './host-port.js';
 import type { NodeSettingName } from './node-settings.js';
 import { parsePath } from './paths.js';

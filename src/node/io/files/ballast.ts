@@ -1,9 +1,9 @@
 import { randomBytes } from 'node:crypto';
 import { open, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { pause } from '../../env/pause.js';
-import type { NodeEnv } from '../../env/env.js';
-import type { Disk } from '../../env/storage.js';
+import type { NodeEnv } from '../../../env/env.js';
+import { pause } from '../../../env/pause.js';
+import type { Disk } from '../../../env/storage.js';
 
 const MIB = 1024 * 1024;
 const BALLAST_BYTES = 64 * MIB;

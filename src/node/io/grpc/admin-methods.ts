@@ -5,19 +5,19 @@ import type {
   ServerUnaryCall,
   UntypedHandleCall,
 } from '@grpc/grpc-js';
-import { gossipToMessage, tickToMessage } from '../../../client/grpc/wire/gossip-message.js';
-import { changeFromMessage } from '../../../client/grpc/wire/namespace-message.js';
+import { authorize, type Action } from '../../../core/access/authorize.js';
+import { KvError } from '../../../core/errors.js';
+import { LIMITS } from '../../../core/limits.js';
+import type { AdminCall } from '../../../core/messages.js';
+import type { HintsAction } from '../../../core/views/hint-views.js';
+import { AdminService } from '../../../generated/kv/v1/admin.js';
+import { gossipToMessage, tickToMessage } from '../../../rpc/wire/gossip-message.js';
+import { changeFromMessage } from '../../../rpc/wire/namespace-message.js';
 import {
   repairAnswerToMessage,
   repairCallFromMessage,
-} from '../../../client/grpc/wire/repair-job-message.js';
-import { orderFromMessage, topologyToMessage } from '../../../client/grpc/wire/topology-message.js';
-import { AdminService } from '../../../generated/kv/v1/admin.js';
-import { authorize, type Action } from '../../core/access/authorize.js';
-import { KvError } from '../../core/errors.js';
-import { LIMITS } from '../../core/limits.js';
-import type { AdminCall } from '../../core/messages.js';
-import type { HintsAction } from '../../core/views/hint-views.js';
+} from '../../../rpc/wire/repair-job-message.js';
+import { orderFromMessage, topologyToMessage } from '../../../rpc/wire/topology-message.js';
 import { remainingOf } from './call-deadline.js';
 import type { ClientServiceEnv } from './client-env.js';
 import type { ClientFacade } from './client-facade.js';

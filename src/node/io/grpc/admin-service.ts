@@ -1,17 +1,17 @@
 import type { handleServerStreamingCall, UntypedHandleCall } from '@grpc/grpc-js';
-import { errorToMessage } from '../../../client/grpc/wire/error-message.js';
-import { AdminService } from '../../../generated/kv/v1/admin.js';
-import type {
-  ForwardRequest,
-  ForwardResponse,
-  WatchRequest,
-  WatchTick,
+import { authorize } from '../../../core/access/authorize.js';
+import { KvError } from '../../../core/errors.js';
+import { LIMITS } from '../../../core/limits.js';
+import {
+  AdminService,
+  type ForwardRequest,
+  type ForwardResponse,
+  type WatchRequest,
+  type WatchTick,
 } from '../../../generated/kv/v1/admin.js';
+import { errorToMessage } from '../../../rpc/wire/error-message.js';
 import { unreachable } from '../../../stdx/unreachable.js';
-import { authorize } from '../../core/access/authorize.js';
-import { KvError } from '../../core/errors.js';
-import { LIMITS } from '../../core/limits.js';
-import type { Forwarded } from '../../status/admin-forwarder.js';
+import type { Forwarded } from '../../admin/admin-forwarder.js';
 import { methodCalled, unary, type AdminMethods } from './admin-methods.js';
 import type { ClientServiceEnv } from './client-env.js';
 import { failure } from './failure.js';

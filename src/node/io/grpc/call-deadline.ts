@@ -1,4 +1,4 @@
-import { LIMITS } from '../../core/limits.js';
+import { LIMITS } from '../../../core/limits.js';
 
 /** No operation waits longer than this, whatever its caller says. */
 const LONGEST_MS = 60_000;

@@ -1,6 +1,5 @@
-import { ANONYMOUS_ROLES } from '../../core/access/caller.js';
-import type { Caller } from '../../core/access/caller.js';
-import type { Clock } from '../../env/clock.js';
+import { ANONYMOUS_ROLES, type Caller } from '../../../core/access/caller.js';
+import type { Clock } from '../../../env/clock.js';
 import type { ClientFacade } from './client-facade.js';
 import type { Call, GrpcListener } from './grpc-listener.js';
 

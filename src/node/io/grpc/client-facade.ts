@@ -1,10 +1,10 @@
-import type { AdminCalls } from '../../../client/transport.js';
-import type { Caller } from '../../core/access/caller.js';
-import type { KvError } from '../../core/errors.js';
-import type { AdminCall } from '../../core/messages.js';
-import type { ClientRequest, ClientResult } from '../../core/operations.js';
-import type { WatchTick } from '../../core/views/event-views.js';
-import type { Forwarded } from '../../status/admin-forwarder.js';
+import type { Caller } from '../../../core/access/caller.js';
+import type { AdminCalls } from '../../../core/admin-calls.js';
+import type { KvError } from '../../../core/errors.js';
+import type { AdminCall } from '../../../core/messages.js';
+import type { ClientRequest, ClientResult } from '../../../core/operations.js';
+import type { WatchTick } from '../../../core/views/event-views.js';
+import type { Forwarded } from '../../admin/admin-forwarder.js';
 
 /** Who asks, and how long it waits. */
 export interface CallContext {

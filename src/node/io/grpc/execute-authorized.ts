@@ -1,6 +1,6 @@
-import { authorize } from '../../core/access/authorize.js';
-import type { KvError } from '../../core/errors.js';
-import type { ClientRequest, ClientResult } from '../../core/operations.js';
+import { authorize } from '../../../core/access/authorize.js';
+import type { KvError } from '../../../core/errors.js';
+import type { ClientRequest, ClientResult } from '../../../core/operations.js';
 import type { CallContext, ClientFacade } from './client-facade.js';
 
 /** Executes an operation if its caller may do it; an empty namespace is `default`. */

@@ -1,7 +1,6 @@
-import { Metadata, status as codes } from '@grpc/grpc-js';
-import type { ServiceError } from '@grpc/grpc-js';
-import { encodeError, ERROR_TRAILER } from '../../../client/grpc/wire/error-message.js';
-import { KvError } from '../../core/errors.js';
+import { Metadata, status as codes, type ServiceError } from '@grpc/grpc-js';
+import { KvError } from '../../../core/errors.js';
+import { encodeError, ERROR_TRAILER } from '../../../rpc/wire/error-message.js';
 
 /** The gRPC form of a coded error: the status of its row, `CODE: message` for people, the whole error in a trailer. */
 export function failure(error: KvError): ServiceError {

@@ -1,16 +1,12 @@
-import type { Clock } from '../../env/clock.js';
+import type { Clock } from '../../../env/clock.js';
 import type { AnswerAdminCall } from '../../services.js';
 import { adminMethods, answerCall } from './admin-methods.js';
-import { addAdminService } from './admin-service.js';
-import type { Watches } from './admin-service.js';
-import { anonymous } from './client-env.js';
-import type { ClientServiceEnv } from './client-env.js';
+import { addAdminService, type Watches } from './admin-service.js';
+import { anonymous, type ClientServiceEnv } from './client-env.js';
 import type { ClientFacade } from './client-facade.js';
 import { addHealth, addReflection } from './describe-services.js';
-import { GrpcListener } from './grpc-listener.js';
-import type { ListenAddress, ListenerEnv } from './grpc-listener.js';
-import { addKvService } from './kv-service.js';
-import type { Sessions } from './kv-service.js';
+import { GrpcListener, type ListenAddress, type ListenerEnv } from './grpc-listener.js';
+import { addKvService, type Sessions } from './kv-service.js';
 
 /** How often a drain looks whether it is done. */
 const DRAIN_STEP_MS = 10;

@@ -1,11 +1,10 @@
-import { createServer } from 'node:net';
-import type { Server as NetServer, Socket } from 'node:net';
+import { createServer, type Server as NetServer, type Socket } from 'node:net';
 import { Server, ServerCredentials } from '@grpc/grpc-js';
-import { COMMON_OPTIONS } from '../../../client/grpc/channel-options.js';
-import { KvError } from '../../core/errors.js';
-import { LIMITS } from '../../core/limits.js';
-import type { Logger } from '../../env/log.js';
-import type { Counter, Metrics } from '../../env/metrics.js';
+import { KvError } from '../../../core/errors.js';
+import { LIMITS } from '../../../core/limits.js';
+import type { Logger } from '../../../env/log.js';
+import type { Counter, Metrics } from '../../../env/metrics.js';
+import { COMMON_OPTIONS } from '../../../rpc/channel-options.js';
 import { widenWindow } from './server-window.js';
 
 /** What a listener tells to and through. */

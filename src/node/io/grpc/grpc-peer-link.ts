@@ -1,12 +1,5 @@
-import { Connection } from '../../../client/grpc/connection.js';
-import { errorFromMessage } from '../../../client/grpc/wire/error-message.js';
-import { required } from '../../../client/grpc/wire/required.js';
-import { BadFrame } from '../../../client/grpc/wire/bad-frame.js';
-import { PeerService } from '../../../generated/kv/peer/v1/peer.js';
-import type { MetaResponse } from '../../../generated/kv/peer/v1/peer.js';
-import { KvError, refusesIdentity } from '../../core/errors.js';
-import type { ErrorCode } from '../../core/errors.js';
-import { LIMITS } from '../../core/limits.js';
+import { KvError, refusesIdentity, type ErrorCode } from '../../../core/errors.js';
+import { LIMITS } from '../../../core/limits.js';
 import type {
   ControlReply,
   ControlRequest,
@@ -15,15 +8,19 @@ import type {
   Hello,
   MetaReply,
   MetaRequest,
-} from '../../core/messages.js';
-import type { RepairReply, RepairRequest } from '../../core/repair/repair-messages.js';
-import type { LinkState, PeerAddress, PeerLink } from '../../env/transport.js';
-import { PeerStream } from './peer-stream.js';
-import type { PeerStreamEnv, Settle } from './peer-stream.js';
-import { controlCodec } from './wire/control-codec.js';
-import { dataCodec } from './wire/data-codec.js';
-import { metaReplyOf, metaRequestBody } from './wire/meta-message.js';
-import { repairReplyOf, repairRequestBody } from './wire/repair-message.js';
+} from '../../../core/messages.js';
+import type { RepairReply, RepairRequest } from '../../../core/repair/repair-messages.js';
+import type { LinkState, PeerAddress, PeerLink } from '../../../env/transport.js';
+import { PeerService, type MetaResponse } from '../../../generated/kv/peer/v1/peer.js';
+import { Connection } from '../../../rpc/connection.js';
+import { BadFrame } from '../../../rpc/wire/bad-frame.js';
+import { controlCodec } from '../../../rpc/wire/control-codec.js';
+import { dataCodec } from '../../../rpc/wire/data-codec.js';
+import { errorFromMessage } from '../../../rpc/wire/error-message.js';
+import { metaReplyOf, metaRequestBody } from '../../../rpc/wire/meta-message.js';
+import { repairReplyOf, repairRequestBody } from '../../../rpc/wire/repair-message.js';
+import { required } from '../../../rpc/wire/required.js';
+import { PeerStream, type PeerStreamEnv, type Settle } from './peer-stream.js';
 
 /** The client side of the connections to one peer: one each for data, for control and metadata, for repair, and for forwarded admin calls. */
 export class GrpcPeerLink implements PeerLink {

@@ -1,17 +1,17 @@
 import type { handleUnaryCall, sendUnaryData, ServerUnaryCall } from '@grpc/grpc-js';
-import { versionFromBytes, versionToBytes } from '../../../client/grpc/wire/version-bytes.js';
-import { KvService } from '../../../generated/kv/v1/kv.js';
-import type {
-  DeleteRequest,
-  GetRequest,
-  PutRequest,
-  ReadResponse,
-  WriteResponse,
+import { KvError } from '../../../core/errors.js';
+import { LIMITS } from '../../../core/limits.js';
+import type { ClientRequest, ClientResult } from '../../../core/operations.js';
+import type { Version } from '../../../core/version/version.js';
+import {
+  KvService,
+  type DeleteRequest,
+  type GetRequest,
+  type PutRequest,
+  type ReadResponse,
+  type WriteResponse,
 } from '../../../generated/kv/v1/kv.js';
-import { KvError } from '../../core/errors.js';
-import { LIMITS } from '../../core/limits.js';
-import type { ClientRequest, ClientResult } from '../../core/operations.js';
-import type { Version } from '../../core/version/version.js';
+import { versionFromBytes, versionToBytes } from '../../../rpc/wire/version-bytes.js';
 import { assert } from '../../../stdx/assert.js';
 import { remainingOf } from './call-deadline.js';
 import type { ClientServiceEnv } from './client-env.js';

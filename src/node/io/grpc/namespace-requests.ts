@@ -1,13 +1,13 @@
 import type {
+  NamespaceChanged,
+  NamespacesView,
+  NamespaceView,
+} from '../../../core/views/namespace-views.js';
+import type {
   ChangeNamespaceResponse,
   Namespace,
   NamespacesResponse,
 } from '../../../generated/kv/v1/admin.js';
-import type {
-  NamespaceChanged,
-  NamespacesView,
-  NamespaceView,
-} from '../../core/views/namespace-views.js';
 
 export function namespacesToMessage(view: NamespacesView): NamespacesResponse {
   return { ...view, namespaces: view.namespaces.map(namespaceToMessage) };

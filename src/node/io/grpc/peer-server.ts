@@ -1,25 +1,29 @@
 import type { handleUnaryCall } from '@grpc/grpc-js';
-import { PeerService } from '../../../generated/kv/peer/v1/peer.js';
+import { KvError } from '../../../core/errors.js';
 import type {
-  MetaRequest as MetaRequestMessage,
-  MetaResponse as MetaResponseMessage,
-  RepairRequest as RepairRequestMessage,
-  RepairResponse as RepairResponseMessage,
+  ControlReply,
+  ControlRequest,
+  DataReply,
+  DataRequest,
+} from '../../../core/messages.js';
+import {
+  PeerService,
+  type MetaRequest as MetaRequestMessage,
+  type MetaResponse as MetaResponseMessage,
+  type RepairRequest as RepairRequestMessage,
+  type RepairResponse as RepairResponseMessage,
 } from '../../../generated/kv/peer/v1/peer.js';
-import { BadFrame } from '../../../client/grpc/wire/bad-frame.js';
-import { errorToMessage } from '../../../client/grpc/wire/error-message.js';
-import { required } from '../../../client/grpc/wire/required.js';
-import { KvError } from '../../core/errors.js';
-import type { ControlReply, ControlRequest, DataReply, DataRequest } from '../../core/messages.js';
+import { BadFrame } from '../../../rpc/wire/bad-frame.js';
+import { controlCodec } from '../../../rpc/wire/control-codec.js';
+import { dataCodec } from '../../../rpc/wire/data-codec.js';
+import { errorToMessage } from '../../../rpc/wire/error-message.js';
+import { metaReplyBody, metaRequestOf } from '../../../rpc/wire/meta-message.js';
+import { repairQuestionOf, repairReplyBody } from '../../../rpc/wire/repair-message.js';
+import { required } from '../../../rpc/wire/required.js';
 import { failure, toKvError } from './failure.js';
-import { PeerServing } from './peer-serving.js';
-import type { PeerNode, PeerProtocol } from './peer-serving.js';
+import { PeerServing, type PeerNode, type PeerProtocol } from './peer-serving.js';
 import { rawMethod } from './raw-method.js';
 import type { FrameServerCall, ServingEnv } from './serving-stream.js';
-import { controlCodec } from './wire/control-codec.js';
-import { dataCodec } from './wire/data-codec.js';
-import { metaReplyBody, metaRequestOf } from './wire/meta-message.js';
-import { repairQuestionOf, repairReplyBody } from './wire/repair-message.js';
 
 /** Serves kv.peer.v1 on the listener. Before there is a node, and to whom it does not admit, every call is refused. */
 export function addPeerService(env: ServingEnv, node: () => PeerNode | undefined): void {

@@ -1,22 +1,28 @@
-import type { FrameFormat } from '../../../client/grpc/frame-sender.js';
-import { BadFrame } from '../../../client/grpc/wire/bad-frame.js';
-import { ChunkAssembly } from '../../../client/grpc/wire/chunk.js';
-import { KvError } from '../../core/errors.js';
-import { LIMITS } from '../../core/limits.js';
-import type { Hello } from '../../core/messages.js';
-import type { Timer } from '../../env/clock.js';
-import type { PeerHandler } from '../../env/transport.js';
-import { assert } from '../../../stdx/assert.js';
-import { failure } from './failure.js';
-import { ServingStream } from './serving-stream.js';
-import type { FrameServerCall, ServingEnv, StreamService } from './serving-stream.js';
+import { KvError } from '../../../core/errors.js';
+import { LIMITS } from '../../../core/limits.js';
+import type { Hello } from '../../../core/messages.js';
+import type { Timer } from '../../../env/clock.js';
+import type { PeerHandler } from '../../../env/transport.js';
+import type { FrameFormat } from '../../../rpc/frame-sender.js';
+import { BadFrame } from '../../../rpc/wire/bad-frame.js';
+import { ChunkAssembly } from '../../../rpc/wire/chunk.js';
 import {
   decodePeerFrame,
   encodeHello,
   encodeRefusal,
   PEER_CHUNK_FIELD,
-} from './wire/peer-frame.js';
-import type { NumberedReply, NumberedRequest, PeerCodec } from './wire/peer-frame.js';
+  type NumberedReply,
+  type NumberedRequest,
+  type PeerCodec,
+} from '../../../rpc/wire/peer-frame.js';
+import { assert } from '../../../stdx/assert.js';
+import { failure } from './failure.js';
+import {
+  ServingStream,
+  type FrameServerCall,
+  type ServingEnv,
+  type StreamService,
+} from './serving-stream.js';
 
 /** The node behind the peer port. */
 export interface PeerNode {

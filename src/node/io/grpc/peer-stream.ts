@@ -1,20 +1,24 @@
-import type { Connection, FrameCall } from '../../../client/grpc/connection.js';
-import { FrameSender } from '../../../client/grpc/frame-sender.js';
-import { PendingTable } from '../../../client/grpc/pending-table.js';
-import type { Awaited } from '../../../client/grpc/pending-table.js';
-import { StreamLink } from '../../../client/grpc/stream-link.js';
-import { BadFrame } from '../../../client/grpc/wire/bad-frame.js';
-import { ChunkAssembly } from '../../../client/grpc/wire/chunk.js';
-import type { ProtoWriter } from '../../../client/grpc/wire/proto-writer.js';
-import type { ErrorCode, KvError } from '../../core/errors.js';
-import { LIMITS } from '../../core/limits.js';
-import type { Hello } from '../../core/messages.js';
-import type { Clock } from '../../env/clock.js';
-import type { Counter } from '../../env/metrics.js';
-import type { Random } from '../../env/random.js';
-import type { LinkState } from '../../env/transport.js';
-import { decodePeerFrame, encodeHello, PEER_CHUNK_FIELD } from './wire/peer-frame.js';
-import type { NumberedReply, PeerCodec } from './wire/peer-frame.js';
+import type { ErrorCode, KvError } from '../../../core/errors.js';
+import { LIMITS } from '../../../core/limits.js';
+import type { Hello } from '../../../core/messages.js';
+import type { Clock } from '../../../env/clock.js';
+import type { Counter } from '../../../env/metrics.js';
+import type { Random } from '../../../env/random.js';
+import type { LinkState } from '../../../env/transport.js';
+import type { Connection, FrameCall } from '../../../rpc/connection.js';
+import { FrameSender } from '../../../rpc/frame-sender.js';
+import { PendingTable, type Awaited } from '../../../rpc/pending-table.js';
+import { StreamLink } from '../../../rpc/stream-link.js';
+import { BadFrame } from '../../../rpc/wire/bad-frame.js';
+import { ChunkAssembly } from '../../../rpc/wire/chunk.js';
+import {
+  decodePeerFrame,
+  encodeHello,
+  PEER_CHUNK_FIELD,
+  type NumberedReply,
+  type PeerCodec,
+} from '../../../rpc/wire/peer-frame.js';
+import type { ProtoWriter } from '../../../rpc/wire/proto-writer.js';
 
 /** Who waits for the answer: exactly one of the two is called, once. */
 export interface Settle<R> {

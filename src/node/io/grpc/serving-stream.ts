@@ -1,10 +1,9 @@
 import type { ServerDuplexStream } from '@grpc/grpc-js';
-import { FrameSender } from '../../../client/grpc/frame-sender.js';
-import type { FrameFormat } from '../../../client/grpc/frame-sender.js';
-import { BadFrame } from '../../../client/grpc/wire/bad-frame.js';
+import { LIMITS } from '../../../core/limits.js';
+import type { Clock } from '../../../env/clock.js';
+import { FrameSender, type FrameFormat } from '../../../rpc/frame-sender.js';
+import { BadFrame } from '../../../rpc/wire/bad-frame.js';
 import { FifoQueue } from '../../../stdx/fifo-queue.js';
-import { LIMITS } from '../../core/limits.js';
-import type { Clock } from '../../env/clock.js';
 import { endedByReceiver } from './ended-by-receiver.js';
 import type { GrpcListener } from './grpc-listener.js';
 

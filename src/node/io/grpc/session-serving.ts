@@ -1,23 +1,21 @@
 import { Metadata } from '@grpc/grpc-js';
-import type { FrameFormat } from '../../../client/grpc/frame-sender.js';
-import { CLUSTER_HEADER } from '../../../client/grpc/session-stream.js';
-import { ChunkAssembly } from '../../../client/grpc/wire/chunk.js';
+import type { Caller } from '../../../core/access/caller.js';
+import { KvError } from '../../../core/errors.js';
+import { LIMITS } from '../../../core/limits.js';
+import { CLUSTER_HEADER } from '../../../rpc/channel-options.js';
+import type { FrameFormat } from '../../../rpc/frame-sender.js';
+import { ChunkAssembly } from '../../../rpc/wire/chunk.js';
 import {
   clientOpBytes,
   decodeClientFrame,
   SESSION_CHUNK_FIELD,
-} from '../../../client/grpc/wire/client-frame.js';
-import type { ClientOp } from '../../../client/grpc/wire/client-frame.js';
-import { opResultBytes, writeOpResult } from '../../../client/grpc/wire/server-frame.js';
-import type { OpResult } from '../../../client/grpc/wire/server-frame.js';
-import type { Caller } from '../../core/access/caller.js';
-import { KvError } from '../../core/errors.js';
-import { LIMITS } from '../../core/limits.js';
+  type ClientOp,
+} from '../../../rpc/wire/client-frame.js';
+import { opResultBytes, writeOpResult, type OpResult } from '../../../rpc/wire/server-frame.js';
 import { remainingFrom } from './call-deadline.js';
 import type { ClientServiceEnv } from './client-env.js';
 import { executeAuthorized } from './execute-authorized.js';
-import { ServingStream } from './serving-stream.js';
-import type { FrameServerCall, StreamService } from './serving-stream.js';
+import { ServingStream, type FrameServerCall, type StreamService } from './serving-stream.js';
 
 const EMPTY_FRAME = Buffer.alloc(0);
 

@@ -1,7 +1,9 @@
-import type { StorageJobRequest as Message } from '../../../generated/kv/v1/admin.js';
-import type { TombstonesResponse } from '../../../generated/kv/v1/admin.js';
-import { KvError } from '../../core/errors.js';
-import type { StorageJobRequest, TombstonesView } from '../../core/views/storage-views.js';
+import { KvError } from '../../../core/errors.js';
+import type { StorageJobRequest, TombstonesView } from '../../../core/views/storage-views.js';
+import type {
+  StorageJobRequest as Message,
+  TombstonesResponse,
+} from '../../../generated/kv/v1/admin.js';
 
 const KINDS = ['flush', 'compact', 'verify'] as const;
 const ACTIONS = ['start', 'status', 'stop'] as const;

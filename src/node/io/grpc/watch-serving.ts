@@ -1,7 +1,7 @@
 import type { ServerWritableStream } from '@grpc/grpc-js';
-import { tickToMessage } from '../../../client/grpc/wire/gossip-message.js';
-import type { AdminCalls } from '../../../client/transport.js';
+import type { AdminCalls } from '../../../core/admin-calls.js';
 import type { WatchRequest, WatchTick } from '../../../generated/kv/v1/admin.js';
+import { tickToMessage } from '../../../rpc/wire/gossip-message.js';
 import { failure, toKvError } from './failure.js';
 
 const DEFAULT_INTERVAL_MS = 1_000;

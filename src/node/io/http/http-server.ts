@@ -1,6 +1,6 @@
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import { KvError } from '../../core/errors.js';
+import { KvError } from '../../../core/errors.js';
 
 /** What the HTTP listener tells; it never changes anything. */
 export interface HttpFacade {

@@ -1,6 +1,6 @@
 import { readdir } from 'node:fs/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { KvError } from '../../core/errors.js';
+import { KvError } from '../../../core/errors.js';
 
 export interface FlushSteps {
   /** `CompactRange` of an empty range: LevelDB begins a new log, and writes the memory of the old one to a table. */

@@ -1,9 +1,9 @@
 import { open, readFile, rename, rm, statfs } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
 import { ClassicLevel } from 'classic-level';
-import { KvError } from '../../core/errors.js';
-import type { Disk, LogFolder, Storage, StorageOptions, TableCheck } from '../../env/storage.js';
-import { StoreDamage } from '../../env/store-damage.js';
+import { KvError } from '../../../core/errors.js';
+import type { Disk, LogFolder, Storage, StorageOptions, TableCheck } from '../../../env/storage.js';
+import { StoreDamage } from '../../../env/store-damage.js';
 import { makeDirectory, syncDirectory } from '../files/directories.js';
 import { FileLogFolder } from '../files/file-log-folder.js';
 import { fullDiskAdvice } from '../files/full-disk.js';

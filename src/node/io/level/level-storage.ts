@@ -1,6 +1,5 @@
-import { ClassicLevel } from 'classic-level';
-import type { Iterator } from 'classic-level';
-import { KvError } from '../../core/errors.js';
+import { ClassicLevel, type Iterator } from 'classic-level';
+import { KvError } from '../../../core/errors.js';
 import type {
   BatchOperation,
   HeadEntry,
@@ -10,9 +9,9 @@ import type {
   StorageFigures,
   StorageOptions,
   ValueHead,
-} from '../../env/storage.js';
-import { wholeHead, wholeHeads } from '../../env/whole-head.js';
-import { StoreDamage } from '../../env/store-damage.js';
+} from '../../../env/storage.js';
+import { StoreDamage } from '../../../env/store-damage.js';
+import { wholeHead, wholeHeads } from '../../../env/whole-head.js';
 import { fullDiskAdvice } from '../files/full-disk.js';
 import { flushLog } from './flush-log.js';
 import { readLevels } from './level-figures.js';

@@ -1,5 +1,5 @@
 import { Counter, Gauge, Histogram, Registry } from 'prom-client';
-import type { GaugesSpec, Metrics, MetricSpec } from '../../env/metrics.js';
+import type { GaugesSpec, Metrics, MetricSpec } from '../../../env/metrics.js';
 
 /** Buckets for durations of requests, in seconds: fine where a local store answers, coarse up to the request deadline. */
 const DURATION_BUCKETS = [

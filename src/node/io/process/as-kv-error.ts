@@ -1,4 +1,4 @@
-import { KvError } from '../../core/errors.js';
+import { KvError } from '../../../core/errors.js';
 
 /** What was thrown, as a KvError: KV_INTERNAL for what is none. */
 export function asKvError(error: unknown): KvError {

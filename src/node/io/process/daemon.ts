@@ -1,7 +1,7 @@
+import type { KvError } from '../../../core/errors.js';
+import { LeftCluster } from '../../../core/left-cluster.js';
+import type { Logger } from '../../../env/log.js';
 import { asKvError } from './as-kv-error.js';
-import type { KvError } from '../../core/errors.js';
-import { LeftCluster } from '../../core/left-cluster.js';
-import type { Logger } from '../../env/log.js';
 
 /** What a process that runs a node must be able to do with it. */
 export interface Daemon {

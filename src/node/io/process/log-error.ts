@@ -1,4 +1,4 @@
-import { KvError } from '../../core/errors.js';
+import { KvError } from '../../../core/errors.js';
 
 /** An error as a log line keeps it: what happened and what caused it; the stack only of what nobody foresaw. */
 export function logError(error: unknown): unknown {

@@ -1,5 +1,5 @@
 import { pino, type DestinationStream, type Logger as Pino } from 'pino';
-import type { LogFields, Logger } from '../../env/log.js';
+import type { LogFields, Logger } from '../../../env/log.js';
 import type { LogLevel } from '../config/setting-values.js';
 import { logError } from './log-error.js';
 

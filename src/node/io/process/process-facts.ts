@@ -1,5 +1,5 @@
 import { monitorEventLoopDelay, type IntervalHistogram } from 'node:perf_hooks';
-import type { ProcessFacts } from '../../env/process-facts.js';
+import type { ProcessFacts } from '../../../env/process-facts.js';
 
 const WINDOW_MS = 60_000;
 const NANOSECONDS_PER_MS = 1e6;

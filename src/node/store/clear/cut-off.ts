@@ -1,4 +1,4 @@
-import { KvError } from '../../core/errors.js';
+import { KvError } from '../../../core/errors.js';
 
 /** Ends a removal when its signal has come: what is gone stays so, and another one goes on with the rest. @throws KvError KV_NOT_READY */
 export function endWhenCutOff(signal: AbortSignal): void {

@@ -1,4 +1,4 @@
-import type { Counter, Metrics } from '../../env/metrics.js';
+import type { Counter, Metrics } from '../../../env/metrics.js';
 
 /** Registers the metrics of what is removed because it is not this node's. */
 export function leftoverMetrics(

@@ -1,12 +1,12 @@
-import type { SlotRun } from '../../core/repair/slot-map.js';
+import type { SlotRun } from '../../../core/repair/slot-map.js';
 import { takeEntries, type BackgroundStore } from '../background-store.js';
 import { dataOfSlots } from '../data-range.js';
-import type { StoreFloors } from '../floors.js';
+import type { PurgeWatermarks } from '../purge-watermarks.js';
 import { endWhenCutOff } from './cut-off.js';
 import { removeData, type RemovalOrder, type RemovalParts } from './remove-data.js';
 
 export interface RangeClearParts extends RemovalParts {
-  readonly store: BackgroundStore & { readonly floors: Pick<StoreFloors, 'within' | 'forget'> };
+  readonly store: BackgroundStore & { readonly floors: Pick<PurgeWatermarks, 'within' | 'forget'> };
   /** Forgets durably when slots were repaired. */
   readonly forgetTimes: (namespace: number, runs: readonly SlotRun[]) => Promise<void>;
 }

@@ -1,9 +1,10 @@
-import type { KvError } from '../../core/errors.js';
-import { STORE_LIMITS } from '../../core/store-limits.js';
-import type { SlotRun } from '../../core/repair/slot-map.js';
-import { decodeDataKey, tokenOfData } from '../../core/version/data-key.js';
-import type { Clock } from '../../env/clock.js';
-import type { KeyRange } from '../../env/storage.js';
+import type { KvError } from '../../../core/errors.js';
+import type { SlotRun } from '../../../core/repair/slot-map.js';
+import { STORE_LIMITS } from '../../../core/store-limits.js';
+import { decodeDataKey, tokenOfData } from '../../../core/version/data-key.js';
+import type { Clock } from '../../../env/clock.js';
+import { pause } from '../../../env/pause.js';
+import type { KeyRange } from '../../../env/storage.js';
 import {
   dropEntry,
   keyAfter,
@@ -15,7 +16,6 @@ import {
 import { dataOfSlots } from '../data-range.js';
 import { readTombstoneKey, tombstoneKey } from '../indexes/index-keys.js';
 import type { ApplyOutcome } from '../mutation.js';
-import { pause } from '../../env/pause.js';
 import type { Pace } from '../pace.js';
 import { endWhenCutOff } from './cut-off.js';
 

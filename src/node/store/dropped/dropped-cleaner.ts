@@ -1,13 +1,13 @@
-import { KvError } from '../../core/errors.js';
-import { STORE_LIMITS } from '../../core/store-limits.js';
-import { SLOT_COUNT } from '../../core/ring/token.js';
-import type { NodeEnv } from '../../env/env.js';
-import type { Counter } from '../../env/metrics.js';
+import { KvError } from '../../../core/errors.js';
+import { SLOT_COUNT } from '../../../core/ring/token.js';
+import { STORE_LIMITS } from '../../../core/store-limits.js';
+import type { NodeEnv } from '../../../env/env.js';
+import type { Counter } from '../../../env/metrics.js';
+import { pause } from '../../../env/pause.js';
 import type { ClusterView } from '../../services.js';
 import type { BackgroundStore } from '../background-store.js';
-import { pause } from '../../env/pause.js';
-import { Pace, type PaceBounds } from '../pace.js';
 import { removeData } from '../clear/remove-data.js';
+import { Pace, type PaceBounds } from '../pace.js';
 import { namespacesOnDisk } from './namespaces-on-disk.js';
 
 const WHOLE_RING = { from: 0, to: SLOT_COUNT };

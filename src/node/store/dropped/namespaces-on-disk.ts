@@ -1,4 +1,4 @@
-import { DATA_KEYS, decodeDataKey } from '../../core/version/data-key.js';
+import { DATA_KEYS, decodeDataKey } from '../../../core/version/data-key.js';
 import { takeEntries, type BackgroundStore } from '../background-store.js';
 import { dataBound } from '../data-range.js';
 

@@ -1,11 +1,16 @@
-import { KvError } from '../../core/errors.js';
-import { STORE_LIMITS } from '../../core/store-limits.js';
-import { DATA_KEYS, decodeDataKey } from '../../core/version/data-key.js';
-import { decodeRecord } from '../../core/version/record-codec.js';
-import type { Clock } from '../../env/clock.js';
-import type { StorageEntry } from '../../env/storage.js';
-import { keyAfter, swapCopy, takeEntries, writeBeside } from '../background-store.js';
-import type { BackgroundStore } from '../background-store.js';
+import { KvError } from '../../../core/errors.js';
+import { STORE_LIMITS } from '../../../core/store-limits.js';
+import { DATA_KEYS, decodeDataKey } from '../../../core/version/data-key.js';
+import { decodeRecord } from '../../../core/version/record-codec.js';
+import type { Clock } from '../../../env/clock.js';
+import type { StorageEntry } from '../../../env/storage.js';
+import {
+  keyAfter,
+  swapCopy,
+  takeEntries,
+  writeBeside,
+  type BackgroundStore,
+} from '../background-store.js';
 import type { ApplyOutcome } from '../mutation.js';
 import type { Pace } from '../pace.js';
 import { INDEXED_KEY, sealU48 } from '../system-keys.js';

@@ -1,6 +1,6 @@
+import { DATA_KEY_HEADER, DATA_PREFIX } from '../../../core/version/data-key.js';
+import type { Stamp } from '../../../core/version/version.js';
 import { concatBytes, readU16be, readU48be, writeU16be, writeU48be } from '../../../stdx/bytes.js';
-import { DATA_KEY_HEADER, DATA_PREFIX } from '../../core/version/data-key.js';
-import type { Stamp } from '../../core/version/version.js';
 
 /** First byte of the index by expiry, and of the index of tombstones. */
 const EXPIRY_PREFIX = 0x78;

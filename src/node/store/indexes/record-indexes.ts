@@ -1,6 +1,6 @@
-import type { DecodedHead } from '../../core/version/record-codec.js';
-import type { RecordHead } from '../../core/version/record.js';
-import type { BatchOperation } from '../../env/storage.js';
+import type { DecodedHead } from '../../../core/version/record-codec.js';
+import type { RecordHead } from '../../../core/version/record.js';
+import type { BatchOperation } from '../../../env/storage.js';
 import type { Derivation, RecordChange } from '../record-change.js';
 import { expiryKey, stampValue, tombstoneKey } from './index-keys.js';
 

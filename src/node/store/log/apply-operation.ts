@@ -1,6 +1,6 @@
+import type { BatchOperation } from '../../../env/storage.js';
 import { assert } from '../../../stdx/assert.js';
 import { unreachable } from '../../../stdx/unreachable.js';
-import type { BatchOperation } from '../../env/storage.js';
 import { logBytesOf, removalBytesOf, type FrameEntry } from './frame.js';
 import { encodeIndexEntry } from './index-entry.js';
 import { isDataKey } from './record-keys.js';

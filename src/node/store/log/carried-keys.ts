@@ -1,5 +1,5 @@
+import type { Storage } from '../../../env/storage.js';
 import { byteText } from '../../../stdx/byte-text.js';
-import type { Storage } from '../../env/storage.js';
 import { SYSTEM_KEYS } from '../system-keys.js';
 import type { FrameOperation } from './frame.js';
 import { GAP_KEY, isOwnKey, WHOLE_KEY } from './own-keys.js';

@@ -1,10 +1,10 @@
+import type { LogFigures } from '../../../core/views/log-views.js';
+import type { NodeEnv } from '../../../env/env.js';
+import { pause } from '../../../env/pause.js';
+import type { LogFolder, Storage } from '../../../env/storage.js';
 import { asError } from '../../../stdx/as-error.js';
 import { Deferred } from '../../../stdx/deferred.js';
 import { onAbort } from '../../../stdx/on-abort.js';
-import type { LogFigures } from '../../core/views/log-views.js';
-import type { NodeEnv } from '../../env/env.js';
-import { pause } from '../../env/pause.js';
-import type { LogFolder, Storage } from '../../env/storage.js';
 import { sealU48 } from '../system-keys.js';
 import { Evacuation, type BackgroundWrite, type EvacuationStep } from './evacuation.js';
 import type { FrameOperation } from './frame.js';
@@ -12,8 +12,8 @@ import type { Place } from './index-entry.js';
 import type { KeyFiles } from './key-files.js';
 import type { LogLimits } from './log-limits.js';
 import { GAP_KEY } from './own-keys.js';
-import { segmentName } from './segment.js';
 import type { Segment, SegmentTable } from './segment-table.js';
+import { segmentName } from './segment.js';
 
 export interface CollectorParts {
   readonly env: Pick<NodeEnv, 'clock' | 'log' | 'disk'>;

@@ -1,4 +1,4 @@
-import type { LogFolder, Storage } from '../../env/storage.js';
+import type { LogFolder, Storage } from '../../../env/storage.js';
 import { frameEntries, logBytesOf, type FrameOperation, type Origin } from './frame.js';
 import { decodeIndexEntry, isSamePlace, type Place } from './index-entry.js';
 import type { LogLimits } from './log-limits.js';

@@ -1,4 +1,4 @@
-import type { BatchOperation, Storage } from '../../env/storage.js';
+import type { BatchOperation, Storage } from '../../../env/storage.js';
 
 /** Bytes after which what was gathered is written. */
 const BATCH_BYTES = 1024 * 1024;

@@ -1,6 +1,6 @@
+import { RECORD_HEAD } from '../../../core/version/record-codec.js';
 import { readU32be, writeU32be } from '../../../stdx/bytes.js';
 import { crc32c } from '../../../stdx/crc32c.js';
-import { RECORD_HEAD } from '../../core/version/record-codec.js';
 
 /** Where the bytes of a value lie in the log. */
 export interface Place {

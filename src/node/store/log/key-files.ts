@@ -1,6 +1,6 @@
+import type { LogFolder } from '../../../env/storage.js';
+import { StoreDamage } from '../../../env/store-damage.js';
 import { asError } from '../../../stdx/as-error.js';
-import type { LogFolder } from '../../env/storage.js';
-import { StoreDamage } from '../../env/store-damage.js';
 import type { LogLimits } from './log-limits.js';
 import { keyFileName } from './segment.js';
 

@@ -1,5 +1,5 @@
-import type { NodeEnv } from '../../env/env.js';
-import type { Disk, Storage, StorageOptions, TableCheck } from '../../env/storage.js';
+import type { NodeEnv } from '../../../env/env.js';
+import type { Disk, Storage, StorageOptions, TableCheck } from '../../../env/storage.js';
 import { hasRecordLog, noteRecordLog } from '../format.js';
 import { checkBeforeOpen, TableDamage } from '../loss/check-tables.js';
 import { noteRun } from '../loss/run-note.js';

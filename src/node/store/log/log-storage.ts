@@ -1,10 +1,6 @@
-import { asError } from '../../../stdx/as-error.js';
-import { assert } from '../../../stdx/assert.js';
-import { byteText } from '../../../stdx/byte-text.js';
-import { Deferred } from '../../../stdx/deferred.js';
-import { DATA_KEYS } from '../../core/version/data-key.js';
-import type { LogFigures } from '../../core/views/log-views.js';
-import type { NodeEnv } from '../../env/env.js';
+import { DATA_KEYS } from '../../../core/version/data-key.js';
+import type { LogFigures } from '../../../core/views/log-views.js';
+import type { NodeEnv } from '../../../env/env.js';
 import type {
   BatchOperation,
   HeadEntry,
@@ -15,18 +11,20 @@ import type {
   StorageEntry,
   StorageFigures,
   ValueHead,
-} from '../../env/storage.js';
-import { StoreDamage } from '../../env/store-damage.js';
+} from '../../../env/storage.js';
+import { StoreDamage } from '../../../env/store-damage.js';
+import { asError } from '../../../stdx/as-error.js';
+import { assert } from '../../../stdx/assert.js';
+import { byteText } from '../../../stdx/byte-text.js';
+import { Deferred } from '../../../stdx/deferred.js';
 import { sizeOf } from '../store-writer.js';
 import { seal, sealU48 } from '../system-keys.js';
 import { applyOperation } from './apply-operation.js';
 import type { CarriedKeys } from './carried-keys.js';
 import { Collector } from './collector.js';
 import type { BackgroundWrite } from './evacuation.js';
-import { logBytesOf, NOTHING_REPLACED } from './frame.js';
-import type { FrameOperation, Replaced } from './frame.js';
-import { decodeIndexEntry, isPlainValue, isSamePlace } from './index-entry.js';
-import type { Place } from './index-entry.js';
+import { logBytesOf, NOTHING_REPLACED, type FrameOperation, type Replaced } from './frame.js';
+import { decodeIndexEntry, isPlainValue, isSamePlace, type Place } from './index-entry.js';
 import type { KeyFiles } from './key-files.js';
 import type { LogLimits } from './log-limits.js';
 import { Migration } from './migration.js';
@@ -38,8 +36,8 @@ import {
   GAP_KEY,
   SEGMENTS_KEY,
   WHOLE_KEY,
+  type Checkpoint,
 } from './own-keys.js';
-import type { Checkpoint } from './own-keys.js';
 import { PlaceCache, type KnownPlace } from './place-cache.js';
 import { isDataKey, isRecordKey, isWholeValue } from './record-keys.js';
 import type { RecordLog } from './record-log.js';

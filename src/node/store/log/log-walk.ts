@@ -1,11 +1,16 @@
-import type { LogFile, LogFolder } from '../../env/storage.js';
-import { StoreDamage } from '../../env/store-damage.js';
+import type { LogFile, LogFolder } from '../../../env/storage.js';
+import { StoreDamage } from '../../../env/store-damage.js';
 import { frameEntries, type Frame } from './frame.js';
 import { isWholeValue } from './record-keys.js';
 import type { LogEnd } from './record-log.js';
-import { decodeSegmentHeader, keyFileName, SEGMENT_HEADER, segmentName } from './segment.js';
-import type { SegmentId } from './segment.js';
 import { SegmentReader } from './segment-reader.js';
+import {
+  decodeSegmentHeader,
+  keyFileName,
+  SEGMENT_HEADER,
+  segmentName,
+  type SegmentId,
+} from './segment.js';
 
 /** The segments that are on the disk. */
 export class SegmentFiles {

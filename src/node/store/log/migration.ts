@@ -1,9 +1,9 @@
+import type { MigrationFigures } from '../../../core/views/log-views.js';
+import type { NodeEnv } from '../../../env/env.js';
+import { pause } from '../../../env/pause.js';
+import type { KeyRange, Storage } from '../../../env/storage.js';
 import { asError } from '../../../stdx/as-error.js';
 import { formatSize } from '../../../stdx/size.js';
-import type { MigrationFigures } from '../../core/views/log-views.js';
-import type { NodeEnv } from '../../env/env.js';
-import { pause } from '../../env/pause.js';
-import type { KeyRange, Storage } from '../../env/storage.js';
 import { keyAfter } from '../background-store.js';
 import { damageText } from '../loss/check-tables.js';
 import { Pace } from '../pace.js';

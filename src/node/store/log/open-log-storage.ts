@@ -1,7 +1,7 @@
-import { KvError } from '../../core/errors.js';
-import type { NodeEnv } from '../../env/env.js';
-import type { LogFolder, Storage, StorageOptions } from '../../env/storage.js';
-import { StoreDamage } from '../../env/store-damage.js';
+import { KvError } from '../../../core/errors.js';
+import type { NodeEnv } from '../../../env/env.js';
+import type { LogFolder, Storage, StorageOptions } from '../../../env/storage.js';
+import { StoreDamage } from '../../../env/store-damage.js';
 import { sealU48, unsealU48 } from '../system-keys.js';
 import { applyOperation } from './apply-operation.js';
 import { CarriedKeys } from './carried-keys.js';
@@ -12,14 +12,19 @@ import { KeyFiles } from './key-files.js';
 import { LOG_LIMITS, type LogLimits } from './log-limits.js';
 import { LogStorage } from './log-storage.js';
 import { SegmentFiles, walkLog } from './log-walk.js';
-import { APPLIED_KEY, CHECKPOINT_KEY, decodeCheckpoint, GAP_KEY } from './own-keys.js';
-import type { Checkpoint } from './own-keys.js';
+import {
+  APPLIED_KEY,
+  CHECKPOINT_KEY,
+  decodeCheckpoint,
+  GAP_KEY,
+  type Checkpoint,
+} from './own-keys.js';
+import { findNewest, rebuildIndex } from './rebuild-index.js';
 import { RECORD_RANGES } from './record-keys.js';
 import { createSegment, RecordLog, type LogEnd } from './record-log.js';
-import { findNewest, rebuildIndex } from './rebuild-index.js';
-import { SEGMENT_HEADER } from './segment.js';
 import type { SegmentReader } from './segment-reader.js';
 import { SegmentTable } from './segment-table.js';
+import { SEGMENT_HEADER } from './segment.js';
 import { isWholeInLog } from './value-reader.js';
 
 export interface OpenLogParts {

@@ -1,5 +1,5 @@
+import { StoreDamage } from '../../../env/store-damage.js';
 import { readU32be, readU48be, writeU32be, writeU48be } from '../../../stdx/bytes.js';
-import { StoreDamage } from '../../env/store-damage.js';
 import { seal, unseal, unsealU48 } from '../system-keys.js';
 import { SegmentTable } from './segment-table.js';
 

@@ -1,15 +1,15 @@
+import { decodeRecordHead } from '../../../core/version/record-codec.js';
+import type { NodeEnv } from '../../../env/env.js';
+import type { BatchOperation, Storage } from '../../../env/storage.js';
+import { StoreDamage } from '../../../env/store-damage.js';
 import { equalBytes } from '../../../stdx/bytes.js';
 import { formatDuration } from '../../../stdx/duration.js';
-import { decodeRecordHead } from '../../core/version/record-codec.js';
-import type { NodeEnv } from '../../env/env.js';
-import type { BatchOperation, Storage } from '../../env/storage.js';
-import { StoreDamage } from '../../env/store-damage.js';
 import { entriesOfRecord } from '../indexes/record-indexes.js';
 import { applyOperation } from './apply-operation.js';
 import { CarriedKeys } from './carried-keys.js';
 import { frameEntries, logBytesOf, type Frame, type Origin } from './frame.js';
-import { decodeIndexEntry, headOf, type IndexEntry } from './index-entry.js';
 import { IndexBatch } from './index-batch.js';
+import { decodeIndexEntry, headOf, type IndexEntry } from './index-entry.js';
 import { walkLog, type SegmentFiles } from './log-walk.js';
 import {
   decodeGap,
@@ -19,11 +19,11 @@ import {
   SEGMENTS_KEY,
   WHOLE_KEY,
 } from './own-keys.js';
-import type { LogEnd } from './record-log.js';
 import { isDataKey, isRecordKey, isSystemKey, RECORD_RANGES } from './record-keys.js';
-import { SEGMENT_HEADER } from './segment.js';
+import type { LogEnd } from './record-log.js';
 import { SegmentReader } from './segment-reader.js';
 import { SegmentTable, type Segment } from './segment-table.js';
+import { SEGMENT_HEADER } from './segment.js';
 
 export interface RebuildParts {
   readonly env: Pick<NodeEnv, 'clock' | 'log'>;

@@ -1,7 +1,7 @@
+import { DATA_KEYS, DATA_PREFIX } from '../../../core/version/data-key.js';
 import { readU32be } from '../../../stdx/bytes.js';
 import { crc32c } from '../../../stdx/crc32c.js';
-import { HINT_KEYS } from '../../core/hints/hint.js';
-import { DATA_KEYS, DATA_PREFIX } from '../../core/version/data-key.js';
+import { HINT_KEYS } from '../../hints/hint.js';
 import { SYSTEM_KEYS } from '../system-keys.js';
 
 /** The keys whose values are in the log. */

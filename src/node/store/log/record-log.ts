@@ -1,14 +1,20 @@
+import type { NodeEnv } from '../../../env/env.js';
+import type { LogFolder } from '../../../env/storage.js';
 import { asError } from '../../../stdx/as-error.js';
 import { assert } from '../../../stdx/assert.js';
-import type { NodeEnv } from '../../env/env.js';
-import type { LogFolder } from '../../env/storage.js';
-import { headOfFrame, type FrameOperation } from './frame.js';
 import { FrameWriter, type Placed } from './frame-writer.js';
+import { headOfFrame, type FrameOperation } from './frame.js';
 import type { KeyFiles } from './key-files.js';
 import type { LogLimits } from './log-limits.js';
-import { decodeSegmentHeader, encodeSegmentHeader, SALT_BYTES, SEGMENT_HEADER } from './segment.js';
-import { segmentName, type SegmentId } from './segment.js';
 import type { Segment, SegmentTable } from './segment-table.js';
+import {
+  decodeSegmentHeader,
+  encodeSegmentHeader,
+  SALT_BYTES,
+  SEGMENT_HEADER,
+  segmentName,
+  type SegmentId,
+} from './segment.js';
 
 /** A segment has this share of all that is live, within its limits, and is so many times as long as its first frame. */
 const SEGMENT_SHARE = 1 / 32;

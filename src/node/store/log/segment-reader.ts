@@ -1,7 +1,14 @@
-import type { LogFolder } from '../../env/storage.js';
-import { StoreDamage } from '../../env/store-damage.js';
-import { decodeFrame, FRAME_HEADER, FRAME_MAGIC, frameEntries, readFrameHeader } from './frame.js';
-import type { Frame, FrameEntry } from './frame.js';
+import type { LogFolder } from '../../../env/storage.js';
+import { StoreDamage } from '../../../env/store-damage.js';
+import {
+  decodeFrame,
+  FRAME_HEADER,
+  FRAME_MAGIC,
+  frameEntries,
+  readFrameHeader,
+  type Frame,
+  type FrameEntry,
+} from './frame.js';
 import { keyFileName, SEGMENT_HEADER, segmentName, type SegmentId } from './segment.js';
 
 /** Bytes of one read. */

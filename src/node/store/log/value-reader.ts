@@ -1,5 +1,5 @@
-import type { HeadEntry, LogFolder, StorageEntry, ValueHead } from '../../env/storage.js';
-import { StoreDamage } from '../../env/store-damage.js';
+import type { HeadEntry, LogFolder, StorageEntry, ValueHead } from '../../../env/storage.js';
+import { StoreDamage } from '../../../env/store-damage.js';
 import { decodeIndexEntry, isPlainValue, type IndexEntry, type Place } from './index-entry.js';
 import { isRecordKey, isWholeValue } from './record-keys.js';
 import { segmentName } from './segment.js';

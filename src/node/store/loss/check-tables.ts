@@ -1,7 +1,7 @@
-import { STORE_LIMITS } from '../../core/store-limits.js';
-import type { NodeEnv } from '../../env/env.js';
-import { StoreDamage } from '../../env/store-damage.js';
-import type { TableCheck } from '../../env/storage.js';
+import { STORE_LIMITS } from '../../../core/store-limits.js';
+import type { NodeEnv } from '../../../env/env.js';
+import type { TableCheck } from '../../../env/storage.js';
+import { StoreDamage } from '../../../env/store-damage.js';
 import { noteRun, readRun } from './run-note.js';
 
 interface Checked {

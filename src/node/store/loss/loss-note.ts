@@ -1,5 +1,5 @@
+import type { Disk } from '../../../env/storage.js';
 import { utf8Decode, utf8Encode } from '../../../stdx/bytes.js';
-import type { Disk } from '../../env/storage.js';
 
 /** How far it is to accept a loss, and how many were accepted, this one included. */
 interface LossNote {

@@ -1,12 +1,12 @@
-import { KvError } from '../../core/errors.js';
-import type { NodeEnv } from '../../env/env.js';
-import type { Storage, StorageOptions } from '../../env/storage.js';
-import { StoreDamage } from '../../env/store-damage.js';
+import { KvError } from '../../../core/errors.js';
+import type { NodeEnv } from '../../../env/env.js';
+import type { Storage, StorageOptions } from '../../../env/storage.js';
+import { StoreDamage } from '../../../env/store-damage.js';
 import { hasRecordLog } from '../format.js';
 import { recoverShard, type RecoveredShard } from '../shard-recovery.js';
-import { beginAnew } from './begin-anew.js';
 import { noteDamage } from './check-tables.js';
 import { noteLoss, readLoss } from './loss-note.js';
+import { resetAfterDataLoss } from './reset-after-data-loss.js';
 
 export interface ShardParts {
   readonly env: Pick<NodeEnv, 'disk' | 'random' | 'log' | 'clock'>;
@@ -72,7 +72,7 @@ async function openWithout(
     await disk.salvageStorage(parts.folder);
   const storage = await openReadable(parts);
   try {
-    await beginAnew(storage, parts.env, count);
+    await resetAfterDataLoss(storage, parts.env, count);
     const recovered = await recoverShard(storage, random);
     await noteLoss(disk, { state: 'done', count });
     told(message);

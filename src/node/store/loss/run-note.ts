@@ -1,5 +1,5 @@
+import type { Disk } from '../../../env/storage.js';
 import { utf8Decode, utf8Encode } from '../../../stdx/bytes.js';
-import type { Disk } from '../../env/storage.js';
 
 /** What one run of a node leaves for the next about the tables of its index. */
 export interface RunNote {

@@ -1,4 +1,4 @@
-import type { Counter, Metrics } from '../../env/metrics.js';
+import type { Counter, Metrics } from '../../../env/metrics.js';
 
 /** What the scrub counts. */
 export interface ScrubMetrics {

@@ -1,6 +1,6 @@
-import { STORE_LIMITS } from '../../core/store-limits.js';
-import { DATA_KEYS, decodeDataKey, type DataKey } from '../../core/version/data-key.js';
-import { decodeRecord } from '../../core/version/record-codec.js';
+import { STORE_LIMITS } from '../../../core/store-limits.js';
+import { DATA_KEYS, decodeDataKey, type DataKey } from '../../../core/version/data-key.js';
+import { decodeRecord } from '../../../core/version/record-codec.js';
 import { keyAfter, type BackgroundStore } from '../background-store.js';
 
 /** Records that are read together at most. */

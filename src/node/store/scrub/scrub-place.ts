@@ -1,6 +1,6 @@
+import { DATA_KEYS } from '../../../core/version/data-key.js';
+import type { BatchOperation } from '../../../env/storage.js';
 import { concatBytes, readU48be, writeU48be } from '../../../stdx/bytes.js';
-import { DATA_KEYS } from '../../core/version/data-key.js';
-import type { BatchOperation } from '../../env/storage.js';
 import { keyAfter, takeEntries, type BackgroundStore } from '../background-store.js';
 import { SCRUB_KEY, seal, unseal } from '../system-keys.js';
 

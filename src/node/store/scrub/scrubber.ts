@@ -1,16 +1,16 @@
+import { KvError } from '../../../core/errors.js';
+import { RING_SIZE } from '../../../core/ring/token.js';
+import { STORE_LIMITS } from '../../../core/store-limits.js';
+import { DATA_KEY_HEADER, tokenOfData, type DataKey } from '../../../core/version/data-key.js';
+import type { ScrubView } from '../../../core/views/storage-views.js';
+import type { NodeEnv } from '../../../env/env.js';
+import { pause } from '../../../env/pause.js';
+import { StoreDamage } from '../../../env/store-damage.js';
 import { toHex } from '../../../stdx/bytes.js';
-import { KvError } from '../../core/errors.js';
-import { STORE_LIMITS } from '../../core/store-limits.js';
-import { RING_SIZE } from '../../core/ring/token.js';
-import { DATA_KEY_HEADER, tokenOfData, type DataKey } from '../../core/version/data-key.js';
-import type { ScrubView } from '../../core/views/storage-views.js';
-import type { NodeEnv } from '../../env/env.js';
-import { StoreDamage } from '../../env/store-damage.js';
 import type { EventSink } from '../../services.js';
 import { readCopy, writeBeside, type BackgroundStore } from '../background-store.js';
-import type { StoreFloors } from '../floors.js';
-import { pause } from '../../env/pause.js';
 import { Pace } from '../pace.js';
+import type { PurgeWatermarks } from '../purge-watermarks.js';
 import { scrubMetrics, type ScrubMetrics } from './scrub-metrics.js';
 import { PAGE_RECORDS, scrubPage } from './scrub-page.js';
 import { placeAtStart, placeOperation, readPlace, type ScrubPlace } from './scrub-place.js';
@@ -18,7 +18,7 @@ import { unreadablePart } from './unreadable-part.js';
 
 export interface ScrubberParts {
   readonly env: Pick<NodeEnv, 'clock' | 'log' | 'metrics'>;
-  readonly store: BackgroundStore & { readonly floors: Pick<StoreFloors, 'resetRun'> };
+  readonly store: BackgroundStore & { readonly floors: Pick<PurgeWatermarks, 'resetRun'> };
   readonly events: EventSink;
   /** In what time all records are to be read once. */
   readonly cycleMs: number;

@@ -1,7 +1,7 @@
-import { KvError } from '../../core/errors.js';
-import { STORE_LIMITS } from '../../core/store-limits.js';
-import type { NodeEnv } from '../../env/env.js';
-import { pause } from '../../env/pause.js';
+import { KvError } from '../../../core/errors.js';
+import { STORE_LIMITS } from '../../../core/store-limits.js';
+import type { NodeEnv } from '../../../env/env.js';
+import { pause } from '../../../env/pause.js';
 import { damageText } from '../loss/check-tables.js';
 import { Pace } from '../pace.js';
 

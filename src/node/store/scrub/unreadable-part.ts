@@ -1,7 +1,7 @@
-import { SLOT_COUNT, SLOT_SIZE, slotOf } from '../../core/ring/token.js';
-import type { SlotRun } from '../../core/repair/slot-map.js';
-import { DATA_KEY_HEADER, DATA_KEYS, decodeDataKey } from '../../core/version/data-key.js';
-import { StoreDamage } from '../../env/store-damage.js';
+import type { SlotRun } from '../../../core/repair/slot-map.js';
+import { SLOT_COUNT, SLOT_SIZE, slotOf } from '../../../core/ring/token.js';
+import { DATA_KEY_HEADER, DATA_KEYS, decodeDataKey } from '../../../core/version/data-key.js';
+import { StoreDamage } from '../../../env/store-damage.js';
 import { takeEntries, type BackgroundStore } from '../background-store.js';
 import { dataBound } from '../data-range.js';
 

@@ -1,9 +1,14 @@
-import { STORE_LIMITS } from '../../core/store-limits.js';
-import { makeRecord, valueBytesOf } from '../../core/version/record-codec.js';
-import type { RecordHead, StoredRecord } from '../../core/version/record.js';
-import type { Clock } from '../../env/clock.js';
-import { dropEntry, keyAfter, takeEntries, writeBeside } from '../background-store.js';
-import type { BackgroundStore } from '../background-store.js';
+import { STORE_LIMITS } from '../../../core/store-limits.js';
+import { makeRecord, valueBytesOf } from '../../../core/version/record-codec.js';
+import type { RecordHead, StoredRecord } from '../../../core/version/record.js';
+import type { Clock } from '../../../env/clock.js';
+import {
+  dropEntry,
+  keyAfter,
+  takeEntries,
+  writeBeside,
+  type BackgroundStore,
+} from '../background-store.js';
 import { expiryBound, readExpiryKey } from '../indexes/index-keys.js';
 import { valueExpiresAtMs } from '../indexes/record-indexes.js';
 import type { ApplyOutcome } from '../mutation.js';

@@ -1,16 +1,15 @@
-import { KvError } from '../../core/errors.js';
-import { LIMITS } from '../../core/limits.js';
-import { STORE_LIMITS } from '../../core/store-limits.js';
-import type { ClusterSettings } from '../../core/settings.js';
-import type { NodeEnv } from '../../env/env.js';
+import { KvError } from '../../../core/errors.js';
+import { LIMITS } from '../../../core/limits.js';
+import type { ClusterSettings } from '../../../core/settings.js';
+import { STORE_LIMITS } from '../../../core/store-limits.js';
+import type { NodeEnv } from '../../../env/env.js';
+import { pause } from '../../../env/pause.js';
 import type { HlcService } from '../../services.js';
 import type { BackgroundStore } from '../background-store.js';
 import { buildIndexes } from '../indexes/index-builder.js';
 import { expiryBound } from '../indexes/index-keys.js';
-import { pause } from '../../env/pause.js';
 import { Pace } from '../pace.js';
-import { sweepMetrics } from './sweep-metrics.js';
-import type { SweepMetrics } from './sweep-metrics.js';
+import { sweepMetrics, type SweepMetrics } from './sweep-metrics.js';
 import { sweepPage } from './sweep-page.js';
 
 export interface SweeperParts {

@@ -1,8 +1,6 @@
-import { compareStamps } from '../../core/version/version.js';
-import type { Stamp } from '../../core/version/version.js';
-import type { StorageEntry } from '../../env/storage.js';
-import type { BackgroundStore } from '../background-store.js';
-import { keyAfter, takeEntries } from '../background-store.js';
+import { compareStamps, type Stamp } from '../../../core/version/version.js';
+import type { StorageEntry } from '../../../env/storage.js';
+import { keyAfter, takeEntries, type BackgroundStore } from '../background-store.js';
 import { readStampValue } from '../indexes/index-keys.js';
 import type { Pace } from '../pace.js';
 import { tombstoneRanges, type TombstoneScope } from './tombstone-ranges.js';

@@ -1,16 +1,21 @@
+import { STORE_LIMITS } from '../../../core/store-limits.js';
+import { decodeDataKey } from '../../../core/version/data-key.js';
+import { decodeRecord, type DecodedRecord } from '../../../core/version/record-codec.js';
+import type { RecordHead } from '../../../core/version/record.js';
+import type { Clock } from '../../../env/clock.js';
+import { pause } from '../../../env/pause.js';
+import type { StorageEntry } from '../../../env/storage.js';
 import { compareBytes } from '../../../stdx/bytes.js';
-import { STORE_LIMITS } from '../../core/store-limits.js';
-import { decodeDataKey } from '../../core/version/data-key.js';
-import { decodeRecord } from '../../core/version/record-codec.js';
-import type { DecodedRecord } from '../../core/version/record-codec.js';
-import type { RecordHead } from '../../core/version/record.js';
-import type { Clock } from '../../env/clock.js';
-import type { StorageEntry } from '../../env/storage.js';
-import { dropEntry, keyAfter, swapCopy, takeEntries, writeBeside } from '../background-store.js';
-import type { BackgroundStore } from '../background-store.js';
+import {
+  dropEntry,
+  keyAfter,
+  swapCopy,
+  takeEntries,
+  writeBeside,
+  type BackgroundStore,
+} from '../background-store.js';
 import { readStampValue, readTombstoneKey } from '../indexes/index-keys.js';
 import type { ApplyOutcome } from '../mutation.js';
-import { pause } from '../../env/pause.js';
 import type { Pace } from '../pace.js';
 import { tombstoneRanges, type TombstoneScope } from './tombstone-ranges.js';
 

@@ -1,7 +1,7 @@
+import type { TokenRange } from '../../../core/ring/ring.js';
+import { encodeDataKey } from '../../../core/version/data-key.js';
+import type { KeyRange } from '../../../env/storage.js';
 import { assert } from '../../../stdx/assert.js';
-import type { TokenRange } from '../../core/ring/ring.js';
-import { encodeDataKey } from '../../core/version/data-key.js';
-import type { KeyRange } from '../../env/storage.js';
 import { tombstoneKey } from '../indexes/index-keys.js';
 
 /** Tokens of one namespace: from `start` up to, not including, `end`; they may wrap, and are the whole ring when both are the same. */

@@ -1,8 +1,8 @@
+import { RING_SIZE } from '../../../core/ring/token.js';
+import { STORE_LIMITS } from '../../../core/store-limits.js';
+import type { TokenSpan } from '../../../core/views/storage-views.js';
+import type { KeyRange, Storage } from '../../../env/storage.js';
 import { compareBytes } from '../../../stdx/bytes.js';
-import { STORE_LIMITS } from '../../core/store-limits.js';
-import { RING_SIZE } from '../../core/ring/token.js';
-import type { TokenSpan } from '../../core/views/storage-views.js';
-import type { KeyRange, Storage } from '../../env/storage.js';
 import { dataBound } from '../data-range.js';
 import { tombstoneRanges } from '../tombstones/tombstone-ranges.js';
 

@@ -1,7 +1,7 @@
-import { STORE_LIMITS } from '../../core/store-limits.js';
-import type { Clock } from '../../env/clock.js';
-import type { StorageFigures } from '../../env/storage.js';
-import { pause } from '../../env/pause.js';
+import { STORE_LIMITS } from '../../../core/store-limits.js';
+import type { Clock } from '../../../env/clock.js';
+import { pause } from '../../../env/pause.js';
+import type { StorageFigures } from '../../../env/storage.js';
 import type { StoreEngine } from '../store.js';
 import { planCompaction, type CompactionScope } from './compaction-plan.js';
 import type { JobProgress } from './storage-job.js';

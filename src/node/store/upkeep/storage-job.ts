@@ -1,6 +1,6 @@
-import { KvError } from '../../core/errors.js';
-import type { StorageJobRequest, StorageJobView } from '../../core/views/storage-views.js';
-import type { Clock } from '../../env/clock.js';
+import { KvError } from '../../../core/errors.js';
+import type { StorageJobRequest, StorageJobView } from '../../../core/views/storage-views.js';
+import type { Clock } from '../../../env/clock.js';
 
 type JobState = { -readonly [K in keyof StorageJobView]: StorageJobView[K] };
 

@@ -1,24 +1,24 @@
-import { KvError } from '../../core/errors.js';
-import { STORE_LIMITS } from '../../core/store-limits.js';
+import { KvError } from '../../../core/errors.js';
+import { STORE_LIMITS } from '../../../core/store-limits.js';
 import type {
   StorageJobKind,
   StorageJobRequest,
   StorageJobView,
-} from '../../core/views/storage-views.js';
-import type { NodeEnv } from '../../env/env.js';
-import type { Counter } from '../../env/metrics.js';
-import type { EventSink } from '../../services.js';
+} from '../../../core/views/storage-views.js';
+import type { NodeEnv } from '../../../env/env.js';
+import type { Counter } from '../../../env/metrics.js';
 import { hex32 } from '../../../stdx/bytes.js';
+import type { EventSink } from '../../services.js';
 import type { StoreEngine } from '../store.js';
 import { compact, flush } from './compaction.js';
 import { NO_JOB, StorageJob, type JobProgress } from './storage-job.js';
-import { verify, type VerifiedGrid } from './verification.js';
+import { verify, type VerifiedTree } from './verification.js';
 
 export interface StorageJobsParts {
   readonly env: Pick<NodeEnv, 'clock' | 'metrics'>;
   readonly node: string;
   readonly engine: StoreEngine;
-  readonly grid: VerifiedGrid;
+  readonly grid: VerifiedTree;
   readonly events: EventSink;
   /** Ids of the namespaces that there are now. */
   readonly namespaces: () => readonly number[];

@@ -1,18 +1,18 @@
-import { splitRuns, type LeafRun } from '../../core/grid/leaf-runs.js';
-import { SLOT_COUNT, SLOT_SIZE, slotOf } from '../../core/ring/token.js';
-import type { TokenSpan, VerdictView } from '../../core/views/storage-views.js';
+import { splitRuns, type LeafRun } from '../../../core/hash-tree/leaf-runs.js';
+import { SLOT_COUNT, SLOT_SIZE, slotOf } from '../../../core/ring/token.js';
+import type { TokenSpan, VerdictView } from '../../../core/views/storage-views.js';
 import { dataOfSlots } from '../data-range.js';
-import type { HashGrid } from '../grid/hash-grid.js';
+import type { HashTree } from '../hash-tree/hash-tree.js';
 import type { StoreEngine } from '../store.js';
 import type { CompactionScope } from './compaction-plan.js';
 import type { JobProgress } from './storage-job.js';
 
 /** What a verification asks of the hash grid. */
-export type VerifiedGrid = Pick<HashGrid, 'verify' | 'recompute'>;
+export type VerifiedTree = Pick<HashTree, 'verify' | 'recompute'>;
 
 export interface VerificationParts {
   readonly engine: Pick<StoreEngine, 'approximateSize' | 'logUpkeep'>;
-  readonly grid: VerifiedGrid;
+  readonly grid: VerifiedTree;
   /** Throws when it is not to go on. */
   readonly checkpoint: () => void;
 }

@@ -1,8 +1,8 @@
-import { compareVersions, formatVersion } from '../../../node/core/version/version.js';
+import { compareVersions, formatVersion } from '../../../core/version/version.js';
 import type { HistoryOperation, HistoryVersion } from '../../workload/history.js';
 import type { AnsweredRead, AttemptedWrite, KeyHistory } from '../key-history.js';
-import type { Call, ConcurrentHistory, PossibleEffect } from './model.js';
 import { writersByVersion, type WritersByVersion } from '../writers-by-version.js';
+import type { Call, ConcurrentHistory, PossibleEffect } from './model.js';
 import { shows, type Content, type RegisterOperation } from './register-model.js';
 
 /** The history of one key as a register has it. */

@@ -1,10 +1,10 @@
-import { GOSSIP_LIMITS } from '../../../node/core/membership/gossip-limits.js';
-import { FACT } from '../../../node/core/membership/fact-names.js';
+import { GOSSIP_LIMITS } from '../../../core/gossip-limits.js';
+import { FACT } from '../../../node/membership/fact-names.js';
 import {
   deltaBytes,
   digestBytes,
   GOSSIP_ENVELOPE_BYTES,
-} from '../../../node/core/membership/gossip-size.js';
+} from '../../../node/membership/gossip-size.js';
 import { helloOf } from '../gossip-members.js';
 import type { HeartbeatList } from './heartbeat-list.js';
 import type { PairTable } from './pair-table.js';

@@ -1,13 +1,13 @@
-import { GOSSIP_LIMITS } from '../../../node/core/membership/gossip-limits.js';
-import { leastSilenceMs, phiOf, withInterval } from '../../../node/core/membership/phi-accrual.js';
+import { GOSSIP_LIMITS } from '../../../core/gossip-limits.js';
+import type { LivenessState } from '../../../core/views/node-views.js';
+import { leastSilenceMs, phiOf, withInterval } from '../../../node/membership/phi-accrual.js';
 import {
   judge,
   livenessOf,
   wantsProbe,
   type Evidence,
   type Suspicion,
-} from '../../../node/core/membership/suspicion.js';
-import type { LivenessState } from '../../../node/core/views/node-views.js';
+} from '../../../node/membership/suspicion.js';
 import type { PairTable } from './pair-table.js';
 
 const UP: Suspicion = { kind: 'up', sinceMs: 0 };

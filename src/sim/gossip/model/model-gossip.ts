@@ -1,4 +1,4 @@
-import { GOSSIP_LIMITS } from '../../../node/core/membership/gossip-limits.js';
+import { GOSSIP_LIMITS } from '../../../core/gossip-limits.js';
 import type { Prng } from '../../../stdx/prng.js';
 import type { MessageFate } from '../message-fate.js';
 import type { Timeline } from '../timeline.js';

@@ -1,4 +1,4 @@
-import { GOSSIP_LIMITS } from '../../../node/core/membership/gossip-limits.js';
+import { GOSSIP_LIMITS } from '../../../core/gossip-limits.js';
 import type { Probing } from './model-beliefs.js';
 import type { ModelWorld } from './model-gossip.js';
 

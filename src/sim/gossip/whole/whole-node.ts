@@ -1,10 +1,10 @@
-import { versionOf, type EndpointState } from '../../../node/core/membership/endpoint-state.js';
-import { FACT } from '../../../node/core/membership/fact-names.js';
-import type { ControlReply, ControlRequest, Hello } from '../../../node/core/messages.js';
-import type { ClusterMetadata } from '../../../node/core/metadata/cluster-metadata.js';
-import type { Clock } from '../../../node/env/clock.js';
-import type { Logger } from '../../../node/env/log.js';
-import type { Random } from '../../../node/env/random.js';
+import type { ControlReply, ControlRequest, Hello } from '../../../core/messages.js';
+import type { ClusterMetadata } from '../../../core/metadata/cluster-metadata.js';
+import type { Clock } from '../../../env/clock.js';
+import type { Logger } from '../../../env/log.js';
+import type { Random } from '../../../env/random.js';
+import { versionOf, type EndpointState } from '../../../node/membership/endpoint-state.js';
+import { FACT } from '../../../node/membership/fact-names.js';
 import { Membership } from '../../../node/membership/membership.js';
 import { assert } from '../../../stdx/assert.js';
 import { factsOf, helloOf } from '../gossip-members.js';

@@ -1,5 +1,5 @@
-import type { Clock } from '../../../node/env/clock.js';
-import { GOSSIP_LIMITS } from '../../../node/core/membership/gossip-limits.js';
+import { GOSSIP_LIMITS } from '../../../core/gossip-limits.js';
+import type { Clock } from '../../../env/clock.js';
 import { Prng } from '../../../stdx/prng.js';
 import type { Scheduler } from '../../scheduler.js';
 import { SeededRandom } from '../../seeded-random.js';

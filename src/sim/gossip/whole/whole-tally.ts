@@ -1,4 +1,4 @@
-import type { Counter, Metrics, MetricSpec, Observer } from '../../../node/env/metrics.js';
+import type { Counter, Metrics, MetricSpec, Observer } from '../../../env/metrics.js';
 
 const SENT_BYTES = 'kv_gossip_sent_bytes_total';
 const SUSPICIONS = 'kv_gossip_suspicions_total';

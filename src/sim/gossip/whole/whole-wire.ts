@@ -1,7 +1,7 @@
-import { KvError } from '../../../node/core/errors.js';
-import type { ControlReply, ControlRequest, Hello } from '../../../node/core/messages.js';
-import type { Clock } from '../../../node/env/clock.js';
-import type { LinkState, PeerAddress, PeerLink } from '../../../node/env/transport.js';
+import { KvError } from '../../../core/errors.js';
+import type { ControlReply, ControlRequest, Hello } from '../../../core/messages.js';
+import type { Clock } from '../../../env/clock.js';
+import type { LinkState, PeerAddress, PeerLink } from '../../../env/transport.js';
 import { assert } from '../../../stdx/assert.js';
 import type { MessageFate } from '../message-fate.js';
 

@@ -7,12 +7,12 @@ import { renderCluster } from '../../../../src/cli/render/cluster.js';
 import { planChangeCommands, planChangeLines } from '../../../../src/cli/render/plan-change.js';
 import { jobRows, renderJobRows } from '../../../../src/cli/render/plan-jobs.js';
 import { planFrame, planLine } from '../../../../src/cli/render/plan-progress.js';
-import { renderPlan } from '../../../../src/cli/render/plan.js';
 import { discardedText, waitingText } from '../../../../src/cli/render/plan-words.js';
+import { renderPlan } from '../../../../src/cli/render/plan.js';
 import { textWidth } from '../../../../src/cli/text-width.js';
-import { stagedCommands } from '../../../../src/node/core/views/plan-words.js';
-import type { PlanCheck } from '../../../../src/node/core/views/topology-views.js';
-import type { StatusView } from '../../../../src/node/core/views/status-views.js';
+import { stagedCommands } from '../../../../src/core/views/plan-words.js';
+import type { StatusView } from '../../../../src/core/views/status-views.js';
+import type { PlanCheck } from '../../../../src/core/views/topology-views.js';
 import { CHANGES, noPlan, report, runningPlan, stagedPlan } from '../example-plans.js';
 import { exampleStatus } from '../example-views.js';
 

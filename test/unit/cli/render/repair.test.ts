@@ -1,16 +1,13 @@
 import { describe, expect, it } from 'vitest';
+import type { KnownRepairs } from '../../../../src/cli/known-repairs.js';
+import { PLAIN_LOOK } from '../../../../src/cli/look.js';
 import {
   renderRepairJob,
   renderRepairJobs,
   renderRepairPlan,
   repairProgress,
 } from '../../../../src/cli/render/repair.js';
-import type {
-  RepairJobView,
-  RepairPlanView,
-} from '../../../../src/node/core/views/repair-views.js';
-import type { KnownRepairs } from '../../../../src/cli/known-repairs.js';
-import { PLAIN_LOOK } from '../../../../src/cli/look.js';
+import type { RepairJobView, RepairPlanView } from '../../../../src/core/views/repair-views.js';
 
 const PLAN: RepairPlanView = {
   ranges: 640,

@@ -2,9 +2,9 @@ import { describe, expect, it } from 'vitest';
 import { PLAIN_LOOK } from '../../../../src/cli/look.js';
 import { renderStreams } from '../../../../src/cli/render/streams.js';
 import { streamsFacts } from '../../../../src/cli/results.js';
-import type { PlanReport } from '../../../../src/node/core/views/plan-views.js';
-import type { PlanView } from '../../../../src/node/core/views/topology-views.js';
-import type { StatusView } from '../../../../src/node/core/views/status-views.js';
+import type { PlanReport } from '../../../../src/core/views/plan-views.js';
+import type { StatusView } from '../../../../src/core/views/status-views.js';
+import type { PlanView } from '../../../../src/core/views/topology-views.js';
 import { report, runningPlan } from '../example-plans.js';
 import { exampleStatus } from '../example-views.js';
 

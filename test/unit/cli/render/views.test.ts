@@ -2,14 +2,15 @@ import { readFileSync } from 'node:fs';
 import { stripVTControlCharacters } from 'node:util';
 import { describe, expect, it } from 'vitest';
 import { colourPaint } from '../../../../src/cli/colour.js';
+import { allCodes } from '../../../../src/cli/explained.js';
 import { PLAIN_LOOK, type Look } from '../../../../src/cli/look.js';
 import {
   renderAlertRow,
   renderCodes,
   renderErrorRow,
 } from '../../../../src/cli/render/error-row.js';
-import { renderGossip } from '../../../../src/cli/render/gossip.js';
 import { renderGossipMatrix } from '../../../../src/cli/render/gossip-matrix.js';
+import { renderGossip } from '../../../../src/cli/render/gossip.js';
 import { renderHints } from '../../../../src/cli/render/hints.js';
 import {
   renderNamespace,
@@ -21,17 +22,23 @@ import { renderNodeList } from '../../../../src/cli/render/node-list.js';
 import { renderOwners } from '../../../../src/cli/render/owners.js';
 import { renderRing } from '../../../../src/cli/render/ring.js';
 import { renderStatus } from '../../../../src/cli/render/status.js';
-import { renderStorage } from '../../../../src/cli/render/storage.js';
 import { renderJobs } from '../../../../src/cli/render/storage-jobs.js';
+import { renderStorage } from '../../../../src/cli/render/storage.js';
 import { renderTombstones } from '../../../../src/cli/render/tombstones.js';
 import { renderTrace, summariseTrace } from '../../../../src/cli/render/trace.js';
 import { textWidth } from '../../../../src/cli/text-width.js';
-import { allCodes } from '../../../../src/cli/explained.js';
-import { ALERTS } from '../../../../src/node/core/alert-codes.js';
-import { ERRORS } from '../../../../src/node/core/errors.js';
+import { ALERTS } from '../../../../src/core/alert-codes.js';
+import { ERRORS } from '../../../../src/core/errors.js';
+import type { StatusView } from '../../../../src/core/views/status-views.js';
 import { utf8Encode } from '../../../../src/stdx/bytes.js';
-import type { StatusView } from '../../../../src/node/core/views/status-views.js';
 import { NAMESPACE_CHANGED, NAMESPACES } from '../../../integration/example-namespaces.js';
+import {
+  exampleJobs,
+  exampleStorage,
+  exampleTombstones,
+  manyTombstones,
+  STORAGE_AT_MS,
+} from '../example-storage.js';
 import {
   exampleDetail,
   exampleGossip,
@@ -41,13 +48,6 @@ import {
   exampleTrace,
   healthyStatus,
 } from '../example-views.js';
-import {
-  exampleJobs,
-  exampleStorage,
-  exampleTombstones,
-  manyTombstones,
-  STORAGE_AT_MS,
-} from '../example-storage.js';
 
 const { key } = exampleOwners;
 const ranges = [

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { askRing, askRingView } from '../../../../src/cli/ring/ask-ring.js';
 import type { KvClient } from '../../../../src/client/client.js';
-import type { AdminCalls } from '../../../../src/client/transport.js';
+import type { AdminCalls } from '../../../../src/core/admin-calls.js';
 import { ringAnswers } from '../example-ring.js';
 import { exampleRing } from '../example-views.js';
 

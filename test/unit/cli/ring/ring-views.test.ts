@@ -5,7 +5,7 @@ import { rangesView } from '../../../../src/cli/ring/ranges-view.js';
 import { ringPicture, type RingAnswers } from '../../../../src/cli/ring/ring-picture.js';
 import { plannedRing } from '../../../../src/cli/ring/show-view.js';
 import { simulateView, type Trial } from '../../../../src/cli/ring/simulate-view.js';
-import type { KvError } from '../../../../src/node/core/errors.js';
+import type { KvError } from '../../../../src/core/errors.js';
 import { assert } from '../../../../src/stdx/assert.js';
 import {
   FEWER,

@@ -1,10 +1,10 @@
 import { expect, it } from 'vitest';
-import { Connection } from '../../../../src/client/grpc/connection.js';
 import { SessionStream } from '../../../../src/client/grpc/session-stream.js';
 import { systemEnv } from '../../../../src/client/grpc/system-env.js';
 import { QueueFull } from '../../../../src/client/queue-full.js';
-import { LIMITS } from '../../../../src/node/core/limits.js';
-import type { ClientRequest } from '../../../../src/node/core/operations.js';
+import { LIMITS } from '../../../../src/core/limits.js';
+import type { ClientRequest } from '../../../../src/core/operations.js';
+import { Connection } from '../../../../src/rpc/connection.js';
 import { utf8Encode } from '../../../../src/stdx/bytes.js';
 
 it('an operation for which the queue has no room is refused as by nobody but the connection', () => {

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
+import type { DataReply, DataRequest } from '../../../../src/core/messages.js';
 import { AdmittedReplica } from '../../../../src/node/admission/admitted-replica.js';
 import { ByteBudget } from '../../../../src/node/admission/byte-budget.js';
-import type { DataReply, DataRequest } from '../../../../src/node/core/messages.js';
 
 describe('a byte budget', () => {
   it('admits up to its bound and again after a release', () => {

@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { KvError } from '../../../../src/node/core/errors.js';
-import { LIMITS } from '../../../../src/node/core/limits.js';
+import { KvError } from '../../../../src/core/errors.js';
+import { LIMITS } from '../../../../src/core/limits.js';
 import { utf8Encode } from '../../../../src/stdx/bytes.js';
 import { failed, get, put, read, text, written } from './requests.js';
 import { TestCluster } from './test-cluster.js';

@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { LIMITS } from '../../../../src/node/core/limits.js';
+import { LIMITS } from '../../../../src/core/limits.js';
 import { failed, get, put, read, text, version, written } from './requests.js';
 import { TestCluster } from './test-cluster.js';
 import type { TestNode } from './test-node.js';

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
+import { LIMITS } from '../../../../src/core/limits.js';
 import { HealAttempts } from '../../../../src/node/coordinator/heal-attempts.js';
 import type { CorruptCopy } from '../../../../src/node/coordinator/operation-context.js';
-import { LIMITS } from '../../../../src/node/core/limits.js';
 import { utf8Encode } from '../../../../src/stdx/bytes.js';
 
 function copy(key: string, nodeId = 'a', namespace = 'default'): CorruptCopy {

@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import type { ClusterMetadata } from '../../../../src/node/core/metadata/cluster-metadata.js';
+import type { ClusterMetadata } from '../../../../src/core/metadata/cluster-metadata.js';
 import { assert } from '../../../../src/stdx/assert.js';
 import { utf8Encode } from '../../../../src/stdx/bytes.js';
 import { failed, get, put, read, text, version, written } from './requests.js';

@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import type { DataRequest } from '../../../../src/node/core/messages.js';
-import { LIMITS } from '../../../../src/node/core/limits.js';
+import { LIMITS } from '../../../../src/core/limits.js';
+import type { DataRequest } from '../../../../src/core/messages.js';
 import { exists, failed, get, put, read, text, version } from './requests.js';
 import { TestCluster } from './test-cluster.js';
 import type { TestNode } from './test-node.js';

@@ -1,8 +1,8 @@
 import fc from 'fast-check';
 import { beforeEach, describe, expect, it } from 'vitest';
-import { KvError } from '../../../../src/node/core/errors.js';
-import type { ClientRequest } from '../../../../src/node/core/operations.js';
-import { compareVersions, type Version } from '../../../../src/node/core/version/version.js';
+import { KvError } from '../../../../src/core/errors.js';
+import type { ClientRequest } from '../../../../src/core/operations.js';
+import { compareVersions, type Version } from '../../../../src/core/version/version.js';
 import {
   failed,
   get,

@@ -1,18 +1,18 @@
-import { eachTurn } from '../../../../src/node/io/turn.js';
-import type { KvError } from '../../../../src/node/core/errors.js';
-import { LIMITS } from '../../../../src/node/core/limits.js';
+import type { KvError } from '../../../../src/core/errors.js';
+import { LIMITS } from '../../../../src/core/limits.js';
 import type {
   ClusterMetadata,
   MetadataChange,
-} from '../../../../src/node/core/metadata/cluster-metadata.js';
-import { applyEntry } from '../../../../src/node/core/metadata/transformations.js';
-import type { ClientRequest, ClientResult } from '../../../../src/node/core/operations.js';
-import { tokenOf } from '../../../../src/node/core/ring/token.js';
-import { DEFAULT_SETTINGS } from '../../../../src/node/core/settings.js';
-import { encodeDataKey } from '../../../../src/node/core/version/data-key.js';
-import type { StoredRecord } from '../../../../src/node/core/version/record.js';
-import { encodeRecord } from '../../../../src/node/core/version/record-codec.js';
-import type { Version } from '../../../../src/node/core/version/version.js';
+} from '../../../../src/core/metadata/cluster-metadata.js';
+import { applyEntry } from '../../../../src/core/metadata/transformations.js';
+import type { ClientRequest, ClientResult } from '../../../../src/core/operations.js';
+import { tokenOf } from '../../../../src/core/ring/token.js';
+import { DEFAULT_SETTINGS } from '../../../../src/core/settings.js';
+import { encodeDataKey } from '../../../../src/core/version/data-key.js';
+import { encodeRecord } from '../../../../src/core/version/record-codec.js';
+import type { StoredRecord } from '../../../../src/core/version/record.js';
+import type { Version } from '../../../../src/core/version/version.js';
+import { eachTurn } from '../../../../src/node/io/turn.js';
 import { clusterViewOf } from '../../../../src/node/metadata/cluster-view.js';
 import { SHARD_FOLDER } from '../../../../src/node/store/store.js';
 import { SimNetwork } from '../../../../src/sim/network.js';

@@ -1,13 +1,13 @@
+import { KvError } from '../../../../src/core/errors.js';
+import { LIMITS } from '../../../../src/core/limits.js';
+import type { DataReply, DataRequest, Hello } from '../../../../src/core/messages.js';
+import type { ClusterMetadata } from '../../../../src/core/metadata/cluster-metadata.js';
+import { Hlc } from '../../../../src/core/version/hlc.js';
+import type { Stamp, Version } from '../../../../src/core/version/version.js';
+import type { LivenessState } from '../../../../src/core/views/node-views.js';
+import type { PeerLink } from '../../../../src/env/transport.js';
 import { ByteBudget } from '../../../../src/node/admission/byte-budget.js';
 import { Coordinator } from '../../../../src/node/coordinator/coordinator.js';
-import { KvError } from '../../../../src/node/core/errors.js';
-import { LIMITS } from '../../../../src/node/core/limits.js';
-import type { DataReply, DataRequest, Hello } from '../../../../src/node/core/messages.js';
-import type { ClusterMetadata } from '../../../../src/node/core/metadata/cluster-metadata.js';
-import { Hlc } from '../../../../src/node/core/version/hlc.js';
-import type { Stamp, Version } from '../../../../src/node/core/version/version.js';
-import type { LivenessState } from '../../../../src/node/core/views/node-views.js';
-import type { PeerLink } from '../../../../src/node/env/transport.js';
 import { clusterViewOf } from '../../../../src/node/metadata/cluster-view.js';
 import { Replica } from '../../../../src/node/replica/replica-service.js';
 import type {

@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { LIMITS } from '../../../../src/node/core/limits.js';
-import { compareVersions } from '../../../../src/node/core/version/version.js';
+import { LIMITS } from '../../../../src/core/limits.js';
+import { compareVersions } from '../../../../src/core/version/version.js';
 import { failed, get, put, read, remove, text, version, written } from './requests.js';
 import { TestCluster } from './test-cluster.js';
 import type { TestNode } from './test-node.js';

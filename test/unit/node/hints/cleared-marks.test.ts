@@ -1,12 +1,12 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { REPAIR_MARKS } from '../../../../src/node/core/hints/repair-mark.js';
-import { SLOT_COUNT } from '../../../../src/node/core/ring/token.js';
-import { RepairMarks } from '../../../../src/node/hints/repair-marks.js';
+import { SLOT_COUNT } from '../../../../src/core/ring/token.js';
+import { DirtySlots } from '../../../../src/node/hints/dirty-slots.js';
+import { REPAIR_MARKS } from '../../../../src/node/hints/repair-mark.js';
 import { SHARD_FOLDER } from '../../../../src/node/store/store.js';
 import { StoreUnderTest } from '../store/store-harness.js';
 
 let under: StoreUnderTest;
-let marks: RepairMarks;
+let marks: DirtySlots;
 
 const slot = (number: number, namespace = 1): { namespace: number; slot: number } => ({
   namespace,
@@ -18,9 +18,9 @@ beforeEach(async () => {
   marks = await opened();
 });
 
-async function opened(): Promise<RepairMarks> {
+async function opened(): Promise<DirtySlots> {
   const { store, clock } = under;
-  const made = new RepairMarks({ store, clock, nowMs: () => 1 });
+  const made = new DirtySlots({ store, clock, nowMs: () => 1 });
   await made.recover();
   return made;
 }

@@ -1,9 +1,9 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import type { DataReply, DataRequest } from '../../../../src/node/core/messages.js';
-import type { ClusterSettings } from '../../../../src/node/core/settings.js';
-import type { LivenessState } from '../../../../src/node/core/views/node-views.js';
-import { encodeDataKey } from '../../../../src/node/core/version/data-key.js';
-import { encodeRecord } from '../../../../src/node/core/version/record-codec.js';
+import type { DataReply, DataRequest } from '../../../../src/core/messages.js';
+import type { ClusterSettings } from '../../../../src/core/settings.js';
+import { encodeDataKey } from '../../../../src/core/version/data-key.js';
+import { encodeRecord } from '../../../../src/core/version/record-codec.js';
+import type { LivenessState } from '../../../../src/core/views/node-views.js';
 import type { CorruptTarget } from '../../../../src/node/hints/hint-delivery.js';
 import { HintService, type HintServiceParts } from '../../../../src/node/hints/hint-service.js';
 import type { MetadataService, MissedWrite } from '../../../../src/node/services.js';

@@ -1,14 +1,14 @@
 import { beforeEach, describe, expect, it } from 'vitest';
+import { DEFAULT_SETTINGS } from '../../../../src/core/settings.js';
+import { DirtySlots } from '../../../../src/node/hints/dirty-slots.js';
+import type { HintBounds } from '../../../../src/node/hints/hint-bounds.js';
 import {
   HintStore,
   type KeepOutcome,
   type StoredHint,
 } from '../../../../src/node/hints/hint-store.js';
-import { RepairMarks } from '../../../../src/node/hints/repair-marks.js';
+import { encodeHintKey } from '../../../../src/node/hints/hint.js';
 import { SHARD_FOLDER } from '../../../../src/node/store/store.js';
-import { encodeHintKey } from '../../../../src/node/core/hints/hint.js';
-import { DEFAULT_SETTINGS } from '../../../../src/node/core/settings.js';
-import type { HintBounds } from '../../../../src/node/core/hints/hint-bounds.js';
 import { assert } from '../../../../src/stdx/assert.js';
 import { utf8Decode, utf8Encode } from '../../../../src/stdx/bytes.js';
 import { StoreUnderTest, turn } from '../store/store-harness.js';
@@ -19,7 +19,7 @@ const ALL = { after: undefined, sizeBytes: 1_000_000 };
 
 let under: StoreUnderTest;
 let hints: HintStore;
-let marks: RepairMarks;
+let marks: DirtySlots;
 let nowMs: number;
 let boot: number;
 
@@ -34,7 +34,7 @@ beforeEach(async () => {
 async function restart(bounds: HintBounds = DEFAULT_SETTINGS): Promise<void> {
   boot += 1;
   const { store, clock } = under;
-  marks = new RepairMarks({ store, clock, nowMs: () => nowMs });
+  marks = new DirtySlots({ store, clock, nowMs: () => nowMs });
   hints = new HintStore({ store, marks, nowMs: () => nowMs, boot, bounds: () => bounds });
   await marks.recover();
   await hints.recover();
@@ -205,7 +205,7 @@ describe('a slot is marked for repair', () => {
       else store.writeSystem(write, done);
     };
     const system = { writeSystem: busy, scan: store.scan.bind(store) };
-    marks = new RepairMarks({ store: system, clock, nowMs: () => nowMs });
+    marks = new DirtySlots({ store: system, clock, nowMs: () => nowMs });
 
     marks.owe({ namespace: 1, slot: 9 });
     expect([marks.count, marks.has({ namespace: 1, slot: 9 })]).toEqual([1, false]);

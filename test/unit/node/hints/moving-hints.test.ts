@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { encodeDataKey } from '../../../../src/node/core/version/data-key.js';
-import { encodeRecord } from '../../../../src/node/core/version/record-codec.js';
+import { encodeDataKey } from '../../../../src/core/version/data-key.js';
+import { encodeRecord } from '../../../../src/core/version/record-codec.js';
 import { HintDelivery, type Delivery } from '../../../../src/node/hints/hint-delivery.js';
 import { assert } from '../../../../src/stdx/assert.js';
 import { utf8Encode } from '../../../../src/stdx/bytes.js';

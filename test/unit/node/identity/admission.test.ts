@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import type { Hello } from '../../../../src/node/core/messages.js';
-import { refuseRequest } from '../../../../src/node/core/metadata/peer-rights.js';
-import { admitHello, type HelloCheck } from '../../../../src/node/identity/admission-of-peers.js';
+import type { Hello } from '../../../../src/core/messages.js';
+import { refuseRequest } from '../../../../src/core/metadata/peer-rights.js';
+import { validateHello, type HelloCheck } from '../../../../src/node/identity/hello-validation.js';
 import { PeerAdmission } from '../../../../src/node/identity/peer-admission.js';
 import {
   judgeStart,
@@ -9,7 +9,7 @@ import {
   type SeenStart,
   type StartClaim,
 } from '../../../../src/node/identity/peer-memory.js';
-import { after, clusterOfSize, idOf } from '../core/metadata/states.js';
+import { after, clusterOfSize, idOf } from '../../core/metadata/states.js';
 
 const metadata = clusterOfSize(3);
 const helloOf = (n: number, more: Partial<Hello> = {}): Hello => ({
@@ -29,7 +29,7 @@ const seen: SeenStart = { boot: 5, nonce: helloOf(2).nonce, sequence: 100, clone
 /** The code with which n1 refuses this hello of n2. */
 function verdict(remote: Partial<Hello>, check: Partial<HelloCheck> = {}): string | undefined {
   const base = { own: helloOf(1), remote: helloOf(2, remote), metadata, seen: undefined };
-  return admitHello({ ...base, ...check })?.code;
+  return validateHello({ ...base, ...check })?.code;
 }
 
 describe('a hello', () => {
@@ -79,7 +79,7 @@ describe('a hello', () => {
 
   it('that is refused for less than it had says that accepting a loss does not help, and why', () => {
     const refused = (hello: Partial<Hello>): string =>
-      admitHello({ own: helloOf(1), remote: helloOf(2, hello), metadata, seen })?.message ?? '';
+      validateHello({ own: helloOf(1), remote: helloOf(2, hello), metadata, seen })?.message ?? '';
     const cut = refused({ boot: 6, nonce: 'a'.repeat(16), sequence: 99 });
     expect(cut).toContain('old disk image, or the end of its log is lost: it says boot 6');
     expect(cut).toContain('--accept-loss does not help, because what it had promised as a voter');

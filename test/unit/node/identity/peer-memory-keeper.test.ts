@@ -1,14 +1,14 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import type { KvError } from '../../../../src/node/core/errors.js';
-import { LIMITS } from '../../../../src/node/core/limits.js';
-import type { Storage } from '../../../../src/node/env/storage.js';
+import type { KvError } from '../../../../src/core/errors.js';
+import { LIMITS } from '../../../../src/core/limits.js';
+import type { Storage } from '../../../../src/env/storage.js';
 import { loadPeers, PeerMemoryKeeper } from '../../../../src/node/identity/peer-memory-keeper.js';
-import { peerKey } from '../../../../src/node/identity/peer-record.js';
 import type { SeenStart } from '../../../../src/node/identity/peer-memory.js';
+import { peerKey } from '../../../../src/node/identity/peer-record.js';
 import { putSealed } from '../../../../src/node/metadata/sealed-record.js';
 import { MemoryDisk } from '../../../../src/sim/memory-disk.js';
 import { utf8Decode, utf8Encode } from '../../../../src/stdx/bytes.js';
-import { idOf } from '../core/metadata/states.js';
+import { idOf } from '../../core/metadata/states.js';
 import { StoreUnderTest } from '../store/store-harness.js';
 
 const OPTIONS = { cacheBytes: 1 << 20, writeBufferBytes: 1 << 20, maxFileBytes: 1 << 20 };

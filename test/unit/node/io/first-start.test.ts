@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { KvError } from '../../../../src/node/core/errors.js';
+import { KvError } from '../../../../src/core/errors.js';
 import { firstStep, foundersOf, waitsToBegin } from '../../../../src/node/io/first-start.js';
 import type { SeedAnswer } from '../../../../src/node/io/seeds.js';
 import { DESCRIBE } from '../../../integration/example-views.js';

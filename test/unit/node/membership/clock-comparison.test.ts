@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { LIMITS } from '../../../../src/node/core/limits.js';
+import { LIMITS } from '../../../../src/core/limits.js';
 import type { ClockComparison } from '../../../../src/node/membership/clock-comparison.js';
 import { GossipCluster } from '../../../scenarios/membership/gossip-cluster.js';
 

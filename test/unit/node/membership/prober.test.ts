@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { GOSSIP_LIMITS } from '../../../../src/node/core/membership/gossip-limits.js';
-import { ClockOffsets } from '../../../../src/node/core/membership/clock-offset.js';
+import { GOSSIP_LIMITS } from '../../../../src/core/gossip-limits.js';
+import { ClockOffsets } from '../../../../src/node/membership/clock-offset.js';
 import { Prober } from '../../../../src/node/membership/prober.js';
 import { GossipCluster, idOf } from '../../../scenarios/membership/gossip-cluster.js';
 

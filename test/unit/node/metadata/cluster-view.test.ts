@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { clusterViewOf } from '../../../../src/node/metadata/cluster-view.js';
-import { after, clusterOf, clusterOfSize, idOf, nodeOf } from '../core/metadata/states.js';
+import { after, clusterOf, clusterOfSize, idOf, nodeOf } from '../../core/metadata/states.js';
 
 describe('the view of an epoch', () => {
   it('places copies on the members that have tokens, as many as there are nodes for', () => {

@@ -1,10 +1,10 @@
 import { expect, it } from 'vitest';
-import { EMPTY_LOG } from '../../../../src/node/core/metadata/metadata-log.js';
-import { learn, type VoterState } from '../../../../src/node/core/metadata/voter.js';
-import { FRESH_ACCEPTOR } from '../../../../src/node/core/paxos/acceptor.js';
+import { EMPTY_LOG } from '../../../../src/core/metadata/metadata-log.js';
+import { learn, type VoterState } from '../../../../src/core/metadata/voter.js';
+import { FRESH_ACCEPTOR } from '../../../../src/core/paxos/acceptor.js';
 import { MetadataJournal } from '../../../../src/node/metadata/metadata-journal.js';
 import { MemoryDisk } from '../../../../src/sim/memory-disk.js';
-import { initOf, nextEntry, nodeOf } from '../core/metadata/states.js';
+import { initOf, nextEntry, nodeOf } from '../../core/metadata/states.js';
 import { Gate, StoreUnderTest, turn } from '../store/store-harness.js';
 
 const OPTIONS = { cacheBytes: 1 << 20, writeBufferBytes: 1 << 20, maxFileBytes: 1 << 20 };

@@ -4,15 +4,15 @@ import {
   EMPTY_LOG,
   epochOf,
   trimLog,
-} from '../../../../src/node/core/metadata/metadata-log.js';
-import { learn, type VoterState } from '../../../../src/node/core/metadata/voter.js';
-import { accept, FRESH_ACCEPTOR } from '../../../../src/node/core/paxos/acceptor.js';
-import type { Storage } from '../../../../src/node/env/storage.js';
+} from '../../../../src/core/metadata/metadata-log.js';
+import { learn, type VoterState } from '../../../../src/core/metadata/voter.js';
+import { accept, FRESH_ACCEPTOR } from '../../../../src/core/paxos/acceptor.js';
+import type { Storage } from '../../../../src/env/storage.js';
 import { changesBetween, loadMetadata } from '../../../../src/node/metadata/metadata-store.js';
 import { MemoryDisk } from '../../../../src/sim/memory-disk.js';
 import { utf8Encode } from '../../../../src/stdx/bytes.js';
 import { crc32c } from '../../../../src/stdx/crc32c.js';
-import { idOf, initOf, nextEntry, nodeOf } from '../core/metadata/states.js';
+import { idOf, initOf, nextEntry, nodeOf } from '../../core/metadata/states.js';
 
 const OPTIONS = { cacheBytes: 1 << 20, writeBufferBytes: 1 << 20, maxFileBytes: 1 << 20 };
 const EMPTY: VoterState = { log: EMPTY_LOG, acceptor: FRESH_ACCEPTOR };

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
-import { KvError } from '../../../../src/node/core/errors.js';
-import { EMPTY_LOG } from '../../../../src/node/core/metadata/metadata-log.js';
-import { FRESH_ACCEPTOR } from '../../../../src/node/core/paxos/acceptor.js';
+import { KvError } from '../../../../src/core/errors.js';
+import { EMPTY_LOG } from '../../../../src/core/metadata/metadata-log.js';
+import { FRESH_ACCEPTOR } from '../../../../src/core/paxos/acceptor.js';
 import { eachTurn } from '../../../../src/node/io/turn.js';
 import { LogService } from '../../../../src/node/metadata/metadata-service.js';
 import { MemoryDisk } from '../../../../src/sim/memory-disk.js';
@@ -9,7 +9,7 @@ import { LogRecorder, MetricsRecorder } from '../../../../src/sim/recorders.js';
 import { Scheduler } from '../../../../src/sim/scheduler.js';
 import { SeededRandom } from '../../../../src/sim/seeded-random.js';
 import { SimProcess } from '../../../../src/sim/sim-process.js';
-import { idOf, initOf, nextEntry, nodeOf } from '../core/metadata/states.js';
+import { idOf, initOf, nextEntry, nodeOf } from '../../core/metadata/states.js';
 
 const OPTIONS = { cacheBytes: 1 << 20, writeBufferBytes: 1 << 20, maxFileBytes: 1 << 20 };
 

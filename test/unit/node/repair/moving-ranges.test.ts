@@ -1,8 +1,8 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import type { MetadataChange } from '../../../../src/node/core/metadata/cluster-metadata.js';
-import { SLOT_COUNT } from '../../../../src/node/core/ring/token.js';
+import type { MetadataChange } from '../../../../src/core/metadata/cluster-metadata.js';
+import { SLOT_COUNT } from '../../../../src/core/ring/token.js';
 import { clusterViewOf } from '../../../../src/node/metadata/cluster-view.js';
-import { after, clusterOfSize } from '../core/metadata/states.js';
+import { after, clusterOfSize } from '../../core/metadata/states.js';
 import { ThreeReplicas } from './three-replicas.js';
 
 const ALL = [0, 1, 2];
@@ -34,7 +34,7 @@ describe('a repair of ranges that move', () => {
     const result = await replicas.repair({ floorMs: 50, isMoving });
     expect(replicas.contents()).toEqual(['a=x5 b=v20', 'a=x5 b=v20', 'b=v20']);
     expect(result).toMatchObject({ dropped: 0 });
-    for (const replica of ALL) expect(replicas.floorOf('a', replica)).toBe(10);
+    for (const replica of ALL) expect(replicas.watermarkOf('a', replica)).toBe(10);
   });
 
   it('asks nobody to purge', async () => {

@@ -1,10 +1,7 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { REPAIR_LIMITS } from '../../../../src/node/core/repair/repair-limits.js';
-import type {
-  RepairQuestion,
-  RepairReply,
-} from '../../../../src/node/core/repair/repair-messages.js';
-import { SLOT_SIZE } from '../../../../src/node/core/ring/token.js';
+import type { RepairQuestion, RepairReply } from '../../../../src/core/repair/repair-messages.js';
+import { SLOT_SIZE } from '../../../../src/core/ring/token.js';
+import { REPAIR_LIMITS } from '../../../../src/node/repair/repair-limits.js';
 import { ThreeReplicas } from './three-replicas.js';
 
 const ALL = [0, 1, 2];
@@ -107,7 +104,7 @@ describe('a slot that differs in few copies', () => {
     await replicas.put(keyAt(120), { ms: 11 }, [0]);
     await replicas.repair();
     expect(expectEqual()).toContain(`${keyAt(3)}=v5`);
-    expect(ALL.map((i) => replicas.floorOf(keyAt(3), i))).toEqual([10, 0, 10]);
+    expect(ALL.map((i) => replicas.watermarkOf(keyAt(3), i))).toEqual([10, 0, 10]);
   });
 });
 
@@ -119,7 +116,7 @@ it('a copy that no replica can read makes its slot fall to floor 0 on all, liste
   await expect(replicas.repair()).rejects.toThrow('3 copies cannot be read');
   // The part of the copy is listed four times, by all three, before the repair gives up.
   expect(replicas.listed).toBeLessThan(150);
-  expect(ALL.map((i) => replicas.floorOf(keyAt(3), i))).toEqual([0, 0, 0]);
+  expect(ALL.map((i) => replicas.watermarkOf(keyAt(3), i))).toEqual([0, 0, 0]);
 });
 
 describe('a slot with more copies than one question may take', () => {

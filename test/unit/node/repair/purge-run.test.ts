@@ -1,7 +1,7 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { REPAIR_LIMITS } from '../../../../src/node/core/repair/repair-limits.js';
-import { SLOT_COUNT } from '../../../../src/node/core/ring/token.js';
+import { SLOT_COUNT } from '../../../../src/core/ring/token.js';
 import { purgeOf, type PurgeEnd } from '../../../../src/node/repair/purge-run.js';
+import { REPAIR_LIMITS } from '../../../../src/node/repair/repair-limits.js';
 import { StoreUnderTest } from '../store/store-harness.js';
 
 const ALL = { from: 0, to: SLOT_COUNT, value: 1e6 };

@@ -1,11 +1,11 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { KvError } from '../../../../src/node/core/errors.js';
-import { REPAIR_LIMITS } from '../../../../src/node/core/repair/repair-limits.js';
-import { forgottenAgeMs } from '../../../../src/node/core/repair/forgotten-age.js';
-import { SLOT_COUNT } from '../../../../src/node/core/ring/token.js';
-import { DEFAULT_SETTINGS } from '../../../../src/node/core/settings.js';
-import { pageIdOf } from '../../../../src/node/store/grid/grid-keys.js';
-import { pause } from '../../../../src/node/env/pause.js';
+import { KvError } from '../../../../src/core/errors.js';
+import { SLOT_COUNT } from '../../../../src/core/ring/token.js';
+import { DEFAULT_SETTINGS } from '../../../../src/core/settings.js';
+import { pause } from '../../../../src/env/pause.js';
+import { forgottenAgeMs } from '../../../../src/node/repair/forgotten-age.js';
+import { REPAIR_LIMITS } from '../../../../src/node/repair/repair-limits.js';
+import { pageIdOf } from '../../../../src/node/store/hash-tree/tree-keys.js';
 import { ThreeReplicas } from './three-replicas.js';
 
 const ALL = [0, 1, 2];
@@ -171,7 +171,7 @@ describe('a repair of replicas that differ', () => {
     // All else is done; but nobody is told that the owners are equal.
     const whole = '{t}a=v4 {t}b=v5';
     expect(replicas.contents()).toEqual([whole, '{t}a=corrupt {t}b=v5', whole]);
-    expect(ALL.map((i) => replicas.floorOf('{t}a', i))).toEqual([0, 0, 0]);
+    expect(ALL.map((i) => replicas.watermarkOf('{t}a', i))).toEqual([0, 0, 0]);
   });
 
   it('does not call a range equal of which only a copy that cannot be read holds a key', async () => {
@@ -220,9 +220,9 @@ describe('the floor', () => {
   it('rises on all owners when all took part, and only then', async () => {
     await replicas.put('a', { ms: 5 }, [0]);
     await replicas.repair({ isWhole: false, floorMs: 100 });
-    expect(replicas.floorOf('a', 0)).toBe(0);
+    expect(replicas.watermarkOf('a', 0)).toBe(0);
     await replicas.repair({ floorMs: 100 });
-    expect(ALL.map((i) => replicas.floorOf('a', i))).toEqual([100, 100, 100]);
+    expect(ALL.map((i) => replicas.watermarkOf('a', i))).toEqual([100, 100, 100]);
   });
 
   it('does not rise when a partner has started again since the repair began', async () => {
@@ -230,14 +230,14 @@ describe('the floor', () => {
       if (kind === 'complete' && replica === 2) replicas.boots = [1, 1, 2];
     };
     await expect(replicas.repair({ floorMs: 100 })).rejects.toThrow('started again');
-    expect(replicas.floorOf('a', 2)).toBe(0);
+    expect(replicas.watermarkOf('a', 2)).toBe(0);
   });
 
   it('rises on no owner beyond what is old by its own clock, nor by a clock that was not compared', async () => {
     const oldMs = forgottenAgeMs(DEFAULT_SETTINGS);
     replicas.clocksMs = [oldMs + 100, oldMs + 40, undefined];
     await replicas.repair({ floorMs: 90 });
-    expect(ALL.map((i) => replicas.floorOf('a', i))).toEqual([90, 40, 0]);
+    expect(ALL.map((i) => replicas.watermarkOf('a', i))).toEqual([90, 40, 0]);
   });
 
   it('does not rise when anything could not be asked', async () => {
@@ -246,7 +246,7 @@ describe('the floor', () => {
       if (kind === 'apply' && replica === 2) throw new KvError('KV_UNREACHABLE', 'gone');
     };
     await expect(replicas.repair({ floorMs: 100 })).rejects.toThrow('gone');
-    expect(ALL.map((i) => replicas.floorOf('a', i))).toEqual([0, 0, 0]);
+    expect(ALL.map((i) => replicas.watermarkOf('a', i))).toEqual([0, 0, 0]);
   });
 
   it('lets tombstones go, and a replica that comes back with what they buried brings nothing back', async () => {

@@ -1,11 +1,11 @@
 import { expect, it } from 'vitest';
-import type { MetadataChange } from '../../../../src/node/core/metadata/cluster-metadata.js';
+import type { MetadataChange } from '../../../../src/core/metadata/cluster-metadata.js';
 import { eachTurn } from '../../../../src/node/io/turn.js';
 import { clusterViewOf } from '../../../../src/node/metadata/cluster-view.js';
 import { Recovery } from '../../../../src/node/repair/recovery.js';
 import { Scheduler } from '../../../../src/sim/scheduler.js';
 import { SimProcess } from '../../../../src/sim/sim-process.js';
-import { after, clusterOfSize, idOf, nodeOf } from '../core/metadata/states.js';
+import { after, clusterOfSize, idOf, nodeOf } from '../../core/metadata/states.js';
 
 it('the last living copy answers reads while an empty node takes the place of the dead one', () => {
   const before = after(clusterOfSize(2), { kind: 'open' });

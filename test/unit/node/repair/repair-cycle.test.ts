@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { KvError } from '../../../../src/node/core/errors.js';
+import { KvError } from '../../../../src/core/errors.js';
 import { CYCLE_MS, RepairingNode } from './repairing-node.js';
 
 const DEFAULT = 1;

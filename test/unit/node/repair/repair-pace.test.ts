@@ -1,10 +1,7 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { KvError } from '../../../../src/node/core/errors.js';
-import { REPAIR_LIMITS } from '../../../../src/node/core/repair/repair-limits.js';
-import type {
-  ClientLoad,
-  RepairQuestion,
-} from '../../../../src/node/core/repair/repair-messages.js';
+import { KvError } from '../../../../src/core/errors.js';
+import type { ClientLoad, RepairQuestion } from '../../../../src/core/repair/repair-messages.js';
+import { REPAIR_LIMITS } from '../../../../src/node/repair/repair-limits.js';
 import { RepairPace } from '../../../../src/node/repair/repair-pace.js';
 import type { RepairPartner } from '../../../../src/node/repair/repair-partner.js';
 

@@ -1,19 +1,19 @@
-import { LEAF_COUNT } from '../../../../src/node/core/grid/leaf.js';
+import { LEAF_COUNT } from '../../../../src/core/hash-tree/leaf.js';
 import type {
   ClusterMetadata,
   MetadataChange,
   NodeId,
-} from '../../../../src/node/core/metadata/cluster-metadata.js';
-import { driverOf, repairGroups } from '../../../../src/node/core/repair/repair-groups.js';
-import type { RepairRequest } from '../../../../src/node/core/repair/repair-messages.js';
-import type { PeerLink } from '../../../../src/node/env/transport.js';
-import { RepairMarks } from '../../../../src/node/hints/repair-marks.js';
+} from '../../../../src/core/metadata/cluster-metadata.js';
+import type { RepairRequest } from '../../../../src/core/repair/repair-messages.js';
+import type { PeerLink } from '../../../../src/env/transport.js';
+import { DirtySlots } from '../../../../src/node/hints/dirty-slots.js';
 import { clusterViewOf } from '../../../../src/node/metadata/cluster-view.js';
+import { DirtySlotRepair } from '../../../../src/node/repair/dirty-slot-repair.js';
 import { GroupRepairs } from '../../../../src/node/repair/group-repair.js';
-import { MarkRepair } from '../../../../src/node/repair/mark-repair.js';
 import { purgeOf } from '../../../../src/node/repair/purge-run.js';
 import { Recovery } from '../../../../src/node/repair/recovery.js';
 import { RepairCycle } from '../../../../src/node/repair/repair-cycle.js';
+import { driverOf, repairGroups } from '../../../../src/node/repair/repair-groups.js';
 import { repairMetrics } from '../../../../src/node/repair/repair-metrics.js';
 import { RepairReplica } from '../../../../src/node/repair/repair-replica.js';
 import { RepairTimes } from '../../../../src/node/repair/repair-times.js';
@@ -26,8 +26,8 @@ import type {
 } from '../../../../src/node/services.js';
 import { assert } from '../../../../src/stdx/assert.js';
 import { Prng } from '../../../../src/stdx/prng.js';
-import { after, clusterOfSize } from '../core/metadata/states.js';
-import { GridUnderTest } from '../store/grid/grid-harness.js';
+import { after, clusterOfSize } from '../../core/metadata/states.js';
+import { TreeUnderTest } from '../store/hash-tree/tree-harness.js';
 
 const DAY_MS = 24 * 3_600_000;
 
@@ -36,11 +36,11 @@ export const CYCLE_MS = 3_600_000;
 
 /** The node that drives the repairs of a small cluster, in virtual time; the others are up, and hold what it holds. */
 export class RepairingNode {
-  readonly under: GridUnderTest;
+  readonly under: TreeUnderTest;
   readonly times: RepairTimes;
-  readonly marks: RepairMarks;
+  readonly marks: DirtySlots;
   readonly cycle: RepairCycle;
-  readonly marked: MarkRepair;
+  readonly marked: DirtySlotRepair;
   readonly told: string[] = [];
   /** What the other nodes were asked, in order. */
   readonly asked: RepairRequest[] = [];
@@ -52,7 +52,7 @@ export class RepairingNode {
   isCompared = true;
   #view: ReturnType<typeof clusterViewOf>;
 
-  private constructor(under: GridUnderTest, nodes: number) {
+  private constructor(under: TreeUnderTest, nodes: number) {
     const { store, grid, clock, metrics } = under;
     this.under = under;
     this.#view = clusterViewOf(after(clusterOfSize(nodes), { kind: 'open' }));
@@ -60,7 +60,7 @@ export class RepairingNode {
     const stopping = new AbortController().signal;
     const nowMs = (): number => 100 * DAY_MS + clock.monotonicMs();
     this.times = new RepairTimes({ store, clock, log });
-    this.marks = new RepairMarks({ store, clock, nowMs });
+    this.marks = new DirtySlots({ store, clock, nowMs });
     const events = { emit: ({ message }: { message: string }) => void this.told.push(message) };
     const hlc: HlcService = {
       observe: () => undefined,
@@ -95,14 +95,14 @@ export class RepairingNode {
         store: { writeSystem: store.writeSystem.bind(store), lossMs: () => undefined },
       }),
     });
-    this.marked = new MarkRepair({ ...shared, repairs, marks: () => this.marks });
+    this.marked = new DirtySlotRepair({ ...shared, repairs, marks: () => this.marks });
   }
 
   readonly #answer: RepairReplica['answer'];
 
   /** The node in an open cluster of so many; it does nothing yet. */
   static async open(nodes: number): Promise<RepairingNode> {
-    const under = await GridUnderTest.open();
+    const under = await TreeUnderTest.open();
     await under.complete();
     const node = new RepairingNode(under, nodes);
     await node.marks.recover();

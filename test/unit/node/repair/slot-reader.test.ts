@@ -1,11 +1,11 @@
 import { describe, expect, it } from 'vitest';
-import { REPAIR_LIMITS } from '../../../../src/node/core/repair/repair-limits.js';
-import { encodeDataKey } from '../../../../src/node/core/version/data-key.js';
-import { encodeRecord } from '../../../../src/node/core/version/record-codec.js';
-import type { KeyRange, StorageEntry } from '../../../../src/node/env/storage.js';
+import { encodeDataKey } from '../../../../src/core/version/data-key.js';
+import { encodeRecord } from '../../../../src/core/version/record-codec.js';
+import type { KeyRange, StorageEntry } from '../../../../src/env/storage.js';
+import { REPAIR_LIMITS } from '../../../../src/node/repair/repair-limits.js';
 import { SlotReader } from '../../../../src/node/repair/slot-reader.js';
-import { idOf } from '../core/metadata/states.js';
-import { GridUnderTest } from '../store/grid/grid-harness.js';
+import { idOf } from '../../core/metadata/states.js';
+import { TreeUnderTest } from '../store/hash-tree/tree-harness.js';
 
 const SEED = { hi: 1, lo: 2 };
 const KEY = encodeDataKey({ namespace: 1, token: 4096, key: Uint8Array.of(0x61) });
@@ -26,7 +26,7 @@ interface Scene {
 
 /** A replica of which each slot holds so many copies, each of which takes so long to read. */
 async function sceneOf(copies: readonly number[], eachMs = 0): Promise<Scene> {
-  const { store } = await GridUnderTest.open();
+  const { store } = await TreeUnderTest.open();
   let [nowMs, read] = [0, 0];
   const left = [...copies];
   const scan = async function* ({ limit = Infinity }: KeyRange): AsyncIterable<StorageEntry> {

@@ -1,33 +1,26 @@
-import { LEAF_COUNT, leafOf } from '../../../../src/node/core/grid/leaf.js';
-import type {
-  RepairQuestion,
-  RepairReply,
-} from '../../../../src/node/core/repair/repair-messages.js';
-import type { SlotRun } from '../../../../src/node/core/repair/slot-map.js';
-import { REPAIR_LIMITS } from '../../../../src/node/core/repair/repair-limits.js';
-import { SLOT_SIZE, tokenOf } from '../../../../src/node/core/ring/token.js';
-import {
-  DATA_KEYS,
-  decodeDataKey,
-  encodeDataKey,
-} from '../../../../src/node/core/version/data-key.js';
-import { decodeRecord, encodeRecord } from '../../../../src/node/core/version/record-codec.js';
+import { LEAF_COUNT, leafOf } from '../../../../src/core/hash-tree/leaf.js';
+import type { RepairQuestion, RepairReply } from '../../../../src/core/repair/repair-messages.js';
+import type { SlotRun } from '../../../../src/core/repair/slot-map.js';
+import { SLOT_SIZE, tokenOf } from '../../../../src/core/ring/token.js';
+import { DATA_KEYS, decodeDataKey, encodeDataKey } from '../../../../src/core/version/data-key.js';
+import { decodeRecord, encodeRecord } from '../../../../src/core/version/record-codec.js';
+import { pause } from '../../../../src/env/pause.js';
 import { clusterViewOf } from '../../../../src/node/metadata/cluster-view.js';
 import { RangeRepair, type RangeRepairPlan } from '../../../../src/node/repair/range-repair.js';
 import type { RangeRepairResult } from '../../../../src/node/repair/range-result.js';
+import { REPAIR_LIMITS } from '../../../../src/node/repair/repair-limits.js';
 import type { RepairPartner } from '../../../../src/node/repair/repair-partner.js';
 import { RepairReplica } from '../../../../src/node/repair/repair-replica.js';
 import { RepairTimes } from '../../../../src/node/repair/repair-times.js';
 import type { ClusterView } from '../../../../src/node/services.js';
 import { readCopy } from '../../../../src/node/store/background-store.js';
 import type { ApplyOutcome } from '../../../../src/node/store/mutation.js';
-import { pause } from '../../../../src/node/env/pause.js';
 import { SHARD_FOLDER } from '../../../../src/node/store/store.js';
 import { assert } from '../../../../src/stdx/assert.js';
 import { utf8Decode, utf8Encode } from '../../../../src/stdx/bytes.js';
 import { Prng } from '../../../../src/stdx/prng.js';
-import { clusterOfSize, idOf } from '../core/metadata/states.js';
-import { GridUnderTest } from '../store/grid/grid-harness.js';
+import { clusterOfSize, idOf } from '../../core/metadata/states.js';
+import { TreeUnderTest } from '../store/hash-tree/tree-harness.js';
 
 const NAMESPACE = 1;
 const WHOLE_RING = [{ from: 0, to: LEAF_COUNT }];
@@ -43,7 +36,7 @@ interface TestValue {
 
 /** Three stores that hold the same ranges, and a repair between them; the first one drives. */
 export class ThreeReplicas {
-  readonly stores: readonly GridUnderTest[];
+  readonly stores: readonly TreeUnderTest[];
   readonly #random = new Prng(1);
   readonly asked: string[] = [];
   /** What is read at once of a range that moves. */
@@ -76,15 +69,15 @@ export class ThreeReplicas {
   /** Sees each question before the replica does. */
   before: (replica: number, question: RepairQuestion) => Promise<void> = async () => undefined;
 
-  private constructor(stores: readonly GridUnderTest[]) {
+  private constructor(stores: readonly TreeUnderTest[]) {
     this.stores = stores;
   }
 
   static async open(): Promise<ThreeReplicas> {
     return new ThreeReplicas([
-      await GridUnderTest.open(),
-      await GridUnderTest.open(),
-      await GridUnderTest.open(),
+      await TreeUnderTest.open(),
+      await TreeUnderTest.open(),
+      await TreeUnderTest.open(),
     ]);
   }
 
@@ -139,7 +132,7 @@ export class ThreeReplicas {
       await this.stores[store]!.store.floors.raise(NAMESPACE, WHOLE_RING, floorMs);
   }
 
-  floorOf(key: string, replica: number): number {
+  watermarkOf(key: string, replica: number): number {
     return this.stores[replica]!.store.floors.ofKey(keyOf(key));
   }
 
@@ -279,7 +272,7 @@ export class ThreeReplicas {
     return this.times[replica];
   }
 
-  async #purge(under: GridUnderTest, { from, to }: SlotRun, floorMs: number): Promise<number> {
+  async #purge(under: TreeUnderTest, { from, to }: SlotRun, floorMs: number): Promise<number> {
     let purged = 0;
     for await (const { key, value } of under.store.scan(DATA_KEYS)) {
       const record = decodeRecord(key, value);

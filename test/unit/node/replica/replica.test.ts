@@ -1,16 +1,16 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { LIMITS } from '../../../../src/node/core/limits.js';
+import { LIMITS } from '../../../../src/core/limits.js';
 import type {
   DataReply,
   DataRequest,
   ReadRequest,
   WriteRequest,
-} from '../../../../src/node/core/messages.js';
-import { forgottenAgeMs } from '../../../../src/node/core/repair/forgotten-age.js';
-import { DEFAULT_SETTINGS } from '../../../../src/node/core/settings.js';
-import { encodeDataKey } from '../../../../src/node/core/version/data-key.js';
-import { encodeRecord } from '../../../../src/node/core/version/record-codec.js';
-import type { Version } from '../../../../src/node/core/version/version.js';
+} from '../../../../src/core/messages.js';
+import { DEFAULT_SETTINGS } from '../../../../src/core/settings.js';
+import { encodeDataKey } from '../../../../src/core/version/data-key.js';
+import { encodeRecord } from '../../../../src/core/version/record-codec.js';
+import type { Version } from '../../../../src/core/version/version.js';
+import { forgottenAgeMs } from '../../../../src/node/repair/forgotten-age.js';
 import { Replica } from '../../../../src/node/replica/replica-service.js';
 import { SHARD_FOLDER } from '../../../../src/node/store/store.js';
 import { assert } from '../../../../src/stdx/assert.js';

@@ -1,16 +1,16 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { slotOf } from '../../../../src/node/core/ring/token.js';
+import { slotOf } from '../../../../src/core/ring/token.js';
 import { SlotReader } from '../../../../src/node/repair/slot-reader.js';
 import { AbsenceCheck } from '../../../../src/node/store/absence-check.js';
 import { SHARD_FOLDER } from '../../../../src/node/store/store.js';
-import { GridUnderTest } from './grid/grid-harness.js';
+import { TreeUnderTest } from './hash-tree/tree-harness.js';
 import { coordinates, dataKeyOf } from './store-harness.js';
 
 describe('a key that the index does not show', () => {
-  let under: GridUnderTest;
+  let under: TreeUnderTest;
 
   beforeEach(async () => {
-    under = await GridUnderTest.open();
+    under = await TreeUnderTest.open();
     const { clock, store, grid } = under;
     const onDamage = store.reportIndexDamage.bind(store);
     store.checkAbsences(new AbsenceCheck({ clock, grid, onDamage }));

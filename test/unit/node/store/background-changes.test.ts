@@ -1,9 +1,9 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { KvError } from '../../../../src/node/core/errors.js';
-import type { RecordHead } from '../../../../src/node/core/version/record.js';
+import { KvError } from '../../../../src/core/errors.js';
+import type { RecordHead } from '../../../../src/core/version/record.js';
 import { dropEntry } from '../../../../src/node/store/background-store.js';
-import type { ApplyOutcome, SystemWrite } from '../../../../src/node/store/mutation.js';
 import { stampValue, tombstoneKey } from '../../../../src/node/store/indexes/index-keys.js';
+import type { ApplyOutcome, SystemWrite } from '../../../../src/node/store/mutation.js';
 import type { RecordChange } from '../../../../src/node/store/record-change.js';
 import { SHARD_FOLDER } from '../../../../src/node/store/store.js';
 import { utf8Decode, utf8Encode } from '../../../../src/stdx/bytes.js';

@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { STORE_LIMITS } from '../../../../src/node/core/store-limits.js';
+import { STORE_LIMITS } from '../../../../src/core/store-limits.js';
 import { eachTurn } from '../../../../src/node/io/turn.js';
 import { DiskReserve } from '../../../../src/node/store/disk-reserve.js';
 import { MemoryDisk } from '../../../../src/sim/memory-disk.js';

@@ -1,18 +1,14 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import {
-  DATA_KEYS,
-  decodeDataKey,
-  encodeDataKey,
-} from '../../../../src/node/core/version/data-key.js';
-import { STORE_LIMITS } from '../../../../src/node/core/store-limits.js';
-import type { ClientLoad } from '../../../../src/node/core/repair/repair-messages.js';
-import { encodeRecord } from '../../../../src/node/core/version/record-codec.js';
+import type { ClientLoad } from '../../../../src/core/repair/repair-messages.js';
+import { STORE_LIMITS } from '../../../../src/core/store-limits.js';
+import { DATA_KEYS, decodeDataKey, encodeDataKey } from '../../../../src/core/version/data-key.js';
+import { encodeRecord } from '../../../../src/core/version/record-codec.js';
 import { clusterViewOf } from '../../../../src/node/metadata/cluster-view.js';
 import { DroppedCleaner } from '../../../../src/node/store/dropped/dropped-cleaner.js';
 import type { ApplyOutcome } from '../../../../src/node/store/mutation.js';
 import { SHARD_FOLDER } from '../../../../src/node/store/store.js';
 import { utf8Encode } from '../../../../src/stdx/bytes.js';
-import { after, clusterOfSize } from '../core/metadata/states.js';
+import { after, clusterOfSize } from '../../core/metadata/states.js';
 import { coordinates, StoreUnderTest } from './store-harness.js';
 
 let under: StoreUnderTest;

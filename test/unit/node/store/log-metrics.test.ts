@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import type { LogFigures } from '../../../../src/node/core/views/log-views.js';
+import type { LogFigures } from '../../../../src/core/views/log-views.js';
 import { storeMetrics } from '../../../../src/node/store/store-metrics.js';
 import { MetricsRecorder } from '../../../../src/sim/recorders.js';
 

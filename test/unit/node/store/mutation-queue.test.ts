@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { STORE_LIMITS } from '../../../../src/node/core/store-limits.js';
-import type { PendingMutation } from '../../../../src/node/store/mutation.js';
+import { STORE_LIMITS } from '../../../../src/core/store-limits.js';
 import { MutationQueue } from '../../../../src/node/store/mutation-queue.js';
+import type { PendingMutation } from '../../../../src/node/store/mutation.js';
 
 const KB = 1024;
 const batchKb = STORE_LIMITS.writerBatchBytes / KB;

@@ -1,5 +1,5 @@
 import { beforeEach, expect, it } from 'vitest';
-import { DATA_KEYS } from '../../../../src/node/core/version/data-key.js';
+import { DATA_KEYS } from '../../../../src/core/version/data-key.js';
 import { STORE_OPTIONS } from '../../../../src/node/store/store-options.js';
 import { SHARD_FOLDER } from '../../../../src/node/store/store.js';
 import { SIZE_KEY } from '../../../../src/node/store/system-keys.js';

@@ -1,17 +1,17 @@
+import type { KvError } from '../../../../src/core/errors.js';
+import { tokenOf } from '../../../../src/core/ring/token.js';
+import { STORE_LIMITS } from '../../../../src/core/store-limits.js';
+import { encodeDataKey } from '../../../../src/core/version/data-key.js';
+import { decodeRecord, encodeRecord } from '../../../../src/core/version/record-codec.js';
+import type { StoredRecord } from '../../../../src/core/version/record.js';
 import { eachTurn } from '../../../../src/node/io/turn.js';
-import type { KvError } from '../../../../src/node/core/errors.js';
-import { STORE_LIMITS } from '../../../../src/node/core/store-limits.js';
-import { encodeDataKey } from '../../../../src/node/core/version/data-key.js';
-import { decodeRecord, encodeRecord } from '../../../../src/node/core/version/record-codec.js';
-import type { StoredRecord } from '../../../../src/node/core/version/record.js';
-import type { Derivation } from '../../../../src/node/store/record-change.js';
-import { assert } from '../../../../src/stdx/assert.js';
 import type {
   ApplyOutcome,
   Mutation,
   ReadOutcome,
   SystemWrite,
 } from '../../../../src/node/store/mutation.js';
+import type { Derivation } from '../../../../src/node/store/record-change.js';
 import { Store, type StoreParts } from '../../../../src/node/store/store.js';
 import { MemoryDisk } from '../../../../src/sim/memory-disk.js';
 import type { DiskStep } from '../../../../src/sim/memory-storage.js';
@@ -19,7 +19,7 @@ import { LogRecorder, MetricsRecorder } from '../../../../src/sim/recorders.js';
 import { Scheduler } from '../../../../src/sim/scheduler.js';
 import { SeededRandom } from '../../../../src/sim/seeded-random.js';
 import { SimProcess } from '../../../../src/sim/sim-process.js';
-import { tokenOf } from '../../../../src/node/core/ring/token.js';
+import { assert } from '../../../../src/stdx/assert.js';
 import { utf8Decode, utf8Encode } from '../../../../src/stdx/bytes.js';
 import { UnlikelyBranches } from '../unlikely-branches.js';
 

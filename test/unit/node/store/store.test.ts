@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { encodeRecord } from '../../../../src/node/core/version/record-codec.js';
+import { encodeRecord } from '../../../../src/core/version/record-codec.js';
 import type { ApplyOutcome } from '../../../../src/node/store/mutation.js';
 import { SHARD_FOLDER } from '../../../../src/node/store/store.js';
 import { crc32c } from '../../../../src/stdx/crc32c.js';

@@ -1,7 +1,7 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { LIMITS } from '../../../../src/node/core/limits.js';
-import { DEFAULT_SETTINGS } from '../../../../src/node/core/settings.js';
-import { compareVersions } from '../../../../src/node/core/version/version.js';
+import { LIMITS } from '../../../../src/core/limits.js';
+import { DEFAULT_SETTINGS } from '../../../../src/core/settings.js';
+import { compareVersions } from '../../../../src/core/version/version.js';
 import { DurableHlc } from '../../../../src/node/store/hlc-service.js';
 import type { UnlikelyBranches } from '../unlikely-branches.js';
 import { StoreUnderTest, turn } from './store-harness.js';

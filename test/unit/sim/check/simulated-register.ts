@@ -1,5 +1,5 @@
-import type { Prng } from '../../../../src/stdx/prng.js';
 import type { HistoryOperation, HistoryResult } from '../../../../src/sim/workload/history.js';
+import type { Prng } from '../../../../src/stdx/prng.js';
 import { versionAt } from './history-of.js';
 
 /** What runs on the register, and how often things go wrong. */

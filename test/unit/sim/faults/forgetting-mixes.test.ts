@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import type { Fault, ScheduledFault } from '../../../../src/sim/faults/fault.js';
 import { endOf } from '../../../../src/sim/faults/fault-parts.js';
+import type { Fault, ScheduledFault } from '../../../../src/sim/faults/fault.js';
 import {
   faultsEndMs,
   randomSchedule,

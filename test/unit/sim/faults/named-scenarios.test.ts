@@ -2,8 +2,8 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import { endOf, lastEndOf } from '../../../../src/sim/faults/fault-parts.js';
 import { formatScenario } from '../../../../src/sim/faults/format-scenario.js';
-import { durationOf, type Scenario } from '../../../../src/sim/faults/scenario.js';
 import { parseScenario } from '../../../../src/sim/faults/scenario-file.js';
+import { durationOf, type Scenario } from '../../../../src/sim/faults/scenario.js';
 
 const FOLDER = new URL('../../../scenarios/', import.meta.url);
 const FILES = readdirSync(FOLDER).filter((file) => file.endsWith('.txt'));

@@ -1,6 +1,6 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
-import { KvError } from '../../../../src/node/core/errors.js';
+import { KvError } from '../../../../src/core/errors.js';
 import { parseScenario } from '../../../../src/sim/faults/scenario-file.js';
 
 const ROOT = new URL('../../../../', import.meta.url);

@@ -1,15 +1,15 @@
 import { describe, expect, it } from 'vitest';
-import type { EndpointState } from '../../../../src/node/core/membership/endpoint-state.js';
-import { EndpointTable } from '../../../../src/node/core/membership/endpoint-table.js';
-import { FACT } from '../../../../src/node/core/membership/fact-names.js';
-import { gossipBytes } from '../../../../src/node/core/membership/gossip-size.js';
+import type { EndpointState } from '../../../../src/node/membership/endpoint-state.js';
+import { EndpointTable } from '../../../../src/node/membership/endpoint-table.js';
+import { FACT } from '../../../../src/node/membership/fact-names.js';
+import { gossipBytes } from '../../../../src/node/membership/gossip-size.js';
 import {
   answerDigests,
   applyDeltas,
   deltasFor,
   makeDigests,
   type GossipTurn,
-} from '../../../../src/node/core/membership/gossip.js';
+} from '../../../../src/node/membership/gossip.js';
 import { helloOf, idOf } from '../../../../src/sim/gossip/gossip-members.js';
 import {
   listCapacity,

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { Ring } from '../../../../src/node/core/ring/ring.js';
-import { SLOT_COUNT, SLOT_SIZE } from '../../../../src/node/core/ring/token.js';
+import { Ring } from '../../../../src/core/ring/ring.js';
+import { SLOT_COUNT, SLOT_SIZE } from '../../../../src/core/ring/token.js';
 import { drawTokens } from '../../../../src/sim/ring/random-tokens.js';
 import { Prng } from '../../../../src/stdx/prng.js';
 

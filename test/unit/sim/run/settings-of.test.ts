@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { LIMITS } from '../../../../src/node/core/limits.js';
-import { DEFAULT_SETTINGS } from '../../../../src/node/core/settings.js';
+import { LIMITS } from '../../../../src/core/limits.js';
+import { DEFAULT_SETTINGS } from '../../../../src/core/settings.js';
 import { settingsOf } from '../../../../src/sim/run/settings-of.js';
 import { chanceOf } from '../../../../src/sim/run/world.js';
 

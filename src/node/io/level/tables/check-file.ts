@@ -1,7 +1,7 @@
 import { open, type FileHandle } from 'node:fs/promises';
 import { basename } from 'node:path';
-import { KvError } from '../../../core/errors.js';
-import type { TableCheck } from '../../../env/storage.js';
+import { KvError } from '../../../../core/errors.js';
+import type { TableCheck } from '../../../../env/storage.js';
 import { nextTurn } from '../../turn.js';
 import { FileDamage, type FileCheck } from './file-check.js';
 

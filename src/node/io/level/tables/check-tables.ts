@@ -1,5 +1,5 @@
 import { join } from 'node:path';
-import type { TableCheck } from '../../../env/storage.js';
+import type { TableCheck } from '../../../../env/storage.js';
 import { isHeadless } from '../headless.js';
 import { checkFile, refuseFile } from './check-file.js';
 import { checkTable } from './check-table.js';

@@ -1,5 +1,5 @@
-import { crc32c } from '../../../../stdx/crc32c.js';
 import { concatBytes } from '../../../../stdx/bytes.js';
+import { crc32c } from '../../../../stdx/crc32c.js';
 import {
   FieldReader,
   FileDamage,

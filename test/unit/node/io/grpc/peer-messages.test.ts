@@ -1,33 +1,33 @@
 import { describe, expect, it } from 'vitest';
-import { BadFrame } from '../../../../../src/client/grpc/wire/bad-frame.js';
-import { ProtoWriter } from '../../../../../src/client/grpc/wire/proto-writer.js';
-import {
-  MetaRequest as RequestMessage,
-  MetaResponse as ResponseMessage,
-} from '../../../../../src/generated/kv/peer/v1/peer.js';
-import { KvError } from '../../../../../src/node/core/errors.js';
+import { KvError } from '../../../../../src/core/errors.js';
 import type {
   ControlReply,
   ControlRequest,
   MetaReply,
   MetaRequest,
-} from '../../../../../src/node/core/messages.js';
+} from '../../../../../src/core/messages.js';
 import type {
   ClusterMetadata,
   MetadataEntry,
   NodeDescriptor,
-} from '../../../../../src/node/core/metadata/cluster-metadata.js';
-import { DEFAULT_SETTINGS } from '../../../../../src/node/core/settings.js';
-import { RECORD_OVERHEAD } from '../../../../../src/node/core/version/record-codec.js';
-import { controlCodec } from '../../../../../src/node/io/grpc/wire/control-codec.js';
-import { dataCodec } from '../../../../../src/node/io/grpc/wire/data-codec.js';
+} from '../../../../../src/core/metadata/cluster-metadata.js';
+import { DEFAULT_SETTINGS } from '../../../../../src/core/settings.js';
+import { RECORD_OVERHEAD } from '../../../../../src/core/version/record-codec.js';
+import {
+  MetaRequest as RequestMessage,
+  MetaResponse as ResponseMessage,
+} from '../../../../../src/generated/kv/peer/v1/peer.js';
+import { BadFrame } from '../../../../../src/rpc/wire/bad-frame.js';
+import { controlCodec } from '../../../../../src/rpc/wire/control-codec.js';
+import { dataCodec } from '../../../../../src/rpc/wire/data-codec.js';
 import {
   metaReplyBody,
   metaReplyOf,
   metaRequestBody,
   metaRequestOf,
-} from '../../../../../src/node/io/grpc/wire/meta-message.js';
-import { decodePeerFrame } from '../../../../../src/node/io/grpc/wire/peer-frame.js';
+} from '../../../../../src/rpc/wire/meta-message.js';
+import { decodePeerFrame } from '../../../../../src/rpc/wire/peer-frame.js';
+import { ProtoWriter } from '../../../../../src/rpc/wire/proto-writer.js';
 import { STATUS } from '../../../../integration/example-views.js';
 
 const ID = '00000000000000a1';

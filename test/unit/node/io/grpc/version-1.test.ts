@@ -1,17 +1,17 @@
 import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
-import { METADATA_FORMAT } from '../../../../../src/node/core/metadata/cluster-metadata.js';
-import { WIRE_VERSION } from '../../../../../src/node/core/messages.js';
+import { WIRE_VERSION } from '../../../../../src/core/messages.js';
+import { METADATA_FORMAT } from '../../../../../src/core/metadata/cluster-metadata.js';
 import {
   decodeEntry,
   decodeSnapshot,
   encodeEntry,
   encodeSnapshot,
-} from '../../../../../src/node/core/metadata/metadata-codec.js';
-import { appendEntry, EMPTY_LOG } from '../../../../../src/node/core/metadata/metadata-log.js';
-import { admitHello } from '../../../../../src/node/identity/admission-of-peers.js';
-import { controlCodec } from '../../../../../src/node/io/grpc/wire/control-codec.js';
-import { decodePeerFrame } from '../../../../../src/node/io/grpc/wire/peer-frame.js';
+} from '../../../../../src/core/metadata/metadata-codec.js';
+import { appendEntry, EMPTY_LOG } from '../../../../../src/core/metadata/metadata-log.js';
+import { validateHello } from '../../../../../src/node/identity/hello-validation.js';
+import { controlCodec } from '../../../../../src/rpc/wire/control-codec.js';
+import { decodePeerFrame } from '../../../../../src/rpc/wire/peer-frame.js';
 import { utf8Decode, utf8Encode } from '../../../../../src/stdx/bytes.js';
 
 /** Recorded from nodes of that version: test/fixtures/wire-1/README.md. */
@@ -34,8 +34,8 @@ describe('a node of wire version 1', () => {
       ...{ ...hello, nodeId: '00000000000000a2', name: 'n2', format: METADATA_FORMAT },
       ...{ wireMin: WIRE_VERSION.min, wireMax: WIRE_VERSION.max },
     };
-    expect(admitHello({ own, remote: hello, metadata: state, seen: undefined })).toBeUndefined();
-    expect(admitHello({ own: hello, remote: own, metadata: state, seen: undefined })).toBe(
+    expect(validateHello({ own, remote: hello, metadata: state, seen: undefined })).toBeUndefined();
+    expect(validateHello({ own: hello, remote: own, metadata: state, seen: undefined })).toBe(
       undefined,
     );
   });

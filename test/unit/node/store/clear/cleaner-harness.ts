@@ -1,9 +1,9 @@
-import type { ClusterMetadata } from '../../../../../src/node/core/metadata/cluster-metadata.js';
-import type { ClientLoad } from '../../../../../src/node/core/repair/repair-messages.js';
-import { RING_SIZE, slotOf } from '../../../../../src/node/core/ring/token.js';
-import { LeftoverCleaner } from '../../../../../src/node/store/clear/leftover-cleaner.js';
+import type { ClusterMetadata } from '../../../../../src/core/metadata/cluster-metadata.js';
+import type { ClientLoad } from '../../../../../src/core/repair/repair-messages.js';
+import { RING_SIZE, slotOf } from '../../../../../src/core/ring/token.js';
+import { UnownedRangeCleaner } from '../../../../../src/node/store/clear/unowned-range-cleaner.js';
 import type { Store } from '../../../../../src/node/store/store.js';
-import { idOf } from '../../core/metadata/states.js';
+import { idOf } from '../../../core/metadata/states.js';
 import { ClearUnderTest } from './clear-harness.js';
 import { fourNodes, ViewsUnderTest } from './views-under-test.js';
 
@@ -17,7 +17,7 @@ export const slotsOf = (tokens: readonly number[]): readonly number[] => tokens.
 /** The cleaner of node 1. */
 export class CleanerUnderTest extends ClearUnderTest {
   views!: ViewsUnderTest;
-  cleaner!: LeftoverCleaner;
+  cleaner!: UnownedRangeCleaner;
   /** Whether the node serves clients, and whether they wait. */
   clients: ClientLoad = 'none';
   /** Looks at the disk. */
@@ -35,7 +35,7 @@ export class CleanerUnderTest extends ClearUnderTest {
   enter(metadata: ClusterMetadata | undefined, scan?: Store['scan']): void {
     const { store, clock, metrics, log } = this;
     this.views = new ViewsUnderTest(metadata);
-    this.cleaner = new LeftoverCleaner({
+    this.cleaner = new UnownedRangeCleaner({
       env: { clock, metrics, log: log.logger('clear') },
       ownId: idOf(1),
       store: {

@@ -1,19 +1,19 @@
-import type { KvError } from '../../../../../src/node/core/errors.js';
-import type { SlotRun } from '../../../../../src/node/core/repair/slot-map.js';
+import type { KvError } from '../../../../../src/core/errors.js';
+import type { SlotRun } from '../../../../../src/core/repair/slot-map.js';
+import { slotOf } from '../../../../../src/core/ring/token.js';
 import {
   DATA_KEYS,
   decodeDataKey,
   encodeDataKey,
-} from '../../../../../src/node/core/version/data-key.js';
-import { encodeRecord } from '../../../../../src/node/core/version/record-codec.js';
-import { slotOf } from '../../../../../src/node/core/ring/token.js';
+} from '../../../../../src/core/version/data-key.js';
+import { encodeRecord } from '../../../../../src/core/version/record-codec.js';
 import { RepairTimes } from '../../../../../src/node/repair/repair-times.js';
 import { clearRanges } from '../../../../../src/node/store/clear/range-clear.js';
 import type { ApplyOutcome } from '../../../../../src/node/store/mutation.js';
 import { Pace } from '../../../../../src/node/store/pace.js';
 import { SHARD_FOLDER } from '../../../../../src/node/store/store.js';
 import { utf8Encode } from '../../../../../src/stdx/bytes.js';
-import { GridUnderTest } from '../grid/grid-harness.js';
+import { TreeUnderTest } from '../hash-tree/tree-harness.js';
 
 /** A record where a test wants it, whatever its key hashes to. */
 export interface PutShape {
@@ -33,7 +33,7 @@ export function keyAt({ namespace = 1, token, name = 'k' }: PutShape): Uint8Arra
 }
 
 /** A store with its grid and its times of repair, parts of which are cleared. */
-export class ClearUnderTest extends GridUnderTest {
+export class ClearUnderTest extends TreeUnderTest {
   times!: RepairTimes;
   /** Records that were told to be gone. */
   removed = 0;
@@ -45,7 +45,7 @@ export class ClearUnderTest extends GridUnderTest {
     return under;
   }
 
-  override async reopen(): Promise<GridUnderTest['store']> {
+  override async reopen(): Promise<TreeUnderTest['store']> {
     const store = await super.reopen();
     const { clock, log } = this;
     this.times = new RepairTimes({ store, clock, log: log.logger('repair') });

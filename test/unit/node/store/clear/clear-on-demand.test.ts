@@ -1,8 +1,8 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { STORE_LIMITS } from '../../../../../src/node/core/store-limits.js';
-import type { MetadataChange } from '../../../../../src/node/core/metadata/cluster-metadata.js';
-import { SLOT_COUNT, slotOf } from '../../../../../src/node/core/ring/token.js';
-import { idOf } from '../../core/metadata/states.js';
+import type { MetadataChange } from '../../../../../src/core/metadata/cluster-metadata.js';
+import { SLOT_COUNT, slotOf } from '../../../../../src/core/ring/token.js';
+import { STORE_LIMITS } from '../../../../../src/core/store-limits.js';
+import { idOf } from '../../../core/metadata/states.js';
 import { CleanerUnderTest, FOREIGN, OWN, PARTS, slotsOf } from './cleaner-harness.js';
 
 const ALL = { from: 0, to: SLOT_COUNT };

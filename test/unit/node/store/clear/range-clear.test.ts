@@ -1,12 +1,12 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { KvError } from '../../../../../src/node/core/errors.js';
-import { STORE_LIMITS } from '../../../../../src/node/core/store-limits.js';
-import { RING_SIZE, SLOT_COUNT, SLOT_SIZE } from '../../../../../src/node/core/ring/token.js';
-import { stampValue, tombstoneKey } from '../../../../../src/node/store/indexes/index-keys.js';
+import { KvError } from '../../../../../src/core/errors.js';
+import { RING_SIZE, SLOT_COUNT, SLOT_SIZE } from '../../../../../src/core/ring/token.js';
+import { STORE_LIMITS } from '../../../../../src/core/store-limits.js';
 import { holdsAnything } from '../../../../../src/node/store/clear/range-clear.js';
+import { stampValue, tombstoneKey } from '../../../../../src/node/store/indexes/index-keys.js';
 import { SHARD_FOLDER } from '../../../../../src/node/store/store.js';
 import { seal } from '../../../../../src/node/store/system-keys.js';
-import { ALL } from '../grid/grid-harness.js';
+import { ALL } from '../hash-tree/tree-harness.js';
 import { indexEntries, wantedEntries } from '../indexes/index-contents.js';
 import { turn } from '../store-harness.js';
 import { ClearUnderTest, keyAt } from './clear-harness.js';

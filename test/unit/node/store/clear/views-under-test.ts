@@ -2,12 +2,12 @@ import type {
   ClusterMetadata,
   MetadataChange,
   Namespace,
-} from '../../../../../src/node/core/metadata/cluster-metadata.js';
-import { RING_SIZE } from '../../../../../src/node/core/ring/token.js';
+} from '../../../../../src/core/metadata/cluster-metadata.js';
+import { RING_SIZE } from '../../../../../src/core/ring/token.js';
 import { clusterViewOf } from '../../../../../src/node/metadata/cluster-view.js';
 import type { ClusterView } from '../../../../../src/node/services.js';
 import { assert } from '../../../../../src/stdx/assert.js';
-import { after, initOf, nodeOf } from '../../core/metadata/states.js';
+import { after, initOf, nodeOf } from '../../../core/metadata/states.js';
 
 /** Tokens of node `n` of four, in turns, so that each range has three of them one after the other. */
 function tokensOf(n: number, vnodes: number): readonly number[] {

@@ -1,10 +1,10 @@
+import { DATA_KEYS } from '../../../../../src/core/version/data-key.js';
+import { decodeRecord } from '../../../../../src/core/version/record-codec.js';
 import {
   expiryKey,
   stampValue,
   tombstoneKey,
 } from '../../../../../src/node/store/indexes/index-keys.js';
-import { DATA_KEYS } from '../../../../../src/node/core/version/data-key.js';
-import { decodeRecord } from '../../../../../src/node/core/version/record-codec.js';
 import { SHARD_FOLDER } from '../../../../../src/node/store/store.js';
 import { toHex } from '../../../../../src/stdx/bytes.js';
 import type { StoreUnderTest } from '../store-harness.js';

@@ -1,23 +1,23 @@
-import { HINT_KEYS } from '../../../../../src/node/core/hints/hint.js';
-import { DATA_KEYS } from '../../../../../src/node/core/version/data-key.js';
+import { DATA_KEYS } from '../../../../../src/core/version/data-key.js';
+import type { Clock } from '../../../../../src/env/clock.js';
+import type { BatchOperation, Disk, Storage } from '../../../../../src/env/storage.js';
+import { HINT_KEYS } from '../../../../../src/node/hints/hint.js';
 import { logBytesOf } from '../../../../../src/node/store/log/frame.js';
 import { decodeIndexEntry, type Place } from '../../../../../src/node/store/log/index-entry.js';
-import { CHECKPOINT_KEY, decodeCheckpoint } from '../../../../../src/node/store/log/own-keys.js';
-import { SegmentTable } from '../../../../../src/node/store/log/segment-table.js';
-import { assert } from '../../../../../src/stdx/assert.js';
 import type { LogLimits } from '../../../../../src/node/store/log/log-limits.js';
 import type { LogStorage } from '../../../../../src/node/store/log/log-storage.js';
 import { openLogStorage } from '../../../../../src/node/store/log/open-log-storage.js';
-import { unseal, seal } from '../../../../../src/node/store/system-keys.js';
-import type { Clock } from '../../../../../src/node/env/clock.js';
-import type { BatchOperation, Disk, Storage } from '../../../../../src/node/env/storage.js';
+import { CHECKPOINT_KEY, decodeCheckpoint } from '../../../../../src/node/store/log/own-keys.js';
+import { SegmentTable } from '../../../../../src/node/store/log/segment-table.js';
 import { segmentName } from '../../../../../src/node/store/log/segment.js';
+import { unseal, seal } from '../../../../../src/node/store/system-keys.js';
 import type { MemoryDisk } from '../../../../../src/sim/memory-disk.js';
-import { turn } from '../store-harness.js';
 import { LogRecorder } from '../../../../../src/sim/recorders.js';
 import { SeededRandom } from '../../../../../src/sim/seeded-random.js';
+import { assert } from '../../../../../src/stdx/assert.js';
 import { readU32be, utf8Decode, utf8Encode, writeU32be } from '../../../../../src/stdx/bytes.js';
 import type { Prng } from '../../../../../src/stdx/prng.js';
+import { turn } from '../store-harness.js';
 
 /** Small enough that a few writes begin segments and take checkpoints. */
 const SMALL_LOG: LogLimits = {

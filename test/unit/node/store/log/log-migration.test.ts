@@ -2,9 +2,9 @@ import { describe, expect, it } from 'vitest';
 import { MemoryDisk } from '../../../../../src/sim/memory-disk.js';
 import { SeededRandom } from '../../../../../src/sim/seeded-random.js';
 import { drawnSurvivors } from '../../../../../src/sim/survivors.js';
+import { Prng } from '../../../../../src/stdx/prng.js';
 import { turn } from '../store-harness.js';
 import { contentOf, drawBatch, INDEX_OPTIONS, openLog } from './log-harness.js';
-import { Prng } from '../../../../../src/stdx/prng.js';
 
 /** A store as releases without a log have written it. */
 async function storeWithoutLog(disk: MemoryDisk, random: Prng): Promise<Map<string, number>> {

@@ -1,10 +1,10 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { STORE_LIMITS } from '../../../../../src/node/core/store-limits.js';
-import { StoreDamage } from '../../../../../src/node/env/store-damage.js';
-import type { Storage, TableCheck } from '../../../../../src/node/env/storage.js';
+import { STORE_LIMITS } from '../../../../../src/core/store-limits.js';
+import type { Storage, TableCheck } from '../../../../../src/env/storage.js';
+import { StoreDamage } from '../../../../../src/env/store-damage.js';
+import { LogDisk } from '../../../../../src/node/store/log/log-disk.js';
 import { checkBeforeOpen } from '../../../../../src/node/store/loss/check-tables.js';
 import { noteRun, readRun } from '../../../../../src/node/store/loss/run-note.js';
-import { LogDisk } from '../../../../../src/node/store/log/log-disk.js';
 import { TableWatch } from '../../../../../src/node/store/scrub/table-watch.js';
 import { SHARD_FOLDER } from '../../../../../src/node/store/store.js';
 import { MemoryDisk } from '../../../../../src/sim/memory-disk.js';

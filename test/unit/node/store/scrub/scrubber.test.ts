@@ -1,8 +1,8 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { STORE_LIMITS } from '../../../../../src/node/core/store-limits.js';
-import type { DataKey } from '../../../../../src/node/core/version/data-key.js';
-import { StoreDamage } from '../../../../../src/node/env/store-damage.js';
-import type { KeyRange, StorageEntry } from '../../../../../src/node/env/storage.js';
+import { STORE_LIMITS } from '../../../../../src/core/store-limits.js';
+import type { DataKey } from '../../../../../src/core/version/data-key.js';
+import type { KeyRange, StorageEntry } from '../../../../../src/env/storage.js';
+import { StoreDamage } from '../../../../../src/env/store-damage.js';
 import type { BackgroundStore } from '../../../../../src/node/store/background-store.js';
 import { dataBound } from '../../../../../src/node/store/data-range.js';
 import { Scrubber } from '../../../../../src/node/store/scrub/scrubber.js';

@@ -1,6 +1,6 @@
-import { DEFAULT_SETTINGS } from '../../../../../src/node/core/settings.js';
-import { LIMITS } from '../../../../../src/node/core/limits.js';
-import { STORE_LIMITS } from '../../../../../src/node/core/store-limits.js';
+import { LIMITS } from '../../../../../src/core/limits.js';
+import { DEFAULT_SETTINGS } from '../../../../../src/core/settings.js';
+import { STORE_LIMITS } from '../../../../../src/core/store-limits.js';
 import { DurableHlc } from '../../../../../src/node/store/hlc-service.js';
 import { Sweeper } from '../../../../../src/node/store/sweep/sweeper.js';
 import { StoreUnderTest } from '../store-harness.js';

@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { STORE_LIMITS } from '../../../../../src/node/core/store-limits.js';
+import { STORE_LIMITS } from '../../../../../src/core/store-limits.js';
 import { expiryKey } from '../../../../../src/node/store/indexes/index-keys.js';
 import { SHARD_FOLDER } from '../../../../../src/node/store/store.js';
 import { indexEntries, wantedEntries } from '../indexes/index-contents.js';

@@ -1,13 +1,17 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { encodeDataKey } from '../../../../../src/node/core/version/data-key.js';
-import { stampValue, tombstoneKey } from '../../../../../src/node/store/indexes/index-keys.js';
+import { encodeDataKey } from '../../../../../src/core/version/data-key.js';
 import type { BackgroundStore } from '../../../../../src/node/store/background-store.js';
+import { stampValue, tombstoneKey } from '../../../../../src/node/store/indexes/index-keys.js';
 import { Pace } from '../../../../../src/node/store/pace.js';
 import { SHARD_FOLDER } from '../../../../../src/node/store/store.js';
-import { countTombstones } from '../../../../../src/node/store/tombstones/count-tombstones.js';
-import type { TombstoneCount } from '../../../../../src/node/store/tombstones/count-tombstones.js';
-import { purgeTombstones } from '../../../../../src/node/store/tombstones/purge-tombstones.js';
-import type { PurgeCount } from '../../../../../src/node/store/tombstones/purge-tombstones.js';
+import {
+  countTombstones,
+  type TombstoneCount,
+} from '../../../../../src/node/store/tombstones/count-tombstones.js';
+import {
+  purgeTombstones,
+  type PurgeCount,
+} from '../../../../../src/node/store/tombstones/purge-tombstones.js';
 import type { TombstoneScope } from '../../../../../src/node/store/tombstones/tombstone-ranges.js';
 import { indexEntries, wantedEntries } from '../indexes/index-contents.js';
 import { coordinates, dataKeyOf, StoreUnderTest } from '../store-harness.js';

@@ -1,21 +1,18 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { STORE_LIMITS } from '../../../../../src/node/core/store-limits.js';
-import type {
-  StorageJobKind,
-  TokenSpan,
-} from '../../../../../src/node/core/views/storage-views.js';
-import type { KeyRange } from '../../../../../src/node/env/storage.js';
+import { STORE_LIMITS } from '../../../../../src/core/store-limits.js';
+import type { StorageJobKind, TokenSpan } from '../../../../../src/core/views/storage-views.js';
+import type { KeyRange } from '../../../../../src/env/storage.js';
 import { planCompaction } from '../../../../../src/node/store/upkeep/compaction-plan.js';
 import { StorageJobs } from '../../../../../src/node/store/upkeep/storage-jobs.js';
 import { compareBytes } from '../../../../../src/stdx/bytes.js';
-import { GridUnderTest } from '../grid/grid-harness.js';
+import { TreeUnderTest } from '../hash-tree/tree-harness.js';
 import { coordinates, dataKeyOf } from '../store-harness.js';
 
 const MIB = 1024 * 1024;
 /** Bytes that the engine claims to have in any range that it is asked for. */
 const CELL_BYTES = 20 * MIB;
 
-let under: GridUnderTest;
+let under: TreeUnderTest;
 let jobs: StorageJobs;
 let compacted: Pick<KeyRange, 'gte' | 'lt'>[];
 let told: string[];
@@ -25,7 +22,7 @@ let tableBytes: number;
 let flushes: number;
 
 beforeEach(async () => {
-  under = await GridUnderTest.open();
+  under = await TreeUnderTest.open();
   [compacted, told] = [[], []];
   [memoryBytes, tableBytes, flushes] = [23 * MIB, 4 * MIB, 0];
   const { clock, metrics } = under;

@@ -1,7 +1,9 @@
 import { describe, expect, it } from 'vitest';
 import { byKey } from '../../../../../src/sim/check/key-history.js';
-import { checkLinearizable } from '../../../../../src/sim/check/linearizability/linearizable.js';
-import type { LinearizableCheck } from '../../../../../src/sim/check/linearizability/linearizable.js';
+import {
+  checkLinearizable,
+  type LinearizableCheck,
+} from '../../../../../src/sim/check/linearizability/linearizable.js';
 import type { HistoryOperation } from '../../../../../src/sim/workload/history.js';
 import { del, exists, get, historyOf, put } from '../history-of.js';
 

@@ -1,0 +1,166 @@
+import { unreachable } from '../../stdx/unreachable.js';
+import { KvError } from '../errors.js';
+import {
+  beginPlan,
+  discardStaged,
+  limitStreams,
+  pausePlan,
+  stageJoin,
+  stageLeave,
+  stageRebalance,
+  stageReplication,
+  stepPlan,
+} from '../topology/plan-entries.js';
+import type {
+  ClusterMetadata,
+  ChangeOf,
+  MetadataChange,
+  MetadataEntry,
+} from './cluster-metadata.js';
+import {
+  checkNewcomer,
+  joinAtOnce,
+  maintainMember,
+  removeMember,
+  requireMember,
+  updateMember,
+} from './member-changes.js';
+import { memberOf } from './member-of.js';
+import { checkDescriptor, checkId, checkName, checkTokens } from './member-rules.js';
+import { formatOf } from './metadata-format.js';
+import { alterNamespace, createNamespace, DEFAULT_NAMESPACE, dropNamespace } from './namespaces.js';
+import { recoverVoters, replaceVoters } from './voter-changes.js';
+
+/** Kinds of change that this version of the code can fold; anything else must stop the node. */
+const KINDS: ReadonlySet<string> = new Set([
+  'init',
+  'join',
+  'update',
+  'remove',
+  'voters',
+  'open',
+  'create-namespace',
+  'alter-namespace',
+  'drop-namespace',
+  'stage-join',
+  'stage-leave',
+  'stage-replication',
+  'stage-rebalance',
+  'discard',
+  'begin-plan',
+  'step-plan',
+  'pause-plan',
+  'limit-streams',
+  'maintain',
+  'recover',
+] satisfies MetadataChange['kind'][]);
+
+/**
+ * The state after an entry, which depends on nothing but the state before it and the entry; neither is changed.
+ * A proposer calls it before it proposes and a voter before it accepts, so that a decided entry always applies.
+ * @throws KvError KV_FORMAT_UNKNOWN for a kind that this code does not know, else the reason for which the entry is refused
+ */
+export function applyEntry(
+  state: ClusterMetadata | undefined,
+  entry: MetadataEntry,
+): ClusterMetadata {
+  checkId('entry id', entry.id);
+  const { change, epoch } = entry;
+  if (!KINDS.has(change.kind)) throw unknownKind(change.kind, epoch);
+  if (epoch !== (state?.epoch ?? 0) + 1)
+    throw new KvError(
+      'KV_EPOCH_CHANGED',
+      `an entry for epoch ${epoch} does not follow epoch ${state?.epoch ?? 0}`,
+    );
+  if (change.kind === 'init') return init(state, change);
+  if (state === undefined)
+    throw new KvError('KV_NOT_READY', 'this node does not belong to a cluster yet');
+  const minFormat = Math.max(state.minFormat, formatOf(change));
+  if (change.kind === 'recover')
+    return { ...recoverVoters(state, change, entry), epoch, minFormat };
+  return { ...applyChange(state, change), epoch, minFormat };
+}
+
+function applyChange(
+  state: ClusterMetadata,
+  change: Exclude<MetadataChange, { kind: 'init' | 'recover' }>,
+): ClusterMetadata {
+  switch (change.kind) {
+    case 'join':
+      return joinAtOnce(state, change);
+    case 'update':
+      return updateMember(state, change.member);
+    case 'remove':
+      return removeMember(state, change.nodeId);
+    case 'voters':
+      return replaceVoters(state, change.voters);
+    case 'open':
+      return open(state);
+    case 'create-namespace':
+      return createNamespace(state, change.namespace);
+    case 'alter-namespace':
+      return alterNamespace(state, change);
+    case 'drop-namespace':
+      return dropNamespace(state, change.id);
+    case 'stage-join': {
+      // Staged anew it may take another place: what was staged of it before is void.
+      const isWaiting = memberOf(state, change.member.nodeId)?.state === 'joining';
+      const without = isWaiting ? discardStaged(state, change.member.nodeId) : state;
+      checkNewcomer(without, change.member);
+      return stageJoin(without, change);
+    }
+    case 'stage-leave':
+      return stageLeave(state, requireMember(state, change.nodeId), change);
+    case 'stage-replication':
+      return stageReplication(state, change);
+    case 'stage-rebalance':
+      return stageRebalance(state, change);
+    case 'discard':
+      return discardStaged(state, change.nodeId);
+    case 'begin-plan':
+      return beginPlan(state);
+    case 'step-plan':
+      return stepPlan(state, change);
+    case 'pause-plan':
+      return pausePlan(state, change);
+    case 'maintain':
+      return maintainMember(state, change);
+    case 'limit-streams':
+      return limitStreams(state, change);
+    default:
+      return unreachable(change);
+  }
+}
+
+function init(state: ClusterMetadata | undefined, change: ChangeOf<'init'>): ClusterMetadata {
+  if (state !== undefined)
+    throw new KvError('KV_ALREADY_INITIALIZED', `cluster ${state.clusterName} has begun already`);
+  checkId('cluster id', change.clusterId);
+  checkName('cluster name', change.clusterName);
+  checkDescriptor(change.member);
+  checkTokens(change.tokens, []);
+  return {
+    epoch: 1,
+    clusterId: change.clusterId,
+    clusterName: change.clusterName,
+    minFormat: formatOf(change),
+    members: [{ ...change.member, state: 'normal', tokens: change.tokens, joinedEpoch: 1 }],
+    voters: [change.member.nodeId],
+    opened: false,
+    settings: change.settings,
+    namespaces: [DEFAULT_NAMESPACE],
+    placementEpoch: 1,
+  };
+}
+
+function open(state: ClusterMetadata): ClusterMetadata {
+  if (state.opened) throw new KvError('KV_EPOCH_CHANGED', 'the cluster is open already');
+  return { ...state, opened: true };
+}
+
+function unknownKind(kind: string, epoch: number): KvError {
+  return new KvError(
+    'KV_FORMAT_UNKNOWN',
+    `metadata entry ${epoch} is of kind ${JSON.stringify(kind)}, which this version of kv does not know`,
+  );
+}

@@ -1,0 +1,94 @@
+import type { ClusterMetadata } from '../../core/metadata/cluster-metadata.js';
+import { DEFAULT_NAMESPACE, namespaceNamed } from '../../core/metadata/namespaces.js';
+import { copiesByCentre, type CentreCopies } from '../../core/metadata/replication.js';
+import type { NodeReport, NodeView, OperationView } from '../../core/views/node-views.js';
+import type { AlertView, Health, RangesView, StatusView } from '../../core/views/status-views.js';
+import { plannedViews } from '../rebalance/planned-views.js';
+import { alertsOf } from './alerts.js';
+import { agreement, nameOf, type ViewContext } from './context.js';
+import { nodeViews } from './node-view.js';
+import { rangesView } from './ranges-view.js';
+
+/** The verdict on the cluster, its figures, and a row per node. */
+export function statusView(context: ViewContext): StatusView {
+  const { metadata, ring } = context.view;
+  const nodes = nodeViews(context);
+  const ranges = rangesView(context);
+  const alerts = alertsOf(context, nodes);
+  const reports = nodes.flatMap((node) => node.report ?? []);
+  const copies = fewestCopies(metadata);
+  return {
+    clusterId: metadata.clusterId,
+    cluster: metadata.clusterName,
+    health: healthOf(ranges, !alerts.every(isRemark)),
+    viewedFrom: nameOf(context, context.ownId),
+    atMs: context.atMs,
+    opened: metadata.opened,
+    replicationFactor: copies.wanted,
+    effectiveReplication: copies.kept,
+    ring: { hash: ring.hash, epoch: metadata.epoch, ...agreement(context) },
+    ranges,
+    voters: votersView(context),
+    reads: sumOf(reports, (report) => report.reads),
+    writes: sumOf(reports, (report) => report.writes),
+    loadBytes: reports.reduce((sum, report) => sum + report.loadBytes, 0),
+    nodes,
+    alerts,
+    ...plannedViews(metadata, {
+      stateOf: context.stateOf,
+      reportOf: (nodeId) => context.answers.get(nodeId)?.report,
+    }),
+  };
+}
+
+/** What somebody has asked for, and how a cluster begins, and stays in a trial. */
+const REMARKS = ['KV_FEWER_COPIES', 'KV_NODE_DRAINED', 'KV_NODE_MAINTENANCE', 'KV_PLAN_PAUSED'];
+
+/** These tell of a disk while all that is on it can still be had. */
+const DISK_REMARKS = ['KV_ROTTEN_COPIES', 'KV_SEGMENTS_STUCK'];
+
+/** What is said, but is no fault of the cluster: copies that are missing because of it count by themselves. */
+function isRemark({ code, severity }: AlertView): boolean {
+  return REMARKS.includes(code) || (DISK_REMARKS.includes(code) && severity === 'warn');
+}
+
+function healthOf(ranges: RangesView, trouble: boolean): Health {
+  if (ranges.noQuorum > 0 || ranges.readOnly > 0) return 'CRITICAL';
+  return ranges.degraded > 0 || trouble ? 'DEGRADED' : 'HEALTHY';
+}
+
+/** The copies of the namespace `default` in the data centre that lacks most of them. */
+function fewestCopies(metadata: ClusterMetadata): CentreCopies {
+  const namespace = namespaceNamed(metadata.namespaces, DEFAULT_NAMESPACE.name);
+  return copiesByCentre(metadata, namespace)
+    .filter(({ wanted }) => wanted > 0)
+    .reduce((worst, one) => (one.wanted - one.kept > worst.wanted - worst.kept ? one : worst));
+}
+
+function votersView(context: ViewContext): { total: number; alive: number } {
+  const { voters } = context.view.metadata;
+  const alive = voters.filter((id) => context.stateOf(id) !== 'down');
+  return { total: voters.length, alive: alive.length };
+}
+
+/** Rates add up; of the percentiles the worst node's is shown, which no average hides. */
+function sumOf(
+  reports: readonly NodeReport[],
+  pick: (report: NodeReport) => OperationView,
+): OperationView {
+  const views = reports.map(pick);
+  const worst = (values: readonly (number | undefined)[]): number | undefined => {
+    const known = values.filter((value) => value !== undefined);
+    return known.length === 0 ? undefined : Math.max(...known);
+  };
+  return {
+    perSecond: views.reduce((sum, view) => sum + view.perSecond, 0),
+    p50Ms: worst(views.map((view) => view.p50Ms)),
+    p99Ms: worst(views.map((view) => view.p99Ms)),
+  };
+}
+
+/** The nodes of a status by name, for those who look for one. */
+export function nodeNamed(status: StatusView, name: string): NodeView | undefined {
+  return status.nodes.find((node) => node.name === name || node.nodeId === name);
+}

@@ -1,0 +1,81 @@
+import type { NodeId } from '../../core/metadata/cluster-metadata.js';
+import type { SightingView } from '../../core/views/node-views.js';
+import type { Clock } from '../../env/clock.js';
+import { factOf } from './endpoint-state.js';
+import type { EndpointTable } from './endpoint-table.js';
+import { FACT } from './fact-names.js';
+import type { LivenessWatch } from './liveness-watch.js';
+import type { PeerLinks } from './peer-links.js';
+import type { Roster } from './roster.js';
+
+export interface LivenessViewParts {
+  readonly clock: Clock;
+  readonly self: { readonly nodeId: NodeId; readonly name: string };
+  readonly table: EndpointTable;
+  readonly links: PeerLinks;
+  readonly roster: Roster;
+  readonly watch: LivenessWatch;
+  /** How far the clock of another node is ahead of the own one, in ms. */
+  readonly clockOffsetOf: (nodeId: NodeId) => number | undefined;
+}
+
+/** How this node sees each node, itself included: what gossip, probes and links tell of it, put together. */
+export class LivenessView {
+  readonly #parts: LivenessViewParts;
+  readonly #startMs: number;
+
+  constructor(parts: LivenessViewParts) {
+    this.#parts = parts;
+    this.#startMs = parts.clock.monotonicMs();
+  }
+
+  /** This node first, then the others. */
+  all(): readonly SightingView[] {
+    const { self, watch } = this.#parts;
+    const ids = [self.nodeId, ...watch.liveness().map(([id]) => id)];
+    return ids.flatMap((id) => this.of(id) ?? []);
+  }
+
+  /** Undefined for a node that is not watched. */
+  of(nodeId: NodeId): SightingView | undefined {
+    const { self, table, links, roster, watch, clockOffsetOf } = this.#parts;
+    if (nodeId === self.nodeId) return this.#own();
+    const diagnosis = watch.diagnose(nodeId);
+    if (diagnosis === undefined) return undefined;
+    const state = table.get(nodeId);
+    const stated = state === undefined ? undefined : factOf(state, FACT.release);
+    return {
+      nodeId,
+      name: roster.nameOf(nodeId),
+      liveness: diagnosis.liveness,
+      forMs: diagnosis.forMs,
+      reason: diagnosis.reason,
+      boot: state?.boot ?? 0,
+      heartbeat: state?.heartbeat ?? 0,
+      heartbeatAgeMs: diagnosis.silentMs,
+      phi: state === undefined ? undefined : diagnosis.phi,
+      roundTripMs: links.existing(nodeId)?.roundTripMs(),
+      clockOffsetMs: clockOffsetOf(nodeId),
+      release: stated ?? roster.member(nodeId)?.release ?? '',
+    };
+  }
+
+  #own(): SightingView {
+    const { clock, self, table } = this.#parts;
+    const own = table.self();
+    return {
+      nodeId: self.nodeId,
+      name: self.name,
+      liveness: 'up',
+      forMs: clock.monotonicMs() - this.#startMs,
+      reason: 'this node',
+      boot: own.boot,
+      heartbeat: own.heartbeat,
+      heartbeatAgeMs: 0,
+      phi: undefined,
+      roundTripMs: undefined,
+      clockOffsetMs: undefined,
+      release: factOf(own, FACT.release) ?? '',
+    };
+  }
+}

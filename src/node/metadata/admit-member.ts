@@ -1,0 +1,56 @@
+import { KvError } from '../../core/errors.js';
+import { LIMITS } from '../../core/limits.js';
+import type { MetaReply } from '../../core/messages.js';
+import type {
+  ClusterMetadata,
+  MetadataChange,
+  NodeDescriptor,
+} from '../../core/metadata/cluster-metadata.js';
+import { checkAdmission } from '../../core/metadata/member-changes.js';
+import { memberOf } from '../../core/metadata/member-of.js';
+import { checkDescriptor } from '../../core/metadata/member-rules.js';
+import { afterStaged } from '../../core/topology/plan-entries.js';
+import type { Random } from '../../env/random.js';
+import type { ChangeDriver } from './change-driver.js';
+import { chooseTokens } from './token-choice.js';
+
+/**
+ * Admits a node as a member; asked again by the same node, it changes nothing.
+ * @throws KvError KV_JOIN_REFUSED, KV_IDENTITY_REMOVED, KV_CONFIG_INVALID, or as `ChangeDriver.change`
+ */
+export async function admitMember(
+  { driver, random }: { readonly driver: Pick<ChangeDriver, 'change'>; readonly random: Random },
+  { member, vnodes }: { readonly member: NodeDescriptor; readonly vnodes: number },
+  remainingMs: number,
+): Promise<MetaReply> {
+  checkDescriptor(member);
+  checkVnodes(vnodes);
+  const decide = ({
+    metadata,
+  }: {
+    readonly metadata: ClusterMetadata;
+  }): MetadataChange | undefined => {
+    const known = memberOf(metadata, member.nodeId);
+    if (known !== undefined && known.state !== 'removed') return undefined;
+    checkAdmission(metadata, member);
+    // Those that are staged already have their tokens: the next one fits in between.
+    const state = afterStaged(metadata);
+    // Who is to leave may stay after all, and keeps its own.
+    const taken = metadata.members.flatMap((one) => one.tokens);
+    const newcomer = { state, taken, settings: metadata.settings, member, vnodes };
+    const tokens = chooseTokens(newcomer, random);
+    if (!metadata.opened) return { kind: 'join', member, tokens };
+    return { kind: 'stage-join', member, tokens, replaces: undefined };
+  };
+  const { metadata } = await driver.change(decide, remainingMs);
+  return { kind: 'joined', clusterId: metadata.clusterId, epoch: metadata.epoch };
+}
+
+/** Ensures a number of vnodes that a node may have. @throws KvError KV_CONFIG_INVALID */
+export function checkVnodes(vnodes: number): void {
+  if (Number.isInteger(vnodes) && vnodes >= LIMITS.vnodesMin && vnodes <= LIMITS.vnodesMax) return;
+  throw new KvError(
+    'KV_CONFIG_INVALID',
+    `a node has ${LIMITS.vnodesMin} to ${LIMITS.vnodesMax} vnodes, not ${vnodes}`,
+  );
+}

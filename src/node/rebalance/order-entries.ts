@@ -1,0 +1,108 @@
+import { KvError } from '../../core/errors.js';
+import type {
+  ClusterMetadata,
+  Member,
+  MetadataChange,
+} from '../../core/metadata/cluster-metadata.js';
+import { namespaceNamed } from '../../core/metadata/namespaces.js';
+import type { TopologyChange } from '../../core/views/topology-views.js';
+
+/** An order that is carried out by an entry of the log. */
+export type LoggedChange = Exclude<TopologyChange, { action: 'recover' }>;
+
+/** The entries that carry out an order. @throws KvError KV_USAGE for a node that nobody has, KV_NAMESPACE_UNKNOWN, KV_PLAN_REFUSED */
+export function entriesOf(state: ClusterMetadata, change: LoggedChange): readonly MetadataChange[] {
+  const entry = entryOf(state, change);
+  return [...withdrawnFor(state, entry), entry];
+}
+
+/** Who was to leave and has died meanwhile is removed instead, and who was to be removed may have to be forgotten: what was staged of it goes first. */
+function withdrawnFor(
+  { staged = [] }: ClusterMetadata,
+  entry: MetadataChange,
+): readonly MetadataChange[] {
+  if (entry.kind !== 'stage-leave') return [];
+  const { nodeId, isDead, isForgotten = false } = entry;
+  const isSofter = staged.some(
+    (one) =>
+      one.kind === 'leave' &&
+      one.nodeId === nodeId &&
+      ((isDead && !one.isDead) || (isForgotten && one.isForgotten !== true)),
+  );
+  return isSofter ? [{ kind: 'discard', nodeId }] : [];
+}
+
+function entryOf(state: ClusterMetadata, change: LoggedChange): MetadataChange {
+  switch (change.action) {
+    case 'leave':
+    case 'remove':
+    case 'forget': {
+      const { nodeId } = memberNamed(state, change.node);
+      const leave = { kind: 'stage-leave', nodeId, isDead: change.action !== 'leave' } as const;
+      return change.action === 'forget' ? { ...leave, isForgotten: true } : leave;
+    }
+    case 'replace':
+      return replaceEntry(state, change);
+    case 'replicate': {
+      const { id } = namespaceNamed(state.namespaces, change.namespace);
+      return { kind: 'stage-replication', namespace: id, replication: change.replication };
+    }
+    case 'rebalance': {
+      const moves = change.moves.map(({ token, to }) => {
+        return { token, to: memberNamed(state, to).nodeId };
+      });
+      return { kind: 'stage-rebalance', moves };
+    }
+    case 'discard': {
+      const { node } = change;
+      const nodeId = node === undefined ? undefined : memberNamed(state, node).nodeId;
+      return { kind: 'discard', nodeId };
+    }
+    case 'commit':
+      return { kind: 'begin-plan' };
+    case 'maintain':
+    case 'serve': {
+      const { nodeId } = memberNamed(state, change.node);
+      return { kind: 'maintain', nodeId, on: change.action === 'maintain' };
+    }
+    case 'limit':
+      return { kind: 'limit-streams', bytesPerSecond: change.bytesPerSecond };
+    case 'pause':
+    case 'resume':
+      return { kind: 'pause-plan', plan: change.plan, paused: change.action === 'pause' };
+    case 'cancel':
+      return { kind: 'step-plan', plan: change.plan, to: 'cancelled' };
+  }
+}
+
+/** The newcomer is staged already, to join with tokens of its own: it is staged anew, with those of the dead one. */
+function replaceEntry(
+  state: ClusterMetadata,
+  { node, by }: Extract<TopologyChange, { action: 'replace' }>,
+): MetadataChange {
+  const dead = memberNamed(state, node);
+  const newcomer = memberNamed(state, by);
+  if (newcomer.state !== 'joining')
+    throw new KvError(
+      'KV_PLAN_REFUSED',
+      `${by} is a member that owns ranges: start a new node with --join, and name that one`,
+    );
+  // It would get all vnodes of the dead one, also those that another member is to own by then.
+  if (state.staged?.some(({ kind }) => kind === 'rebalance') === true)
+    throw new KvError(
+      'KV_PLAN_REFUSED',
+      `vnodes are staged to be handed on, maybe some of ${node}: discard that, and replace ${node} first`,
+      { hints: ['kv cluster plan'] },
+    );
+  const { state: _state, tokens: _tokens, joinedEpoch: _joined, ...member } = newcomer;
+  return { kind: 'stage-join', member, tokens: dead.tokens, replaces: dead.nodeId };
+}
+
+/** The member that people mean by a name; removed ones have none any more. @throws KvError KV_USAGE */
+export function memberNamed({ members, clusterName }: ClusterMetadata, name: string): Member {
+  const found = members.find((member) => member.name === name && member.state !== 'removed');
+  if (found !== undefined) return found;
+  throw new KvError('KV_USAGE', `${clusterName} has no node called ${name}`, {
+    hints: ['kv node list'],
+  });
+}

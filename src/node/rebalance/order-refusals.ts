@@ -1,0 +1,108 @@
+import { KvError } from '../../core/errors.js';
+import type {
+  ClusterMetadata,
+  MetadataChange,
+  NodeId,
+} from '../../core/metadata/cluster-metadata.js';
+import { describePlanned } from '../../core/topology/describe-plan.js';
+import { ownerQuorums, type OwnerQuorum } from '../../core/topology/owner-quorums.js';
+import { ownedRanges } from '../../core/topology/owner-ranges.js';
+import { jobOf } from '../../core/topology/plan-job.js';
+import type { PlannedChange } from '../../core/topology/topology-plan.js';
+import type { TopologyChange } from '../../core/views/topology-views.js';
+import type { ClusterView } from '../services.js';
+import { memberNamed } from './order-entries.js';
+import type { PlanKnowledge } from './plan-preview.js';
+
+/** It would be paused again at once. @throws KvError KV_PLAN_REFUSED */
+export function refuseWithout(
+  { plan, members }: ClusterMetadata,
+  { stateOf }: PlanKnowledge,
+): void {
+  if (plan?.pausedFor === undefined || stateOf(plan.pausedFor) === 'up') return;
+  const name = members.find(({ nodeId }) => nodeId === plan.pausedFor)?.name ?? plan.pausedFor;
+  throw new KvError(
+    'KV_PLAN_REFUSED',
+    `${name} joins and is down: ${jobOf(plan)} goes on by itself when it is back`,
+    { hints: [`kv node show ${name}`, `kv job show ${jobOf(plan)}`] },
+  );
+}
+
+/** With the node down some ranges would have no quorum of their owners, now or in the ring that is to be. @throws KvError KV_PLAN_REFUSED */
+export function refuseOutage(view: ClusterView, name: string, { stateOf }: PlanKnowledge): void {
+  const { metadata } = view;
+  const { nodeId } = memberNamed(metadata, name);
+  const serves = (id: NodeId): boolean =>
+    id !== nodeId && stateOf(id) === 'up' && metadata.maintenance?.includes(id) !== true;
+  const isShort = ({ nodeIds, needed }: OwnerQuorum): boolean =>
+    nodeIds.includes(nodeId) && nodeIds.filter(serves).length < needed;
+  const quorumsOf = ownerQuorums(metadata);
+  const short = metadata.namespaces.flatMap((namespace) => {
+    const count = ownedRanges(view, namespace).filter(({ owners }) =>
+      quorumsOf(namespace, owners).some(isShort),
+    ).length;
+    return count === 0 ? [] : [`${count} ranges of ${namespace.name}`];
+  });
+  if (short.length === 0) return;
+  throw new KvError(
+    'KV_PLAN_REFUSED',
+    `without ${name}, ${short.join(' and ')} would have no quorum: bring the others back first`,
+    { hints: ['kv status', '--checks skip'] },
+  );
+}
+
+/** What would be begun together with a change that its caller has not seen. @throws KvError KV_PLAN_REFUSED */
+export function refuseBesides(state: ClusterMetadata, change: TopologyChange): void {
+  if (change.action === 'commit') return;
+  // Whoever is to replace a node is staged already: it waits to join.
+  const by = change.action === 'replace' ? memberNamed(state, change.by).nodeId : undefined;
+  const staged = (state.staged ?? []).filter((one) => one.kind !== 'join' || one.nodeId !== by);
+  if (staged.length === 0) return;
+  const others = staged.length === 1 ? 'another change is' : `${staged.length} other changes are`;
+  throw new KvError(
+    'KV_PLAN_REFUSED',
+    `${others} staged: stage this one too and commit all of them, or discard them first`,
+    { hints: ['kv cluster plan', 'kv cluster commit'] },
+  );
+}
+
+/** What somebody has staged since the changes were shown, or checked, is not begun with them. @throws KvError KV_PLAN_REFUSED */
+export function refuseUnseen(
+  state: ClusterMetadata,
+  expected: readonly string[],
+  changes = state.staged,
+): void {
+  const staged = textsOf(state, changes);
+  const unseen = staged.filter((text) => !expected.includes(text));
+  const gone = expected.filter((text) => !staged.includes(text));
+  // Without anything staged it is told why no plan begins, or nothing is discarded.
+  if (staged.length === 0 || (unseen.length === 0 && gone.length === 0)) return;
+  const what = [
+    ...unseen.map((text) => `${text} was staged`),
+    ...gone.map((text) => `${text} was taken back`),
+  ];
+  throw new KvError('KV_PLAN_REFUSED', `the plan is another one by now: ${what.join('; ')}`, {
+    hints: ['kv cluster plan'],
+  });
+}
+
+/** Nor is it discarded with them; whoever does not say what he was shown discards all. @throws KvError KV_PLAN_REFUSED */
+export function refuseUnseenDiscard(
+  state: ClusterMetadata,
+  entry: MetadataChange,
+  expected: readonly string[] | undefined,
+): void {
+  if (entry.kind !== 'discard' || expected === undefined) return;
+  const { nodeId } = entry;
+  const isMeant = (one: PlannedChange): boolean =>
+    nodeId === undefined || ('nodeId' in one && one.nodeId === nodeId);
+  refuseUnseen(state, expected, state.staged?.filter(isMeant));
+}
+
+/** The changes of a plan, as people are shown them. */
+export function textsOf(
+  state: ClusterMetadata,
+  changes: readonly PlannedChange[] = [],
+): readonly string[] {
+  return changes.map((change) => describePlanned(state, change));
+}

@@ -1,0 +1,86 @@
+import {
+  emptyLeaves,
+  hashAt,
+  NO_RECORDS,
+  sameHash,
+  xorAt,
+} from '../../../core/hash-tree/leaf-hashes.js';
+import { PAGE_LEAVES } from '../../../core/hash-tree/leaf.js';
+import type { Storage } from '../../../env/storage.js';
+import type { Hash64 } from '../../../stdx/hash64.js';
+import { dataOfSlots } from '../data-range.js';
+import { decodeHead } from '../read-many.js';
+import { itemHash } from './item-hash.js';
+import type { PageScanner } from './page-scanner.js';
+import { pageIdOf } from './tree-keys.js';
+import type { TreePages } from './tree-pages.js';
+
+/** How a slot's records compare with its leaf. `corrupt`: a record is unreadable. `unknown`: the leaf is still being computed. */
+export type SlotState = 'intact' | 'differs' | 'corrupt' | 'unknown';
+
+export interface SlotCheck {
+  readonly state: SlotState;
+  /** Index entries that the check read. */
+  readonly records: number;
+}
+
+export interface SlotCheckParts {
+  readonly pages: TreePages;
+  readonly scanner: PageScanner;
+  readonly storage: Storage;
+}
+
+/** Whether the index shows all records of a slot. The usual answer does not wait for the writer. @throws KvError */
+export async function checkSlot(
+  parts: SlotCheckParts,
+  namespace: number,
+  slot: number,
+): Promise<SlotCheck> {
+  const expected = await withLeaf(parts.pages, { namespace, slot }, (leaf) => leaf);
+  if (expected === undefined) return { state: 'unknown', records: 0 };
+  if (sameHash(expected, NO_RECORDS)) return { state: 'intact', records: 0 };
+  const range = dataOfSlots(namespace, { from: slot, to: slot + 1 });
+  const shown = emptyLeaves(1);
+  let records = 0;
+  for await (const { key, head } of parts.storage.iterateHeads(range)) {
+    const record = decodeHead(key, head);
+    if (typeof record === 'object') xorAt(shown, 0, itemHash(key, record));
+    records += 1;
+  }
+  if (sameHash(expected, hashAt(shown, 0))) return { state: 'intact', records };
+  // A write may have come between the leaf and the scan.
+  return { state: await compareSlot(parts, namespace, slot), records };
+}
+
+/** Compares one leaf with the heads of its records. Concurrent writes neither hide nor cause a difference. @throws KvError */
+export async function compareSlot(
+  { pages, scanner }: SlotCheckParts,
+  namespace: number,
+  slot: number,
+): Promise<SlotState> {
+  const range = dataOfSlots(namespace, { from: slot, to: slot + 1 });
+  const place = slot % PAGE_LEAVES;
+  const state = await scanner.scan({ id: pageIdOf(namespace, slot), range }, (scan) =>
+    withLeaf(pages, { namespace, slot }, (leaf): SlotState => {
+      if (scan.watch.isBroken) return 'unknown';
+      if (scan.isBlind(place)) return 'corrupt';
+      return sameHash(leaf, hashAt(scan.now(), place)) ? 'intact' : 'differs';
+    }),
+  );
+  return state ?? 'unknown';
+}
+
+/** Calls `use` while the leaf is current; undefined when its page is not known. */
+async function withLeaf<T>(
+  pages: TreePages,
+  { namespace, slot }: { readonly namespace: number; readonly slot: number },
+  use: (leaf: Hash64) => T,
+): Promise<T | undefined> {
+  const id = pageIdOf(namespace, slot);
+  if (!pages.isKnown(id)) return undefined;
+  const loaded = await pages.loader.load([id]);
+  pages.loader.release(loaded);
+  const [page] = loaded;
+  if (page?.isLoaded !== true || !pages.isKnown(id)) return undefined;
+  return use(page.leaves === undefined ? NO_RECORDS : hashAt(page.leaves, slot % PAGE_LEAVES));
+}

@@ -1,0 +1,204 @@
+import type { MethodDefinition } from '@grpc/grpc-js';
+import type { AdminCalls } from '../core/admin-calls.js';
+import { KvError } from '../core/errors.js';
+import type { DescribeView } from '../core/views/describe-views.js';
+import type { EventView, WatchTick } from '../core/views/event-views.js';
+import type { GossipView } from '../core/views/gossip-views.js';
+import type { HintsAction, HintsDone } from '../core/views/hint-views.js';
+import type {
+  NamespaceChange,
+  NamespaceChanged,
+  NamespacesView,
+} from '../core/views/namespace-views.js';
+import type { DrainView, NodeDetailView } from '../core/views/node-views.js';
+import type { RepairAnswer, RepairCall } from '../core/views/repair-views.js';
+import type { OwnersQuery, OwnersView, RingView } from '../core/views/ring-views.js';
+import type { StatusView } from '../core/views/status-views.js';
+import type {
+  StorageJobRequest,
+  StorageJobView,
+  StorageView,
+  TombstonesView,
+} from '../core/views/storage-views.js';
+import type { TopologyOrder, TopologyView } from '../core/views/topology-views.js';
+import type { Clock } from '../env/clock.js';
+import { AdminService } from '../generated/kv/v1/admin.js';
+import { addressOf, Connection, type Target } from './connection.js';
+import { watchTicks } from './watch-ticks.js';
+import { BadFrame } from './wire/bad-frame.js';
+import { gossipFromMessage } from './wire/gossip-message.js';
+import {
+  changeToMessage,
+  namespaceChangedFromMessage,
+  namespacesFromMessage,
+} from './wire/namespace-message.js';
+import { repairAnswerFromMessage, repairCallToMessage } from './wire/repair-job-message.js';
+import { describeFromMessage, ownersFromMessage, ringFromMessage } from './wire/ring-message.js';
+import {
+  eventFromMessage,
+  nodeDetailFromMessage,
+  statusFromMessage,
+} from './wire/status-message.js';
+import {
+  storageFromMessage,
+  storageJobFromMessage,
+  tombstonesFromMessage,
+} from './wire/storage-message.js';
+import { orderToMessage, topologyFromMessage } from './wire/topology-message.js';
+
+/** Carries the calls of kv.v1.Admin to one node: over a connection to it, or through another node. */
+export interface AdminCaller {
+  /** The listener that answers, for errors. */
+  readonly target: Target;
+  unary<Q, R>(method: MethodDefinition<Q, R>, request: Q, timeoutMs: number): Promise<R>;
+  /** The same for what changes something. */
+  order<Q, R>(method: MethodDefinition<Q, R>, request: Q, timeoutMs: number): Promise<R>;
+  watch(intervalMs: number, signal: AbortSignal): AsyncIterable<WatchTick>;
+}
+
+/** Calls the node at the other end of a connection. */
+export function directCaller(connection: Connection): AdminCaller {
+  return {
+    target: connection.target,
+    unary: (method, request, timeoutMs) => connection.unary(method, request, timeoutMs),
+    order: (method, request, timeoutMs) => connection.order(method, request, timeoutMs),
+    watch: (intervalMs, signal) => watchTicks(connection, intervalMs, signal),
+  };
+}
+
+/** Asks the node at a client address to describe its cluster, on a connection used for this call only. */
+export async function describeAt(
+  target: Target,
+  clock: Clock,
+  timeoutMs: number,
+): Promise<DescribeView> {
+  const connection = new Connection(target, clock, {});
+  try {
+    return await new GrpcAdminCalls(directCaller(connection)).describe(timeoutMs);
+  } finally {
+    connection.discard();
+  }
+}
+
+/** The administrative questions as calls of kv.v1.Admin. */
+export class GrpcAdminCalls implements AdminCalls {
+  readonly #caller: AdminCaller;
+
+  constructor(caller: AdminCaller) {
+    this.#caller = caller;
+  }
+
+  describe(timeoutMs: number): Promise<DescribeView> {
+    const answer = this.#caller.unary(AdminService.describe, {}, timeoutMs);
+    return this.#read(answer, describeFromMessage);
+  }
+
+  status(timeoutMs: number): Promise<StatusView> {
+    const answer = this.#caller.unary(AdminService.status, {}, timeoutMs);
+    return this.#read(answer, statusFromMessage);
+  }
+
+  ring(options: { readonly all: boolean }, timeoutMs: number): Promise<RingView> {
+    const answer = this.#caller.unary(AdminService.ring, options, timeoutMs);
+    return this.#read(answer, ringFromMessage);
+  }
+
+  owners(key: Uint8Array, options: OwnersQuery, timeoutMs: number): Promise<OwnersView> {
+    const { offline, namespace = '' } = options;
+    const request = { key, offline, namespace };
+    const answer = this.#caller.unary(AdminService.owners, request, timeoutMs);
+    return this.#read(answer, ownersFromMessage);
+  }
+
+  repair(call: RepairCall, timeoutMs: number): Promise<RepairAnswer> {
+    const request = repairCallToMessage(call);
+    const answer =
+      call.action === 'start'
+        ? this.#caller.order(AdminService.repair, request, timeoutMs)
+        : this.#caller.unary(AdminService.repair, request, timeoutMs);
+    return this.#read(answer, repairAnswerFromMessage);
+  }
+
+  gossip(timeoutMs: number): Promise<GossipView> {
+    const answer = this.#caller.unary(AdminService.gossip, {}, timeoutMs);
+    return this.#read(answer, gossipFromMessage);
+  }
+
+  node(name: string, timeoutMs: number): Promise<NodeDetailView> {
+    const answer = this.#caller.unary(AdminService.node, { name }, timeoutMs);
+    return this.#read(answer, nodeDetailFromMessage);
+  }
+
+  events(options: { readonly limit: number }, timeoutMs: number): Promise<readonly EventView[]> {
+    const answer = this.#caller.unary(AdminService.events, options, timeoutMs);
+    return this.#read(answer, ({ events }) => events.map(eventFromMessage));
+  }
+
+  hints(action: HintsAction, target: string, timeoutMs: number): Promise<HintsDone> {
+    return this.#caller.order(AdminService.hints, { action, target }, timeoutMs);
+  }
+
+  storage(timeoutMs: number): Promise<StorageView> {
+    return this.#read(this.#caller.unary(AdminService.storage, {}, timeoutMs), storageFromMessage);
+  }
+
+  tombstones(timeoutMs: number): Promise<TombstonesView> {
+    const answer = this.#caller.unary(AdminService.tombstones, {}, timeoutMs);
+    return this.#read(answer, tombstonesFromMessage);
+  }
+
+  storageJob(request: StorageJobRequest, timeoutMs: number): Promise<StorageJobView> {
+    const answer = this.#caller.unary(AdminService.storageJob, request, timeoutMs);
+    return this.#read(answer, storageJobFromMessage);
+  }
+
+  namespaces(timeoutMs: number): Promise<NamespacesView> {
+    const answer = this.#caller.unary(AdminService.namespaces, {}, timeoutMs);
+    return this.#read(answer, namespacesFromMessage);
+  }
+
+  changeNamespace(change: NamespaceChange, timeoutMs: number): Promise<NamespaceChanged> {
+    const answer = this.#caller.order(
+      AdminService.changeNamespace,
+      changeToMessage(change),
+      timeoutMs,
+    );
+    return this.#read(answer, namespaceChangedFromMessage);
+  }
+
+  drain(drained: boolean, timeoutMs: number): Promise<DrainView> {
+    return this.#caller.order(AdminService.drain, { drained }, timeoutMs);
+  }
+
+  topology(timeoutMs: number): Promise<TopologyView> {
+    const answer = this.#caller.unary(AdminService.topology, {}, timeoutMs);
+    return this.#read(answer, topologyFromMessage);
+  }
+
+  changeTopology(order: TopologyOrder, timeoutMs: number): Promise<TopologyView> {
+    const request = orderToMessage(order);
+    const answer = order.dryRun
+      ? this.#caller.unary(AdminService.changeTopology, request, timeoutMs)
+      : this.#caller.order(AdminService.changeTopology, request, timeoutMs);
+    return this.#read(answer, topologyFromMessage);
+  }
+
+  watch(options: { readonly intervalMs: number }, signal: AbortSignal): AsyncIterable<WatchTick> {
+    return this.#caller.watch(options.intervalMs, signal);
+  }
+
+  async #read<M, V>(answer: Promise<M>, view: (message: M) => V): Promise<V> {
+    const message = await answer;
+    try {
+      return view(message);
+    } catch (cause) {
+      if (!(cause instanceof BadFrame)) throw cause;
+      const address = addressOf(this.#caller.target);
+      throw new KvError(
+        'KV_NOT_A_KV_NODE',
+        `${address} answered what this version does not understand: ${cause.message}`,
+        { cause },
+      );
+    }
+  }
+}

@@ -1,0 +1,44 @@
+import { describe, expect, it } from 'vitest';
+import type { ClusterMetadata } from '../../../../src/core/metadata/cluster-metadata.js';
+import { areForked, historyOf } from '../../../../src/core/metadata/recoveries.js';
+import { applyEntry } from '../../../../src/core/metadata/transformations.js';
+import { after, clusterOfSize, idOf } from './states.js';
+
+/** The state after a recovery; two of one epoch differ by their id. */
+function recovered(state: ClusterMetadata, id: string): ClusterMetadata {
+  const change = { kind: 'recover', voters: [idOf(1)] } as const;
+  return applyEntry(state, { epoch: state.epoch + 1, id: id.padStart(16, '0'), change });
+}
+
+/** The states after no recovery, after one, and so on. */
+function afterRecoveries(count: number): readonly ClusterMetadata[] {
+  const states = [clusterOfSize(2)];
+  for (let i = 1; i <= count; i++)
+    states.push(recovered(states.at(-1) ?? clusterOfSize(2), i.toString(16)));
+  return states;
+}
+
+const forked = (a: ClusterMetadata, b: ClusterMetadata): boolean =>
+  areForked(historyOf(a), historyOf(b));
+
+describe('two logs of one cluster', () => {
+  it('are one history however many recoveries there were, as each is told to who has those before it', () => {
+    const states = afterRecoveries(20);
+    for (const [i, state] of states.entries())
+      for (const earlier of states.slice(Math.max(0, i - 7), i + 1)) {
+        expect(forked(state, earlier)).toBe(false);
+        expect(forked(earlier, state)).toBe(false);
+      }
+  });
+
+  it('are two when one has gone on without a recovery of the other', () => {
+    for (const state of afterRecoveries(12)) {
+      const left = recovered(state, 'a1');
+      for (const right of [after(state, { kind: 'open' }), recovered(state, 'b1')]) {
+        expect(forked(left, right)).toBe(true);
+        expect(forked(right, left)).toBe(true);
+        expect(forked(recovered(left, 'a2'), right)).toBe(true);
+      }
+    }
+  });
+});

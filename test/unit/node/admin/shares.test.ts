@@ -1,0 +1,28 @@
+import { expect, it } from 'vitest';
+import { SLOT_COUNT, SLOT_SIZE } from '../../../../src/core/ring/token.js';
+import { sharesOf, stripsOf } from '../../../../src/node/admin/shares.js';
+import { clusterViewOf } from '../../../../src/node/metadata/cluster-view.js';
+import { after, idOf, initOf, nodeOf } from '../../core/metadata/states.js';
+
+it('the picture of a ring has all of it, wherever its few tokens are', () => {
+  // From one border of a cell to the next, and over the end of the ring.
+  for (let slot = 0; slot < SLOT_COUNT; slot += 997) {
+    const tokens = [slot, (slot + SLOT_COUNT / 3) % SLOT_COUNT].map(
+      (one) => Math.floor(one) * SLOT_SIZE,
+    );
+    const view = clusterViewOf(
+      after(
+        undefined,
+        initOf(
+          nodeOf(1),
+          tokens.toSorted((a, b) => a - b),
+        ),
+      ),
+    );
+    const strip = stripsOf(view).get(idOf(1)) ?? [];
+    expect(strip).toHaveLength(40);
+    expect(Math.max(...strip)).toBeCloseTo(1);
+    expect(Math.min(...strip)).toBeCloseTo(1);
+    expect(sharesOf(view).primary.get(idOf(1))).toBeCloseTo(1);
+  }
+});

@@ -1,0 +1,87 @@
+import { describe, expect, it } from 'vitest';
+import type {
+  MetadataChange,
+  NamespaceSpec,
+  NodeId,
+} from '../../../../src/core/metadata/cluster-metadata.js';
+import type { StatusView } from '../../../../src/core/views/status-views.js';
+import { statusView } from '../../../../src/node/admin/status-view.js';
+import { clusterOf, idOf, nodeOf } from '../../core/metadata/states.js';
+import { fourNodes, ViewsUnderTest } from '../store/clear/views-under-test.js';
+
+/** What n1 says of a cluster in which these nodes are down, and nobody else answers. */
+function statusOf({ now: view }: ViewsUnderTest, down: readonly NodeId[] = []): StatusView {
+  return statusView({
+    ...{ view, ownId: idOf(1), answers: new Map(), otherClusters: [], atMs: 0, round: 0 },
+    stateOf: (nodeId) => (down.includes(nodeId) ? 'down' : 'up'),
+    addressesOf: () => undefined,
+    sightingOf: () => undefined,
+  });
+}
+
+/** Three nodes in dc1, and `count` in dc2. */
+function twoCentres(count: number): ViewsUnderTest {
+  const there = Array.from({ length: count }, (_, i) => nodeOf(4 + i, { dc: 'dc2' }));
+  return new ViewsUnderTest(clusterOf([nodeOf(1), nodeOf(2), nodeOf(3), ...there]));
+}
+
+function madeWith(spec: Partial<NamespaceSpec>): MetadataChange {
+  const usual = { name: 'orders', mode: 'lww', replication: undefined } as const;
+  const namespace = { ...usual, defaultTtlMs: undefined, defaultLevel: 'quorum', ...spec };
+  return { kind: 'create-namespace', namespace };
+}
+
+describe('ranges are without a quorum', () => {
+  it('when one data centre is, where the usual level of a namespace is a local one', () => {
+    const views = twoCentres(3);
+    const down = [idOf(4), idOf(5)];
+    views.change(madeWith({ name: 'spread' }));
+    expect(statusOf(views, down).ranges).toMatchObject({ noQuorum: 0, degraded: 6 });
+    views.change(madeWith({ defaultLevel: 'local-quorum' }));
+    expect(statusOf(views, down).ranges).toMatchObject({ noQuorum: 6, noQuorumIn: ['orders'] });
+  });
+
+  it('when the owners that they are to have are down, for writes need them too', () => {
+    const views = new ViewsUnderTest(fourNodes());
+    const [token = 0] = views.now.metadata.members[0]?.tokens ?? [];
+    views.change(
+      madeWith({ replication: { dc1: 1 } }),
+      { kind: 'stage-rebalance', moves: [{ token, to: idOf(4) }] },
+      { kind: 'begin-plan' },
+    );
+    const lost = statusOf(views, [idOf(4)]).ranges.noQuorum;
+    views.step('write-both');
+    expect(statusOf(views, [idOf(4)]).ranges.noQuorum).toBe(lost + 1);
+  });
+});
+
+describe('copies that are missing', () => {
+  const fewer = ({ alerts }: StatusView): readonly string[] =>
+    alerts.flatMap(({ code, message }) => (code === 'KV_FEWER_COPIES' ? [message] : []));
+
+  it('are told of the data centre that has too few nodes', () => {
+    const status = statusOf(twoCentres(1));
+    expect(status).toMatchObject({ replicationFactor: 3, effectiveReplication: 1 });
+    expect(fewer(status)).toEqual(['1 of 3 nodes in dc2: each key has 1 of 3 copies there']);
+    expect(fewer(statusOf(twoCentres(3)))).toEqual([]);
+  });
+
+  it('are not made good by a node that only waits to join', () => {
+    const views = new ViewsUnderTest(clusterOf([nodeOf(1), nodeOf(2)]));
+    views.change(
+      { kind: 'open' },
+      { kind: 'stage-join', member: nodeOf(3), tokens: [409_600], replaces: undefined },
+    );
+    expect(fewer(statusOf(views))).toEqual(['2 of 3 nodes: each key has 2 of 3 copies']);
+  });
+
+  it('are none where fewer are asked for', () => {
+    const views = new ViewsUnderTest(fourNodes());
+    views.change({ kind: 'stage-replication', namespace: 1, replication: { dc1: 2 } });
+    views.change({ kind: 'begin-plan' });
+    views.step('write-both', 'read-new', 'done');
+    const status = statusOf(views);
+    expect(status).toMatchObject({ replicationFactor: 2, effectiveReplication: 2 });
+    expect(fewer(status)).toEqual([]);
+  });
+});

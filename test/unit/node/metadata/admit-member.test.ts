@@ -1,0 +1,32 @@
+import { expect, it } from 'vitest';
+import { admitMember } from '../../../../src/node/metadata/admit-member.js';
+import type { Decide } from '../../../../src/node/metadata/change-driver.js';
+import { after, idOf, initOf, nodeOf } from '../../core/metadata/states.js';
+import { ViewsUnderTest } from '../store/clear/views-under-test.js';
+
+/** Chance that always means the first token of the ring. */
+const random = {
+  nextU32: () => 0,
+  nextFloat: () => 0,
+  bytes: (length: number) => new Uint8Array(length),
+};
+
+it('a node that joins gets no token of one that is to leave, which may stay after all', async () => {
+  const views = new ViewsUnderTest(after(undefined, initOf(nodeOf(1), [4096])));
+  views.change(
+    { kind: 'join', member: nodeOf(2), tokens: [0] },
+    { kind: 'open' },
+    { kind: 'stage-leave', nodeId: idOf(2), isDead: false },
+  );
+  const driver = {
+    change: async (decide: Decide) => {
+      const change = decide(views.now);
+      if (change !== undefined) views.change(change);
+      return views.now;
+    },
+  };
+  await admitMember({ driver, random }, { member: nodeOf(3), vnodes: 1 }, 1_000);
+  views.change({ kind: 'discard', nodeId: idOf(2) }, { kind: 'begin-plan' });
+  const tokens = views.now.planned?.ring.members.flatMap((member) => member.tokens);
+  expect(new Set(tokens).size).toBe(3);
+});

@@ -1,0 +1,120 @@
+import type { MetadataChange, NodeId } from '../../../../src/core/metadata/cluster-metadata.js';
+import type { LivenessState } from '../../../../src/core/views/node-views.js';
+import type { PlanReport } from '../../../../src/core/views/plan-views.js';
+import { PlanDriver, type DriverReport } from '../../../../src/node/rebalance/plan-driver.js';
+import { PlanFollower } from '../../../../src/node/rebalance/plan-follower.js';
+import type { MetadataService } from '../../../../src/node/services.js';
+import { idOf } from '../../core/metadata/states.js';
+import { fourNodes, ViewsUnderTest } from '../store/clear/views-under-test.js';
+import { StoreUnderTest } from '../store/store-harness.js';
+
+/** What node 2 of four does of a plan, in virtual time; the others say what a test lets them say. */
+export class DrivenPlan {
+  readonly views = new ViewsUnderTest(fourNodes());
+  readonly states = new Map<NodeId, LivenessState>();
+  /** Nodes that are up and store no records any more, and those that apply no epoch any more. */
+  readonly failed = { data: new Set<NodeId>(), log: new Set<NodeId>() };
+  /** How many hints each node keeps. */
+  readonly hints = new Map<NodeId, number>();
+  /** Whether all hints are held back, which are for node 1. */
+  areHintsPaused = false;
+  /** Nodes that have just started, and do not know yet what hints they keep. */
+  readonly recovering = new Set<NodeId>();
+  /** How many ranges each of the others has moved, which then goes on; without it, it has nothing to do. */
+  readonly ranges = new Map<NodeId, number>();
+  /** Nodes that do not answer. */
+  readonly silent = new Set<NodeId>();
+  /** Groups that node 2 has moved. */
+  moved = 0;
+  readonly driver: PlanDriver;
+  readonly #follower: PlanFollower;
+  readonly #under: StoreUnderTest;
+  readonly #stopping = new AbortController();
+
+  private constructor(under: StoreUnderTest) {
+    this.#under = under;
+    const { clock } = under;
+    const log = under.log.logger('topology');
+    const metadata: MetadataService = {
+      current: () => this.views.current(),
+      subscribe: (listener) => this.views.subscribe(listener),
+      catchUp: async () => this.views.now,
+      open: async () => this.views.now,
+      change: async (decide) => {
+        const change = decide(this.views.now);
+        if (change !== undefined) this.views.change(change);
+        return this.views.now;
+      },
+    };
+    const common = {
+      ...{ ownId: idOf(2), clock, log, metadata, stopping: this.#stopping.signal },
+      liveness: {
+        stateOf: (nodeId: NodeId) => this.states.get(nodeId) ?? 'up',
+        hasFailed: (nodeId: NodeId) => this.failed.data.has(nodeId) || this.failed.log.has(nodeId),
+        hasFailedLog: (nodeId: NodeId) => this.failed.log.has(nodeId),
+      },
+      peers: { nameOf: (nodeId: NodeId) => `n${Number.parseInt(nodeId, 16)}` },
+      epochOf: () => this.views.now.metadata.epoch,
+    };
+    this.#follower = new PlanFollower({
+      ...common,
+      repairs: {
+        pace: { slowestOfAll: () => undefined },
+        run: async () => {
+          this.moved += 1;
+          return 'alone';
+        },
+      },
+      clear: async () => undefined,
+    });
+    this.driver = new PlanDriver({
+      ...common,
+      ask: async () => {
+        const asked = [1, 2, 3, 4].map(idOf).filter((nodeId) => !this.silent.has(nodeId));
+        return new Map(asked.map((nodeId) => [nodeId, this.#reportOf(nodeId)]));
+      },
+      hasDriven: (plan) => this.#follower.hasDriven(plan),
+    });
+  }
+
+  static async open(...changes: readonly MetadataChange[]): Promise<DrivenPlan> {
+    const plan = new DrivenPlan(await StoreUnderTest.open());
+    plan.views.change(...changes);
+    return plan;
+  }
+
+  start(): void {
+    this.#follower.start();
+    this.driver.start();
+  }
+
+  async advance(ms: number): Promise<void> {
+    await this.#under.scheduler.advance(ms);
+  }
+
+  get step(): string | undefined {
+    return this.views.now.metadata.plan?.step;
+  }
+
+  async stop(): Promise<void> {
+    this.#stopping.abort();
+    await this.#follower.idle();
+    await this.driver.idle();
+  }
+
+  #reportOf(nodeId: NodeId): DriverReport {
+    const done: PlanReport = {
+      plan: this.views.now.metadata.plan?.id ?? 0,
+      stepEpoch: this.views.now.metadata.plan?.stepEpoch ?? 0,
+      ...{ isDone: !this.ranges.has(nodeId), ranges: 9, movedBytes: 0 },
+      rangesDone: this.ranges.get(nodeId) ?? 0,
+      ...{ waitsFor: '', streams: [], slowedBy: '' },
+    };
+    const count = this.hints.get(nodeId) ?? 0;
+    const planReport = nodeId === idOf(2) ? this.#follower.report() : done;
+    const hintsRecovered = !this.recovering.has(nodeId);
+    const state = this.areHintsPaused ? 'paused' : 'waiting';
+    const hints = hintsRecovered ? [{ target: idOf(1), count, state } as const] : [];
+    return { planReport, hintsRecovered, hints };
+  }
+}

@@ -1,0 +1,94 @@
+import { describe, expect, it } from 'vitest';
+import type {
+  MetadataChange,
+  NamespaceSpec,
+} from '../../../../src/core/metadata/cluster-metadata.js';
+import { blockersOf } from '../../../../src/core/topology/plan-blockers.js';
+import { diskChecks } from '../../../../src/node/rebalance/disk-checks.js';
+import { checksOf } from '../../../../src/node/rebalance/plan-checks.js';
+import { piecesOf } from '../../../../src/node/rebalance/plan-preview.js';
+import { clusterOf, idOf, nodeOf } from '../../core/metadata/states.js';
+import { fourNodes, ViewsUnderTest } from '../store/clear/views-under-test.js';
+
+const ORDERS: NamespaceSpec = {
+  name: 'orders',
+  mode: 'lww',
+  replication: { dc1: 1 },
+  defaultTtlMs: undefined,
+  defaultLevel: 'quorum',
+};
+const GIB = 1024 ** 3;
+
+describe('copies that are lost', () => {
+  /** What is said of the copies when these changes are begun, in a cluster of three nodes in each of two data centres. */
+  function said(...changes: readonly MetadataChange[]): string | undefined {
+    const there = [4, 5, 6].map((n) => nodeOf(n, { dc: 'dc2' }));
+    const views = new ViewsUnderTest(clusterOf([nodeOf(1), nodeOf(2), nodeOf(3), ...there]));
+    views.change({ kind: 'open' }, ...changes, { kind: 'begin-plan' });
+    const view = views.now;
+    const plan = { view, changes: view.metadata.plan?.changes ?? [], running: undefined };
+    const checks = checksOf(plan, { reports: new Map(), stateOf: () => 'up' });
+    return checks.find(({ name }) => name === 'copies')?.message;
+  }
+
+  it('in one data centre are not made good by more in another', () => {
+    // The id of a namespace is the epoch that made it.
+    const replication = { dc1: 1, dc2: 3 };
+    expect(
+      said(
+        { kind: 'create-namespace', namespace: { ...ORDERS, replication: { dc1: 3, dc2: 1 } } },
+        { kind: 'stage-replication', namespace: 8, replication },
+      ),
+    ).toBe('orders will have 1 copy in dc1, not 3, as is asked');
+    expect(said({ kind: 'stage-leave', nodeId: idOf(5), isDead: false })).toBe(
+      'default would have 2 copies in dc2, not 3',
+    );
+  });
+});
+
+describe('room on the disks', () => {
+  /** Four nodes that keep 30 GiB each, and get more copies of a namespace that may have most of it. */
+  function checked(
+    diskFreeBytes: number | undefined,
+    name = ORDERS.name,
+  ): ReturnType<typeof diskChecks> {
+    const views = new ViewsUnderTest(fourNodes());
+    views.change({ kind: 'create-namespace', namespace: ORDERS });
+    const namespace = views.now.metadata.namespaces.find((one) => one.name === name)?.id ?? 0;
+    const copies = name === ORDERS.name ? 3 : 4;
+    views.change({ kind: 'stage-replication', namespace, replication: { dc1: copies } });
+    views.change({ kind: 'begin-plan' });
+    // What is compressed on the disk is so on the next one as well.
+    const report = { loadBytes: 90 * GIB, diskBytes: 30 * GIB, diskFreeBytes };
+    const reports = new Map([1, 2, 3, 4].map((n) => [idOf(n), report]));
+    return diskChecks(views.now, piecesOf(views.now), reports);
+  }
+
+  it('is asked for by the namespace default, as if it had all that the nodes keep', () => {
+    const checks = checked(10 * GIB, 'default');
+    expect(checks).toHaveLength(4);
+    expect(checks[0]).toEqual({
+      name: 'disk',
+      passed: false,
+      message: 'n1 has 10 GiB free, and would get up to 10 GiB',
+    });
+    expect(blockersOf(checks, 'enabled')).toEqual(checks);
+  });
+
+  it('is only warned of for another one, which may have next to nothing', () => {
+    const checks = checked(50 * GIB);
+    expect(checks.map(({ message }) => message)).toContain(
+      'n1 has 50 GiB free, and would get up to 60 GiB if orders has most of the data',
+    );
+    expect(blockersOf(checks, 'strict')).toEqual([]);
+    expect(checked(80 * GIB)).toEqual([
+      { name: 'disk', passed: true, message: 'what is moved fits on the disks' },
+    ]);
+  });
+
+  it('is not said to be there where a node does not tell', () => {
+    expect(checked(undefined)).toEqual([
+      { name: 'nodes', passed: false, message: 'n1 n2 n3 n4 did not say how much room they have' },
+    ]);
+  });
+});

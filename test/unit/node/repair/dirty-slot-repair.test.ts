@@ -1,0 +1,29 @@
+import { expect, it } from 'vitest';
+import { REPAIR_LIMITS } from '../../../../src/node/repair/repair-limits.js';
+import { RepairingNode } from './repairing-node.js';
+
+it('forgets the marks of namespaces that were dropped, and has the others repaired', async () => {
+  const node = await RepairingNode.open(2);
+  const { marks, under } = node;
+  const [first, orders] = [node.create('first'), node.create('orders')];
+  const unheard = node.metadata.epoch + 10;
+  node.change({ kind: 'drop-namespace', id: first });
+  // More than one look asks about.
+  for (let slot = 0; slot < 2 * REPAIR_LIMITS.marksAtOnce + 1; slot++)
+    marks.owe({ namespace: first, slot });
+  marks.owe({ namespace: orders, slot: 7 });
+  marks.owe({ namespace: unheard, slot: 7 });
+  await under.scheduler.until(() => marks.has({ namespace: unheard, slot: 7 }), 1_000);
+
+  node.marked.start();
+  await under.scheduler.advance(REPAIR_LIMITS.markLookMs + 1_000);
+  expect(marks.from(0, 10)).toEqual([
+    { namespace: orders, slot: 7 },
+    { namespace: unheard, slot: 7 },
+  ]);
+
+  node.cycle.start();
+  await under.scheduler.until(() => !marks.has({ namespace: orders, slot: 7 }), 60_000);
+  expect(marks.from(0, 10)).toEqual([{ namespace: unheard, slot: 7 }]);
+  expect(node.told[0]).toBe('2 slots of the ring marked for repair: hints were not kept');
+});
