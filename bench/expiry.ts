@@ -9,7 +9,7 @@ import { LevelDisk } from '../src/node/io/level/level-disk.js';
 import { letHeapGrow } from '../src/node/io/process/heap.js';
 import { openStore } from '../src/node/store/open-store.js';
 import type { Store } from '../src/node/store/store.js';
-import { Sweeper } from '../src/node/store/sweep/sweeper.js';
+import { Sweeper } from '../src/node/store/expiry-sweeper.js';
 import { MetricsRecorder } from '../src/sim/recorders.js';
 import { Prng } from '../src/stdx/prng.js';
 import { printReport } from './report.js';

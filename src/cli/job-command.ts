@@ -1,6 +1,6 @@
 import { Args } from '@oclif/core';
 import type { KvClient } from '../client/client.js';
-import { jobOf } from '../core/topology/plan-job.js';
+import { jobOf } from '../core/topology/topology-plan.js';
 import type { PlanView, TopologyChange, TopologyView } from '../core/views/topology-views.js';
 import { EXIT } from './exit-codes.js';
 import type { Look } from './look.js';

@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { KvError } from '../core/errors.js';
-import { jobOf } from '../core/topology/plan-job.js';
+import { jobOf } from '../core/topology/topology-plan.js';
 import type { PlannedChangeView, PlanView, TopologyView } from '../core/views/topology-views.js';
 import type { MemberAsker } from './member-asker.js';
 import { planEnd, type PlanEnd } from './plan-end.js';

@@ -1,6 +1,6 @@
 import { KvError } from '../core/errors.js';
 import type { EndedPlan } from '../core/metadata/cluster-metadata.js';
-import { jobOf } from '../core/topology/plan-job.js';
+import { jobOf } from '../core/topology/topology-plan.js';
 import type { PlanView, TopologyView } from '../core/views/topology-views.js';
 import { cleanText } from './show-key.js';
 

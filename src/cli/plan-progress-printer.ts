@@ -1,4 +1,4 @@
-import { jobOf } from '../core/topology/plan-job.js';
+import { jobOf } from '../core/topology/topology-plan.js';
 import type { PlanView, TopologyView } from '../core/views/topology-views.js';
 import type { OutputFormat } from './flags.js';
 import { LiveText } from './live-text.js';

@@ -1,9 +1,9 @@
 import type { ReadResult, WriteResult } from '../client/client.js';
-import { jobOf } from '../core/topology/plan-job.js';
+import { jobOf } from '../core/topology/topology-plan.js';
 import { formatVersion } from '../core/version/version.js';
 import { clustersText, type EndpointCluster } from '../core/views/describe-views.js';
 import type { GossipView } from '../core/views/gossip-views.js';
-import { hintsByTarget, repairMarks } from '../core/views/hints-view.js';
+import { hintsByTarget, repairMarks } from '../core/views/hint-backlog.js';
 import type { NodeDetailView, NodeView } from '../core/views/node-views.js';
 import type { OwnersView, RingView } from '../core/views/ring-views.js';
 import type { StatusView } from '../core/views/status-views.js';

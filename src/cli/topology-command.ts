@@ -1,7 +1,7 @@
 import type { KvClient } from '../client/client.js';
 import { KvError } from '../core/errors.js';
 import { blockersOf } from '../core/topology/plan-blockers.js';
-import { jobOf } from '../core/topology/plan-job.js';
+import { jobOf } from '../core/topology/topology-plan.js';
 import type { DescribeView } from '../core/views/describe-views.js';
 import { commitCommand, laxerChecks } from '../core/views/plan-words.js';
 import type {

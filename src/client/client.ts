@@ -1,5 +1,3 @@
-// Programs whose own settings leave `lib` at an older one could not compile `Symbol.asyncDispose` below.
-/// <reference lib="esnext.disposable" preserve="true" />
 import type { AdminCalls } from '../core/admin-calls.js';
 import { KvError } from '../core/errors.js';
 import { LIMITS } from '../core/limits.js';
@@ -14,7 +12,7 @@ import type { GossipView } from '../core/views/gossip-views.js';
 import type { HintsAction, HintsDone } from '../core/views/hint-views.js';
 import type { NamespacesView } from '../core/views/namespace-views.js';
 import type { NodeDetailView } from '../core/views/node-views.js';
-import type { RepairAnswer } from '../core/views/repair-views.js';
+import type { RepairAnswer, RepairCall, RepairScope } from '../core/views/repair-views.js';
 import type { OwnersQuery, OwnersView, RingView } from '../core/views/ring-views.js';
 import type { StatusView } from '../core/views/status-views.js';
 import type { Clock } from '../env/clock.js';
@@ -47,10 +45,12 @@ import {
   type ConsistencyLevel,
 } from './options.js';
 import { allRoutes, isLocal, type RouteSources, type Routing } from './policies/route-policy.js';
-import { repairCall, type RepairOrder } from './repair-order.js';
 import { RetryBudget } from './retry-budget.js';
 import { RingCopy } from './ring-copy.js';
 import type { ClientTransport, Endpoint } from './transport.js';
+
+// Programs whose own settings leave `lib` at an older one could not compile `Symbol.asyncDispose` below.
+/// <reference lib="esnext.disposable" preserve="true" />
 
 export interface ClientOptions {
   /** Nodes to begin with; the others are learned from them. */
@@ -485,4 +485,19 @@ export class KvClient {
       },
     });
   }
+}
+
+/** What a program asks of the repairs of a node; the key of a scope may be a string. */
+type RepairOrder =
+  | RepairCall
+  | {
+      readonly action: 'plan' | 'start';
+      readonly scope: Omit<RepairScope, 'key'> & { readonly key?: BytesLike | undefined };
+    };
+
+/** The same with the key as bytes. @throws TypeError for a key of another type */
+function repairCall(order: RepairOrder): RepairCall {
+  if (!('scope' in order) || order.scope.key === undefined) return order as RepairCall;
+  const scope = { ...order.scope, key: bytesOf('scope.key', order.scope.key) };
+  return { ...order, scope };
 }

@@ -5,8 +5,7 @@ import type { Clock } from '../env/clock.js';
 import type { AnswerOrder } from './answer-order.js';
 import { addressOf, type Connections } from './connections.js';
 import { mergeErrors } from './merge-errors.js';
-import { NotForwarded } from './not-forwarded.js';
-import type { ClientConnection, Endpoint } from './transport.js';
+import { NotForwarded, type ClientConnection, type Endpoint } from './transport.js';
 
 /** A node of the cluster, and where it says that clients find it. */
 export interface NodeEndpoint extends Endpoint {

@@ -10,9 +10,8 @@ import { mergeErrors } from './merge-errors.js';
 import { WindowPlace, type OperationWindow, type Sendable } from './operation-window.js';
 import { decideRetry, type Patience } from './policies/retry-policy.js';
 import { allRoutes, firstRoute, isLocal, type RouteSources } from './policies/route-policy.js';
-import { QueueFull } from './queue-full.js';
 import type { RetryBudget } from './retry-budget.js';
-import type { ClientConnection } from './transport.js';
+import { QueueFull, type ClientConnection } from './transport.js';
 
 /** What all operations of one client share. */
 export interface OperationContext {

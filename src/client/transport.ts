@@ -1,5 +1,5 @@
 import type { AdminCalls } from '../core/admin-calls.js';
-import type { KvError } from '../core/errors.js';
+import { KvError } from '../core/errors.js';
 import type { ClientRequest, ClientResult } from '../core/operations.js';
 
 /** A client listener of a node. */
@@ -48,4 +48,23 @@ export interface ClientTransport {
    * is sent there, and says why none may be; a transport that does not know the id need not ask.
    */
   connect(endpoint: Endpoint, admits?: AdmitsCluster): ClientConnection;
+}
+
+/** A node did not pass a call on, and the node that it was meant for was not asked: another way to it may be tried. */
+export class NotForwarded extends KvError {
+  /** True when the node that should have passed it on works, and only cannot pass on this call: it can still be asked for itself. */
+  readonly isSound: boolean;
+
+  constructor(reason: KvError, { isSound }: { readonly isSound: boolean }) {
+    const { code, message, hints } = reason;
+    super(code, message, { hints, cause: reason });
+    this.isSound = isSound;
+  }
+}
+
+/** A connection refuses an operation by itself, since too much waits for the node: the node has not answered anything. */
+export class QueueFull extends KvError {
+  constructor() {
+    super('KV_OVERLOADED', 'the queue to the node is full');
+  }
 }

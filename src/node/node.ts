@@ -16,9 +16,9 @@ import type { NodeOptions } from './node-options.js';
 import { wireServices, type NodeServices } from './node-services.js';
 import { openNode, type OpenedNode } from './open-node.js';
 import type { MetadataService } from './services.js';
-import { DroppedCleaner } from './store/dropped/dropped-cleaner.js';
+import { DroppedCleaner } from './store/clear/dropped-cleaner.js';
 import type { HashTree } from './store/hash-tree/hash-tree.js';
-import { Sweeper } from './store/sweep/sweeper.js';
+import { Sweeper } from './store/expiry-sweeper.js';
 
 const HOUSEKEEPING_MS = 1_000;
 /** Peers are told of a stop for at most this long. */

@@ -1,7 +1,7 @@
 import type { KvError } from '../core/errors.js';
 import { DEFAULT_SETTINGS } from '../core/settings.js';
 import { STORE_LIMITS } from '../core/store-limits.js';
-import { rebuiltText } from '../core/views/log-text.js';
+import { rebuiltText } from '../core/views/log-views.js';
 import { EventLog } from './admin/event-log.js';
 import { NodeReadiness } from './admin/node-readiness.js';
 import type { Membership } from './membership/membership.js';

@@ -1,7 +1,6 @@
 import type { NodeView } from '../core/views/node-views.js';
-import type { ActEnd } from './act-end.js';
+import type { ActEnd, HintAct } from './act.js';
 import { messageOf, withDeadline } from './deadline.js';
-import type { HintAct } from './hint-act.js';
 import type { TickSource } from './source.js';
 
 const ACT_MS = 4000;

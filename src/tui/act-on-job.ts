@@ -1,8 +1,7 @@
-import { jobOf } from '../core/topology/plan-job.js';
+import { jobOf } from '../core/topology/topology-plan.js';
 import type { NodeView } from '../core/views/node-views.js';
-import type { ActEnd } from './act-end.js';
+import type { ActEnd, JobAct, PlanAct, RepairAct } from './act.js';
 import { messageOf, withDeadline } from './deadline.js';
-import type { JobAct, PlanAct, RepairAct } from './job-act.js';
 import type { SourceNode, TickSource } from './source.js';
 
 /** A change of a plan is agreed to by a majority of the voters. */

@@ -1,7 +1,40 @@
-import { jobOf } from '../core/topology/plan-job.js';
-import type { HintAct } from './hint-act.js';
-import type { JobAct } from './job-act.js';
+import { jobOf } from '../core/topology/topology-plan.js';
+import type { HintsAction } from '../core/views/hint-views.js';
 import { clean } from './line.js';
+
+/** How it went, in one line. */
+export interface ActEnd {
+  readonly text: string;
+  readonly bad: boolean;
+}
+
+/** What may be done from here with the hints for a node; to give them up takes the command line, which asks for the name. */
+export interface HintAct {
+  readonly of: 'hints';
+  readonly action: Exclude<HintsAction, 'purge'>;
+  /** Name of the node that missed writes, or its id when it is no member any more. */
+  readonly target: string;
+}
+
+/** What may be done from here with what runs. */
+export type JobAct = PlanAct | RepairAct;
+
+export interface PlanAct {
+  readonly of: 'plan';
+  readonly action: 'pause' | 'resume' | 'cancel';
+  readonly plan: number;
+  /** What comes of it, in one line. */
+  readonly told: string;
+}
+
+export interface RepairAct {
+  readonly of: 'repair';
+  readonly action: 'cancel';
+  readonly job: string;
+  /** Name of the node that drives it. */
+  readonly node: string;
+  readonly told: string;
+}
 
 /** What the reader may have done to the cluster, once it is agreed to. */
 export type Act = HintAct | JobAct;

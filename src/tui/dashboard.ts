@@ -1,8 +1,7 @@
 import type { NodeView } from '../core/views/node-views.js';
-import type { ActEnd } from './act-end.js';
 import { actOnHints } from './act-on-hints.js';
 import { actOnJob } from './act-on-job.js';
-import { commandLine, type Act } from './act.js';
+import { commandLine, type Act, type ActEnd } from './act.js';
 import type { Command, Effect } from './actions.js';
 import { messageOf, withDeadline } from './deadline.js';
 import { Follower } from './follower.js';

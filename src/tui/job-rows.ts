@@ -1,5 +1,5 @@
-import { jobOf } from '../core/topology/plan-job.js';
 import { planProgress } from '../core/topology/plan-progress.js';
+import { jobOf } from '../core/topology/topology-plan.js';
 import { changesText, waitingText } from '../core/views/plan-words.js';
 import type { RepairJobView } from '../core/views/repair-views.js';
 import { repairProblem, repairState } from '../core/views/repair-words.js';

@@ -1,11 +1,13 @@
 import type { Command } from './actions.js';
-import { bindingOf } from './bindings.js';
+import type { Binding } from './binding.js';
+import { globalBindings } from './global-bindings.js';
 import type { Stroke } from './keys.js';
 import { tooSmall } from './layout.js';
 import { promptCommands } from './prompt.js';
 import { answerCommands } from './question.js';
 import { quitCommand } from './quit.js';
 import type { State } from './state.js';
+import { VIEW_BINDINGS } from './view-bindings.js';
 import { selectedId } from './views/registry.js';
 
 /** What a stroke does now: an open question or prompt gets it first, then the view, then the dashboard as a whole. */
@@ -24,4 +26,10 @@ function whenTooSmall(state: State, stroke: Stroke): readonly Command[] {
   if (stroke === 'ctrl-c') return [{ effect: { type: 'quit' } }];
   if (stroke === 'q') return [quitCommand(state)].filter((command) => 'effect' in command);
   return stroke === 'ctrl-z' ? [{ effect: { type: 'suspend' } }] : [];
+}
+
+/** The binding of a stroke in the current view: its own before those that work everywhere. */
+function bindingOf(state: State, stroke: Stroke): Binding | undefined {
+  const bound = ({ strokes }: Binding): boolean => strokes.includes(stroke);
+  return VIEW_BINDINGS[state.view].find(bound) ?? globalBindings(state).find(bound);
 }

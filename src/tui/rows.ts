@@ -1,6 +1,6 @@
 import type { EventView } from '../core/views/event-views.js';
 import type { GossipNodeView, ObserverView } from '../core/views/gossip-views.js';
-import { hintsByTarget, type TargetHints } from '../core/views/hints-view.js';
+import { hintsByTarget, type TargetHints } from '../core/views/hint-backlog.js';
 import type { NodeView } from '../core/views/node-views.js';
 import type { RingNodeView } from '../core/views/ring-views.js';
 import { clean } from './line.js';

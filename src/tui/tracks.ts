@@ -1,5 +1,5 @@
-import { jobOf } from '../core/topology/plan-job.js';
 import { planProgress } from '../core/topology/plan-progress.js';
+import { jobOf } from '../core/topology/topology-plan.js';
 import type { PlanReport } from '../core/views/plan-views.js';
 import type { RepairJobView } from '../core/views/repair-views.js';
 import type { StatusView } from '../core/views/status-views.js';

@@ -1,8 +1,10 @@
-import type { TargetHints } from '../core/views/hints-view.js';
+import type { TargetHints } from '../core/views/hint-backlog.js';
+import type { HintAct } from './act.js';
+import type { Command } from './actions.js';
 import { act, does, effect, type Binding } from './binding.js';
-import { askHints } from './hint-question.js';
 import { askCancel, askPause } from './job-question.js';
 import { jobRows, type JobRow } from './job-rows.js';
+import { askFor, refuse } from './question.js';
 import { hintRows } from './rows.js';
 import { shownFacts, type State, type ViewName } from './state.js';
 import { subjectOf } from './views/node.js';
@@ -196,3 +198,23 @@ export const VIEW_BINDINGS: Readonly<Record<ViewName, readonly Binding[]>> = {
   ],
   help: [],
 };
+
+/** Asks whether to do it; where it would do nothing, says why. */
+function askHints(
+  hints: Pick<TargetHints, 'target' | 'targetState' | 'state'>,
+  action: HintAct['action'],
+): Command {
+  const { target } = hints;
+  const futile = action === 'replay' ? replayFails(hints) : undefined;
+  return futile === undefined ? askFor({ of: 'hints', action, target }) : refuse(futile);
+}
+
+function replayFails({
+  target,
+  targetState,
+  state,
+}: Parameters<typeof askHints>[0]): string | undefined {
+  if (state === 'paused') return `the hints for ${target} are paused: P resumes them`;
+  const isAway = targetState === 'down' || targetState === 'suspect';
+  return isAway ? `${target} is ${targetState}: its hints are sent when it is back` : undefined;
+}

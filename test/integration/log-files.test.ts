@@ -12,8 +12,8 @@ import {
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { SpaceRelease } from '../../src/node/io/files/file-log-folder.js';
 import { OpenFiles } from '../../src/node/io/files/open-files.js';
-import { SpaceRelease } from '../../src/node/io/files/space-release.js';
 import { LevelDisk } from '../../src/node/io/level/level-disk.js';
 import { utf8Decode, utf8Encode } from '../../src/stdx/bytes.js';
 import { Deferred } from '../../src/stdx/deferred.js';

@@ -1,12 +1,12 @@
 import { existsSync, mkdirSync, readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { KvError } from '../../core/errors.js';
 import { LevelDisk } from '../../node/io/level/level-disk.js';
 import { askControl, serveControl, type ControlRequest } from './control-socket.js';
-import type { DevPaths } from './dev-dir.js';
+import { nodePaths, type DevPaths } from './dev-dir.js';
 import { devHint } from './dev-hint.js';
-import { readDevState, type DevState } from './dev-state.js';
-import { deleteOld, endLeftovers } from './leftovers.js';
+import { isAlive, readDevState, type DevNode, type DevState } from './dev-state.js';
 
 /** The directory of a local cluster while this process has it, and answers there. */
 export interface Claim {
@@ -80,4 +80,42 @@ function taken(dir: string, message: string): KvError {
 function unusable(dir: string, cause: unknown): KvError {
   const reason = cause instanceof Error ? cause.message : String(cause);
   return new KvError('KV_DATA_DIR_UNUSABLE', `cannot use ${dir}: ${reason}`, { cause });
+}
+
+const END_MS = 12_000;
+const LOOK_MS = 50;
+
+/**
+ * Waits for the end of the nodes that a killed supervisor has left. They notice by themselves that it is gone, but those that
+ * are paused must be let go on first.
+ */
+async function endLeftovers(nodes: readonly DevNode[]): Promise<void> {
+  const pids = nodes.flatMap(({ pid }) => (pid !== undefined && letGoOn(pid) ? pid : []));
+  const deadlineMs = performance.now() + END_MS;
+  while (pids.some(isAlive) && performance.now() < deadlineMs) await sleep(LOOK_MS);
+}
+
+/** Deletes what earlier runs made here, and nothing else. @throws KvError KV_DATA_DIR_LOCKED when a node of them still runs */
+async function deleteOld({ dir, stateFile }: DevPaths): Promise<void> {
+  const old = readDevState(stateFile)?.nodes ?? [];
+  for (const { name } of old) await refuseInUse(nodePaths(dir, name).dataDir);
+  for (const { name } of old) rmSync(join(dir, name), { recursive: true, force: true });
+  rmSync(stateFile, { force: true });
+}
+
+/** Asks the lock and not the recorded process id, which another process may have by now. */
+async function refuseInUse(dataDir: string): Promise<void> {
+  if (!existsSync(dataDir)) return;
+  const disk = new LevelDisk(dataDir);
+  await disk.lock();
+  await disk.unlock();
+}
+
+/** False when there is no such process of this user. To one that has the number by chance it does nothing. */
+function letGoOn(pid: number): boolean {
+  try {
+    return process.kill(pid, 'SIGCONT');
+  } catch {
+    return false;
+  }
 }

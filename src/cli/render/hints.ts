@@ -1,4 +1,4 @@
-import { hintsByTarget, repairMarks, type TargetHints } from '../../core/views/hints-view.js';
+import { hintsByTarget, repairMarks, type TargetHints } from '../../core/views/hint-backlog.js';
 import type { StatusView } from '../../core/views/status-views.js';
 import { formatDuration } from '../../stdx/duration.js';
 import { UNKNOWN } from '../../stdx/figures.js';

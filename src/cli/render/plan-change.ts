@@ -1,4 +1,4 @@
-import { jobOf } from '../../core/topology/plan-job.js';
+import { jobOf } from '../../core/topology/topology-plan.js';
 import type { PlanReport } from '../../core/views/plan-views.js';
 import type { StatusView } from '../../core/views/status-views.js';
 import type { Look } from '../look.js';

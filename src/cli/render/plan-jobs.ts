@@ -1,4 +1,4 @@
-import { jobOf } from '../../core/topology/plan-job.js';
+import { jobOf } from '../../core/topology/topology-plan.js';
 import { percent } from '../../core/views/plan-words.js';
 import type { RepairJobView } from '../../core/views/repair-views.js';
 import type { PlanView, TopologyView } from '../../core/views/topology-views.js';

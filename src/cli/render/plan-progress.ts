@@ -1,4 +1,4 @@
-import { jobOf } from '../../core/topology/plan-job.js';
+import { jobOf } from '../../core/topology/topology-plan.js';
 import { pausedText, percent, planWaits as waitsOf } from '../../core/views/plan-words.js';
 import type { PlanNodeView, PlanView, TopologyView } from '../../core/views/topology-views.js';
 import { formatSize } from '../../stdx/size.js';

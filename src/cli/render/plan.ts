@@ -1,6 +1,6 @@
 import { blockersOf } from '../../core/topology/plan-blockers.js';
-import { jobOf } from '../../core/topology/plan-job.js';
 import { planProgress } from '../../core/topology/plan-progress.js';
+import { jobOf } from '../../core/topology/topology-plan.js';
 import { shownStateOf, type ShownState } from '../../core/views/node-views.js';
 import { copiedText, pausedText, percent } from '../../core/views/plan-words.js';
 import type {

@@ -1,8 +1,8 @@
 import { isLate, oldestRepair } from '../../core/repair/oldest-repair.js';
-import { hintsByTarget, type TargetHints } from '../../core/views/hints-view.js';
+import { hintsByTarget, type TargetHints } from '../../core/views/hint-backlog.js';
 import type { NodeView, OperationView } from '../../core/views/node-views.js';
 import { refusedWritesText } from '../../core/views/refused-writes.js';
-import type { StatusView } from '../../core/views/status-views.js';
+import type { AlertView, StatusView } from '../../core/views/status-views.js';
 import { formatDuration } from '../../stdx/duration.js';
 import { formatRate, formatShare, UNKNOWN } from '../../stdx/figures.js';
 import { formatSize } from '../../stdx/size.js';
@@ -10,7 +10,7 @@ import type { Role } from '../colour.js';
 import type { Look } from '../look.js';
 import { cleanText } from '../show-key.js';
 import { renderTable, type Column } from '../table.js';
-import { alertCommands, alertLines } from './alerts.js';
+import { wrapText } from '../text-width.js';
 import { adviceLines, document, flow } from './lines.js';
 import { countStates, nodeMark, nodeRole, nodeStateText } from './node-state.js';
 import { planChangeCommands, planChangeLines } from './plan-change.js';
@@ -186,4 +186,34 @@ function sizeOf(bytes: number | undefined): string {
 
 function upOf(node: NodeView): string {
   return node.report === undefined ? UNKNOWN : formatDuration(node.report.uptimeMs);
+}
+
+/** What is wrong, worst first. */
+function alertLines(alerts: readonly AlertView[], look: Look): readonly string[] {
+  return alerts.flatMap((alert) => oneAlert(alert, look));
+}
+
+function oneAlert(alert: AlertView, { width, paint }: Look): readonly string[] {
+  const bad = alert.severity === 'bad';
+  const subject = alert.node === undefined ? '' : `${alert.node} `;
+  const text = wrapText(cleanText(`${subject}${alert.message}`), width - 2);
+  const [first, ...rest] = text;
+  return [
+    `${paint(bad ? 'bad' : 'warn', bad ? 'x' : '!')} ${first ?? ''}`,
+    ...rest.map((line) => `  ${line}`),
+  ];
+}
+
+/** Most commands to suggest for all alerts together, so that a status fits the screen. */
+const COMMANDS = 3;
+
+/** The commands most worth trying: the first of each alert, worst first. */
+function alertCommands(
+  alerts: readonly AlertView[],
+  { advise }: Pick<Look, 'advise'>,
+): readonly string[] {
+  const firsts = alerts.flatMap(
+    ({ hints }) => hints.find((hint) => advise(hint) !== undefined) ?? [],
+  );
+  return [...new Set(firsts)].slice(0, COMMANDS);
 }

@@ -1,7 +1,11 @@
 import { lostForGoodText, recoveryText } from '../../core/repair/recovery-text.js';
-import { corruptionText, unreadableText } from '../../core/views/damage-text.js';
-import { migrationText, rebuiltText, stuckText } from '../../core/views/log-text.js';
-import type { LogFigures } from '../../core/views/log-views.js';
+import { corruptionText, unreadableText } from '../../core/views/damage-views.js';
+import {
+  migrationText,
+  rebuiltText,
+  stuckText,
+  type LogFigures,
+} from '../../core/views/log-views.js';
 import type { ScrubView, ShardView, StorageView } from '../../core/views/storage-views.js';
 import { formatDuration } from '../../stdx/duration.js';
 import { formatCount, formatShare, UNKNOWN } from '../../stdx/figures.js';

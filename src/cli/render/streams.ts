@@ -1,4 +1,4 @@
-import { jobOf } from '../../core/topology/plan-job.js';
+import { jobOf } from '../../core/topology/topology-plan.js';
 import type { PlanStream } from '../../core/views/plan-views.js';
 import { changesText, planWaits } from '../../core/views/plan-words.js';
 import type { StatusView } from '../../core/views/status-views.js';

@@ -8,7 +8,7 @@ import {
   ringOf,
   type RingLayout,
 } from '../../core/ring/ring-layout.js';
-import { jobOf } from '../../core/topology/plan-job.js';
+import { jobOf } from '../../core/topology/topology-plan.js';
 import type { PlannedChangeView, PlanView } from '../../core/views/topology-views.js';
 import type { RingPicture } from './ring-picture.js';
 

@@ -15,7 +15,7 @@ import { BadFrame } from '../../rpc/wire/bad-frame.js';
 import { errorFromMessage } from '../../rpc/wire/error-message.js';
 import { tickFromMessage } from '../../rpc/wire/gossip-message.js';
 import { required } from '../../rpc/wire/required.js';
-import { NotForwarded } from '../not-forwarded.js';
+import { NotForwarded } from '../transport.js';
 
 /** The shortest time between two ticks, as for a watch. */
 const LEAST_INTERVAL_MS = 100;

@@ -12,8 +12,7 @@ import { ChunkAssembly } from '../../rpc/wire/chunk.js';
 import { clientOpBytes, SESSION_CHUNK_FIELD, writeClientOp } from '../../rpc/wire/client-frame.js';
 import type { ProtoWriter } from '../../rpc/wire/proto-writer.js';
 import { decodeServerFrame, type OpResult } from '../../rpc/wire/server-frame.js';
-import { QueueFull } from '../queue-full.js';
-import type { AdmitsCluster } from '../transport.js';
+import { QueueFull, type AdmitsCluster } from '../transport.js';
 import type { SystemEnv } from './system-env.js';
 
 /** A line that carries so many bytes in a ms takes half of the time that a node may be silent for the longest message. */

@@ -1,5 +1,5 @@
 import { ClientCommand } from '../../cli/client-command.js';
-import { renderGossipMatrix } from '../../cli/render/gossip-matrix.js';
+import { renderGossipMatrix } from '../../cli/render/gossip.js';
 import { gossipMatrixFacts } from '../../cli/results.js';
 
 /** Who sees whom. */

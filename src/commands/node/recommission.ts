@@ -1,7 +1,7 @@
 import { Args } from '@oclif/core';
 import { TopologyCommand, topologyResult } from '../../cli/topology-command.js';
 import { KvError } from '../../core/errors.js';
-import { jobOf } from '../../core/topology/plan-job.js';
+import { jobOf } from '../../core/topology/topology-plan.js';
 import type { PlannedChangeView, TopologyView } from '../../core/views/topology-views.js';
 
 /** Keeps a node that was to leave. */

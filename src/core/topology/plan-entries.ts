@@ -14,9 +14,8 @@ import { checkReplication } from '../metadata/namespaces.js';
 import { ringMembers } from '../metadata/replication.js';
 import { afterMoves } from '../ring/rebalance.js';
 import { describePlanned } from './describe-plan.js';
-import { jobOf } from './plan-job.js';
 import { stateAfter } from './planned-state.js';
-import type { PlannedChange, PlanStep, TopologyPlan } from './topology-plan.js';
+import { jobOf, type PlannedChange, type PlanStep, type TopologyPlan } from './topology-plan.js';
 
 /** The state in which a new node waits for a plan that lets it in; whoever calls has found it fit to be a member. @throws KvError KV_JOIN_REFUSED, KV_CONFIG_INVALID */
 export function stageJoin(

@@ -47,3 +47,8 @@ export interface TopologyPlan {
   /** The node it is paused for: one that is to join and is down. It goes on by itself when that is back. Absent when somebody has paused it. */
   readonly pausedFor?: string | undefined;
 }
+
+/** The name of a plan as a job: `p-12`. */
+export function jobOf({ id }: { readonly id: number }): string {
+  return `p-${id}`;
+}

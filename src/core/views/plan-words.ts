@@ -1,8 +1,8 @@
 import { formatSize } from '../../stdx/size.js';
 import { unreachable } from '../../stdx/unreachable.js';
 import { blockersOf } from '../topology/plan-blockers.js';
-import { jobOf } from '../topology/plan-job.js';
 import { planProgress } from '../topology/plan-progress.js';
+import { jobOf } from '../topology/topology-plan.js';
 import type { PlanReport } from './plan-views.js';
 import type {
   PlanCheck,

@@ -7,13 +7,14 @@ import { afterMoves } from '../../core/ring/rebalance.js';
 import type { DescribedNode, DescribeView } from '../../core/views/describe-views.js';
 import type { EventView, WatchTick } from '../../core/views/event-views.js';
 import type { GossipView } from '../../core/views/gossip-views.js';
-import type { HintsAction, HintsDone } from '../../core/views/hint-views.js';
+import type { HintReport, HintsAction, HintsDone } from '../../core/views/hint-views.js';
 import type { DrainView, NodeDetailView, NodeReport } from '../../core/views/node-views.js';
 import type { RepairAnswer, RepairCall } from '../../core/views/repair-views.js';
 import type { OwnersQuery, OwnersView, RingView } from '../../core/views/ring-views.js';
 import type { StatusView } from '../../core/views/status-views.js';
 import type { Clock } from '../../env/clock.js';
 import type { ProcessFacts } from '../../env/process-facts.js';
+import { unreachable } from '../../stdx/unreachable.js';
 import type { Inspection } from '../coordinator/inspect.js';
 import type { OtherClusters } from '../identity/other-clusters.js';
 import type { TopologyAdmin } from '../rebalance/topology-admin.js';
@@ -23,7 +24,6 @@ import { ClusterReports } from './cluster-reports.js';
 import { presentMembers, viewContext, type ViewContext } from './context.js';
 import type { EventLog } from './event-log.js';
 import { gossipView } from './gossip-view.js';
-import { controlHints, type HintControl } from './hint-control.js';
 import { NamespaceAdmin } from './namespace-admin.js';
 import type { NodeReadiness } from './node-readiness.js';
 import { ownersView } from './owners-view.js';
@@ -288,4 +288,40 @@ function sightingBy(
     phi: sighting?.phi,
     heartbeatAgeMs: sighting?.heartbeatAgeMs,
   };
+}
+
+/** What may be done with the hints of a node; an undefined target is all. */
+interface HintControl {
+  report(): readonly HintReport[];
+  readonly marks: { readonly count: number };
+  pause(target: string | undefined): void;
+  resume(target: string | undefined): void;
+  replay(target: string | undefined): void;
+  purge(target: string): Promise<number>;
+}
+
+/** Does it, and gives how many hints are concerned. @throws KvError KV_USAGE for a purge of all, KV_NOT_READY, KV_OVERLOADED */
+async function controlHints(
+  hints: HintControl,
+  action: HintsAction,
+  target: string | undefined,
+): Promise<number> {
+  switch (action) {
+    case 'pause':
+      hints.pause(target);
+      break;
+    case 'resume':
+      hints.resume(target);
+      break;
+    case 'replay':
+      hints.replay(target);
+      break;
+    case 'purge':
+      if (target === undefined) throw new KvError('KV_USAGE', 'a purge needs the name of a node');
+      return await hints.purge(target);
+    default:
+      return unreachable(action);
+  }
+  const concerned = hints.report().filter((one) => target === undefined || one.target === target);
+  return concerned.reduce((sum, { count }) => sum + count, 0);
 }

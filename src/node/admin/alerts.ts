@@ -1,22 +1,22 @@
 import { LIMITS } from '../../core/limits.js';
-import type { ClusterMetadata } from '../../core/metadata/cluster-metadata.js';
+import type { ClusterMetadata, NodeId } from '../../core/metadata/cluster-metadata.js';
 import { DEFAULT_NAMESPACE, namespaceNamed } from '../../core/metadata/namespaces.js';
 import { copiesByCentre } from '../../core/metadata/replication.js';
 import { majority } from '../../core/metadata/voters.js';
 import { isLate } from '../../core/repair/oldest-repair.js';
 import { lostForGoodText, recoveryText } from '../../core/repair/recovery-text.js';
-import { jobOf } from '../../core/topology/plan-job.js';
+import { jobOf } from '../../core/topology/topology-plan.js';
+import { corruptionText, unreadableText } from '../../core/views/damage-views.js';
+import { stuckText } from '../../core/views/log-views.js';
 import type { NodeReport, NodeView } from '../../core/views/node-views.js';
 import { changesText } from '../../core/views/plan-words.js';
 import type { RepairReport } from '../../core/views/repair-views.js';
 import type { AlertView } from '../../core/views/status-views.js';
+import type { PeerAddress } from '../../env/transport.js';
 import { formatDuration } from '../../stdx/duration.js';
+import type { OtherNode } from '../identity/other-clusters.js';
 import { plannedViews } from '../rebalance/planned-views.js';
-import { alert } from './alert.js';
 import { agreement, nameOf, type ViewContext } from './context.js';
-import { damageAlerts } from './damage-alerts.js';
-import { hintAlerts, hintText } from './hint-alerts.js';
-import { otherClusterAlerts } from './other-cluster-alerts.js';
 
 /** What an operator should know now, worst first; empty when all is well. */
 export function alertsOf(context: ViewContext, nodes: readonly NodeView[]): readonly AlertView[] {
@@ -199,4 +199,148 @@ function planAlerts({ view, stateOf, answers }: ViewContext): AlertView[] {
 /** What the nodes that answered say of themselves. */
 function reportsOf({ answers }: ViewContext): readonly NodeReport[] {
   return [...answers.values()].flatMap(({ report }) => report ?? []);
+}
+
+/** What an operator should know, in the order in which it is shown. */
+export function alert(
+  severity: AlertView['severity'],
+  code: string,
+  rest: Pick<AlertView, 'node' | 'message' | 'hints'>,
+): AlertView {
+  return { severity, code, ...rest };
+}
+
+/**
+ * What a node cannot read of its own store: copies that are healed, and what is damaged of its log while the index has the values, are remarks on its
+ * disk; all else is a fault.
+ */
+export function damageAlerts({
+  name,
+  damage,
+  log,
+  notReadyReason = '',
+}: Pick<NodeReport, 'name' | 'damage' | 'log'> &
+  Partial<Pick<NodeReport, 'notReadyReason'>>): AlertView[] {
+  const alerts: AlertView[] = [];
+  const hints = [`kv storage show --node ${name}`];
+  // Records behind a damaged index read as corrupt; that is one fault, not two.
+  const isStopped = damage.unreadable > 0 && notReadyReason !== '';
+  if (damage.rotten > 0 && !isStopped)
+    alerts.push(
+      alert(damage.unhealed > 0 ? 'bad' : 'warn', 'KV_ROTTEN_COPIES', {
+        node: name,
+        message: corruptionText(damage),
+        hints,
+      }),
+    );
+  if (damage.unreadable > 0)
+    alerts.push(
+      alert('bad', 'KV_STORE_UNREADABLE', {
+        node: name,
+        message:
+          notReadyReason === ''
+            ? unreadableText(damage.unreadable, log)
+            : `stopped serving: ${notReadyReason}`,
+        hints,
+      }),
+    );
+  if (log !== undefined && log.stuckSegments > 0)
+    alerts.push(alert('warn', 'KV_SEGMENTS_STUCK', { node: name, message: stuckText(log), hints }));
+  return alerts;
+}
+
+/** What of a node is asked here. */
+type HolderReport = Pick<NodeReport, 'name' | 'hints' | 'repairMarkedSlots'>;
+
+/** What is kept for a node that is away, and for how long; empty when nothing is. */
+export function hintText(reports: readonly HolderReport[], nodeId: NodeId): string {
+  const holders = reports.flatMap((report) =>
+    report.hints
+      .filter((one) => one.target === nodeId)
+      .map(({ windowLeftMs }) => ({ node: report.name, windowLeftMs })),
+  );
+  if (holders.length === 0) return '';
+  const leftMs = Math.min(...holders.map(({ windowLeftMs }) => windowLeftMs));
+  const names = holders.map(({ node }) => node).join(' ');
+  return `; writes that it missed are kept as hints on ${names}, for ${formatDuration(leftMs)} more; what comes later, repair brings by itself`;
+}
+
+/** Hints that are paused, and may be forgotten so; slots that wait for a repair because hints were not kept. */
+export function hintAlerts(
+  reports: readonly HolderReport[],
+  nodes: readonly Pick<NodeView, 'nodeId' | 'name'>[],
+): readonly AlertView[] {
+  return [
+    ...nodes.flatMap((node) => pausedAlerts(reports, node)),
+    ...reports.flatMap((report) => markAlerts(report)),
+  ];
+}
+
+function pausedAlerts(
+  reports: readonly HolderReport[],
+  { nodeId, name }: Pick<NodeView, 'nodeId' | 'name'>,
+): readonly AlertView[] {
+  const paused = reports.flatMap((report) =>
+    report.hints
+      .filter(({ target, state }) => target === nodeId && state === 'paused')
+      .map(({ count, windowLeftMs }) => ({ holder: report.name, count, windowLeftMs })),
+  );
+  if (paused.length === 0) return [];
+  const count = paused.reduce((sum, one) => sum + one.count, 0);
+  const leftMs = Math.min(...paused.map(({ windowLeftMs }) => windowLeftMs));
+  const holders = paused.map(({ holder }) => holder).join(' ');
+  const message = `${count} hints for it are paused on ${holders}, and are given up in ${formatDuration(leftMs)}`;
+  return [
+    alert('warn', 'KV_HINTS_PAUSED', { node: name, message, hints: [`kv hints resume ${name}`] }),
+  ];
+}
+
+function markAlerts({ name, repairMarkedSlots: slots }: HolderReport): readonly AlertView[] {
+  if (slots === 0) return [];
+  const of = slots === 1 ? '1 slot' : `${slots} slots`;
+  const message = `has marked ${of} of the ring for repair, because hints were not kept to their end; they are repaired by themselves when all owners are there`;
+  const hints = ['kv hints list', 'kv repair'];
+  return [alert('warn', 'KV_REPAIR_MARKED', { node: name, message, hints })];
+}
+
+const CLIENTS = 'Clients that are given nodes of both clusters do not find their keys';
+
+/**
+ * Nodes of another cluster where one of this cluster should be: mostly a member that has lost its directory and has begun a cluster
+ * of its own, often with the same name. Both sides say so, with both ids.
+ */
+function otherClusterAlerts(metadata: ClusterMetadata, others: readonly OtherNode[]): AlertView[] {
+  const own = `${metadata.clusterName} (${metadata.clusterId})`;
+  const callers = others.filter(({ address }) => address === undefined);
+  const ids = [...new Set(callers.map(({ clusterId }) => clusterId))];
+  return [
+    ...others.flatMap(({ clusterId, address }) =>
+      address === undefined ? [] : [strangerAt(address, clusterId, metadata)],
+    ),
+    ...ids.map((id) => {
+      const names = callers.filter(({ clusterId }) => clusterId === id).map(({ name }) => name);
+      const [who, take] = [names.sort().join(' and '), names.length === 1 ? 'takes' : 'take'];
+      const message = `${who} of cluster ${id} ${take} this node for a member, but it belongs to ${own}: was it started with --init on an empty directory? ${CLIENTS}`;
+      return bad({ node: undefined, message, hints: [] });
+    }),
+  ];
+}
+
+function strangerAt(
+  { host, port }: PeerAddress,
+  clusterId: string,
+  { members, clusterName, clusterId: ownId }: ClusterMetadata,
+): AlertView {
+  const member = members.find(
+    ({ state, addresses }) =>
+      state !== 'removed' && addresses.host === host && addresses.peerPort === port,
+  );
+  const whose = member === undefined ? '' : `, the address of ${member.name},`;
+  const message = `${host}:${port}${whose} belongs to cluster ${clusterId}, not to ${clusterName} (${ownId}): was a node started there with --init on an empty directory? ${CLIENTS}`;
+  const hints = member === undefined ? [] : [`kv status -e ${host}:${member.addresses.clientPort}`];
+  return bad({ node: member?.name, message, hints });
+}
+
+function bad(rest: Pick<AlertView, 'node' | 'message' | 'hints'>): AlertView {
+  return alert('bad', 'KV_CLUSTER_MISMATCH', rest);
 }

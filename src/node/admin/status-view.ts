@@ -1,13 +1,13 @@
-import type { ClusterMetadata } from '../../core/metadata/cluster-metadata.js';
+import type { ClusterMetadata, Member } from '../../core/metadata/cluster-metadata.js';
 import { DEFAULT_NAMESPACE, namespaceNamed } from '../../core/metadata/namespaces.js';
 import { copiesByCentre, type CentreCopies } from '../../core/metadata/replication.js';
 import type { NodeReport, NodeView, OperationView } from '../../core/views/node-views.js';
 import type { AlertView, Health, RangesView, StatusView } from '../../core/views/status-views.js';
 import { plannedViews } from '../rebalance/planned-views.js';
 import { alertsOf } from './alerts.js';
-import { agreement, nameOf, type ViewContext } from './context.js';
-import { nodeViews } from './node-view.js';
+import { agreement, nameOf, presentMembers, shownState, type ViewContext } from './context.js';
 import { rangesView } from './ranges-view.js';
+import { sharesOf, type Shares } from './shares.js';
 
 /** The verdict on the cluster, its figures, and a row per node. */
 export function statusView(context: ViewContext): StatusView {
@@ -91,4 +91,48 @@ function sumOf(
 /** The nodes of a status by name, for those who look for one. */
 export function nodeNamed(status: StatusView, name: string): NodeView | undefined {
   return status.nodes.find((node) => node.name === name || node.nodeId === name);
+}
+
+/** One row per member: what metadata, gossip and the node itself say of it. */
+function nodeViews(context: ViewContext): readonly NodeView[] {
+  const shares = sharesOf(context.view);
+  return presentMembers(context).map((member) => nodeView(context, member, shares));
+}
+
+function nodeView(context: ViewContext, member: Member, shares: Shares): NodeView {
+  const viewing = member.nodeId === context.ownId;
+  const answer = context.answers.get(member.nodeId);
+  const sighting = context.sightingOf(member.nodeId);
+  const liveness = context.stateOf(member.nodeId);
+  const addresses = context.addressesOf(member.nodeId) ?? member.addresses;
+  const at = (port: number): string => addressOf(addresses.host, port);
+  return {
+    nodeId: member.nodeId,
+    name: member.name,
+    state: shownState(member, liveness),
+    liveness,
+    membership: member.state,
+    forMs: viewing ? (answer?.report?.uptimeMs ?? 0) : (sighting?.forMs ?? 0),
+    reason: sighting?.reason ?? '',
+    viewing,
+    address: at(addresses.clientPort),
+    peerAddress: at(addresses.peerPort),
+    httpAddress: at(addresses.httpPort),
+    host: member.host,
+    rack: member.rack,
+    dc: member.dc,
+    vnodes: member.tokens.length,
+    voter: context.view.metadata.voters.includes(member.nodeId),
+    primary: shares.primary.get(member.nodeId) ?? 0,
+    holds: shares.holds.get(member.nodeId) ?? 0,
+    phi: viewing ? undefined : sighting?.phi,
+    heartbeatAgeMs: viewing ? 0 : sighting?.heartbeatAgeMs,
+    report: answer?.report,
+    error: answer?.error,
+    maintenance: context.view.metadata.maintenance?.includes(member.nodeId) === true,
+  };
+}
+
+function addressOf(host: string, port: number): string {
+  return host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`;
 }

@@ -19,23 +19,20 @@ import type {
   Readiness,
   ReplicaService,
 } from '../services.js';
-import { CoordinatorMetrics } from './coordinator-metrics.js';
+import { CoordinatorMetrics, OperationStats } from './coordinator-metrics.js';
 import { CorruptHealer } from './corrupt-healer.js';
 import { HintedHandoff } from './hinted-handoff.js';
 import { inspectCopies, type Inspection } from './inspect.js';
 import type { CorruptCopy, OperationContext } from './operation-context.js';
-import { OperationStats } from './operation-stats.js';
 import { OperationTimers } from './operation-timers.js';
 import type { ReadResult } from './read-attempt.js';
-import { ReadOperation } from './read-operation.js';
+import { ReadOperation } from './read.js';
 import { ReplicaPlanCache } from './replica-plan-cache.js';
 import { ReplicaRouter } from './replica-router.js';
 import { RequestValidator, sizeOfRequest } from './request-validation.js';
 import { neededIn } from './requirement.js';
 import { TraceRecorder } from './trace-recorder.js';
-import type { WriteClientRequest } from './write-attempt.js';
-import { WriteOperation } from './write-operation.js';
-import type { WriteResult } from './write-task.js';
+import { WriteOperation, type WriteClientRequest, type WriteResult } from './write.js';
 
 export interface CoordinatorParts {
   readonly ownId: NodeId;

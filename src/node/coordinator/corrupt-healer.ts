@@ -2,10 +2,12 @@ import { KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import type { DataRequest } from '../../core/messages.js';
 import type { Logger } from '../../env/log.js';
-import { HealAttempts } from './heal-attempts.js';
+import { assert } from '../../stdx/assert.js';
+import { toHex } from '../../stdx/bytes.js';
+import { LruCache } from '../../stdx/lru-cache.js';
 import type { CorruptCopy, OperationContext } from './operation-context.js';
 import type { ReadResult } from './read-attempt.js';
-import { ReadOperation } from './read-operation.js';
+import { ReadOperation } from './read.js';
 
 /** A healing that is delayed on purpose. */
 const DELAYED_HEAL_MS = 500;
@@ -101,4 +103,56 @@ export class CorruptHealer {
       this.#log.warn('a corrupt copy was not replaced', { node, reason: failure });
     }
   }
+}
+
+interface Failed {
+  readonly waitMs: number;
+  /** Monotonic. */
+  readonly notBeforeMs: number;
+}
+
+/**
+ * Lets each corrupt copy be healed by one attempt at a time, and after failures in a row ever more seldom.
+ *
+ * Whoever reads a key whose copies cannot be healed, for a majority of them is corrupt, would cause an attempt each time.
+ * The longest wait is short, for what an attempt failed of may have ended: nodes that were not reached are back.
+ */
+export class HealAttempts {
+  readonly #running = new Set<string>();
+  /** What is forgotten may be tried again at once. */
+  readonly #failed = new LruCache<string, Failed>({ maxEntries: LIMITS.failedHealsRemembered });
+
+  /** Whether an attempt may begin now; one that does must be told to have succeeded or failed. */
+  begin(copy: CorruptCopy, nowMs: number): boolean {
+    if (this.#running.size >= LIMITS.backgroundHeals) return false;
+    const id = idOf(copy);
+    if (this.#running.has(id)) return false;
+    if (nowMs < (this.#failed.get(id)?.notBeforeMs ?? 0)) return false;
+    this.#running.add(id);
+    return true;
+  }
+
+  succeeded(copy: CorruptCopy): void {
+    const id = this.#end(copy);
+    this.#failed.delete(id);
+  }
+
+  failed(copy: CorruptCopy, nowMs: number): void {
+    const id = this.#end(copy);
+    const last = this.#failed.get(id);
+    const waitMs =
+      last === undefined ? LIMITS.healAgainMs : Math.min(2 * last.waitMs, LIMITS.healAgainMaxMs);
+    this.#failed.set(id, { waitMs, notBeforeMs: nowMs + waitMs });
+  }
+
+  #end(copy: CorruptCopy): string {
+    const id = idOf(copy);
+    const wasRunning = this.#running.delete(id);
+    assert(wasRunning, 'an attempt to heal ends once');
+    return id;
+  }
+}
+
+function idOf({ namespace, key, nodeId }: CorruptCopy): string {
+  return `${nodeId} ${toHex(key)} ${namespace}`;
 }

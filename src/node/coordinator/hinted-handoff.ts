@@ -1,8 +1,19 @@
 import { LIMITS } from '../../core/limits.js';
-import type { DataReply } from '../../core/messages.js';
+import type { DataReply, WriteRequest } from '../../core/messages.js';
 import type { HintKeeper } from '../services.js';
 import { OperationTimer, type OperationTimers, type Timed } from './operation-timers.js';
-import { settlementOf, type WriteAttempt } from './write-attempt.js';
+import type { ReplicaPlan } from './replica-plan.js';
+import { settlementOf, type ReplicaWriteState, type WriteQuorum } from './write-quorum.js';
+
+/** A record that was sent to its replicas, and which of them have confirmed it. */
+export interface SentWrite {
+  readonly plan: ReplicaPlan;
+  readonly token: number;
+  readonly request: WriteRequest;
+  readonly quorum: WriteQuorum;
+  /** True once hints exist or are being stored, so the write may still apply through them. */
+  hinted: boolean;
+}
 
 /**
  * Sees to it that a replica which has not confirmed a write gets a hint for it. Behind the answer to the client: replicas that have not
@@ -11,7 +22,7 @@ import { settlementOf, type WriteAttempt } from './write-attempt.js';
 export class HintedHandoff {
   readonly #hints: HintKeeper;
   readonly #timers: OperationTimers;
-  readonly #awaited = new Map<WriteAttempt, Awaited>();
+  readonly #awaited = new Map<SentWrite, Awaited>();
   #awaitedBytes = 0;
 
   constructor(hints: HintKeeper, timers: OperationTimers) {
@@ -20,7 +31,7 @@ export class HintedHandoff {
   }
 
   /** The write has been acknowledged, or may apply; its last replicas have until the deadline (monotonic). */
-  follow(attempt: WriteAttempt, deadlineMs: number): void {
+  follow(attempt: SentWrite, deadlineMs: number): void {
     if (attempt.hinted || !attempt.quorum.states.some(isMissed)) return;
     const isOver = this.#awaitedBytes >= LIMITS.hintWaitingBytes;
     if (isOver || !attempt.quorum.states.includes('pending')) {
@@ -36,7 +47,7 @@ export class HintedHandoff {
   }
 
   /** A reply to a write that has ended. */
-  replied(attempt: WriteAttempt, replica: number, reply: DataReply): void {
+  replied(attempt: SentWrite, replica: number, reply: DataReply): void {
     const awaited = this.#awaited.get(attempt);
     if (awaited === undefined) return;
     attempt.quorum.settle(replica, settlementOf(reply));
@@ -44,7 +55,7 @@ export class HintedHandoff {
   }
 
   /** Keeps hints now; `done` says whether every replica that has not confirmed has a durable one. */
-  keep(attempt: WriteAttempt, done?: (kept: boolean) => void): void {
+  keep(attempt: SentWrite, done?: (kept: boolean) => void): void {
     attempt.hinted = true;
     const { plan, quorum, request, token } = attempt;
     const targets = plan.replicas.flatMap(({ nodeId }, replica) =>
@@ -60,7 +71,7 @@ export class HintedHandoff {
     for (const [attempt, awaited] of this.#awaited) this.#end(attempt, awaited);
   }
 
-  #end(attempt: WriteAttempt, { timer }: Awaited): void {
+  #end(attempt: SentWrite, { timer }: Awaited): void {
     this.#timers.cancel(timer);
     this.#awaited.delete(attempt);
     this.#awaitedBytes -= attempt.request.record.length;
@@ -79,6 +90,6 @@ class Awaited implements Timed {
 }
 
 /** A replica that was superseded holds something newer: it has missed nothing. */
-function isMissed(state: WriteAttempt['quorum']['states'][number]): boolean {
+function isMissed(state: ReplicaWriteState): boolean {
   return state !== 'confirmed' && state !== 'superseded';
 }

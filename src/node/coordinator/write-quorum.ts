@@ -1,3 +1,4 @@
+import type { DataReply } from '../../core/messages.js';
 import { assert } from '../../stdx/assert.js';
 import type { QuorumGroup, Requirement } from './requirement.js';
 
@@ -81,3 +82,9 @@ const RANK: Readonly<Record<WriteVerdict, number>> = {
   superseded: 2,
   impossible: 3,
 };
+
+/** What a reply means for the quorum; only `written` confirms. */
+export function settlementOf(reply: DataReply): 'confirmed' | 'superseded' | 'failed' {
+  if (reply.kind === 'written') return 'confirmed';
+  return reply.kind === 'superseded' ? 'superseded' : 'failed';
+}

@@ -3,7 +3,7 @@ import type { NodeId } from '../../core/metadata/cluster-metadata.js';
 import { slotOf } from '../../core/ring/token.js';
 import type { BatchOperation } from '../../env/storage.js';
 import { assert } from '../../stdx/assert.js';
-import type { DirtySlots } from './dirty-slots.js';
+import type { DirtySlots, MarkedSlot } from './dirty-slots.js';
 import { refusalOf, type HintBounds } from './hint-bounds.js';
 import { HintTallies } from './hint-tallies.js';
 import {
@@ -16,7 +16,6 @@ import {
   type Hint,
   type HintId,
 } from './hint.js';
-import type { MarkedSlot } from './repair-mark.js';
 import type { SystemStore } from './system-store.js';
 
 export interface HintStoreParts {

@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
-import { jobOf } from '../../core/topology/plan-job.js';
+import { jobOf } from '../../core/topology/topology-plan.js';
 import type { PlannedChangeView } from '../../core/views/topology-views.js';
 import type { KvNode } from '../node.js';
 

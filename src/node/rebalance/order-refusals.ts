@@ -7,8 +7,7 @@ import type {
 import { describePlanned } from '../../core/topology/describe-plan.js';
 import { ownerQuorums, type OwnerQuorum } from '../../core/topology/owner-quorums.js';
 import { ownedRanges } from '../../core/topology/owner-ranges.js';
-import { jobOf } from '../../core/topology/plan-job.js';
-import type { PlannedChange } from '../../core/topology/topology-plan.js';
+import { jobOf, type PlannedChange } from '../../core/topology/topology-plan.js';
 import type { TopologyChange } from '../../core/views/topology-views.js';
 import type { ClusterView } from '../services.js';
 import { memberNamed } from './order-entries.js';

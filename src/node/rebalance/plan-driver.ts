@@ -1,6 +1,10 @@
 import { KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import type { MetadataChange, Namespace, NodeId } from '../../core/metadata/cluster-metadata.js';
+import { isFenced } from '../../core/topology/fencing.js';
+import { forgottenIn } from '../../core/topology/forgotten.js';
+import { ownedRanges } from '../../core/topology/owner-ranges.js';
+import { isMovingToken } from '../../core/topology/owners.js';
 import type { TopologyPlan } from '../../core/topology/topology-plan.js';
 import type { NodeReport } from '../../core/views/node-views.js';
 import type { PlanReport } from '../../core/views/plan-views.js';
@@ -9,7 +13,6 @@ import type { Logger } from '../../env/log.js';
 import type { ClusterView, MetadataService, PeerDirectory } from '../services.js';
 import { gainedRuns } from './gained-runs.js';
 import { leadOf, type LeadWitness } from './lead.js';
-import { unfencedOwners } from './unfenced-owners.js';
 
 /** Asks all members for their reports; those that do not answer are missing. */
 type AskReports = () => Promise<ReadonlyMap<NodeId, DriverReport>>;
@@ -270,4 +273,18 @@ export class PlanDriver {
 function keepsNoHints(report: DriverReport | undefined): boolean {
   if (report === undefined || report.hintsRecovered === false) return false;
   return report.hints.every(({ count }) => count === 0);
+}
+
+/** The owners that do not do what is asked, of ranges that move and are not fenced without them; none when every range is fenced. */
+function unfencedOwners(view: ClusterView, does: (nodeId: NodeId) => boolean): readonly NodeId[] {
+  const { members, namespaces, plan } = view.metadata;
+  const dcs = new Map(members.map(({ nodeId, dc }) => [nodeId, dc]));
+  const forgotten = forgottenIn(plan?.changes);
+  const isForgotten = (nodeId: NodeId): boolean => forgotten.has(nodeId);
+  const facts = { does, isForgotten, dcOf: (nodeId: NodeId): string => dcs.get(nodeId) ?? '' };
+  const lacking = namespaces
+    .flatMap((namespace) => ownedRanges(view, namespace))
+    .filter(({ owners }) => isMovingToken(owners) && !isFenced(owners, facts))
+    .flatMap(({ owners }) => owners.write.filter((id) => !does(id) && !isForgotten(id)));
+  return [...new Set(lacking)];
 }

@@ -1,23 +1,25 @@
 import { KvError } from '../../core/errors.js';
-import { leavesIn } from '../../core/hash-tree/leaf-runs.js';
+import { leafRunsOf, leavesIn, type LeafRun } from '../../core/hash-tree/leaf-runs.js';
 import { LIMITS } from '../../core/limits.js';
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
 import type { SlotRun } from '../../core/repair/slot-map.js';
 import { isCovered, isFenced } from '../../core/topology/fencing.js';
 import { forgottenIn } from '../../core/topology/forgotten.js';
-import { ownedRanges } from '../../core/topology/owner-ranges.js';
+import { ownedRanges, type OwnedRange } from '../../core/topology/owner-ranges.js';
+import type { Owners } from '../../core/topology/owners.js';
 import type { TopologyPlan } from '../../core/topology/topology-plan.js';
 import type { PlanReport } from '../../core/views/plan-views.js';
 import type { Clock, Timer } from '../../env/clock.js';
 import type { Logger } from '../../env/log.js';
 import { eachAtOnce } from '../../stdx/at-once.js';
+import { utf8Encode } from '../../stdx/bytes.js';
+import { murmur3_x86_32 } from '../../stdx/murmur3.js';
 import type { GroupRepairs } from '../repair/group-repair.js';
 import { slownessOf } from '../repair/repair-pace.js';
 import type { ClusterView, MetadataService, PeerDirectory } from '../services.js';
 import { gainedRuns } from './gained-runs.js';
 import { leadOf, type LeadWitness } from './lead.js';
 import { PlanState } from './plan-state.js';
-import { gainersOf, movingGroups, moverOf, type MovingGroup } from './plan-work.js';
 import { streamRateOf } from './planned-views.js';
 
 export interface PlanFollowerParts {
@@ -261,4 +263,51 @@ function reasonOf(error: unknown): string {
 
 function sumOf(groups: readonly MovingGroup[]): number {
   return groups.reduce((sum, { ranges }) => sum + ranges, 0);
+}
+
+/** Slots of one namespace that move in the same way: from the same owners to the same ones. */
+interface MovingGroup {
+  readonly namespace: number;
+  readonly owners: Owners;
+  readonly runs: readonly LeafRun[];
+  /** Pieces of the ring that these are. */
+  readonly ranges: number;
+}
+
+/** Runs of slots that are moved together at most: what is under way is ended between groups. */
+const RUNS_MOST = 64;
+
+/** What of a namespace moves, in the order of the ring. */
+function movingGroups(namespace: number, ranges: Iterable<OwnedRange>): readonly MovingGroup[] {
+  const open = new Map<Owners, { runs: LeafRun[]; ranges: number }>();
+  const groups: { owners: Owners; runs: LeafRun[]; ranges: number }[] = [];
+  for (const { start, end, owners } of ranges) {
+    if (owners.old === owners.next) continue;
+    let group = open.get(owners);
+    if (group === undefined || group.runs.length >= RUNS_MOST) {
+      const fresh = { owners, runs: [], ranges: 0 };
+      open.set(owners, fresh);
+      groups.push(fresh);
+      group = fresh;
+    }
+    group.runs.push(...leafRunsOf(start, end));
+    group.ranges += 1;
+  }
+  return groups.map((group) => ({ namespace, ...group }));
+}
+
+/** Those that hold a copy after the plan and did not before. */
+function gainersOf({ old, next }: Owners): readonly NodeId[] {
+  return next.filter((nodeId) => !old.includes(nodeId));
+}
+
+/**
+ * Who moves a group: one of those that gain it, so that most of what is moved goes over the network once. Undefined when nobody gains it, as
+ * where copies become fewer: whoever drives the plan makes the owners equal then.
+ */
+function moverOf({ owners, runs }: MovingGroup): NodeId | undefined {
+  const gainers = gainersOf(owners).toSorted();
+  if (gainers.length === 0) return undefined;
+  const lot = murmur3_x86_32(utf8Encode(`${gainers.join()} ${runs[0]?.from ?? 0}`), 0);
+  return gainers[lot % gainers.length];
 }

@@ -5,12 +5,15 @@ import type {
   NodeId,
 } from '../../core/metadata/cluster-metadata.js';
 import { applyEntry } from '../../core/metadata/transformations.js';
+import { majority, targetVoters } from '../../core/metadata/voters.js';
 import { blockersOf } from '../../core/topology/plan-blockers.js';
+import { beginPlan } from '../../core/topology/plan-entries.js';
 import type { TopologyPlan } from '../../core/topology/topology-plan.js';
 import type { NodeReport } from '../../core/views/node-views.js';
 import type {
   PlanCheck,
   PlanPreview,
+  TopologyChange,
   TopologyOrder,
   TopologyView,
 } from '../../core/views/topology-views.js';
@@ -19,8 +22,6 @@ import { clusterViewOf } from '../metadata/cluster-view.js';
 import { refuseOlder, refuseUnreadable } from '../metadata/older-members.js';
 import type { ClusterView, LivenessService, MetadataService, PeerDirectory } from '../services.js';
 import { checkReplicasRemain } from './check-replicas-remain.js';
-import { halfDone } from './half-done.js';
-import { afterLostVoters } from './lost-voters.js';
 import { entriesOf, type LoggedChange } from './order-entries.js';
 import {
   refuseBesides,
@@ -30,10 +31,9 @@ import {
   refuseWithout,
   textsOf,
 } from './order-refusals.js';
-import { checksOf } from './plan-checks.js';
+import { checksOf, seersOf } from './plan-checks.js';
 import { previewOf, type PlanKnowledge } from './plan-preview.js';
 import { plannedViews } from './planned-views.js';
-import { refuseVoterless } from './refuse-voterless.js';
 
 export interface TopologyAdminParts {
   readonly clock: Pick<Clock, 'monotonicMs'>;
@@ -222,5 +222,90 @@ function isDone({ plan, maintenance = [] }: ClusterMetadata, change: MetadataCha
     plan?.id === change.plan &&
     plan.paused === change.paused &&
     plan.pausedFor === undefined
+  );
+}
+
+/**
+ * The failure of an order of which these entries are in the log already. It says what has become of them, for the same order given again would be refused
+ * beside what it has staged.
+ */
+function halfDone(
+  failure: KvError,
+  done: readonly MetadataChange[],
+  change: TopologyChange,
+): KvError {
+  const { code, message, outcome, replicas } = failure;
+  const isStaged = done.at(-1)?.kind !== 'discard';
+  const mayRun = outcome === 'unknown' ? ', unless the plan has begun' : '';
+  const what = isStaged ? `it stays staged${mayRun}` : 'what was staged of it is taken back';
+  return new KvError(code, `${message}; ${what}`, {
+    outcome: 'unknown',
+    replicas,
+    // The newcomer that is to replace a node would be no member any more if it were discarded: that order is carried on with.
+    hints: [
+      'kv cluster plan',
+      ...(isStaged && change.action === 'replace' ? ['kv cluster commit'] : []),
+    ],
+    cause: failure,
+  });
+}
+
+/**
+ * Who is to decide, and to vote from then on, when a majority of the voters is lost for good.
+ * @throws KvError KV_PLAN_REFUSED when it is not, when that cannot be told, or when as many nodes are missing as are there, unless that is meant
+ */
+function afterLostVoters(
+  { metadata }: ClusterView,
+  { stateOf, reports }: PlanKnowledge,
+  isMinorityMeant: boolean,
+): { readonly electorate: readonly NodeId[]; readonly voters: readonly NodeId[] } {
+  const present = metadata.members.filter(({ state }) => state !== 'removed');
+  const nameOf = (id: NodeId): string => present.find(({ nodeId }) => nodeId === id)?.name ?? id;
+  const total = metadata.voters.length;
+  const alive = metadata.voters.filter((id) => stateOf(id) !== 'down');
+  if (alive.length >= majority(total))
+    throw refused(
+      `${alive.length} of ${total} voters are not down (${alive.map(nameOf).join(' ')}), and ${majority(total)} are enough: nothing is to be recovered`,
+    );
+  const unsure = present.filter(({ nodeId }) => stateOf(nodeId) === 'suspect');
+  if (unsure.length > 0)
+    throw refused(`${namesOf(unsure)} may be alive or not: wait until that is known`);
+  const live = present.filter(({ nodeId }) => stateOf(nodeId) === 'up');
+  const silent = live.filter(({ nodeId }) => !reports.has(nodeId));
+  if (silent.length > 0) throw refused(`${namesOf(silent)} did not answer, and all have to agree`);
+  for (const voter of metadata.voters.filter((id) => !alive.includes(id))) {
+    const seers = seersOf(voter, reports);
+    if (seers.length > 0)
+      throw refused(`${nameOf(voter)} is alive, as ${seers.join(' ')} say: its vote counts`);
+  }
+  if (live.length * 2 <= present.length && !isMinorityMeant)
+    throw new KvError(
+      'KV_PLAN_REFUSED',
+      `only ${live.length} of ${present.length} nodes are up: the others may be alive beyond a broken network, and go on by themselves`,
+      { hints: ['kv status', '--minority'] },
+    );
+  return { electorate: live.map(({ nodeId }) => nodeId), voters: targetVoters(live) };
+}
+
+function namesOf(nodes: readonly { readonly name: string }[]): string {
+  return nodes.map(({ name }) => name).join(' ');
+}
+
+function refused(message: string): KvError {
+  return new KvError('KV_PLAN_REFUSED', message, { hints: ['kv status'] });
+}
+
+/**
+ * Refuses what is staged, or a plan, during which no member may be given a vote: whoever leaves has to hand its own on, and whoever joins gets none
+ * before the plan is done, so it would never end. As `checkReplicasRemain` it is asked before anything is proposed.
+ * @throws KvError KV_PLAN_REFUSED
+ */
+function refuseVoterless(state: ClusterMetadata): void {
+  const { members } = state.staged === undefined ? state : beginPlan(state);
+  if (members.some((member) => member.state === 'normal')) return;
+  throw new KvError(
+    'KV_PLAN_REFUSED',
+    'all members would leave at once, with nobody to hand their votes to: let the new nodes join first, then let the old ones leave',
+    { hints: ['kv cluster plan'] },
   );
 }

@@ -4,7 +4,7 @@ import type { MendTime } from '../../core/repair/repair-messages.js';
 import { SLOT_COUNT, SLOT_SIZE } from '../../core/ring/token.js';
 import type { Clock, Timer } from '../../env/clock.js';
 import type { Logger } from '../../env/log.js';
-import type { MarkedSlot } from '../hints/repair-mark.js';
+import type { MarkedSlot } from '../hints/dirty-slots.js';
 import type { ClusterView, EventSink, MetadataService } from '../services.js';
 import type { GroupRepairs } from './group-repair.js';
 import { REPAIR_LIMITS } from './repair-limits.js';

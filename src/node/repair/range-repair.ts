@@ -1,6 +1,11 @@
 import { KvError } from '../../core/errors.js';
 import type { LeafRun } from '../../core/hash-tree/leaf-runs.js';
-import { compareCopies, type CopyTask, type ListedCopy } from '../../core/repair/compare-copies.js';
+import {
+  compareCopies,
+  type CopyTask,
+  type ListedCopy,
+  type ReplicaList,
+} from '../../core/repair/compare-copies.js';
 import type {
   DroppedCopy,
   RepairQuestion,
@@ -8,18 +13,16 @@ import type {
   SentCopy,
 } from '../../core/repair/repair-messages.js';
 import { SlotMap, type ValuedRun } from '../../core/repair/slot-map.js';
-import { isInParts } from '../../core/repair/slot-parts.js';
+import { differingParts, isInParts, type PartRun } from '../../core/repair/slot-parts.js';
 import { tokenOfData } from '../../core/version/data-key.js';
 import type { Random } from '../../env/random.js';
 import { eachAtOnce } from '../../stdx/at-once.js';
 import { compareBytes, equalBytes, toHex } from '../../stdx/bytes.js';
-import { PartComparison, type SlotDifference } from './part-comparison.js';
+import { Semaphore } from '../../stdx/semaphore.js';
 import { RangeDiff } from './range-diff.js';
 import { NOTHING_DONE, sumOf, type RangeRepairResult } from './range-result.js';
-import { RecordFetch } from './record-fetch.js';
 import { REPAIR_LIMITS } from './repair-limits.js';
 import { askFor, type RepairPartner } from './repair-partner.js';
-import { UnreadableCopies } from './unreadable-copies.js';
 
 /** What is repaired: slots that have one set of owners. */
 export interface RangeRepairPlan {
@@ -306,4 +309,140 @@ function lowestEnd(
 function upTo(copies: readonly ListedCopy[], until: Uint8Array | undefined): readonly ListedCopy[] {
   if (until === undefined) return copies;
   return copies.filter(({ dataKey }) => compareBytes(dataKey, until) <= 0);
+}
+
+interface RecordFetchParts {
+  /** Waits until so many bytes more may be moved; rejects when the repair is to end. */
+  readonly pace: (bytes: number) => Promise<void>;
+  /** Throws when the repair is to end. */
+  readonly checkpoint: () => void;
+}
+
+/**
+ * Reads records of replicas for all slots that a repair works on at once: a few answers at a time, so that none is late because the disk had to read for
+ * many, and what they hold is moved at one rate for all.
+ */
+class RecordFetch {
+  readonly #parts: RecordFetchParts;
+  readonly #reading = new Semaphore({
+    permits: REPAIR_LIMITS.fetches,
+    maxWaiting: REPAIR_LIMITS.slots,
+  });
+  readonly #paying = new Semaphore({ permits: 1, maxWaiting: REPAIR_LIMITS.fetches });
+
+  constructor(parts: RecordFetchParts) {
+    this.#parts = parts;
+  }
+
+  /** The first of some records, as many as fit into an answer, once they may be moved; undefined for one that is gone. @throws KvError */
+  async next(
+    holder: RepairPartner,
+    dataKeys: readonly Uint8Array[],
+  ): Promise<readonly (Uint8Array | undefined)[]> {
+    return await inTurn(this.#reading, async () => {
+      this.#parts.checkpoint();
+      const { records } = await askFor(holder, { kind: 'fetch', dataKeys }, 'fetched');
+      if (records.length === 0)
+        throw new KvError('KV_UNREACHABLE', `${holder.name} sent no record`);
+      const bytes = records.reduce((sum, record) => sum + (record?.length ?? 0), 0);
+      await inTurn(this.#paying, () => this.#parts.pace(bytes));
+      return records;
+    });
+  }
+}
+
+async function inTurn<T>(turns: Semaphore, work: () => Promise<T>): Promise<T> {
+  await turns.acquire();
+  try {
+    return await work();
+  } finally {
+    turns.release();
+  }
+}
+
+interface Noted {
+  readonly of: SlotDifference;
+  /** How many copies each partner could not read, by its place. */
+  readonly copies: readonly number[];
+}
+
+/** The copies that could not be read when their slots were listed last, and which partners of a repair hold them. */
+class UnreadableCopies {
+  readonly #slots = new Map<number, Noted>();
+
+  /** Takes one page of a slot, as all partners have listed it. */
+  note(of: SlotDifference, lists: readonly Pick<ReplicaList, 'unreadable'>[]): void {
+    if (lists.every(({ unreadable }) => unreadable.size === 0)) return;
+    const before = this.#slots.get(of.slot)?.copies ?? [];
+    const copies = lists.map(({ unreadable }, i) => unreadable.size + (before[i] ?? 0));
+    this.#slots.set(of.slot, { of, copies });
+  }
+
+  /** The slot is listed anew. */
+  forget(slot: number): void {
+    this.#slots.delete(slot);
+  }
+
+  slots(): readonly SlotDifference[] {
+    return [...this.#slots.values()].map(({ of }) => of);
+  }
+
+  count(): number {
+    return [...this.#slots.values()]
+      .flatMap(({ copies }) => copies)
+      .reduce((sum, some) => sum + some, 0);
+  }
+
+  /** Whether a partner could read all that it holds. */
+  hasNoneAt(place: number): boolean {
+    return [...this.#slots.values()].every(({ copies }) => copies[place] === 0);
+  }
+}
+
+/** In which parts a slot differs; all of it when it is not known. */
+interface SlotDifference {
+  readonly slot: number;
+  readonly parts: readonly PartRun[] | undefined;
+}
+
+type Answer = Extract<RepairReply, { kind: 'sums' | 'hashes' }>;
+
+/** Finds out, for a few bytes, in which parts of differing slots the copies are that differ: the rest need not be listed. */
+class PartComparison {
+  readonly #partners: readonly RepairPartner[];
+  readonly #random: Pick<Random, 'nextU32'>;
+  #isKnown = true;
+
+  constructor(partners: readonly RepairPartner[], random: Pick<Random, 'nextU32'>) {
+    this.#partners = partners;
+    this.#random = random;
+  }
+
+  /** How the first of these slots differ: as many as all partners sum at once, one at least. @throws KvError when a partner cannot be asked */
+  async compare(slots: readonly number[]): Promise<readonly SlotDifference[]> {
+    const some = slots.slice(0, REPAIR_LIMITS.sumSlots);
+    const answers = this.#isKnown ? await this.#ask(some) : [];
+    const sums = answers.flatMap((answer) => (answer.kind === 'sums' ? [answer.slots] : []));
+    // A release that does not know the question takes it for one after hashes.
+    this.#isKnown = sums.length === this.#partners.length;
+    if (!this.#isKnown) return some.map((slot) => ({ slot, parts: undefined }));
+    const summed = Math.min(some.length, ...sums.map(({ length }) => length));
+    return some.slice(0, summed).map((slot, i) => {
+      const replicas = sums.flatMap((of) => of[i] ?? []);
+      const isSummed = replicas.length === this.#partners.length;
+      return { slot, parts: isSummed ? differingParts(replicas) : undefined };
+    });
+  }
+
+  async #ask(slots: readonly number[]): Promise<readonly Answer[]> {
+    const seed = { hi: this.#random.nextU32(), lo: this.#random.nextU32() };
+    return await Promise.all(
+      this.#partners.map(async (partner) => {
+        const answer = await askFor(partner, { kind: 'sums', slots, seed }, 'sums', 'hashes');
+        if (answer.kind === 'sums' && answer.slots.length === 0)
+          throw new KvError('KV_UNREACHABLE', `${partner.name} sums no slot`);
+        return answer;
+      }),
+    );
+  }
 }

@@ -1,19 +1,27 @@
 import { KvError } from '../../core/errors.js';
 import type { LeafHashes } from '../../core/hash-tree/leaf-hashes.js';
+import { LIMITS } from '../../core/limits.js';
+import type { RecordDigest } from '../../core/messages.js';
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
 import type { ListedCopy } from '../../core/repair/compare-copies.js';
 import type { RepairQuestion, RepairReply, SentCopy } from '../../core/repair/repair-messages.js';
-import { PartSums, WHOLE_SLOT } from '../../core/repair/slot-parts.js';
-import { slotOf } from '../../core/ring/token.js';
-import { decodeDataKey, tokenOfData, type DataKey } from '../../core/version/data-key.js';
+import type { SlotRun } from '../../core/repair/slot-map.js';
+import { PartSums, tokensOfParts, WHOLE_SLOT, type PartRun } from '../../core/repair/slot-parts.js';
+import { RING_SIZE, slotOf } from '../../core/ring/token.js';
+import {
+  decodeDataKey,
+  encodeDataKey,
+  tokenOfData,
+  type DataKey,
+} from '../../core/version/data-key.js';
 import { digestOf, decodeRecord } from '../../core/version/record-codec.js';
 import type { Clock } from '../../env/clock.js';
-import { compareBytes } from '../../stdx/bytes.js';
+import type { KeyRange } from '../../env/storage.js';
+import { compareBytes, concatBytes, utf8Encode, writeU32be } from '../../stdx/bytes.js';
+import { hash64, type Hash64 } from '../../stdx/hash64.js';
 import { keyAfter } from '../store/background-store.js';
-import { copyHash, unreadableHash } from './copy-hash.js';
 import { REPAIR_LIMITS } from './repair-limits.js';
 import type { RepairStore } from './repair-store.js';
-import { runKeys, slotKeys, type BoundedKeys } from './slot-keys.js';
 
 type Question<K extends RepairQuestion['kind']> = Extract<RepairQuestion, { readonly kind: K }>;
 
@@ -155,4 +163,59 @@ export class SlotReader {
 function behind(range: BoundedKeys, after: Uint8Array | undefined): BoundedKeys {
   if (after === undefined || compareBytes(after, range.gte) < 0) return range;
   return { ...range, gte: keyAfter(after) };
+}
+
+const TWO_32 = 0x1_0000_0000;
+/** What stands before the data key: version, checksum, tombstone. */
+const HEADER = 21;
+
+// Hashing is synchronous, so one buffer serves all: nothing is allocated but the hash.
+const buffer = new Uint8Array(HEADER + 9 + LIMITS.keyBytes);
+
+/**
+ * A 64-bit hash of one copy under a seed: the same on every replica for copies that a list would show as equal. The seed is fresh
+ * for every comparison: two copies that collide under one do not under the next.
+ */
+export function copyHash(
+  dataKey: Uint8Array,
+  { version, checksum, tombstone }: Pick<RecordDigest, 'version' | 'checksum' | 'tombstone'>,
+  seed: Hash64,
+): Hash64 {
+  const length = HEADER + dataKey.length;
+  const input = length <= buffer.length ? buffer : new Uint8Array(length);
+  const high = Math.floor(version.ms / TWO_32);
+  writeU32be(input, 0, high * 0x1_0000 + version.logical);
+  writeU32be(input, 4, version.ms % TWO_32);
+  writeU32be(input, 8, version.writerHi);
+  writeU32be(input, 12, version.writerLo);
+  writeU32be(input, 16, checksum);
+  input[20] = tombstone ? 1 : 0;
+  // A loop, because keys are short, and `set` costs as much as the hash.
+  for (let i = 0; i < dataKey.length; i++) input[HEADER + i] = dataKey[i] ?? 0;
+  return hash64(input, seed, length);
+}
+
+/** A hash of a copy that its holder cannot read: no other replica has the same for its own. */
+function unreadableHash(dataKey: Uint8Array, holder: NodeId, seed: Hash64): Hash64 {
+  return hash64(concatBytes(utf8Encode(holder), dataKey), seed);
+}
+
+const NO_KEY = new Uint8Array(0);
+
+/** A range of keys with both ends. */
+type BoundedKeys = Required<Pick<KeyRange, 'gte' | 'lt'>>;
+
+/** The keys of all records of one slot of a namespace, or of some of its parts. */
+function slotKeys(namespace: number, slot: number, parts: PartRun = WHOLE_SLOT): BoundedKeys {
+  const first = (token: number): Uint8Array =>
+    token === RING_SIZE
+      ? encodeDataKey({ namespace: namespace + 1, token: 0, key: NO_KEY })
+      : encodeDataKey({ namespace, token, key: NO_KEY });
+  const { start, end } = tokensOfParts(slot, parts);
+  return { gte: first(start), lt: first(end) };
+}
+
+/** The keys of all records of a run of slots of a namespace. */
+function runKeys(namespace: number, { from, to }: SlotRun): BoundedKeys {
+  return { gte: slotKeys(namespace, from).gte, lt: slotKeys(namespace, to - 1).lt };
 }

@@ -1,6 +1,7 @@
 import { emptyLeaves, hashAt, type LeafHashes } from '../../core/hash-tree/leaf-hashes.js';
 import type { ListedCopy } from '../../core/repair/compare-copies.js';
 import type {
+  ClientLoad,
   MendTime,
   RepairQuestion,
   RepairReply,
@@ -9,20 +10,20 @@ import type {
 import type { SlotRun, ValuedRun } from '../../core/repair/slot-map.js';
 import { areSums, SLOT_PARTS, type PartRun } from '../../core/repair/slot-parts.js';
 import { SLOT_COUNT } from '../../core/ring/token.js';
-import type {
-  ListedCopy as ListedMessage,
-  RepairMend,
-  RepairRequest as RequestMessage,
-  RepairResponse as ResponseMessage,
-  SlotFloor,
-  SlotParts,
-  SlotSums,
-  Slots,
+import {
+  ClientLoad as ClientLoadMessage,
+  type ListedCopy as ListedMessage,
+  type RepairMend,
+  type RepairRequest as RequestMessage,
+  type RepairResponse as ResponseMessage,
+  type SlotFloor,
+  type SlotParts,
+  type Slots,
+  type SlotSums,
 } from '../../generated/kv/peer/v1/peer.js';
 import type { Hash64 } from '../../stdx/hash64.js';
 import { unreachable } from '../../stdx/unreachable.js';
 import { BadFrame } from './bad-frame.js';
-import { clientsMessage, clientsOf } from './client-load.js';
 import { required } from './required.js';
 import { versionFromBytes, versionToBytes } from './version-bytes.js';
 
@@ -291,4 +292,16 @@ function hashesOf(bytes: Uint8Array): LeafHashes {
   const hashes = emptyLeaves(bytes.length / HASH_BYTES);
   for (let i = 0; i < hashes.length; i++) hashes[i] = view.getUint32(4 * i);
   return hashes;
+}
+
+const clientsMessage = {
+  none: ClientLoadMessage.CLIENT_LOAD_NONE,
+  served: ClientLoadMessage.CLIENT_LOAD_SERVED,
+  late: ClientLoadMessage.CLIENT_LOAD_LATE,
+} as const satisfies Record<ClientLoad, ClientLoadMessage>;
+
+/** A word of a later release stands for something that asks for more care than none. */
+function clientsOf(load: ClientLoadMessage): ClientLoad {
+  if (load === ClientLoadMessage.CLIENT_LOAD_NONE) return 'none';
+  return load === ClientLoadMessage.CLIENT_LOAD_SERVED ? 'served' : 'late';
 }

@@ -1,13 +1,14 @@
 import { KvError } from '../../core/errors.js';
 import type { ClientResult } from '../../core/operations.js';
 import type { Version } from '../../core/version/version.js';
+import type { TraceView } from '../../core/views/trace-views.js';
 import { Trace } from '../../generated/kv/v1/kv.js';
 import { BadFrame } from './bad-frame.js';
 import { readChunk, type Chunk } from './chunk.js';
 import { decodeError, encodeError } from './error-message.js';
 import { ProtoReader } from './proto-reader.js';
 import type { ProtoWriter } from './proto-writer.js';
-import { traceFromMessage } from './trace-message.js';
+import { wordOf } from './words.js';
 
 /** The answer to one operation of a session. */
 export interface OpResult {
@@ -195,4 +196,15 @@ function parsed<T>(bytes: Uint8Array, decode: (bytes: Uint8Array) => T): T {
     if (error instanceof BadFrame) throw error;
     throw new BadFrame('a nested message that does not parse', { cause: error });
   }
+}
+
+const outcome = wordOf('ok', 'applied', 'not_applied', 'unknown');
+
+/** The trace that a message carries; in the other direction the two are alike. @throws BadFrame for an unknown outcome. */
+function traceFromMessage(message: Trace): TraceView {
+  return {
+    ...message,
+    outcome: outcome(message.outcome),
+    steps: message.steps.map((step) => ({ ...step, tookMs: step.tookMs })),
+  };
 }

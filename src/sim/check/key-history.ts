@@ -5,7 +5,6 @@ import type {
   HistoryResult,
   HistoryVersion,
 } from '../workload/history.js';
-import { isStrong } from './strong-level.js';
 
 /** What was done to one key, split into what the rules ask for; both lists in the order in which the operations began. */
 export interface KeyHistory {
@@ -108,4 +107,14 @@ function expiresFromMs(operation: HistoryOperation, version: HistoryVersion | un
   const stamp = operation.stamped ?? version;
   // Stamped by its coordinator, and never heard of: it may have expired whenever it is looked for.
   return stamp === undefined ? -Infinity : stamp.ms + operation.ttlMs;
+}
+
+const STRONG: ReadonlySet<string> = new Set(['quorum', 'all', 'local-quorum', 'each-quorum']);
+
+/**
+ * True for the levels that promise something when both the write and the read have one: any two of them share a replica,
+ * as long as there is one data centre. `two` of three copies would too, but not while fewer nodes exist.
+ */
+function isStrong(level: string): boolean {
+  return STRONG.has(level);
 }

@@ -1,13 +1,14 @@
+import { DATA_KEYS, decodeDataKey } from '../../core/version/data-key.js';
 import type { Random } from '../../env/random.js';
 import { LOG_FOLDER } from '../../node/store/log/log-disk.js';
 import { SHARD_FOLDER } from '../../node/store/store.js';
+import { utf8Decode } from '../../stdx/bytes.js';
 import type { MemoryDisk } from '../memory-disk.js';
 import type { NodeRun } from '../node-run.js';
 import type { World } from '../run/world.js';
 import type { SimProcess } from '../sim-process.js';
 import type { FaultOf } from './fault-parts.js';
 import type { Fault, ScheduledFault } from './fault.js';
-import { damageOneRecord } from './rot.js';
 
 /**
  * A clone starts from a copy this old: what its original wrote since is known to its peers by then, so they can tell. A copy that starts
@@ -206,4 +207,17 @@ function isMember({ node }: NodeRun): boolean {
 function imageAgeOf(fault: Fault): number | undefined {
   if (fault.kind === 'rollback') return fault.ageMs;
   return fault.kind === 'clone' ? CLONE_AGE_MS : undefined;
+}
+
+/** Flips one bit of one stored record; gives its key, or undefined when nothing is stored. */
+function damageOneRecord(disk: MemoryDisk, random: Random): string | undefined {
+  const keys = disk.keys(SHARD_FOLDER, DATA_KEYS);
+  const key = keys[Math.floor(random.nextFloat() * keys.length)];
+  if (key === undefined) return undefined;
+  disk.damage(SHARD_FOLDER, key, (value) => {
+    const at = Math.floor(random.nextFloat() * value.length);
+    value[at]! ^= 1 << Math.floor(random.nextFloat() * 8);
+    return value;
+  });
+  return utf8Decode(decodeDataKey(key).key);
 }

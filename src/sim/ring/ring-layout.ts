@@ -2,9 +2,8 @@ import type { Replication } from '../../core/ring/placement.js';
 import { growingRing } from '../../core/ring/ring-growth.js';
 import type { Ring } from '../../core/ring/ring.js';
 import { allocateTokens, type Allocation } from '../../core/ring/token-allocation.js';
-import type { Token } from '../../core/ring/token.js';
+import { SLOT_COUNT, SLOT_SIZE, type Token } from '../../core/ring/token.js';
 import { Prng } from '../../stdx/prng.js';
-import { drawTokens } from './random-tokens.js';
 
 /** How the nodes of a simulated ring get their tokens: as in a real cluster, or by chance alone. */
 export type TokenChoice = 'allocated' | 'random';
@@ -43,4 +42,19 @@ export function growRing(
     random: () => prng.nextFloat(),
     allocate: (allocation) => around(() => choose(allocation)),
   });
+}
+
+/** Free tokens drawn at random, sorted: the naive oracle that allocation is compared with. */
+export function drawTokens({
+  ring,
+  count,
+  random,
+}: Pick<Allocation, 'ring' | 'count' | 'random'>): readonly Token[] {
+  const isTaken = (token: Token): boolean => ring.size > 0 && ring.rangeOf(token).start === token;
+  const drawn = new Set<Token>();
+  while (drawn.size < count) {
+    const token = Math.floor(random() * SLOT_COUNT) * SLOT_SIZE;
+    if (!isTaken(token)) drawn.add(token);
+  }
+  return [...drawn].sort((a, b) => a - b);
 }

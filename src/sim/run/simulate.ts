@@ -1,12 +1,15 @@
 import { KvError } from '../../core/errors.js';
+import type { Random } from '../../env/random.js';
 import { checkHistory } from '../check/check-history.js';
 import type { ScheduledFault } from '../faults/fault.js';
 import { FaultInjector } from '../faults/injector.js';
 import { randomSchedule } from '../faults/random-schedule.js';
+import type { NetworkOptions } from '../network.js';
 import { Scheduler } from '../scheduler.js';
 import { SimCluster } from '../sim-cluster.js';
 import type { SimProcess } from '../sim-process.js';
 import { ClockWatch } from '../workload/clock-watch.js';
+import type { HistoryOperation } from '../workload/history.js';
 import { KeySpace } from '../workload/key-space.js';
 import { HistoryRecorder } from '../workload/recorder.js';
 import { SimClient } from '../workload/sim-client.js';
@@ -17,14 +20,12 @@ import { describeError } from './describe-error.js';
 import { FailingRepairs } from './failing-repairs.js';
 import { Findings } from './findings.js';
 import { HintWatch } from './hint-watch.js';
-import { checkIdle } from './idle.js';
 import { IndexWatch } from './index-watch.js';
 import { KeyWatch } from './key-watch.js';
 import { LateCopies } from './late-copies.js';
 import { checkLeftovers } from './leftovers.js';
 import { MetadataWatch } from './metadata-watch.js';
 import { Monitor } from './monitor.js';
-import { operationTally } from './operation-tally.js';
 import { Operator } from './operator.js';
 import type { SimReport } from './report.js';
 import { RingOperator } from './ring-operator.js';
@@ -33,7 +34,6 @@ import { settingsOf } from './settings-of.js';
 import type { SimHost, SimOptions } from './sim-options.js';
 import { Supervisor } from './supervisor.js';
 import { TreeWatch } from './tree-watch.js';
-import { diskMs, networkOf } from './usual-delays.js';
 import { WatermarkWatch } from './watermark-watch.js';
 import { chanceOf, type World } from './world.js';
 
@@ -291,4 +291,65 @@ function scheduleOf(
   const random = chanceOf(seed, 'schedule');
   const durationMs = minutes * MINUTE_MS;
   return randomSchedule({ random, intensity: faults, nodes, clients, durationMs, graceMs });
+}
+
+/** Once nobody asks for anything, all that was asked is answered, and no queue holds a byte, within this time. */
+const IDLE_MS = 10_000;
+const QUEUES = ['kv_node_queue_bytes', 'kv_store_queue_bytes'] as const;
+
+/** After the last operation: nothing is kept of what was done, as of a request that was forgotten, or never given back. */
+async function checkIdle(world: World, findings: Findings): Promise<void> {
+  if (await world.cluster.scheduler.reached(() => busyQueues(world).length === 0, IDLE_MS)) return;
+  for (const queue of busyQueues(world))
+    findings.add('queue-over-bound', `${queue} bytes, though nothing was asked for ${IDLE_MS} ms`);
+}
+
+function busyQueues({ cluster }: World): readonly string[] {
+  return cluster.running().flatMap(({ machine, metrics }) =>
+    QUEUES.flatMap((name) => {
+      const bytes = metrics.value(name);
+      return bytes === 0 ? [] : [`${name} of ${machine.name} is ${bytes}`];
+    }),
+  );
+}
+
+/** How the operations of clients ended; one that never ended is in the total only. */
+function operationTally(history: readonly HistoryOperation[]): SimReport['operations'] {
+  let acknowledged = 0;
+  let failed = 0;
+  let unknown = 0;
+  for (const { end } of history) {
+    if (end === undefined) continue;
+    if (end.result.kind !== 'failed') acknowledged += 1;
+    else if (end.result.outcome === 'unknown') unknown += 1;
+    else failed += 1;
+  }
+  return { total: history.length, acknowledged, failed, unknown };
+}
+
+/** Each link has a latency of its own, with a tail: one message in a hundred takes up to 20 ms more. */
+function networkOf(random: Random): NetworkOptions {
+  const bases = new Map<string, Map<string, number>>();
+  const baseOf = (from: string, to: string): number => {
+    const known = bases.get(from) ?? new Map<string, number>();
+    if (known.size === 0) bases.set(from, known);
+    const baseMs = known.get(to) ?? 0.1 + random.nextFloat() * 1.4;
+    if (!known.has(to)) known.set(to, baseMs);
+    return baseMs;
+  };
+  return {
+    latencyMs: (from, to) => {
+      const lot = random.nextFloat();
+      const jitter = 1 + lot * lot * 2;
+      const tailMs = lot > 0.99 ? random.nextFloat() * 20 : 0;
+      return baseOf(from, to) * jitter + tailMs;
+    },
+    loss: () => 0,
+  };
+}
+
+/** A step of a disk takes less than a millisecond, but for one in two hundred. */
+function diskMs(random: Random): number {
+  const lot = random.nextFloat();
+  return lot > 0.995 ? random.nextFloat() * 30 : 0.05 + lot * 0.5;
 }

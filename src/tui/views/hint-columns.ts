@@ -1,4 +1,4 @@
-import type { TargetHints } from '../../core/views/hints-view.js';
+import type { TargetHints } from '../../core/views/hint-backlog.js';
 import type { NodeView } from '../../core/views/node-views.js';
 import { formatSize } from '../../stdx/size.js';
 import { formatAge, formatCount, UNKNOWN } from '../format.js';

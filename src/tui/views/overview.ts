@@ -1,4 +1,4 @@
-import { hintsByTarget } from '../../core/views/hints-view.js';
+import { hintsByTarget } from '../../core/views/hint-backlog.js';
 import type { NodeView } from '../../core/views/node-views.js';
 import type { AlertView } from '../../core/views/status-views.js';
 import { pasted } from '../advice-line.js';

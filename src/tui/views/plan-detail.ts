@@ -1,6 +1,6 @@
 import { describeStep } from '../../core/topology/describe-plan.js';
-import { jobOf } from '../../core/topology/plan-job.js';
 import { planProgress } from '../../core/topology/plan-progress.js';
+import { jobOf } from '../../core/topology/topology-plan.js';
 import { copiedText, percent, planWaits } from '../../core/views/plan-words.js';
 import type { PlanPreview, PlanView, TopologyView } from '../../core/views/topology-views.js';
 import { formatDuration } from '../../stdx/duration.js';

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { PEER_KEYS } from '../../../src/node/identity/peer-record.js';
+import { PEER_KEYS } from '../../../src/node/identity/peer-memory-keeper.js';
 import { utf8Encode } from '../../../src/stdx/bytes.js';
 import { BootedCluster, text } from './booted-cluster.js';
 

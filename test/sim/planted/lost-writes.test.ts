@@ -1,6 +1,6 @@
 import { describe, it, vi } from 'vitest';
 import { Coordinator } from '../../../src/node/coordinator/coordinator.js';
-import type * as WriteAttemptModule from '../../../src/node/coordinator/write-attempt.js';
+import type * as WriteQuorumModule from '../../../src/node/coordinator/write-quorum.js';
 import { WriteQuorum } from '../../../src/node/coordinator/write-quorum.js';
 import type { Storage } from '../../../src/env/storage.js';
 import type * as StoreWriterModule from '../../../src/node/store/store-writer.js';
@@ -11,8 +11,8 @@ type Mistake = 'superseded is confirmed' | 'acknowledged before the sync';
 
 const planted = vi.hoisted((): { mistake: Mistake | undefined } => ({ mistake: undefined }));
 
-vi.mock('../../../src/node/coordinator/write-attempt.js', async (importOriginal) => {
-  const original = await importOriginal<typeof WriteAttemptModule>();
+vi.mock('../../../src/node/coordinator/write-quorum.js', async (importOriginal) => {
+  const original = await importOriginal<typeof WriteQuorumModule>();
   const settlementOf: typeof original.settlementOf = (reply) =>
     planted.mistake === 'superseded is confirmed' && reply.kind === 'superseded'
       ? 'confirmed'

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { heldHints } from '../../../src/cli/held-hints.js';
+import { heldHints } from '../../../src/cli/hints-command.js';
 import { hintsFacts } from '../../../src/cli/results.js';
 import type { HintReport } from '../../../src/core/views/hint-views.js';
 import type { LivenessState } from '../../../src/core/views/node-views.js';

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { Interrupted } from '../../../src/cli/exit-codes.js';
 import { progressOf } from '../../../src/cli/render/storage-jobs.js';
-import { followJob } from '../../../src/cli/storage-job.js';
+import { followJob } from '../../../src/cli/storage-command.js';
 import { verdictExit, verdictLines } from '../../../src/cli/storage-verdict.js';
 import { parseTokenRange } from '../../../src/cli/token-range.js';
 import type { StorageJobView, VerdictView } from '../../../src/core/views/storage-views.js';

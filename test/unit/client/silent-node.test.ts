@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { QueueFull } from '../../../src/client/queue-full.js';
+import { QueueFull } from '../../../src/client/transport.js';
 import { LIMITS } from '../../../src/core/limits.js';
 import { utf8Encode } from '../../../src/stdx/bytes.js';
 import { acknowledged, ScriptedNodes } from './scripted-nodes.js';

@@ -1,6 +1,7 @@
 import { fdatasync, read, write } from 'node:fs';
-import { open, readdir, stat, unlink } from 'node:fs/promises';
+import { open, readdir, stat, unlink, type FileHandle } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { KvError } from '../../../core/errors.js';
 import type { LogFile, LogFolder } from '../../../env/storage.js';
@@ -8,7 +9,6 @@ import { StoreDamage } from '../../../env/store-damage.js';
 import { makeDirectory, syncDirectory } from './directories.js';
 import { fullDiskAdvice } from './full-disk.js';
 import { OpenFiles, WRITES_ARE_SYNCED } from './open-files.js';
-import { SpaceRelease } from './space-release.js';
 
 /** Files kept open for reading, and two for writing; 1,024 segments of 256 MiB hold 256 GiB. */
 const READ_FILES = 1022;
@@ -210,4 +210,41 @@ function failure(what: string, cause: unknown): KvError {
 
 function textOf(error: unknown): string {
   return error instanceof Error ? error.message : String(error);
+}
+
+/** While a file of 256 MiB is freed at once, syncs of other files wait for 140 ms; with these steps they do not notice. */
+const STEP_BYTES = 16 * 1024 * 1024;
+const PAUSE_MS = 20;
+
+/** Frees the space of files whose names are gone, one after the other and little by little. */
+export class SpaceRelease {
+  #last: Promise<void> = Promise.resolve();
+  #closing = false;
+
+  /** Takes a file over, whose readers have ended when `unread` resolves; resolves when it is freed and closed. */
+  add(file: FileHandle, unread: Promise<void>): Promise<void> {
+    this.#last = Promise.all([this.#last, unread])
+      .then(() => this.#shorten(file))
+      // What is left is freed when the file is closed, or the process ends.
+      .catch(() => undefined)
+      .then(() => file.close())
+      .catch(() => undefined);
+    return this.#last;
+  }
+
+  /** Frees what is left at once. */
+  async close(): Promise<void> {
+    this.#closing = true;
+    await this.#last;
+  }
+
+  async #shorten(file: FileHandle): Promise<void> {
+    const { nlink, size } = await file.stat();
+    // A backup may have the same file under another name.
+    if (nlink > 0) return;
+    for (let left = size - STEP_BYTES; left > 0 && !this.#closing; left -= STEP_BYTES) {
+      await file.truncate(left);
+      await sleep(PAUSE_MS);
+    }
+  }
 }

@@ -10,7 +10,20 @@ import { KvError } from '../../../core/errors.js';
 import { LIMITS } from '../../../core/limits.js';
 import type { AdminCall } from '../../../core/messages.js';
 import type { HintsAction } from '../../../core/views/hint-views.js';
-import { AdminService } from '../../../generated/kv/v1/admin.js';
+import type {
+  NamespaceChanged,
+  NamespacesView,
+  NamespaceView,
+} from '../../../core/views/namespace-views.js';
+import type { StorageJobRequest, TombstonesView } from '../../../core/views/storage-views.js';
+import {
+  AdminService,
+  type ChangeNamespaceResponse,
+  type Namespace,
+  type NamespacesResponse,
+  type StorageJobRequest as Message,
+  type TombstonesResponse,
+} from '../../../generated/kv/v1/admin.js';
 import { gossipToMessage, tickToMessage } from '../../../rpc/wire/gossip-message.js';
 import { changeFromMessage } from '../../../rpc/wire/namespace-message.js';
 import {
@@ -22,8 +35,6 @@ import { remainingOf } from './call-deadline.js';
 import type { ClientServiceEnv } from './client-env.js';
 import type { ClientFacade } from './client-facade.js';
 import { failure, toKvError } from './failure.js';
-import { namespaceChangedToMessage, namespacesToMessage } from './namespace-requests.js';
-import { storageJobOf, tombstonesToMessage } from './storage-requests.js';
 
 /** A unary method of kv.v1.Admin: clients call it directly, or through another node. */
 export interface AdminMethod {
@@ -171,4 +182,46 @@ export function unary<Q, R>(
       },
     );
   };
+}
+
+function namespacesToMessage(view: NamespacesView): NamespacesResponse {
+  return { ...view, namespaces: view.namespaces.map(namespaceToMessage) };
+}
+
+function namespaceChangedToMessage(changed: NamespaceChanged): ChangeNamespaceResponse {
+  return {
+    ...changed,
+    namespace: namespaceToMessage(changed.namespace),
+    behind: [...changed.behind],
+  };
+}
+
+function namespaceToMessage({ replication = {}, copies, ...rest }: NamespaceView): Namespace {
+  return { ...rest, replication, copies };
+}
+
+const KINDS = ['flush', 'compact', 'verify'] as const;
+const ACTIONS = ['start', 'status', 'stop'] as const;
+
+/** What a client asks for. @throws KvError KV_USAGE for words that nobody knows */
+function storageJobOf({ kind, action, range }: Message): StorageJobRequest {
+  return {
+    kind: wordOf('work on the store', KINDS, kind),
+    action: wordOf('thing to do with it', ACTIONS, action),
+    range,
+  };
+}
+
+function tombstonesToMessage(view: TombstonesView): TombstonesResponse {
+  return {
+    ...view,
+    namespaces: view.namespaces.map(({ isCounted, ...rest }) => ({ ...rest, counted: isCounted })),
+  };
+}
+
+function wordOf<W extends string>(what: string, words: readonly W[], text: string): W {
+  const word = words.find((one) => one === text);
+  if (word !== undefined) return word;
+  const message = `no ${what} is called ${JSON.stringify(text)}: use ${words.join(', ')}`;
+  throw new KvError('KV_USAGE', message);
 }

@@ -1,10 +1,15 @@
+import { existsSync } from 'node:fs';
+import { fileURLToPath } from 'node:url';
+import { loadSync } from '@grpc/proto-loader';
+import { ReflectionService } from '@grpc/reflection';
+import { HealthImplementation } from 'grpc-health-check';
 import type { Clock } from '../../../env/clock.js';
+import { assert } from '../../../stdx/assert.js';
 import type { AnswerAdminCall } from '../../services.js';
 import { adminMethods, answerCall } from './admin-methods.js';
 import { addAdminService, type Watches } from './admin-service.js';
 import { anonymous, type ClientServiceEnv } from './client-env.js';
 import type { ClientFacade } from './client-facade.js';
-import { addHealth, addReflection } from './describe-services.js';
 import { GrpcListener, type ListenAddress, type ListenerEnv } from './grpc-listener.js';
 import { addKvService, type Sessions } from './kv-service.js';
 
@@ -78,4 +83,29 @@ export class GrpcClientServer {
   close(): void {
     this.#listener.close();
   }
+}
+
+const PROTO_DIRECTORY = fileURLToPath(new URL('../../../../proto', import.meta.url));
+const SERVICES = ['kv.v1.Kv', 'kv.v1.Admin'];
+
+/** Adds server reflection of the client services, from the `.proto` files that are shipped with the program. */
+function addReflection(listener: GrpcListener): void {
+  assert(existsSync(PROTO_DIRECTORY), 'the program is shipped with its proto directory');
+  const definition = loadSync(['kv/v1/kv.proto', 'kv/v1/admin.proto'], {
+    includeDirs: [PROTO_DIRECTORY],
+    keepCase: true,
+  });
+  new ReflectionService(definition, { services: SERVICES }).addToServer(listener.server);
+}
+
+/** Adds grpc.health.v1: not serving until the returned function says so, and again whenever it does. */
+function addHealth(listener: GrpcListener): (serving: boolean) => void {
+  const names = ['', ...SERVICES];
+  const health = new HealthImplementation(
+    Object.fromEntries(names.map((name) => [name, 'NOT_SERVING'])),
+  );
+  health.addToServer(listener.server);
+  return (serving) => {
+    for (const name of names) health.setStatus(name, serving ? 'SERVING' : 'NOT_SERVING');
+  };
 }

@@ -1,3 +1,4 @@
+import type { Http2Server } from 'node:http2';
 import { createServer, type Server as NetServer, type Socket } from 'node:net';
 import { Server, ServerCredentials } from '@grpc/grpc-js';
 import { KvError } from '../../../core/errors.js';
@@ -5,7 +6,6 @@ import { LIMITS } from '../../../core/limits.js';
 import type { Logger } from '../../../env/log.js';
 import type { Counter, Metrics } from '../../../env/metrics.js';
 import { COMMON_OPTIONS } from '../../../rpc/channel-options.js';
-import { widenWindow } from './server-window.js';
 
 /** What a listener tells to and through. */
 export interface ListenerEnv {
@@ -135,4 +135,25 @@ function listenError({ host, port }: ListenAddress, error: NodeJS.ErrnoException
   return new KvError('KV_CONFIG_INVALID', `cannot listen on ${host}:${port}: ${error.message}`, {
     cause,
   });
+}
+
+/**
+ * Lets each stream, and each connection, of a server have so many bytes under way unread; Node.js allows 64 KiB, less than a fast line holds.
+ * gRPC heeds its option for the window in clients only, and nothing public leads to its HTTP/2 servers. A version of the library that hides
+ * them elsewhere leaves the window as it is: slower, nothing worse.
+ */
+function widenWindow(server: Server, windowBytes: number): void {
+  const servers: unknown = Reflect.get(server, 'http2Servers');
+  if (!(servers instanceof Map)) return;
+  for (const http2 of servers.keys()) {
+    if (!isHttp2Server(http2)) continue;
+    http2.updateSettings({ initialWindowSize: windowBytes });
+    http2.on('session', (session) => {
+      session.setLocalWindowSize(windowBytes);
+    });
+  }
+}
+
+function isHttp2Server(value: unknown): value is Http2Server {
+  return typeof value === 'object' && value !== null && 'updateSettings' in value && 'on' in value;
 }

@@ -9,8 +9,7 @@ import { FileLogFolder } from '../files/file-log-folder.js';
 import { fullDiskAdvice } from '../files/full-disk.js';
 import { isHeadless } from './headless.js';
 import { LevelStorage } from './level-storage.js';
-import { checkTables } from './tables/check-tables.js';
-import { mendTables } from './tables/mend-tables.js';
+import { checkTables, mendTables } from './tables/check-tables.js';
 
 /** The lock is an empty LevelDB of its own in this folder. */
 const LOCK = 'LOCK';

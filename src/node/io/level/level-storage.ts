@@ -4,6 +4,7 @@ import type {
   BatchOperation,
   HeadEntry,
   KeyRange,
+  LevelFigures,
   Storage,
   StorageEntry,
   StorageFigures,
@@ -12,10 +13,9 @@ import type {
 } from '../../../env/storage.js';
 import { StoreDamage } from '../../../env/store-damage.js';
 import { wholeHead, wholeHeads } from '../../../env/whole-head.js';
+import { compareBytes } from '../../../stdx/bytes.js';
 import { fullDiskAdvice } from '../files/full-disk.js';
 import { flushLog } from './flush-log.js';
-import { readLevels } from './level-figures.js';
-import { SparseLookup } from './sparse-lookup.js';
 
 type Level = ClassicLevel<Uint8Array, Uint8Array>;
 
@@ -265,4 +265,96 @@ function codeOf(error: unknown): unknown {
 
 function textOf(error: unknown): string {
   return error instanceof Error ? error.message : String(error);
+}
+
+const MIB = 1024 * 1024;
+/** `  1        5        5         0        5         6`: level, files, MiB, seconds, MiB read, MiB written. */
+const STATS_LINE = /^ *(\d+) +\d+ +\d+ +\d+ +(\d+) +(\d+)$/;
+const LEVEL_LINE = /^--- level (\d+) ---$/;
+/** ` 17:123['a' .. 'd']`: number and bytes of a file, and its keys, which are escaped. */
+const TABLE_LINE = /^ \d+:(\d+)\[/;
+
+/** The levels of a LevelDB, from its properties `leveldb.stats` and `leveldb.sstables`; levels without files or traffic are left out. */
+function readLevels(stats: string, tables: string): readonly LevelFigures[] {
+  const levels = new Map<number, { -readonly [K in keyof LevelFigures]: LevelFigures[K] }>();
+  const at = (level: number): { -readonly [K in keyof LevelFigures]: LevelFigures[K] } => {
+    const known = levels.get(level);
+    if (known !== undefined) return known;
+    const fresh = { level, files: 0, bytes: 0, readBytes: 0, writtenBytes: 0 };
+    levels.set(level, fresh);
+    return fresh;
+  };
+  for (const line of stats.split('\n')) {
+    const [, level, read, written] = STATS_LINE.exec(line) ?? [];
+    if (level === undefined) continue;
+    at(Number(level)).readBytes = Number(read) * MIB;
+    at(Number(level)).writtenBytes = Number(written) * MIB;
+  }
+  let current = 0;
+  for (const line of tables.split('\n')) {
+    const [, level] = LEVEL_LINE.exec(line) ?? [];
+    if (level !== undefined) current = Number(level);
+    const [, bytes] = TABLE_LINE.exec(line) ?? [];
+    if (bytes === undefined) continue;
+    at(current).files += 1;
+    at(current).bytes += Number(bytes);
+  }
+  return [...levels.values()].sort((a, b) => a.level - b.level);
+}
+
+/** Entries between two keys, both included, in order: as many as there are, or as are asked for. */
+type EntriesBetween = (
+  first: Uint8Array,
+  last: Uint8Array,
+  limit: number,
+) => Promise<readonly (readonly [Uint8Array, Uint8Array])[]>;
+
+/** Fewer keys are as quickly looked up one by one. */
+const LEAST_KEYS = 64;
+/** So many keys are asked for at least for each entry that may lie between them. */
+const KEYS_PER_ENTRY = 8;
+/** After a range that was full, so many others are taken for full as well. */
+const PASSED_OVER = 64;
+
+/**
+ * Finds the values of many ascending keys by one walk from the first to the last. Where a store is being filled, hardly anything lies between them, and to
+ * find that out at once costs a tenth of asking for each.
+ */
+export class SparseLookup {
+  readonly #between: EntriesBetween;
+  #passOver = 0;
+
+  constructor(between: EntriesBetween) {
+    this.#between = between;
+  }
+
+  /** Undefined where too much lies between the keys, or they are not in order. */
+  async find(
+    keys: readonly Uint8Array[],
+  ): Promise<readonly (Uint8Array | undefined)[] | undefined> {
+    const [first, last] = [keys[0], keys.at(-1)];
+    if (keys.length < LEAST_KEYS || first === undefined || last === undefined) return undefined;
+    if (!areAscending(keys)) return undefined;
+    if (this.#passOver > 0) {
+      this.#passOver -= 1;
+      return undefined;
+    }
+    const most = Math.floor(keys.length / KEYS_PER_ENTRY);
+    const entries = await this.#between(first, last, most + 1);
+    if (entries.length > most) {
+      this.#passOver = PASSED_OVER;
+      return undefined;
+    }
+    let next = 0;
+    return keys.map((key) => {
+      while (next < entries.length && compareBytes(entries[next]![0], key) < 0) next += 1;
+      const entry = entries[next];
+      return entry !== undefined && compareBytes(entry[0], key) === 0 ? entry[1] : undefined;
+    });
+  }
+}
+
+function areAscending(keys: readonly Uint8Array[]): boolean {
+  for (let i = 1; i < keys.length; i++) if (compareBytes(keys[i - 1]!, keys[i]!) >= 0) return false;
+  return true;
 }

@@ -1,7 +1,7 @@
 import { pino, type DestinationStream, type Logger as Pino } from 'pino';
+import { KvError } from '../../../core/errors.js';
 import type { LogFields, Logger } from '../../../env/log.js';
 import type { LogLevel } from '../config/setting-values.js';
-import { logError } from './log-error.js';
 
 /** JSON lines on a stream; the level may change while it runs (SIGHUP). */
 export class PinoLogger implements Logger {
@@ -61,4 +61,16 @@ export class PinoLogger implements Logger {
     this.#root.level = level;
     for (const child of this.#children) child.level = level;
   }
+}
+
+/** An error as a log line keeps it: what happened and what caused it; the stack only of what nobody foresaw. */
+function logError(error: unknown): unknown {
+  if (!(error instanceof Error)) return error;
+  const { message, cause } = error;
+  return {
+    code: 'code' in error ? error.code : undefined,
+    message,
+    stack: error instanceof KvError || 'code' in error ? undefined : error.stack,
+    cause: cause === undefined ? undefined : logError(cause),
+  };
 }

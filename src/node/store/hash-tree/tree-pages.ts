@@ -1,12 +1,13 @@
 import { NO_RECORDS, xorOf } from '../../../core/hash-tree/leaf-hashes.js';
 import { leafOf, PAGE_LEAVES } from '../../../core/hash-tree/leaf.js';
+import { STORE_LIMITS } from '../../../core/store-limits.js';
 import { namespaceOfData, tokenOfData } from '../../../core/version/data-key.js';
 import type { Buggify } from '../../../env/buggify.js';
 import type { BatchOperation, Storage } from '../../../env/storage.js';
+import { FifoQueue } from '../../../stdx/fifo-queue.js';
 import type { Hash64 } from '../../../stdx/hash64.js';
 import type { Derivation, RecordChange } from '../record-change.js';
 import { seal } from '../system-keys.js';
-import { DeltaLog } from './delta-log.js';
 import { itemHash } from './item-hash.js';
 import { PageCache, type CachedPage } from './page-cache.js';
 import { PageLoader } from './page-loader.js';
@@ -14,10 +15,9 @@ import type { PageScan } from './page-scan.js';
 import type { Watch } from './page-watch.js';
 import { TreeDelta, encodeDelta, type LeafDelta } from './tree-delta.js';
 import * as keys from './tree-keys.js';
-import type { PageId } from './tree-keys.js';
+import { deltaKey, type PageId } from './tree-keys.js';
 import { encodePage } from './tree-page.js';
 import { stateOperation, type TreeState } from './tree-state.js';
-import { WriteBudget } from './write-budget.js';
 
 export interface TreePagesParts {
   readonly storage: Storage;
@@ -243,4 +243,91 @@ function pageOperation(
 ): BatchOperation {
   const key = keys.pageKey(id);
   return { type: 'put', key, value: seal(key, encodePage({ sequence, leaves })) };
+}
+
+/** A page with its key and its sums, on the disk and in memory alike. */
+const PAGE_BYTES = 4096;
+
+/**
+ * How many pages a batch may carry: few, so that they cost little of what records cost, and as many as are needed so that the cache
+ * keeps its bound and a recovery has not much to replay.
+ */
+class WriteBudget {
+  readonly #cache: PageCache;
+  readonly #log: DeltaLog;
+  readonly #buggify: Buggify;
+  #creditBytes = 0;
+
+  constructor(cache: PageCache, log: DeltaLog, buggify: Buggify) {
+    this.#cache = cache;
+    this.#log = log;
+    this.#buggify = buggify;
+  }
+
+  /** A record was written, or removed. */
+  spent({ dataKey, after }: RecordChange): void {
+    const sizeBytes = dataKey.length + (after?.encoded.length ?? 0);
+    this.#creditBytes += sizeBytes / STORE_LIMITS.treeRecordBytesPerPageByte;
+  }
+
+  /** Pages that the batch may carry that is made now. */
+  pages(): number {
+    const most = STORE_LIMITS.treePagesPerBatch;
+    const earned = Math.min(most, Math.floor(this.#creditBytes / PAGE_BYTES));
+    this.#creditBytes = Math.min(most * PAGE_BYTES, this.#creditBytes) - earned * PAGE_BYTES;
+    const early = this.#buggify('grid.early-page') ? 1 : 0;
+    return Math.max(earned + early, this.#owed());
+  }
+
+  /** Clean pages to be forgotten though there is room. */
+  forgotten(): number {
+    return this.#buggify('grid.forgotten-page') ? 4 : 0;
+  }
+
+  /** What must be written whatever it costs. */
+  #owed(): number {
+    const { count, sizeBytes } = this.#log;
+    const backlog = Math.max(
+      count / STORE_LIMITS.treeDeltas,
+      sizeBytes / STORE_LIMITS.treeDeltaBytes,
+    );
+    const behind = backlog < 1 ? 0 : backlog < 2 ? 8 : 64;
+    const beyond = Math.ceil(this.#cache.excessBytes / PAGE_BYTES);
+    return Math.max(behind, Math.min(beyond, STORE_LIMITS.treePagesPerFullBatch));
+  }
+}
+
+/** Deltas deleted by one batch; each batch adds one at most, so more than one catches up. */
+const DELETED_PER_BATCH = 64;
+
+/** The deltas that are on the disk: of each batch, in order. */
+class DeltaLog {
+  readonly #held = new FifoQueue<{ readonly sequence: number; readonly sizeBytes: number }>();
+  #sizeBytes = 0;
+
+  get count(): number {
+    return this.#held.size;
+  }
+
+  get sizeBytes(): number {
+    return this.#sizeBytes;
+  }
+
+  add(sequence: number, sizeBytes: number): void {
+    this.#held.push({ sequence, sizeBytes });
+    this.#sizeBytes += sizeBytes;
+  }
+
+  /** The end of those before `neededFrom`, some at a time. */
+  deletions(neededFrom: number): readonly BatchOperation[] {
+    const operations: BatchOperation[] = [];
+    while (operations.length < DELETED_PER_BATCH) {
+      const oldest = this.#held.peek();
+      if (oldest === undefined || oldest.sequence >= neededFrom) break;
+      this.#held.shift();
+      this.#sizeBytes -= oldest.sizeBytes;
+      operations.push({ type: 'del', key: deltaKey(oldest.sequence) });
+    }
+    return operations;
+  }
 }

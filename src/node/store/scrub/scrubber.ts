@@ -1,19 +1,32 @@
 import { KvError } from '../../../core/errors.js';
 import { RING_SIZE } from '../../../core/ring/token.js';
 import { STORE_LIMITS } from '../../../core/store-limits.js';
-import { DATA_KEY_HEADER, tokenOfData, type DataKey } from '../../../core/version/data-key.js';
+import {
+  DATA_KEY_HEADER,
+  DATA_KEYS,
+  decodeDataKey,
+  tokenOfData,
+  type DataKey,
+} from '../../../core/version/data-key.js';
+import { decodeRecord } from '../../../core/version/record-codec.js';
 import type { ScrubView } from '../../../core/views/storage-views.js';
 import type { NodeEnv } from '../../../env/env.js';
+import type { Counter, Metrics } from '../../../env/metrics.js';
 import { pause } from '../../../env/pause.js';
+import type { BatchOperation } from '../../../env/storage.js';
 import { StoreDamage } from '../../../env/store-damage.js';
-import { toHex } from '../../../stdx/bytes.js';
+import { concatBytes, readU48be, toHex, writeU48be } from '../../../stdx/bytes.js';
 import type { EventSink } from '../../services.js';
-import { readCopy, writeBeside, type BackgroundStore } from '../background-store.js';
+import {
+  keyAfter,
+  readCopy,
+  takeEntries,
+  writeBeside,
+  type BackgroundStore,
+} from '../background-store.js';
 import { Pace } from '../pace.js';
 import type { PurgeWatermarks } from '../purge-watermarks.js';
-import { scrubMetrics, type ScrubMetrics } from './scrub-metrics.js';
-import { PAGE_RECORDS, scrubPage } from './scrub-page.js';
-import { placeAtStart, placeOperation, readPlace, type ScrubPlace } from './scrub-place.js';
+import { SCRUB_KEY, seal, unseal } from '../system-keys.js';
 import { unreadablePart } from './unreadable-part.js';
 
 export interface ScrubberParts {
@@ -239,4 +252,113 @@ export class Scrubber {
 
 function keyName({ namespace, key }: DataKey): string {
   return `${namespace} ${toHex(key)}`;
+}
+
+/** What the scrub counts. */
+interface ScrubMetrics {
+  readonly records: Counter;
+  readonly bytes: Counter;
+  readonly rotten: Counter;
+  readonly unreadable: Counter;
+}
+
+/** Registers the metrics of the scrub of one shard; `ageSeconds` says how long ago its last whole walk ended. */
+function scrubMetrics(metrics: Metrics, ageSeconds: () => number): ScrubMetrics {
+  const counter = (name: string, help: string): Counter => metrics.counter({ name, help });
+  metrics.gaugeFrom(
+    {
+      name: 'kv_store_scrub_age_seconds',
+      help: 'Time since all records had been read once to find what is rotten, or -1 when they were not yet.',
+    },
+    ageSeconds,
+  );
+  return {
+    records: counter('kv_store_scrubbed_records_total', 'Records read to find what is rotten.'),
+    bytes: counter('kv_store_scrubbed_bytes_total', 'Bytes of these records.'),
+    rotten: counter(
+      'kv_store_scrub_rotten_total',
+      'Copies that the scrub found not to match their checksum; they are healed from other replicas.',
+    ),
+    unreadable: counter(
+      'kv_store_scrub_unreadable_total',
+      'Parts of the store that the scrub could not read at all.',
+    ),
+  };
+}
+
+/** Records that are read together at most. */
+const PAGE_RECORDS = 512;
+
+interface ScrubbedPage {
+  readonly records: number;
+  readonly sizeBytes: number;
+  /** Copies that do not match their checksum. */
+  readonly rotten: readonly DataKey[];
+  /** Where the next page begins; undefined after the last record. */
+  readonly next: Uint8Array | undefined;
+}
+
+/** Reads up to `limit` records from a key on, and finds those that are rotten. @throws KvError; `StoreDamage` when a part of them cannot be read */
+async function scrubPage(
+  store: Pick<BackgroundStore, 'scan'>,
+  from: Uint8Array,
+  limit: number,
+): Promise<ScrubbedPage> {
+  const rotten: DataKey[] = [];
+  let records = 0;
+  let sizeBytes = 0;
+  let last: Uint8Array | undefined;
+  for await (const { key, value } of store.scan({ ...DATA_KEYS, gte: from, limit })) {
+    last = key;
+    records += 1;
+    sizeBytes += key.length + value.length;
+    if (decodeRecord(key, value) === 'corrupt') rotten.push(decodeDataKey(key));
+    if (sizeBytes >= STORE_LIMITS.scrubPageBytes) break;
+  }
+  const isFull = records === limit || sizeBytes >= STORE_LIMITS.scrubPageBytes;
+  return { records, sizeBytes, rotten, next: isFull && last ? keyAfter(last) : undefined };
+}
+
+/** Where the walk over all records is. */
+interface ScrubPlace {
+  /** Records from this key on are still to be read; undefined when the walk is at its end. */
+  readonly next: Uint8Array | undefined;
+  readonly beganAtMs: number;
+  readonly records: number;
+  /** The last whole walk: when it ended, and how many records it has read; both are 0 before the first. */
+  readonly endedAtMs: number;
+  readonly endedRecords: number;
+}
+
+const FIGURES = ['beganAtMs', 'records', 'endedAtMs', 'endedRecords'] as const;
+const HEADER = FIGURES.length * 6;
+
+/** The beginning of a walk, after another one or the first. */
+function placeAtStart(
+  beganAtMs: number,
+  last: Pick<ScrubPlace, 'endedAtMs' | 'endedRecords'> = { endedAtMs: 0, endedRecords: 0 },
+): ScrubPlace {
+  const { endedAtMs, endedRecords } = last;
+  return { next: DATA_KEYS.gte, beganAtMs, records: 0, endedAtMs, endedRecords };
+}
+
+/** What makes a place durable: four times u48be, and the next key, which is empty at the end. */
+function placeOperation(place: ScrubPlace): BatchOperation {
+  const header = new Uint8Array(HEADER);
+  for (const [i, figure] of FIGURES.entries()) writeU48be(header, 6 * i, place[figure]);
+  const body = concatBytes(header, place.next ?? new Uint8Array(0));
+  return { type: 'put', key: SCRUB_KEY, value: seal(SCRUB_KEY, body) };
+}
+
+/** Where an earlier run of the node was; undefined when it has left no place, or a damaged one. */
+async function readPlace(store: Pick<BackgroundStore, 'scan'>): Promise<ScrubPlace | undefined> {
+  const range = { gte: SCRUB_KEY, lt: keyAfter(SCRUB_KEY), limit: 1 };
+  const [entry] = await takeEntries(store, range);
+  const body = entry && unseal(SCRUB_KEY, entry.value);
+  if (body === undefined || body.length < HEADER) return undefined;
+  const [beganAtMs = 0, records = 0, endedAtMs = 0, endedRecords = 0] = FIGURES.map((_, i) =>
+    readU48be(body, 6 * i),
+  );
+  const next = body.length === HEADER ? undefined : body.slice(HEADER);
+  return { next, beganAtMs, records, endedAtMs, endedRecords };
 }

@@ -4,7 +4,7 @@ import type { TokenSpan, VerdictView } from '../../../core/views/storage-views.j
 import { dataOfSlots } from '../data-range.js';
 import type { HashTree } from '../hash-tree/hash-tree.js';
 import type { StoreEngine } from '../store.js';
-import type { CompactionScope } from './compaction-plan.js';
+import type { CompactionScope } from './compaction.js';
 import type { JobProgress } from './storage-job.js';
 
 /** What a verification asks of the hash grid. */

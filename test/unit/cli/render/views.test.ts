@@ -9,8 +9,7 @@ import {
   renderCodes,
   renderErrorRow,
 } from '../../../../src/cli/render/error-row.js';
-import { renderGossipMatrix } from '../../../../src/cli/render/gossip-matrix.js';
-import { renderGossip } from '../../../../src/cli/render/gossip.js';
+import { renderGossip, renderGossipMatrix } from '../../../../src/cli/render/gossip.js';
 import { renderHints } from '../../../../src/cli/render/hints.js';
 import {
   renderNamespace,

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { SessionStream } from '../../../../src/client/grpc/session-stream.js';
 import { systemEnv } from '../../../../src/client/grpc/system-env.js';
-import { QueueFull } from '../../../../src/client/queue-full.js';
+import { QueueFull } from '../../../../src/client/transport.js';
 import { LIMITS } from '../../../../src/core/limits.js';
 import type { ClientRequest } from '../../../../src/core/operations.js';
 import { Connection } from '../../../../src/rpc/connection.js';

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { OperationStats } from '../../../../src/node/coordinator/operation-stats.js';
+import { OperationStats } from '../../../../src/node/coordinator/coordinator-metrics.js';
 
 /** Stats over a clock that the test moves. */
 class Subject {

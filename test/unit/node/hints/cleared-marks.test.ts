@@ -1,7 +1,6 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { SLOT_COUNT } from '../../../../src/core/ring/token.js';
-import { DirtySlots } from '../../../../src/node/hints/dirty-slots.js';
-import { REPAIR_MARKS } from '../../../../src/node/hints/repair-mark.js';
+import { DirtySlots, REPAIR_MARKS } from '../../../../src/node/hints/dirty-slots.js';
 import { SHARD_FOLDER } from '../../../../src/node/store/store.js';
 import { StoreUnderTest } from '../store/store-harness.js';
 

@@ -1,5 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
+import { decodeMarkKey, encodeMarkKey } from '../../../../src/node/hints/dirty-slots.js';
 import { refusalOf, windowLeftMs } from '../../../../src/node/hints/hint-bounds.js';
 import {
   decodeHint,
@@ -10,7 +11,6 @@ import {
   hintsFor,
   type HintId,
 } from '../../../../src/node/hints/hint.js';
-import { decodeMarkKey, encodeMarkKey } from '../../../../src/node/hints/repair-mark.js';
 import { compareBytes, toHex } from '../../../../src/stdx/bytes.js';
 
 const u32 = fc.integer({ min: 0, max: 0xffff_ffff });

@@ -9,7 +9,7 @@ import {
   pauseMs,
   slower,
   type ReplayPace,
-} from '../../../../src/node/hints/replay-pace.js';
+} from '../../../../src/node/hints/target-replay.js';
 
 const paces = fc
   .integer({ min: PACE.least, max: PACE.most })

@@ -2,9 +2,12 @@ import { beforeEach, describe, expect, it } from 'vitest';
 import type { KvError } from '../../../../src/core/errors.js';
 import { LIMITS } from '../../../../src/core/limits.js';
 import type { Storage } from '../../../../src/env/storage.js';
-import { loadPeers, PeerMemoryKeeper } from '../../../../src/node/identity/peer-memory-keeper.js';
+import {
+  loadPeers,
+  peerKey,
+  PeerMemoryKeeper,
+} from '../../../../src/node/identity/peer-memory-keeper.js';
 import type { SeenStart } from '../../../../src/node/identity/peer-memory.js';
-import { peerKey } from '../../../../src/node/identity/peer-record.js';
 import { putSealed } from '../../../../src/node/metadata/sealed-record.js';
 import { MemoryDisk } from '../../../../src/sim/memory-disk.js';
 import { utf8Decode, utf8Encode } from '../../../../src/stdx/bytes.js';

@@ -3,7 +3,7 @@ import {
   healthyAt,
   observeTimer,
   suspectPhiOf,
-} from '../../../../src/node/membership/local-health.js';
+} from '../../../../src/node/membership/failure-detector.js';
 
 describe('local health', () => {
   it('sees no stall in a timer that is a little late, or not due yet', () => {

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { copyHash } from '../../../../src/node/repair/copy-hash.js';
+import { copyHash } from '../../../../src/node/repair/slot-reader.js';
 
 const DATA_KEY = Uint8Array.of(0x64, 0, 0, 0, 1, 0, 0, 0, 2, 0x61);
 const SEED = { hi: 1, lo: 2 };

@@ -4,7 +4,7 @@ import { STORE_LIMITS } from '../../../../src/core/store-limits.js';
 import { DATA_KEYS, decodeDataKey, encodeDataKey } from '../../../../src/core/version/data-key.js';
 import { encodeRecord } from '../../../../src/core/version/record-codec.js';
 import { clusterViewOf } from '../../../../src/node/metadata/cluster-view.js';
-import { DroppedCleaner } from '../../../../src/node/store/dropped/dropped-cleaner.js';
+import { DroppedCleaner } from '../../../../src/node/store/clear/dropped-cleaner.js';
 import type { ApplyOutcome } from '../../../../src/node/store/mutation.js';
 import { SHARD_FOLDER } from '../../../../src/node/store/store.js';
 import { utf8Encode } from '../../../../src/stdx/bytes.js';

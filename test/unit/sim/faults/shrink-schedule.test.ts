@@ -1,7 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { endOf, machinesOf } from '../../../../src/sim/faults/fault-parts.js';
-import { faultUnits } from '../../../../src/sim/faults/fault-units.js';
 import type { Fault, ScheduledFault } from '../../../../src/sim/faults/fault.js';
 import { formatFault, formatScenario } from '../../../../src/sim/faults/format-scenario.js';
 import { randomSchedule } from '../../../../src/sim/faults/random-schedule.js';
@@ -11,7 +10,7 @@ import {
   SCENARIO_DEFAULTS,
   type Scenario,
 } from '../../../../src/sim/faults/scenario.js';
-import { minimize } from '../../../../src/sim/faults/shrink-schedule.js';
+import { faultUnits, minimize } from '../../../../src/sim/faults/shrink-schedule.js';
 import { Prng } from '../../../../src/stdx/prng.js';
 
 const ENOUGH = 100_000;

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { Ring } from '../../../../src/core/ring/ring.js';
 import { SLOT_COUNT, SLOT_SIZE } from '../../../../src/core/ring/token.js';
-import { drawTokens } from '../../../../src/sim/ring/random-tokens.js';
+import { drawTokens } from '../../../../src/sim/ring/ring-layout.js';
 import { Prng } from '../../../../src/stdx/prng.js';
 
 describe('random tokens', () => {

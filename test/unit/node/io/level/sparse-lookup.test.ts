@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { SparseLookup } from '../../../../../src/node/io/level/sparse-lookup.js';
+import { SparseLookup } from '../../../../../src/node/io/level/level-storage.js';
 
 const KEYS = Array.from({ length: 100 }, (_, i) => Uint8Array.of(1, i));
 const VALUE = Uint8Array.of(7);

@@ -8,7 +8,7 @@ import {
 } from '../../../../../src/core/version/data-key.js';
 import { encodeRecord } from '../../../../../src/core/version/record-codec.js';
 import { RepairTimes } from '../../../../../src/node/repair/repair-times.js';
-import { clearRanges } from '../../../../../src/node/store/clear/range-clear.js';
+import { clearRanges } from '../../../../../src/node/store/clear/unowned-range-cleaner.js';
 import type { ApplyOutcome } from '../../../../../src/node/store/mutation.js';
 import { Pace } from '../../../../../src/node/store/pace.js';
 import { SHARD_FOLDER } from '../../../../../src/node/store/store.js';

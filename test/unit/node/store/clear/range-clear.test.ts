@@ -2,7 +2,7 @@ import { beforeEach, describe, expect, it } from 'vitest';
 import { KvError } from '../../../../../src/core/errors.js';
 import { RING_SIZE, SLOT_COUNT, SLOT_SIZE } from '../../../../../src/core/ring/token.js';
 import { STORE_LIMITS } from '../../../../../src/core/store-limits.js';
-import { holdsAnything } from '../../../../../src/node/store/clear/range-clear.js';
+import { holdsAnything } from '../../../../../src/node/store/clear/unowned-range-cleaner.js';
 import { stampValue, tombstoneKey } from '../../../../../src/node/store/indexes/index-keys.js';
 import { SHARD_FOLDER } from '../../../../../src/node/store/store.js';
 import { seal } from '../../../../../src/node/store/system-keys.js';

@@ -2,7 +2,7 @@ import { LIMITS } from '../../../../../src/core/limits.js';
 import { DEFAULT_SETTINGS } from '../../../../../src/core/settings.js';
 import { STORE_LIMITS } from '../../../../../src/core/store-limits.js';
 import { DurableHlc } from '../../../../../src/node/store/hlc-service.js';
-import { Sweeper } from '../../../../../src/node/store/sweep/sweeper.js';
+import { Sweeper } from '../../../../../src/node/store/expiry-sweeper.js';
 import { StoreUnderTest } from '../store-harness.js';
 
 /** How long after its expiry a value is due. */

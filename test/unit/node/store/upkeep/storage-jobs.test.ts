@@ -2,7 +2,7 @@ import { beforeEach, describe, expect, it } from 'vitest';
 import { STORE_LIMITS } from '../../../../../src/core/store-limits.js';
 import type { StorageJobKind, TokenSpan } from '../../../../../src/core/views/storage-views.js';
 import type { KeyRange } from '../../../../../src/env/storage.js';
-import { planCompaction } from '../../../../../src/node/store/upkeep/compaction-plan.js';
+import { planCompaction } from '../../../../../src/node/store/upkeep/compaction.js';
 import { StorageJobs } from '../../../../../src/node/store/upkeep/storage-jobs.js';
 import { compareBytes } from '../../../../../src/stdx/bytes.js';
 import { TreeUnderTest } from '../hash-tree/tree-harness.js';

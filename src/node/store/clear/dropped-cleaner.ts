@@ -1,14 +1,15 @@
 import { KvError } from '../../../core/errors.js';
 import { SLOT_COUNT } from '../../../core/ring/token.js';
 import { STORE_LIMITS } from '../../../core/store-limits.js';
+import { DATA_KEYS, decodeDataKey } from '../../../core/version/data-key.js';
 import type { NodeEnv } from '../../../env/env.js';
 import type { Counter } from '../../../env/metrics.js';
 import { pause } from '../../../env/pause.js';
 import type { ClusterView } from '../../services.js';
-import type { BackgroundStore } from '../background-store.js';
-import { removeData } from '../clear/remove-data.js';
+import { takeEntries, type BackgroundStore } from '../background-store.js';
+import { removeData } from './remove-data.js';
+import { dataBound } from '../data-range.js';
 import { Pace, type PaceBounds } from '../pace.js';
-import { namespacesOnDisk } from './namespaces-on-disk.js';
 
 const WHOLE_RING = { from: 0, to: SLOT_COUNT };
 
@@ -98,5 +99,18 @@ export class DroppedCleaner {
     const parts = { store, clock: env.clock, pace: this.#pace, onRemoved };
     env.log.info('the records of a dropped namespace are removed', { namespace });
     await removeData(parts, { namespace, runs: [WHOLE_RING] }, this.#abort.signal);
+  }
+}
+
+/** The namespaces of which the store holds records, ascending: a look at the disk for each. @throws KvError when the store fails */
+async function namespacesOnDisk(store: Pick<BackgroundStore, 'scan'>): Promise<readonly number[]> {
+  const found: number[] = [];
+  let gte: Uint8Array = DATA_KEYS.gte;
+  for (;;) {
+    const [entry] = await takeEntries(store, { ...DATA_KEYS, gte, limit: 1 });
+    if (entry === undefined) return found;
+    const { namespace } = decodeDataKey(entry.key);
+    found.push(namespace);
+    gte = dataBound(namespace + 1, 0);
   }
 }

@@ -1,17 +1,25 @@
 import { KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
+import type { ReadRequest, RecordDigest } from '../../core/messages.js';
 import { tokenOf } from '../../core/ring/token.js';
 import { effectiveView } from '../../core/version/expiry.js';
 import { digestOf } from '../../core/version/record-codec.js';
-import { formatVersion } from '../../core/version/version.js';
-import { askReplica, type ReadOwner } from './ask-replica.js';
+import type { StoredRecord } from '../../core/version/record.js';
+import { formatVersion, type Stamp } from '../../core/version/version.js';
 import { isExpiredHere } from './local-expiry.js';
-import { outcomesOf, traceSkipped, type OperationContext } from './operation-context.js';
+import {
+  observeReply,
+  outcomesOf,
+  traceSkipped,
+  type OperationContext,
+} from './operation-context.js';
 import { OperationTimer, type Timed } from './operation-timers.js';
 import {
   agreementOf,
   answerOf,
   beginReadAttempt,
+  noteOfRead,
+  verifyReply,
   winnerOf,
   type Agreed,
   type ReadAttempt,
@@ -20,10 +28,12 @@ import {
   type VerifiedReply,
 } from './read-attempt.js';
 import { explainFailedRead, explainFailedWriteBack } from './read-failure.js';
+import type { ReadAsk } from './read-quorum.js';
+import { planReadRepair } from './read-repair-rule.js';
 import { ReadRepair, type WriteBack } from './read-repair.js';
-import { clockWriteBack, repairWriteBack } from './read-spreads.js';
 import { findRoute, newerPlacement, type Route } from './route.js';
 import type { TraceRecorder } from './trace-recorder.js';
+import { planWriteBack } from './write-back-plan.js';
 
 export interface ReadTask {
   readonly question: ReadQuestion;
@@ -295,4 +305,100 @@ export class ReadOperation implements Timed, ReadOwner {
   remainingMs(): number {
     return this.#task.deadlineMs - this.context.clock.monotonicMs();
   }
+}
+
+/** The read that an attempt belongs to. */
+interface ReadOwner {
+  readonly context: OperationContext;
+  readonly trace: TraceRecorder | undefined;
+  remainingMs(): number;
+  /** False when the read has ended, was planned again, or knows what the replicas hold. */
+  isCurrent(attempt: ReadAttempt): boolean;
+  /** Called for a reply that is recorded in the current attempt. */
+  onReply(attempt: ReadAttempt, replica: number, verified: VerifiedReply): void;
+}
+
+/** Asks one replica for its copy, or for the digest of it, and records what it replies. */
+function askReplica(owner: ReadOwner, attempt: ReadAttempt, { replica, mode }: ReadAsk): void {
+  const { context, trace } = owner;
+  const { router, clock, hlc } = context;
+  const { plan, route } = attempt;
+  const { nodeId } = plan.replicas[replica]!;
+  const { epoch, namespace } = plan;
+  const { key } = attempt;
+  const request: ReadRequest = { kind: 'read', epoch, namespace, key, mode, stamp: hlc.read() };
+  attempt.askedAtMs[replica] = clock.monotonicMs();
+  const what = mode === 'value' ? 'full read' : 'digest';
+  const step = trace?.begin(router.nameOf(nodeId), what);
+  router.send(nodeId, { request, remainingMs: owner.remainingMs() }, (reply) => {
+    observeReply(context, reply);
+    if (reply.kind !== 'failed') router.noteAnswer(nodeId);
+    else if (reply.code === 'KV_STORE_FAILED') router.noteSilence(nodeId);
+    const verified = verifyReply(attempt.dataKey, reply);
+    if (verified.reply.kind === 'corrupt')
+      context.reportCorrupt({ namespace: route.namespace.name, key, nodeId });
+    if (!owner.isCurrent(attempt)) return;
+    attempt.replies[replica] = { reply: verified.reply, atMs: clock.monotonicMs() };
+    if (step !== undefined) trace?.end(step, noteOfRead(verified));
+    owner.onReply(attempt, replica, verified);
+  });
+}
+
+/** Writes the winner back to those that answered with something else; one that holds something newer by now has it as well. */
+function repairWriteBack(attempt: ReadAttempt, winner: StoredRecord, key: Uint8Array): WriteBack {
+  const { plan, quorum, route } = attempt;
+  const { targets, quorum: confirmations } = planReadRepair({
+    requirement: route.spread,
+    answers: plan.replicas.map((_, replica) => quorum.answerOf(replica)),
+    winner: digestOf(winner),
+  });
+  return {
+    what: 'repair',
+    targets,
+    quorum: confirmations,
+    request: {
+      kind: 'write',
+      epoch: plan.epoch,
+      namespace: plan.namespace,
+      key,
+      record: winner.encoded,
+      repair: true,
+    },
+    confirms: ({ kind }) => kind === 'written' || kind === 'superseded',
+  };
+}
+
+/** What was not found at `now`, the highest clock among the coordinator and the replicas that answered. */
+interface NotFound {
+  readonly digest: RecordDigest | undefined;
+  readonly key: Uint8Array;
+  readonly now: Stamp;
+}
+
+/**
+ * Tells the time to replicas whose clocks have not reached the expiry: the clock that judged may be that of one replica, and a
+ * later read that does not meet it must not find the value again. Undefined when enough of them have reached it, and when
+ * the key is missing or deleted at any time.
+ */
+function clockWriteBack(
+  attempt: ReadAttempt,
+  { digest, key, now }: NotFound,
+): WriteBack | undefined {
+  const expiresAtMs = digest?.expiresAtMs;
+  if (expiresAtMs === undefined || digest?.tombstone === true) return undefined;
+  const { plan, quorum, replies, route } = attempt;
+  const holdings = plan.replicas.map((_, replica) => {
+    const reply = replies[replica]?.reply;
+    if (quorum.answerOf(replica) === undefined || reply === undefined) return 'unknown';
+    return 'stamp' in reply && reply.stamp.ms >= expiresAtMs ? 'has' : 'lacks';
+  });
+  const spread = planWriteBack(route.spread, holdings);
+  if (spread.quorum.verdict() === 'acknowledged') return undefined;
+  const { epoch, namespace } = plan;
+  return {
+    what: 'clock',
+    request: { kind: 'read', epoch, namespace, key, mode: 'digest', stamp: now },
+    confirms: ({ kind }) => kind === 'digest',
+    ...spread,
+  };
 }

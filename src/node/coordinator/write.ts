@@ -1,27 +1,47 @@
 import { KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import type { DataReply } from '../../core/messages.js';
+import type { Namespace } from '../../core/metadata/cluster-metadata.js';
+import type { ClientRequest } from '../../core/operations.js';
 import { tokenOf } from '../../core/ring/token.js';
-import { formatVersion, type Version } from '../../core/version/version.js';
+import { encodeDataKey } from '../../core/version/data-key.js';
+import { encodeRecord } from '../../core/version/record-codec.js';
+import { compareVersions, formatVersion, type Version } from '../../core/version/version.js';
 import type { HlcService } from '../services.js';
-import type { HintedHandoff } from './hinted-handoff.js';
-import { outcomesOf, type OperationContext } from './operation-context.js';
+import type { HintedHandoff, SentWrite } from './hinted-handoff.js';
+import {
+  observeReply,
+  outcomesOf,
+  traceSkipped,
+  type AttemptProgress,
+  type OperationContext,
+  type Replied,
+} from './operation-context.js';
 import { OperationTimer, type Timed } from './operation-timers.js';
 import { provesNotApplied } from './replica-outcome.js';
-import { findRoute, newerPlacement } from './route.js';
-import { sendWrite, type AttemptOwner } from './send-write.js';
+import type { OwnerSet } from './replica-plan.js';
+import { findRoute, newerPlacement, type Route } from './route.js';
 import type { TraceRecorder } from './trace-recorder.js';
-import {
-  beginWriteAttempt,
-  confirmedBy,
-  hintWarning,
-  highestKnown,
-  settlementOf,
-  takesHints,
-  type WriteAttempt,
-} from './write-attempt.js';
 import { explainFailedWrite, type FailedWrite } from './write-failure.js';
-import type { WriteResult, WriteTask } from './write-task.js';
+import { settlementOf, WriteQuorum } from './write-quorum.js';
+
+/** An acknowledged write. */
+export interface WriteResult {
+  readonly version: Version;
+  /** Names of the replicas that had confirmed. */
+  readonly acks: readonly string[];
+  readonly warnings: readonly string[];
+  readonly route: Route;
+}
+
+interface WriteTask {
+  readonly request: WriteClientRequest;
+  /** Monotonic. */
+  readonly deadlineMs: number;
+  readonly trace: TraceRecorder | undefined;
+  /** Called exactly once. */
+  readonly done: (result: WriteResult | KvError) => void;
+}
 
 /**
  * One write, from its plan to its answer: sent to all replicas at once, acknowledged when the level is met under a plan that
@@ -294,3 +314,174 @@ function issue(hlc: HlcService): Version | KvError {
     throw error;
   }
 }
+
+/** The write that an attempt belongs to. */
+interface AttemptOwner {
+  readonly context: OperationContext;
+  readonly trace: TraceRecorder | undefined;
+  remainingMs(): number;
+  /** False when the write has ended, or was planned or stamped again. */
+  isCurrent(attempt: WriteAttempt): boolean;
+  /** Called for a reply that is recorded in the current attempt. */
+  onReply(attempt: WriteAttempt, replica: number, reply: DataReply): void;
+  /** Called for a reply to an attempt that is not current any more. */
+  onLateReply(attempt: WriteAttempt, replica: number, reply: DataReply): void;
+}
+
+/** Sends an attempt to all replicas that are alive, and records what they reply. */
+function sendWrite(owner: AttemptOwner, attempt: WriteAttempt): void {
+  const { context, trace } = owner;
+  const { plan, alive } = attempt;
+  traceSkipped(context, trace, { plan, alive, what: 'write' });
+  let own: number | undefined;
+  for (const [replica, { nodeId }] of plan.replicas.entries()) {
+    if (alive[replica] !== true) continue;
+    if (nodeId === context.router.ownId) own = replica;
+    else sendTo(owner, attempt, replica);
+  }
+  // The own node last: its work would hold up what goes over the network.
+  if (own !== undefined) sendTo(owner, attempt, own);
+}
+
+function sendTo(owner: AttemptOwner, attempt: WriteAttempt, replica: number): void {
+  // A reply that came before its send returned may have ended the attempt.
+  if (!owner.isCurrent(attempt)) return;
+  const { router, clock } = owner.context;
+  const { nodeId } = attempt.plan.replicas[replica]!;
+  attempt.askedAtMs[replica] = clock.monotonicMs();
+  const { trace } = owner;
+  if (trace !== undefined) attempt.steps[replica] = trace.begin(router.nameOf(nodeId), 'write');
+  const envelope = { request: attempt.request, remainingMs: owner.remainingMs() };
+  router.send(nodeId, envelope, (reply) => {
+    record(owner, attempt, { replica, reply });
+  });
+}
+
+function record(
+  owner: AttemptOwner,
+  attempt: WriteAttempt,
+  { replica, reply }: { readonly replica: number; readonly reply: DataReply },
+): void {
+  const { context, trace } = owner;
+  const { nodeId } = attempt.plan.replicas[replica]!;
+  observeReply(context, reply);
+  if (reply.kind !== 'failed') context.router.noteAnswer(nodeId);
+  if (reply.kind === 'corrupt') {
+    const { namespace } = attempt.route;
+    context.reportCorrupt({ namespace: namespace.name, key: attempt.request.key, nodeId });
+  }
+  if (!owner.isCurrent(attempt)) {
+    owner.onLateReply(attempt, replica, reply);
+    return;
+  }
+  attempt.replies[replica] = { reply, atMs: context.clock.monotonicMs() };
+  trace?.end(attempt.steps[replica]!, noteOfWrite(reply));
+  owner.onReply(attempt, replica, reply);
+}
+
+export type WriteClientRequest = Extract<ClientRequest, { kind: 'put' | 'delete' }>;
+
+/** One record on its way to all replicas of one route, under one stamp. */
+interface WriteAttempt extends AttemptProgress, SentWrite {
+  readonly route: Route;
+  readonly version: Version;
+  readonly askedAtMs: (number | undefined)[];
+  readonly replies: (Replied | undefined)[];
+  /** Steps of the trace, by position in the plan; empty when nothing is traced. */
+  readonly steps: number[];
+}
+
+/** What is written, and under which version. */
+interface Stamped {
+  readonly request: WriteClientRequest;
+  readonly token: number;
+  readonly version: Version;
+}
+
+/** An attempt in which every replica that is alive is pending, before anything is sent: a reply may come before its send returns. */
+function beginWriteAttempt(route: Route, stamped: Stamped): WriteAttempt {
+  const { plan, requirement, alive, namespace } = route;
+  const quorum = new WriteQuorum(requirement, plan.replicas.length);
+  for (const [replica, isAlive] of alive.entries()) if (isAlive) quorum.begin(replica, 'pending');
+  return {
+    route,
+    plan,
+    alive,
+    quorum,
+    version: stamped.version,
+    token: stamped.token,
+    request: {
+      kind: 'write',
+      epoch: plan.epoch,
+      namespace: namespace.id,
+      key: stamped.request.key,
+      record: recordOf(namespace, stamped),
+      repair: false,
+    },
+    askedAtMs: new Array<undefined>(plan.replicas.length).fill(undefined),
+    replies: new Array<undefined>(plan.replicas.length).fill(undefined),
+    steps: [],
+    hinted: false,
+  };
+}
+
+const NO_VALUE = new Uint8Array(0);
+
+function recordOf(namespace: Namespace, { request, token, version }: Stamped): Uint8Array {
+  const dataKey = encodeDataKey({ namespace: namespace.id, token, key: request.key });
+  const ttlMs = request.kind === 'put' ? (request.ttlMs ?? namespace.defaultTtlMs) : undefined;
+  return encodeRecord(dataKey, {
+    version,
+    tombstone: request.kind === 'delete',
+    expiresAtMs: ttlMs === undefined ? undefined : version.ms + ttlMs,
+    value: request.kind === 'put' ? request.value : NO_VALUE,
+  });
+}
+
+/** A reply to a write in a few words, for the trace. */
+function noteOfWrite(reply: DataReply): string {
+  if (reply.kind === 'written') return 'ok';
+  if (reply.kind === 'superseded') return `superseded by ${formatVersion(reply.version)}`;
+  return reply.kind === 'failed' ? `${reply.code}: ${reply.message}` : reply.kind;
+}
+
+/** The newest version that the replicas are known to hold: that of the attempt, or the highest that beat it. */
+function highestKnown({ replies, version }: WriteAttempt): Version {
+  let highest = version;
+  for (const replied of replies) {
+    if (replied?.reply.kind !== 'superseded') continue;
+    if (compareVersions(replied.reply.version, highest) > 0) highest = replied.reply.version;
+  }
+  return highest;
+}
+
+/** Names of the replicas that have confirmed. */
+function confirmedBy(
+  { router }: OperationContext,
+  { plan, quorum }: WriteAttempt,
+): readonly string[] {
+  return plan.replicas.flatMap(({ nodeId }, replica) =>
+    quorum.states[replica] === 'confirmed' ? [router.nameOf(nodeId)] : [],
+  );
+}
+
+/** Whether durable hints acknowledge the write when no replica does. */
+function takesHints({ route }: WriteAttempt): boolean {
+  return route.requirement.level === 'any';
+}
+
+/** What to tell a writer whose write is acknowledged by hints alone; while the key moves, those of its old or of its new owners. */
+function hintWarning({ router }: OperationContext, { plan, quorum, route }: WriteAttempt): string {
+  const { states } = quorum;
+  const names = plan.replicas
+    .filter((_, replica) => states[replica] !== 'superseded' && states[replica] !== 'confirmed')
+    .map(({ nodeId }) => router.nameOf(nodeId));
+  const isHeld = states.includes('confirmed');
+  const lacking = route.requirement.groups.find(
+    ({ members }) => !members.some((replica) => states[replica] === 'confirmed'),
+  );
+  const where = isHeld && lacking?.of !== undefined ? ` of the ${WHOSE[lacking.of]} owners` : '';
+  return `no replica has it yet${where}: ${router.nameOf(router.ownId)} keeps it as a hint for ${names.join(', ')}`;
+}
+
+const WHOSE: Readonly<Record<OwnerSet, string>> = { old: 'old', next: 'new' };
