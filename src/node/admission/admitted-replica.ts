@@ -2,7 +2,10 @@ import type { DataReply, DataRequest } from '../../core/messages.js';
 import type { ReplicaService } from '../services.js';
 import { REQUEST_OVERHEAD_BYTES, type ByteBudget } from './byte-budget.js';
 
-/** The replica as peers reach it: requests beyond the budget are refused at once, before they do anything. */
+/**
+ * Admission control for peer requests: a request over the budget is rejected immediately, with no
+ * side effects.
+ */
 export class AdmittedReplica implements ReplicaService {
   readonly #replica: ReplicaService;
   readonly #budget: ByteBudget;

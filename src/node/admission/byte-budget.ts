@@ -2,12 +2,14 @@ import { KvError } from '../../core/errors.js';
 import { assert } from '../../stdx/assert.js';
 import { formatSize } from '../../stdx/size.js';
 
-/** What one request costs beside its bytes: the objects that carry it. */
+/** Memory charged per request on top of its payload, for the objects that carry it. */
 export const REQUEST_OVERHEAD_BYTES = 512;
 
 /**
- * Bytes that may be admitted and not yet answered at once; what goes over is refused at once, never queued.
- * A child takes its bytes from its parent too: a session from the clients, the clients from the node.
+ * Limits the bytes of requests in flight. Requests over the limit are rejected, never queued.
+ *
+ * A child budget also charges its parent: a session charges the client budget, which charges the
+ * node budget.
  */
 export class ByteBudget {
   readonly #limitBytes: number;
@@ -16,27 +18,30 @@ export class ByteBudget {
   #refused = 0;
 
   constructor(limitBytes: number, parent?: ByteBudget) {
-    assert(limitBytes > 0, 'a budget has room');
+    assert(limitBytes > 0, 'the budget limit is positive');
     this.#limitBytes = limitBytes;
     this.#parent = parent;
   }
 
-  /** Bytes admitted and not released yet. */
+  /** Bytes admitted and not yet released. */
   get usedBytes(): number {
     return this.#usedBytes;
   }
 
-  /** Requests that did not fit here so far. */
+  /** Number of requests rejected by this budget's own limit. */
   get refused(): number {
     return this.#refused;
   }
 
-  /** A part of this budget with a bound of its own. */
+  /** Creates a child budget with its own limit. */
   child(limitBytes: number): ByteBudget {
     return new ByteBudget(limitBytes, this);
   }
 
-  /** True when the bytes are admitted, here and in all parents; each is released once. One request is admitted at any size when nothing else is. */
+  /**
+   * Reserves the bytes in this budget and all its parents, or returns false. Release each
+   * reservation once. An unused budget admits one request of any size.
+   */
   admit(sizeBytes: number): boolean {
     if (!this.#fits(sizeBytes)) {
       this.#refused += 1;
@@ -47,18 +52,18 @@ export class ByteBudget {
     return true;
   }
 
-  /** Gives back what `admit` took. */
+  /** Releases bytes reserved by `admit`. */
   release(sizeBytes: number): void {
     this.#usedBytes -= sizeBytes;
-    assert(this.#usedBytes >= 0, 'only what was admitted is released');
+    assert(this.#usedBytes >= 0, 'only admitted bytes are released');
     this.#parent?.release(sizeBytes);
   }
 
-  /** The error for what was not admitted. */
+  /** Builds the error for a rejected request. */
   overloaded(what: string): KvError {
     return new KvError(
       'KV_OVERLOADED',
-      `overloaded: ${what} has ${formatSize(this.#usedBytes)} of unanswered requests, the bound is ${formatSize(this.#limitBytes)}; slow down and retry`,
+      `overloaded: ${what} has ${formatSize(this.#usedBytes)} of requests in flight, the limit is ${formatSize(this.#limitBytes)}; slow down and retry`,
     );
   }
 

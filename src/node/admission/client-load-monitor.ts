@@ -6,21 +6,29 @@ import type { ProcessFacts } from '../../env/process-facts.js';
 export interface ClientWatchParts {
   readonly clock: Pick<Clock, 'monotonicMs' | 'after'>;
   readonly facts: Pick<ProcessFacts, 'recentLoopDelayMs'>;
-  /** Requests of clients that this node has served as a replica, since it began. */
+  /** Number of client requests this node has served as a replica since startup. */
   readonly served: () => number;
 }
 
 /**
- * Tells whether clients are served here, and whether they wait: the event loop, through which every request goes several times, is later than it
- * usually is. That shows within a second, at any rate of requests, where their own latency would need many of them.
+ * Reports whether this node is serving clients, and whether they are being delayed.
+ *
+ * The signal is event-loop delay above its baseline, because every request passes through the loop
+ * several times. It shows within a second at any request rate, whereas request latency would need
+ * many samples.
  */
 export class ClientLoadMonitor {
   readonly #parts: ClientWatchParts;
   #lookedMs: number;
   #served = 0;
-  /** Of the last time in which nobody asked: no repair went on, nor other work that gives way. */
+  /**
+   * Baseline delay, from the last period with no repair or other background work calling `load`.
+   */
   #usualMs = 0;
-  /** Of the last looks during such work: the least of them is what clients cause by themselves. */
+  /**
+   * Recent samples taken during background work. Their minimum is the delay that clients alone
+   * cause.
+   */
   #delaysMs: readonly number[] = [];
   #load: ClientLoad = 'none';
   #isAsked = false;
@@ -31,7 +39,7 @@ export class ClientLoadMonitor {
     this.#lookedMs = parts.clock.monotonicMs();
   }
 
-  /** Looks from time to time what is usual. */
+  /** Starts sampling the baseline periodically. */
   start(): void {
     this.#timer = this.#parts.clock.after(LIMITS.clientQuietMs, () => {
       if (!this.#isAsked) {
@@ -58,14 +66,17 @@ export class ClientLoadMonitor {
     return this.#load;
   }
 
-  /** More clients may come while such work goes on: it is not what keeps them waiting. */
+  /**
+   * Returns the baseline delay. It rises if client load grows during background work, so that work
+   * is not blamed.
+   */
   #usual(): number {
     const isKnown = this.#delaysMs.length === LIMITS.clientUsualLooks;
     const leastMs = isKnown ? Math.min(...this.#delaysMs) : 0;
     return Math.min(LIMITS.clientLateMostMs, Math.max(this.#usualMs, leastMs));
   }
 
-  /** How late the event loop was since the last look, and how many requests came. */
+  /** Samples the event-loop delay and the request rate since the previous sample. */
   #look(): { readonly delayMs: number; readonly perSecond: number } {
     const { clock, facts, served } = this.#parts;
     const [nowMs, count] = [clock.monotonicMs(), served()];

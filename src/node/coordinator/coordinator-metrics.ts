@@ -10,7 +10,7 @@ type OperationKind = ClientRequest['kind'];
 
 const KINDS: readonly OperationKind[] = ['get', 'exists', 'put', 'delete'];
 
-/** What is counted of coordinated operations; each counter is made once, so that counting allocates nothing. */
+/** Metrics for coordinated operations. Each counter is created once and reused. */
 export class CoordinatorMetrics {
   readonly readRepairs: Counter;
   readonly silentRetries: Counter;
@@ -28,36 +28,36 @@ export class CoordinatorMetrics {
     const counter = (name: string, help: string): Counter => metrics.counter({ name, help });
     this.readRepairs = counter(
       'kv_read_repairs_total',
-      'Reads whose answers differed and were written back.',
+      'Reads that found a mismatch and started read repair.',
     );
     this.silentRetries = counter(
       'kv_read_silent_retries_total',
-      'Reads that asked another replica because one was silent.',
+      'Reads that queried another replica because one was slow to reply.',
     );
     this.restamps = counter(
       'kv_write_restamps_total',
-      'Writes stamped again above a newer version, by the node that had stamped them.',
+      'Writes that the coordinator restamped above a newer version.',
     );
     this.#superseded = counter(
       'kv_write_superseded_total',
-      'Writes answered as superseded: their clients may stamp them again.',
+      'Writes rejected as superseded; the client may restamp them.',
     );
     this.replans = counter(
       'kv_coordinator_replans_total',
-      'Operations planned again under a newer epoch.',
+      'Operations replanned under a newer epoch.',
     );
     this.corruptCopies = counter(
       'kv_corrupt_copies_total',
-      'Copies that failed their checksum, as met by coordinators.',
+      'Records that failed their checksum, as seen by coordinators.',
     );
     this.healedCopies = counter(
       'kv_corrupt_copies_healed_total',
-      'Corrupt copies that were replaced.',
+      'Corrupt records that were healed.',
     );
     this.#durations = new Map(KINDS.map((kind) => [kind, this.#duration(kind)]));
   }
 
-  /** An operation ended. */
+  /** Records a finished operation. */
   ended(request: ClientRequest, outcome: 'ok' | ErrorCode, tookMs: number): void {
     this.#durations.get(request.kind)?.observe(tookMs / 1000);
     this.#outcomeCounter(request, outcome).inc();
@@ -80,16 +80,16 @@ export class CoordinatorMetrics {
   #duration(kind: OperationKind): Observer {
     return this.#metrics.histogram({
       name: 'kv_coordinator_operation_seconds',
-      help: 'Time from the arrival of a client operation to its answer.',
+      help: 'Time from the arrival of a client operation to its response.',
       labels: { kind },
     });
   }
 }
 
-// A level comes from a client: only known ones may become label values.
+// Clients supply the level, so only known levels may become label values.
 const LABELS: ReadonlySet<string> = new Set(CONSISTENCY_LEVELS);
 
-/** An empty level is the default of the namespace. */
+/** An empty level means the namespace's default. */
 function labelOf(level: string): string {
   if (level === '') return 'default';
   return LABELS.has(level) ? level : 'invalid';
@@ -106,7 +106,10 @@ function entry<K, V>(map: Map<K, V>, key: K, make: () => V): V {
 const WINDOW_MS = 5_000;
 const SLOTS = 10;
 const SLOT_MS = WINDOW_MS / SLOTS;
-/** A node that has just started does not turn one operation into dozens a second. */
+/**
+ * Minimum span for a rate, so that one operation just after startup is not reported as dozens per
+ * second.
+ */
 const LEAST_SPAN_MS = 1_000;
 
 /** Rate and latency of one kind of operation over the last 5 seconds, in fixed memory. */
@@ -123,19 +126,19 @@ export class OperationStats {
     this.#slot = Math.floor(this.#startMs / SLOT_MS);
   }
 
-  /** Counts an operation that ended at `nowMs`, after `tookMs`. */
+  /** Records an operation that finished at `nowMs` and took `tookMs`. */
   record(nowMs: number, tookMs: number): void {
     this.#advance(nowMs);
     this.#histograms[this.#slot % SLOTS]!.record(tookMs);
   }
 
-  /** The last 5 seconds, or the time since the start while that is shorter. */
+  /** Summarises the last 5 seconds, or the time since startup if that is shorter. */
   view(): OperationView {
     const nowMs = this.#clock.monotonicMs();
     this.#advance(nowMs);
     const all = new Histogram();
     for (const histogram of this.#histograms) all.merge(histogram);
-    // The current slot is not over yet: only its elapsed part belongs to the window.
+    // Only the elapsed part of the current slot counts towards the window.
     const windowStartMs = (this.#slot - SLOTS + 1) * SLOT_MS;
     const spanMs = Math.max(LEAST_SPAN_MS, nowMs - Math.max(windowStartMs, this.#startMs));
     const isIdle = all.count === 0;

@@ -44,12 +44,12 @@ export interface CoordinatorParts {
   readonly liveness: LivenessService;
   readonly peers: PeerDirectory;
   readonly hlc: HlcService;
-  /** The replica of this node, reached without a network. */
+  /** The local replica, called without going through the network. */
   readonly replica: ReplicaService;
   readonly readiness: Readiness;
-  /** Keeps what replicas have missed. */
+  /** Stores hints for writes that replicas missed. */
   readonly hints: HintKeeper;
-  /** Bytes of client requests that this node takes on at once. */
+  /** Limits the bytes of client requests in flight on this node. */
   readonly budget: ByteBudget;
 }
 
@@ -63,7 +63,10 @@ interface Running {
   readonly done: Done;
 }
 
-/** Runs client operations for any key, on any node: each ends exactly once, in time, with a result or an error that explains it. */
+/**
+ * Runs client operations for any key, on any node. Each completes exactly once, by its deadline,
+ * with a result or a descriptive error.
+ */
 export class Coordinator {
   readonly #parts: CoordinatorParts;
   readonly #context: OperationContext;
@@ -99,7 +102,10 @@ export class Coordinator {
     const healer = new CorruptHealer(this.#context, parts.log);
   }
 
-  /** `done` is called exactly once, possibly before this returns, and within `remainingMs` but for the step of the timers. */
+  /**
+   * Runs one operation. Calls `done` exactly once, possibly synchronously, within `remainingMs`
+   * plus one timer tick.
+   */
   execute(request: ClientRequest, remainingMs: number, done: Done): void {
     const startMs = this.#parts.clock.monotonicMs();
     const running: Running = {
@@ -133,8 +139,9 @@ export class Coordinator {
   }
 
   /**
-   * What each replica of a key holds, by node id, asked directly; those that do not answer in time are failures.
-   * @throws KvError KV_NOT_READY, KV_USAGE for an unknown namespace
+   * Queries each replica of a key directly and returns the results by node id. A replica that times
+   * out is reported as failed.
+   * @throws KvError KV_NOT_READY, or KV_NAMESPACE_UNKNOWN for an unknown namespace
    */
   async inspect(
     key: Uint8Array,
@@ -142,14 +149,17 @@ export class Coordinator {
   ): Promise<ReadonlyMap<NodeId, Inspection>> {
     const plans = this.#currentPlans();
     if (plans === undefined)
-      throw new KvError('KV_NOT_READY', 'the node has not entered its cluster yet');
+      throw new KvError('KV_NOT_READY', 'the node has not joined its cluster yet');
     const namespace = plans.namespace(options.namespace);
     if (namespace instanceof KvError) throw namespace;
     const plan = plans.planFor(namespace, tokenOf(key));
     return await inspectCopies(this.#context, { plan, key, remainingMs: options.remainingMs });
   }
 
-  /** Sends to a replica, the own one too, for other procedures; `done` is called exactly once, by the deadline. */
+  /**
+   * Sends a request to a local or remote replica for another node service. Calls `done` exactly
+   * once, by the deadline.
+   */
   send(
     nodeId: NodeId,
     envelope: { readonly request: DataRequest; readonly remainingMs: number },
@@ -158,12 +168,15 @@ export class Coordinator {
     this.#context.router.send(nodeId, envelope, done);
   }
 
-  /** Has a corrupt copy replaced that another procedure has met. */
+  /** Starts healing a corrupt record that another node service found. */
   reportCorrupt(copy: CorruptCopy): void {
     this.#context.reportCorrupt(copy);
   }
 
-  /** Operations under way keep no timer any more, and what replicas have not confirmed gets hints; for a node that has stopped. */
+  /**
+   * Cancels the timers of running operations and stores hints for unconfirmed writes. Called at
+   * shutdown.
+   */
   close(): void {
     this.#missed.close();
     this.#context.timers.close();

@@ -9,23 +9,26 @@ import type { CorruptCopy, OperationContext } from './operation-context.js';
 import type { ReadResult } from './read-attempt.js';
 import { ReadOperation } from './read.js';
 
-/** A healing that is delayed on purpose. */
+/** Delay that buggify injects before healing. */
 const DELAYED_HEAL_MS = 500;
 
 /**
- * Replaces corrupt copies by what a quorum of the other replicas holds, beside the operation that met them.
+ * Replaces corrupt records in the background with the result of a quorum read from the other
+ * replicas.
  *
- * The corrupt copy may have been one of those that acknowledged a write; the others of that write quorum are still met by
- * every read quorum among the remaining replicas, so what such a quorum agrees on is never older. Fewer are not enough:
- * a single replica may have missed the write, and putting its copy in place would undo it. If they agree that there is none, the
- * corrupt copy goes: what it was has been deleted and forgotten, or was never acknowledged by a quorum.
+ * The corrupt replica may have been part of a write quorum. Every read quorum among the remaining
+ * replicas still intersects the rest of that write quorum, so its result is never older. Less than
+ * a quorum is unsafe: a single replica may have missed the write, and copying its record would undo
+ * the write. If the quorum has no record, the corrupt one is dropped: either the key was deleted
+ * and its tombstone purged, or no quorum ever acknowledged the write.
  *
- * A corrupt copy that such a read meets in turn is left to the next operation of a client: two corrupt copies of three
- * would have each other healed for ever.
+ * If the healing read finds another corrupt record, it leaves that record to the next client
+ * operation. Otherwise two corrupt replicas out of three would trigger each other's healing
+ * forever.
  */
 export class CorruptHealer {
   readonly #context: OperationContext;
-  /** For the reads that heal: what they meet is counted, and nothing else. */
+  /** Context for healing reads, which count corrupt records but do not heal them. */
   readonly #healing: OperationContext;
   readonly #log: Logger;
   readonly #attempts = new HealAttempts();
@@ -41,12 +44,15 @@ export class CorruptHealer {
     this.#log = log;
   }
 
-  /** Begins to heal a copy, if it may be tried now; if not, the next operation that meets it reports it again. */
+  /**
+   * Starts healing a record if an attempt is allowed now. Otherwise the next operation that finds
+   * it reports it again.
+   */
   report(copy: CorruptCopy): void {
     const { metrics, router, clock, buggify } = this.#context;
     metrics.corruptCopies.inc();
     if (!this.#attempts.begin(copy, clock.monotonicMs())) return;
-    this.#log.warn('a copy does not match its checksum', { node: router.nameOf(copy.nodeId) });
+    this.#log.warn('a record does not match its checksum', { node: router.nameOf(copy.nodeId) });
     const heal = (): void => {
       this.#heal(copy);
     };
@@ -77,7 +83,7 @@ export class CorruptHealer {
     const { record, route } = result;
     const { epoch, namespace, replicas } = route.plan;
     if (!replicas.some(({ nodeId }) => nodeId === copy.nodeId)) {
-      this.#end(copy, 'it has moved away');
+      this.#end(copy, 'the node no longer owns the key');
       return;
     }
     const about = { epoch, namespace, key: copy.key };
@@ -97,32 +103,39 @@ export class CorruptHealer {
     if (failure === undefined) {
       this.#attempts.succeeded(copy);
       metrics.healedCopies.inc();
-      this.#log.info('a corrupt copy was replaced, or dropped as the others have none', { node });
+      this.#log.info(
+        'a corrupt record was replaced, or dropped because the other replicas have none',
+        { node },
+      );
     } else {
       this.#attempts.failed(copy, clock.monotonicMs());
-      this.#log.warn('a corrupt copy was not replaced', { node, reason: failure });
+      this.#log.warn('could not replace a corrupt record', { node, reason: failure });
     }
   }
 }
 
 interface Failed {
   readonly waitMs: number;
-  /** Monotonic. */
+  /** Monotonic time. */
   readonly notBeforeMs: number;
 }
 
 /**
- * Lets each corrupt copy be healed by one attempt at a time, and after failures in a row ever more seldom.
+ * Allows one healing attempt at a time per corrupt record, with exponential backoff after failures.
  *
- * Whoever reads a key whose copies cannot be healed, for a majority of them is corrupt, would cause an attempt each time.
- * The longest wait is short, for what an attempt failed of may have ended: nodes that were not reached are back.
+ * Without backoff, every read of a key that is corrupt on a majority of replicas would start a
+ * futile attempt. The maximum backoff is short because failures can be transient, such as
+ * unreachable nodes.
  */
 export class HealAttempts {
   readonly #running = new Set<string>();
-  /** What is forgotten may be tried again at once. */
+  /** An evicted record may be retried immediately. */
   readonly #failed = new LruCache<string, Failed>({ maxEntries: LIMITS.failedHealsRemembered });
 
-  /** Whether an attempt may begin now; one that does must be told to have succeeded or failed. */
+  /**
+   * Starts an attempt if one is allowed now. If it returns true, the caller must call `succeeded`
+   * or `failed`.
+   */
   begin(copy: CorruptCopy, nowMs: number): boolean {
     if (this.#running.size >= LIMITS.backgroundHeals) return false;
     const id = idOf(copy);
@@ -148,7 +161,7 @@ export class HealAttempts {
   #end(copy: CorruptCopy): string {
     const id = idOf(copy);
     const wasRunning = this.#running.delete(id);
-    assert(wasRunning, 'an attempt to heal ends once');
+    assert(wasRunning, 'a healing attempt finishes once');
     return id;
   }
 }

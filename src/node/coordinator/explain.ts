@@ -5,7 +5,9 @@ import type { QuorumGroup, Requirement } from './requirement.js';
 
 export type OperationKind = 'read' | 'write';
 
-/** A group that cannot be met by the replicas that are alive, by position in the plan; undefined when every group can be. */
+/**
+ * Returns a quorum group with too few live replicas, if any. `alive` is indexed by plan position.
+ */
 export function findUnavailable(
   requirement: Requirement,
   alive: readonly boolean[],
@@ -18,7 +20,10 @@ export function findUnavailable(
   return undefined;
 }
 
-/** KV_UNAVAILABLE in words: `unavailable: write needs 2 of 3 replicas, 1 is alive (n1 alive, n2 down 14s, n3 down 2s)`. */
+/**
+ * Builds a KV_UNAVAILABLE error: `unavailable: write needs 2 of 3 replicas, 1 is alive (n1 alive,
+ * n2 down 14s, n3 down 2s)`.
+ */
 export function unavailable(
   operation: OperationKind,
   group: QuorumGroup,
@@ -33,7 +38,10 @@ export function unavailable(
   );
 }
 
-/** `2 of 3 replicas`, with the data centre when the group is one; `2 of 3 of the new owners` while they are moved. */
+/**
+ * Describes a group as `2 of 3 replicas`, or `2 of 3 of the new owners` for a moving range. Appends
+ * the group's data centre, if any.
+ */
 export function describeNeed({ dc, needed, members, of }: QuorumGroup): string {
   const where = dc === undefined ? '' : ` in data centre ${dc}`;
   const replicas = members.length === 1 ? 'replica' : 'replicas';
@@ -45,7 +53,7 @@ const OWNERS: Readonly<Record<OwnerSet, string>> = {
   next: 'of the new owners',
 };
 
-/** `n1 ok 1.2ms, n2 no answer in 2.0s`: every replica with what it did. */
+/** Lists each replica with its outcome: `n1 ok 1.2ms, n2 no answer in 2.0s`. */
 export function describeReports(reports: readonly ReplicaReport[]): string {
   return reports
     .map(({ node, state, detail }) => `${node} ${state}${detail === undefined ? '' : ` ${detail}`}`)

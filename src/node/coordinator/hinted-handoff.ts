@@ -5,7 +5,7 @@ import { OperationTimer, type OperationTimers, type Timed } from './operation-ti
 import type { ReplicaPlan } from './replica-plan.js';
 import { settlementOf, type ReplicaWriteState, type WriteQuorum } from './write-quorum.js';
 
-/** A record that was sent to its replicas, and which of them have confirmed it. */
+/** A write that was sent to its replicas, with their confirmations so far. */
 export interface SentWrite {
   readonly plan: ReplicaPlan;
   readonly token: number;
@@ -16,8 +16,10 @@ export interface SentWrite {
 }
 
 /**
- * Sees to it that a replica which has not confirmed a write gets a hint for it. Behind the answer to the client: replicas that have not
- * replied to a write that is or may be applied are waited for until its deadline, within a bound of bytes.
+ * Stores a hint for each replica that does not confirm a write that was, or may have been, applied.
+ *
+ * After the client has its response, pending replicas have until the write's deadline to reply. The
+ * bytes held for this wait are bounded.
  */
 export class HintedHandoff {
   readonly #hints: HintKeeper;
@@ -30,7 +32,10 @@ export class HintedHandoff {
     this.#timers = timers;
   }
 
-  /** The write has been acknowledged, or may apply; its last replicas have until the deadline (monotonic). */
+  /**
+   * Tracks a write that was acknowledged or may apply. Pending replicas have until the monotonic
+   * deadline.
+   */
   follow(attempt: SentWrite, deadlineMs: number): void {
     if (attempt.hinted || !attempt.quorum.states.some(isMissed)) return;
     const isOver = this.#awaitedBytes >= LIMITS.hintWaitingBytes;
@@ -46,7 +51,7 @@ export class HintedHandoff {
     this.#timers.set(awaited.timer, deadlineMs);
   }
 
-  /** A reply to a write that has ended. */
+  /** Handles a reply that arrives after the write has finished. */
   replied(attempt: SentWrite, replica: number, reply: DataReply): void {
     const awaited = this.#awaited.get(attempt);
     if (awaited === undefined) return;
@@ -54,7 +59,10 @@ export class HintedHandoff {
     if (!attempt.quorum.states.includes('pending')) this.#end(attempt, awaited);
   }
 
-  /** Keeps hints now; `done` says whether every replica that has not confirmed has a durable one. */
+  /**
+   * Stores hints now. `done` reports whether every replica that missed the write has a durable
+   * hint.
+   */
   keep(attempt: SentWrite, done?: (kept: boolean) => void): void {
     attempt.hinted = true;
     const { plan, quorum, request, token } = attempt;
@@ -66,7 +74,7 @@ export class HintedHandoff {
     else this.#hints.keep({ targets, namespace, token, key, record }, done);
   }
 
-  /** Waits for nobody any more: all that is missing gets hints. */
+  /** Stops waiting and stores hints for all unconfirmed writes. */
   close(): void {
     for (const [attempt, awaited] of this.#awaited) this.#end(attempt, awaited);
   }
@@ -79,7 +87,7 @@ export class HintedHandoff {
   }
 }
 
-/** One write whose last replicas are waited for. */
+/** The timer of a write that is waiting for its remaining replicas. */
 class Awaited implements Timed {
   readonly timer = new OperationTimer(this);
   readonly onTimer: () => void;
@@ -89,7 +97,7 @@ class Awaited implements Timed {
   }
 }
 
-/** A replica that was superseded holds something newer: it has missed nothing. */
+/** A replica that replied `superseded` holds a newer version, so it needs no hint. */
 function isMissed(state: ReplicaWriteState): boolean {
   return state !== 'confirmed' && state !== 'superseded';
 }

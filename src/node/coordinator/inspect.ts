@@ -4,7 +4,7 @@ import type { NodeId } from '../../core/metadata/cluster-metadata.js';
 import type { OperationContext } from './operation-context.js';
 import type { ReplicaPlan } from './replica-plan.js';
 
-/** What one replica says of its copy. */
+/** One replica's report on its record. */
 export type Inspection =
   | { readonly kind: 'digest'; readonly digest: RecordDigest | undefined }
   | { readonly kind: 'corrupt' }
@@ -16,7 +16,10 @@ export interface InspectionQuery {
   readonly remainingMs: number;
 }
 
-/** Asks every replica of a plan what it holds; resolves with an answer or a failure for each, within the time given. */
+/**
+ * Requests a digest from every replica in a plan. Resolves within the timeout with a result or
+ * failure for each.
+ */
 export async function inspectCopies(
   context: OperationContext,
   query: InspectionQuery,
@@ -36,7 +39,7 @@ function inspectCopy(
   nodeId: NodeId,
 ): Promise<Inspection> {
   return new Promise((resolve) => {
-    // A replica, or its link, that broke its own deadline must not hang the view.
+    // Do not hang if a replica or its connection overruns the deadline.
     const timer = context.clock.after(remainingMs, () => {
       resolve(noAnswer(remainingMs));
     });
@@ -62,7 +65,7 @@ function inspectionOf(reply: DataReply, remainingMs: number): Inspection {
     case 'corrupt':
       return { kind: 'corrupt' };
     case 'fenced': {
-      const message = `the replica is at epoch ${reply.epoch} and does not own the key there`;
+      const message = `the replica does not own the key at its epoch, ${reply.epoch}`;
       return { kind: 'failed', code: 'KV_EPOCH_CHANGED', message };
     }
     case 'failed':

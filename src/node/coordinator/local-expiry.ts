@@ -3,7 +3,10 @@ import { effectiveView } from '../../core/version/expiry.js';
 import type { OperationContext } from './operation-context.js';
 import type { ReadAttempt } from './read-attempt.js';
 
-/** While a node may not tell the time, what it alone answers expires by what it takes for the time; nobody is told of that. */
+/**
+ * Whether a record that only the local replica returned has expired by the local clock. This
+ * matters while the node may not publish its time, so that time is not sent to peers.
+ */
 export function isExpiredHere(
   { hlc, router }: Pick<OperationContext, 'hlc' | 'router'>,
   { plan, quorum }: Pick<ReadAttempt, 'plan' | 'quorum'>,

@@ -11,14 +11,14 @@ import type { ReplicaPlan } from './replica-plan.js';
 import type { ReplicaRouter } from './replica-router.js';
 import type { TraceRecorder } from './trace-recorder.js';
 
-/** A copy that failed its checksum, met by an operation. */
+/** A record that failed its checksum during an operation. */
 export interface CorruptCopy {
   readonly namespace: string;
   readonly key: Uint8Array;
   readonly nodeId: NodeId;
 }
 
-/** What the operations of one coordinator share. */
+/** Dependencies shared by all operations of a coordinator. */
 export interface OperationContext {
   readonly clock: Clock;
   readonly buggify: Buggify;
@@ -27,19 +27,19 @@ export interface OperationContext {
   readonly router: ReplicaRouter;
   readonly timers: OperationTimers;
   readonly metrics: CoordinatorMetrics;
-  /** The plans of the newest epoch; undefined while the node belongs to no cluster. */
+  /** Replica plans for the latest epoch; undefined until the node joins a cluster. */
   readonly plans: () => ReplicaPlanCache | undefined;
-  /** Has a corrupt copy replaced, beside the operation that met it. */
+  /** Starts healing a corrupt record in the background. */
   readonly reportCorrupt: (copy: CorruptCopy) => void;
 }
 
-/** A reply, and when it came (monotonic). */
+/** A reply and its monotonic arrival time. */
 export interface Replied {
   readonly reply: DataReply;
   readonly atMs: number;
 }
 
-/** How far one attempt got, by position in the plan. */
+/** The progress of one attempt, indexed by plan position. */
 export interface AttemptProgress {
   readonly plan: ReplicaPlan;
   readonly alive: readonly boolean[];
@@ -47,7 +47,7 @@ export interface AttemptProgress {
   readonly replies: readonly (Replied | undefined)[];
 }
 
-/** What each replica of an attempt came to, for the error that explains it. */
+/** Returns each replica's outcome in an attempt, for error messages. */
 export function outcomesOf(
   context: OperationContext,
   { plan, alive, askedAtMs, replies }: AttemptProgress,
@@ -65,12 +65,12 @@ export function outcomesOf(
   });
 }
 
-/** What a reply says of the clock of its replica, which every reply teaches the coordinator. */
+/** Merges the reply's timestamp into the coordinator's clock. */
 export function observeReply({ hlc }: OperationContext, reply: DataReply): void {
   if ('stamp' in reply) hlc.observe(reply.stamp);
 }
 
-/** Notes in the trace which replicas were not sent anything, and why. */
+/** Records in the trace which replicas were skipped, and why. */
 export function traceSkipped(
   { router }: OperationContext,
   trace: TraceRecorder | undefined,

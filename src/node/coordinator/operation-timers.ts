@@ -1,14 +1,14 @@
 import type { Clock, Timer } from '../../env/clock.js';
 
-/** What a timer calls; an operation has one at a time, and sets it again for its next stage. */
+/** The target of a timer. An operation has one timer and resets it for each stage. */
 export interface Timed {
   onTimer(): void;
 }
 
-/** A pending call of an operation. */
+/** An operation's entry in the timing wheel. */
 export class OperationTimer {
   readonly owner: Timed;
-  /** The step of the wheel at which it is due, or undefined while it is not set. */
+  /** The tick at which the timer is due; undefined while it is not set. */
   tick: number | undefined;
 
   constructor(owner: Timed) {
@@ -16,20 +16,22 @@ export class OperationTimer {
   }
 }
 
-/** A power of two, so that a step finds its slot by its low bits. */
+/** A power of two, so that the low bits of a tick select its slot. */
 const SLOTS = 512;
 
 /**
- * The deadlines of all operations of a node over one timer of the environment: a hashed wheel (Varghese and Lauck, 1987), in
- * which setting and cancelling cost O(1). A call comes at its time or up to one step later, never earlier.
+ * Multiplexes all operation deadlines of a node onto one environment timer.
+ *
+ * This is a hashed timing wheel (Varghese and Lauck, 1987), so setting and cancelling cost O(1). A
+ * timer fires up to one tick late, never early.
  */
 export class OperationTimers {
   readonly #clock: Clock;
   readonly #stepMs: number;
-  // Sets keep the order of insertion, so that calls of one step come in the order in which they were set.
+  // Sets preserve insertion order, so timers of the same tick fire in the order they were set.
   readonly #slots: readonly Set<OperationTimer>[];
   #size = 0;
-  /** The last step whose calls were made. */
+  /** The last tick processed. */
   #cursor = 0;
   #armed: { readonly tick: number; readonly timer: Timer } | undefined;
 
@@ -39,12 +41,15 @@ export class OperationTimers {
     this.#slots = Array.from({ length: SLOTS }, () => new Set<OperationTimer>());
   }
 
-  /** Timers that are set. */
+  /** Number of pending timers. */
   get size(): number {
     return this.#size;
   }
 
-  /** Calls the owner at `atMs` (monotonic) or up to a step later, in place of an earlier setting. */
+  /**
+   * Schedules the timer for monotonic time `atMs`, replacing any earlier setting. It fires up to
+   * one tick late.
+   */
   set(timer: OperationTimer, atMs: number): void {
     this.cancel(timer);
     if (this.#size === 0) this.#cursor = this.#tickOf(this.#clock.monotonicMs());
@@ -55,7 +60,7 @@ export class OperationTimers {
     if (this.#armed === undefined || tick < this.#armed.tick) this.#arm(tick);
   }
 
-  /** Takes the call back, if it was still to come. */
+  /** Cancels the timer if it is pending. */
   cancel(timer: OperationTimer): void {
     if (timer.tick === undefined) return;
     this.#slotOf(timer.tick).delete(timer);
@@ -63,7 +68,7 @@ export class OperationTimers {
     this.#size -= 1;
   }
 
-  /** Takes all calls back. */
+  /** Cancels all timers. */
   close(): void {
     for (const slot of this.#slots) for (const timer of slot) this.cancel(timer);
     this.#armed?.timer.cancel();
@@ -82,26 +87,29 @@ export class OperationTimers {
 
   #run(): void {
     const now = this.#tickOf(this.#clock.monotonicMs());
-    // After a long stall each slot is visited once, not once per revolution.
+    // After a long stall, visit each slot once rather than once per revolution.
     const first = Math.max(this.#cursor + 1, now - SLOTS + 1);
     this.#cursor = Math.max(this.#cursor, now);
     for (let tick = first; tick <= now; tick++) this.#runSlot(tick, now);
     if (this.#size === 0) return;
-    // A call above may have armed for its own, later step.
+    // A callback above may have armed the wheel for a later tick.
     const next = this.#nextTick();
     if (this.#armed === undefined || next < this.#armed.tick) this.#arm(next);
   }
 
   #runSlot(tick: number, now: number): void {
     for (const timer of this.#slotOf(tick)) {
-      // Timers of a later revolution share the slot; a call that sets one again puts it after `now`.
+      // Skip timers of a later revolution. A timer that a callback resets is also due after `now`.
       if (timer.tick === undefined || timer.tick > now) continue;
       this.cancel(timer);
       timer.owner.onTimer();
     }
   }
 
-  /** The next step that may have a call: it may turn out to be one of a later revolution, which costs a look. */
+  /**
+   * Returns the next tick with a non-empty slot. If its timers belong to a later revolution, that
+   * costs one extra wake-up.
+   */
   #nextTick(): number {
     let tick = this.#cursor + 1;
     while (this.#slotOf(tick).size === 0) tick += 1;

@@ -3,7 +3,7 @@ import type { QuorumGroup, Requirement } from './requirement.js';
 
 type Matches = (outcome: ReplicaOutcome) => boolean;
 
-/** How many members of the group came to an outcome that matches. */
+/** Counts the group members whose outcome matches. */
 export function countIn(
   { members }: QuorumGroup,
   outcomes: readonly ReplicaOutcome[],
@@ -12,7 +12,10 @@ export function countIn(
   return members.filter((member) => matches(outcomes[member]!)).length;
 }
 
-/** The first group without its number of matching outcomes; the last when all have it, as when the deadline passed on other grounds. */
+/**
+ * Returns the first group with too few matching outcomes. Falls back to the last group, for example
+ * after a timeout with another cause.
+ */
 export function shortGroup(
   { groups }: Requirement,
   outcomes: readonly ReplicaOutcome[],
@@ -25,19 +28,19 @@ export function shortGroup(
 /** The replica has not replied. */
 export const isPending: Matches = (outcome) => outcome.kind === 'pending';
 
-/** The replica, or the queue towards it, was full. */
+/** The replica's budget or its send queue was full. */
 export const wasOverloaded: Matches = (outcome) =>
   outcome.kind === 'replied' &&
   outcome.reply.kind === 'failed' &&
   outcome.reply.code === 'KV_OVERLOADED';
 
-/** The disk of the replica is nearly full. */
+/** The replica's disk is nearly full. */
 export const wasRefusedByDisk: Matches = (outcome) =>
   outcome.kind === 'replied' &&
   outcome.reply.kind === 'failed' &&
   outcome.reply.code === 'KV_DISK_FULL';
 
-/** The copy does not match its checksum. */
+/** The record does not match its checksum. */
 export const wasCorrupt: Matches = (outcome) =>
   outcome.kind === 'replied' && outcome.reply.kind === 'corrupt';
 
@@ -45,6 +48,6 @@ export const wasCorrupt: Matches = (outcome) =>
 export const wasConfirmed: Matches = (outcome) =>
   outcome.kind === 'replied' && outcome.reply.kind === 'written';
 
-/** The replica answered a read. */
+/** The replica returned a record or a digest. */
 export const wasAnswered: Matches = (outcome) =>
   outcome.kind === 'replied' && (outcome.reply.kind === 'value' || outcome.reply.kind === 'digest');

@@ -9,48 +9,48 @@ import type { AttemptProgress, Replied } from './operation-context.js';
 import { ReadQuorum, type ReadAnswer } from './read-quorum.js';
 import type { Route } from './route.js';
 
-/** What a read wants, and of whom. */
+/** The parameters of a read. */
 export interface ReadQuestion {
   readonly namespace: string;
   readonly key: Uint8Array;
   readonly level: string;
-  /** False for `exists`: digests are enough while they agree. */
+  /** False for `exists`, where matching digests are enough. */
   readonly wantsRecord: boolean;
-  /** Replicas not to ask, because their copies are known to be corrupt. */
+  /** Replicas to skip because their records are known to be corrupt. */
   readonly exclude: readonly string[];
 }
 
-/** What enough replicas hold. */
+/** The record that enough replicas agree on. */
 export interface Agreed {
   readonly digest: RecordDigest | undefined;
-  /** Undefined when there is none, or when only the digest was wanted. */
+  /** Undefined if there is no record, or only the digest was requested. */
   readonly record: StoredRecord | undefined;
-  /** Names of the replicas that were written the winner before the answer. */
+  /** Names of the replicas that read repair updated before the response. */
   readonly repaired: readonly string[];
 }
 
 /** The outcome of a read. */
 export interface ReadResult extends Agreed {
-  /** False for a missing key, a deleted one, and a value that has expired. */
+  /** False if the key is missing, deleted or expired. */
   readonly found: boolean;
   readonly route: Route;
 }
 
-/** One read under one route. */
+/** One attempt at a read, using one route. */
 export interface ReadAttempt extends AttemptProgress {
   readonly route: Route;
   readonly key: Uint8Array;
   readonly dataKey: Uint8Array;
   readonly quorum: ReadQuorum;
-  /** Whom it may ask, best first. */
+  /** Candidate replicas, best first. */
   readonly order: readonly number[];
   readonly askedAtMs: (number | undefined)[];
   readonly replies: (Replied | undefined)[];
-  /** The records that were sent, by position in the plan. */
+  /** The records received, indexed by plan position. */
   readonly records: (StoredRecord | undefined)[];
 }
 
-/** An attempt before anything is sent. */
+/** Creates the initial state of an attempt. */
 export function beginReadAttempt(
   route: Route,
   order: readonly number[],
@@ -73,13 +73,16 @@ export function beginReadAttempt(
   };
 }
 
-/** What the replicas agreed on; `from` sent the record, when one was wanted and there is one. */
+/**
+ * Builds the result of a read whose replies match. `from` is the replica that sent the record, if
+ * any.
+ */
 export function agreementOf(
   { order, quorum, records }: ReadAttempt,
   from: number | undefined,
 ): Agreed {
   const answered = order.find((replica) => quorum.answerOf(replica) !== undefined);
-  assert(answered !== undefined, 'those who agree have answered');
+  assert(answered !== undefined, 'an agreement has at least one reply');
   return {
     digest: quorum.answerOf(answered)?.digest,
     record: from === undefined ? undefined : records[from],
@@ -87,21 +90,24 @@ export function agreementOf(
   };
 }
 
-/** The record that the replicas should agree on, of those that hold the newest version. */
+/** Picks the winning record among the replicas that hold the newest version. */
 export function winnerOf({ records }: ReadAttempt, newest: readonly number[]): StoredRecord {
   let winner: StoredRecord | undefined;
   for (const replica of newest) winner = reconcile(winner, records[replica]);
-  assert(winner !== undefined, 'copies that differ are not all missing');
+  assert(winner !== undefined, 'a mismatch includes at least one record');
   return winner;
 }
 
-/** A reply as it counts, with the record that it carried. */
+/** A reply after checksum verification, with its decoded record. */
 export interface VerifiedReply {
   readonly reply: DataReply;
   readonly record: StoredRecord | undefined;
 }
 
-/** The reply, after its record was verified here too, so that no damage on the way reaches a client: a damaged one is `corrupt`. */
+/**
+ * Verifies the record again on the coordinator, so that corruption in transit never reaches a
+ * client. A damaged record makes the reply `corrupt`.
+ */
 export function verifyReply(dataKey: Uint8Array, reply: DataReply): VerifiedReply {
   if (reply.kind !== 'value' || reply.record === undefined) return { reply, record: undefined };
   const record = decodeRecord(dataKey, reply.record);
@@ -113,14 +119,14 @@ export function verifyReply(dataKey: Uint8Array, reply: DataReply): VerifiedRepl
   return { reply, record };
 }
 
-/** What a verified reply says of the copy; undefined when it does not answer. */
+/** Extracts the read result from a verified reply; undefined if it has none. */
 export function answerOf({ reply, record }: VerifiedReply): ReadAnswer | undefined {
   if (reply.kind === 'digest') return { digest: reply.digest, full: false };
   if (reply.kind !== 'value') return undefined;
   return { digest: record === undefined ? undefined : digestOf(record), full: true };
 }
 
-/** A verified reply in a few words, for the trace. */
+/** Summarises a verified reply for the trace. */
 export function noteOfRead(verified: VerifiedReply): string {
   const { reply } = verified;
   const answer = answerOf(verified);

@@ -11,16 +11,16 @@ import {
 import { reportOutcomes, type ReplicaOutcome } from './replica-outcome.js';
 import type { QuorumGroup, Requirement } from './requirement.js';
 
-/** All that is known of a read that did not reach its level. */
+/** The state of a read that did not meet its consistency level. */
 export interface FailedRead {
   readonly requirement: Requirement;
-  /** What each replica came to, by position in the plan. */
+  /** Each replica's outcome, indexed by plan position. */
   readonly outcomes: readonly ReplicaOutcome[];
-  /** True at the deadline; false when the replies had ruled the level out before. */
+  /** True if the deadline passed; false if the replies ruled out the level earlier. */
   readonly timedOut: boolean;
 }
 
-/** The error of a read that too few replicas answered: who did, who did not and why. */
+/** Builds the error for a read with too few replies, listing each replica's outcome. */
 export function explainFailedRead(failed: FailedRead): KvError {
   const { requirement, outcomes, timedOut } = failed;
   const group = shortGroup(requirement, outcomes, wasAnswered);
@@ -35,13 +35,16 @@ export function explainFailedRead(failed: FailedRead): KvError {
   );
 }
 
-/** What a read could not bring to enough replicas before it answered. */
+/** Message fragments for each kind of failed write-back. */
 const SPREAD = {
-  repair: 'the copies differ, and the newest could not be put on',
-  clock: 'the value has expired by one clock, and that time could not be told to',
+  repair: 'the replicas differ, and the newest version could not be written to',
+  clock: 'the value has expired by one clock, and that time could not be sent to',
 } as const;
 
-/** The error of a read that had its answers, and could not see to it that later reads find no less. */
+/**
+ * Builds the error for a read that had enough replies but failed the write-back that keeps reads
+ * monotonic.
+ */
 export function explainFailedWriteBack(what: keyof typeof SPREAD, failed: FailedRead): KvError {
   const { requirement, outcomes, timedOut } = failed;
   const replicas = reportOutcomes(outcomes, timedOut);
@@ -61,9 +64,9 @@ const TITLES: Readonly<Record<ReadFailureCode, string>> = {
   KV_CORRUPT: 'corrupt',
 };
 
-/** Each cause is to blame when the level had been met without it. */
+/** Picks the error code. A cause is blamed if the read would have met its level without it. */
 function codeOf(group: QuorumGroup, { outcomes, timedOut }: FailedRead): ReadFailureCode {
-  // Before the deadline, those that have not replied are not to blame.
+  // Before the deadline, assume that pending replicas would have replied.
   const innocent = timedOut ? 0 : countIn(group, outcomes, isPending);
   const answered = countIn(group, outcomes, wasAnswered) + innocent;
   const corrupt = countIn(group, outcomes, wasCorrupt);

@@ -3,30 +3,39 @@ import { assert } from '../../stdx/assert.js';
 import { compareDigests, sameDigest } from './record-digest.js';
 import type { QuorumGroup, Requirement } from './requirement.js';
 
-/** One question to send. */
+/** One request to send. */
 export interface ReadAsk {
   readonly replica: number;
   readonly mode: ReadRequest['mode'];
 }
 
-/** What one replica holds, as it last said; `full` when it sent the record itself (or that there is none). */
+/**
+ * A replica's latest read result. `full` marks the reply to a full read, even if it found no
+ * record.
+ */
 export interface ReadAnswer {
   readonly digest: RecordDigest | undefined;
   readonly full: boolean;
 }
 
-/** What to do next. Positions are those of the plan. */
+/** The next action of a read. Replicas are identified by plan position. */
 export type ReadStep =
   | { readonly kind: 'wait' }
   | { readonly kind: 'ask'; readonly asks: readonly ReadAsk[] }
-  /** Enough replicas hold the same; `from` sent it, and is undefined when no record was wanted or there is none. */
+  /**
+   * Enough replicas agree. `from` sent the record, and is undefined if none was requested or none
+   * exists.
+   */
   | { readonly kind: 'agreed'; readonly from: number | undefined }
-  /** Enough replicas answered and they differ; the records of `newest` are all there is to reconcile. */
+  /** Enough replicas replied, but they differ. Only the records from `newest` need reconciling. */
   | { readonly kind: 'differ'; readonly newest: readonly number[] }
   /** Too few replicas are left. */
   | { readonly kind: 'impossible' };
 
-/** How one read begins: what it needs, whom it may ask (best first), and whether it wants the record or only its digest. */
+/**
+ * The inputs of a read: its requirement, the candidate replicas (best first), and whether it needs
+ * the full record.
+ */
 export interface ReadPlan {
   readonly requirement: Requirement;
   readonly order: readonly number[];
@@ -39,16 +48,18 @@ type Status = 'unasked' | 'asked' | 'answered' | 'lost';
 
 interface Replica {
   status: Status;
-  /** A full read is under way. */
+  /** A full read is in flight. */
   awaitsRecord: boolean;
-  /** It was silent for too long: another was asked in its place, but its answer still counts. */
+  /** The replica was too slow and another is queried in its place. Its reply still counts. */
   late: boolean;
   answer: ReadAnswer | undefined;
 }
 
 /**
- * The accounting of one read: whom to ask for what, and when the answers are enough.
- * Asks as few replicas as the level needs, a spare for each that is lost or late, and the full record only where it decides.
+ * Decides which replicas a read queries, and when it has enough replies.
+ *
+ * It queries as few replicas as the level needs, plus a spare for each that fails or is late. It
+ * requests a full record only when the result depends on it.
  */
 export class ReadQuorum {
   readonly #plan: ReadPlan;
@@ -64,7 +75,7 @@ export class ReadQuorum {
     }));
   }
 
-  /** What the replica holds, or undefined when it has not answered or was lost since. */
+  /** Returns the replica's result; undefined if it has not replied or has since failed. */
   answerOf(replica: number): ReadAnswer | undefined {
     return this.#replicas[replica]!.answer;
   }
@@ -73,10 +84,10 @@ export class ReadQuorum {
     return this.#replicas.filter(({ answer }) => answer !== undefined).length;
   }
 
-  /** A replica answered; a later answer of the same one replaces the earlier. */
+  /** Records a replica's result, replacing any earlier one. */
   answer(replica: number, answer: ReadAnswer): void {
     const state = this.#replicas[replica]!;
-    assert(state.status !== 'unasked', 'only replicas that were asked answer');
+    assert(state.status !== 'unasked', 'only queried replicas reply');
     if (state.status === 'lost') return;
     state.status = 'answered';
     state.late = false;
@@ -84,7 +95,10 @@ export class ReadQuorum {
     state.answer = answer;
   }
 
-  /** A replica will not answer, or its copy is corrupt: it counts no more, whatever it said before. */
+  /**
+   * Excludes a replica that failed or holds a corrupt record, and discards any earlier reply from
+   * it.
+   */
   lose(replica: number): void {
     const state = this.#replicas[replica]!;
     state.status = 'lost';
@@ -92,14 +106,14 @@ export class ReadQuorum {
     state.answer = undefined;
   }
 
-  /** The replicas asked and silent until now are late: the next step asks others in their place. */
+  /** Marks replicas with outstanding requests as late, so that the next step queries others. */
   silence(): void {
     for (const state of this.#replicas) {
       if (state.status === 'asked' || state.awaitsRecord) state.late = true;
     }
   }
 
-  /** What follows from all that happened; the questions of a step are taken as sent. */
+  /** Returns the next step. Any requests in it are assumed to be sent. */
   next(): ReadStep {
     const asks: ReadAsk[] = [];
     for (const group of this.#plan.requirement.groups) this.#recruit(group, asks);
@@ -138,8 +152,11 @@ export class ReadQuorum {
   }
 
   /**
-   * Where the others are enough, whoever is late with its record counts as if it had been silent from the start. A newer version that only
-   * it has told of may be left out: had a quorum held it before this read began, one of the others would have told of it too.
+   * Ignores the digest of a replica that is late with its record, if the other replicas meet the
+   * level.
+   *
+   * It is safe to miss a newer version that only this replica reported. If a quorum had held that
+   * version before the read started, one of the others would have reported it too.
    */
   #passOver(): void {
     const { groups } = this.#plan.requirement;
@@ -164,14 +181,17 @@ export class ReadQuorum {
       if (!sameDigest(mine, best)) differ = true;
       if (compareDigests(mine, best) > 0) newest = replica;
     }
-    assert(newest !== undefined, 'a group that is met has answers');
+    assert(newest !== undefined, 'a satisfied group has replies');
     if (differ) return this.#gather(newest, 'differ');
     if (!this.#plan.wantsRecord || this.#digestOf(newest) === undefined)
       return { kind: 'agreed', from: undefined };
     return holder === undefined ? this.#gather(newest, 'agreed') : { kind: 'agreed', from: holder };
   }
 
-  /** Sees to it that the record of every newest digest is here: usually one, more when versions are equal and bytes are not. */
+  /**
+   * Fetches the record for each newest digest. There are several only if versions are equal but
+   * bytes differ.
+   */
   #gather(newest: number, end: 'agreed' | 'differ'): ReadStep {
     const asks: ReadAsk[] = [];
     const holders: number[] = [];
@@ -224,7 +244,7 @@ export class ReadQuorum {
 }
 
 const isAnswered = ({ status }: Replica): boolean => status === 'answered';
-/** It told its digest, was asked for the record itself, and is silent since. */
+/** The replica sent its digest but is late with the full record. */
 const owesRecord = ({ status, awaitsRecord, late }: Replica): boolean =>
   status === 'answered' && awaitsRecord && late;
 const isPrompt = (replica: Replica): boolean => isAnswered(replica) && !owesRecord(replica);

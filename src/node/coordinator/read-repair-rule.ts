@@ -4,15 +4,15 @@ import { sameDigest } from './record-digest.js';
 import type { Requirement } from './requirement.js';
 import { planWriteBack, type WriteBackPlan } from './write-back-plan.js';
 
-/** The answers of a read that differ, and what it was decided that they should be. */
+/** The mismatched replies of a read, and the winner. */
 export interface Disagreement {
   readonly requirement: Requirement;
-  /** By position in the plan; undefined for a replica that did not answer. */
+  /** Indexed by plan position; undefined for a replica that did not reply. */
   readonly answers: readonly (ReadAnswer | undefined)[];
   readonly winner: RecordDigest;
 }
 
-/** Who is sent the winner of a read whose answers differ: everybody who answered with something else. */
+/** Plans read repair: the winner goes to every replica that returned something else. */
 export function planReadRepair({ requirement, answers, winner }: Disagreement): WriteBackPlan {
   const holdings = answers.map((answer) => {
     if (answer === undefined) return 'unknown';

@@ -10,20 +10,23 @@ import type { ReplicaOutcome } from './replica-outcome.js';
 import type { TraceRecorder } from './trace-recorder.js';
 import type { WriteBackPlan } from './write-back-plan.js';
 
-/** What a read spreads before it answers: the winner of copies that differ, or the time at which a value has expired. */
+/**
+ * An update that a read sends to replicas before it responds: the winning record, or the time by
+ * which a value has expired.
+ */
 export interface WriteBack extends WriteBackPlan {
   readonly what: 'repair' | 'clock';
   readonly request: DataRequest;
-  /** Whether the replica has it now. */
+  /** Whether the reply shows that the replica now has the update. */
   readonly confirms: (reply: DataReply) => boolean;
 }
 
-/** A spread that is delayed on purpose; longer than a read waits for a replica. */
+/** Delay that buggify injects before a write-back. Longer than a read waits for a slow replica. */
 const DELAYED_SPREAD_MS = 100;
 
-/** How spreading ended. */
+/** The result of a write-back. */
 export type ReadRepairEnd =
-  /** `taken`: the replicas that had lacked it and have it now, as far as they have replied. */
+  /** `taken` lists the replicas that have confirmed the write-back so far. */
   | { readonly kind: 'spread'; readonly taken: readonly number[] }
   | { readonly kind: 'fenced'; readonly epoch: number }
   | { readonly kind: 'impossible' };
@@ -31,16 +34,18 @@ export type ReadRepairEnd =
 export interface ReadRepairTask {
   readonly attempt: ReadAttempt;
   readonly spread: WriteBack;
-  /** Monotonic. */
+  /** Monotonic time. */
   readonly deadlineMs: number;
   readonly trace: TraceRecorder | undefined;
-  /** Called at most once; not when the read gives up first. */
+  /** Called at most once, and never after `cancel`. */
   readonly onEnd: (end: ReadRepairEnd) => void;
 }
 
 /**
- * Brings something to enough replicas for the level of a read: first to those that answered without it, then, when one of them
- * fails or is silent, to the others of the plan.
+ * Sends a write-back to enough replicas to meet the read's level.
+ *
+ * It starts with the replicas known to be stale. If one of them fails or is slow, it also sends to
+ * the rest of the plan.
  */
 export class ReadRepair {
   readonly #context: OperationContext;
@@ -77,17 +82,20 @@ export class ReadRepair {
     this.#judge();
   }
 
-  /** Those that were sent it are slow: the others get it too. */
+  /** Sends to the spare replicas too, because the first targets are slow. */
   onSilence(): void {
     this.#recruit();
   }
 
-  /** The read has given up: nothing more is sent, and `onEnd` is not called. */
+  /** Stops sending. `onEnd` will not be called. */
   cancel(): void {
     this.#ended = true;
   }
 
-  /** What each replica came to; those that were not sent anything are as their read left them. */
+  /**
+   * Returns each replica's outcome. Replicas that were sent no write-back keep their outcome from
+   * the read.
+   */
   outcomes(): readonly ReplicaOutcome[] {
     const { attempt } = this.#task;
     const { plan, alive } = attempt;

@@ -37,7 +37,7 @@ import { planWriteBack } from './write-back-plan.js';
 
 export interface ReadTask {
   readonly question: ReadQuestion;
-  /** Monotonic. */
+  /** Monotonic time. */
   readonly deadlineMs: number;
   readonly trace: TraceRecorder | undefined;
   /** Called exactly once. */
@@ -45,9 +45,13 @@ export interface ReadTask {
 }
 
 /**
- * One read, from its plan to its answer: the record from the best replica, digests from as many others as the level needs.
- * A replica that fails, or is silent, has another asked in its place. When copies differ, the newest is put on enough
- * replicas for the level before it is answered, among old and next owners of a key that moves: no later read at it goes back behind that.
+ * Coordinates one read, from planning to response.
+ *
+ * It requests the record from the best replica and digests from as many others as the level needs.
+ * It replaces a failed or slow replica with another. On a mismatch, it writes the newest record to
+ * enough replicas to meet the level before responding, so no later read at that level returns an
+ * older version. For a moving key, the write-back must meet the level among both old and new
+ * owners.
  */
 export class ReadOperation implements Timed, ReadOwner {
   readonly context: OperationContext;
@@ -58,7 +62,7 @@ export class ReadOperation implements Timed, ReadOwner {
   #attempt: ReadAttempt | undefined;
   #spread: ReadRepair | undefined;
   #advancing = false;
-  /** Questions sent so far. */
+  /** Requests sent so far. */
   #asked = 0;
   #replans = 0;
   #finished = false;
@@ -74,14 +78,15 @@ export class ReadOperation implements Timed, ReadOwner {
     this.#plan();
   }
 
-  /** Somebody is silent, or the deadline has passed. */
+  /** Fires when a replica is slow or the deadline has passed. */
   onTimer(): void {
     const attempt = this.#attempt;
     if (attempt === undefined || this.remainingMs() <= 0) {
       this.#fail();
       return;
     }
-    // First, because whoever is asked in place of the silent may be silent, too: asking sets the timer again.
+    // Set the deadline first: querying a spare, which may also be slow, overrides it with a shorter
+    // timer.
     this.#awaitDeadline();
     if (this.#spread === undefined) this.#onSilence(attempt);
     else this.#spread.onSilence();
@@ -114,7 +119,10 @@ export class ReadOperation implements Timed, ReadOwner {
     return order.filter((replica) => !exclude.includes(plan.replicas[replica]!.nodeId));
   }
 
-  /** Takes all steps that are possible now; a reply that comes before its send returns is left to the running loop. */
+  /**
+   * Runs all steps that are possible now. A synchronous reply is handled by the loop already
+   * running.
+   */
   #advance(attempt: ReadAttempt): void {
     if (this.#advancing) return;
     this.#advancing = true;
@@ -122,7 +130,7 @@ export class ReadOperation implements Timed, ReadOwner {
     this.#advancing = false;
   }
 
-  /** False when only a reply, or time, leads on. */
+  /** Runs one step. Returns false if further progress needs a reply or a timer. */
   #step(attempt: ReadAttempt): boolean {
     const step = attempt.quorum.next();
     switch (step.kind) {
@@ -191,7 +199,10 @@ export class ReadOperation implements Timed, ReadOwner {
     });
   }
 
-  /** Expiry is judged once, at the highest clock of all that answered; the coordinator has merged it. */
+  /**
+   * Evaluates expiry once, using the coordinator's clock, which has merged the timestamps of all
+   * replies.
+   */
   #judgeExpiry(attempt: ReadAttempt, agreed: Agreed): void {
     const { digest } = agreed;
     const now = this.context.hlc.read();
@@ -231,7 +242,9 @@ export class ReadOperation implements Timed, ReadOwner {
     this.#spread.start();
   }
 
-  /** Answers, if what was planned still holds: the replies may have come from owners of yesterday. */
+  /**
+   * Responds, or replans if the placement changed: the replies may have come from former owners.
+   */
   #answer(attempt: ReadAttempt, result: ReadResult): void {
     const newer = newerPlacement(this.context, attempt.route);
     if (newer === undefined) this.#finish(result);
@@ -240,7 +253,7 @@ export class ReadOperation implements Timed, ReadOwner {
 
   #replan(epoch: number): void {
     if (this.#replans === LIMITS.replans) {
-      const times = `${LIMITS.replans} times meanwhile`;
+      const times = `${LIMITS.replans} times during the read`;
       this.#finish(new KvError('KV_EPOCH_CHANGED', `the placement changed ${times}; retry`));
       return;
     }
@@ -301,7 +314,7 @@ export class ReadOperation implements Timed, ReadOwner {
     this.context.timers.set(this.#timer, this.#task.deadlineMs);
   }
 
-  /** Negative when it is over. */
+  /** Negative after the deadline. */
   remainingMs(): number {
     return this.#task.deadlineMs - this.context.clock.monotonicMs();
   }
@@ -312,13 +325,13 @@ interface ReadOwner {
   readonly context: OperationContext;
   readonly trace: TraceRecorder | undefined;
   remainingMs(): number;
-  /** False when the read has ended, was planned again, or knows what the replicas hold. */
+  /** False once the read has finished, replanned, or moved on to write-back. */
   isCurrent(attempt: ReadAttempt): boolean;
-  /** Called for a reply that is recorded in the current attempt. */
+  /** Called for each reply recorded in the current attempt. */
   onReply(attempt: ReadAttempt, replica: number, verified: VerifiedReply): void;
 }
 
-/** Asks one replica for its copy, or for the digest of it, and records what it replies. */
+/** Requests a record or digest from one replica and records the reply. */
 function askReplica(owner: ReadOwner, attempt: ReadAttempt, { replica, mode }: ReadAsk): void {
   const { context, trace } = owner;
   const { router, clock, hlc } = context;
@@ -344,7 +357,10 @@ function askReplica(owner: ReadOwner, attempt: ReadAttempt, { replica, mode }: R
   });
 }
 
-/** Writes the winner back to those that answered with something else; one that holds something newer by now has it as well. */
+/**
+ * Builds the write-back of the winner to stale replicas. A replica that now holds a newer version
+ * counts as confirmed.
+ */
 function repairWriteBack(attempt: ReadAttempt, winner: StoredRecord, key: Uint8Array): WriteBack {
   const { plan, quorum, route } = attempt;
   const { targets, quorum: confirmations } = planReadRepair({
@@ -368,7 +384,10 @@ function repairWriteBack(attempt: ReadAttempt, winner: StoredRecord, key: Uint8A
   };
 }
 
-/** What was not found at `now`, the highest clock among the coordinator and the replicas that answered. */
+/**
+ * A key that was not found at `now`, the highest clock among the coordinator and the replicas that
+ * replied.
+ */
 interface NotFound {
   readonly digest: RecordDigest | undefined;
   readonly key: Uint8Array;
@@ -376,9 +395,11 @@ interface NotFound {
 }
 
 /**
- * Tells the time to replicas whose clocks have not reached the expiry: the clock that judged may be that of one replica, and a
- * later read that does not meet it must not find the value again. Undefined when enough of them have reached it, and when
- * the key is missing or deleted at any time.
+ * Builds a write-back that advances replica clocks that have not reached the expiry time.
+ *
+ * The value may have expired by only one replica's clock, and a later read that skips that replica
+ * must not find it again. Returns undefined if enough clocks have reached the expiry time, or if
+ * the key is missing or deleted.
  */
 function clockWriteBack(
   attempt: ReadAttempt,

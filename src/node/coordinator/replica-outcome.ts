@@ -4,16 +4,16 @@ import type { LivenessState } from '../../core/views/node-views.js';
 import { formatDuration } from '../../stdx/duration.js';
 import { unreachable } from '../../stdx/unreachable.js';
 
-/** How a replica looked to the coordinator before anything was sent. */
+/** The coordinator's view of a replica's liveness before sending. */
 export interface ReplicaSighting {
   readonly name: string;
-  /** `unreachable`: the connection to it is broken, or there is no address for it. */
+  /** `unreachable` means the connection is broken or no address is known. */
   readonly state: LivenessState | 'unreachable';
-  /** How long it has been so, when known. */
+  /** Time spent in this state, if known. */
   readonly forMs: number | undefined;
 }
 
-/** How the operation went at one replica. */
+/** The outcome of an operation at one replica. */
 export type ReplicaOutcome =
   | { readonly kind: 'skipped'; readonly sighting: ReplicaSighting }
   | { readonly kind: 'unasked'; readonly name: string }
@@ -25,20 +25,20 @@ export type ReplicaOutcome =
       readonly tookMs: number;
     };
 
-/** Whether a replica counts as alive: one that is down or cut off is not sent anything. */
+/** Whether a replica counts as alive. Down and unreachable replicas are sent no requests. */
 export function isAlive(sighting: ReplicaSighting): boolean {
   return sighting.state === 'up' || sighting.state === 'suspect';
 }
 
-/** The line about one replica that was looked at but not asked; for how long matters only when it is not up. */
+/** Reports the liveness of a replica that was not queried, with a duration unless it is up. */
 export function reportSighting({ name, state, forMs }: ReplicaSighting): ReplicaReport {
   const isPlain = forMs === undefined || state === 'up';
   return { node: name, state, detail: isPlain ? undefined : formatDuration(forMs) };
 }
 
 /**
- * A line about each replica, as an operator reads it under an error. Before the deadline one that has not replied is no more
- * than pending: the replies of others had decided.
+ * Builds the per-replica lines shown under an error. If other replies decided the result before the
+ * deadline, a replica that has not replied shows as `pending`.
  */
 export function reportOutcomes(
   outcomes: readonly ReplicaOutcome[],
@@ -101,17 +101,21 @@ function reportFailure(
   return { node, state: 'failed', detail: `${reply.code}: ${reply.message}` };
 }
 
-/** Whether the reply proves that the replica did not apply the write; without proof it may have, or may yet. */
+/**
+ * Whether the outcome proves that the replica did not apply the write. Otherwise the write may have
+ * applied, or may still apply.
+ */
 export function provesNotApplied(outcome: ReplicaOutcome): boolean {
   if (outcome.kind === 'skipped' || outcome.kind === 'unasked') return true;
   if (outcome.kind === 'pending') return false;
   const { reply } = outcome;
   if (reply.kind === 'failed') return REFUSALS.has(reply.code);
-  // Fenced is also what was admitted, and written, just before the ring went on.
+  // `fenced` is not proof: the replica may have written the record just before the placement
+  // changed.
   return reply.kind === 'superseded' || reply.kind === 'corrupt';
 }
 
-/** Codes with which a replica, or the queue before it, refuses a write before it does anything. */
+/** Codes that a replica or its send queue returns before a write has any effect. */
 const REFUSALS: ReadonlySet<string> = new Set([
   'KV_OVERLOADED',
   'KV_DISK_FULL',

@@ -15,17 +15,20 @@ import {
   type RequirementUse,
 } from './requirement.js';
 
-/** A plan, and what a level asks of it; shared by all requests of a kind for keys with the same replicas. */
+/**
+ * A replica plan with the requirement of one level. Shared by all requests of the same kind for
+ * keys with the same replicas.
+ */
 export interface PlannedRequest {
   readonly plan: ReplicaPlan;
   readonly requirement: Requirement;
-  /** What a read brings to replicas before it answers must reach these; the same as the requirement while nothing moves. */
+  /** The requirement for a read's write-back. Equal to `requirement` unless the key is moving. */
   readonly spread: Requirement;
-  /** Replicas that count twice, for old and for next owners; undefined when it makes no difference who is asked. */
+  /** Replicas that count as both old and new owners; undefined if only one set counts. */
   readonly preferred: readonly number[] | undefined;
 }
 
-/** What an operation asks of a level; an empty one is the default of the namespace. */
+/** The operation to plan. An empty level means the namespace's default. */
 export interface PlanQuery {
   readonly operation: OperationKind;
   readonly token: number;
@@ -34,21 +37,24 @@ export interface PlanQuery {
 
 interface Page {
   readonly plan: ReplicaPlan;
-  /** By level; reads and writes share them while nothing moves. */
+  /** Keyed by level. Reads and writes share one map unless the key is moving. */
   readonly reads: Map<string, PlannedRequest>;
   readonly writes: Map<string, PlannedRequest>;
 }
 
-/** The plans of one epoch, each made once: a request finds its plan and requirement by two look-ups. */
+/**
+ * Caches the replica plans of one epoch, so that a request finds its plan and requirement in two
+ * lookups.
+ */
 export class ReplicaPlanCache {
   readonly view: ClusterView;
   readonly #localDc: string;
   readonly #members: ReadonlyMap<NodeId, Member>;
   readonly #namespaces: ReadonlyMap<string, Namespace>;
   readonly #forgotten: ReadonlySet<NodeId>;
-  /** Members that own ranges, and the data centres they stand in. */
+  /** The number of members that own ranges, and of their data centres. */
   readonly #size: { readonly members: number; readonly dcs: number };
-  // A view gives the same object for the same owners.
+  // Keyed by identity: a view returns the same object for the same owners.
   readonly #pages = new Map<number, WeakMap<Owners, Page>>();
 
   constructor(view: ClusterView, ownId: NodeId) {
@@ -62,33 +68,36 @@ export class ReplicaPlanCache {
     this.#localDc = this.#members.get(ownId)?.dc ?? '';
   }
 
-  /** The namespace of that name, or the error to answer with. */
+  /** Looks up a namespace by name, or returns the error for the client. */
   namespace(name: string): Namespace | KvError {
     const found = this.#namespaces.get(name);
     if (found !== undefined) return found;
     return unknownNamespace([...this.#namespaces.keys()], name);
   }
 
-  /** Where the copies of a token belong. */
+  /** Returns the replica plan for a token. */
   planFor(namespace: Namespace, token: number): ReplicaPlan {
     return this.#pageOf(namespace, token).plan;
   }
 
-  /** Where the copies of a token belong and how many must answer. */
+  /** Returns the replica plan for a token and the number of replies required. */
   request(namespace: Namespace, { operation, token, level }: PlanQuery): PlannedRequest | KvError {
     const page = this.#pageOf(namespace, token);
     const known = (operation === 'read' ? page.reads : page.writes).get(level);
     return known ?? this.#makeRequest(namespace, page, { operation, level });
   }
 
-  /** What to warn a writer of: fewer copies in the ring as it is than the replication asks for; undefined when there are enough. */
+  /**
+   * Returns a warning for the writer if the current ring has fewer replicas than the replication
+   * factor.
+   */
   shortfall(namespace: Namespace, { replicas, move }: ReplicaPlan): string | undefined {
     const wanted = this.#copiesWanted(namespace);
     const copies = move === undefined ? replicas.length : move.old.length;
     if (copies >= wanted) return undefined;
     const { members } = this.#size;
     const size = members === 1 ? '1 member' : `${members} members`;
-    return `${copies} of ${wanted} copies: the cluster has ${size}`;
+    return `${copies} of ${wanted} replicas: the cluster has ${size}`;
   }
 
   #copiesWanted({ replication }: Namespace): number {

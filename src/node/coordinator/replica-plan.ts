@@ -1,40 +1,43 @@
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
 
-/** One place where a copy belongs. */
 interface PlannedReplica {
   readonly nodeId: NodeId;
   readonly dc: string;
-  /** It is dead, and the plan that changes the ring does without it. */
+  /** The node is dead, and the rebalance plan proceeds without it. */
   readonly isForgotten?: boolean | undefined;
 }
 
-/** The two sets of owners of a key that moves from the one to the other: those of the ring as it is, and those of the ring after the plan. */
+/** The two owner sets of a moving key: in the current ring, and in the ring after the rebalance. */
 export type OwnerSet = 'old' | 'next';
 
-/** How a key moves: which places of the plan belong to which owners. Whoever keeps its copy is in both. */
+/**
+ * The plan positions of a moving key's old and new owners. A node that keeps the key is in both.
+ */
 export interface PlannedMove {
   readonly old: readonly number[];
   readonly next: readonly number[];
-  /** Whose copies are whole: the old ones while the data is moved, then the next ones. */
+  /** The set with complete data: `old` while data is moving, then `next`. */
   readonly reads: OwnerSet;
 }
 
 /**
- * Where the copies of a key belong, and the epoch that says so: frozen, so that one request sees one plan from begin to end.
- * All keys with the same replicas share a plan. A replica is named by its position in `replicas` in everything that counts.
+ * The replicas of a key at one epoch.
+ *
+ * A plan is frozen, so it cannot change during a request. All keys with the same replicas share a
+ * plan. Quorum accounting identifies a replica by its position in `replicas`.
  */
 export interface ReplicaPlan {
-  /** Metadata epoch that it was computed from; replicas refuse it once the placement has changed since. */
+  /** The metadata epoch of the plan. Replicas reject the plan after a later placement change. */
   readonly epoch: number;
-  /** Id of the namespace. */
+  /** Namespace id. */
   readonly namespace: number;
-  /** Those that a write goes to, in preference order; the first is the primary. */
+  /** Write targets in preference order. The first is the primary. */
   readonly replicas: readonly PlannedReplica[];
-  /** Only while the key moves. */
+  /** Set only while the key is moving. */
   readonly move?: PlannedMove | undefined;
 }
 
-/** A frozen plan; the parts are copied, so that nothing reaches into it later. */
+/** Creates a frozen plan. Copies its inputs so that the caller cannot mutate it later. */
 export function makeReplicaPlan({ epoch, namespace, replicas, move }: ReplicaPlan): ReplicaPlan {
   return Object.freeze({
     epoch,

@@ -14,7 +14,7 @@ export interface ReplicaRouterParts {
   readonly replica: ReplicaService;
 }
 
-/** How far behind the nearest ready replica each drawback puts one, in ms of round trip; they add up. */
+/** Ranking penalties, in milliseconds added to a replica's round-trip time. They are cumulative. */
 const PENALTY_MS = {
   countsOnce: 5_000,
   otherDc: 10_000,
@@ -23,10 +23,13 @@ const PENALTY_MS = {
   silent: 400_000,
 };
 
-/** Reaches the replicas of a plan: who is alive, who is best asked first, and the own node without a network between. */
+/**
+ * Tracks which replicas are alive, ranks them, and sends them requests. Calls the local replica
+ * directly.
+ */
 export class ReplicaRouter {
   readonly #parts: ReplicaRouterParts;
-  /** Replicas that were silent, until when they are asked last. */
+  /** For each slow replica, the time until which it ranks last. */
   readonly #silentUntilMs = new Map<NodeId, number>();
 
   constructor(parts: ReplicaRouterParts) {
@@ -41,14 +44,15 @@ export class ReplicaRouter {
     return this.#parts.peers.nameOf(nodeId);
   }
 
-  /** Whether each replica may be sent to, by position in the plan; the own node always may. */
+  /** Whether each replica is alive, indexed by plan position. The local node always is. */
   aliveOf(plan: ReplicaPlan): readonly boolean[] {
     return plan.replicas.map(({ nodeId }) => this.#isAlive(nodeId));
   }
 
   /**
-   * The replicas that may be sent to, best first: self, then the nearest that is up, connected and was not silent lately. Those that are
-   * preferred, because they count twice, come before others of their data centre.
+   * Ranks the live replicas: the local node first, then the nearest that is up, connected and not
+   * recently slow. Preferred replicas, which count in both owner sets, rank ahead of others in
+   * their data centre.
    */
   orderOf(
     plan: ReplicaPlan,
@@ -72,7 +76,7 @@ export class ReplicaRouter {
     return order;
   }
 
-  /** How the replicas look, for people. */
+  /** Returns the liveness of each replica, for error messages. */
   sightingsOf(plan: ReplicaPlan): readonly ReplicaSighting[] {
     return plan.replicas.map(({ nodeId }) => this.sightingOf(nodeId));
   }
@@ -87,7 +91,7 @@ export class ReplicaRouter {
     return { name, state, forMs };
   }
 
-  /** Sends to a replica; `done` is called exactly once, possibly before this returns. */
+  /** Sends a request to a replica. Calls `done` exactly once, possibly synchronously. */
   send(
     nodeId: NodeId,
     envelope: { readonly request: DataRequest; readonly remainingMs: number },
@@ -104,12 +108,12 @@ export class ReplicaRouter {
     else link.data(request, remainingMs, done);
   }
 
-  /** The replica was silent for too long: it is asked last for a while. */
+  /** Ranks a slow replica last for a while. */
   noteSilence(nodeId: NodeId): void {
     this.#silentUntilMs.set(nodeId, this.#parts.clock.monotonicMs() + LIMITS.silentPenaltyMs);
   }
 
-  /** The replica answered, so it is not silent any more. */
+  /** Clears the slowness penalty of a replica that replied. */
   noteAnswer(nodeId: NodeId): void {
     if (this.#silentUntilMs.size > 0) this.#silentUntilMs.delete(nodeId);
   }

@@ -19,10 +19,10 @@ export interface RequestValidatorParts {
   readonly readiness: Readiness;
 }
 
-/** The part of its life that a value may lose to a stamp that is old. */
+/** The fraction of its TTL that a value may lose to an old timestamp. */
 const LOST_LIFE_MAX = 1 / 10;
 
-/** Decides which client requests are taken on at all, before anything is planned or sent. */
+/** Validates client requests before anything is planned or sent. */
 export class RequestValidator {
   readonly #parts: RequestValidatorParts;
 
@@ -30,13 +30,13 @@ export class RequestValidator {
     this.#parts = parts;
   }
 
-  /** Why the request is refused; undefined when it may run. */
+  /** Returns the error to reject the request with, or undefined if it may run. */
   refusalOf(request: ClientRequest, remainingMs: number): KvError | undefined {
     const refusal = this.#parts.readiness.refusesClients();
     if (refusal !== undefined) return refusal;
     const metadata = this.#parts.metadata.current()?.metadata;
     if (metadata === undefined)
-      return new KvError('KV_NOT_READY', 'the node has not entered its cluster yet');
+      return new KvError('KV_NOT_READY', 'the node has not joined its cluster yet');
     const { settings } = metadata;
     return (
       this.#ownClockRefusal(settings) ??
@@ -47,14 +47,17 @@ export class RequestValidator {
     );
   }
 
-  /** A node whose clock is far off would stamp writes, and judge expiry, wrongly for everybody. */
+  /**
+   * A node with a badly skewed clock would assign wrong timestamps and expire values at the wrong
+   * time for all clients.
+   */
   #ownClockRefusal({ clockSkewMaxMs }: ClusterSettings): KvError | undefined {
     const offsetMs = this.#parts.liveness.clockOffsetMs();
     if (offsetMs === undefined || Math.abs(offsetMs) <= clockSkewMaxMs) return undefined;
     const side = offsetMs > 0 ? 'ahead of' : 'behind';
     return new KvError(
       'KV_CLOCK_SKEW',
-      `the clock of this node is ${formatDuration(Math.abs(offsetMs))} ${side} its peers, the bound is ${formatDuration(clockSkewMaxMs)}; it does not coordinate until the clock is set`,
+      `the clock of this node is ${formatDuration(Math.abs(offsetMs))} ${side} its peers, the limit is ${formatDuration(clockSkewMaxMs)}; correct the clock so that it can coordinate again`,
     );
   }
 
@@ -77,27 +80,31 @@ export class RequestValidator {
     if (aheadMs <= clockSkewMaxMs) return undefined;
     return new KvError(
       'KV_CLOCK_SKEW',
-      `the version of the write is ${formatDuration(aheadMs)} ahead of the clock of this node, the bound is ${formatDuration(clockSkewMaxMs)}; set the clock of the client`,
+      `the write's version is ${formatDuration(aheadMs)} ahead of the clock of this node, the limit is ${formatDuration(clockSkewMaxMs)}; correct the client's clock`,
     );
   }
 
   /**
-   * The life of a value is counted from its stamp: when that is of a slow clock, it may be over before the write is acknowledged. So whoever
-   * brings one that is too old is told the time, and stamps it again. But an old stamp may also be that of an operation that goes on for long:
-   * after an attempt with an unknown outcome it has to keep it, and would fail. So it is refused only where the loss matters.
+   * Rejects a put whose timestamp is old enough to shorten its TTL significantly.
+   *
+   * A TTL counts from the write's timestamp, so with a slow client clock the value could expire
+   * before it is acknowledged. The error carries the current time so that the client can restamp.
+   * Small losses are accepted because a long-running operation also has an old timestamp. After an
+   * unanswered attempt it must keep that timestamp, so a rejection would fail it.
    */
   #shortLifeRefusal(request: ClientRequest, { namespaces }: ClusterMetadata): KvError | undefined {
     if (request.kind !== 'put' || request.version === undefined) return undefined;
     const namespace = namespaces.find(({ name }) => name === request.namespace);
     const lifeMs = request.ttlMs ?? namespace?.defaultTtlMs;
     if (lifeMs === undefined) return undefined;
-    // Not the own clock alone, which may not have been compared yet; nor ahead of it, since the next stamp is held against it.
+    // The wall clock may not have been compared with peers yet, so use the HLC. Cap it at the wall
+    // clock, against which the restamped write is validated.
     const nowMs = Math.min(this.#parts.hlc.read().ms, this.#parts.clock.wallMs());
     const behindMs = nowMs - request.version.ms;
     if (behindMs <= Math.max(LIMITS.clientTotalMs, lifeMs * LOST_LIFE_MAX)) return undefined;
     return new KvError(
       'KV_SUPERSEDED',
-      `the version of the write is ${formatDuration(behindMs)} behind the clock of this node, and its value would expire that much too early; it was not applied`,
+      `the write's version is ${formatDuration(behindMs)} behind the clock of this node, so its value would expire that much too early; it was not applied`,
       { supersededBy: highestOf(nowMs - 1) },
     );
   }
@@ -108,7 +115,7 @@ export class RequestValidator {
   }
 }
 
-/** What a request costs of the budget of a node while it runs. */
+/** Returns the bytes charged to the node's budget while a request runs. */
 export function sizeOfRequest(request: ClientRequest): number {
   const valueBytes = request.kind === 'put' ? request.value.length : 0;
   return REQUEST_OVERHEAD_BYTES + request.key.length + valueBytes;
@@ -117,5 +124,5 @@ export function sizeOfRequest(request: ClientRequest): number {
 function expiredRefusal({ kind }: ClientRequest, remainingMs: number): KvError | undefined {
   if (remainingMs > 0) return undefined;
   const code = kind === 'put' || kind === 'delete' ? 'KV_WRITE_TIMEOUT' : 'KV_READ_TIMEOUT';
-  return new KvError(code, 'the request expired before it was begun; nothing was sent');
+  return new KvError(code, 'the request expired before it started; nothing was sent');
 }

@@ -3,29 +3,28 @@ import { KvError } from '../../core/errors.js';
 import { unreachable } from '../../stdx/unreachable.js';
 import type { OwnerSet, ReplicaPlan } from './replica-plan.js';
 
-/** A set of replicas of which a number must answer. */
+/** A set of replicas and the number of them that must reply. */
 export interface QuorumGroup {
-  /** The data centre it is, or undefined for replicas anywhere. */
+  /** The group's data centre, or undefined if it spans all of them. */
   readonly dc: string | undefined;
   readonly needed: number;
   /** Positions in the plan. */
   readonly members: readonly number[];
-  /** The owners that these are; undefined, or absent, while the key does not move. */
+  /** The group's owner set; undefined unless the key is moving. */
   readonly of?: OwnerSet | undefined;
 }
 
-/** What a level asks of a plan: every group must reach its number. */
+/** A consistency level applied to a plan. Every group must be satisfied. */
 export interface Requirement {
   readonly level: CountedLevel;
   readonly groups: readonly QuorumGroup[];
 }
 
-/** For what a level is asked: `repair` is what a read writes back, or tells, before it answers. */
+/** The purpose of a requirement. `repair` is a read's write-back of a record or a timestamp. */
 export type RequirementUse = 'read' | 'write' | 'repair';
 
-/** Who asks, and for what. */
 export interface RequirementQuery {
-  /** The data centre of the coordinator. */
+  /** The coordinator's data centre. */
   readonly localDc: string;
   readonly use: RequirementUse;
 }
@@ -36,14 +35,20 @@ function majorityOf(count: number): number {
 }
 
 /**
- * What `level` asks of `plan`, or KV_LEVEL_UNREACHABLE when the plan has too few replicas.
+ * Returns the requirement of `level` for `plan`, or KV_LEVEL_UNREACHABLE if the plan has too few
+ * replicas.
  *
- * While a key moves, a write needs its level among the old owners and again among the next ones, each counted by itself, and so does what a read
- * writes back. A read asks those whose copies are whole: the old owners, then the next ones. **But as long as it asks the old ones, a read of several
- * replicas needs its level among the next ones too.** That the old ones agree is not enough: a write that only they got, and that was never
- * acknowledged, would be returned by one read, and missed by the next one that asks the next owners instead; no data is moved after the
- * last comparison. What both sets agree on is on a quorum of both, and every read of either step meets it. Whoever keeps its copy counts in
- * both sets, so as a rule nobody is asked more. A read of one replica compares nothing and promises nothing: it asks the whole copies only.
+ * While a key is moving, writes and write-backs must meet the level separately among the old owners
+ * and the new owners. Reads use the set with complete data: first the old owners, later the new
+ * ones.
+ *
+ * **While reads use the old owners, a multi-replica read must also meet its level among the new
+ * owners.** Otherwise it could return an unacknowledged write that reached only the old owners. No
+ * data moves after the last comparison, so a later read from the new owners would miss that write.
+ * A record that both sets agree on is on a quorum of each, so reads in either step see it.
+ *
+ * A node that keeps the key counts in both sets, so this usually costs no extra request. A
+ * single-replica read compares nothing and has no such guarantee, so it uses only the complete set.
  */
 export function requirementOf(
   level: CountedLevel,
@@ -58,7 +63,10 @@ export function requirementOf(
   return { level, groups };
 }
 
-/** How many replicas a level needs; of two sets of owners the one where it needs more, for most of them are the same. */
+/**
+ * Returns the number of replicas a level needs. With two owner sets, which mostly overlap, returns
+ * the larger number.
+ */
 export function neededIn({ groups }: Requirement): number {
   const sumOf = (isMeant: (group: QuorumGroup) => boolean): number =>
     groups.filter(isMeant).reduce((sum, { needed }) => sum + needed, 0);
@@ -68,7 +76,7 @@ export function neededIn({ groups }: Requirement): number {
   );
 }
 
-/** The replicas that count for both sets, for they keep their copies: undefined where only one set is counted. */
+/** Returns the replicas in both owner sets; undefined if only one set counts. */
 export function countingTwice(
   { move }: ReplicaPlan,
   { groups }: Requirement,
@@ -78,7 +86,7 @@ export function countingTwice(
   return move.old.filter((replica) => move.next.includes(replica));
 }
 
-/** Replicas among which a level is counted, and the owners that these are. */
+/** A set of replicas in which the level must be met. */
 type CountedSet = Pick<QuorumGroup, 'members' | 'of'>;
 
 function countedSets(
@@ -102,12 +110,14 @@ function countedSets(
   }
 }
 
-/** Whether one replica is enough: nothing is compared, and no later read needs to find as much. */
+/**
+ * Whether the level needs only one replica. Such reads compare nothing and need not be monotonic.
+ */
 function isOfOne(level: CountedLevel): boolean {
   return level === 'one' || level === 'local-one' || level === 'any';
 }
 
-/** One set of a plan. */
+/** A counted set with its plan. */
 interface PlannedSet extends CountedSet {
   readonly plan: ReplicaPlan;
   readonly use: RequirementUse;
@@ -119,7 +129,7 @@ function groupsOf(level: CountedLevel, set: PlannedSet, localDc: string): readon
     { dc: undefined, needed, members, of },
   ];
   switch (level) {
-    // One replica, or a durable hint in place of all: the coordinator sees to that.
+    // The write path also accepts durable hints for `any`.
     case 'any':
     case 'one':
       return anywhere(oneOf(set, members));
@@ -130,7 +140,7 @@ function groupsOf(level: CountedLevel, set: PlannedSet, localDc: string): readon
     case 'quorum':
       return anywhere(leftOf(set, members, majorityOf(members.length)));
     case 'all':
-      // A plan without replicas is met by nobody, rather than by everybody.
+      // A plan with no replicas must not satisfy the level trivially.
       return anywhere(leftOf(set, members, Math.max(1, members.length)));
     case 'local-one': {
       const local = membersIn(set, localDc);
@@ -155,12 +165,18 @@ function quorumIn(set: PlannedSet, dc: string): QuorumGroup {
   return { dc, needed: leftOf(set, members, majorityOf(members.length)), members, of: set.of };
 }
 
-/** A read of one replica asks a single set, and somebody must answer it; a write has the other set too. */
+/**
+ * A single-replica read uses one set and always needs a reply from it. A write can rely on the
+ * other set if every member of this one is forgotten.
+ */
 function oneOf(set: PlannedSet, members: readonly number[]): number {
   return set.use === 'write' ? leftOf(set, members, 1) : 1;
 }
 
-/** Of replicas some of which the plan forgets, no more are needed than are left: what only the others had is given up. */
+/**
+ * Caps `needed` at the number of members that are not being forgotten. Data held only by forgotten
+ * nodes is lost.
+ */
 function leftOf({ plan }: PlannedSet, members: readonly number[], needed: number): number {
   const forgotten = members.filter((index) => plan.replicas[index]!.isForgotten === true);
   return forgotten.length === 0 ? needed : Math.min(needed, members.length - forgotten.length);
@@ -172,7 +188,7 @@ function membersIn({ plan, members }: PlannedSet, dc: string): readonly number[]
 
 function unreachableLevel(level: CountedLevel, { dc, needed, members, of }: QuorumGroup): KvError {
   const [where, there] = dc === undefined ? ['', ''] : [` in data centre ${dc}`, ' there'];
-  const copies = members.length === 1 ? '1 copy' : `${members.length} copies`;
+  const copies = members.length === 1 ? '1 replica' : `${members.length} replicas`;
   const when = of === undefined ? '' : WHEN[of];
   return new KvError(
     'KV_LEVEL_UNREACHABLE',
@@ -181,6 +197,6 @@ function unreachableLevel(level: CountedLevel, { dc, needed, members, of }: Quor
 }
 
 const WHEN: Readonly<Record<OwnerSet, string>> = {
-  old: ' until the ring has changed',
-  next: ' in the ring that is to be',
+  old: ' until the rebalance finishes',
+  next: ' after the rebalance',
 };

@@ -4,25 +4,25 @@ import { findUnavailable, unavailable } from './explain.js';
 import type { OperationContext } from './operation-context.js';
 import type { ReplicaPlanCache, PlannedRequest, PlanQuery } from './replica-plan-cache.js';
 
-/** What an operation wants routed. */
+/** The operation to route. */
 export interface RouteQuery extends PlanQuery {
-  /** By name, as the client said it. */
+  /** The namespace name given by the client. */
   readonly namespace: string;
 }
 
-/** Where an operation goes under the newest epoch, with enough replicas alive for its level. */
+/** An operation's replicas at the latest epoch, with enough of them alive for its level. */
 export interface Route extends PlannedRequest {
   readonly planCache: ReplicaPlanCache;
   readonly namespace: Namespace;
-  /** By position in the plan. */
+  /** Indexed by plan position. */
   readonly alive: readonly boolean[];
 }
 
-/** The route of an operation, or the error to answer with before anything is sent. */
+/** Returns the route for an operation, or the error that rejects it before anything is sent. */
 export function findRoute(context: OperationContext, query: RouteQuery): Route | KvError {
   const planCache = context.plans();
   if (planCache === undefined)
-    return new KvError('KV_NOT_READY', 'the node has not entered its cluster yet');
+    return new KvError('KV_NOT_READY', 'the node has not joined its cluster yet');
   const namespace = planCache.namespace(query.namespace);
   if (namespace instanceof KvError) return namespace;
   const planned = planCache.request(namespace, query);
@@ -30,7 +30,7 @@ export function findRoute(context: OperationContext, query: RouteQuery): Route |
   const { plan, requirement, spread, preferred } = planned;
   const alive = context.router.aliveOf(plan);
   if (requirement.level === 'any' && query.operation === 'read') return anyRead();
-  // What no replica can take now is kept as a hint.
+  // Level `any` needs no live replica, because it can fall back to hints.
   const short = requirement.level === 'any' ? undefined : findUnavailable(requirement, alive);
   if (short !== undefined)
     return unavailable(query.operation, short, context.router.sightingsOf(plan));
@@ -40,11 +40,11 @@ export function findRoute(context: OperationContext, query: RouteQuery): Route |
 function anyRead(): KvError {
   return new KvError(
     'KV_LEVEL_NOT_HERE',
-    'level any is for writes: a hint acknowledges one, and answers no read; use one',
+    'level any is only for writes, because hints cannot serve reads; use level one',
   );
 }
 
-/** The epoch to plan again under before an answer counts, when the placement has changed since the plan was made. */
+/** Returns the epoch to replan under if the placement has changed since the route was planned. */
 export function newerPlacement(context: OperationContext, route: Route): number | undefined {
   const current = context.metadata.current()?.metadata;
   const moved = current !== undefined && current.placementEpoch > route.plan.epoch;

@@ -1,10 +1,13 @@
 import type { TraceStep, TraceView } from '../../core/views/trace-views.js';
 import type { Clock } from '../../env/clock.js';
 
-/** What is known of a traced operation when it ends. */
+/** The summary of a finished, traced operation. */
 export type TraceSummary = Omit<TraceView, 'steps' | 'tookMs'>;
 
-/** Records what an operation did and when, for `--trace`; operations that are not traced have none. */
+/**
+ * Records the steps and timings of an operation for `--trace`. Untraced operations have no
+ * recorder.
+ */
 export class TraceRecorder {
   readonly #clock: Clock;
   readonly #startMs: number;
@@ -15,24 +18,24 @@ export class TraceRecorder {
     this.#startMs = clock.monotonicMs();
   }
 
-  /** A step begins; the number names it for `end` and `annotate`. */
+  /** Starts a step and returns its index for `end`. */
   begin(node: string, what: string): number {
     this.#steps.push({ node, what, startMs: this.#sinceStart(), tookMs: undefined, note: '' });
     return this.#steps.length - 1;
   }
 
-  /** A step is over. */
+  /** Finishes a step. */
   end(step: number, note: string): void {
     const begun = this.#steps[step]!;
     this.#steps[step] = { ...begun, tookMs: this.#sinceStart() - begun.startMs, note };
   }
 
-  /** Something that took no time: a replica that was not asked, a new stamp. */
+  /** Records an event with no duration, such as a skipped replica or a restamp. */
   note(node: string, what: string, note: string): void {
     this.#steps.push({ node, what, startMs: this.#sinceStart(), tookMs: undefined, note });
   }
 
-  /** The whole, as far as it went. */
+  /** Returns the trace recorded so far. */
   finish(summary: TraceSummary): TraceView {
     return { ...summary, tookMs: this.#sinceStart(), steps: [...this.#steps] };
   }

@@ -1,20 +1,25 @@
 import type { Requirement } from './requirement.js';
 import { WriteQuorum } from './write-quorum.js';
 
-/** Whether a replica has what is to be spread; `unknown` for one that was not asked or did not say. */
+/** Whether a replica already has the update; `unknown` if it was not queried or did not reply. */
 export type Holding = 'has' | 'lacks' | 'unknown';
 
-/** Something that a read brings to enough replicas before it answers. */
+/** The targets and quorum of a read's write-back. */
 export interface WriteBackPlan {
-  /** Counts those that have it already as confirmed; the read may answer when it is acknowledged. */
+  /**
+   * Up-to-date replicas start as confirmed. The read may respond once this quorum is acknowledged.
+   */
   readonly quorum: WriteQuorum;
-  /** Those known to lack it: they are sent it at once. The unknown are asked only when one of these fails. */
+  /**
+   * Replicas known to be stale, which get the update first. `unknown` replicas get it only if one
+   * of these fails or is slow.
+   */
   readonly targets: readonly number[];
 }
 
 /**
- * Who is sent what a read spreads, and which confirmations it waits for: the level is to hold as for a write at this level,
- * so that every later read at it meets a replica that has it.
+ * Chooses the targets of a write-back and the confirmations to wait for. A write-back must meet the
+ * level like a write, so that every later read at that level sees the update.
  */
 export function planWriteBack(
   requirement: Requirement,

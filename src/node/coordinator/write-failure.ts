@@ -12,22 +12,25 @@ import {
 import { provesNotApplied, reportOutcomes, type ReplicaOutcome } from './replica-outcome.js';
 import type { QuorumGroup, Requirement } from './requirement.js';
 
-/** All that is known of a write that did not reach its level. */
+/** The state of a write that did not meet its consistency level. */
 export interface FailedWrite {
   readonly requirement: Requirement;
-  /** What the last attempt came to, by position in the plan. */
+  /** The outcomes of the last attempt, indexed by plan position. */
   readonly outcomes: readonly ReplicaOutcome[];
-  /** True at the deadline; false when the replies had ruled the level out before. */
+  /** True if the deadline passed; false if the replies ruled out the level earlier. */
   readonly timedOut: boolean;
-  /** An earlier attempt, under another stamp or plan, may have applied somewhere. */
+  /** An earlier attempt, with another version or plan, may have applied on some replica. */
   readonly earlierMayApply: boolean;
-  /** The highest version known, when that is for the client to answer with another stamp. */
+  /** The highest known version, set if the client is responsible for restamping. */
   readonly supersededBy: Version | undefined;
-  /** Why it was not tried again, when it could have been: `a newer version exists ...`. */
+  /** Why the write was not retried, such as `a newer version ... exists`. */
   readonly reason: string | undefined;
 }
 
-/** The error that says who confirmed, who did not and why, and whether the write may still apply. */
+/**
+ * Builds the error for a failed write: each replica's outcome, and whether the write may still
+ * apply.
+ */
 export function explainFailedWrite(failed: FailedWrite): KvError {
   const { requirement, outcomes, timedOut, supersededBy, reason } = failed;
   const group = shortGroup(requirement, outcomes, wasConfirmed);
@@ -59,7 +62,7 @@ const TITLES: Readonly<Record<WriteFailureCode, string>> = {
 
 function tailOf(code: WriteFailureCode, outcome: Outcome): string {
   if (outcome !== 'unknown') return 'it was not applied';
-  // The same stamp would be superseded again.
+  // Do not suggest a retry: the same version would be superseded again.
   return code === 'KV_SUPERSEDED'
     ? 'it may still apply on some replicas'
     : 'it may still apply; a retry is safe';
@@ -76,10 +79,10 @@ function codeOf(
 ): WriteFailureCode {
   if (supersededBy !== undefined) return 'KV_SUPERSEDED';
   const overloaded = countIn(group, outcomes, wasOverloaded);
-  // Before the deadline, those that have not replied are not to blame.
+  // Before the deadline, assume that pending replicas would have confirmed.
   const innocent = timedOut ? 0 : countIn(group, outcomes, isPending);
   const confirmed = countIn(group, outcomes, wasConfirmed);
-  // Overload is to blame when the level had been met without it.
+  // Blame overload if the write would have met its level without it.
   if (overloaded > 0 && confirmed + innocent + overloaded >= group.needed) return 'KV_OVERLOADED';
   const full = countIn(group, outcomes, wasRefusedByDisk);
   if (full > 0 && confirmed + innocent + overloaded + full >= group.needed) return 'KV_DISK_FULL';

@@ -3,18 +3,26 @@ import { assert } from '../../stdx/assert.js';
 import type { QuorumGroup, Requirement } from './requirement.js';
 
 /**
- * What one replica has made of a write.
- * `unasked`: nothing was sent. `superseded`: it holds something newer and kept that. `failed`: it will not confirm, for any reason.
+ * The state of a write at one replica.
+ *
+ * - `unasked`: nothing was sent.
+ * - `superseded`: the replica kept a newer version.
+ * - `failed`: the replica will not confirm, for any reason.
  */
 export type ReplicaWriteState = 'unasked' | 'pending' | 'confirmed' | 'superseded' | 'failed';
 
 /**
- * What follows from the replies so far.
- * `superseded`: only a newer stamp can still reach the level. `impossible`: nothing that was sent can.
+ * The state of a write, given the replies so far.
+ *
+ * - `superseded`: only a newer version can still meet the level.
+ * - `impossible`: the replicas contacted cannot meet the level.
  */
 export type WriteVerdict = 'waiting' | 'acknowledged' | 'superseded' | 'impossible';
 
-/** The accounting of one attempt of one write: acknowledged exactly when every group has its number of confirmations. */
+/**
+ * Counts the replies to one write attempt. The attempt is acknowledged exactly when every group has
+ * enough confirmations.
+ */
 export class WriteQuorum {
   readonly #requirement: Requirement;
   readonly #states: ReplicaWriteState[];
@@ -28,15 +36,15 @@ export class WriteQuorum {
     return this.#states;
   }
 
-  /** A replica that is asked, or that is known to hold the record before anything was sent. */
+  /** Registers a replica that is sent the write, or is already known to hold the record. */
   begin(replica: number, state: 'pending' | 'confirmed'): void {
-    assert(this.#states[replica] === 'unasked', 'a replica is asked once in an attempt');
+    assert(this.#states[replica] === 'unasked', 'a replica is contacted once per attempt');
     this.#states[replica] = state;
   }
 
-  /** What a pending replica replied; each replies once. */
+  /** Records the single reply of a pending replica. */
   settle(replica: number, state: 'confirmed' | 'superseded' | 'failed'): void {
-    assert(this.#states[replica] === 'pending', 'a replica replies once, after it was asked');
+    assert(this.#states[replica] === 'pending', 'only a pending replica replies');
     this.#states[replica] = state;
   }
 
@@ -44,7 +52,7 @@ export class WriteQuorum {
     return this.#worst('hoped for');
   }
 
-  /** The verdict if those that have not replied never do. */
+  /** Returns the verdict assuming that pending replicas never reply. */
   verdictOfReplies(): WriteVerdict {
     return this.#worst('given up');
   }
@@ -70,12 +78,13 @@ export class WriteQuorum {
     }
     if (confirmed >= needed) return 'acknowledged';
     if (confirmed + pending >= needed) return 'waiting';
-    // Replicas that were superseded are alive: a newer stamp may win them.
+    // Replicas that replied `superseded` are alive and may accept a newer version.
     return confirmed + pending + superseded >= needed ? 'superseded' : 'impossible';
   }
 }
 
-// The whole is as bad as its worst group: a lost group cannot be helped by another, and a superseded one need not wait for another.
+// The worst group decides: other groups cannot rescue an impossible one, and a superseded one need
+// not wait for them.
 const RANK: Readonly<Record<WriteVerdict, number>> = {
   acknowledged: 0,
   waiting: 1,
@@ -83,7 +92,7 @@ const RANK: Readonly<Record<WriteVerdict, number>> = {
   impossible: 3,
 };
 
-/** What a reply means for the quorum; only `written` confirms. */
+/** Maps a reply to its quorum state. Only `written` confirms. */
 export function settlementOf(reply: DataReply): 'confirmed' | 'superseded' | 'failed' {
   if (reply.kind === 'written') return 'confirmed';
   return reply.kind === 'superseded' ? 'superseded' : 'failed';

@@ -28,7 +28,7 @@ import { settlementOf, WriteQuorum } from './write-quorum.js';
 /** An acknowledged write. */
 export interface WriteResult {
   readonly version: Version;
-  /** Names of the replicas that had confirmed. */
+  /** Names of the replicas that confirmed before the acknowledgement. */
   readonly acks: readonly string[];
   readonly warnings: readonly string[];
   readonly route: Route;
@@ -36,7 +36,7 @@ export interface WriteResult {
 
 interface WriteTask {
   readonly request: WriteClientRequest;
-  /** Monotonic. */
+  /** Monotonic time. */
   readonly deadlineMs: number;
   readonly trace: TraceRecorder | undefined;
   /** Called exactly once. */
@@ -44,10 +44,16 @@ interface WriteTask {
 }
 
 /**
- * One write, from its plan to its answer: sent to all replicas at once, acknowledged when the level is met under a plan that
- * still holds. When it was fenced it is planned again, with the same stamp. When it was superseded, only the one that stamped it may
- * stamp it again: this operation does so above what superseded it if the stamp is its own, and else answers KV_SUPERSEDED. It cannot
- * know whether the client still waits; a process that stood still would bring back what had been overwritten since.
+ * Coordinates one write, from planning to response.
+ *
+ * The write goes to all replicas in parallel and is acknowledged when it meets the level under a
+ * plan that is still current. A fenced write is replanned with the same version.
+ *
+ * Only the issuer of a version may restamp a superseded write. If the coordinator issued it, the
+ * coordinator restamps above the newer version. Otherwise it returns KV_SUPERSEDED, because it
+ * cannot know whether the client is still waiting. Deadlines travel as durations, so after a pause
+ * an attempt looks fresh even if another node acknowledged the operation long ago. Restamping it
+ * would resurrect a value that has since been overwritten.
  */
 export class WriteOperation implements Timed, AttemptOwner {
   readonly context: OperationContext;
@@ -58,7 +64,7 @@ export class WriteOperation implements Timed, AttemptOwner {
   readonly #token: number;
   #version: Version | undefined;
   #attempt: WriteAttempt | undefined;
-  /** An attempt before this one may have applied somewhere. */
+  /** An earlier attempt may have applied on some replica. */
   #earlierMayApply = false;
   #restamps = 0;
   #replans = 0;
@@ -78,7 +84,10 @@ export class WriteOperation implements Timed, AttemptOwner {
     this.#plan();
   }
 
-  /** The deadline has passed, or a superseded write waits for somebody silent. */
+  /**
+   * Fires at the deadline, or when a superseded or `any` write has waited too long for a slow
+   * replica.
+   */
   onTimer(): void {
     const attempt = this.#attempt;
     if (attempt === undefined || this.remainingMs() <= 0) {
@@ -99,7 +108,8 @@ export class WriteOperation implements Timed, AttemptOwner {
       this.#refuse(route);
       return;
     }
-    // The first write of a cluster opens it, so that nobody joins empty beside data.
+    // The first write opens the cluster. After that, a joining node must receive data before it
+    // owns ranges.
     if (!route.planCache.view.metadata.opened) {
       this.#planAfter(this.context.metadata.open(this.remainingMs()));
       return;
@@ -131,7 +141,7 @@ export class WriteOperation implements Timed, AttemptOwner {
     this.#attempt = attempt;
     if (takesHints(attempt)) this.#expectSilence(this.remainingMs() / 2);
     sendWrite(this, attempt);
-    // Of no replica that is alive nobody will hear.
+    // With no live replica, no reply will arrive.
     if (attempt === this.#attempt && takesHints(attempt)) this.#judge(attempt);
   }
 
@@ -153,7 +163,10 @@ export class WriteOperation implements Timed, AttemptOwner {
     this.#missed.replied(attempt, replica, reply);
   }
 
-  /** The level may still be met by those that have not replied; if they are silent, a newer stamp, or a hint, is the better hope. */
+  /**
+   * Limits the wait for pending replicas. They may still meet the level, but if they are slow, a
+   * restamp or a hint is more likely to succeed.
+   */
   #expectSilence(forMs: number): void {
     const { timers, clock } = this.context;
     timers.set(this.#timer, Math.min(this.#task.deadlineMs, clock.monotonicMs() + forMs));
@@ -175,7 +188,7 @@ export class WriteOperation implements Timed, AttemptOwner {
     }
   }
 
-  /** No replica takes it now: durable hints for all of them are what level any asks for. */
+  /** Satisfies level `any` with durable hints for all replicas, when none accepts the write. */
   #handOver(attempt: WriteAttempt): void {
     if (attempt.hinted) return;
     this.#missed.keep(attempt, (kept) => {
@@ -185,12 +198,12 @@ export class WriteOperation implements Timed, AttemptOwner {
       const acks = confirmedBy(this.context, attempt);
       if (kept) this.#finish({ version, route, acks, warnings });
       else if (attempt.quorum.verdict() === 'impossible')
-        this.#fail({ reason: 'no hint could be kept in their place' });
+        this.#fail({ reason: 'hints could not be stored for them' });
     });
   }
 
   #acknowledge(attempt: WriteAttempt): void {
-    // The replies may have come from owners of yesterday: what was planned must still hold when it is acknowledged.
+    // The replies may have come from former owners, so check that the plan is still current.
     const newer = newerPlacement(this.context, attempt.route);
     if (newer !== undefined) {
       this.#replan(attempt, newer);
@@ -207,7 +220,7 @@ export class WriteOperation implements Timed, AttemptOwner {
     this.#missed.follow(attempt, this.#task.deadlineMs);
   }
 
-  /** Only a newer stamp can still reach the level. */
+  /** Handles a write that can meet its level only with a newer version. */
   #superseded(attempt: WriteAttempt): void {
     const highest = highestKnown(attempt);
     const reason = `a newer version ${formatVersion(highest)} exists`;
@@ -215,7 +228,7 @@ export class WriteOperation implements Timed, AttemptOwner {
       this.#fail({ reason, supersededBy: highest });
     } else if (this.#restamps === LIMITS.restamps) {
       this.#fail({
-        reason: `${reason}, and it was stamped again ${LIMITS.restamps} times already`,
+        reason: `${reason}, and the write was already restamped ${LIMITS.restamps} times`,
       });
     } else {
       this.#retire(attempt);
@@ -236,7 +249,7 @@ export class WriteOperation implements Timed, AttemptOwner {
 
   #replan(attempt: WriteAttempt, epoch: number): void {
     if (this.#replans === LIMITS.replans) {
-      this.#fail({ reason: `the placement changed ${LIMITS.replans} times meanwhile` });
+      this.#fail({ reason: `the placement changed ${LIMITS.replans} times during the write` });
       return;
     }
     this.#retire(attempt);
@@ -245,14 +258,17 @@ export class WriteOperation implements Timed, AttemptOwner {
     this.#planAfter(this.context.metadata.catchUp(epoch, this.remainingMs()));
   }
 
-  /** Replies to this attempt change nothing any more. */
+  /** Abandons an attempt. Later replies to it do not affect the result. */
   #retire(attempt: WriteAttempt): void {
     this.#earlierMayApply ||=
       attempt.hinted || !outcomesOf(this.context, attempt).every(provesNotApplied);
     this.#attempt = undefined;
   }
 
-  /** Ends with an error of before anything was sent; if an earlier attempt was sent, its fate is said too. */
+  /**
+   * Fails with an error raised before sending. Reports outcome `unknown` if an earlier attempt may
+   * apply.
+   */
   #refuse(error: KvError): void {
     if (!this.#earlierMayApply) {
       this.#finish(error);
@@ -288,7 +304,8 @@ export class WriteOperation implements Timed, AttemptOwner {
       reason,
     });
     this.#finish(error);
-    // What may be somewhere is brought everywhere; what surely was refused stays so.
+    // Store hints for a write that may have applied. A write reported as not applied must stay
+    // unapplied.
     if (error.outcome === 'unknown') this.#missed.follow(attempt, this.#task.deadlineMs);
   }
 
@@ -300,7 +317,7 @@ export class WriteOperation implements Timed, AttemptOwner {
     this.#task.done(result);
   }
 
-  /** Negative when it is over. */
+  /** Negative after the deadline. */
   remainingMs(): number {
     return this.#task.deadlineMs - this.context.clock.monotonicMs();
   }
@@ -320,15 +337,15 @@ interface AttemptOwner {
   readonly context: OperationContext;
   readonly trace: TraceRecorder | undefined;
   remainingMs(): number;
-  /** False when the write has ended, or was planned or stamped again. */
+  /** False once the write has finished, replanned or restamped. */
   isCurrent(attempt: WriteAttempt): boolean;
-  /** Called for a reply that is recorded in the current attempt. */
+  /** Called for each reply recorded in the current attempt. */
   onReply(attempt: WriteAttempt, replica: number, reply: DataReply): void;
-  /** Called for a reply to an attempt that is not current any more. */
+  /** Called for a reply to an attempt that is no longer current. */
   onLateReply(attempt: WriteAttempt, replica: number, reply: DataReply): void;
 }
 
-/** Sends an attempt to all replicas that are alive, and records what they reply. */
+/** Sends an attempt to all live replicas and records their replies. */
 function sendWrite(owner: AttemptOwner, attempt: WriteAttempt): void {
   const { context, trace } = owner;
   const { plan, alive } = attempt;
@@ -339,12 +356,12 @@ function sendWrite(owner: AttemptOwner, attempt: WriteAttempt): void {
     if (nodeId === context.router.ownId) own = replica;
     else sendTo(owner, attempt, replica);
   }
-  // The own node last: its work would hold up what goes over the network.
+  // Call the local replica last, so that its work does not delay the network sends.
   if (own !== undefined) sendTo(owner, attempt, own);
 }
 
 function sendTo(owner: AttemptOwner, attempt: WriteAttempt, replica: number): void {
-  // A reply that came before its send returned may have ended the attempt.
+  // A synchronous reply may already have finished the attempt.
   if (!owner.isCurrent(attempt)) return;
   const { router, clock } = owner.context;
   const { nodeId } = attempt.plan.replicas[replica]!;
@@ -381,24 +398,27 @@ function record(
 
 export type WriteClientRequest = Extract<ClientRequest, { kind: 'put' | 'delete' }>;
 
-/** One record on its way to all replicas of one route, under one stamp. */
+/** One attempt at a write, using one route and one version. */
 interface WriteAttempt extends AttemptProgress, SentWrite {
   readonly route: Route;
   readonly version: Version;
   readonly askedAtMs: (number | undefined)[];
   readonly replies: (Replied | undefined)[];
-  /** Steps of the trace, by position in the plan; empty when nothing is traced. */
+  /** Trace step indexes by plan position; empty if tracing is off. */
   readonly steps: number[];
 }
 
-/** What is written, and under which version. */
+/** A write request with its version. */
 interface Stamped {
   readonly request: WriteClientRequest;
   readonly token: number;
   readonly version: Version;
 }
 
-/** An attempt in which every replica that is alive is pending, before anything is sent: a reply may come before its send returns. */
+/**
+ * Creates an attempt. Marks every live replica as pending before sending, because replies can be
+ * synchronous.
+ */
 function beginWriteAttempt(route: Route, stamped: Stamped): WriteAttempt {
   const { plan, requirement, alive, namespace } = route;
   const quorum = new WriteQuorum(requirement, plan.replicas.length);
@@ -438,14 +458,14 @@ function recordOf(namespace: Namespace, { request, token, version }: Stamped): U
   });
 }
 
-/** A reply to a write in a few words, for the trace. */
+/** Summarises a write reply for the trace. */
 function noteOfWrite(reply: DataReply): string {
   if (reply.kind === 'written') return 'ok';
   if (reply.kind === 'superseded') return `superseded by ${formatVersion(reply.version)}`;
   return reply.kind === 'failed' ? `${reply.code}: ${reply.message}` : reply.kind;
 }
 
-/** The newest version that the replicas are known to hold: that of the attempt, or the highest that beat it. */
+/** Returns the highest version that superseded the attempt, or else the attempt's own. */
 function highestKnown({ replies, version }: WriteAttempt): Version {
   let highest = version;
   for (const replied of replies) {
@@ -465,12 +485,15 @@ function confirmedBy(
   );
 }
 
-/** Whether durable hints acknowledge the write when no replica does. */
+/** Whether durable hints can acknowledge the write if no replica does. */
 function takesHints({ route }: WriteAttempt): boolean {
   return route.requirement.level === 'any';
 }
 
-/** What to tell a writer whose write is acknowledged by hints alone; while the key moves, those of its old or of its new owners. */
+/**
+ * Builds the warning for a write acknowledged only by hints. For a moving key, names the owner set
+ * that lacks the write.
+ */
 function hintWarning({ router }: OperationContext, { plan, quorum, route }: WriteAttempt): string {
   const { states } = quorum;
   const names = plan.replicas
@@ -480,8 +503,8 @@ function hintWarning({ router }: OperationContext, { plan, quorum, route }: Writ
   const lacking = route.requirement.groups.find(
     ({ members }) => !members.some((replica) => states[replica] === 'confirmed'),
   );
-  const where = isHeld && lacking?.of !== undefined ? ` of the ${WHOSE[lacking.of]} owners` : '';
-  return `no replica has it yet${where}: ${router.nameOf(router.ownId)} keeps it as a hint for ${names.join(', ')}`;
+  const where = isHeld && lacking?.of !== undefined ? ` among the ${WHOSE[lacking.of]} owners` : '';
+  return `no replica has it yet${where}: ${router.nameOf(router.ownId)} stored it as a hint for ${names.join(', ')}`;
 }
 
 const WHOSE: Readonly<Record<OwnerSet, string>> = { old: 'old', next: 'new' };

@@ -11,20 +11,22 @@ import type { SystemStore } from './system-store.js';
 export interface DirtySlotsParts {
   readonly store: SystemStore;
   readonly clock: Clock;
-  /** Wall time that the marks carry. */
+  /** Wall-clock time stored in each marker. */
   readonly nowMs: () => number;
 }
 
 /**
- * Remembers durably which slots need a repair, because a hint for one of their keys could not be kept to its end. One mark per slot,
- * however many hints of it were lost; a mark that the store refused is written again until it is there.
+ * Persists the set of slots that need repair because a hint for one of their keys was dropped.
+ *
+ * Each dirty slot has one marker, however many hints it lost. A failed marker write is retried
+ * until it succeeds.
  */
 export class DirtySlots {
   readonly #parts: DirtySlotsParts;
   readonly #durable = new Map<number, SlotBits>();
-  /** Marks to be written, by their number: bounded by the slots of the ring and the namespaces. */
+  /** Numbers of the slots whose markers are not yet written. Bounded by slots times namespaces. */
   readonly #owed = new Set<number>();
-  /** Slots that somebody has repaired, and that were not marked again since that was asked for. */
+  /** Slots under repair that have not been dirtied again since `watch`. */
   #watched = new Set<number>();
   #recovered = false;
   #count = 0;
@@ -36,19 +38,22 @@ export class DirtySlots {
     this.#parts = parts;
   }
 
-  /** Slots that need a repair, with those whose mark is not durable yet. */
+  /** Number of dirty slots, including those not yet persisted. */
   get count(): number {
     return this.#count + this.#owed.size;
   }
 
-  /** Reads what earlier runs have marked. */
+  /** Loads the persisted markers. */
   async recover(): Promise<void> {
     for await (const { key } of this.#parts.store.scan(REPAIR_MARKS))
       this.#note(decodeMarkKey(key));
     this.#recovered = true;
   }
 
-  /** Marks that are durable, in order, from a number on, so many at most; none before all are known. */
+  /**
+   * Returns up to `limit` persisted dirty slots in order, starting at `number`. Returns none until
+   * recovery finishes.
+   */
   from(number: number, limit: number): readonly MarkedSlot[] {
     const found: MarkedSlot[] = [];
     if (!this.#recovered) return found;
@@ -63,16 +68,19 @@ export class DirtySlots {
     return found;
   }
 
-  /** From now on it is noted which of these slots are marked again; those watched before are not any more. */
+  /** Starts tracking whether these slots are dirtied again, replacing the previous set. */
   watch(slots: readonly MarkedSlot[]): void {
     this.#watched = new Set(slots.map(numberOf));
   }
 
-  /** Forgets marks of slots that were repaired since they are watched, but for those that were marked again; gives how many. */
+  /**
+   * Clears repaired slots, except those dirtied again since `watch`. Returns the number cleared.
+   */
   async clear(slots: readonly MarkedSlot[]): Promise<number> {
     const gone = slots.filter((slot) => this.#watched.delete(numberOf(slot)) && this.has(slot));
     if (gone.length === 0) return 0;
-    // Not marked from now on: a mark that comes meanwhile is written, after this, for both wait in one queue.
+    // Clear in memory first. A concurrent new marker is then written after this delete, because
+    // both use the same queue.
     for (const slot of gone) this.#forget(slot);
     const operations = gone.map((slot): BatchOperation => ({
       type: 'del',
@@ -92,7 +100,7 @@ export class DirtySlots {
     return this.#durable.get(namespace)?.has(slot) ?? false;
   }
 
-  /** Marks a slot, soon. */
+  /** Marks a slot dirty and persists it asynchronously. */
   owe(marked: MarkedSlot): void {
     this.#watched.delete(numberOf(marked));
     if (this.has(marked)) return;
@@ -100,7 +108,10 @@ export class DirtySlots {
     this.#write();
   }
 
-  /** What marks these slots, as a part of a larger write; `noted` is told when that is durable. */
+  /**
+   * Returns operations that mark these slots dirty as part of a larger batch. Call `noted` once the
+   * batch is durable.
+   */
   operationsFor(slots: readonly MarkedSlot[]): readonly BatchOperation[] {
     for (const slot of slots) this.#watched.delete(numberOf(slot));
     const missing = new Set(slots.filter((slot) => !this.has(slot)).map(numberOf));
@@ -111,7 +122,7 @@ export class DirtySlots {
     for (const slot of slots) this.#note(slot);
   }
 
-  /** A mark that the store refuses from now on is not written again. */
+  /** Stops retrying failed marker writes. */
   stop(): void {
     this.#stopped = true;
     this.#timer?.cancel();
@@ -164,31 +175,31 @@ export class DirtySlots {
 /** One bit for each slot of the ring. */
 class SlotBits {
   readonly #bytes = new Uint8Array(SLOT_COUNT / 8);
-  /** The same bits, 32 at once. */
+  /** The same bits as 32-bit words. */
   readonly #words = new Uint32Array(this.#bytes.buffer);
 
   has(slot: number): boolean {
     return (this.#bytes[slot >>> 3]! & (1 << (slot & 7))) !== 0;
   }
 
-  /** The first slot that is set, from one on; undefined when there is none. */
+  /** Returns the first set slot at or after `from`, if any. */
   next(from: number): number | undefined {
     for (let slot = from; slot < SLOT_COUNT; slot++) {
-      // As many at once as can be where none is set.
+      // Skip empty words.
       if ((slot & 31) === 0 && this.#words[slot >>> 5] === 0) slot += 31;
       else if (this.has(slot)) return slot;
     }
     return undefined;
   }
 
-  /** True when it was set before. */
+  /** Returns true if the bit was set. */
   delete(slot: number): boolean {
     if (!this.has(slot)) return false;
     this.#bytes[slot >>> 3]! &= ~(1 << (slot & 7));
     return true;
   }
 
-  /** True when it was not set before. */
+  /** Returns true if the bit was clear. */
   set(slot: number): boolean {
     assert(slot < SLOT_COUNT, 'the ring has no such slot');
     if (this.has(slot)) return false;
@@ -208,16 +219,19 @@ function slotOfNumber(number: number): MarkedSlot {
 const PREFIX = Uint8Array.of(0x6d, 0x72);
 const KEY_BYTES = 10;
 
-/** The marks of all slots that need a repair, as a range of the store: `m | r`. */
+/** The key range of all dirty-slot markers: `m | r`. */
 export const REPAIR_MARKS = { gte: PREFIX, lt: Uint8Array.of(0x6d, 0x73) } as const;
 
-/** A run of tokens, 4096 of them, in which copies may have missed writes that nothing but a repair can bring. */
+/**
+ * A dirty slot: 4096 consecutive tokens in which replicas may have missed writes that only repair
+ * can restore.
+ */
 export interface MarkedSlot {
   readonly namespace: number;
   readonly slot: number;
 }
 
-/** The key of a mark: `m | r | namespace u32be | slot u32be`. */
+/** Encodes a marker key: `m | r | namespace u32be | slot u32be`. */
 export function encodeMarkKey({ namespace, slot }: MarkedSlot): Uint8Array {
   const bytes = new Uint8Array(KEY_BYTES);
   bytes.set(PREFIX);
@@ -226,8 +240,8 @@ export function encodeMarkKey({ namespace, slot }: MarkedSlot): Uint8Array {
   return bytes;
 }
 
-/** What the key of a mark says; other keys are a defect of the caller. */
+/** Decodes a marker key. Passing any other key is a bug. */
 export function decodeMarkKey(bytes: Uint8Array): MarkedSlot {
-  assert(bytes.length === KEY_BYTES, 'not the key of a mark');
+  assert(bytes.length === KEY_BYTES, 'not a dirty-slot key');
   return { namespace: readU32be(bytes, 2), slot: readU32be(bytes, 6) };
 }

@@ -1,15 +1,15 @@
 import type { ClusterSettings } from '../../core/settings.js';
 
-/** How much a holder keeps. */
+/** Size limits for the hints on one node. */
 export type HintBounds = Pick<ClusterSettings, 'hintTargetBytes' | 'hintTotalBytes'>;
 
-/** What a holder keeps now, in bytes. */
+/** Bytes of hints currently stored. */
 export interface HintLoad {
   readonly targetBytes: number;
   readonly totalBytes: number;
 }
 
-/** Why a hint is not kept, in words; undefined when there is room for it. */
+/** Returns the limit that a new hint would exceed, or undefined if it fits. */
 export function refusalOf(
   load: HintLoad,
   sizeBytes: number,
@@ -19,7 +19,7 @@ export function refusalOf(
   return load.totalBytes + sizeBytes > bounds.hintTotalBytes ? 'total' : undefined;
 }
 
-/** How long a hint is still kept: zero when its window is over, and a whole window at most. */
+/** Returns the time until a hint expires, clamped between zero and the full window. */
 export function windowLeftMs(storedMs: number, nowMs: number, windowMs: number): number {
   return Math.min(windowMs, Math.max(0, storedMs + windowMs - nowMs));
 }

@@ -6,14 +6,14 @@ import type { Owners } from '../../core/topology/owners.js';
 import type { ClusterView, LivenessService, MetadataService } from '../services.js';
 import type { StoredHint } from './hint-store.js';
 
-/** Sends to a replica, the own one too; `done` is called exactly once, by the deadline. */
+/** Sends a request to a local or remote replica. Calls `done` exactly once, by the deadline. */
 export type SendToReplica = (
   nodeId: NodeId,
   envelope: { readonly request: DataRequest; readonly remainingMs: number },
   done: (reply: DataReply) => void,
 ) => void;
 
-/** A copy that a replica could not take a hint over, because it does not match its checksum. */
+/** A corrupt record that prevented a replica from applying a hint. */
 export interface CorruptTarget {
   readonly namespace: string;
   readonly key: Uint8Array;
@@ -29,15 +29,22 @@ export interface DeliveryParts {
 }
 
 /**
- * What became of a hint.
- * `delivered`: every owner concerned holds it, or something newer, durably. `moot`: nobody needs it: its namespace is gone.
- * `refused`: too much at once, or nobody answered in time. `gone`: the target takes no hint now. `later`: an owner cannot take this one now.
+ * The outcome of sending a hint.
+ *
+ * - `delivered`: every recipient durably holds the record or a newer one.
+ * - `moot`: its namespace was dropped.
+ * - `refused`: a recipient was overloaded or timed out.
+ * - `gone`: the target cannot accept any hints now.
+ * - `later`: a recipient cannot accept this hint now.
  */
 export type Delivery = 'delivered' | 'moot' | 'refused' | 'gone' | 'later';
 
 /**
- * Brings hints to the current owners of their tokens: to the target while it is one of them and stays one, else to all, one of
- * which takes its place, or has taken it. What only reached a target that is about to go would be gone with it.
+ * Delivers hints to the current owners of their tokens.
+ *
+ * A hint goes to its target if the target remains an owner. Otherwise it goes to all owners, which
+ * include the target's successor. A write delivered only to a departing owner would be lost with
+ * it.
  */
 export class HintDelivery {
   readonly #parts: DeliveryParts;
@@ -46,7 +53,7 @@ export class HintDelivery {
     this.#parts = parts;
   }
 
-  /** Sends one hint; a damaged one cannot be. Ends by the time of one request. */
+  /** Sends one hint, unless it is corrupt. Resolves within one request timeout. */
   async deliver({ id, hint }: StoredHint): Promise<Delivery> {
     const view = this.#parts.metadata.current();
     if (view === undefined || hint === undefined) return 'later';
@@ -70,7 +77,8 @@ export class HintDelivery {
           this.#parts.reportCorrupt({ namespace: namespace.name, key: hint.key, nodeId });
         if (reply.kind === 'fenced') this.#catchUp(reply.epoch);
         const end = endOf(reply);
-        // Another owner is concerned by some hints only: those behind this one need not wait for it.
+        // Another owner receives only some of the hints, so its failure should not block the rest
+        // of the queue.
         return end === 'gone' && nodeId !== id.target ? 'later' : end;
       }),
     );
@@ -78,8 +86,11 @@ export class HintDelivery {
   }
 
   /**
-   * Who is sent a hint. A node that leaves can wait neither for a target that is down, nor for an old owner that is dead when the target leaves too:
-   * the other next owners that are up get it, so that it outlives this node where it is the only copy, and repair brings it to the rest.
+   * Returns the recipients of a hint.
+   *
+   * A leaving node cannot wait for a target that is down, or for a dead old owner when the target
+   * is also leaving. It sends the hint to the other new owners that are up. The write then survives
+   * even if the hint was its only copy, and repair delivers it to the rest.
    */
   #concernedBy(target: NodeId, { next, write }: Owners): readonly NodeId[] {
     const { liveness, isLeaving } = this.#parts;
@@ -89,14 +100,17 @@ export class HintDelivery {
     return stays ? [target] : write;
   }
 
-  /** Whether nobody needs a hint any more: its namespace was dropped. One with a newer id was not heard of yet. */
+  /**
+   * Whether the hint's namespace was dropped. An id above the local epoch belongs to a namespace
+   * this node does not know yet.
+   */
   isMoot({ id }: StoredHint): boolean {
     const metadata = this.#parts.metadata.current()?.metadata;
     if (metadata === undefined || id.namespace > metadata.epoch) return false;
     return metadata.namespaces.every((one) => one.id !== id.namespace);
   }
 
-  /** Whether the target has a place in the cluster. */
+  /** Whether the target is still a cluster member. */
   isMember(target: NodeId): boolean {
     const members = this.#parts.metadata.current()?.metadata.members ?? [];
     return members.some(({ nodeId, state }) => nodeId === target && state !== 'removed');
@@ -110,7 +124,7 @@ export class HintDelivery {
 
   #catchUp(epoch: number): void {
     const caught: Promise<ClusterView> = this.#parts.metadata.catchUp(epoch, LIMITS.requestMs);
-    // The hint is sent again later in any case; by then the epoch is known, or is asked for again.
+    // Failure is harmless: the hint is retried later, which requests the epoch again if needed.
     caught.catch((error: unknown) => {
       if (!(error instanceof KvError)) throw error;
     });
@@ -124,7 +138,7 @@ function endOf(reply: DataReply): Delivery {
   return TAKES_NONE.has(reply.code) ? 'gone' : 'later';
 }
 
-/** Codes of a replica that takes no hint at all, or that is not there. */
+/** Codes from a replica that is unreachable or cannot accept any hints. */
 const TAKES_NONE: ReadonlySet<string> = new Set([
   'KV_UNREACHABLE',
   'KV_NOT_READY',

@@ -13,11 +13,14 @@ export interface HintEventsParts {
 interface Told {
   kept: number;
   refused: number;
-  /** Monotonic. */
+  /** Monotonic time. */
   toldMs: number;
 }
 
-/** Tells people of hints: what happens to each of many is told together, at most once a minute per target. */
+/**
+ * Emits hint events for operators. Per-hint outcomes are aggregated into one report a minute per
+ * target.
+ */
 export class HintEvents {
   readonly #parts: HintEventsParts;
   readonly #untold = new Map<NodeId, Told>();
@@ -32,7 +35,9 @@ export class HintEvents {
     else if (outcome !== 'failed') told.refused += 1;
   }
 
-  /** Says what has been kept and refused since it was last said, unless that was less than a minute ago. */
+  /**
+   * Reports the hints stored and rejected since the last report, if that was at least a minute ago.
+   */
   tick(): void {
     const nowMs = this.#parts.clock.monotonicMs();
     for (const [target, told] of this.#untold)
@@ -41,7 +46,7 @@ export class HintEvents {
 
   begun(target: NodeId, count: number): void {
     this.#tellNow(target);
-    this.#emit('info', `replays ${hints(count)} to ${this.#parts.nameOf(target)}`);
+    this.#emit('info', `started replaying ${hints(count)} to ${this.#parts.nameOf(target)}`);
   }
 
   ended(
@@ -50,17 +55,17 @@ export class HintEvents {
   ): void {
     this.#tellNow(target);
     const name = this.#parts.nameOf(target);
-    const rest = left === 0 ? 'none is left' : `${left} are left`;
-    this.#emit('info', `has replayed ${hints(delivered)} to ${name}, ${rest}`);
+    const rest = left === 0 ? 'none left' : `${left} left`;
+    this.#emit('info', `replayed ${hints(delivered)} to ${name}, ${rest}`);
   }
 
   purged(target: NodeId, count: number): void {
     this.#tellNow(target);
     const name = this.#parts.nameOf(target);
-    this.#emit('warn', `purged ${hints(count)} for ${name}; their ranges need a repair`);
+    this.#emit('warn', `purged ${hints(count)} for ${name}; their ranges need repair`);
   }
 
-  /** Reports stored hints before their replay or purge: without hints there is no later tick that would report them. */
+  /** Reports stored hints before their replay or purge, because ticks stop once no hints remain. */
   #tellNow(target: NodeId): void {
     const told = this.#untold.get(target);
     if (told !== undefined) this.#tell(target, told);

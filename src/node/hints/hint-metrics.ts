@@ -1,6 +1,5 @@
 import type { Counter, Metrics } from '../../env/metrics.js';
 
-/** What is counted of hints. */
 export interface HintMetrics {
   readonly kept: Counter;
   readonly delivered: Counter;
@@ -8,7 +7,7 @@ export interface HintMetrics {
   readonly refused: Counter;
 }
 
-/** What the gauges of hints show. */
+/** Sources for the hint gauges. */
 export interface HintGauges {
   readonly count: () => number;
   readonly bytes: () => number;
@@ -16,7 +15,7 @@ export interface HintGauges {
   readonly marks: () => number;
 }
 
-/** Registers the metrics of hints. */
+/** Registers the hint metrics. */
 export function hintMetrics(metrics: Metrics, gauges: HintGauges): HintMetrics {
   const gauge = (name: string, help: string, read: () => number): void => {
     metrics.gaugeFrom({ name, help }, read);
@@ -24,33 +23,33 @@ export function hintMetrics(metrics: Metrics, gauges: HintGauges): HintMetrics {
   const counter = (name: string, help: string): Counter => metrics.counter({ name, help });
   gauge(
     'kv_node_hints',
-    'Hints that this node keeps for replicas that missed writes.',
+    'Hints stored on this node for replicas that missed writes.',
     gauges.count,
   );
-  gauge('kv_node_hints_bytes', 'Bytes of the hints that this node keeps.', gauges.bytes);
+  gauge('kv_node_hints_bytes', 'Bytes of hints stored on this node.', gauges.bytes);
   gauge(
     'kv_node_hints_oldest_seconds',
-    'Age of the oldest hint that this node keeps; 0 when it keeps none.',
+    'Age of the oldest hint on this node; 0 if there are none.',
     gauges.oldestSeconds,
   );
   gauge(
     'kv_node_repair_marked_slots',
-    'Slots of the ring that need a repair, because hints for them could not be kept to their end.',
+    'Ring slots that need repair because hints for them were dropped.',
     gauges.marks,
   );
   return {
-    kept: counter('kv_node_hints_kept_total', 'Hints that were kept.'),
+    kept: counter('kv_node_hints_kept_total', 'Hints stored.'),
     delivered: counter(
       'kv_node_hints_delivered_total',
-      'Hints that all owners concerned have acknowledged.',
+      'Hints acknowledged by all their recipients.',
     ),
     expired: counter(
       'kv_node_hints_expired_total',
-      'Hints that were given up, as their window was over or their bytes were damaged; their slots are marked for repair.',
+      'Hints dropped because they expired or were corrupt; their slots are marked for repair.',
     ),
     refused: counter(
       'kv_node_hints_refused_total',
-      'Hints that were not kept, because a bound was reached; their slots are marked for repair.',
+      'Hints rejected because a size limit was reached; their slots are marked for repair.',
     ),
   };
 }

@@ -37,9 +37,12 @@ export interface HintServiceParts {
   readonly liveness: Pick<LivenessService, 'stateOf'>;
   readonly peers: PeerDirectory;
   readonly events: EventSink;
-  /** This node leaves, and goes as soon as it keeps no hints: those for nodes that are down go to the other owners. */
+  /**
+   * Whether this node is leaving. It must drain its hints first, so hints for down targets go to
+   * the other owners.
+   */
   readonly isLeaving?: (() => boolean) | undefined;
-  /** Tells the time that hints are kept under, and whether it was compared with another clock. */
+  /** Supplies hint timestamps, and reports whether the clock has been compared with a peer's. */
   readonly hlc: Pick<HlcService, 'ownMs' | 'isCompared'>;
   readonly send: SendToReplica;
   readonly reportCorrupt: (copy: CorruptTarget) => void;
@@ -47,8 +50,10 @@ export interface HintServiceParts {
 }
 
 /**
- * Hinted handoff: keeps what replicas missed, brings it to them when they are back, and marks for repair what it cannot keep.
- * It works only while there are hints, behind live traffic, and stops between two batches.
+ * Hinted handoff: stores writes that replicas missed and replays them when the replicas return.
+ *
+ * If it drops a hint, it marks the slot for repair. It runs only while hints exist, at lower
+ * priority than client traffic, and stops between batches.
  */
 export class HintService implements HintKeeper {
   readonly marks: DirtySlots;
@@ -82,23 +87,23 @@ export class HintService implements HintKeeper {
     });
   }
 
-  /** Hints that are kept now, for whomever. */
+  /** Number of hints stored for all targets. */
   get count(): number {
     return this.#hints.tallies.count;
   }
 
-  /** Whether the hints of earlier starts are counted: until then there may be more than what is reported. */
+  /** Whether hints from earlier boots have been counted. Until then, reports may undercount. */
   get recovered(): boolean {
     return this.#hints.recovered;
   }
 
-  /** Begins to look after the hints of earlier starts, and those to come. */
+  /** Starts recovering and replaying hints. */
   start(): void {
     this.#started = true;
     this.#tick();
   }
 
-  /** Begins no batch any more; what is kept stays. Harmless when called again. */
+  /** Stops after the current batches and leaves stored hints in place. Idempotent. */
   stop(): void {
     this.#stopped = true;
     this.#timer?.cancel();
@@ -106,13 +111,13 @@ export class HintService implements HintKeeper {
     for (const replay of this.#replays.values()) replay.stop();
   }
 
-  /** Resolves when nothing is under way any more, after `stop`. */
+  /** Resolves when all work in progress has finished. Call after `stop`. */
   async idle(): Promise<void> {
     while (this.#working.size > 0) await Promise.all(this.#working);
   }
 
   keep({ targets, ...missed }: MissedWrite, done?: (kept: boolean) => void): void {
-    assert(targets.length > 0, 'somebody has missed it');
+    assert(targets.length > 0, 'a missed write has a target');
     let left = targets.length;
     let kept = true;
     for (const target of targets)
@@ -127,7 +132,7 @@ export class HintService implements HintKeeper {
     this.#schedule();
   }
 
-  /** Holds replays back until they are resumed, or the node is restarted; of one target, or of all that there are. */
+  /** Pauses replay to one target, or to all current targets, until `resume` or a restart. */
   pause(target: NodeId | undefined): void {
     for (const one of this.#named(target)) this.#paused.add(one);
   }
@@ -138,22 +143,22 @@ export class HintService implements HintKeeper {
     this.replay(target);
   }
 
-  /** Tries at once, without waiting for the next turn. */
+  /** Attempts a replay now instead of waiting for the next tick. */
   replay(target: NodeId | undefined): void {
     for (const one of this.#named(target)) this.#replays.get(one)?.hurry();
     this.#tick();
   }
 
   /**
-   * Gives up the hints for a target: their slots are marked for repair. Gives how many these were.
-   * @throws KvError KV_NOT_READY soon after a start, KV_OVERLOADED while a replay ends
+   * Drops the hints for a target and marks their slots for repair. Returns the number dropped.
+   * @throws KvError KV_NOT_READY just after startup, KV_OVERLOADED during a replay
    */
   async purge(target: NodeId): Promise<number> {
-    // What is removed while it is being counted would be counted for ever.
+    // A hint removed during the recovery scan would stay in the tallies forever.
     if (!this.recovered)
       throw new KvError(
         'KV_NOT_READY',
-        'the hints of before the start of this node are still being counted; retry in a moment',
+        'this node is still loading its hints after startup; retry in a moment',
       );
     const replay = this.#replayOf(target);
     if (replay.busy)
@@ -169,7 +174,7 @@ export class HintService implements HintKeeper {
     return gone;
   }
 
-  /** What is kept for each target, for people. */
+  /** Reports the stored hints per target. */
   report(): readonly HintReport[] {
     return [...this.#hints.tallies.all()].map(([target, { count, bytes, oldestMs }]) => {
       const replay = this.#replays.get(target);
@@ -216,14 +221,20 @@ export class HintService implements HintKeeper {
     else if (this.#leftMs(oldestMs) === 0) this.#work(() => replay.expire());
   }
 
-  /** How long a hint is still kept: by a clock that was not compared, which may be hours ahead, no window ends. */
+  /**
+   * Returns the time until a hint expires. Nothing expires before the clock is compared with a
+   * peer's, because it may be hours ahead.
+   */
   #leftMs(storedMs: number): number {
     const { hlc } = this.#parts;
     const { hintWindowMs } = this.#settings();
     return hlc.isCompared() ? windowLeftMs(storedMs, hlc.ownMs(), hintWindowMs) : hintWindowMs;
   }
 
-  /** A target that is up, or that has no place any more: then its successors are sent its hints. Who leaves gives them to the others. */
+  /**
+   * Replay needs a target that is up, or one that was removed, whose successors get the hints. A
+   * leaving node also replays hints for a down target, to the other owners.
+   */
   #mayReplay(target: NodeId): boolean {
     if (this.#paused.has(target) || this.#parts.metadata.current() === undefined) return false;
     if (!this.#delivery.isMember(target)) return true;
@@ -268,11 +279,11 @@ export class HintService implements HintKeeper {
     return replay;
   }
 
-  /** Runs something beside the rest; a failure of the disk ends it, and the next turn tries again. */
+  /** Runs work in the background. A disk error aborts it, and a later tick retries. */
   #work(work: () => Promise<void>): void {
     void this.#track(work).catch((error: unknown) => {
       if (!(error instanceof KvError)) throw error;
-      this.#parts.log.warn('the hints could not be read or written', { error });
+      this.#parts.log.warn('could not read or write hints', { error });
     });
   }
 

@@ -21,12 +21,12 @@ import type { SystemStore } from './system-store.js';
 export interface HintStoreParts {
   readonly store: SystemStore;
   readonly marks: DirtySlots;
-  /** The time that windows are judged by. */
+  /** The clock used for hint expiry. */
   readonly nowMs: () => number;
-  /** Times that this node has started: its hints are told from those of earlier starts by it. */
+  /** This node's boot count, which distinguishes new hints from those of earlier boots. */
   readonly boot: number;
   readonly bounds: () => HintBounds;
-  /** Whether the disk is nearly full: no hint is kept then. */
+  /** Whether the disk is nearly full, in which case new hints are rejected. */
   readonly isDiskFull?: (() => boolean) | undefined;
 }
 
@@ -36,26 +36,29 @@ export interface MissedRecord extends Hint {
   readonly token: number;
 }
 
-/** A hint as it is on the disk. */
+/** A hint as stored on disk. */
 export interface StoredHint {
   readonly id: HintId;
-  /** Undefined when its bytes are damaged. */
+  /** Undefined if the hint is corrupt. */
   readonly hint: Hint | undefined;
   readonly hintKey: Uint8Array;
   readonly sizeBytes: number;
 }
 
-/** What became of a hint: `full` when a bound refused it, `overloaded` when the queue of the store did, `failed` when nothing is written any more. */
+/**
+ * The outcome of storing a hint. `full`: a size limit was reached. `overloaded`: the store's queue
+ * was full. `failed`: the store no longer accepts writes.
+ */
 export type KeepOutcome = 'kept' | 'full' | 'overloaded' | 'failed';
 
-/** What a hint costs beside its bytes. */
+/** Bytes charged per hint on top of its key and value. */
 const OVERHEAD_BYTES = 64;
 const COUNTER_BITS = 24;
 const COUNTERS = 1 << COUNTER_BITS;
 
 /**
- * The hints that this node holds, durable like records, bounded in bytes. What is not kept, or not kept to its end, leaves a mark on its
- * slot: no hint is lost in silence.
+ * Stores this node's hints as durably as records, within size limits. A rejected or dropped hint
+ * marks its slot dirty, so none is lost silently.
  */
 export class HintStore {
   readonly #parts: HintStoreParts;
@@ -71,17 +74,17 @@ export class HintStore {
     return this.#tallies;
   }
 
-  /** Whether the hints of earlier starts are counted; until then none of them is replayed. */
+  /** Whether hints from earlier boots have been counted. Replay waits for this. */
   get recovered(): boolean {
     return this.#recovered;
   }
 
-  /** Counts the hints of earlier starts, page by page; harmless when tried again. */
+  /** Scans and counts the hints from earlier boots. Safe to retry after a failure. */
   async recover(): Promise<void> {
     const found = new HintTallies();
     for await (const { key, value } of this.#parts.store.scan(HINT_KEYS)) {
       const { target, storedMs, sequence } = decodeHintKey(key);
-      // Those of this start were counted when they were kept.
+      // Hints from this boot were counted when they were stored.
       if (bootOf(sequence) === this.#parts.boot % COUNTERS) continue;
       found.add(target, { count: 1, bytes: sizeOf(key, value), oldestMs: storedMs });
     }
@@ -89,7 +92,9 @@ export class HintStore {
     this.#recovered = true;
   }
 
-  /** Keeps a record for one target; `done` is called once, when that is durable, or with the reason why it is not kept. */
+  /**
+   * Stores a hint for one target. Calls `done` once, when the hint is durable or has been rejected.
+   */
   keep(target: NodeId, missed: MissedRecord, done: (outcome: KeepOutcome) => void): void {
     const { namespace, token } = missed;
     const storedMs = Math.max(0, this.#parts.nowMs());
@@ -102,7 +107,7 @@ export class HintStore {
       done('full');
       return;
     }
-    // Counted before it is durable, so that the bound holds for what is under way too.
+    // Count the hint before it is durable, so that the limits include writes in flight.
     this.#tallies.add(target, { count: 1, bytes: sizeBytes, oldestMs: storedMs });
     const operations: BatchOperation[] = [{ type: 'put', key, value }];
     this.#parts.store.writeSystem({ operations, priority: 'live' }, ({ kind }) => {
@@ -112,7 +117,10 @@ export class HintStore {
     });
   }
 
-  /** The oldest hints for a target, or those after one of them, up to a size; one at least, when there is any. */
+  /**
+   * Returns up to `sizeBytes` of a target's hints, oldest first, following `after`. Returns at
+   * least one if any remain.
+   */
   async page(
     target: NodeId,
     { after, sizeBytes }: { readonly after: StoredHint | undefined; readonly sizeBytes: number },
@@ -139,14 +147,17 @@ export class HintStore {
     return page;
   }
 
-  /** Forgets hints for a target; with `mark`, their slots need a repair from the same moment on. False when they are still there. */
+  /**
+   * Deletes hints for one target. With `mark`, also marks their slots dirty in the same batch.
+   * Returns false if the write failed.
+   */
   async remove(hints: readonly StoredHint[], mark: boolean): Promise<boolean> {
     const [first] = hints;
     if (first === undefined) return true;
     const { target } = first.id;
     assert(
       hints.every(({ id }) => id.target === target),
-      'hints for one target are removed together',
+      'hints removed together have the same target',
     );
     const slots = mark ? hints.map(({ id }) => markOf(id)) : [];
     const marks = this.#parts.marks.operationsFor(slots);
@@ -191,7 +202,7 @@ function sizeOf(key: Uint8Array, value: Uint8Array): number {
   return key.length + value.length + OVERHEAD_BYTES;
 }
 
-/** The least key above this one. */
+/** Returns the smallest key greater than `key`. */
 function justAfter(key: Uint8Array): Uint8Array {
   const next = new Uint8Array(key.length + 1);
   next.set(key);

@@ -1,15 +1,15 @@
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
 import { assert } from '../../stdx/assert.js';
 
-/** What a holder keeps for one target. */
+/** Totals of the hints stored for one target. */
 export interface HintTally {
   readonly count: number;
   readonly bytes: number;
-  /** When the oldest of them was kept, by the wall clock; never later than that. */
+  /** A lower bound on the wall-clock time at which the oldest hint was stored. */
   readonly oldestMs: number;
 }
 
-/** Counts hints and their bytes, per target and in all. */
+/** Counts hints and their bytes, per target and in total. */
 export class HintTallies {
   readonly #byTarget = new Map<NodeId, HintTally>();
   #count = 0;
@@ -27,7 +27,7 @@ export class HintTallies {
     return this.#byTarget.get(target);
   }
 
-  /** Every target that has hints, in the order in which they came. */
+  /** Returns every target that has hints, in insertion order. */
   all(): ReadonlyMap<NodeId, HintTally> {
     return this.#byTarget;
   }
@@ -46,7 +46,7 @@ export class HintTallies {
   remove(target: NodeId, gone: Pick<HintTally, 'count' | 'bytes'>): void {
     const before = this.#byTarget.get(target);
     if (gone.count === 0) return;
-    assert(before !== undefined && before.count >= gone.count, 'only what was counted is removed');
+    assert(before !== undefined && before.count >= gone.count, 'only counted hints are removed');
     this.#count -= gone.count;
     this.#bytes -= gone.bytes;
     const count = before.count - gone.count;
@@ -54,7 +54,7 @@ export class HintTallies {
     else this.#byTarget.set(target, { ...before, count, bytes: before.bytes - gone.bytes });
   }
 
-  /** The oldest hint for a target has been seen. */
+  /** Updates the timestamp of a target's oldest hint. */
   setOldest(target: NodeId, oldestMs: number): void {
     const before = this.#byTarget.get(target);
     if (before !== undefined) this.#byTarget.set(target, { ...before, oldestMs });

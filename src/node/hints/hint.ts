@@ -12,7 +12,7 @@ import {
 } from '../../stdx/bytes.js';
 import { crc32c } from '../../stdx/crc32c.js';
 
-/** First byte of the key of every hint: `h`. */
+/** First byte of every hint key: `h`. */
 const HINT_PREFIX = 0x68;
 const TARGET_BYTES = 8;
 const STORED_AT = 1 + TARGET_BYTES;
@@ -23,7 +23,7 @@ const KEY_BYTES = TOKEN_AT + 4;
 const HEADER = 2;
 const CHECKSUM = 4;
 
-/** All hints, as a range of the store. */
+/** The key range of all hints. */
 export const HINT_KEYS = {
   gte: Uint8Array.of(HINT_PREFIX),
   lt: Uint8Array.of(HINT_PREFIX + 1),
@@ -36,18 +36,23 @@ export interface Hint {
   readonly record: Uint8Array;
 }
 
-/** Names one hint of one holder; the hints for a target are ordered by the time at which they were kept. */
+/** Identifies a hint on one node. A target's hints sort by the time they were stored. */
 export interface HintId {
   readonly target: NodeId;
   readonly storedMs: number;
-  /** Below 2^48; tells hints of one millisecond apart, also those of an earlier start. */
+  /** Distinguishes hints stored in the same millisecond, even across boots. Less than 2^48. */
   readonly sequence: number;
-  /** Where the record belongs: said by the key, so that it is known of a hint whose bytes are damaged too. */
+  /**
+   * The namespace and token are part of the key, so they are known even if the value is corrupt.
+   */
   readonly namespace: number;
   readonly token: number;
 }
 
-/** The key of a hint: `h | target u64be | stored ms u48be | sequence u48be | namespace u32be | token u32be`. */
+/**
+ * Encodes a hint key: `h | target u64be | stored ms u48be | sequence u48be | namespace u32be |
+ * token u32be`.
+ */
 export function encodeHintKey(id: HintId): Uint8Array {
   const bytes = new Uint8Array(KEY_BYTES);
   bytes.set(prefixOf(id.target));
@@ -58,9 +63,9 @@ export function encodeHintKey(id: HintId): Uint8Array {
   return bytes;
 }
 
-/** What the key of a hint says; other keys are a defect of the caller. */
+/** Decodes a hint key. Passing any other key is a bug. */
 export function decodeHintKey(bytes: Uint8Array): HintId {
-  assert(bytes.length === KEY_BYTES && bytes[0] === HINT_PREFIX, 'not the key of a hint');
+  assert(bytes.length === KEY_BYTES && bytes[0] === HINT_PREFIX, 'not a hint key');
   return {
     target: toHex(bytes.subarray(1, STORED_AT)),
     storedMs: readU48be(bytes, STORED_AT),
@@ -70,7 +75,7 @@ export function decodeHintKey(bytes: Uint8Array): HintId {
   };
 }
 
-/** The hints for one target, as a range of the store. */
+/** Returns the key range of one target's hints. */
 export function hintsFor(target: NodeId): {
   readonly gte: Uint8Array;
   readonly lt: Uint8Array;
@@ -81,7 +86,10 @@ export function hintsFor(target: NodeId): {
   return { gte, lt };
 }
 
-/** The bytes of a hint: `key length u16be | key | record | crc32c u32be`, the checksum over its own key too. */
+/**
+ * Encodes a hint: `key length u16be | key | record | crc32c u32be`. The checksum also covers
+ * `hintKey`.
+ */
 export function encodeHint(hintKey: Uint8Array, { key, record }: Hint): Uint8Array {
   const bytes = new Uint8Array(HEADER + key.length + record.length + CHECKSUM);
   writeU16be(bytes, 0, key.length);
@@ -91,7 +99,7 @@ export function encodeHint(hintKey: Uint8Array, { key, record }: Hint): Uint8Arr
   return bytes;
 }
 
-/** The hint that was stored under this key; undefined when the bytes are damaged. Its parts are views of `bytes`. */
+/** Decodes a hint, or returns undefined if it is corrupt. The result shares memory with `bytes`. */
 export function decodeHint(hintKey: Uint8Array, bytes: Uint8Array): Hint | undefined {
   if (bytes.length < HEADER + CHECKSUM) return undefined;
   const end = bytes.length - CHECKSUM;

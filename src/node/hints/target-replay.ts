@@ -15,26 +15,29 @@ export interface TargetReplayParts {
   readonly clock: Clock;
   readonly buggify: Buggify;
   readonly metrics: HintMetrics;
-  /** How long a hint that was stored then is still kept; zero when its window is over. */
+  /** Time until a hint stored at `storedMs` expires; zero if it has expired. */
   readonly leftMs: (storedMs: number) => number;
   /** Whether hints may be sent to the target now. */
   readonly mayReplay: () => boolean;
-  /** A replay has delivered its first batch of so many hints, or has ended after so many; not told of one that got nowhere. */
+  /**
+   * Called with the hint count of the first delivered batch. Neither this nor `onEnded` is called
+   * if a replay delivers nothing.
+   */
   readonly onBegun: (delivered: number) => void;
   readonly onEnded: (delivered: number, left: number) => void;
 }
 
-/** How one batch ended; `later`: some of it is left for the next replay. */
+/** The outcome of one batch. `later` means that some hints remain for the next replay. */
 type BatchEnd = 'taken' | 'later' | 'refused' | 'gone';
 
-/** What the end of a batch makes of the pace. */
+/** How each batch outcome adjusts the rate limit. */
 const NEXT_PACE = { taken: faster, later: noFasterThanFirst, refused: slower };
 
 const RATE = { windowMs: 10_000, slots: 10 };
 
 /**
- * The hints for one target, one thing done with them at a time: replayed from the oldest on, batch after batch, each
- * forgotten only when its owners hold it; or removed, when their window is over or somebody says so.
+ * Replays, expires or purges the hints for one target, one task at a time. Replay sends batches
+ * oldest first, and deletes a hint only after its recipients confirm it.
  */
 export class TargetReplay {
   readonly #parts: TargetReplayParts;
@@ -59,29 +62,29 @@ export class TargetReplay {
     return this.#replaying;
   }
 
-  /** Bytes per second that were delivered lately. */
+  /** Returns the recent delivery rate. */
   bytesPerSecond(): number {
     return this.#rate.perSecond(this.#parts.clock.monotonicMs());
   }
 
-  /** Whether a replay may begin now: after one that got nowhere, not before some time. */
+  /** Whether a replay may start now. A replay that leaves hints behind delays the next one. */
   isDue(): boolean {
     return !this.#busy && this.#parts.clock.monotonicMs() >= this.#notBeforeMs;
   }
 
-  /** The next replay need not wait. */
+  /** Clears the delay before the next replay. */
   hurry(): void {
     this.#notBeforeMs = 0;
   }
 
-  /** Ends what is under way, after its batch. */
+  /** Stops after the current batch. */
   stop(): void {
     this.#stopped = true;
     this.#pausing?.timer.cancel();
     this.#pausing?.end();
   }
 
-  /** Sends the hints from the oldest on until none is left, or the target takes no more. */
+  /** Sends hints, oldest first, until none remain or the target stops accepting them. */
   async replay(): Promise<void> {
     await this.#alone(async () => {
       this.#replaying = true;
@@ -97,12 +100,12 @@ export class TargetReplay {
     });
   }
 
-  /** Removes the hints whose window is over; their slots are marked. */
+  /** Drops expired hints and marks their slots dirty. */
   async expire(): Promise<void> {
     this.#parts.metrics.expired.inc(await this.#discard((one) => this.#isExpired(one)));
   }
 
-  /** Removes all hints; their slots are marked. Gives how many. */
+  /** Drops all hints and marks their slots dirty. Returns the number dropped. */
   async purge(): Promise<number> {
     return await this.#discard(() => true);
   }
@@ -121,7 +124,10 @@ export class TargetReplay {
     return gone;
   }
 
-  /** Removes hints that cannot be sent: their slots need a repair, but for those of a namespace that was dropped. False when some are still there. */
+  /**
+   * Drops undeliverable hints and marks their slots dirty, unless the namespace is gone. Returns
+   * false if any remain.
+   */
   async #giveUp(doomed: readonly StoredHint[]): Promise<boolean> {
     const { hints, delivery } = this.#parts;
     const moot = doomed.filter((one) => delivery.isMoot(one));
@@ -172,13 +178,13 @@ export class TargetReplay {
     page: readonly StoredHint[],
   ): Promise<{ readonly delivered: number; readonly end: BatchEnd }> {
     const { hints, delivery, metrics, clock, buggify } = this.#parts;
-    // What cannot be sent any more needs a repair.
+    // Corrupt and expired hints are left to repair.
     const lost = page.filter((one) => one.hint === undefined || this.#isExpired(one));
     if (lost.length > 0 && (await this.#giveUp(lost))) metrics.expired.inc(lost.length);
     const sent = page.filter((one) => !lost.includes(one));
     const ends = await Promise.all(sent.map((one) => delivery.deliver(one)));
     const done = sent.filter((_, i) => ends[i] === 'delivered' || ends[i] === 'moot');
-    // As a crash between the two would: they are delivered again.
+    // Buggify simulates a crash between delivery and deletion, so the hints are delivered twice.
     const forgets = !buggify('hints.late-forget') && (await hints.remove(done, false));
     if (forgets) {
       metrics.delivered.inc(done.length);
@@ -186,7 +192,7 @@ export class TargetReplay {
       this.#rate.add(clock.monotonicMs(), bytes);
     }
     const delivered = forgets ? done.length : 0;
-    // A hint that an owner cannot take now is passed over: those behind it may be taken.
+    // Skip a hint that an owner cannot accept now, because later hints may succeed.
     const end = (['gone', 'refused', 'later'] as const).find((one) => ends.includes(one));
     return { delivered, end: end ?? 'taken' };
   }
@@ -208,49 +214,55 @@ export class TargetReplay {
   }
 }
 
-/** How fast hints are sent to one target. */
+/** The rate limit for replaying hints to one target. */
 export interface ReplayPace {
   readonly bytesPerSecond: number;
 }
 
-/** Bounds and steps of a pace, in bytes per second and bytes. */
+/** Replay rates in bytes per second, and batch sizes in bytes. */
 export const PACE = {
   first: 256 * 1024,
   least: 16 * 1024,
   most: 32 * 1024 * 1024,
-  /** Added by each batch that all replicas took. */
+  /** Added to the rate after each fully accepted batch. */
   step: 128 * 1024,
-  /** A batch is what may be sent in this share of a second, within its own bounds. */
+  /** A batch holds this fraction of one second's bytes, clamped to the sizes below. */
   batchShare: 1 / 8,
   batchLeast: 4 * 1024,
   batchMost: 256 * 1024,
 } as const;
 
-/** Replays of several holders to one target, none of which knows of the others, come to share what the target can take. */
+/**
+ * The initial rate. From here, nodes replaying to the same target converge on sharing its capacity
+ * without coordinating.
+ */
 export const FIRST_PACE: ReplayPace = { bytesPerSecond: PACE.first };
 
-/** The pace after a batch that was taken whole. */
+/** Raises the rate after a fully accepted batch. */
 export function faster({ bytesPerSecond }: ReplayPace): ReplayPace {
   return { bytesPerSecond: raisedRate(bytesPerSecond, PACE) };
 }
 
-/** The pace after an overload, or a silence. */
+/** Lowers the rate after an overload or a timeout. */
 export function slower({ bytesPerSecond }: ReplayPace): ReplayPace {
   return { bytesPerSecond: loweredRate(bytesPerSecond, PACE) };
 }
 
-/** The pace after a batch of which something is left: every replay sends that again, maybe for hours, so it must not be much. */
+/**
+ * Caps the rate after a batch that left hints behind. Every replay resends those hints, possibly
+ * for hours.
+ */
 export function noFasterThanFirst({ bytesPerSecond }: ReplayPace): ReplayPace {
   return { bytesPerSecond: Math.min(bytesPerSecond, PACE.first) };
 }
 
-/** Bytes of the next batch: the bound of what is under way at once. */
+/** Returns the size of the next batch, which bounds the bytes in flight. */
 export function batchBytes({ bytesPerSecond }: ReplayPace): number {
   const share = Math.floor(bytesPerSecond * PACE.batchShare);
   return Math.min(PACE.batchMost, Math.max(PACE.batchLeast, share));
 }
 
-/** How long to wait after a batch that took so long, for the pace to hold. */
+/** Returns how long to wait after a batch to stay within the rate limit. */
 export function pauseMs(
   { bytesPerSecond }: ReplayPace,
   batch: { readonly sizeBytes: number; readonly tookMs: number },

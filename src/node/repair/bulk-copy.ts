@@ -8,10 +8,10 @@ import { askFor, type RepairPartner } from './repair-partner.js';
 
 type Page = Pick<Extract<RepairReply, { readonly kind: 'scanned' }>, 'copies' | 'until'>;
 
-/** Before all keys. */
+/** Sorts before all keys. */
 const NO_KEY = new Uint8Array(0);
 
-/** Slots, and the partners that lack most of what is there; by their places. */
+/** A set of slots, and the indexes of the partners that lack most of its data. */
 export interface LackedPiece {
   readonly runs: readonly LeafRun[];
   readonly at: readonly number[];
@@ -19,23 +19,25 @@ export interface LackedPiece {
 
 export interface BulkCopyParts {
   readonly partners: readonly RepairPartner[];
-  /** Places of the partners that gain the slots, or have lost them. */
+  /** Indexes of the partners that are gaining the slots or have lost their data. */
   readonly gainers: readonly number[];
   readonly random: Pick<Random, 'nextU32'>;
   readonly pace: (bytes: number) => Promise<void>;
-  /** How much may be read at once. */
+  /** Maximum bytes to read per page. */
   readonly pageBytes: () => number;
   readonly checkpoint: () => void;
   readonly add: (done: Partial<RangeRepairResult>) => void;
 }
 
 /**
- * Brings those who gain slots or have lost them, and lack most of what is there, all that one of the others holds: in the order of the keys, page by page, without asking first
- * who has what. It proves nothing, and leaves the repair that follows less to do: what the source lacked, or had of old, is found by that.
+ * Copies whole slots from one replica to partners that are gaining them or have lost their data.
+ *
+ * It copies page by page in key order, without comparing first. This is only an optimisation: the
+ * repair that follows finds any records that were missing or stale on the source.
  */
 export class BulkCopy {
   readonly #parts: BulkCopyParts;
-  /** Undefined when nobody can be asked: a release before it, or all of them gain. */
+  /** Undefined if every partner is a gainer or runs a release that does not support scans. */
   readonly #source: RepairPartner | undefined;
 
   constructor(parts: BulkCopyParts) {
@@ -43,14 +45,14 @@ export class BulkCopy {
     const sources = parts.partners.filter(
       ({ scans }, place) => scans !== undefined && !parts.gainers.includes(place),
     );
-    // What the driver reads itself crosses the network once.
+    // Prefer the nearest source. Data that the driver reads locally crosses the network only once.
     const some = (['here', 'near', 'far'] as const)
       .map((distance) => sources.filter(({ scans }) => scans === distance))
       .find(({ length }) => length > 0);
     if (some !== undefined) this.#source = some[parts.random.nextU32() % some.length];
   }
 
-  /** True when there was something to fill. @throws KvError */
+  /** Copies the pieces. Returns false if there are none, or there is no source. @throws KvError */
   async fill(pieces: readonly LackedPiece[]): Promise<boolean> {
     if (this.#source === undefined) return false;
     const alike = new Map<string, LackedPiece & { readonly runs: LeafRun[] }>();
@@ -68,7 +70,7 @@ export class BulkCopy {
     let page: Page | undefined = { copies: [], until: NO_KEY };
     while (page !== undefined) {
       this.#parts.checkpoint();
-      // One page is fetched while the one before it is written.
+      // Fetch the next page while writing the current one.
       const next: Promise<Page> | undefined =
         page.until === undefined ? undefined : this.#pageAfter(source, joined, page.until);
       [page] = await Promise.all([next, this.#write(page, at)]);
@@ -98,7 +100,9 @@ export class BulkCopy {
   }
 }
 
-/** In the order of the keys: a range may go over the end of the ring. */
+/**
+ * Merges adjacent runs. Sorts them into key order first, because a range may wrap around the ring.
+ */
 function neighboursJoined(runs: readonly LeafRun[]): readonly LeafRun[] {
   const joined: LeafRun[] = [];
   for (const run of runs.toSorted((a, b) => a.from - b.from)) {

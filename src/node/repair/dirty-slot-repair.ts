@@ -10,10 +10,10 @@ import type { GroupRepairs } from './group-repair.js';
 import { REPAIR_LIMITS } from './repair-limits.js';
 import { askFor, type RepairPartner } from './repair-partner.js';
 
-/** The slots that this node has marked for repair. */
+/** This node's dirty slots. */
 export interface MarkedSlots {
   readonly count: number;
-  /** Marks in order, from a number on. */
+  /** Returns dirty slots in order, starting at `number`. */
   from(number: number, limit: number): readonly MarkedSlot[];
   watch(slots: readonly MarkedSlot[]): void;
   clear(slots: readonly MarkedSlot[]): Promise<number>;
@@ -30,26 +30,30 @@ export interface DirtySlotRepairParts {
   readonly stopping: AbortSignal;
 }
 
-/** Slots that one owner was asked to repair, and when, on its clock. */
+/** An outstanding repair request to one owner. `since` is measured on that owner's clock. */
 interface Asked {
   readonly owner: NodeId;
   readonly slots: readonly MarkedSlot[];
   readonly since: MendTime;
-  /** Monotonic: then others have their turn. */
+  /** Monotonic time at which to move on to other slots. */
   readonly untilMs: number;
 }
 
 /**
- * Has the slots repaired that this node has marked, and forgets the marks then. The node may own none of them, so it asks an owner to
- * repair the group of the slot, and asks again until that owner has driven a repair between all owners that began after it was first
- * asked, thus after the mark. Only the clock of that owner is looked at, and one that starts again is asked anew; a slot that is
- * marked again meanwhile stays marked. If this node stops, its marks are on its disk, and it asks again. Marks of a namespace that was
- * dropped are forgotten: nobody can repair it.
+ * Requests repairs for this node's dirty slots and clears them afterwards.
+ *
+ * This node may not own a slot, so it asks an owner to repair the slot's group. It then polls until
+ * that owner completes a repair among all owners that started after the first request, and
+ * therefore after the slot became dirty. Only the owner's clock is used. If the owner restarts, the
+ * request starts over.
+ *
+ * A slot dirtied again in the meantime stays dirty. Dirty slots are persisted, so requests resume
+ * after this node restarts. Slots of dropped namespaces are cleared without repair.
  */
 export class DirtySlotRepair {
   readonly #parts: DirtySlotRepairParts;
   #asked: Asked | undefined;
-  /** Marks up to here had their turn. */
+  /** The slot number at which the next search starts. */
   #turn = 0;
   #told = false;
   #timer: Timer | undefined;
@@ -69,18 +73,18 @@ export class DirtySlotRepair {
     });
   }
 
-  /** Resolves when what is under way has ended; the signal must have come. */
+  /** Resolves when work in progress has finished. Abort `stopping` first. */
   async idle(): Promise<void> {
     this.#timer?.cancel();
     await this.#running;
   }
 
   async #look(): Promise<void> {
-    // The slots that were asked about are watched, and only those of one question can be.
+    // Only one set of slots can be watched, so do not replace that of an outstanding request.
     if (this.#asked === undefined) await this.#forgetDropped();
     const { count } = this.#parts.marks();
     if (count > 0 && !this.#told)
-      this.#tell('warn', `${slots(count)} of the ring marked for repair: hints were not kept`);
+      this.#tell('warn', `${slots(count)} marked for repair: hints were dropped`);
     this.#told = count > 0;
     try {
       if (count === 0) this.#asked = undefined;
@@ -89,11 +93,11 @@ export class DirtySlotRepair {
     } catch (error) {
       if (!(error instanceof KvError)) throw error;
       this.#asked = undefined;
-      this.#parts.log.debug('an owner cannot be asked for a repair now', { error });
+      this.#parts.log.debug('could not request a repair from an owner', { error });
     }
   }
 
-  /** Forgets the marks of namespaces that were dropped; those that the disk does not let go have their turn with the next look. */
+  /** Clears the dirty slots of dropped namespaces. A failed write is retried on the next poll. */
   async #forgetDropped(): Promise<void> {
     const { marks, metadata, stopping } = this.#parts;
     let from = 0;
@@ -109,14 +113,14 @@ export class DirtySlotRepair {
     }
   }
 
-  /** Asks an owner for the next marks whose owners are all there. */
+  /** Requests a repair of the next dirty slots whose owners are all up. */
   async #ask(): Promise<Asked | undefined> {
     const view = this.#parts.metadata.current();
     if (view === undefined) return undefined;
     const { owner, slots: some } = this.#nextMarks(view);
     const partner = owner === undefined ? undefined : this.#partner(owner, some);
     if (owner === undefined || partner === undefined) return undefined;
-    // Before the question: what is marked from now on may be missed by the repair.
+    // Watch before sending: the repair may miss slots dirtied from now on.
     this.#parts.marks().watch(some);
     const runs = some.map(runOf);
     const question = { kind: 'mend', runs, since: undefined } as const;
@@ -138,7 +142,7 @@ export class DirtySlotRepair {
     const cleared = await this.#parts.marks().clear(done);
     const { count } = this.#parts.marks();
     if (cleared > 0)
-      this.#tell('info', `${slots(cleared)} repaired that were marked; ${count} more are left`);
+      this.#tell('info', `${slots(cleared)} repaired; ${count} still marked for repair`);
     return left.length === 0 ? undefined : { ...asked, slots: left };
   }
 
@@ -146,7 +150,10 @@ export class DirtySlotRepair {
     return first && this.#parts.repairs.partnerOf(owner, first.namespace);
   }
 
-  /** Marks of one namespace and one owner; those that cannot be repaired now lose their turn. */
+  /**
+   * Picks the next dirty slots that share a namespace and an owner. Skips slots that cannot be
+   * repaired now.
+   */
   #nextMarks(view: ClusterView): {
     readonly owner: NodeId | undefined;
     readonly slots: readonly MarkedSlot[];
@@ -168,7 +175,10 @@ export class DirtySlotRepair {
     return { owner, slots: same.map((one) => one.slot) };
   }
 
-  /** Who is asked about a slot: this node itself if it may be; undefined while an owner is away. */
+  /**
+   * Picks the owner to repair a slot, preferring this node. Returns undefined unless all owners are
+   * up.
+   */
   #ownerOf(view: ClusterView, { namespace, slot }: MarkedSlot): NodeId | undefined {
     const { ownId, repairs } = this.#parts;
     const found = view.metadata.namespaces.find(({ id }) => id === namespace);
@@ -183,7 +193,10 @@ export class DirtySlotRepair {
   }
 }
 
-/** An id is the epoch that made the namespace: one that is newer was not heard of yet. */
+/**
+ * A namespace id is the epoch that created it, so an id above the local epoch is unknown rather
+ * than dropped.
+ */
 function isDropped(metadata: ClusterMetadata | undefined, namespace: number): boolean {
   if (metadata === undefined || namespace > metadata.epoch) return false;
   return metadata.namespaces.every(({ id }) => id !== namespace);

@@ -2,8 +2,10 @@ import { LIMITS } from '../../core/limits.js';
 import type { ClusterSettings } from '../../core/settings.js';
 
 /**
- * How old a stamp must be, in ms, for its delete to be forgotten when all owners have it: no hint and no write that was late on its
- * way brings anything of that age. A client's write of that age is stamped again, see `Replica`.
+ * Returns the age in milliseconds at which a tombstone that all owners hold may be purged.
+ *
+ * No hint or delayed write can deliver a version that old. A client write of that age must be
+ * restamped; see `Replica`.
  */
 export function forgottenAgeMs({
   graceMs,

@@ -29,51 +29,62 @@ export interface GroupRepairParts {
   readonly floors: PurgeWatermarks;
 }
 
-/** Who wants a repair, and how it may go. */
+/** Options for repairing a group. */
 export interface GroupRepairOrder {
-  /** The repair ends, between two slots, when it comes. */
+  /** Aborts the repair between slots. */
   readonly signal: AbortSignal;
-  /** The highest rate; asked for again and again. */
+  /** The maximum rate. Read repeatedly, so it may change during the repair. */
   readonly bytesPerSecond: number;
-  /** Told of each step that the repair begins. */
+  /** Called at the start of each step. */
   readonly onStep?: ((step: string) => void) | undefined;
-  /** Told of all that the repair has done so far, whenever it has done something. */
+  /** Called with the running totals whenever the repair makes progress. */
   readonly onDone?: ((soFar: RangeRepairResult) => void) | undefined;
-  /** Whether it is worth it among these; otherwise it does not begin. */
+  /** Whether these partners are sufficient. If not, the repair does not start. */
   readonly isEnough?: ((partners: readonly NodeId[]) => boolean) | undefined;
 }
 
-/** So large are the pages of what is copied in bulk: small ones where little may be moved, that nobody waits long behind one. */
+/**
+ * Sizes bulk-copy pages relative to the rate limit, so that clients of a throttled node do not wait
+ * behind a large page.
+ */
 const PAGES_PER_SECOND = 16;
 
-/** What became of a group: `alone` when only one of several owners is alive, or the cluster holds no data yet. */
+/**
+ * The outcome of a group repair. `alone` means that only one of several owners is alive, or the
+ * cluster has no data yet.
+ */
 export type GroupRepairEnd = ComparedGroup | 'alone';
 
-/** What a repair between two owners or more, or with the only one, has come to. */
+/** The result of a repair among two or more owners, or on a sole owner. */
 export interface ComparedGroup extends RangeRepairResult {
   /** Whether all owners took part. */
   readonly isWhole: boolean;
-  /** Owners that are up and were left out, with what they refused with. */
+  /** Owners that are up but refused to take part, with their errors. */
   readonly refusals: ReadonlyMap<NodeId, KvError>;
 }
 
-/** What the repairs of two groups have come to together. */
+/** Combines the results of two groups. */
 export function bothOf(a: ComparedGroup, b: ComparedGroup): ComparedGroup {
   const refusals = new Map([...a.refusals, ...b.refusals]);
   return { ...sumOf(a, b), isWhole: a.isWhole && b.isWhole, refusals };
 }
 
-/** The tries of one repair: each but the first leaves out who refused before. */
+/**
+ * State shared by the attempts of one repair. Each retry excludes the owners that refused earlier.
+ */
 interface Tries {
   readonly refusals: Map<NodeId, KvError>;
-  /** What each has done; a question of an earlier one may still be under way. */
+  /**
+   * Totals per attempt, kept separate because an earlier attempt may still have a request in
+   * flight.
+   */
   readonly done: RangeRepairResult[];
 }
 
-/** Repairs groups of ranges between those of their owners that are alive, over links to them; whoever drives need not be one of them. */
+/** Repairs groups of ranges among their live owners. The driving node need not be an owner. */
 export class GroupRepairs {
   readonly #parts: GroupRepairParts;
-  /** How fast each node is given records. */
+  /** Per-node rate limits. */
   readonly pace: RepairPace;
 
   constructor(parts: GroupRepairParts) {
@@ -82,8 +93,9 @@ export class GroupRepairs {
   }
 
   /**
-   * Owners that are up and refuse are left out like those that are down, unless too few are left without them.
-   * @throws KvError when no owner is alive, a partner cannot be asked or has other owners in mind, or the signal has come
+   * Repairs one group. Owners that refuse are excluded like down ones, unless too few would remain.
+   * @throws KvError if no owner is alive, a partner is unreachable or disagrees on ownership, or
+   * the repair is aborted
    */
   async run(group: RepairGroup, order: GroupRepairOrder): Promise<GroupRepairEnd> {
     const tries: Tries = { refusals: new Map(), done: [] };
@@ -92,7 +104,7 @@ export class GroupRepairs {
       try {
         return await this.#try(group, order, tries);
       } catch (error) {
-        // Each owner is left out once at most, so this ends.
+        // The loop terminates because each retry excludes another owner.
         if (!(error instanceof KvError) || tries.refusals.size === known) throw error;
       }
     }
@@ -103,7 +115,8 @@ export class GroupRepairs {
     const { signal, onStep, onDone } = order;
     const view = metadata.current();
     if (view === undefined || !view.metadata.opened) return 'alone';
-    // Questions carry the epoch of now, by which nobody could tell that an owner is not asked.
+    // Requests carry the current epoch, so replicas could not detect that a stale group omits an
+    // owner.
     if (!isCurrent(view, group))
       throw new KvError('KV_EPOCH_CHANGED', 'the owners have changed; plan the repair again');
     const checkpoint = (): void => {
@@ -116,7 +129,7 @@ export class GroupRepairs {
     const found = this.#partners(group, tries.refusals, wait);
     const [asked, partners] = [[...found.keys()], [...found.values()]];
     const isEnough = order.isEnough?.(asked) !== false;
-    // A single owner is equal to itself: what is old enough may be forgotten there too.
+    // A sole owner is trivially in sync, and still needs repairs to purge old tombstones.
     const isAlone = partners.length < Math.min(2, group.owners.length);
     const [refusal] = tries.refusals.values();
     if (refusal !== undefined && (isAlone || !isEnough)) throw refusal;
@@ -128,7 +141,7 @@ export class GroupRepairs {
     const { runs, isMoving = false } = group;
     const gainers = asked.flatMap((id, place) => (group.gainers?.includes(id) ? [place] : []));
     const floorMs = isWhole && !isMoving ? this.#floorMs(group, view.metadata.settings) : 0;
-    // The highest, or the share of it that the owner takes which takes least.
+    // Scale the maximum rate by the throttle of the slowest owner.
     const rateOf = (bytesPerSecond: number): number => {
       const slowest = this.pace.slowest(group.owners)?.bytesPerSecond ?? Infinity;
       return bytesPerSecond * Math.min(1, slowest / REPAIR_LIMITS.bytesPerSecond);
@@ -158,13 +171,16 @@ export class GroupRepairs {
     return { ...tries.done.reduce(sumOf), isWhole, refusals: tries.refusals };
   }
 
-  /** A node that has lost its ranges is given them as fast as one that gains some; each owner may drive some of them. */
+  /**
+   * Refills a node after data loss at the rebalance rate, divided among the owners because each may
+   * drive some ranges.
+   */
   #refillRate(owners: number): number {
     const state = this.#parts.metadata.current()?.metadata;
     return streamRateOf(state ?? {}) / owners;
   }
 
-  /** The owners that can be asked, but for those that have refused; who refuses from now on is noted there. */
+  /** Returns the reachable owners that have not refused. Later refusals are added to `refusals`. */
   #partners(
     { owners, namespace }: RepairGroup,
     refusals: Map<NodeId, KvError>,
@@ -182,29 +198,35 @@ export class GroupRepairs {
 
   #away({ owners }: RepairGroup, present: readonly NodeId[]): string {
     const away = owners.filter((nodeId) => !present.includes(nodeId));
-    return `${away.map((nodeId) => this.#parts.peers.nameOf(nodeId)).join(' ')} cannot be asked`;
+    return `cannot reach ${away.map((nodeId) => this.#parts.peers.nameOf(nodeId)).join(' ')}`;
   }
 
   isAlive(nodeId: NodeId): boolean {
     return nodeId === this.#parts.ownId || this.#parts.liveness.stateOf(nodeId) === 'up';
   }
 
-  /** What was stamped up to then is complete once the owners are equal: no hint, no late write and no clock can bring more of it. */
+  /**
+   * Returns the purge watermark to set once the owners are in sync, or 0 for no change. No hint,
+   * delayed write or skewed clock can add a version at or below it.
+   */
   #floorMs({ namespace, runs }: RepairGroup, settings: ClusterSettings): number {
     const { hlc, floors } = this.#parts;
-    // A floor is durable, and what is written below it is refused: one by a clock that is days ahead would stop all writes for as long.
+    // Watermarks are durable and reject older writes, so a clock that is days ahead would block
+    // writes for days.
     if (!hlc.isCompared()) return 0;
-    // An owner whose clock is behind this one by the bound on skew has refused writes of that age since the repair began.
+    // Subtract the skew limit, so that even an owner with a slow clock has rejected writes this old
+    // since the repair started.
     const floorMs = hlc.ownMs() - forgottenAgeMs(settings) - settings.clockSkewMaxMs;
     const held = runs.flatMap((run) => floors.within(namespace, run));
     const lowest = held.reduce((least, { value }) => Math.min(least, value), Infinity);
-    // Each rise is a synced write on every owner; where deletes are kept for minutes only, it is worth it more often.
+    // Raise in steps, because each costs a synced write on every owner. A short grace period needs
+    // smaller steps.
     return floorMs - lowest >= Math.min(REPAIR_LIMITS.watermarkStepMs, settings.graceMs / 2)
       ? floorMs
       : 0;
   }
 
-  /** Undefined for one that cannot be asked now. */
+  /** Returns a repair partner for a node, or undefined if it is unreachable. */
   partnerOf(nodeId: NodeId, namespace: number): RepairPartner | undefined {
     const { ownId, peers, replica } = this.#parts;
     const epoch = this.#parts.metadata.current()?.metadata.epoch ?? 0;
@@ -222,8 +244,8 @@ export class GroupRepairs {
         return await link.repair({ epoch, namespace, question }, REPAIR_LIMITS.askMs);
       } catch (error) {
         if (!(error instanceof KvError) || error.code !== 'KV_UNREACHABLE') throw error;
-        // A link knows an address; people know nodes by their names.
-        throw new KvError(error.code, `${name} cannot be asked`, { cause: error });
+        // The link's error gives an address, but operators know nodes by name.
+        throw new KvError(error.code, `${name} is unreachable`, { cause: error });
       }
     };
     const knowsScans = (link.remote()?.wireMax ?? 0) >= 3;

@@ -11,7 +11,10 @@ export interface JobKeeperParts {
   readonly kept: RepairJobStore;
 }
 
-/** Sees to it that what is kept of a repair on the disk is at most a few seconds old, and is not written more often than that. */
+/**
+ * Persists the progress of a repair job within a few seconds of a change, and no more often than
+ * that.
+ */
 export class JobKeeper {
   readonly #parts: JobKeeperParts;
   readonly #number: number;
@@ -28,12 +31,12 @@ export class JobKeeper {
     this.#keptMs = parts.clock.monotonicMs();
   }
 
-  /** Whether the last write was in vain, or is under way. */
+  /** Whether the last write failed or is still in flight. */
   get isOwed(): boolean {
     return this.#isOwed;
   }
 
-  /** Writes how far the repair is, in a few seconds at most. */
+  /** Schedules a write within a few seconds. */
   soon(): void {
     if (this.#timer !== undefined) return;
     const { clock } = this.#parts;
@@ -44,7 +47,10 @@ export class JobKeeper {
     });
   }
 
-  /** Writes it, and forgets others with the same write; resolves when that is durable. @throws KvError KV_OVERLOADED, KV_STORE_FAILED */
+  /**
+   * Persists the job and deletes the `forgotten` jobs in the same batch. Resolves when durable.
+   * @throws KvError KV_OVERLOADED, KV_STORE_FAILED
+   */
   async now(forgotten: readonly number[] = []): Promise<void> {
     const { clock, kept } = this.#parts;
     this.#keptMs = clock.monotonicMs();
@@ -53,18 +59,18 @@ export class JobKeeper {
     this.#isOwed = false;
   }
 
-  /** Writes it if that can be done now. */
+  /** Persists the job, logging any failure. */
   async tryNow(): Promise<void> {
     try {
       await this.now();
     } catch (error) {
       if (!(error instanceof KvError)) throw error;
       const fields = { repair: this.#record().id, error };
-      this.#parts.log.warn('a repair that was asked for cannot be kept up to date', fields);
+      this.#parts.log.warn('could not persist the progress of a repair job', fields);
     }
   }
 
-  /** Writes the last that there is to write, if that can be done. */
+  /** Tries to persist the job's final state. */
   async end(): Promise<void> {
     this.#timer?.cancel();
     this.#timer = undefined;

@@ -8,21 +8,24 @@ import type { RepairGroup } from './repair-groups.js';
 import type { RepairJobRecord } from './repair-job-record.js';
 import { plannedRepair } from './resume-repair.js';
 
-/** What became of a group of ranges: `alone` has nothing to be compared with, and `empty` no data yet. */
+/**
+ * The outcome of one group. `alone` means there was nothing to compare; `empty` means the cluster
+ * has no data yet.
+ */
 export type GroupOutcome = GroupRepairEnd | 'empty' | 'failed';
 
-/** How far a repair that was asked for is: what people are shown of it, and what is kept of it over restarts. */
+/** Tracks the progress of a repair job, for display and for resuming after a restart. */
 export class JobProgress {
   readonly #clock: Clock;
-  /** What it had when this run of the node took it up. */
+  /** The record as it was when this process started or resumed the job. */
   readonly #base: RepairJobRecord;
   readonly #startedMs: number;
   #record: RepairJobRecord;
-  /** By the try that is under way. */
+  /** Totals of the current attempt. */
   #moving = NOTHING_DONE;
   #step = '';
   #at = '';
-  /** Of the last range that failed. */
+  /** The error from the last range that failed. */
   #failure = '';
   #movedMs: number;
   #endedMs: number | undefined;
@@ -44,7 +47,7 @@ export class JobProgress {
     return scopeText(this.#record.scope);
   }
 
-  /** What is kept of it: with it, a later run of the node goes on. */
+  /** Returns the record to persist, from which the job can resume. */
   record(): RepairJobRecord {
     const { moves } = this.#record;
     return { ...this.#record, tookMs: this.#tookMs(), moves: sumOf(moves, this.#moving) };
@@ -73,35 +76,35 @@ export class JobProgress {
     };
   }
 
-  /** It goes on with these groups. */
+  /** Resumes with these groups. */
   planned(groups: readonly RepairGroup[]): void {
     this.#record = plannedRepair(this.#record, groups);
   }
 
-  /** It is at these ranges now. */
+  /** Sets the ranges currently being repaired. */
   goTo(at: string): void {
     this.#at = at;
   }
 
-  /** It begins a step: so it comes on. */
+  /** Starts a step, which counts as progress. */
   stepTo(step: string): void {
     this.waitAt(step);
     this.#movedMs = this.#clock.monotonicMs();
   }
 
-  /** It waits, and does not come on. */
+  /** Sets the step without counting it as progress. */
   waitAt(step: string): void {
-    // A cancelled one may still wait for an answer.
+    // A cancelled job may still be waiting for a reply.
     if (this.state === 'running') this.#step = step;
   }
 
-  /** What the try that is under way has done so far. */
+  /** Updates the totals of the current attempt. */
   moving(soFar: RangeRepairResult): void {
     this.#moving = soFar;
     this.#cameOn();
   }
 
-  /** The try has ended: what it moved stays counted, also when it failed. */
+  /** Adds a finished attempt to the job's totals, even if it failed. */
   tried(): void {
     this.#set({ moves: sumOf(this.#record.moves, this.#moving) });
     this.#moving = NOTHING_DONE;
@@ -112,12 +115,12 @@ export class JobProgress {
     if (!away.includes(node)) this.#set({ away: [...away, node].sort() });
   }
 
-  /** Why it does not come on. */
+  /** Records why the job is not making progress. */
   stuck(problem: string): void {
     this.#set({ problem });
   }
 
-  /** It has gone over a group, the one with that place in its plan. */
+  /** Records the outcome of the group at `index` in the plan. */
   wentOver({ ranges }: RepairGroup, index: number, outcome: GroupOutcome): void {
     const { counts, cursor, problem } = this.#record;
     const isFailed = outcome === 'failed';
@@ -136,7 +139,7 @@ export class JobProgress {
     this.#cameOn();
   }
 
-  /** It cannot go on. */
+  /** Finishes a job that cannot continue. */
   interrupt(problem: string): void {
     this.stuck(problem);
     this.end('interrupted');
@@ -148,7 +151,7 @@ export class JobProgress {
     this.rest();
   }
 
-  /** It does nothing now. */
+  /** Clears the current step and ranges. */
   rest(): void {
     this.#step = '';
     this.#at = '';

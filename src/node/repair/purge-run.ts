@@ -7,13 +7,16 @@ import { purgeTombstones } from '../store/tombstones/purge-tombstones.js';
 import { REPAIR_LIMITS } from './repair-limits.js';
 import type { RepairStore } from './repair-store.js';
 
-/** What is to be purged: slots with their floors, ascending, and where an earlier purge of them has ended. */
+/** The slots to purge with their watermarks, in ascending order, and the key to resume from. */
 export interface PurgeRequest {
   readonly floors: readonly ValuedRun[];
   readonly after: Uint8Array | undefined;
 }
 
-/** How many tombstones went, and how far it came; `until` is undefined at the end. */
+/**
+ * The number of tombstones purged and the key reached. `until` is undefined when the purge is
+ * complete.
+ */
 export interface PurgeEnd {
   readonly dropped: number;
   readonly until: Uint8Array | undefined;
@@ -22,8 +25,8 @@ export interface PurgeEnd {
 export type PurgeRuns = (namespace: number, request: PurgeRequest) => Promise<PurgeEnd>;
 
 /**
- * Purges the tombstones of runs of slots up to their floors, as fast as the store gives room for it, for as long as one question of a
- * repair may take; fails when the signal comes before.
+ * Creates a throttled function that purges tombstones up to the given watermarks. Each call is
+ * limited to fit in one repair request, and fails if the node is stopping.
  */
 export function purgeOf(store: RepairStore, clock: Clock, stopping: AbortSignal): PurgeRuns {
   const { purgeRestsPerWork: restsPerWork, purgeBytesPerSecond: bytesPerSecond } = REPAIR_LIMITS;
@@ -40,7 +43,7 @@ export function purgeOf(store: RepairStore, clock: Clock, stopping: AbortSignal)
       for (const run of floors.filter(({ value }) => value > 0)) {
         const order = { namespace, range: tokensOf(run), upToMs: run.value, from: after };
         const done = await purgeTombstones({ store, clock, pace }, order, pressed.signal);
-        // Whoever asked would take what is left for gone.
+        // Fail, or the driver would assume that the remaining tombstones were purged.
         if (stopping.aborted) throw new KvError('KV_NOT_READY', 'the node is stopping');
         dropped += done.purged;
         if (!done.isWhole) return { dropped, until: done.next };

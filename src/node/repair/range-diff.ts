@@ -6,14 +6,17 @@ import { BulkCopy, type BulkCopyParts } from './bulk-copy.js';
 import { REPAIR_LIMITS } from './repair-limits.js';
 import { askFor } from './repair-partner.js';
 
-/** A piece whose hashes are not the same everywhere. */
+/** A piece whose hash differs between partners. */
 interface DifferingPiece {
   readonly place: number;
-  /** Places of the partners that lack most of it. */
+  /** Indexes of the partners that lack most of its data. */
   readonly lacking: readonly number[];
 }
 
-/** Finds the slots that differ by their hashes: first large pieces, then smaller ones. What somebody gains or has lost is copied to him on the way. */
+/**
+ * Finds differing slots by comparing hashes of progressively smaller pieces. Also bulk-copies
+ * pieces to partners that are gaining them or have lost them.
+ */
 export class RangeDiff {
   readonly #parts: BulkCopyParts;
   readonly #bulk: BulkCopy;
@@ -25,21 +28,24 @@ export class RangeDiff {
     this.#bulk = new BulkCopy(parts);
   }
 
-  /** The slots that differ now. @throws KvError when a partner cannot be asked */
+  /** Returns the slots that currently differ. @throws KvError if a request to a partner fails */
   async slots(runs: readonly LeafRun[]): Promise<readonly number[]> {
     let pieces: readonly (readonly LeafRun[])[] = [runs];
     for (const slots of REPAIR_LIMITS.pieceSlots) pieces = await this.#narrow(pieces, slots);
     return pieces.flatMap(slotsOf);
   }
 
-  /** The pieces of so many, cut from the runs in order, that differ. @throws KvError when a partner cannot be asked */
+  /**
+   * Splits the runs into `pieces` consecutive pieces and returns those that differ.
+   * @throws KvError if a request to a partner fails
+   */
   async differing(runs: readonly LeafRun[], pieces: number): Promise<readonly DifferingPiece[]> {
     const { partners, gainers } = this.#parts;
     const replies = await Promise.all(
       partners.map((partner) => askFor(partner, { kind: 'hashes', runs, pieces }, 'hashes')),
     );
     const [first] = replies;
-    assert(first !== undefined, 'somebody takes part');
+    assert(first !== undefined, 'a repair has at least one partner');
     const leaves = leavesIn(runs);
     const differing = [];
     for (let place = 0; place < pieces; place++) {
@@ -47,7 +53,8 @@ export class RangeDiff {
       const hashes = replies.map((reply) => hashAt(reply.hashes, place));
       const others = hashes.filter((_, replica) => !gainers.includes(replica));
       const isSlot = pieces === leaves;
-      // Of one slot a gainer has what was written since the move began, or has been given all of it: then it is like one of the others.
+      // For a single slot, a gainer holds either only the writes since the move started, or all
+      // data, in which case it matches another partner.
       const lacking = gainers.filter((gainer) =>
         isSlot
           ? !others.some((hash) => sameHash(hash, hashes[gainer]!))
@@ -58,12 +65,15 @@ export class RangeDiff {
     return differing;
   }
 
-  /** What was copied and still differs does so for a few records, or for tombstones that stay where they are: they are found by lists. */
+  /**
+   * Whether the runs were already bulk-copied. Any remaining differences are a few records or
+   * skipped tombstones, which listing finds.
+   */
   #isFilled(runs: readonly LeafRun[]): boolean {
     return runs.every((run) => this.#filled.lowest(run) > 0);
   }
 
-  /** The pieces of so many slots, out of larger ones, that differ. */
+  /** Splits larger pieces into pieces of `slots` slots and returns those that differ. */
   async #narrow(
     larger: readonly (readonly LeafRun[])[],
     slots: number,
@@ -78,7 +88,7 @@ export class RangeDiff {
         .filter((piece) => piece.at.length > 0 && !this.#isFilled(piece.runs));
       const isFilled = await this.#bulk.fill(lacked);
       for (const run of lacked.flatMap((piece) => piece.runs)) this.#filled.raise(run, 1);
-      // Most of them are equal now: what is left is worth a look at its parts.
+      // Most pieces match after the copy, so compare again and narrow down only the rest.
       if (isFilled) found = await this.differing(runs, pieces.length);
       differing.push(...found.map(({ place }) => pieces[place]!));
     }

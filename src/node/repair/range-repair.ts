@@ -24,48 +24,61 @@ import { NOTHING_DONE, sumOf, type RangeRepairResult } from './range-result.js';
 import { REPAIR_LIMITS } from './repair-limits.js';
 import { askFor, type RepairPartner } from './repair-partner.js';
 
-/** What is repaired: slots that have one set of owners. */
+/** The slots to repair, which share one set of owners. */
 export interface RangeRepairPlan {
   readonly runs: readonly LeafRun[];
   /** The owners that take part. */
   readonly partners: readonly RepairPartner[];
-  /** True when these are all owners: only then everything up to the floor is complete. */
+  /** True if all owners take part. Only then is the data complete up to the watermark. */
   readonly isWhole: boolean;
-  /** What was stamped up to then can come from nowhere else any more; 0 lifts nothing. */
+  /** The new purge watermark: no more versions at or below it can arrive. 0 leaves it unchanged. */
   readonly floorMs: number;
-  /** Places of the partners that gain the slots: they have only what was written since. */
+  /**
+   * Indexes of the partners gaining the slots. They hold only writes made since the move started.
+   */
   readonly gainers?: readonly number[] | undefined;
-  /** A plan moves the slots: tombstones stay where they are, though hashes differ for their sake. */
+  /**
+   * A rebalance is moving the slots, so tombstones are not purged even if they make hashes differ.
+   */
   readonly isMoving?: boolean | undefined;
 }
 
-/** What a repair is about: it compares hashes, waits for a write deadline, and moves what differs. */
+/**
+ * The steps of a repair, which compares hashes, waits one write deadline, and transfers the
+ * differences.
+ */
 export type RepairStep = 'begin' | 'settle' | 'hash' | 'wait' | 'sync' | 'complete';
 
 export interface RangeRepairParts {
-  /** Monotonic. */
+  /** Monotonic time. */
   readonly nowMs: () => number;
   readonly random: Pick<Random, 'nextU32'>;
-  /** Told of each step that it begins. */
+  /** Called at the start of each step. */
   readonly onStep?: ((step: RepairStep) => void) | undefined;
-  /** Told of all that it has done so far, whenever it has done something. */
+  /** Called with the running totals whenever the repair makes progress. */
   readonly onDone?: ((soFar: RangeRepairResult) => void) | undefined;
-  /** Waits; at once when the repair is to end. */
+  /** Waits for `delayMs`, or until the repair is aborted. */
   readonly pause: (delayMs: number) => Promise<void>;
-  /** Waits until so many bytes more may be moved; rejects when the repair is to end. */
+  /** Waits until the rate limit allows `bytes` more. Rejects if the repair is aborted. */
   readonly pace: (bytes: number) => Promise<void>;
-  /** The same for what is copied in bulk to who lacks most of a range. */
+  /** Like `pace`, for bulk copies to a partner that lacks most of a range. */
   readonly bulkPace: (bytes: number) => Promise<void>;
-  /** How much of that is read at once. */
+  /** Page size for bulk copies. */
   readonly pageBytes: () => number;
-  /** Ends it between two slots, by throwing. */
+  /** Throws if the repair is aborted. Called between slots. */
   readonly checkpoint: () => void;
 }
 
 /**
- * Makes the owners of a range equal: compares hashes, first of pieces, then of slots; looks again at what differs after a write
- * deadline, because a range that is written to always differs; narrows down what still does to parts of slots; lists the copies of
- * these, some slots at a time; and moves only the newer records, both ways. When all owners took part, what is older than the floor is complete on all of them, and they are told.
+ * Synchronises the owners of a range, in these steps:
+ *
+ * - Compare the hashes of large pieces, then of slots.
+ * - Wait one write deadline and compare the differing slots again, because writes in flight always
+ *   cause mismatches.
+ * - Narrow the remaining differences to parts of slots.
+ * - List the records in those parts, several slots at a time.
+ * - Transfer only the newer records, in both directions.
+ * - If all owners took part, notify them that their data is complete up to the new purge watermark.
  */
 export class RangeRepair {
   readonly #plan: RangeRepairPlan;
@@ -73,10 +86,13 @@ export class RangeRepair {
   readonly #comparison: PartComparison;
   #tally: RangeRepairResult = NOTHING_DONE;
   readonly #unreadable = new UnreadableCopies();
-  /** The highest floor that any partner has, by slot: tombstones up to it count as gone everywhere. */
+  /**
+   * The highest watermark of any partner, per slot. Tombstones at or below it count as purged on
+   * all partners.
+   */
   readonly #blind = new SlotMap();
   readonly #records: RecordFetch;
-  /** Of any slots: the others, which are under way, end as well. */
+  /** Errors from any slot. The first also aborts the other slots in progress. */
   readonly #failures: unknown[] = [];
 
   constructor(plan: RangeRepairPlan, parts: RangeRepairParts) {
@@ -87,7 +103,7 @@ export class RangeRepair {
     this.#records = new RecordFetch({ pace: parts.pace, checkpoint });
   }
 
-  /** @throws KvError when a partner cannot be asked, has other owners in mind, or cannot do what it is asked */
+  /** @throws KvError if a partner is unreachable, disagrees on ownership, or fails a request */
   async run(): Promise<RangeRepairResult> {
     const { runs, partners, isWhole, floorMs, isMoving = false } = this.#plan;
     const startMs = this.#parts.nowMs();
@@ -110,7 +126,9 @@ export class RangeRepair {
     };
     const places = [...partners.keys()];
     if (isWhole && this.#unreadable.count() > 0) {
-      // Who has lost something has no floors, and answers no reads before it is told, which the healing may need. It has all that can still be read.
+      // A partner that lost data has no watermarks and serves no reads until it receives
+      // `complete`. Healing may need those reads, and the partner now has every readable record, so
+      // notify it early.
       const lacksWatermark = (i: number): boolean =>
         begun[i]!.floors.some(({ value }) => value === 0);
       const early = places.filter((i) => lacksWatermark(i) && this.#unreadable.hasNoneAt(i));
@@ -124,7 +142,7 @@ export class RangeRepair {
     return this.#tally;
   }
 
-  /** @param gainers places of the partners that lack most of what is there */
+  /** @param gainers indexes of the partners that lack most of the data */
   #searchFor(gainers: readonly number[]): RangeDiff {
     const { bulkPace: pace } = this.#parts;
     const add = this.#add.bind(this);
@@ -134,7 +152,9 @@ export class RangeRepair {
     });
   }
 
-  /** All partners drop tombstones up to the floors, question by question, each as far as its time goes. */
+  /**
+   * Purges tombstones up to the watermarks on all partners, in a series of time-limited requests.
+   */
   async #settle(floors: readonly ValuedRun[]): Promise<void> {
     this.#step('settle');
     await this.#each(async (partner) => {
@@ -144,7 +164,7 @@ export class RangeRepair {
         const settled = await askFor(partner, { kind: 'settle', floors, after }, 'settled');
         const { dropped, until } = settled;
         if (until !== undefined && dropped === 0 && after !== undefined && equalBytes(until, after))
-          throw new KvError('KV_OVERLOADED', `${partner.name} has no room to drop tombstones`);
+          throw new KvError('KV_OVERLOADED', `${partner.name} is too busy to purge tombstones`);
         after = until;
       } while (after !== undefined);
     });
@@ -160,7 +180,8 @@ export class RangeRepair {
   }
 
   async #repairSlots(search: RangeDiff, slots: readonly number[]): Promise<void> {
-    // What moves differs because somebody lacks it, and not because a write is under way.
+    // Moving slots differ because a gainer lacks data, so waiting for writes in flight would not
+    // help.
     if (this.#plan.isMoving !== true) {
       this.#step('wait');
       await this.#parts.pause(REPAIR_LIMITS.settleMs);
@@ -173,7 +194,7 @@ export class RangeRepair {
       let left = differing.map(({ place }) => some[place]!);
       while (left.length > 0) {
         const compared = await this.#comparison.compare(left);
-        // Most slots hold little: one after the other, they would be waited for and not worked on.
+        // Most slots are small, so repairing them one at a time would be dominated by latency.
         await eachAtOnce(compared, REPAIR_LIMITS.slots, async (one) => {
           this.#checkpoint();
           this.#add({ differing: 1 });
@@ -188,8 +209,11 @@ export class RangeRepair {
   }
 
   /**
-   * Copies that cannot be read are healed beside the repair, by a quorum of the others. Until then their owner may be the only one here that had the last
-   * write, so the repair has not made the owners equal, and a node that gains the range has not got all of it.
+   * Waits for unreadable records to be healed in the background from a quorum of the other
+   * replicas.
+   *
+   * The holder of such a record may be the only partner that had the last write. Until it is
+   * healed, the owners are not in sync and a node gaining the range may lack data.
    *
    * @throws KvError
    */
@@ -197,17 +221,20 @@ export class RangeRepair {
     for (let look = 0; this.#unreadable.count() > 0; look++) {
       if (look === REPAIR_LIMITS.healLooks) {
         const copies = this.#unreadable.count();
-        const what = copies === 1 ? 'a copy' : `${copies} copies`;
-        throw new KvError('KV_CORRUPT', `${what} cannot be read, nor healed from the others yet`);
+        const what = copies === 1 ? 'a record' : `${copies} records`;
+        throw new KvError('KV_CORRUPT', `${what} cannot be read or healed from other replicas yet`);
       }
       await this.#parts.pause(REPAIR_LIMITS.healMs);
       for (const of of this.#unreadable.slots()) await this.#repairSlot(of);
     }
   }
 
-  /** Compares lists page by page: all partners up to the lowest key at which one of their pages ends. */
+  /**
+   * Compares listings page by page, each time up to the lowest key at which any partner's page
+   * ends.
+   */
   async #repairSlot({ slot, parts }: SlotDifference): Promise<void> {
-    // A write that came to one partner before its sums, and to another after them, may leave nothing to list.
+    // There may be nothing to list if a concurrent write reached the partners at different times.
     if (parts?.length === 0) return;
     let after: Uint8Array | undefined;
     this.#unreadable.forget(slot);
@@ -244,7 +271,10 @@ export class RangeRepair {
     }
   }
 
-  /** Moves the first of some records to those that lack them, and says how many it has moved. */
+  /**
+   * Transfers one batch of records to the partners that lack them. Returns the number of tasks
+   * handled.
+   */
   async #send(
     holder: RepairPartner,
     tasks: readonly Extract<CopyTask, { kind: 'send' }>[],
@@ -293,7 +323,7 @@ function dropsOf(tasks: readonly CopyTask[], replica: number): readonly DroppedC
   );
 }
 
-/** The key up to which all lists are whole; undefined when all of them are at their end. */
+/** Returns the key up to which every listing is complete; undefined if all have reached the end. */
 function lowestEnd(
   lists: readonly { readonly until: Uint8Array | undefined }[],
 ): Uint8Array | undefined {
@@ -312,15 +342,15 @@ function upTo(copies: readonly ListedCopy[], until: Uint8Array | undefined): rea
 }
 
 interface RecordFetchParts {
-  /** Waits until so many bytes more may be moved; rejects when the repair is to end. */
+  /** Waits until the rate limit allows `bytes` more. Rejects if the repair is aborted. */
   readonly pace: (bytes: number) => Promise<void>;
-  /** Throws when the repair is to end. */
+  /** Throws if the repair is aborted. */
   readonly checkpoint: () => void;
 }
 
 /**
- * Reads records of replicas for all slots that a repair works on at once: a few answers at a time, so that none is late because the disk had to read for
- * many, and what they hold is moved at one rate for all.
+ * Fetches records for all slots being repaired concurrently, under one shared rate limit. Only a
+ * few fetches run at a time, so that none times out waiting for the disk.
  */
 class RecordFetch {
   readonly #parts: RecordFetchParts;
@@ -334,7 +364,11 @@ class RecordFetch {
     this.#parts = parts;
   }
 
-  /** The first of some records, as many as fit into an answer, once they may be moved; undefined for one that is gone. @throws KvError */
+  /**
+   * Fetches as many of the records as fit in one reply, then waits for the rate limit. A missing
+   * record is undefined.
+   * @throws KvError
+   */
   async next(
     holder: RepairPartner,
     dataKeys: readonly Uint8Array[],
@@ -362,15 +396,15 @@ async function inTurn<T>(turns: Semaphore, work: () => Promise<T>): Promise<T> {
 
 interface Noted {
   readonly of: SlotDifference;
-  /** How many copies each partner could not read, by its place. */
+  /** Number of unreadable records, by partner index. */
   readonly copies: readonly number[];
 }
 
-/** The copies that could not be read when their slots were listed last, and which partners of a repair hold them. */
+/** Tracks the records that each partner could not read in the latest listing of each slot. */
 class UnreadableCopies {
   readonly #slots = new Map<number, Noted>();
 
-  /** Takes one page of a slot, as all partners have listed it. */
+  /** Records one page of a slot's listings from all partners. */
   note(of: SlotDifference, lists: readonly Pick<ReplicaList, 'unreadable'>[]): void {
     if (lists.every(({ unreadable }) => unreadable.size === 0)) return;
     const before = this.#slots.get(of.slot)?.copies ?? [];
@@ -378,7 +412,7 @@ class UnreadableCopies {
     this.#slots.set(of.slot, { of, copies });
   }
 
-  /** The slot is listed anew. */
+  /** Resets a slot before it is listed again. */
   forget(slot: number): void {
     this.#slots.delete(slot);
   }
@@ -393,13 +427,15 @@ class UnreadableCopies {
       .reduce((sum, some) => sum + some, 0);
   }
 
-  /** Whether a partner could read all that it holds. */
+  /** Whether a partner has no unreadable records. */
   hasNoneAt(place: number): boolean {
     return [...this.#slots.values()].every(({ copies }) => copies[place] === 0);
   }
 }
 
-/** In which parts a slot differs; all of it when it is not known. */
+/**
+ * The parts of a slot that differ. Undefined `parts` means unknown, so the whole slot is listed.
+ */
 interface SlotDifference {
   readonly slot: number;
   readonly parts: readonly PartRun[] | undefined;
@@ -407,7 +443,10 @@ interface SlotDifference {
 
 type Answer = Extract<RepairReply, { kind: 'sums' | 'hashes' }>;
 
-/** Finds out, for a few bytes, in which parts of differing slots the copies are that differ: the rest need not be listed. */
+/**
+ * Uses compact sums to find which parts of a slot differ, so that the other parts need not be
+ * listed.
+ */
 class PartComparison {
   readonly #partners: readonly RepairPartner[];
   readonly #random: Pick<Random, 'nextU32'>;
@@ -418,12 +457,15 @@ class PartComparison {
     this.#random = random;
   }
 
-  /** How the first of these slots differ: as many as all partners sum at once, one at least. @throws KvError when a partner cannot be asked */
+  /**
+   * Compares as many leading slots as every partner can sum in one request, and at least one.
+   * @throws KvError if a request to a partner fails
+   */
   async compare(slots: readonly number[]): Promise<readonly SlotDifference[]> {
     const some = slots.slice(0, REPAIR_LIMITS.sumSlots);
     const answers = this.#isKnown ? await this.#ask(some) : [];
     const sums = answers.flatMap((answer) => (answer.kind === 'sums' ? [answer.slots] : []));
-    // A release that does not know the question takes it for one after hashes.
+    // An older release that does not support `sums` treats it as a `hashes` request.
     this.#isKnown = sums.length === this.#partners.length;
     if (!this.#isKnown) return some.map((slot) => ({ slot, parts: undefined }));
     const summed = Math.min(some.length, ...sums.map(({ length }) => length));
@@ -440,7 +482,7 @@ class PartComparison {
       this.#partners.map(async (partner) => {
         const answer = await askFor(partner, { kind: 'sums', slots, seed }, 'sums', 'hashes');
         if (answer.kind === 'sums' && answer.slots.length === 0)
-          throw new KvError('KV_UNREACHABLE', `${partner.name} sums no slot`);
+          throw new KvError('KV_UNREACHABLE', `${partner.name} sent no slot sums`);
         return answer;
       }),
     );

@@ -1,4 +1,4 @@
-/** What a repair of ranges has done. */
+/** Totals of a range repair. */
 export interface RangeRepairResult {
   /** Slots that differed twice, a write deadline apart. */
   readonly differing: number;
@@ -9,7 +9,7 @@ export interface RangeRepairResult {
 
 export const NOTHING_DONE: RangeRepairResult = { differing: 0, sent: 0, sentBytes: 0, dropped: 0 };
 
-/** What both have done. */
+/** Adds two results. */
 export function sumOf(a: RangeRepairResult, b: RangeRepairResult): RangeRepairResult {
   return {
     differing: a.differing + b.differing,

@@ -13,21 +13,25 @@ import type { RepairTimes } from './repair-times.js';
 export interface RecoveryParts {
   readonly ownId: NodeId;
   readonly store: Pick<BackgroundStore, 'writeSystem'> & {
-    /** When a loss was accepted that was not made good at the start, in ms since 1970. */
+    /**
+     * Unix time in milliseconds at which data loss was accepted, if recovery was still incomplete
+     * at startup.
+     */
     lossMs(): number | undefined;
   };
   readonly clock: Clock;
   readonly liveness: Pick<LivenessService, 'stateOf'>;
-  /** Knows the names of namespaces, and who owns what. */
+  /** Supplies namespace names and ownership. */
   readonly metadata: Pick<MetadataService, 'current'>;
   readonly times: Pick<RepairTimes, 'oldest'>;
   readonly events: EventSink;
 }
 
 /**
- * Knows how much of what this node has lost its other owners have brought back, also after a restart. The times of all repairs were
- * forgotten with the loss, and as long as it is not made good only a repair between all owners gives a range a time: so a range that
- * has one is back.
+ * Tracks this node's recovery from data loss, across restarts.
+ *
+ * Accepting a loss clears all repair times. During recovery, only a repair among all owners sets a
+ * range's time, so any range with a time has been restored.
  */
 export class Recovery {
   readonly #parts: RecoveryParts;
@@ -38,20 +42,22 @@ export class Recovery {
     this.#lossMs = parts.store.lossMs();
   }
 
-  /** Whether nothing is lost, or all of it is back. */
+  /** Whether no data was lost, or recovery has finished. */
   isOver(): boolean {
     return this.#lossMs === undefined;
   }
 
-  /** Whether this node has lost what it held of some slots, and not all of that is back. */
+  /** Whether any of these slots lost data and has not been restored yet. */
   hasLost(namespace: number, runs: readonly SlotRun[]): boolean {
     return this.#lossMs !== undefined && this.#parts.times.oldest(namespace, runs) === 0;
   }
 
   /**
-   * Whether a key must be read from its other owners, because its slot is not back: acknowledged writes may be missing here, and what was
-   * deleted and forgotten may be here again, under a tombstone that is lost. While none of them is alive what is here can only be the
-   * answer of a read that asks for one copy, and is better than none.
+   * Whether a key must be read from its other owners because its slot has not been restored.
+   *
+   * This node may lack acknowledged writes, and a lost tombstone may have exposed a deleted value.
+   * If no other owner is alive, only a single-replica read can succeed, and local data is better
+   * than no response.
    */
   isReadElsewhere(namespace: number, token: Token): boolean {
     const { ownId, liveness, metadata } = this.#parts;
@@ -60,12 +66,12 @@ export class Recovery {
     const view = metadata.current();
     const found = view?.metadata.namespaces.find(({ id }) => id === namespace);
     if (view === undefined || found === undefined) return false;
-    // One that only gains the slot is asked by no read, and may hold nothing of it yet.
+    // Ignore nodes that are only gaining the slot, which may hold none of its data yet.
     const owners = view.ownersOf(found, token).read;
     return owners.some((nodeId) => nodeId !== ownId && liveness.stateOf(nodeId) !== 'down');
   }
 
-  /** How far it is, of the ranges that are given; undefined when it is over. */
+  /** Reports recovery progress for the given groups; undefined if no recovery is in progress. */
   report(groups: readonly RepairGroup[]): RecoveryReport | undefined {
     if (this.#lossMs === undefined) return undefined;
     const shared = groups.filter(isShared);
@@ -77,7 +83,10 @@ export class Recovery {
     };
   }
 
-  /** Ends it, durably, once every range of this node is back. @throws KvError KV_STORE_FAILED, KV_NOT_READY, KV_OVERLOADED */
+  /**
+   * Durably finishes recovery once every range with another owner is restored.
+   * @throws KvError KV_STORE_FAILED, KV_NOT_READY, KV_OVERLOADED
+   */
   async settle(groups: readonly RepairGroup[]): Promise<void> {
     const { store, clock, events } = this.#parts;
     const shared = groups.filter(isShared);
@@ -87,8 +96,8 @@ export class Recovery {
     const forGood = lostForGoodText(this.#alone(groups));
     const message =
       shared.length === 0
-        ? 'of what this node has lost no other node holds a copy: nothing of it comes back'
-        : `the loss is made good: ${rangesOf(shared)} of ${rangesOf(shared)} ranges are equal on all their owners again`;
+        ? 'the data this node lost cannot be recovered: no other node has a replica'
+        : `recovered from data loss: ${rangesOf(shared)} of ${rangesOf(shared)} ranges are back in sync on all owners`;
     events.emit({
       kind: 'store',
       severity: forGood === '' ? 'info' : 'warn',
@@ -109,7 +118,7 @@ export class Recovery {
   }
 }
 
-/** What has no second owner nobody can bring back. */
+/** Only a range with another owner can be restored. */
 function isShared({ owners }: RepairGroup): boolean {
   return owners.length > 1;
 }

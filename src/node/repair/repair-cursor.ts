@@ -4,28 +4,28 @@ import { hash64 } from '../../stdx/hash64.js';
 import type { RepairGroup } from './repair-groups.js';
 
 /**
- * How far a repair that was asked for is, in its own plan. No clock has a part in it: a repair that goes on after a restart does again
- * what it cannot prove to have done, whatever the clocks of the nodes did meanwhile.
+ * A repair job's position in its plan. It does not depend on clocks: after a restart, the job
+ * repeats any group not recorded as repaired.
  */
 export interface RepairCursor {
-  /** Tells one plan from another: the ranges, and their owners. */
+  /** Hash of the plan's ranges and owners. */
   readonly plan: string;
-  /** Groups from here on were not gone over. */
+  /** Index of the first group not yet attempted. */
   readonly next: number;
-  /** Groups before `next` that are still to be repaired, ascending: those that failed. */
+  /** Indexes of the failed groups before `next`, in ascending order. */
   readonly again: readonly number[];
 }
 
-/** More groups than these that failed are not kept one by one: all of them are gone over again. */
+/** Maximum number of failed groups to persist. With more, a resumed job starts over. */
 const AGAIN_MOST = 4096;
 const PLAN_KEY = { hi: 0x6b76_7265, lo: 0x7061_6972 };
 
-/** The cursor of a repair that has done nothing yet. */
+/** Returns the cursor for a new job. */
 export function cursorAt(groups: readonly RepairGroup[]): RepairCursor {
   return { plan: planName(groups), next: 0, again: [] };
 }
 
-/** The cursor once a group was gone over, repaired or not. */
+/** Returns the cursor after a group was attempted, successfully or not. */
 export function cursorAfter(
   { plan, next, again }: RepairCursor,
   index: number,
@@ -36,19 +36,21 @@ export function cursorAfter(
   return { plan, next: Math.max(next, index + 1), again: left };
 }
 
-/** What a repair that goes on has of an earlier plan: all of it when the plan is the same, and nothing when it is another. */
+/**
+ * Returns the cursor to resume from: the earlier one if the plan is unchanged, otherwise a new one.
+ */
 export function cursorFor(groups: readonly RepairGroup[], earlier: RepairCursor): RepairCursor {
   const fresh = cursorAt(groups);
   const isSame = earlier.plan === fresh.plan && earlier.next <= groups.length;
   return isSame && earlier.again.length <= AGAIN_MOST ? earlier : fresh;
 }
 
-/** What is kept of a cursor: of one with too much in it only that it was begun. */
+/** Returns the cursor to persist, reset to the start if too many groups failed. */
 export function keptCursor(cursor: RepairCursor): RepairCursor {
   return cursor.again.length <= AGAIN_MOST ? cursor : { ...cursor, next: 0, again: [] };
 }
 
-/** The places of the groups that are still to be repaired, in order. */
+/** Returns the indexes of the groups still to repair, in order. */
 export function groupsLeft(
   { next, again }: RepairCursor,
   groups: readonly RepairGroup[],

@@ -19,26 +19,28 @@ export interface RepairCycleParts extends RepairSchedulerParts {
   readonly metadata: MetadataService;
   readonly peers: Pick<PeerDirectory, 'nameOf'>;
   readonly events: EventSink;
-  /** Until it is over, no range counts as repaired that was not repaired since. */
+  /** During recovery, only repairs made after the data loss count. */
   readonly recovery: Recovery;
   readonly metrics: RepairMetrics;
   readonly stopping: AbortSignal;
 }
 
-/** A repair that fails so often in a row is told to people. */
+/** Consecutive failures after which a warning event is emitted. */
 const FAILURES_TOLD = 5;
 
 /**
- * Keeps going over the ranges that this node owns, the one that was repaired longest ago first, at a pace at which each has its turn
- * within a cycle. Of the owners that are alive one drives each range; nobody has to ask for it.
+ * Continuously repairs this node's ranges in the background, least recently repaired first.
+ *
+ * Repairs are spaced so that every range is covered once per cycle. One live owner drives each
+ * range.
  */
 export class RepairCycle {
   readonly #parts: RepairCycleParts;
   readonly #turns: RepairScheduler;
   #known: readonly RepairProgress[] = [];
-  /** What the groups that are known were made of. */
+  /** The metadata from which `#known` was built. */
   #learnt: Pick<ClusterMetadata, 'placementEpoch' | 'namespaces'> | undefined;
-  /** The groups whose slots all have a time. */
+  /** The groups whose slots all have a repair time. */
   #timed: readonly RepairProgress[] | undefined;
   #timer: Timer | undefined;
   #running: Promise<void> = Promise.resolve();
@@ -52,13 +54,15 @@ export class RepairCycle {
     this.#schedule();
   }
 
-  /** Resolves when what is under way has ended; the signal must have come. */
+  /** Resolves when work in progress has finished. Abort `stopping` first. */
   async idle(): Promise<void> {
     this.#timer?.cancel();
     await this.#running;
   }
 
-  /** How long ago the range was last equal on all owners of which that is longest ago; undefined when there is no such range. */
+  /**
+   * Reports recovery progress and the age of the least recently repaired range, if there is one.
+   */
   report(): RepairReport {
     this.#learn();
     const { times, hlc, cycleMs, recovery, metadata } = this.#parts;
@@ -69,7 +73,7 @@ export class RepairCycle {
       const atMs = times.oldest(group.namespace, group.runs);
       if (atMs > 0) oldestAgeMs = Math.max(oldestAgeMs ?? 0, nowMs - atMs);
     }
-    // Before the first write nothing can have been lost.
+    // No data can be lost before the first write.
     const isOpened = metadata.current()?.metadata.opened === true;
     return {
       repairOldestAgeMs: oldestAgeMs,
@@ -78,7 +82,10 @@ export class RepairCycle {
     };
   }
 
-  /** Has the groups of some slots repaired soon, by this node, unless that began after `sinceMs`; says when that was last done. */
+  /**
+   * Schedules a repair of these slots' groups on this node, unless one started after `sinceMs`.
+   * Returns when each run's last full repair started.
+   */
   mend(namespace: number, runs: readonly SlotRun[], sinceMs: number | undefined): MendReply {
     this.#learn();
     const nowMs = this.#parts.clock.monotonicMs();
@@ -96,7 +103,10 @@ export class RepairCycle {
     return { nowMs, beganMs };
   }
 
-  /** `isCatchingUp`: the last turn moved records, so the next range probably lacks some too. */
+  /**
+   * `isCatchingUp` means the last repair transferred records, so the next range probably lacks some
+   * too.
+   */
   #schedule(isCatchingUp = false): void {
     const { clock, cycleMs, stopping, recovery } = this.#parts;
     if (stopping.aborted) return;
@@ -110,7 +120,7 @@ export class RepairCycle {
     });
   }
 
-  /** Returns whether it moved records. */
+  /** Runs the next repair that is due. Returns whether it transferred records. */
   async #turn(): Promise<boolean> {
     let next: RepairProgress | undefined;
     try {
@@ -137,7 +147,8 @@ export class RepairCycle {
     next.doneMs = startMs;
     if (end === 'alone') return false;
     this.#count(end);
-    // The others are equal now; with this owner it is tried again, as seldom as any that fails.
+    // The other owners are now in sync. Retry with the one that refused after the usual failure
+    // delay.
     const [refusal] = end.refusals.values();
     if (refusal !== undefined) throw refusal;
     this.#succeeded(next);
@@ -158,7 +169,7 @@ export class RepairCycle {
 
   #succeeded(progress: RepairProgress): void {
     if (progress.failures >= FAILURES_TOLD)
-      this.#tell('info', `repairs ranges of ${this.#ownersOf(progress)} again`);
+      this.#tell('info', `repair of ranges on ${this.#ownersOf(progress)} is working again`);
     progress.failures = 0;
   }
 
@@ -166,14 +177,14 @@ export class RepairCycle {
     const { clock, metrics, log, stopping } = this.#parts;
     if (stopping.aborted) return;
     metrics.failures.inc();
-    log.debug('a repair ended early, and is tried again', { error });
+    log.debug('a repair failed and will be retried', { error });
     if (progress === undefined) return;
     progress.againMs = clock.monotonicMs() + REPAIR_LIMITS.againMs;
     progress.failures += 1;
     if (progress.failures === FAILURES_TOLD)
       this.#tell(
         'warn',
-        `a repair of ranges of ${this.#ownersOf(progress)} has failed ${FAILURES_TOLD} times: ${error.message}`,
+        `repair of ranges on ${this.#ownersOf(progress)} has failed ${FAILURES_TOLD} times: ${error.message}`,
       );
   }
 
@@ -185,12 +196,15 @@ export class RepairCycle {
     return group.owners.map((nodeId) => this.#parts.peers.nameOf(nodeId)).join(' ');
   }
 
-  /** Takes over the ranges of a newer placement, or of other namespaces; what is known of a range with the same owners stays. */
+  /**
+   * Rebuilds the groups after a placement or namespace change. Unchanged groups keep their
+   * progress.
+   */
   #learn(): void {
     const view = this.#parts.metadata.current();
     if (view === undefined) return;
     const { placementEpoch, namespaces } = view.metadata;
-    // Epochs that change neither share the list of namespaces.
+    // Comparing by identity works because epochs share an unchanged namespace list.
     if (this.#learnt?.placementEpoch === placementEpoch && this.#learnt.namespaces === namespaces)
       return;
     this.#learnt = { placementEpoch, namespaces };
@@ -214,7 +228,7 @@ export class RepairCycle {
       await recovery.settle(this.#known.map(({ group }) => group));
   }
 
-  /** What was never repaired is as old as this node's knowledge of it, from the moment there is data. */
+  /** Once the cluster has data, dates never-repaired slots from when this node first saw them. */
   async #beginTimes(): Promise<void> {
     const { metadata, times, hlc, recovery } = this.#parts;
     const view = metadata.current();

@@ -6,27 +6,30 @@ import { perView } from '../../core/topology/per-view.js';
 import { utf8Encode } from '../../stdx/bytes.js';
 import { murmur3_x86_32 } from '../../stdx/murmur3.js';
 
-/** Slots of one namespace that have the same owners: what one repair goes over. */
+/** The unit of repair: slots of one namespace that have the same owners. */
 export interface RepairGroup {
   readonly namespace: number;
-  /** Sorted; of slots that move the old ones and the next ones. */
+  /** Sorted. Includes both old and new owners of moving slots. */
   readonly owners: readonly NodeId[];
   readonly runs: readonly LeafRun[];
-  /** Ranges of the ring that these are. */
+  /** Number of ring ranges in the group. */
   readonly ranges: number;
-  /** Present when a plan moves the slots: nothing of them may be forgotten then, for some owners have only a part of them. */
+  /**
+   * Set while a rebalance moves the slots. No tombstones may be purged then, because some owners
+   * have only part of the data.
+   */
   readonly isMoving?: boolean | undefined;
-  /** Owners that gain them, and held nothing of them when that began. */
+  /** Owners that are gaining the slots and had none of their data when the move started. */
   readonly gainers?: readonly NodeId[] | undefined;
 }
 
-/** Runs of slots that are repaired together at most: more of them with the same owners are another group. */
+/** Maximum slot runs per group. Further runs with the same owners start a new group. */
 const RUNS_MOST = 64;
 
-/** Which slots are meant: all that are named must hold. */
+/** Selects slots. The filters are combined with AND. */
 export interface GroupScope {
   readonly owner?: NodeId | undefined;
-  /** Ascending. */
+  /** In ascending order. */
   readonly within?: readonly LeafRun[] | undefined;
 }
 
@@ -35,7 +38,10 @@ interface OpenGroup extends Omit<RepairGroup, 'namespace'> {
   ranges: number;
 }
 
-/** The slots of a namespace, by their owners, in the order of the ring; while they move their owners are all that writes go to. */
+/**
+ * Groups a namespace's slots by owners, in ring order. The owners of a moving slot are all its
+ * write targets.
+ */
 export function repairGroups(
   view: RangeView,
   namespace: Namespace,
@@ -63,8 +69,7 @@ export function repairGroups(
 }
 
 /**
- * The groups that the slots of one belong to now: others when a plan has given them other owners since it was made, none when their
- * namespace was dropped.
+ * Regroups a group's slots by their current owners. Returns no groups if the namespace was dropped.
  */
 export function groupsNow(
   view: RangeView & { readonly metadata: Pick<ClusterMetadata, 'namespaces'> },
@@ -74,7 +79,7 @@ export function groupsNow(
   return namespace === undefined ? [] : repairGroups(view, namespace, { within: runs });
 }
 
-/** Whether all slots of a group still have the owners that it names, and move if it says so. */
+/** Whether a group's owners and moving state are still correct for all its slots. */
 export function isCurrent(view: Parameters<typeof groupsNow>[0], group: RepairGroup): boolean {
   const { owners, isMoving = false } = group;
   const now = groupsNow(view, group);
@@ -84,8 +89,8 @@ export function isCurrent(view: Parameters<typeof groupsNow>[0], group: RepairGr
 }
 
 /**
- * Who of the owners that are alive drives the repair of a group: one that all of them agree on, another one for each group,
- * so that nobody does it twice and the work is shared.
+ * Picks the live owner that drives a group's repair. The choice is a hash of the group, so owners
+ * agree on it and share the work without duplicating it.
  */
 export function driverOf(
   { owners, runs }: RepairGroup,
@@ -110,14 +115,14 @@ function cutTo(
 }
 
 /**
- * The ranges of the ring as it is, in its order; one of which parts move, or move in different ways, in its parts. So while a plan is only
- * prepared, and where it changes nothing, the ranges are the same as without one.
+ * Returns the current ring's ranges in order, split where parts of a range move differently. A
+ * rebalance plan has no effect during `prepare`, or on ranges it does not change.
  */
 const repairRanges = perView((view: RangeView, namespace): readonly OwnedRange[] => {
   const pieces = ownedRanges(view, namespace);
   if (view.planned === undefined) return pieces;
   const starts = new Set(view.ring.ranges().map(({ start }) => start));
-  // Beginning with a range of the ring: parts of the last one, which wraps, come last.
+  // Start at a range boundary, so that the parts of the wrapping range come last.
   const first = pieces.findIndex(({ start }) => starts.has(start));
   const ranges: OwnedRange[] = [];
   for (const piece of [...pieces.slice(first), ...pieces.slice(0, first)]) {
@@ -129,7 +134,7 @@ const repairRanges = perView((view: RangeView, namespace): readonly OwnedRange[]
   return ranges;
 });
 
-/** Of two parts of one range: whether neither moves, or both in the same way. */
+/** Whether two parts of a range move in the same way, or neither moves. */
 function isAlike(a: Owners, b: Owners): boolean {
   return a === b || (!isMovingToken(a) && !isMovingToken(b));
 }

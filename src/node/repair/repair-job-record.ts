@@ -9,7 +9,7 @@ import {
 import { fromHex, toHex, utf8Encode } from '../../stdx/bytes.js';
 import { keptCursor, type RepairCursor } from './repair-cursor.js';
 
-/** Ranges that a repair has gone over; of these, that differed, whose repair lacked an owner, and that failed. */
+/** Ranges processed, and how many of them differed, lacked an owner, or failed. */
 interface RepairCounts {
   readonly done: number;
   readonly repaired: number;
@@ -17,7 +17,7 @@ interface RepairCounts {
   readonly failed: number;
 }
 
-/** Slots that differed, records and bytes that were moved, and dead copies that were removed. */
+/** Slots that differed, records and bytes transferred, and deleted records removed. */
 interface RepairMoves {
   readonly differing: number;
   readonly sent: number;
@@ -25,31 +25,31 @@ interface RepairMoves {
   readonly dropped: number;
 }
 
-/** A repair that somebody asked for, as the node that drives it keeps it over its restarts. */
+/** A repair job, as persisted by the node that drives it. */
 export interface RepairJobRecord {
   readonly id: string;
   readonly scope: RepairScope;
   readonly state: RepairJobState;
   readonly startedAtMs: number;
-  /** How long it has worked, in all runs of the node together. */
+  /** Total running time across restarts. */
   readonly tookMs: number;
   readonly ranges: number;
   readonly counts: RepairCounts;
   readonly moves: RepairMoves;
   readonly problem: string;
-  /** Names of owners that were away. */
+  /** Names of the owners that were unavailable. */
   readonly away: readonly string[];
-  /** How often it went on after a restart, and when that was last. */
+  /** Number of times the job resumed after a restart. */
   readonly restarts: number;
   readonly resumedAtMs: number | undefined;
-  /** Restarts in a row since it last came on. */
+  /** Consecutive restarts with no progress. */
   readonly idleRestarts: number;
   readonly cursor: RepairCursor;
 }
 
 const FORMAT = 1;
 const TEXT_MOST = 1000;
-/** A key as hexadecimal digits. */
+/** Maximum length of a hex-encoded key. */
 const KEY_TEXT_MOST = 128 * 1024;
 
 const FIELDS = [
@@ -57,7 +57,7 @@ const FIELDS = [
   ...['problem', 'away', 'restarts', 'resumedAtMs', 'idleRestarts', 'cursor'],
 ] as const;
 
-/** The bytes in which a repair is kept: canonical JSON. */
+/** Encodes a repair job as canonical JSON. */
 export function encodeRepairJob(job: RepairJobRecord): Uint8Array {
   const { scope, startedAtMs, tookMs, resumedAtMs, problem, cursor } = job;
   const { key } = scope;
@@ -73,14 +73,14 @@ export function encodeRepairJob(job: RepairJobRecord): Uint8Array {
   return utf8Encode(canonicalJson({ format: FORMAT, job: kept }));
 }
 
-/** The repair in these bytes. @throws KvError KV_FORMAT_UNKNOWN */
+/** Decodes a repair job. @throws KvError KV_FORMAT_UNKNOWN */
 export function decodeRepairJob(bytes: Uint8Array): RepairJobRecord {
   const reader = JsonReader.parse(bytes, 'repair');
   const format = reader.field('format').count();
   if (format !== FORMAT)
     throw new KvError(
       'KV_FORMAT_UNKNOWN',
-      `the repair has format ${format}, and this version of kv knows ${FORMAT}`,
+      `the repair job has format ${format}, but this version of kv supports ${FORMAT}`,
     );
   const job = reader.object(['format', 'job']).job.object(FIELDS);
   return {
@@ -120,7 +120,7 @@ function readCounts<K extends string>(
 ): Readonly<Record<K, number>> {
   const fields = reader.object(names);
   const counts = names.map((name) => [name, fields[name].count()]);
-  // The entries are made from `names` one by one, so the record has exactly these keys.
+  // The entries are built from `names`, so the record has exactly these keys.
   return Object.fromEntries(counts) as Record<K, number>;
 }
 

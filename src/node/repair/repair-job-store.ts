@@ -18,13 +18,13 @@ export interface RepairJobStoreParts {
   readonly log: Logger;
 }
 
-/** A repair that is kept, and its number: later ones have higher ones. */
+/** A persisted repair job with its sequence number. */
 export interface KeptRepairJob {
   readonly number: number;
   readonly record: RepairJobRecord;
 }
 
-/** Keeps the repairs that people asked for beside the records of this node: they outlast its process. */
+/** Persists repair jobs in this node's store, so that they survive restarts. */
 export class RepairJobStore {
   readonly #parts: RepairJobStoreParts;
 
@@ -32,20 +32,22 @@ export class RepairJobStore {
     this.#parts = parts;
   }
 
-  /** All that are kept, oldest first; one that is damaged is left out. @throws KvError KV_STORE_FAILED */
+  /** Returns all jobs, oldest first, skipping corrupt ones. @throws KvError KV_STORE_FAILED */
   async read(): Promise<readonly KeptRepairJob[]> {
     const kept: KeptRepairJob[] = [];
     for await (const { key, value } of this.#parts.store.scan(REPAIR_JOBS)) {
       const number = numberOfRepairJob(key);
       const record = this.#recordOf(key, value);
-      if (record === undefined)
-        this.#parts.log.warn('a repair that was asked for is damaged: it is forgotten', { number });
+      if (record === undefined) this.#parts.log.warn('ignoring a corrupt repair job', { number });
       else kept.push({ number, record });
     }
     return kept;
   }
 
-  /** Keeps one, and forgets others with the same write; resolves when that is durable. @throws KvError KV_OVERLOADED, KV_STORE_FAILED */
+  /**
+   * Writes one job and deletes the `forgotten` jobs in the same batch. Resolves when durable.
+   * @throws KvError KV_OVERLOADED, KV_STORE_FAILED
+   */
   async put({ number, record }: KeptRepairJob, forgotten: readonly number[] = []): Promise<void> {
     const { store, clock } = this.#parts;
     const key = repairJobKey(number);
@@ -57,7 +59,7 @@ export class RepairJobStore {
     const outcome = await writeBeside(store, { operations, priority: 'background', deadlineMs });
     if (outcome.kind === 'failed') throw outcome.error;
     if (outcome.kind === 'overloaded')
-      throw new KvError('KV_OVERLOADED', 'the queue of this node is full');
+      throw new KvError('KV_OVERLOADED', 'the store queue on this node is full');
   }
 
   #recordOf(key: Uint8Array, value: Uint8Array): RepairJobRecord | undefined {

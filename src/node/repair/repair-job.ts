@@ -30,12 +30,14 @@ export interface RepairJobParts extends JobKeeperParts {
   readonly stopping: AbortSignal;
 }
 
-/** Times that a group is tried. */
+/** Maximum attempts per group. */
 const TRIES = 3;
 
 /**
- * One repair that somebody asked for: goes over its groups, tries each a few times, and says how far it is. What it has done is kept
- * on the disk, so that a later run of the node goes on with it; only its end and a cancel end it.
+ * One repair requested by an operator.
+ *
+ * It repairs its groups in order, with a few attempts each, and reports progress. Progress is
+ * persisted, so a job that has not finished or been cancelled resumes after a restart.
  */
 export class RepairJob {
   readonly id: string;
@@ -44,13 +46,14 @@ export class RepairJob {
   readonly #progress: JobProgress;
   readonly #keeper: JobKeeper;
   readonly #abort = new AbortController();
-  /** What it goes over; nothing while that is not known, and when it has ended. */
+  /**
+   * The groups to repair. Empty until the job is planned, and for a finished job loaded from disk.
+   */
   #groups: readonly RepairGroup[] = [];
-  /** Of the group that it is at. */
+  /** Owners of the current group. */
   #owners: readonly NodeId[] = [];
   #running: Promise<void> = Promise.resolve();
 
-  /** @param number later ones have higher ones */
   constructor(parts: RepairJobParts, { number, record }: KeptRepairJob) {
     this.id = record.id;
     this.number = number;
@@ -63,11 +66,14 @@ export class RepairJob {
     return this.#progress.state === 'running';
   }
 
-  /** Begins when it is durable that it was asked for, and that others are forgotten. @throws KvError when it cannot be written */
+  /**
+   * Persists the job, deletes the `forgotten` jobs, and then starts.
+   * @throws KvError if the write fails
+   */
   async begin(groups: readonly RepairGroup[], forgotten: readonly number[]): Promise<void> {
     this.#groups = groups;
     const kept = this.#keeper.now(forgotten);
-    const text = `repair ${this.id} of ${this.#progress.scope} has begun`;
+    const text = `repair ${this.id} of ${this.#progress.scope} started`;
     this.#running = kept.then(
       async () => {
         this.#tell('info', text);
@@ -78,20 +84,21 @@ export class RepairJob {
     await kept;
   }
 
-  /** Goes on after a restart of the node, with the groups that it means then. @param plan may throw KvError */
+  /** Resumes after a restart, with the groups now in scope. @param plan may throw KvError */
   resume(plan: () => readonly RepairGroup[]): void {
-    // First of all: a repair that ends the process each time must not do so for ever.
+    // Persist the restart count first, so that a job that crashes the process cannot do so forever.
     this.#running = this.#keeper.tryNow().then(() => this.#run(() => this.#plan(plan)));
   }
 
-  /** It does not go on after a restart. */
+  /** Marks the job as interrupted instead of resuming it. */
   interrupt(obstacle: string): void {
     this.#running = this.#end(obstacle);
   }
 
   /**
-   * It is cancelled for good when this resolves; a question to another node that is under way may still come to its end.
-   * @throws KvError when that cannot be written: then it goes on after a restart
+   * Cancels the job and resolves when that is durable. A request in flight to another node may
+   * still complete.
+   * @throws KvError if the write fails, in which case the job resumes after a restart
    */
   async cancel(): Promise<void> {
     if (!this.isRunning && !this.#keeper.isOwed) return;
@@ -101,7 +108,7 @@ export class RepairJob {
       await this.#keeper.now();
     } catch (error) {
       if (!(error instanceof KvError)) throw error;
-      const message = `repair ${this.id} has stopped, but goes on after a restart: ${error.message}`;
+      const message = `repair ${this.id} has stopped, but will resume after a restart: ${error.message}`;
       throw new KvError(error.code, message, { cause: error });
     }
   }
@@ -120,7 +127,7 @@ export class RepairJob {
     };
   }
 
-  /** @param prepare says why it cannot go on, if so */
+  /** @param prepare returns a reason if the job cannot continue */
   async #run(prepare: () => Promise<string | undefined>): Promise<void> {
     const { stopping } = this.#parts;
     const stop = (): void => {
@@ -144,21 +151,22 @@ export class RepairJob {
       this.#groups = plan();
     } catch (error) {
       if (!(error instanceof KvError)) throw error;
-      return `after a restart it cannot go on: ${error.message}`;
+      return `cannot resume after a restart: ${error.message}`;
     }
-    if (this.#groups.length === 0) return 'after a restart it means no range any more';
+    if (this.#groups.length === 0) return 'its scope matches no ranges after a restart';
     this.#progress.planned(this.#groups);
     const { counts, ranges } = this.#progress.record();
     const done = `${counts.done} of ${ranges} ranges are done`;
     this.#tell(
       'info',
-      `repair ${this.id} of ${this.#progress.scope} goes on after a restart: ${done}`,
+      `repair ${this.id} of ${this.#progress.scope} resumed after a restart: ${done}`,
     );
     return undefined;
   }
 
   /**
-   * After a start nobody has been heard yet, and the cluster may have changed: no range is to be called partial, or failed, for that.
+   * Waits for peers after startup, so that stale liveness or metadata does not make ranges count as
+   * partial or failed.
    */
   async #awaitMembers(): Promise<void> {
     const { clock, metadata, repairs } = this.#parts;
@@ -188,7 +196,7 @@ export class RepairJob {
     }
   }
 
-  /** Undefined when it was stopped before it knew. */
+  /** Repairs one group with retries. Returns undefined if the job is stopped first. */
   async #repair(group: RepairGroup, at: string): Promise<GroupOutcome | undefined> {
     const { signal } = this.#abort;
     for (let tries = 1; tries <= TRIES && !this.#isStopped(); tries++) {
@@ -200,7 +208,7 @@ export class RepairJob {
         this.#progress.stuck(`${at}: ${error.message}`);
         this.#keeper.soon();
         this.#parts.metrics.failures.inc();
-        // Nothing changes that soon.
+        // The owners are unlikely to return before the next attempt.
         if (error.code === 'KV_UNAVAILABLE') break;
       }
       this.#progress.waitAt('retry');
@@ -209,7 +217,10 @@ export class RepairJob {
     return this.#isStopped() ? undefined : 'failed';
   }
 
-  /** Repairs the slots of a group between those that own them now: since it was planned, a plan may have given them other owners. */
+  /**
+   * Repairs a group's slots among their current owners, which a rebalance may have changed since
+   * the job was planned.
+   */
   async #once(planned: RepairGroup): Promise<GroupRepairEnd> {
     const view = this.#parts.metadata.current();
     let all: ComparedGroup | undefined;
@@ -243,7 +254,7 @@ export class RepairJob {
     }
   }
 
-  /** Whether its namespace was dropped since it was planned. */
+  /** Whether the group's namespace was dropped after the job was planned. */
   #isGone({ namespace }: RepairGroup): boolean {
     const view = this.#parts.metadata.current();
     return view?.metadata.namespaces.every(({ id }) => id !== namespace) === true;
@@ -252,7 +263,7 @@ export class RepairJob {
   #count(end: GroupRepairEnd, isLast: boolean): GroupOutcome {
     const { metrics, metadata, peers } = this.#parts;
     if (end === 'alone') {
-      // Without data there is nothing to make equal.
+      // An empty cluster has nothing to repair.
       if (metadata.current()?.metadata.opened !== true) return 'empty';
       throw new KvError('KV_UNAVAILABLE', 'only one of the owners is alive');
     }
@@ -260,7 +271,8 @@ export class RepairJob {
     metrics.sentBytes.inc(end.sentBytes);
     metrics.dropped.inc(end.dropped);
     for (const [nodeId, refusal] of end.refusals) {
-      // It may only be starting; a disk that is full or has failed stays so for longer than this waits.
+      // Retry for a node that may only be starting. A full or failed disk would outlast the
+      // retries.
       if (!isLast && refusal.code === 'KV_NOT_READY') throw refusal;
       this.#progress.lacks(peers.nameOf(nodeId));
     }
@@ -274,7 +286,7 @@ export class RepairJob {
 
   async #end(obstacle?: string): Promise<void> {
     const { counts } = this.#progress.record();
-    // Stopped with the process is no end: it goes on after the next start.
+    // A shutdown does not finish the job, which resumes at the next start.
     if (this.#isStopped()) this.#progress.rest();
     else if (obstacle !== undefined) this.#progress.interrupt(obstacle);
     else this.#progress.end(counts.failed > 0 ? 'failed' : 'done');
@@ -282,9 +294,9 @@ export class RepairJob {
     const { state, scope } = this.#progress;
     const done = `${counts.done} ranges, ${counts.partial} partial, ${counts.failed} failed`;
     if (state === 'interrupted')
-      this.#tell('warn', `repair ${this.id} of ${scope} is interrupted: ${obstacle ?? ''}`);
+      this.#tell('warn', `repair ${this.id} of ${scope} was interrupted: ${obstacle ?? ''}`);
     else if (state !== 'running')
-      this.#tell(counts.failed > 0 ? 'warn' : 'info', `repair ${this.id} is ${state}: ${done}`);
+      this.#tell(counts.failed > 0 ? 'warn' : 'info', `repair ${this.id} ${state}: ${done}`);
   }
 
   #tell(severity: 'info' | 'warn', message: string): void {

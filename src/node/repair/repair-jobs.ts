@@ -16,22 +16,24 @@ export interface RepairJobsParts extends RepairJobParts {
   readonly random: Random;
 }
 
-/** What a repair that was asked for goes over, and what it is called. */
+/** A newly started repair job and its plan. */
 export interface StartedRepair {
   readonly plan: RepairPlanView;
   readonly job: RepairJobView;
 }
 
 /**
- * The repairs that people asked this node for. It drives all of their ranges itself, over links to the owners, one after the other; a
- * few run at once, and the last ones that have ended are remembered. They are kept on the disk: what is not ended when the process
- * ends goes on with the next one.
+ * Runs the repair jobs that operators requested from this node.
+ *
+ * This node drives all of a job's ranges, one group at a time. A few jobs can run concurrently, and
+ * the most recent finished ones are retained. Jobs are persisted, and unfinished ones resume after
+ * a restart.
  */
 export class RepairJobs {
   readonly #parts: RepairJobsParts;
   /** Oldest first. */
   readonly #jobs = new Map<string, RepairJob>();
-  /** Numbers of those that are still on the disk and not remembered any more. */
+  /** Sequence numbers of jobs evicted from memory but not yet deleted from disk. */
   #forgotten: readonly number[] = [];
   #nextNumber = 1;
   #recovered: Promise<void> | undefined;
@@ -40,20 +42,23 @@ export class RepairJobs {
     this.#parts = parts;
   }
 
-  /** Goes on with what earlier runs of this node have not ended. */
+  /** Resumes the jobs that were unfinished before the restart. */
   resume(): void {
     this.#ready().catch((error: unknown) => {
       if (!(error instanceof KvError)) throw error;
-      this.#parts.log.warn('the repairs that were asked for cannot be read', { error });
+      this.#parts.log.warn('could not read the stored repair jobs', { error });
     });
   }
 
-  /** @throws KvError KV_USAGE for a scope that means nothing, KV_NOT_READY */
+  /** @throws KvError KV_USAGE or KV_NAMESPACE_UNKNOWN for an invalid scope, KV_NOT_READY */
   plan(scope: RepairScope): RepairPlanView {
     return this.#planOf(this.#groups(scope));
   }
 
-  /** Begins a repair; it is durable when this resolves. @throws KvError as `plan`, KV_OVERLOADED when too many run, KV_STORE_FAILED */
+  /**
+   * Starts a job and resolves when it is durable.
+   * @throws KvError as `plan`, KV_OVERLOADED if too many are running, KV_STORE_FAILED
+   */
   async start(scope: RepairScope): Promise<StartedRepair> {
     await this.#ready();
     const groups = this.#groups(scope);
@@ -61,7 +66,7 @@ export class RepairJobs {
     if (running.length >= REPAIR_LIMITS.jobs)
       throw new KvError(
         'KV_OVERLOADED',
-        `${running.length} repairs run on this node already; wait for one, or cancel it`,
+        `${running.length} repairs are already running on this node; wait for one, or cancel it`,
         { hints: ['kv repair list'] },
       );
     const record = this.#newRecord(scope, groups);
@@ -70,28 +75,35 @@ export class RepairJobs {
     return { plan: this.#planOf(groups), job: job.view() };
   }
 
-  /** All, oldest first, or the one that is named. @throws KvError KV_STORE_FAILED */
+  /** Lists all jobs, oldest first, or only the one with `id`. @throws KvError KV_STORE_FAILED */
   async list(id: string | undefined): Promise<readonly RepairJobView[]> {
     await this.#ready();
     const jobs = [...this.#jobs.values()];
     return jobs.filter((job) => id === undefined || job.id === id).map((job) => job.view());
   }
 
-  /** Ends a repair between two slots, for good; gives it as it is then, and nothing when there is none. @throws KvError when that cannot be kept */
+  /**
+   * Permanently cancels a job between slots. Returns the job, or an empty list if it does not
+   * exist.
+   * @throws KvError if the write fails
+   */
   async cancel(id: string): Promise<readonly RepairJobView[]> {
     await this.#ready();
     await this.#jobs.get(id)?.cancel();
     return await this.list(id);
   }
 
-  /** Resolves when nothing is under way; the signal must have come. */
+  /** Resolves when work in progress has finished. Abort `stopping` first. */
   async idle(): Promise<void> {
-    // Whoever asked for what could not be read was told of it.
+    // A load error was already reported to the caller that triggered the load.
     await this.#recovered?.catch(() => undefined);
     for (const job of this.#jobs.values()) await job.idle();
   }
 
-  /** @throws KvError KV_STORE_FAILED; then it is tried again the next time */
+  /**
+   * Loads the stored jobs once.
+   * @throws KvError KV_STORE_FAILED, after which the next call retries
+   */
   async #ready(): Promise<void> {
     this.#recovered ??= this.#recover();
     try {
@@ -115,7 +127,7 @@ export class RepairJobs {
     const { idleRestarts, scope } = record;
     const job = this.#add({ number, record: resumedRepair(record, this.#parts.clock.wallMs()) });
     if (idleRestarts < REPAIR_LIMITS.jobRestarts) job.resume(() => this.#groups(scope));
-    else job.interrupt(`this node was restarted ${idleRestarts} times in a row before it came on`);
+    else job.interrupt(`no progress after ${idleRestarts} consecutive restarts of this node`);
   }
 
   async #begin(job: RepairJob, groups: readonly RepairGroup[]): Promise<void> {
@@ -171,7 +183,8 @@ export class RepairJobs {
 
   #view(): ClusterView {
     const view = this.#parts.metadata.current();
-    if (view === undefined) throw new KvError('KV_NOT_READY', 'the node is in no cluster yet');
+    if (view === undefined)
+      throw new KvError('KV_NOT_READY', 'the node has not joined its cluster yet');
     return view;
   }
 

@@ -1,67 +1,83 @@
-/** Bounds of repairs and of the purges that follow them. Sizes in bytes, times in milliseconds. */
+/** Limits for repair and tombstone purging. Sizes are in bytes, durations in milliseconds. */
 export const REPAIR_LIMITS = {
-  /** Slots in a piece, from the pieces that are compared first to the last: a slot by itself. */
+  /** Slots per piece in each round of hash comparison. */
   pieceSlots: [1024, 32, 1],
-  /** Hashes that are compared at once, copies that are listed at once, records that are fetched at once, and their bytes. */
+  /** Per-request limits: hashes compared, records listed, records fetched, and bytes fetched. */
   hashes: 1024,
   listKeys: 1024,
   fetchKeys: 256,
   batchBytes: 1024 * 1024,
-  /** Differing slots whose copies are listed and moved at once, and answers with records that are read, or wait until these may be moved. */
+  /**
+   * Concurrency limits: slots being repaired, and fetches in flight or waiting for the rate limit.
+   */
   slots: 16,
   fetches: 4,
-  /** Differing slots that are summed at once, and the copies and the time that one question may take for it: larger slots are listed. */
+  /**
+   * Limits per `sums` request: slots, records and time. A slot that exceeds them is listed instead.
+   */
   sumSlots: 64,
   sumKeys: 16_384,
   sumMs: 4_000,
-  /** What differs is looked at again after so long: a write that was under way has ended by then. */
+  /** Delay before comparing differing slots again, long enough for writes in flight to finish. */
   settleMs: 2_500,
-  /** Slots with copies that cannot be read are looked at again after so long, so often: by then they may be healed. */
+  /** Interval and number of checks while waiting for unreadable records to be healed. */
   healMs: 1_000,
   healLooks: 3,
-  /** A purge takes so much of the time and of the bytes of keys per second. */
+  /** Purge throttle: idle time per unit of work time, and key bytes per second. */
   purgeRestsPerWork: 1,
   purgeBytesPerSecond: 4 * 1024 * 1024,
-  /** Each range is repaired once in this time, and repairs rest this long between two. */
+  /** Each range is repaired once per cycle. */
   cycleMs: 24 * 3_600_000,
-  /** It is asked so often whether a range waits whose owners are together again. */
+  /** Interval between checks for ranges that need repair, for example after an owner returns. */
   lookMs: 3_000,
-  /** The same while a node catches up: resting 3 s after each range would take longer than the copying. */
+  /**
+   * The check interval while a node catches up. Waiting 3 s after each range would take longer than
+   * the copying.
+   */
   catchUpLookMs: 100,
-  /** A repair that failed is tried again after so long. */
+  /** Delay before retrying a failed repair. */
   againMs: 15_000,
   bytesPerSecond: 8 * 1024 * 1024,
-  /** To a node that is busy at least so much; changed once in so long. */
+  /** Minimum rate to a busy node, and the interval between rate adjustments. */
   leastBytesPerSecond: 256 * 1024,
   paceMs: 1_000,
-  /** To a node that serves clients repairs begin at so much, and go on in steps of one part in so many. */
+  /**
+   * Initial rate to a node that serves clients. Each increase adds 1/`carefulStep` of the current
+   * rate.
+   */
   carefulBytesPerSecond: 512 * 1024,
   carefulStep: 8,
-  /** Pages of what is copied in bulk are no smaller. */
+  /** Minimum page size for bulk copies. */
   leastPageBytes: 16 * 1024,
-  /** What is never, and what is always, a long time to apply a batch of records, and how much may wait to be written meanwhile. */
+  /**
+   * Applying a batch is never slow below `slowMs` and always slow above `slowestMs`. A write queue
+   * above `busyBytes` means the node is busy.
+   */
   slowMs: 100,
   slowestMs: 1_000,
   busyBytes: 4 * 1024 * 1024,
-  /** A question that was refused because of too much work is asked again after so long, then after twice as long, up to so long. */
+  /** Initial and maximum exponential backoff for a request rejected as overloaded. */
   refusedMs: 500,
   refusedMostMs: 4_000,
-  /** How often an owner is asked whether marked slots are repaired, and how long before others have their turn. */
+  /**
+   * Interval for polling an owner about dirty slots, and the timeout before moving on to other
+   * slots.
+   */
   markLookMs: 5_000,
   markWaitMs: 10 * 60_000,
-  /** Repairs that a node drives because people asked for them, at once, and those that it remembers. */
+  /** Repair jobs per node: running concurrently, and retained. */
   jobs: 4,
   jobsKept: 32,
-  /** How far such a repair is is written so often at most. */
+  /** Minimum interval between writes of a job's progress. */
   jobKeepMs: 3_000,
-  /** After a restart of its driver a repair waits so long for the other nodes, and it goes on after so many restarts in which it did not come on. */
+  /** How long a resumed job waits for peers, and how many restarts without progress it survives. */
   resumeWaitMs: 60_000,
   jobRestarts: 10,
-  /** A floor is lifted by at least so much. */
+  /** Minimum increase of a purge watermark. */
   watermarkStepMs: 60_000,
-  /** One question of a repair; a purge that it asks for ends before, and goes on with the next question. */
+  /** Timeout of one repair request. A purge stops earlier and continues in the next request. */
   askMs: 10_000,
   purgeMs: 4_000,
-  /** Slots marked for repair by one write, and marks whose owners are asked at once. */
+  /** Dirty slots per store write and per repair request. */
   marksAtOnce: 512,
 } as const;

@@ -3,7 +3,7 @@ import type { Counter, Metrics } from '../../env/metrics.js';
 import { REPAIR_LIMITS } from './repair-limits.js';
 import type { PaceOfNode } from './repair-pace.js';
 
-/** What is counted of repairs that this node drives. */
+/** Counters for the repairs that this node drives. */
 export interface RepairMetrics {
   readonly ranges: Counter;
   readonly failures: Counter;
@@ -12,27 +12,27 @@ export interface RepairMetrics {
   readonly dropped: Counter;
 }
 
-/** What is told of repairs when somebody looks. */
+/** Sources for the repair gauges. */
 export interface RepairGauges {
   readonly report: () => RepairReport;
-  /** The node that is given records most slowly. */
+  /** The node with the lowest rate limit. */
   readonly slowest: () => PaceOfNode | undefined;
 }
 
-/** Registers the metrics of repairs. */
+/** Registers the repair metrics. */
 export function repairMetrics(metrics: Metrics, { report, slowest }: RepairGauges): RepairMetrics {
   const counter = (name: string, help: string): Counter => metrics.counter({ name, help });
   metrics.gaugeFrom(
     {
       name: 'kv_node_repair_oldest_seconds',
-      help: 'Time since all owners of a range were last made equal, of the range of this node for which that is the longest; durable.',
+      help: 'Time since the least recently repaired range on this node was in sync on all owners; survives restarts.',
     },
     () => (report().repairOldestAgeMs ?? 0) / 1000,
   );
   metrics.gaugeFrom(
     {
       name: 'kv_node_recovering_ranges',
-      help: 'Ranges of which this node has lost a part, and that were not equal on all owners since; durable.',
+      help: 'Ranges in which this node lost data and that are not yet repaired among all owners; survives restarts.',
     },
     () => {
       const { recovery } = report();
@@ -42,27 +42,24 @@ export function repairMetrics(metrics: Metrics, { report, slowest }: RepairGauge
   metrics.gaugeFrom(
     {
       name: 'kv_node_repair_bytes_per_second',
-      help: 'Rate at which repairs that this node drives may move records to the node that takes least: it falls while a node is busy.',
+      help: 'Lowest per-node rate limit of the repairs that this node drives; falls while a node is busy.',
     },
     () => slowest()?.bytesPerSecond ?? REPAIR_LIMITS.bytesPerSecond,
   );
   return {
-    ranges: counter(
-      'kv_node_repair_ranges_total',
-      'Groups of ranges that were compared, and made equal.',
-    ),
+    ranges: counter('kv_node_repair_ranges_total', 'Groups of ranges compared and synchronised.'),
     failures: counter(
       'kv_node_repair_failures_total',
-      'Repairs that ended early; they are tried again.',
+      'Repair attempts that failed; they are retried.',
     ),
     sent: counter(
       'kv_node_repair_sent_records_total',
-      'Records that repairs brought to replicas that lacked them.',
+      'Records that repair sent to replicas that lacked them.',
     ),
-    sentBytes: counter('kv_node_repair_sent_bytes_total', 'Bytes of these records.'),
+    sentBytes: counter('kv_node_repair_sent_bytes_total', 'Bytes of records sent by repair.'),
     dropped: counter(
       'kv_node_repair_dropped_records_total',
-      'Copies that were found dead, and removed.',
+      'Records that repair removed because their keys had been deleted.',
     ),
   };
 }

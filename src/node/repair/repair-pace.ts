@@ -6,14 +6,16 @@ import type { Clock } from '../../env/clock.js';
 import { REPAIR_LIMITS } from './repair-limits.js';
 import type { RepairPartner } from './repair-partner.js';
 
-/** How fast a node is given records, and what it was slowed down by; empty when it takes all that it may get. */
+/**
+ * A node's repair rate limit. `why` gives the reason for throttling, and is empty at the full rate.
+ */
 export interface PaceOfNode {
   readonly nodeId: NodeId;
   readonly bytesPerSecond: number;
   readonly why: string;
 }
 
-/** `n1 keeps clients waiting`; empty when nobody takes less than it may get. */
+/** Describes the throttling, such as `n1 keeps clients waiting`. Empty if no node is throttled. */
 export function slownessOf(
   pace: PaceOfNode | undefined,
   nameOf: (nodeId: NodeId) => string,
@@ -21,15 +23,15 @@ export function slownessOf(
   return pace === undefined || pace.why === '' ? '' : `${nameOf(pace.nodeId)} ${pace.why}`;
 }
 
-/** The rate of repairs to one node, by its answers. */
+/** The rate-limit state of one node, derived from its replies. */
 interface Tracked {
   bytesPerSecond: number;
   why: string;
-  /** What it usually takes to apply records; undefined before the first time. */
+  /** Moving average of the time to apply a batch; undefined before the first batch. */
   usualMs: number | undefined;
   loweredMs: number;
   changedMs: number;
-  /** When it was last heard of, and when it last served clients. */
+  /** When the node last replied, and when it last served clients. */
   heardMs: number;
   servedMs: number;
   servesClients: boolean;
@@ -47,18 +49,24 @@ const FRESH: Tracked = {
 type MovedReply = Extract<RepairReply, { readonly kind: 'applied' | 'scanned' }>;
 type AppliedReply = Extract<RepairReply, { readonly kind: 'applied' }>;
 
-/** What is known of a node is old after so long without an answer. */
+/** A node's state expires after this long without a reply. */
 const KNOWN_MS = 60_000;
-/** An answer is slow when it takes so many times as long as usual. */
+/** A reply is slow if it takes more than this multiple of the average. */
 const SLOW_TIMES = 4;
-/** Shares of a new time in the usual one: what is slow for long does not soon become usual. */
+/**
+ * Weights of a new sample in the average. It rises slowly, so that sustained slowness does not
+ * quickly become the baseline.
+ */
 const DOWN_SHARE = 1 / 4;
 const UP_SHARE = 1 / 64;
 
 /**
- * How fast repairs that this node drives may move records to each node, itself included: halved when the node refuses, or keeps clients waiting, and, while
- * it serves any, when it is slow or has much to write; doubled again where nobody is served, and else raised in small steps from a low rate; never below a
- * least, so that repairs come to an end.
+ * Adapts the rate at which this node's repairs send records to each node, including itself.
+ *
+ * The rate halves when a node rejects a request or delays its clients. While the node serves
+ * clients, slow writes or a long write queue also halve it. The rate recovers by doubling if the
+ * node has no clients; otherwise it starts low and rises in small steps. A minimum rate ensures
+ * that repairs finish.
  */
 export class RepairPace {
   readonly #clock: Pick<Clock, 'monotonicMs'>;
@@ -68,7 +76,7 @@ export class RepairPace {
     this.#clock = clock;
   }
 
-  /** The node that takes least of these. */
+  /** Returns the node with the lowest rate limit among `nodeIds`. */
   slowest(nodeIds: Iterable<NodeId>): PaceOfNode | undefined {
     let slowest: PaceOfNode | undefined;
     for (const nodeId of nodeIds) {
@@ -79,15 +87,17 @@ export class RepairPace {
     return slowest;
   }
 
-  /** The node that takes least of all that were asked. */
+  /** Returns the node with the lowest rate limit among all tracked nodes. */
   slowestOfAll(): PaceOfNode | undefined {
     return this.slowest(this.#nodes.keys());
   }
 
   /**
-   * A partner whose answers set the rate of its node. What it refuses because it has too much to do is asked again a few times,
-   * after a while: all questions of a repair may be asked twice, but for the last one, which says how long ago it began.
-   * @param wait rejects when the repair is to end
+   * Wraps a partner so that its replies adjust its rate limit.
+   *
+   * Requests rejected as overloaded are retried a few times with backoff. Every request is safe to
+   * repeat except `complete`, which carries the time elapsed since the repair started.
+   * @param wait rejects if the repair is aborted
    */
   watch(
     nodeId: NodeId,
@@ -105,8 +115,8 @@ export class RepairPace {
         } catch (error) {
           if (!(error instanceof KvError)) throw error;
           const isRefused = error.code === 'KV_OVERLOADED';
-          if (isRefused) this.#slow(nodeId, 'refuses: it has too much to do');
-          else if (error.code === 'KV_READ_TIMEOUT') this.#slow(nodeId, 'does not answer in time');
+          if (isRefused) this.#slow(nodeId, 'is overloaded');
+          else if (error.code === 'KV_READ_TIMEOUT') this.#slow(nodeId, 'is timing out');
           const isLast = delayMs > REPAIR_LIMITS.refusedMostMs || question.kind === 'complete';
           if (!isRefused || isLast) throw error;
           await wait(delayMs);
@@ -122,19 +132,20 @@ export class RepairPace {
     tracked.heardMs = nowMs;
     tracked.servesClients = reply.clients !== 'none';
     if (tracked.servesClients) {
-      // Those that come now and then do not begin it anew each time.
+      // Intermittent clients must not reset the rate each time they return.
       if (nowMs - tracked.servedMs > KNOWN_MS) this.#beginCarefully(tracked);
       tracked.servedMs = nowMs;
     }
     const slowness = reply.kind === 'applied' ? this.#slownessOf(tracked, reply, tookMs) : '';
-    // Where nobody else waits, a disk that is busy is busy with what it is given here: its answers are pace enough.
+    // Without clients, the disk is busy only with this repair, and waiting for replies is enough
+    // backpressure.
     const why = tracked.servesClients ? slowness : '';
     if (reply.clients === 'late') this.#slow(nodeId, 'keeps clients waiting');
     else if (why !== '') this.#slow(nodeId, why);
     else this.#hasten(tracked);
   }
 
-  /** Before it is known how much is too much, somebody would wait for it. */
+  /** Starts at a low rate, because finding the limit from above would delay clients. */
   #beginCarefully(tracked: Tracked): void {
     if (tracked.bytesPerSecond <= REPAIR_LIMITS.carefulBytesPerSecond) return;
     tracked.bytesPerSecond = REPAIR_LIMITS.carefulBytesPerSecond;
@@ -146,7 +157,7 @@ export class RepairPace {
     const usualMs = tracked.usualMs ?? tookMs;
     tracked.usualMs = usualMs + (tookMs - usualMs) * (tookMs < usualMs ? DOWN_SHARE : UP_SHARE);
     const slowMs = Math.max(REPAIR_LIMITS.slowMs, usualMs * SLOW_TIMES);
-    if (queuedBytes > REPAIR_LIMITS.busyBytes) return 'has much to write already';
+    if (queuedBytes > REPAIR_LIMITS.busyBytes) return 'has a long write queue';
     const isSlow = tookMs > Math.min(slowMs, REPAIR_LIMITS.slowestMs);
     return isSlow ? 'writes more slowly than usual' : '';
   }
@@ -167,7 +178,8 @@ export class RepairPace {
     const tracked = this.#of(nodeId);
     const nowMs = this.#clock.monotonicMs();
     tracked.heardMs = nowMs;
-    // It takes a while to show in the answers, and repairs of several ranges see the same ones.
+    // Lower at most once per interval: a change takes time to show, and concurrent repairs see the
+    // same symptoms.
     if (nowMs - tracked.loweredMs < REPAIR_LIMITS.paceMs) return;
     tracked.loweredMs = nowMs;
     tracked.changedMs = nowMs;
@@ -179,7 +191,7 @@ export class RepairPace {
     const known = this.#nodes.get(nodeId);
     const isKnown = this.#clock.monotonicMs() - (known?.heardMs ?? -Infinity) <= KNOWN_MS;
     if (known !== undefined && isKnown) return known;
-    // Nobody who is not asked any more may hold the others down.
+    // Reset stale state, so that a node that is no longer contacted does not throttle the others.
     const tracked = { ...FRESH, usualMs: known?.usualMs };
     this.#nodes.set(nodeId, tracked);
     return tracked;

@@ -1,16 +1,22 @@
 import { KvError } from '../../core/errors.js';
 import type { RepairQuestion, RepairReply } from '../../core/repair/repair-messages.js';
 
-/** A replica that takes part in a repair, the own node included. */
+/** A local or remote replica that takes part in a repair. */
 export interface RepairPartner {
   readonly name: string;
-  /** Present when it can be asked for all that it holds of a range; here is the driver itself, and near is within the data centre. */
+  /**
+   * Set if the partner supports `scan`. `here` is the driver itself, and `near` is the same data
+   * centre.
+   */
   readonly scans?: 'here' | 'near' | 'far' | undefined;
   /** @throws KvError */
   ask(question: RepairQuestion): Promise<RepairReply>;
 }
 
-/** The answer to a question. @throws KvError also for an answer of another kind */
+/**
+ * Sends a request and returns the reply.
+ * @throws KvError if it fails or the reply has an unexpected kind
+ */
 export async function askFor<K extends RepairReply['kind']>(
   partner: RepairPartner,
   question: RepairQuestion,
@@ -20,13 +26,16 @@ export async function askFor<K extends RepairReply['kind']>(
   if (!kinds.some((kind) => kind === reply.kind))
     throw new KvError(
       'KV_UNREACHABLE',
-      `${partner.name} answered ${reply.kind} where ${kinds.join(' or ')} belongs`,
+      `${partner.name} replied ${reply.kind}, expected ${kinds.join(' or ')}`,
     );
-  // The kinds of a union tell its members apart.
+  // The cast is safe because `kind` discriminates the union.
   return reply as Extract<RepairReply, { kind: K }>;
 }
 
-/** A partner that says with what it refuses to take part at all, which is no reason for the others to stay unequal. */
+/**
+ * Wraps a partner to report errors that prevent it from taking part, so that the other owners can
+ * be repaired without it.
+ */
 export function notingRefusals(
   partner: RepairPartner,
   note: (refusal: KvError) => void,
@@ -43,7 +52,8 @@ export function notingRefusals(
 }
 
 function isRefusal({ code }: KvError, { kind }: RepairQuestion): boolean {
-  // Who is ready to begin is ready: later this only means a hash grid that is still being computed, which is worth waiting for.
+  // After `begin`, this code only means that the hash tree is still being built, which is worth
+  // waiting for.
   if (code === 'KV_NOT_READY') return kind === 'begin';
   return code === 'KV_STORE_FAILED' || code === 'KV_DISK_FULL';
 }

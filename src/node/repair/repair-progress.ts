@@ -1,28 +1,31 @@
 import type { RepairGroup } from './repair-groups.js';
 
-/** What is known of one group of ranges; times are monotonic, and those of this process. */
+/** The repair state of one group. Times use this process's monotonic clock. */
 export interface RepairProgress {
   readonly key: string;
   readonly group: RepairGroup;
-  /** When all owners were last found or made equal, by this process; its start at first. */
+  /**
+   * When this process last found all owners in sync or synchronised them. Initially, when it first
+   * saw the group.
+   */
   repairedMs: number;
-  /** When it was last gone over, by whoever of its owners were there. */
+  /** When the group was last repaired among whichever owners were available. */
   doneMs: number;
-  /** When this process last began to go over it, whatever came of it. */
+  /** When this process last started an attempt, whatever the outcome. */
   triedMs: number;
-  /** When the last repair between all owners began that this process has driven to its end; -1 before the first. */
+  /** Start time of the last repair among all owners that this process completed; -1 if none. */
   wholeMs: number;
-  /** When somebody last asked for it; -1 before. */
+  /** When a repair was last requested; -1 if never. */
   wantedMs: number;
-  /** Not tried again before, after a failure. */
+  /** Earliest retry time after a failure. */
   againMs: number;
-  /** Failures since it last succeeded. */
+  /** Consecutive failures. */
   failures: number;
-  /** The starts of its owners when they were last gone over together; empty when they never were. */
+  /** The owners' boot counts at the last repair among all of them; empty if none. */
   boots: string;
 }
 
-/** A group of which nothing is known yet: it is urgent. */
+/** Returns the initial state of a group, which makes it urgent. */
 export function freshProgress(key: string, group: RepairGroup, nowMs: number): RepairProgress {
   const fresh = { repairedMs: nowMs, againMs: nowMs, wholeMs: -1, wantedMs: -1, failures: 0 };
   const never = Number.NEGATIVE_INFINITY;

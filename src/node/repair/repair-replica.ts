@@ -27,7 +27,10 @@ import type { RepairStore } from './repair-store.js';
 import type { RepairTimes } from './repair-times.js';
 import { SlotReader } from './slot-reader.js';
 
-/** What repair asks of the hash grid: undefined while some leaves are not known. */
+/**
+ * The part of the hash tree that repair uses. `roots` returns undefined while some leaves are
+ * unknown.
+ */
 interface RepairTree {
   roots(
     namespace: number,
@@ -35,7 +38,7 @@ interface RepairTree {
   ): Promise<readonly Hash64[] | undefined>;
 }
 
-/** When slots were last made equal by this process, on its monotonic clock. */
+/** When this process last repaired the slots, on its monotonic clock. */
 export type MendReply = Pick<
   Extract<RepairReply, { readonly kind: 'mended' }>,
   'nowMs' | 'beganMs'
@@ -49,16 +52,19 @@ export interface RepairReplicaParts {
   readonly grid: RepairTree;
   readonly hlc: HlcService;
   readonly metadata: MetadataService;
-  /** Removes the tombstones of runs of slots up to their floors, as far as the time of one question goes. @throws KvError */
+  /**
+   * Purges tombstones up to the watermarks, within the time limit of one request.
+   * @throws KvError
+   */
   readonly purge: PurgeRuns;
   readonly times: RepairTimes;
-  /** Whether it has lost what it held of some slots, and not all of that is back. */
+  /** Whether any of these slots lost data and has not been restored yet. */
   readonly hasLost: (namespace: number, runs: readonly SlotRun[]) => boolean;
-  /** Has a copy that cannot be read replaced by what a quorum of the other owners holds. */
+  /** Starts healing an unreadable record from a quorum of the other owners. */
   readonly heal: (copy: DataKey) => void;
-  /** Whether this node serves clients, and whether they wait. */
+  /** Whether this node is serving clients, and whether they are delayed. */
   readonly clients: () => ClientLoad;
-  /** Has slots repaired soon, and says when that was last done. */
+  /** Schedules a repair of the slots and returns when they were last repaired. */
   readonly mend: (
     namespace: number,
     runs: readonly SlotRun[],
@@ -66,7 +72,10 @@ export interface RepairReplicaParts {
   ) => MendReply;
 }
 
-/** Answers what the driver of a repair asks a replica: about itself, about what it holds, and to take or give up copies. */
+/**
+ * The replica side of repair: reports its state and data to the driver, and applies or drops
+ * records on request.
+ */
 export class RepairReplica {
   readonly #parts: RepairReplicaParts;
   readonly #reader: SlotReader;
@@ -76,7 +85,10 @@ export class RepairReplica {
     this.#reader = new SlotReader(parts);
   }
 
-  /** @throws KvError KV_EPOCH_CHANGED when the owners are others by now, KV_NOT_READY, KV_STORE_FAILED, KV_OVERLOADED */
+  /**
+   * @throws KvError KV_EPOCH_CHANGED if ownership has changed, KV_NOT_READY, KV_STORE_FAILED,
+   * KV_OVERLOADED
+   */
   async answer(request: RepairRequest, remainingMs: number): Promise<RepairReply> {
     const isMoving = await this.#fence(request, remainingMs);
     const { namespace, question } = request;
@@ -87,7 +99,7 @@ export class RepairReplica {
         return { kind: 'begun', boot, floors, hasLost: hasLost(namespace, question.runs) };
       }
       case 'settle':
-        // Nothing is forgotten in slots that move: whoever gains them has only a part of what was, and no floor.
+        // Never purge moving slots: a gainer has only part of the data and no watermark.
         if (isMoving) return { kind: 'settled', dropped: 0, until: undefined };
         return { kind: 'settled', ...(await this.#settle(namespace, question)) };
       case 'hashes':
@@ -119,7 +131,10 @@ export class RepairReplica {
     }
   }
 
-  /** Purges no further than the own floors: above them, without the tombstone, what comes late would be taken for news. */
+  /**
+   * Purges only up to the local watermarks. Above them, only the tombstone stops a delayed older
+   * write from being accepted.
+   */
   async #settle(namespace: number, { floors, after }: PurgeRequest): Promise<PurgeEnd> {
     const { store, purge } = this.#parts;
     const own = floors.flatMap((asked) =>
@@ -131,8 +146,9 @@ export class RepairReplica {
   }
 
   /**
-   * Both sides must know the same owners: else what one calls complete may lack an owner, or ask somebody who is none. Says whether any of
-   * the slots move.
+   * Checks that the driver and this node agree on ownership, and returns whether any slot is
+   * moving. Without this check, a repair could complete while missing an owner or including a
+   * non-owner.
    */
   async #fence(
     { epoch, namespace, question }: RepairRequest,
@@ -170,7 +186,7 @@ export class RepairReplica {
   ): Promise<LeafHashes> {
     const roots = await this.#parts.grid.roots(namespace, splitRuns(runs, pieces));
     if (roots === undefined)
-      throw new KvError('KV_NOT_READY', 'the hash grid of this node is still being computed');
+      throw new KvError('KV_NOT_READY', 'this node is still building its hash tree');
     const hashes = emptyLeaves(roots.length);
     for (const [i, root] of roots.entries()) xorAt(hashes, i, root);
     return hashes;
@@ -216,13 +232,16 @@ export class RepairReplica {
   async #take({ dataKey, record }: SentCopy, deadlineMs: number): Promise<void> {
     const { store, hlc } = this.#parts;
     const parts = decodeDataKey(dataKey);
-    // The store verifies it; until then the version is only good for a floor that would be reset for nothing.
+    // The store has not verified the record yet. At worst, a corrupt version resets a watermark
+    // needlessly.
     const version = versionOfRecord(record);
-    // The driver saw a complete replica that holds it: this one has lost it, and is not complete.
+    // The driver found the record on a complete replica, so this replica lost it and is not
+    // complete.
     if (version.ms <= store.floors.ofKey(dataKey))
       await store.floors.reset(parts.namespace, slotOf(parts.token));
     const outcome = await new Promise<ApplyOutcome>((done) => {
-      // Not over a copy that cannot be read: too few owners may take part to tell that nothing newer is hidden there.
+      // Do not overwrite an unreadable record: too few owners may be taking part to rule out that
+      // it is newer.
       store.apply({ record, repair: false, priority: 'background', deadlineMs, ...parts }, done);
     });
     if (outcome.kind === 'corrupt') this.#parts.heal(parts);
@@ -241,14 +260,17 @@ export class RepairReplica {
   ): Promise<void> {
     const { store, times, hlc } = this.#parts;
     if (boot !== this.#parts.boot)
-      throw new KvError('KV_EPOCH_CHANGED', 'this node has started again since the repair began');
+      throw new KvError('KV_EPOCH_CHANGED', 'this node restarted during the repair');
     const heldMs = Math.min(floorMs, this.#oldMs());
     if (heldMs > 0) await store.floors.raise(namespace, runs, heldMs);
-    // An age, so that nobody's clock but the own one counts.
+    // The driver sends an age, so the stored time depends only on the local clock.
     await times.note(namespace, runs, Math.floor(hlc.ownMs() - agoMs));
   }
 
-  /** Up to when stamps are old enough to be forgotten by what this node takes for the time, whatever the driver does; 0 while it may not tell. */
+  /**
+   * Returns the highest watermark that the local clock allows, whatever the driver requests.
+   * Returns 0 until the clock is compared with a peer's.
+   */
   #oldMs(): number {
     const { hlc, metadata } = this.#parts;
     const settings = metadata.current()?.metadata.settings;
@@ -257,7 +279,10 @@ export class RepairReplica {
   }
 }
 
-/** A token of each slot run, or key, that a question is about: a range of one vnode has one set of owners. */
+/**
+ * Returns one token for each slot run or key in a request. One is enough because a vnode range has
+ * a single set of owners.
+ */
 function tokensOf(question: RepairRequest['question']): readonly number[] {
   switch (question.kind) {
     case 'settle':
@@ -281,14 +306,14 @@ function tokensOf(question: RepairRequest['question']): readonly number[] {
   }
 }
 
-/** Something newer, or nothing at all, is as good. */
+/** Throws if a change failed. Finding a newer record, or none, counts as success. */
 function expectDone(outcome: ApplyOutcome): void {
   if (outcome.kind === 'failed') throw outcome.error;
   if (outcome.kind === 'overloaded') throw overloaded();
   if (outcome.kind === 'corrupt')
-    throw new KvError('KV_CORRUPT', 'the copy that is held cannot be read');
+    throw new KvError('KV_CORRUPT', 'the stored record is unreadable');
 }
 
 function overloaded(): KvError {
-  return new KvError('KV_OVERLOADED', 'the queue of this node is full');
+  return new KvError('KV_OVERLOADED', 'the store queue on this node is full');
 }

@@ -13,14 +13,14 @@ export interface RepairSchedulerParts {
   readonly hlc: Pick<HlcService, 'ownMs'>;
   readonly repairs: GroupRepairs;
   readonly times: RepairTimes;
-  /** In what time every range is to be repaired once. */
+  /** The period in which every range should be repaired once. */
   readonly cycleMs: number;
 }
 
-/** Says which of the groups that a node owns it is to repair next. */
+/** Chooses which of its groups a node repairs next. */
 export class RepairScheduler {
   readonly #parts: RepairSchedulerParts;
-  /** Before, only what is urgent has a turn. */
+  /** Until this time, only urgent groups are repaired. */
   #nextTurnMs = 0;
 
   constructor(parts: RepairSchedulerParts) {
@@ -28,9 +28,12 @@ export class RepairScheduler {
   }
 
   /**
-   * The next one to drive: the one that was gone over longest ago if its time has come, which is seldom; else one that is urgent, because
-   * somebody asked for it, or its owners are together again after one was away or has started anew. Of these the one that was tried longest
-   * ago comes first, and what has failed last: it may fail for ever.
+   * Returns the next group to repair, if any.
+   *
+   * Regular repairs are infrequent and take priority, oldest first. Otherwise it picks an urgent
+   * group: one whose repair was requested, or whose owners are all up after an outage or restart.
+   * The least recently attempted goes first. Groups that failed go last, because they may keep
+   * failing.
    */
   next(known: readonly RepairProgress[]): RepairProgress | undefined {
     const nowMs = this.#parts.clock.monotonicMs();
@@ -45,34 +48,41 @@ export class RepairScheduler {
       this.#nextTurnMs = nowMs + this.#parts.cycleMs / known.length;
       return regular;
     }
-    // An owner that comes and goes makes its groups urgent again and again: each has its turn.
+    // A flapping owner makes its groups urgent repeatedly, so rotate among them.
     const fresh = urgent.filter(({ failures }) => failures === 0);
     return leastOf(fresh.length > 0 ? fresh : urgent, ({ triedMs }) => triedMs);
   }
 
-  /** The starts of the owners of a group, as they are known now. */
+  /** Returns the latest known boot counts of a group's owners. */
   bootsOf({ group }: RepairProgress): string {
     return group.owners.map((id) => this.#parts.liveness.sightingOf(id)?.boot ?? 0).join();
   }
 
-  /** Of those whose time has come the one that was tried longest ago: one that fails is still due, and comes after the others. */
+  /**
+   * Picks the least recently attempted group that is due. A failed group stays due but goes behind
+   * the others.
+   */
   #regular(mine: readonly RepairProgress[]): RepairProgress | undefined {
     const { clock, cycleMs } = this.#parts;
     const nowMs = clock.monotonicMs();
     const ages = mine.map((progress) => ({ progress, doneMs: this.#doneMs(progress) }));
-    // Each has its turn in a cycle: with fewer to drive than to own, a turn comes too early now and then.
+    // The schedule has room for every owned group, but this node drives only some, so skip those
+    // repaired recently.
     const due = ages.filter(({ doneMs }) => nowMs - doneMs >= cycleMs / 2);
     return leastOf(due, ({ progress, doneMs }) => Math.max(progress.triedMs, doneMs))?.progress;
   }
 
-  /** When it was last gone over, also by another owner, or before this node started. */
+  /**
+   * Returns when the group was last repaired, including by another owner or before this node
+   * started.
+   */
   #doneMs({ group, doneMs }: RepairProgress): number {
     const { times, hlc, clock } = this.#parts;
     const atMs = times.oldest(group.namespace, group.runs);
     return Math.max(doneMs, clock.monotonicMs() - Math.max(0, hlc.ownMs() - atMs));
   }
 
-  /** Whether an owner was not seen up at some time in the last `forMs`. */
+  /** Whether any owner was not up at some point in the last `forMs`. */
   #wasAway({ owners }: RepairGroup, forMs: number): boolean {
     const { ownId, liveness } = this.#parts;
     return owners.some((id) => id !== ownId && (liveness.sightingOf(id)?.forMs ?? 0) < forMs);
@@ -91,7 +101,8 @@ export class RepairScheduler {
   #isUrgent(progress: RepairProgress): boolean {
     const nowMs = this.#parts.clock.monotonicMs();
     const { group, repairedMs, boots } = progress;
-    // What moves is made equal by the plan, at its own rate; here it only has its turn like all others.
+    // The rebalance synchronises moving slots at its own rate, so they get only regular repairs
+    // here.
     if (group.isMoving === true) return false;
     if (!group.owners.every((nodeId) => this.#isAlive(nodeId))) return false;
     return boots !== this.bootsOf(progress) || this.#wasAway(group, nowMs - repairedMs);
@@ -102,7 +113,7 @@ export class RepairScheduler {
   }
 }
 
-/** The first of those for which the number is least. */
+/** Returns the first item with the smallest number. */
 function leastOf<T>(some: readonly T[], numberOf: (one: T) => number): T | undefined {
   const [first, ...rest] = some;
   if (first === undefined) return undefined;

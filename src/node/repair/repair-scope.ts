@@ -8,7 +8,10 @@ import type { ClusterView } from '../services.js';
 import { repairGroups, type RepairGroup } from './repair-groups.js';
 import { REPAIR_LIMITS } from './repair-limits.js';
 
-/** The groups that a scope means. @throws KvError KV_USAGE for a node, KV_NAMESPACE_UNKNOWN for a namespace that does not exist */
+/**
+ * Returns the groups in a scope.
+ * @throws KvError KV_USAGE for an unknown node, KV_NAMESPACE_UNKNOWN for an unknown namespace
+ */
 export function groupsInScope(view: ClusterView, scope: RepairScope): readonly RepairGroup[] {
   const { metadata } = view;
   const owner = scope.node === undefined ? undefined : nodeIdOf(metadata, scope.node);
@@ -24,7 +27,7 @@ export function groupsInScope(view: ClusterView, scope: RepairScope): readonly R
   return named.flatMap((namespace) => repairGroups(view, namespace, { owner, within }));
 }
 
-/** What a repair of these groups would find now. */
+/** Previews a repair of these groups, given the owners that are alive now. */
 export function planOf(
   groups: readonly RepairGroup[],
   isAlive: (nodeId: NodeId) => boolean,
@@ -42,7 +45,7 @@ export function planOf(
     ranges: ranges(groups),
     slots: groups.reduce((sum, { runs }) => sum + leavesIn(runs), 0),
     partial: ranges(groups.filter((group) => alive(group) < group.owners.length)),
-    // A single owner that is there is equal to itself; what nobody holds now cannot be called so.
+    // A live sole owner is trivially in sync. Any other range needs two live owners.
     blocked: ranges(groups.filter((group) => alive(group) < Math.min(2, group.owners.length))),
     owners: owners.sort((a, b) => (a.node < b.node ? -1 : 1)),
     bytesPerSecond: REPAIR_LIMITS.bytesPerSecond,
@@ -59,7 +62,7 @@ function nodeIdOf({ members }: ClusterMetadata, name: string): NodeId {
   );
 }
 
-/** The slots that meet a range, or that of a key; of both, when both are given. */
+/** Returns the slots selected by a range or a key, or their intersection if both are given. */
 function slotsOf({ range, key }: RepairScope): readonly LeafRun[] | undefined {
   const ofRange = range && slotsIn(range);
   if (key === undefined) return ofRange;
@@ -69,10 +72,10 @@ function slotsOf({ range, key }: RepairScope): readonly LeafRun[] | undefined {
   return isMeant ? [{ from: slot, to: slot + 1 }] : [];
 }
 
-/** All slots that a range meets. */
+/** Returns all slots that overlap a range. */
 function slotsIn({ start, end }: NonNullable<RepairScope['range']>): readonly LeafRun[] {
   const [first, last] = [slotStart(start), slotEnd(end)];
-  // It goes round the whole ring, and ends in the slot in which it begins.
+  // A range that wraps around into its starting slot covers the whole ring.
   return end <= start && first < last ? leafRunsOf(0, 0) : leafRunsOf(first, last);
 }
 

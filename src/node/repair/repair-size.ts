@@ -1,11 +1,11 @@
 import type { RepairReply, RepairRequest, SentCopy } from '../../core/repair/repair-messages.js';
 
-/** What a copy in a list takes beside its key. */
+/** Size of a listing entry, excluding its key. */
 const LISTED_BYTES = 40;
 const RUN_BYTES = 12;
 const PARTS_BYTES = 8;
 
-/** Bytes of a question on the wire, roughly. */
+/** Estimates the wire size of a request. */
 export function repairRequestBytes({ question }: RepairRequest): number {
   switch (question.kind) {
     case 'begin':
@@ -31,7 +31,7 @@ export function repairRequestBytes({ question }: RepairRequest): number {
   }
 }
 
-/** Bytes of an answer on the wire, roughly. */
+/** Estimates the wire size of a reply. */
 export function repairReplyBytes(reply: RepairReply): number {
   switch (reply.kind) {
     case 'begun':

@@ -3,12 +3,12 @@ import type { SlotState } from '../store/hash-tree/slot-check.js';
 import type { ApplyOutcome, Mutation } from '../store/mutation.js';
 import type { PurgeWatermarks } from '../store/purge-watermarks.js';
 
-/** What repair asks of a store. */
+/** The store operations that repair needs. */
 export interface RepairStore extends BackgroundStore {
   readonly floors: PurgeWatermarks;
-  /** Whether the index shows every record of a slot. @throws KvError when it does not */
+  /** Checks that the index covers every record in a slot. @throws KvError if it does not */
   checkSlot(namespace: number, slot: number): Promise<SlotState>;
-  /** Bytes that wait to be written. */
+  /** Bytes waiting to be written. */
   queueBytes(): number;
   apply(mutation: Mutation, done: (outcome: ApplyOutcome) => void): void;
 }

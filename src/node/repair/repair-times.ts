@@ -15,8 +15,11 @@ export interface RepairTimesParts {
 }
 
 /**
- * Remembers durably when the slots of this node were last equal on all their owners, in ms of the time of this node: the beginning of
- * that repair, or, for a slot that was not repaired yet, when it was first known. So a node that restarts knows what is oldest.
+ * Persists when each of this node's slots was last in sync on all owners, so that the repair order
+ * survives restarts.
+ *
+ * Times are milliseconds on the local clock. Each is the start of the last full repair or, for a
+ * slot never repaired, when the node first saw it.
  */
 export class RepairTimes {
   readonly #parts: RepairTimesParts;
@@ -27,20 +30,23 @@ export class RepairTimes {
     this.#parts = parts;
   }
 
-  /** Reads what earlier runs have noted, once; what is damaged counts as not known. */
+  /** Loads the persisted times once. Corrupt entries count as unknown. */
   async recover(): Promise<void> {
     this.#recovered ??= this.#read();
     await this.#recovered;
   }
 
-  /** The time of the slot that was repaired longest ago; 0 when one of them is not known. */
+  /** Returns the oldest repair time among the slots; 0 if any is unknown. */
   oldest(namespace: number, runs: readonly SlotRun[]): number {
     const map = this.#times.get(namespace);
     if (map === undefined) return 0;
     return runs.reduce((least, run) => Math.min(least, map.lowest(run)), Infinity);
   }
 
-  /** All owners of the slots were equal at that time; resolves when that is durable. @throws KvError KV_OVERLOADED, KV_STORE_FAILED */
+  /**
+   * Records that all owners were in sync at `atMs`. Resolves when durable.
+   * @throws KvError KV_OVERLOADED, KV_STORE_FAILED
+   */
   async note(namespace: number, runs: readonly SlotRun[], atMs: number): Promise<void> {
     await this.recover();
     const map = this.#mapOf(namespace);
@@ -48,7 +54,10 @@ export class RepairTimes {
     await this.#write(namespace);
   }
 
-  /** Slots that are not known yet count from that time on; nothing is written when there are none. @throws as `note` */
+  /**
+   * Sets `atMs` for slots that have no time yet. Writes nothing if there are none.
+   * @throws as `note`
+   */
   async begin(namespace: number, runs: readonly SlotRun[], atMs: number): Promise<void> {
     await this.recover();
     const map = this.#mapOf(namespace);
@@ -58,7 +67,10 @@ export class RepairTimes {
     await this.#write(namespace);
   }
 
-  /** Nothing is known any more of slots that lose what they hold; resolves when that is durable. @throws as `note` */
+  /**
+   * Clears the times of slots whose data is being removed. Resolves when durable.
+   * @throws as `note`
+   */
   async forget(namespace: number, runs: readonly SlotRun[]): Promise<void> {
     await this.recover();
     const map = this.#times.get(namespace);
@@ -73,7 +85,7 @@ export class RepairTimes {
       const namespace = namespaceOfKey(key);
       const runs = unsealRuns(key, value);
       if (runs === undefined)
-        this.#parts.log.warn('the times of repair of a namespace are damaged: they begin anew', {
+        this.#parts.log.warn('resetting the corrupt repair times of a namespace', {
           namespace,
         });
       else this.#times.set(namespace, new SlotMap(runs));
@@ -93,7 +105,7 @@ export class RepairTimes {
     const outcome = await writeBeside(store, { operations, priority: 'background', deadlineMs });
     if (outcome.kind === 'failed') throw outcome.error;
     if (outcome.kind === 'overloaded')
-      throw new KvError('KV_OVERLOADED', 'the queue of this node is full');
+      throw new KvError('KV_OVERLOADED', 'the store queue on this node is full');
   }
 
   #operation(namespace: number): BatchOperation {

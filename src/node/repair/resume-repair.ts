@@ -4,7 +4,7 @@ import type { RepairJobRecord } from './repair-job-record.js';
 
 const NOTHING = { done: 0, repaired: 0, partial: 0, failed: 0 } as const;
 
-/** A repair as the next run of its node takes it up. */
+/** Updates a job's record for resuming after a restart. */
 export function resumedRepair(record: RepairJobRecord, atMs: number): RepairJobRecord {
   return {
     ...record,
@@ -15,8 +15,8 @@ export function resumedRepair(record: RepairJobRecord, atMs: number): RepairJobR
 }
 
 /**
- * A repair as it goes on with these groups: with what it has repaired if its ranges and their owners are the same as before, else from
- * its beginning. What failed is tried again.
+ * Applies a new plan to a resumed job. The job keeps its progress if the ranges and owners are
+ * unchanged, and otherwise starts over. Failed groups are retried.
  */
 export function plannedRepair(
   record: RepairJobRecord,
@@ -29,7 +29,7 @@ export function plannedRepair(
   return { ...record, ranges, cursor, counts: cursor.next === 0 ? NOTHING : counts };
 }
 
-/** Ranges of the ring in some groups. */
+/** Counts the ring ranges in the groups. */
 export function rangesOf(groups: readonly RepairGroup[]): number {
   return groups.reduce((sum, { ranges }) => sum + ranges, 0);
 }

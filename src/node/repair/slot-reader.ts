@@ -29,13 +29,13 @@ export interface SlotReaderParts {
   readonly clock: Pick<Clock, 'monotonicMs'>;
   readonly store: Pick<RepairStore, 'scan' | 'floors' | 'checkSlot'>;
   readonly ownId: NodeId;
-  /** Has a copy that cannot be read replaced by what a quorum of the other owners holds. */
+  /** Starts healing an unreadable record from a quorum of the other owners. */
   readonly heal: (copy: DataKey) => void;
 }
 
 /**
- * Tells which copies a replica holds of slots, as sums or as lists. A slot with a copy that cannot be read is not complete any more,
- * and the copy is healed by the others, beside the repair.
+ * Reads a replica's slots as sums, listings or full records. An unreadable record resets its slot's
+ * watermark, and a corrupt one is healed in the background.
  */
 export class SlotReader {
   readonly #parts: SlotReaderParts;
@@ -44,7 +44,10 @@ export class SlotReader {
     this.#parts = parts;
   }
 
-  /** The sums of the first of some slots, as many as one question may take; undefined for one that is too much by itself. */
+  /**
+   * Sums as many leading slots as fit in one request. Returns undefined for a slot that alone
+   * exceeds the limits.
+   */
   async sums(
     namespace: number,
     { slots, seed }: Pick<Question<'sums'>, 'slots' | 'seed'>,
@@ -55,7 +58,7 @@ export class SlotReader {
     let left: number = REPAIR_LIMITS.sumKeys;
     let largest = 0;
     for (const slot of slots) {
-      // Slots are mostly alike: what would be read of one more would be for nothing.
+      // Slots are similar in size, so the next one would probably not fit.
       if (left < largest) break;
       const before = left;
       const sums = new PartSums();
@@ -68,7 +71,7 @@ export class SlotReader {
         if (typeof record === 'object') sums.add(tokenOfData(key), copyHash(key, record, seed));
         else {
           await this.#meet(key, record);
-          // Not as the others sum it, whatever they hold: it is to be listed.
+          // Force a mismatch with every other replica, so that the record is listed.
           sums.add(tokenOfData(key), unreadableHash(key, this.#parts.ownId, seed));
         }
         if (clock.monotonicMs() >= untilMs) left = 0;
@@ -82,7 +85,7 @@ export class SlotReader {
     return summed;
   }
 
-  /** The copies of a slot, or of parts of it, one page after the other. */
+  /** Lists one page of the records in a slot, or in parts of it. */
   async list(
     namespace: number,
     { slot, after, parts }: Pick<Question<'list'>, 'slot' | 'after' | 'parts'>,
@@ -112,7 +115,10 @@ export class SlotReader {
     return { kind: 'listed', copies, unreadable, floorMs: floor?.value ?? 0, until };
   }
 
-  /** The records of runs of slots, as many as one answer takes; those that cannot be read are left to lists. */
+  /**
+   * Returns one page of the records in the slot runs. Skips unreadable records, which `list`
+   * reports.
+   */
   async scan(
     namespace: number,
     { runs, after, pageBytes }: Omit<Question<'scan'>, 'kind'>,
@@ -132,7 +138,8 @@ export class SlotReader {
         if (last !== undefined && isFull) return { copies, until: last };
         const record = decodeRecord(key, value);
         if (typeof record !== 'object') await this.#meet(key, record);
-        // Whether a tombstone of that age has gone already must make no difference to anybody.
+        // Skip tombstones at or below the watermark, so that the result is the same whether or not
+        // they were purged.
         else if (!record.tombstone || record.version.ms > store.floors.ofKey(key))
           copies.push({ dataKey: key, record: value });
         if (clock.monotonicMs() >= untilMs) return { copies, until: key };
@@ -141,14 +148,18 @@ export class SlotReader {
     return { copies, until: undefined };
   }
 
-  /** The driver deletes other replicas' records that are below this floor and not listed, so the list must be complete. @throws KvError */
+  /**
+   * Checks that a listing is complete, because the driver deletes unlisted records below this
+   * watermark from other replicas.
+   * @throws KvError
+   */
   async #vouchFor(namespace: number, slot: number): Promise<void> {
     const { store } = this.#parts;
     const state = await store.checkSlot(namespace, slot);
     if (state === 'corrupt') await store.floors.reset(namespace, slot);
     const [floor] = store.floors.within(namespace, { from: slot, to: slot + 1 });
     if (state === 'unknown' && (floor?.value ?? 0) > 0)
-      throw new KvError('KV_NOT_READY', 'the hash grid of this node is still being computed');
+      throw new KvError('KV_NOT_READY', 'this node is still building its hash tree');
   }
 
   async #meet(dataKey: Uint8Array, why: 'corrupt' | 'unknown-format'): Promise<void> {
@@ -159,22 +170,22 @@ export class SlotReader {
   }
 }
 
-/** What of a range comes after a key. */
+/** Returns the part of a range after a key. */
 function behind(range: BoundedKeys, after: Uint8Array | undefined): BoundedKeys {
   if (after === undefined || compareBytes(after, range.gte) < 0) return range;
   return { ...range, gte: keyAfter(after) };
 }
 
 const TWO_32 = 0x1_0000_0000;
-/** What stands before the data key: version, checksum, tombstone. */
+/** Bytes before the data key: version, checksum and tombstone flag. */
 const HEADER = 21;
 
-// Hashing is synchronous, so one buffer serves all: nothing is allocated but the hash.
+// Hashing is synchronous, so all calls can share one buffer.
 const buffer = new Uint8Array(HEADER + 9 + LIMITS.keyBytes);
 
 /**
- * A 64-bit hash of one copy under a seed: the same on every replica for copies that a list would show as equal. The seed is fresh
- * for every comparison: two copies that collide under one do not under the next.
+ * Returns a seeded 64-bit hash of a record, equal on all replicas whose listings would match. Each
+ * comparison uses a new seed, so a collision does not persist.
  */
 export function copyHash(
   dataKey: Uint8Array,
@@ -190,22 +201,22 @@ export function copyHash(
   writeU32be(input, 12, version.writerLo);
   writeU32be(input, 16, checksum);
   input[20] = tombstone ? 1 : 0;
-  // A loop, because keys are short, and `set` costs as much as the hash.
+  // Keys are short, so a loop beats `set`, which costs as much as the hash.
   for (let i = 0; i < dataKey.length; i++) input[HEADER + i] = dataKey[i] ?? 0;
   return hash64(input, seed, length);
 }
 
-/** A hash of a copy that its holder cannot read: no other replica has the same for its own. */
+/** Hashes an unreadable record with its holder's id, so that it matches no other replica. */
 function unreadableHash(dataKey: Uint8Array, holder: NodeId, seed: Hash64): Hash64 {
   return hash64(concatBytes(utf8Encode(holder), dataKey), seed);
 }
 
 const NO_KEY = new Uint8Array(0);
 
-/** A range of keys with both ends. */
+/** A key range with both bounds. */
 type BoundedKeys = Required<Pick<KeyRange, 'gte' | 'lt'>>;
 
-/** The keys of all records of one slot of a namespace, or of some of its parts. */
+/** Returns the key range of one slot in a namespace, or of some of its parts. */
 function slotKeys(namespace: number, slot: number, parts: PartRun = WHOLE_SLOT): BoundedKeys {
   const first = (token: number): Uint8Array =>
     token === RING_SIZE
@@ -215,7 +226,7 @@ function slotKeys(namespace: number, slot: number, parts: PartRun = WHOLE_SLOT):
   return { gte: first(start), lt: first(end) };
 }
 
-/** The keys of all records of a run of slots of a namespace. */
+/** Returns the key range of a run of slots in a namespace. */
 function runKeys(namespace: number, { from, to }: SlotRun): BoundedKeys {
   return { gte: slotKeys(namespace, from).gte, lt: slotKeys(namespace, to - 1).lt };
 }

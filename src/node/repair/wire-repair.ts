@@ -20,7 +20,7 @@ import { RepairReplica, type RepairReplicaParts } from './repair-replica.js';
 import type { RepairStore } from './repair-store.js';
 import { RepairTimes } from './repair-times.js';
 
-/** What repairs need of the node. */
+/** The node services that repair depends on. */
 export interface RepairFoundation {
   readonly env: NodeEnv;
   readonly ownId: NodeId;
@@ -32,35 +32,35 @@ export interface RepairFoundation {
   readonly liveness: LivenessService;
   readonly peers: PeerDirectory;
   readonly events: EventSink;
-  /** What could not be kept as hints. */
+  /** Slots that are dirty because their hints were dropped. */
   readonly marks: () => MarkedSlots;
   readonly stopping: AbortSignal;
-  /** Has a copy that cannot be read replaced by what a quorum of the other owners holds. */
+  /** Starts healing an unreadable record from a quorum of the other owners. */
   readonly heal: RepairReplicaParts['heal'];
-  /** Whether clients are served here, and wait. */
+  /** Whether this node is serving clients, and whether they are delayed. */
   readonly clients: RepairReplicaParts['clients'];
   readonly repairCycleMs?: number | undefined;
 }
 
-/** Both sides of repairs: what answers, and what asks. */
+/** The replica and driver sides of repair. */
 export interface RepairServices {
   readonly replica: RepairReplica;
   readonly cycle: RepairCycle;
-  /** How much of what this node has lost is back. */
+  /** Tracks recovery from data loss. */
   readonly recovery: Recovery;
-  /** When ranges were last equal on all their owners. */
+  /** When each range was last in sync on all owners. */
   readonly times: RepairTimes;
-  /** What makes the owners of ranges equal. */
+  /** Synchronises the owners of a group of ranges. */
   readonly groups: GroupRepairs;
-  /** What people ask for. */
+  /** Repairs requested by operators. */
   readonly jobs: RepairJobs;
-  /** Begins to repair by itself, and goes on with what people asked for before. */
+  /** Starts background repair and resumes unfinished jobs. */
   start(): void;
-  /** Resolves when what is under way has ended; the signal must have come. */
+  /** Resolves when work in progress has finished. Abort `stopping` first. */
   idle(): Promise<void>;
 }
 
-/** Makes what repairs of a node consist of; nothing runs yet. */
+/** Builds a node's repair services without starting them. */
 export function wireRepair(foundation: RepairFoundation): RepairServices {
   const { env, store, stopping, repairCycleMs: cycleMs = REPAIR_LIMITS.cycleMs } = foundation;
   const { clock, random } = env;

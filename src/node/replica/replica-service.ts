@@ -18,7 +18,7 @@ import { forgottenAgeMs } from '../repair/forgotten-age.js';
 import type { ClusterView, HlcService, MetadataService, ReplicaService } from '../services.js';
 import type { ApplyOutcome, Mutation, ReadOutcome, RecordQuery, Swap } from '../store/mutation.js';
 
-/** What a replica asks of its store; `done` is called exactly once. */
+/** The store operations that a replica needs. Each calls `done` exactly once. */
 interface RecordStore {
   apply(mutation: Mutation, done: (outcome: ApplyOutcome) => void): void;
   swap(change: Swap, done: (outcome: ApplyOutcome) => void): void;
@@ -32,15 +32,15 @@ export interface ReplicaParts {
   readonly store: RecordStore;
   readonly hlc: HlcService;
   readonly metadata: MetadataService;
-  /** What this node takes for the time, in ms; undefined while its clock was not compared with another one. */
+  /** This node's time in milliseconds; undefined until its clock is compared with a peer's. */
   readonly nowMs?: (() => number | undefined) | undefined;
-  /** Whether a key must be read from its other owners, because this node has lost a part of what it held there. */
+  /** Whether a key must be read from its other owners because this node lost data in its slot. */
   readonly isReadElsewhere?: ((namespace: number, token: number) => boolean) | undefined;
 }
 
 type Done = (reply: DataReply) => void;
 
-/** A request that may be served: the view it is judged by, its token, and when nobody waits for it any more. */
+/** An admitted request's cluster view, token and deadline. */
 interface Admitted {
   readonly view: ClusterView;
   readonly token: number;
@@ -48,9 +48,10 @@ interface Admitted {
 }
 
 /**
- * The replica procedures of a node: it serves what it owns under the newest placement it knows, and refuses older plans.
- * Fenced both ways: a plan older than the last change of ownership is refused, and a plan newer than what this node has
- * applied waits until it has caught up, within the time of the request.
+ * Serves reads and writes for the keys that this node owns under its latest placement.
+ *
+ * Fencing works in both directions. A request planned before the last ownership change is rejected.
+ * A request from a newer epoch waits, within its deadline, for this node to catch up.
  */
 export class Replica implements ReplicaService {
   readonly #parts: ReplicaParts;
@@ -60,20 +61,20 @@ export class Replica implements ReplicaService {
     this.#parts = parts;
   }
 
-  /** Requests that somebody waits for, since the node began; hints are none. */
+  /** Number of foreground requests served since startup. Excludes hints. */
   served(): number {
     return this.#served;
   }
 
   handle(request: DataRequest, remainingMs: number, done: Done): void {
     if (remainingMs <= 0) {
-      done({ kind: 'failed', code: 'timeout', message: 'it expired before it was begun' });
+      done({ kind: 'failed', code: 'timeout', message: 'the request expired before it started' });
       return;
     }
     const deadlineMs = this.#parts.clock.monotonicMs() + remainingMs;
     const view = this.#parts.metadata.current();
     if (view === undefined) {
-      done(failure(new KvError('KV_NOT_READY', 'the node has not entered its cluster yet')));
+      done(failure(new KvError('KV_NOT_READY', 'the node has not joined its cluster yet')));
       return;
     }
     if (request.epoch > view.metadata.epoch) {
@@ -92,7 +93,7 @@ export class Replica implements ReplicaService {
     const { clock, metadata } = this.#parts;
     void metadata.catchUp(request.epoch, deadlineMs - clock.monotonicMs()).then(
       () => {
-        // Everything is judged again: the new epoch may have moved the key away.
+        // Repeat all checks, because the new epoch may have moved the key.
         this.handle(request, deadlineMs - clock.monotonicMs(), done);
       },
       (error: unknown) => {
@@ -105,7 +106,8 @@ export class Replica implements ReplicaService {
     if (request.epoch < view.metadata.placementEpoch) return false;
     const namespace = view.metadata.namespaces.find(({ id }) => id === request.namespace);
     if (namespace === undefined) return false;
-    // While the token moves the coordinator knows whom to ask for what: it plans by the same epoch, and each of these is given every write.
+    // Any write owner may serve a moving token. The coordinator plans with the same placement, so
+    // it knows which owners to read from.
     return view.ownersOf(namespace, token).write.includes(this.#parts.ownId);
   }
 
@@ -147,8 +149,10 @@ export class Replica implements ReplicaService {
   }
 
   /**
-   * The refusal of what was admitted before the ring went on: once this node has applied a step of a plan, nothing that was planned before it is
-   * confirmed or answered here. So whoever moves the range from here has all that this node has ever confirmed under older plans.
+   * Fences a request that was admitted before a placement change.
+   *
+   * Once this node applies a rebalance step, it confirms and serves nothing planned earlier. A
+   * transfer from this node therefore includes every write it confirmed under older plans.
    */
   #movedSince(view: ClusterView): DataReply | undefined {
     const now = this.#parts.metadata.current()?.metadata;
@@ -172,9 +176,13 @@ export class Replica implements ReplicaService {
   }
 
   /**
-   * What supersedes a client's write that is so old that its range may be about to forget deletes of that age: a repair under way has
-   * compared its owners already, and would take what only some of them get now for forgotten. Whoever stamped it stamps it again, above a time
-   * that is near enough not to be forgotten meanwhile, and past by all clocks within the bound.
+   * Returns a version that supersedes a client write so old that tombstones of its age may be
+   * purged.
+   *
+   * A running repair may already have compared the owners. If the write then reached only some of
+   * them, it would be mistaken for a deleted record whose tombstone was purged. The issuer restamps
+   * above the returned version, which is too recent to be purged soon, yet in the past for every
+   * clock within the skew limit.
    */
   #forgottenBy(
     { record, repair, background }: WriteRequest,
@@ -187,14 +195,17 @@ export class Replica implements ReplicaService {
     return highestOf(Math.floor(nowMs - settings.clockSkewMaxMs));
   }
 
-  /** The record is durable; the clock merges only stamps of records that the store has verified. */
+  /**
+   * Confirms a durable write. The clock merges the timestamp only now, after the store has verified
+   * the record.
+   */
   #written(record: Uint8Array): DataReply {
     const { hlc } = this.#parts;
     hlc.observe(versionOfRecord(record));
     return { kind: 'written', stamp: hlc.read() };
   }
 
-  /** Why a change was not made. */
+  /** Builds the reply for a change that was not applied. */
   #refused(outcome: Exclude<ApplyOutcome, { readonly kind: 'written' }>): DataReply {
     const { hlc } = this.#parts;
     switch (outcome.kind) {
@@ -219,7 +230,7 @@ export class Replica implements ReplicaService {
     }
     const { namespace, key } = request;
     if (this.#parts.isReadElsewhere?.(namespace, token) === true) {
-      const message = 'the other owners have not brought back yet what this node has lost here';
+      const message = 'this node lost data in this range and has not recovered it yet';
       done(failure(new KvError('KV_NOT_READY', message)));
       return;
     }
@@ -257,7 +268,10 @@ export class Replica implements ReplicaService {
   }
 }
 
-/** Why a write is refused whatever the store holds; a repair or a hint is not held to limits that its record has passed before. */
+/**
+ * Validates a write without consulting the store. Repairs and hints skip the value size limit,
+ * which their records already passed.
+ */
 function refusalOf(
   { key, record, repair, background }: WriteRequest,
   view: ClusterView,
@@ -278,10 +292,14 @@ function failure({ code, message }: KvError): DataReply {
 }
 
 function overloaded(what: string): DataReply {
-  return { kind: 'failed', code: 'KV_OVERLOADED', message: `too many ${what} wait for the store` };
+  return {
+    kind: 'failed',
+    code: 'KV_OVERLOADED',
+    message: `too many ${what} are waiting for the store`,
+  };
 }
 
-/** What may happen is answered; anything else is a defect and goes on as one. */
+/** Returns an expected error for the reply. Any other error is a bug and is rethrown. */
 function expected(error: unknown): KvError {
   if (error instanceof KvError) return error;
   throw error;
