@@ -1,7 +1,9 @@
 /**
- * The layers, as rules: who may import whom, which package lives where. docs/architecture.md draws them.
+ * Layer rules: which layers may import each other, and where each package may be used. See
+ * docs/architecture.md.
  *
- * Imports run one way: stdx < core < env < procedures < {io, sim} < {cli, commands}; client and tui beside.
+ * Imports go one way: stdx < core < env < procedures (the node services) < {io, sim} < {cli,
+ * commands}. The client and tui layers are independent of the node.
  */
 const layers = {
   stdx: '^src/stdx/',
@@ -19,7 +21,7 @@ const layers = {
   commands: '^src/commands/',
 };
 
-/** A layer may import itself and these. */
+/** The other layers that each layer may import. */
 const allowed = {
   stdx: [],
   core: ['stdx'],
@@ -37,21 +39,20 @@ const allowed = {
 };
 
 const why = {
-  stdx: 'stdx knows nothing of databases, so that it can be read and tested alone.',
-  core: 'core decides on values alone, so that a law or an oracle can check every decision.',
-  env: 'env says what a node may ask of the world, in the words of core.',
+  stdx: 'stdx has no database concepts, so it can be read and tested alone.',
+  core: 'core is pure, so a property test or an oracle can check every decision.',
+  env: 'env defines the interfaces to the outside world in terms of core.',
   rpc: 'rpc serves both ends of a connection, so it depends on neither.',
-  procedures:
-    'procedures reach the world only through env, so that they also run in the simulator.',
-  client:
-    'the client library is a node to nobody: it knows the words of core, not how a node works.',
-  clientGrpc: 'the sockets of the client library know its transport interface and the wire format.',
-  io: 'io is the only door of a node to the world; the faces stay outside.',
+  procedures: 'node services do all I/O through env, so they also run in the simulator.',
+  client: 'the client library uses the types in core and does not depend on node internals.',
+  clientGrpc: 'the gRPC client depends on the client transport interface and the wire format.',
+  io: 'io holds the real I/O adapters of a node and does not depend on the user interfaces.',
   sim: 'sim drives nodes and clients in memory; it never opens a socket or a file.',
-  generated: 'generated code imports its runtime only.',
-  tui: 'the dashboard is a client like any other.',
+  generated: 'generated code imports only its runtime.',
+  tui: 'the dashboard is an ordinary client.',
   cli: 'cli serves the commands; it uses the client, and starts nodes through io.',
-  commands: 'a command parses flags and calls a service; it reaches no further than cli does.',
+  commands:
+    'a command parses flags and calls a service; it may import only cli and the layers cli uses.',
 };
 
 const layerRules = Object.entries(allowed).map(([layer, others]) => ({
@@ -64,7 +65,7 @@ const layerRules = Object.entries(allowed).map(([layer, others]) => ({
 
 const deterministic = ['stdx', 'core', 'env', 'procedures', 'client', 'sim'].map((l) => layers[l]);
 
-/** Forbids a package outside its places; `from` are the paths that may import it. */
+/** Forbids importing a package from outside the paths in `from`. */
 const packageRule = (name, comment, [packages, from]) => ({
   name,
   comment,
@@ -76,7 +77,7 @@ const packageRule = (name, comment, [packages, from]) => ({
 const packageRules = [
   packageRule(
     'leveldb-in-io-level',
-    'One folder knows the storage engine, so it can be replaced.',
+    'Only one folder uses the storage engine, so it can be replaced.',
     ['classic-level', ['^src/node/io/level/']],
   ),
   packageRule('grpc-in-grpc', 'Only the server, the client and their shared framing use gRPC.', [
@@ -87,25 +88,26 @@ const packageRules = [
     '@oclif',
     ['^src/commands/', '^src/cli/'],
   ]),
-  packageRule('ink-in-tui', 'Ink and React take 300 ms to load; only the dashboard pays.', [
-    'ink|react|ink-testing-library|@types/react',
-    ['^src/tui/'],
-  ]),
+  packageRule(
+    'ink-in-tui',
+    'Ink and React take 300 ms to load, so only the dashboard loads them.',
+    ['ink|react|ink-testing-library|@types/react', ['^src/tui/']],
+  ),
 ];
 
 const otherRules = [
   {
     name: 'nothing-but-source',
     comment:
-      'No package and no Node.js builtin here: time, chance, disk and network are arguments, ' +
-      'so that the same code runs under the virtual clock and repeats from a seed.',
+      'Do not import packages or Node.js builtins here. Pass in time, randomness, disk and network, ' +
+      'so the code runs under the virtual clock and is reproducible from a seed.',
     severity: 'error',
     from: { path: deterministic },
     to: { pathNot: '^src/', couldNotResolve: false },
   },
   {
     name: 'generated-in-grpc',
-    comment: 'The wire format is translated at the edge; the rest speaks core/messages.',
+    comment: 'Only the gRPC layers use the wire format; other code uses core/messages.',
     severity: 'error',
     from: {
       path: '^src/',
@@ -115,29 +117,28 @@ const otherRules = [
   },
   {
     name: 'sim-reaches-no-socket',
-    comment: 'Not even through another module: what the simulator loads must be repeatable.',
+    comment: 'The simulator must be deterministic, so it may not load I/O code, even indirectly.',
     severity: 'error',
     from: { path: layers.sim },
     to: { path: [layers.clientGrpc, layers.rpc, layers.io, layers.generated], reachable: true },
   },
   {
     name: 'dashboard-on-demand',
-    comment:
-      'Commands load the dashboard when it is opened; an import at the top slows every command.',
+    comment: 'Import the dashboard dynamically; a static import slows every command.',
     severity: 'error',
     from: { path: [layers.cli, layers.commands] },
     to: { path: layers.tui, dynamic: false, dependencyTypesNot: ['type-only'] },
   },
   {
     name: 'source-stands-alone',
-    comment: 'What is shipped does not depend on tests, benchmarks or scripts.',
+    comment: 'Shipped code must not depend on tests, benchmarks or scripts.',
     severity: 'error',
     from: { path: '^src/' },
     to: { path: '^(test|bench|scripts|bin)/' },
   },
   {
     name: 'no-dev-dependency',
-    comment: 'What is shipped runs without the development dependencies.',
+    comment: 'Shipped code must run without the development dependencies.',
     severity: 'error',
     from: { path: '^src/' },
     to: {
@@ -147,14 +148,14 @@ const otherRules = [
   },
   {
     name: 'no-cycle',
-    comment: 'Modules that import each other are one module in two files.',
+    comment: 'Modules must not import each other; merge them or extract the shared part.',
     severity: 'error',
     from: {},
     to: { circular: true },
   },
   {
     name: 'resolvable',
-    comment: 'Every import leads to a file or to a declared package.',
+    comment: 'Every import must resolve to a file or a declared package.',
     severity: 'error',
     from: {},
     to: { couldNotResolve: true },

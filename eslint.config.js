@@ -2,37 +2,37 @@ import { defineConfig, globalIgnores } from 'eslint/config';
 import tseslint from 'typescript-eslint';
 
 /**
- * Layers that get time, chance, disk and network as arguments, so that a whole cluster can run in one
- * process under a virtual clock and be replayed from a seed. What they may import is checked by
- * .dependency-cruiser.cjs; what they may touch without importing it is checked here.
+ * Layers that take time, randomness, disk and network as arguments. This lets a whole cluster run
+ * in one process under a virtual clock and replay from a seed. .dependency-cruiser.cjs checks their
+ * imports; this file checks their use of globals.
  */
 const deterministic = {
   files: ['src/stdx/**', 'src/core/**', 'src/env/**', 'src/node/**', 'src/sim/**', 'src/client/**'],
   ignores: ['src/node/io/**', 'src/client/grpc/**'],
 };
 
-const collected = 'When the collector runs is chance: free by a rule of your own.';
+const collected = 'Garbage collection is nondeterministic: release resources explicitly.';
 const local = 'It depends on the locale and the engine: compare with < and >, format by hand.';
-const ownEvents = 'Its events come when the machine likes: use the injected clock and transport.';
+const ownEvents = 'Its event timing is nondeterministic: use the injected clock and transport.';
 
 const outsideWorld = [
-  ['Date', 'Time is read from the injected clock.'],
-  ['performance', 'Time is read from the injected clock.'],
-  ['setTimeout', 'Timers are set on the injected clock.'],
-  ['setInterval', 'Timers are set on the injected clock.'],
-  ['setImmediate', 'Timers are set on the injected clock.'],
-  ['clearTimeout', 'Timers are cancelled on the injected clock.'],
-  ['clearInterval', 'Timers are cancelled on the injected clock.'],
-  ['clearImmediate', 'Timers are cancelled on the injected clock.'],
-  ['process', 'Settings are arguments; the process belongs to node/io and cli.'],
-  ['Buffer', 'Bytes are Uint8Array.'],
-  ['crypto', 'Chance is drawn from the injected random source.'],
-  ['fetch', 'The network is the injected transport.'],
-  ['console', 'Output goes to the injected log.'],
-  ['require', 'Modules are imported.'],
-  ['global', 'It reaches around the injected environment.'],
-  ['globalThis', 'It reaches around the injected environment.'],
-  ['navigator', 'What the machine is like belongs to node/io and cli.'],
+  ['Date', 'Read the time from the injected clock.'],
+  ['performance', 'Read the time from the injected clock.'],
+  ['setTimeout', 'Set timers on the injected clock.'],
+  ['setInterval', 'Set timers on the injected clock.'],
+  ['setImmediate', 'Set timers on the injected clock.'],
+  ['clearTimeout', 'Cancel timers on the injected clock.'],
+  ['clearInterval', 'Cancel timers on the injected clock.'],
+  ['clearImmediate', 'Cancel timers on the injected clock.'],
+  ['process', 'Pass settings as arguments; use process in node/io or cli.'],
+  ['Buffer', 'Use Uint8Array.'],
+  ['crypto', 'Use the injected random source.'],
+  ['fetch', 'Use the injected transport.'],
+  ['console', 'Use the injected log.'],
+  ['require', 'Use import.'],
+  ['global', 'It bypasses the injected environment.'],
+  ['globalThis', 'It bypasses the injected environment.'],
+  ['navigator', 'Read machine properties in node/io or cli.'],
   ['WeakRef', collected],
   ['FinalizationRegistry', collected],
   ['Intl', local],
@@ -41,14 +41,14 @@ const outsideWorld = [
   ['PerformanceObserver', ownEvents],
   ['WebSocket', ownEvents],
   ['EventSource', ownEvents],
-  ['eval', 'What it runs is not checked.'],
-  ['Function', 'What it runs is not checked.'],
+  ['eval', 'Evaluated code bypasses these checks.'],
+  ['Function', 'Evaluated code bypasses these checks.'],
 ].map(([name, message]) => ({ name, message }));
 
 const inexact = 'Its last bit may differ between engines: use integers, a table or multiplication.';
 
 const unrepeatable = [
-  { object: 'Math', property: 'random', message: 'Draw from the injected random source.' },
+  { object: 'Math', property: 'random', message: 'Use the injected random source.' },
   { object: 'AbortSignal', property: 'timeout', message: 'Set deadlines on the injected clock.' },
   { object: 'Atomics', property: 'wait', message: 'It blocks the event loop on real time.' },
   { object: 'Atomics', property: 'waitAsync', message: 'It waits for real time.' },
@@ -69,7 +69,7 @@ const house = [
   ['TSParameterProperty', 'Declare the field, then assign it.'],
   ['ExportAllDeclaration', 'Import from the file that defines it.'],
   ['ExportNamedDeclaration[source]', 'Import from the file that defines it.'],
-  // `a[i]!` says only that i is in bounds; on anything else `!` hides a case that has to be handled.
+  // `a[i]!` only asserts that i is in bounds. Anywhere else, `!` hides an unhandled case.
   [
     'TSNonNullExpression:not([expression.type="MemberExpression"][expression.computed=true])',
     'Narrow it, or assert() it.',
@@ -90,15 +90,16 @@ const power = {
   message: inexact,
 };
 
-/** A Map, a Set and an array have one order, that of the program. */
+/** Unlike object keys, a Map, a Set and an array keep insertion order. */
 const unordered = {
   selector: 'ForInStatement',
-  message: 'It visits inherited fields too, integers first: iterate over a Map, a Set or an array.',
+  message:
+    'for-in visits inherited keys and puts integer keys first: iterate over a Map, a Set or an array.',
 };
 
 const whereabouts = {
   selector: 'MetaProperty[meta.name="import"]',
-  message: 'Where a file lies is a matter of the machine.',
+  message: 'File locations differ between machines.',
 };
 
 const everywhere = {
@@ -126,7 +127,7 @@ const typed = {
   '@typescript-eslint/no-floating-promises': 'error',
   '@typescript-eslint/no-misused-promises': 'error',
   '@typescript-eslint/no-non-null-assertion': 'off',
-  // Without a comparator numbers are compared as texts.
+  // Without a comparator, numbers sort as strings.
   '@typescript-eslint/require-array-sort-compare': ['error', { ignoreStringArrays: true }],
   '@typescript-eslint/no-shadow': ['error', { ignoreTypeValueShadow: true }],
   '@typescript-eslint/no-unused-vars': [
@@ -135,7 +136,7 @@ const typed = {
   ],
   '@typescript-eslint/restrict-template-expressions': ['error', { allowNumber: true }],
   '@typescript-eslint/switch-exhaustiveness-check': 'error',
-  // An async method without await is how a synchronous implementation turns its throw into a rejection.
+  // A synchronous implementation uses async without await to turn a throw into a rejection.
   '@typescript-eslint/require-await': 'off',
 };
 
@@ -175,12 +176,12 @@ export default defineConfig(
     },
   },
   {
-    // The caller says what JSON holds, as with a cast; nothing in the arguments could tell.
+    // The caller supplies the JSON type, as in a cast. It cannot be inferred from the arguments.
     files: ['src/client/get-result.ts'],
     rules: { '@typescript-eslint/no-unnecessary-type-parameters': 'off' },
   },
   {
-    // What programs import from the package lives in several files; inside, each is imported by its own name.
+    // The package entry re-exports the public API. Internal code imports from the defining file.
     files: ['src/client/package-entry.ts'],
     rules: { 'no-restricted-syntax': 'off' },
   },

@@ -6,23 +6,31 @@ import { growRing, type RingLayout } from '../src/sim/ring/ring-layout.js';
 import { medianOf } from '../src/stdx/median.js';
 
 /**
- * How even token allocation leaves what nodes hold, and what a join costs, with the production code, RF 3, nodes joining one
- * after the other: `node --import tsx bench/allocation.ts [--json]`; `kv sim ring` shows one layout of any size. Figures are medians over five named seeds.
- * With racks the imbalance is the worst inside any rack, since racks of 34 and 33 nodes cannot hold the same; where racks
- * are equal it is that of the whole ring too. Times are processor time, which a busy machine disturbs less.
+ * Measures the balance of token allocation and the cost of a join. Nodes join one at a time at RF
+ * 3, using the production code. Figures are medians over five fixed seeds. `kv sim ring` shows one
+ * layout of any size.
+ *
+ * With racks, the imbalance is the worst within any rack, because nodes in racks of 34 and 33
+ * cannot hold equal shares. With equal racks it is also the imbalance of the whole ring. Times are
+ * CPU time, which varies less on a busy machine.
+ *
+ *     node --import tsx bench/allocation.ts [--json]
  */
 const SEEDS = ['alpha', 'beta', 'gamma', 'delta', 'epsilon'];
 const BIG = 300;
-/** The last joins are timed: those into the biggest rings. */
+/** Only the last joins, into the largest rings, are timed. */
 const TIMED_JOINS = 20;
 
-/** One row: a size, or the worst of the sizes 3 to 12, of one layout. */
+/** Results for one layout, at one size or the worst of sizes 3 to 12. */
 interface Row extends RingLayout {
   readonly nodes: string;
-  /** Greatest replicated share by the mean. */
+  /** Largest replicated share divided by the mean. */
   readonly replicated: number;
   readonly primary: number;
-  /** Share of the copies that moved at the last join, times the nodes: 1 is the newcomer's fair share. */
+  /**
+   * Fraction of replicas moved by the last join, times the node count. 1 is the new node's fair
+   * share.
+   */
   readonly moved: number;
   readonly replicaSets: number;
   readonly fatalPairsPercent: number;
@@ -102,7 +110,7 @@ function measureRing(
   return {
     replicated,
     primary,
-    // Up to the factor every newcomer takes a copy of everything: there is no choice to be judged.
+    // Up to the replication factor, every new node receives all data, so placement does not matter.
     moved: after.members.length > 3 ? moveFiguresOf(before, after, layout).fairShares : 1,
     replicaSets,
     fatalPairsPercent: 100 * fatalPairs,

@@ -9,8 +9,10 @@ import { startRealCluster } from './real-cluster.js';
 import { printReport } from './report.js';
 
 /**
- * The client library of this directory against that of another built one, in turns on the same three nodes:
- * `npm run bench -- clients --before=DIR [--json]`. Only the ratio is worth comparing.
+ * Compares this client library with another build, alternating on the same three nodes. Only the
+ * ratio is meaningful.
+ *
+ *     npm run bench -- clients --before=DIR [--json]
  */
 const ROUNDS = 7;
 const ROUND_MS = 1_500;
@@ -61,10 +63,10 @@ async function run(before: string, options: { readonly json: boolean }): Promise
   }
   for (const client of clients) client.close();
   await cluster.stop();
-  printReport('this client over the one before', rows, options);
+  printReport('this client relative to the other build', rows, options);
 }
 
-/** A client of the built library in a directory. */
+/** Creates a client from the build in `directory`. */
 async function clientOf(
   directory: string,
   endpoints: readonly Endpoint[],
@@ -79,7 +81,7 @@ async function clientOf(
   return new library.KvClient({ ...env, endpoints, transport });
 }
 
-/** Keeps `inFlight` operations going for one round. */
+/** Runs `inFlight` concurrent operations for one round. */
 async function paceOf(client: Library.KvClient, one: Case): Promise<Pace> {
   const value = new Uint8Array(one.valueBytes).fill(120);
   const [startMs, startCpu] = [performance.now(), process.cpuUsage()];
@@ -106,7 +108,7 @@ function median(values: readonly number[]): number {
 
 const before = process.argv.find((word) => word.startsWith('--before='))?.slice(9);
 if (before === undefined) {
-  process.stderr.write('--before=DIR names the directory of the other build\n');
+  process.stderr.write('pass --before=DIR, the directory of the other build\n');
   process.exit(2);
 }
 await run(before, { json: process.argv.includes('--json') });

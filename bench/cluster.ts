@@ -6,7 +6,6 @@ import { printReport } from './report.js';
 import { DataSet } from './steady-load.js';
 import { cpuSeconds } from './usage.js';
 
-/** One case: what is done, how large, how many at once. */
 interface Case {
   readonly operation: 'put' | 'get';
   readonly valueBytes: number;
@@ -18,7 +17,7 @@ export interface Round {
   readonly p50Ms: number;
   readonly p99Ms: number;
   readonly failed: number;
-  /** Processor time of the nodes and of the client per operation; unlike the rate it hardly depends on what else runs here. */
+  /** CPU time per operation. Unlike throughput, it barely depends on other load on the machine. */
   readonly nodesCpuUs: number;
   readonly clientCpuUs: number;
 }
@@ -76,7 +75,7 @@ async function measure(target: Target, one: Case): Promise<object> {
   };
 }
 
-/** Keeps `inFlight` operations going for a while. */
+/** Runs `inFlight` concurrent operations for `durationMs`. */
 export async function load(
   { client, pids }: Target,
   one: Case,

@@ -1,6 +1,7 @@
 /**
- * What the dashboard costs: the share of one core and the bytes per second that it takes to show 300 nodes, one tick a second.
- * node --import tsx bench/dashboard.ts [seconds per view]
+ * Measures the dashboard's CPU use and terminal output for 300 nodes at one tick per second.
+ *
+ *     node --import tsx bench/dashboard.ts [seconds per view]
  */
 import { EventEmitter } from 'node:events';
 import type { ReadStream, WriteStream } from 'node:tty';
@@ -22,10 +23,10 @@ const SIZES = [
 ] as const;
 const VIEWS: readonly ViewName[] = ['overview', 'ring', 'gossip', 'jobs', 'events'];
 
-// Made beforehand, so that only showing them is measured.
+// Build the ticks in advance so that only rendering is measured.
 const ticks = Array.from({ length: 10 }, (_, second) => fakeTick({ nodes: NODES, second }));
 
-/** A tick a second, as a stream of a node would bring it. */
+/** Emits one tick per second, like a node's watch stream. */
 const source: TickSource = {
   async *watch({ intervalMs }, signal) {
     for (let i = 0; !signal.aborted; i++) {
@@ -35,8 +36,8 @@ const source: TickSource = {
   },
   owners: (key) => Promise.resolve(fakeOwners(key)),
   hints: (_action, _target, { name: node }) => Promise.resolve({ node, hints: 0 }),
-  topology: () => Promise.reject(new Error('nothing changes the ring')),
-  changePlan: () => Promise.reject(new Error('nothing changes the ring')),
+  topology: () => Promise.reject(new Error('unexpected topology request')),
+  changePlan: () => Promise.reject(new Error('unexpected plan change')),
   repairs: () => Promise.resolve([]),
   cancelRepair: () => Promise.resolve(undefined),
   events: () => Promise.resolve([]),
@@ -51,7 +52,7 @@ class Keyboard extends EventEmitter {
   unref = (): this => this;
 }
 
-/** Counts what a terminal would be sent. */
+/** A fake terminal that counts output. */
 class Counter extends EventEmitter {
   readonly isTTY = true;
   readonly columns: number;
@@ -80,7 +81,7 @@ interface Measured {
   readonly 'core %': number;
   readonly 'bytes/s': number;
   readonly 'writes/s': number;
-  /** After the first one each would be a flicker. */
+  /** Full-screen repaints after the first. Each one would flicker. */
   readonly repaints: number;
 }
 
@@ -99,7 +100,7 @@ async function measure(
     initialView: view,
     signal: closing.signal,
   });
-  // The first second is the start, not the showing.
+  // Exclude start-up.
   await new Promise((resolve) => setTimeout(resolve, 1500));
   const { bytes, frames, repaints } = stdout;
   const startMs = performance.now();

@@ -16,12 +16,14 @@ import { printReport } from './report.js';
 import { benchEnv } from './store.js';
 
 /**
- * Many keys that expire in the same second, and what that does to other traffic: puts and gets of other keys come at a steady rate, before
- * the expiry, while its values are swept, and after that. Latency counts from when an operation was due, so a stall is not hidden by what did not start.
- * `node --import tsx bench/expiry.ts [--keys 1000000] [--rate 500] [--json]`; the directory is made under TMPDIR.
+ * Measures how expiring many keys in the same second affects other traffic. Puts and gets of other
+ * keys arrive at a steady rate before, during and after the sweep. Latency is measured from each
+ * operation's scheduled start to avoid coordinated omission. Data goes under TMPDIR.
+ *
+ *     node --import tsx bench/expiry.ts [--keys 1000000] [--rate 500] [--json]
  */
 
-// As a node does.
+// Use the same heap settings as a node.
 letHeapGrow();
 
 const flags = process.argv.slice(2);
@@ -32,10 +34,10 @@ const VALUE_BYTES = 100;
 const OTHER_KEYS = 10_000;
 const OTHER_BYTES = 1_024;
 const IN_FLIGHT = 2_048;
-/** How long is measured before, and after. */
+/** How long to measure before and after the sweep. */
 const BESIDE_MS = 20_000;
 const EXPIRES_AT_MS = 10_000_000;
-/** So long after their expiry values may be dropped. */
+/** Delay after expiry before a value may be dropped. */
 const DUE_AFTER_MS = DEFAULT_SETTINGS.clockSkewMaxMs + LIMITS.clientTotalMs;
 
 function numberFlag(name: string, usual: number): number {
@@ -94,7 +96,10 @@ async function load(store: Store, count: number, one: (i: number) => Promise<voi
   await Promise.all(Array.from({ length: IN_FLIGHT }, worker));
 }
 
-/** Traffic at a steady rate until `isOver` says so; latencies in ms, by when each operation was due. */
+/**
+ * Sends traffic at a steady rate until `isOver` returns true. Returns sorted latencies in ms,
+ * measured from each scheduled start.
+ */
 async function traffic(store: Store, isOver: (ms: number) => boolean): Promise<Float64Array> {
   const prng = new Prng(7);
   const latencies: number[] = [];
@@ -142,7 +147,8 @@ try {
   );
   sweeper.start();
   const before = await traffic(store, (ms) => ms >= BESIDE_MS);
-  // From here on time goes on as it does: the sweeper takes larger steps when it is far behind.
+  // Advance the clock in real time from here, because the sweeper takes larger steps when it is far
+  // behind.
   const dueFromMs = performance.now();
   ownMs = () => EXPIRES_AT_MS + DUE_AFTER_MS + Math.floor(performance.now() - dueFromMs);
   const swept = (): number => metrics.value('kv_store_swept_total');
@@ -160,7 +166,7 @@ try {
     p999Ms: at(sorted, 0.999).toFixed(2),
   }));
   const p99 = (at(during, 0.99) / at(before, 0.99)).toFixed(2);
-  const title = `${KEYS} keys expire at once: swept in ${tookS.toFixed(0)} s, p99 of other traffic x${p99}`;
+  const title = `${KEYS} keys expire together: swept in ${tookS.toFixed(0)} s, p99 of other traffic x${p99}`;
   printReport(title, rows, { json: flags.includes('--json') });
 } finally {
   await sweeper.stop();

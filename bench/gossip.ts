@@ -5,8 +5,11 @@ import { roundsToReachAll } from '../src/sim/gossip/spread.js';
 import { medianOf } from '../src/stdx/median.js';
 
 /**
- * Rounds until an update has reached every node, and the bytes and processor time of one exchange between full tables:
- * `node --import tsx bench/gossip.ts [--seeds 5] [--json]`. `kv sim gossip` shows one size, with what nodes believe of each other.
+ * Measures how many gossip rounds an update takes to reach every node, and the bytes and CPU time
+ * of one exchange between full tables. `kv sim gossip` shows one cluster size, with the nodes'
+ * liveness views.
+ *
+ *     node --import tsx bench/gossip.ts [--seeds 5] [--json]
  */
 const SIZES = [300, 1000, 10_000];
 const LOSSES = [0, 0.05, 0.2];
@@ -19,13 +22,13 @@ const seeds = seedsFlag < 0 ? 5 : Number(flags[seedsFlag + 1]);
 interface Spread {
   readonly nodes: number;
   readonly lossPercent: number;
-  /** Of each seed, sorted. */
+  /** One entry per seed, sorted. */
   readonly rounds: readonly number[];
 }
 
 interface Exchange extends ExchangeBytes {
   readonly nodes: number;
-  /** Processor time of both sides. */
+  /** CPU time of both sides. */
   readonly cpuMs: number;
 }
 
@@ -36,7 +39,7 @@ function spreadOf(nodes: number, loss: number): Spread {
   return { nodes, lossPercent: loss * 100, rounds: rounds.sort((a, b) => a - b) };
 }
 
-/** The last of some exchanges, and the median of their costs. */
+/** Runs several exchanges and returns the size of the last one and the median CPU time. */
 function exchangeOf(nodes: number): Exchange {
   const exchange = new FullExchange(nodes);
   const costsMs: number[] = [];
@@ -57,11 +60,11 @@ const exchanges = SIZES.map(exchangeOf);
 if (flags.includes('--json')) {
   console.log(JSON.stringify({ fanout: GOSSIP_LIMITS.fanout, spreads, exchanges }, null, 2));
 } else {
-  const rounds = new Table({ head: ['nodes', 'loss', 'rounds: median', 'worst', 'of seeds'] });
+  const rounds = new Table({ head: ['nodes', 'loss', 'rounds: median', 'worst', 'seeds'] });
   for (const { nodes, lossPercent, rounds: taken } of spreads)
     rounds.push([nodes, `${lossPercent} %`, medianOf(taken), taken.at(-1) ?? '-', taken.length]);
   const bytes = new Table({
-    head: ['nodes', 'digests', 'answer', 'last', 'per node and second', 'ms'],
+    head: ['nodes', 'digests', 'answer', 'last', 'per node per second', 'ms'],
   });
   for (const { nodes, digests, answer, last, cpuMs } of exchanges) {
     const perSecond = GOSSIP_LIMITS.fanout * (digests + answer + last);

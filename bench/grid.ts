@@ -8,9 +8,11 @@ import { printReport } from './report.js';
 import { Bench, benchEnv, median, type Case, type Round } from './store.js';
 
 /**
- * What the hash grid costs: two stores, one that keeps a grid and one that does not, take turns with the same writes in one process.
- * Keys are spread over the whole ring, which is the worst case: every page changes all the time.
- * `node --import tsx bench/grid.ts [--rounds 7] [--json]`; the directories are made under TMPDIR.
+ * Measures the overhead of the hash tree. Two stores in one process, one with a tree and one
+ * without, alternate on the same writes. Keys cover the whole ring, which is the worst case because
+ * every page keeps changing. Data goes under TMPDIR.
+ *
+ *     node --import tsx bench/grid.ts [--rounds 7] [--json]
  */
 
 const CASES: readonly Case[] = [
@@ -20,7 +22,10 @@ const CASES: readonly Case[] = [
   { operation: 'put', valueBytes: 10_240, inFlight: 64 },
   { operation: 'put', valueBytes: 10_240, inFlight: 256 },
 ];
-/** Small ones, until every page of the grid has been met once: a node meets a page for the first time once in its life. */
+/**
+ * Small writes that touch every page of the tree, because a node pays for the first access to a
+ * page only once.
+ */
 const WARM_UP: Case = { operation: 'put', valueBytes: 100, inFlight: 1024 };
 const WARM_UP_COUNT = 20_000;
 const ROUND_BYTES = 32 * 1024 * 1024;
@@ -42,7 +47,7 @@ async function measure(what: Case): Promise<object> {
     await mkdtemp(join(tmpdir(), 'kv-bench-grid-')),
   ];
   const [plainEnv, treeEnv] = paths.map((path) => benchEnv(new LevelDisk(path)));
-  if (plainEnv === undefined || treeEnv === undefined) throw new Error('there are two paths');
+  if (plainEnv === undefined || treeEnv === undefined) throw new Error('expected two paths');
   const plain = await Store.open({ env: plainEnv, readiness });
   const { store, grid } = await openStore({ env: treeEnv, readiness });
   const [without, with_] = [new Bench(plain), new Bench(store)];
@@ -51,7 +56,7 @@ async function measure(what: Case): Promise<object> {
   try {
     for (const bench of [without, with_]) await bench.run(WARM_UP, WARM_UP_COUNT);
     for (let round = 0; round < rounds; round++) {
-      // The one that comes second may find the disk busier: they take turns at that as well.
+      // Alternate the order, because the second store may find the disk busier.
       const first = round % 2 === 0 ? without : with_;
       const one = await first.run(what, count);
       const other = await (first === without ? with_ : without).run(what, count);
@@ -76,6 +81,6 @@ async function measure(what: Case): Promise<object> {
 
 const rows: object[] = [];
 for (const what of CASES) rows.push(await measure(what));
-printReport('a store with its grid, over one without (medians of pairs)', rows, {
+printReport('a store with a hash tree relative to one without (medians of pairs)', rows, {
   json: flags.includes('--json'),
 });

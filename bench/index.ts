@@ -3,8 +3,9 @@ import { existsSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 
 /**
- * `npm run bench` runs the ones below, one after the other; `npm run bench -- cluster store --json` only those named,
- * with what follows the names as their options. Each is a process of its own, so that none measures what another left behind.
+ * The benchmarks that `npm run bench` can run. `npm run bench -- cluster store --json` runs the
+ * named ones in order and passes them the remaining options. Each runs in its own process so that
+ * it cannot affect the next.
  */
 const ALL = [
   'cluster',
@@ -26,7 +27,7 @@ const ALL = [
   'scale',
   'puts',
 ];
-/** What runs without a name: the others take minutes. */
+/** The default set. The others take minutes. */
 const USUAL = ['cluster', 'store', 'allocation', 'start'];
 
 const words = process.argv.slice(2);
@@ -39,7 +40,7 @@ const named = firstOption < 0 ? names : names.slice(0, firstOption);
 const options = [...words.slice(0, words.length - names.length), ...names.slice(named.length)];
 const unknown = named.filter((name) => !ALL.includes(name));
 if (unknown.length > 0) {
-  process.stderr.write(`no bench is called ${unknown.join(', ')}: there are ${ALL.join(', ')}\n`);
+  process.stderr.write(`unknown benchmark ${unknown.join(', ')}; choose from ${ALL.join(', ')}\n`);
   process.exit(2);
 }
 for (const name of named.length > 0 ? named : USUAL) {

@@ -11,18 +11,19 @@ import { printReport } from './report.js';
 import { DataSet, SteadyLoad, type Phase } from './steady-load.js';
 
 /**
- * A fourth node joins three that hold data, while quorum operations come at a steady rate; latency counts from when one was due. Then a fifth one joins
- * without a limit and without other traffic, and its rate is compared with a plain copy of LevelDB over gRPC. Four node processes, then five, and the
- * client share this machine.
+ * Measures the speed of a join and its effect on latency. A fourth node joins three loaded nodes
+ * under steady quorum traffic; latency is measured from each operation's scheduled start. Then a
+ * fifth node joins with no rate limit or traffic, and its rate is compared with a plain LevelDB
+ * copy over gRPC. All nodes and the client share this machine.
  */
 
 const { values: flags } = parseArgs({
   options: {
-    /** Values of 10 KB in the cluster, each once. */
+    /** Total size of the 10 KB values, before replication. */
     data: { type: 'string', default: '1400MiB' },
     /** Operations per second, half puts and half gets. */
     rate: { type: 'string', default: '300' },
-    /** What a node is given per second while there is a load; `none` for no limit. */
+    /** Streaming limit in bytes per second for the join under load, or `none`. */
     limit: { type: 'string', default: '64MiB' },
     json: { type: 'boolean', default: false },
   },
@@ -40,11 +41,11 @@ const rate = Number(flags.rate);
 interface Moved {
   readonly seconds: number;
   readonly bytes: number;
-  /** From the first byte to the end of moving. */
+  /** Measured from the first byte to the end of streaming. */
   readonly bytesPerSecond: number;
 }
 
-/** Starts a node, lets it in, and waits until the plan has ended. */
+/** Starts a node, commits its join and waits for the plan to finish. */
 async function join(
   cluster: RealCluster,
   client: KvClient,
@@ -91,12 +92,12 @@ async function run(): Promise<void> {
   const cluster = await startRealCluster(3);
   const client = cluster.client();
   try {
-    process.stderr.write(`putting ${formatSize(dataBytes)} of values of 10 KB\n`);
+    process.stderr.write(`writing ${formatSize(dataBytes)} of 10 KB values\n`);
     const other = new DataSet('other', OTHER_KEYS, OTHER_BYTES);
     await other.load(client);
     await new DataSet('data', Math.ceil(dataBytes / VALUE_BYTES), VALUE_BYTES).load(client);
     await order(client, { action: 'limit', bytesPerSecond: limit });
-    // What LevelDB does with what it was given is over.
+    // Let LevelDB finish compacting.
     await sleep(20_000);
     const load = new SteadyLoad(client, other, rate);
     const phases = new Map<string, Phase>();
@@ -132,13 +133,16 @@ async function run(): Promise<void> {
       rate: `${formatSize(bytesPerSecond)}/s`,
     });
     printReport(
-      'what was moved',
+      'data moved',
       [
         moved(`n4, limited to ${formatSize(limit)}/s, under load`, joined),
         moved('n5, without limit or load', alone),
         { what: 'a plain copy', rate: `${formatSize(copy)}/s` },
-        { what: 'n5 over the plain copy', rate: (alone.bytesPerSecond / copy).toFixed(2) },
-        { what: 'p99 while n4 joins over before', rate: (p99(during) / p99(before)).toFixed(2) },
+        { what: 'n5 relative to the plain copy', rate: (alone.bytesPerSecond / copy).toFixed(2) },
+        {
+          what: 'p99 while n4 joins relative to before',
+          rate: (p99(during) / p99(before)).toFixed(2),
+        },
       ],
       flags,
     );

@@ -8,9 +8,11 @@ import { Prng } from '../src/stdx/prng.js';
 import { printReport } from './report.js';
 
 /**
- * What the sizes of LevelDB's write buffer and files cost: bytes written to disk per byte stored, processor time, stalls.
- * `node --import tsx bench/level-tuning.ts [--megabytes 1000] [--value 10240] [--json]`; Linux only, for /proc/self/io.
- * The amplification does not depend on what else the machine does; the rates do.
+ * Measures write amplification, CPU time and stalls for several LevelDB write buffer and file
+ * sizes. Other load on the machine affects the rates but not the amplification. Requires Linux for
+ * /proc/self/io.
+ *
+ *     node --import tsx bench/level-tuning.ts [--megabytes 1000] [--value 10240] [--json]
  */
 
 interface Setting {
@@ -119,7 +121,7 @@ export async function run({ json }: { readonly json: boolean }): Promise<void> {
     p99Ms: result.p99Ms.toFixed(0),
     maxMs: result.maxMs.toFixed(0),
   }));
-  const title = `LevelDB, ${totalBytes / MB} MB of values of ${valueBytes} bytes`;
+  const title = `LevelDB, ${totalBytes / MB} MB of ${valueBytes}-byte values`;
   printReport(title, json ? results : rows, { json });
 }
 

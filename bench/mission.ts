@@ -11,9 +11,10 @@ import { Figures, StallMeter } from './sustained/figures.js';
 import { bytesIn, cpuSeconds } from './usage.js';
 
 /**
- * The load of one node of the design point (300 nodes, 100,000 quorum writes and 500,000 quorum reads of 10 KB a second), on three nodes
- * and a client that share this machine. Open loop: an operation is due at its time whether or not the ones before were answered, and its
- * latency counts from then.
+ * Runs one node's share of the design load on three nodes and a client on this machine. The design
+ * load is 100,000 quorum writes and 500,000 quorum reads of 10 KB per second on 300 nodes. The loop
+ * is open: each operation starts on schedule, whether or not earlier ones have completed, and its
+ * latency is measured from the scheduled start.
  */
 interface Options {
   readonly minutes: number;
@@ -27,9 +28,11 @@ interface Options {
 
 const USAGE = `npm run bench -- mission [--minutes 30] [--warm-up SECONDS] [--writes PER_SECOND] [--reads PER_SECOND] [--size 10000] [--data 512MiB] [--json]
 `;
-/** Data of at least this many times the block cache of a node, or the cache answers the reads. */
+/**
+ * Minimum data size as a multiple of a node's block cache, so that reads are not all cache hits.
+ */
 const DATA_PER_CACHE = 4;
-/** Operations under way; an operation that is due beyond that has failed. */
+/** Maximum operations in flight. Further operations count as failed. */
 const IN_FLIGHT = 50_000;
 const LOAD_IN_FLIGHT = 64;
 const TIMEOUT_MS = 10_000;
@@ -38,7 +41,7 @@ const TICK_MS = 1;
 
 type Kind = 'write' | 'read';
 
-/** What one kind of operation has shown in one minute. */
+/** Results for one kind of operation in one minute. */
 interface Shown {
   readonly figures: Figures;
   failed: number;
@@ -79,12 +82,12 @@ function parseOptions(words: readonly string[]): Options {
   };
 }
 
-/** A key of a namespace of `keys` keys; successive operations touch keys far apart. */
+/** Returns one of `keys` keys. Successive operations use keys that are far apart. */
 function keyOf(n: number, keys: number): Uint8Array {
   return utf8Encode(`mission:${(n * 7_919) % keys}`);
 }
 
-/** Issues operations when they are due and keeps what they have shown, by the minute in which they were due. */
+/** Issues operations on schedule and groups their results by the minute in which they were due. */
 class Mission {
   readonly minutes: Minute[] = [];
   readonly #client: KvClient;
@@ -97,7 +100,7 @@ class Mission {
   constructor(client: KvClient, options: Options) {
     this.#client = client;
     this.#options = options;
-    // Not compressible: stored values are as large as what is sent.
+    // Use incompressible values so that the stored size equals the sent size.
     this.#value = new Uint8Array(options.valueBytes);
     let state = 1;
     for (let i = 0; i < this.#value.length; i++) {
@@ -119,7 +122,7 @@ class Mission {
     await Promise.all(Array.from({ length: LOAD_IN_FLIGHT }, worker));
   }
 
-  /** Runs both loads for a while; waits until the last operation is answered. */
+  /** Runs reads and writes for `durationMs`, then waits for all operations to complete. */
   async run(durationMs: number): Promise<void> {
     this.minutes.length = 0;
     this.#beganMs = performance.now();
@@ -206,7 +209,7 @@ function rowsOf(minutes: readonly Minute[]): readonly object[] {
   });
 }
 
-/** What garbage collection did on each node, and the disk use it left. */
+/** Reports garbage collection activity and the resulting disk use for each node. */
 async function diskRows(cluster: RealCluster, client: KvClient): Promise<readonly object[]> {
   return (await client.status()).nodes.map(({ name, report }) => ({
     node: name,
@@ -223,7 +226,7 @@ async function measure(options: Options): Promise<void> {
   try {
     const mission = new Mission(client, options);
     process.stderr.write(
-      `loading ${options.keys} values of ${formatSize(options.valueBytes)}, then ${options.warmUpS} s of the load as warm-up\n`,
+      `loading ${options.keys} values of ${formatSize(options.valueBytes)}, then warming up for ${options.warmUpS} s\n`,
     );
     await mission.load();
     await mission.run(options.warmUpS * 1_000);

@@ -5,7 +5,10 @@ import { load, type Round } from './cluster.js';
 import { startRealCluster } from './real-cluster.js';
 import { printReport } from './report.js';
 
-/** Small quorum puts on this build and on the built checkout that `--before DIR` names. Two clusters take turns. */
+/**
+ * Compares small quorum puts on this build and the build in `--before DIR`, alternating between two
+ * clusters.
+ */
 const { values: flags } = parseArgs({
   options: { before: { type: 'string' }, json: { type: 'boolean', default: false } },
 });
@@ -45,7 +48,11 @@ try {
   const rows = [];
   for (const valueBytes of [100, 1024])
     for (const inFlight of [256, 64]) rows.push(await compare(valueBytes, inFlight));
-  printReport(`quorum puts, this build over the other, medians of ${PAIRS} pairs`, rows, flags);
+  printReport(
+    `quorum puts, this build relative to the other, medians of ${PAIRS} pairs`,
+    rows,
+    flags,
+  );
 } finally {
   for (const { client } of targets) await client.close();
   for (const cluster of clusters) await cluster.stop();

@@ -10,9 +10,9 @@ import { systemEnv } from '../src/client/grpc/system-env.js';
 import type { Endpoint } from '../src/client/transport.js';
 
 const LAUNCHER = fileURLToPath(new URL('../bin/run.js', import.meta.url));
-/** A start may include a rebuild of the index. */
+/** Start-up may include an index rebuild. */
 const START_MS = 600_000;
-/** Options of Node.js for the nodes, such as `--cpu-prof`. */
+/** Node.js options for the nodes, such as `--cpu-prof`. */
 const NODE_ARGS = process.env.BENCH_NODE_ARGS?.split(' ') ?? [];
 
 /** Node processes on loopback, with fresh data in a temporary directory. */
@@ -21,16 +21,16 @@ export interface RealCluster {
   readonly pids: readonly number[];
   client(): KvClient;
   directoryOf(name: string): string;
-  /** Starts one more, which waits to join. */
+  /** Starts another node, which waits to join. */
   add(name: string): Promise<void>;
-  /** Ends a node, and waits for its exit. */
+  /** Signals a node and waits for it to exit. */
   kill(name: string, signal: NodeJS.Signals): Promise<void>;
-  /** Starts an ended node on its old client port. */
+  /** Restarts a stopped node on its previous client port. */
   restart(name: string, flags?: readonly string[]): Promise<void>;
   stop(): Promise<void>;
 }
 
-/** Starts `count` processes of a built program, and waits until all agree. */
+/** Starts `count` nodes from a build and waits until they agree on the ring. */
 export async function startRealCluster(count: number, launcher = LAUNCHER): Promise<RealCluster> {
   const dir = mkdtempSync(join(tmpdir(), 'kv-bench-'));
   const nodes = new Map<string, StartedNode>();
@@ -108,7 +108,7 @@ async function agreed(client: KvClient, count: number): Promise<void> {
   for (;;) {
     const status = await client.status();
     if (status.ring.agreed === count && status.nodes.every((node) => node.liveness === 'up')) break;
-    if (performance.now() > deadlineMs) throw new Error('the nodes do not agree');
+    if (performance.now() > deadlineMs) throw new Error('the nodes do not agree on the ring');
     await sleep(50);
   }
   client.close();

@@ -10,8 +10,9 @@ import { printReport } from './report.js';
 import { DataSet, SteadyLoad } from './steady-load.js';
 
 /**
- * How fast an empty disk fills: a node recovers from a lost store, a new one replaces it, and a fourth one joins. The time runs until the
- * recovery or plan has ended. `--rate` adds that many quorum operations a second; `--limit` is that of `kv stream limit`; `--only` picks one of the three.
+ * Measures how fast an empty node fills in three cases: recovery from a lost store, replacement and
+ * join. Each is timed until the recovery or plan finishes. `--rate` adds quorum operations per
+ * second, `--limit` sets `kv stream limit`, and `--only` selects one case.
  */
 const { values: flags } = parseArgs({
   options: {
@@ -35,7 +36,7 @@ async function reportOf(node: string): Promise<NodeReport | undefined> {
   return (await client.status()).nodes.find(({ name }) => name === node)?.report;
 }
 
-/** A way to get an empty node, and to tell that it is full. */
+/** Creates an empty node and detects when it has all its data. */
 interface Refill {
   readonly node: string;
   begin(): Promise<void>;
@@ -117,7 +118,7 @@ try {
     rows.push({ what, ...(await measure(refill, load, recordBytes)) });
   }
   await load.stop();
-  printReport(`an empty node fills, beside ${rate} quorum operations a second`, rows, flags);
+  printReport(`filling an empty node under ${rate} quorum operations per second`, rows, flags);
 } finally {
   await client.close();
   await cluster.stop();

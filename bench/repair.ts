@@ -18,20 +18,21 @@ import { printReport } from './report.js';
 import { benchEnv } from './store.js';
 
 /**
- * What a repair between two stores over LevelDB costs: of equal records, and of records of which some differ, by how many records
- * share a leaf of the grid; with slots summed first, and with whole slots listed. The network between the two is left out: bytes are
- * what would have crossed it.
- * `node --import tsx bench/repair.ts [--records 1000000] [--differing 1000] [--per-leaf 100] [--value-bytes 1024] [--json]`; the
- * directories are made under TMPDIR.
+ * Measures the cost of a repair between two LevelDB stores. It varies whether records differ, the
+ * number of records per hash tree leaf, and whether slots are summed first or listed in full. There
+ * is no network; byte counts are the message sizes. Data goes under TMPDIR.
+ *
+ *     node --import tsx bench/repair.ts [--records 1000000] [--differing 1000] [--per-leaf 100]
+ *       [--value-bytes 1024] [--json]
  */
 
 const flags = process.argv.slice(2);
 const RECORDS = numberFlag('--records', 1_000_000);
 const DIFFERING = numberFlag('--differing', 1_000);
-/** Of the records that are equal; they are not read. */
+/** Value size of the matching records, whose values are not read. */
 const VALUE_BYTES = 100;
 const IN_FLIGHT = 2_048;
-/** Both ways in turns, in one run: processor time is compared with its neighbours. */
+/** The two methods alternate in one run, so adjacent rows have comparable CPU times. */
 const DIFFERENCES = listFlag('--value-bytes', [100, 1_024, 10_240]).flatMap((valueBytes) =>
   [false, true, false, true].map((sums) => ({ valueBytes, sums })),
 );
@@ -49,23 +50,26 @@ function listFlag(name: string, usual: readonly number[]): readonly number[] {
   return one === 0 ? usual : [one];
 }
 
-/** What two replicas were asked, and what they read for it. */
+/** Counts the requests to both replicas and the records they read. */
 interface Effort {
   bytes: number;
   asks: number;
   recordsRead: number;
-  /** Whether the replicas know sums. */
+  /** Whether the replicas support sums. */
   sums: boolean;
 }
 
-/** What a replica takes a question for that does not know sums. */
+/** Returns the request as a replica without support for sums would interpret it. */
 function withoutSums(question: RepairQuestion): RepairQuestion {
   if (question.kind !== 'sums') return question;
   const runs = question.slots.map((slot) => ({ from: slot, to: slot + 1 }));
   return { kind: 'hashes', runs, pieces: runs.length };
 }
 
-/** Where record `i` lies when so many share a leaf: all leaves that are used have as many, spread over them as hashed keys are. */
+/**
+ * Returns the token of record `i`. Each used leaf holds `perLeaf` records, spread evenly like
+ * hashed keys.
+ */
 function tokenOf(i: number, perLeaf: number): number {
   const leaves = Math.max(1, Math.floor(RECORDS / perLeaf));
   const leaf = Math.floor((i % leaves) * (SLOT_COUNT / leaves));
@@ -90,7 +94,7 @@ class Replica {
       clients: () => 'none',
       hasLost: () => false,
       heal: () => {
-        throw new Error('nothing rots here');
+        throw new Error('unexpected corrupt record');
       },
       clock: env.clock,
       store: {
@@ -113,7 +117,7 @@ class Replica {
         ownMs: () => Date.now(),
         isCompared: () => true,
         issue: () => {
-          throw new Error('a repair stamps nothing');
+          throw new Error('a repair must not issue timestamps');
         },
       },
       metadata: {
@@ -134,13 +138,13 @@ class Replica {
     const request = { epoch: VIEW.metadata.epoch, namespace: NAMESPACE, question };
     const reply = await this.#replica.answer(request, 60_000);
     this.#effort.asks += 1;
-    // The one that drives asks itself: that crosses no network.
+    // n1 coordinates the repair, so requests to it do not cross the network.
     if (this.name !== 'n1')
       this.#effort.bytes += repairRequestBytes(request) + repairReplyBytes(reply);
     return reply;
   }
 
-  /** Writes records with one version; their keys are numbers. */
+  /** Writes the numbered records, all with the same version. */
   async write(
     records: readonly number[],
     what: { readonly perLeaf: number; readonly ms: number; readonly valueBytes: number },
@@ -191,7 +195,7 @@ interface Repaired {
   readonly bytes: number;
 }
 
-/** Repairs the whole ring; without the wait for a write deadline, which costs time and nothing else. */
+/** Repairs the whole ring. Skips the wait for the write deadline, which only adds idle time. */
 async function repair(replicas: readonly Replica[], effort: Effort): Promise<Repaired> {
   Object.assign(effort, { bytes: 0, asks: 0, recordsRead: 0 });
   const startMs = performance.now();
@@ -260,7 +264,7 @@ async function measure(perLeaf: number): Promise<readonly object[]> {
     let ms = 2_000;
     for (const { valueBytes, sums } of DIFFERENCES) {
       const some = [...new Set(Array.from({ length: DIFFERING }, () => prng.int(RECORDS)))];
-      // A half is newer here, a half there.
+      // Each replica gets the newer version of half the records.
       let newer = 0;
       for (const [side, replica] of replicas.entries()) {
         const half = some.filter((_, i) => i % 2 === side);

@@ -1,4 +1,4 @@
-/** Prints rows as a table for people, or as one JSON document. */
+/** Prints rows as a table or as one JSON document. */
 export function printReport(
   title: string,
   rows: readonly object[],

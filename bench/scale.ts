@@ -9,7 +9,10 @@ import { printReport } from './report.js';
 import { DataSet, SteadyLoad } from './steady-load.js';
 import { bytesIn, memoryBytes } from './usage.js';
 
-/** One node with a tenth of `--keys` values of 100 bytes, then with all: start, memory, latency, and a rebuild of the index. */
+/**
+ * Measures start-up time, memory, latency and index rebuild time on one node. Runs with a tenth of
+ * `--keys` 100-byte values, then with all of them.
+ */
 const { values: flags } = parseArgs({
   options: {
     keys: { type: 'string', default: '10000000' },

@@ -10,8 +10,8 @@ import { Bench, benchEnv } from './store.js';
 import { bytesIn } from './usage.js';
 
 /**
- * What a store takes on the disk for its records while they are overwritten as fast as it goes, each key as often as any other: the data is loaded, then
- * written over so many times.
+ * Measures a store's disk use under uniform overwrites at full speed. Loads the data, then
+ * overwrites it `--times` times.
  */
 const USAGE = `npm run bench -- space [--size 10KiB] [--data 800MiB] [--times 3] [--json]
 `;
@@ -64,12 +64,12 @@ try {
   const parts = Number(values.times) * PARTS_PER_TIME;
   for (let part = 1; part <= parts; part++)
     await row(
-      `written over ${part / PARTS_PER_TIME} times`,
+      `overwritten ${part / PARTS_PER_TIME} times`,
       'overwrite',
       Math.floor(keys / PARTS_PER_TIME),
     );
   await store.close();
-  printReport('disk use of a store that is written over', rows, { json: values.json });
+  printReport('disk use of a store under overwrites', rows, { json: values.json });
 } finally {
   await rm(path, { recursive: true, force: true });
 }

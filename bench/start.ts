@@ -6,7 +6,7 @@ import { printReport } from './report.js';
 const LAUNCHER = fileURLToPath(new URL('../bin/run.js', import.meta.url));
 const ROUNDS = 15;
 
-/** Whole processes, from exec to exit, as multiples of `node -e 0` in the same minutes; and the memory of an idle node. */
+/** Times CLI commands from exec to exit, relative to `node -e 0` in the same run. */
 export async function run(options: { readonly json: boolean }): Promise<void> {
   const cluster = await startRealCluster(3);
   try {
@@ -20,7 +20,7 @@ export async function run(options: { readonly json: boolean }): Promise<void> {
       ['kv get', [LAUNCHER, 'get', 'hello', '-e', endpoint]],
       ['kv status', [LAUNCHER, 'status', '-e', endpoint]],
     ];
-    // Round by round, so that a busy second hits all cases alike.
+    // Interleave the cases so that a load spike affects them equally.
     const times = cases.map((): number[] => []);
     for (let i = 0; i < ROUNDS; i++)
       for (const [at, [, args]] of cases.entries()) times[at]!.push(timed(args));
@@ -30,7 +30,7 @@ export async function run(options: { readonly json: boolean }): Promise<void> {
       medianMs: Math.round(medianOf(times[at]!)),
       ratio: Math.round((medianOf(times[at]!) / bare) * 100) / 100,
     }));
-    printReport('whole processes', rows, options);
+    printReport('process run time', rows, options);
   } finally {
     await cluster.stop();
   }
@@ -39,7 +39,8 @@ export async function run(options: { readonly json: boolean }): Promise<void> {
 function timed(args: readonly string[]): number {
   const startMs = performance.now();
   const { status, stderr } = spawnSync(process.execPath, [...args], { encoding: 'utf8' });
-  if (status !== 0) throw new Error(`${args.join(' ')} ended with ${String(status)}: ${stderr}`);
+  if (status !== 0)
+    throw new Error(`${args.join(' ')} exited with code ${String(status)}: ${stderr}`);
   return performance.now() - startMs;
 }
 

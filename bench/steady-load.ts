@@ -5,7 +5,7 @@ import { eachAtOnce } from '../src/stdx/at-once.js';
 import { utf8Encode } from '../src/stdx/bytes.js';
 import { Histogram } from '../src/stdx/histogram.js';
 
-/** Numbered keys whose values have one size and do not compress. */
+/** Numbered keys with incompressible values of a fixed size. */
 export class DataSet {
   readonly keys: number;
   readonly #prefix: string;
@@ -48,7 +48,10 @@ export interface Phase {
   failed: number;
 }
 
-/** Quorum puts and gets in turn at a fixed rate. Latency counts from when an operation was due. */
+/**
+ * Alternates quorum puts and gets at a fixed rate. Latency is measured from each operation's
+ * scheduled start.
+ */
 export class SteadyLoad {
   readonly #client: KvClient;
   readonly #data: DataSet;

@@ -15,9 +15,11 @@ import { Prng } from '../src/stdx/prng.js';
 import { printReport } from './report.js';
 
 /**
- * The store alone: synced puts and reads per second over LevelDB, for sizes of values and numbers of operations in flight.
- * `node --import tsx bench/store.ts [--rounds 3] [--only put/100/64] [--json]`; the directory is made under
- * TMPDIR. On a busy machine the processor time per operation says more than the rate; it includes LevelDB's threads.
+ * Measures synced puts and reads per second on a standalone store, by value size and concurrency.
+ * On a busy machine, CPU time per operation (including LevelDB's threads) is more reliable than
+ * throughput. Data goes under TMPDIR.
+ *
+ *     node --import tsx bench/store.ts [--rounds 3] [--only put/100/64] [--json]
  */
 
 export interface Case {
@@ -37,7 +39,7 @@ export interface Round {
 type Operation = (done: () => void) => void;
 
 const KEYS = 100_000;
-/** Bytes of values that one round moves at most. */
+/** Maximum value bytes per round. */
 const ROUND_BYTES = 32 * 1024 * 1024;
 
 const ALL: readonly Case[] = [100, 1024, 10_240].flatMap((valueBytes) =>
@@ -59,7 +61,7 @@ function flagValue(name: string): string | undefined {
   return at < 0 ? undefined : flags[at + 1];
 }
 
-/** A store over a fresh directory, with the sequence of values that its cases write. */
+/** Generates and times operations on a new store. */
 export class Bench {
   readonly #store: Store;
   readonly #prng = new Prng(1);
@@ -68,14 +70,14 @@ export class Bench {
   #next = 0;
   #stamp = 0;
 
-  /** Overwrites go to so many of its keys. */
+  /** `keys` limits how many distinct keys are overwritten or read. */
   constructor(store: Store, keys = KEYS) {
     this.#store = store;
     this.#keys = keys;
     this.#noise = new Uint8Array(64 * 1024).map(() => this.#prng.nextU32());
   }
 
-  /** Runs `count` operations, each begun when one of those in flight ends; they are composed before the clock starts. */
+  /** Runs `count` operations in a closed loop. They are built before timing starts. */
   async run(what: Case, count: number): Promise<Round> {
     const operations = Array.from({ length: count }, () => this.#compose(what));
     const latencies = new Float64Array(count);
@@ -164,7 +166,10 @@ export function benchEnv(disk: LevelDisk): StoreEnv {
   return { ...base, disk: new LogDisk(base), metrics, buggify: () => false };
 }
 
-/** One in flight is slow, and says the same after a few hundred. */
+/**
+ * Returns the operations per round. A serial run is slow, and its result is stable after a few
+ * hundred.
+ */
 function countOf({ inFlight: width, valueBytes }: Case): number {
   return Math.min(width === 1 ? 500 : 60_000, Math.floor(ROUND_BYTES / valueBytes));
 }

@@ -10,12 +10,14 @@ import { GOAL_P99_MS } from './sustained/rate-search.js';
 import { SustainedRun } from './sustained/sustained-run.js';
 
 /**
- * Puts of 10 KB on one store for long, nine overwrites to an insert, over data of many times the cache: latencies by the minute, stalls of
- * the writes, what LevelDB writes for a byte, and the highest rate that keeps the p99 under 10 ms, or how one rate does. Latency counts
- * from when a put was due. The directory is under TMPDIR, is bounded, and is removed at the end, also after Ctrl-C.
+ * Runs sustained 10 KB puts on one store, nine overwrites per insert, with far more data than
+ * cache. Reports latency per minute, write stalls and write amplification. It runs at a fixed rate
+ * or searches for the highest rate with a p99 under 10 ms. Latency is measured from each put's
+ * scheduled start. Data goes in a size-limited directory under TMPDIR, which is removed on exit,
+ * even after Ctrl-C.
  */
 
-/** Ended by a signal, as a shell tells it. */
+/** The shell's exit code for an interrupted process. */
 const INTERRUPTED = 130;
 
 let signal: string | undefined;
@@ -54,7 +56,7 @@ async function factsOf(store: LoadedStore): Promise<Record<string, string>> {
     levels: shape.join('; '),
     'written by LevelDB for a byte of values': times(levelBytes),
     'written by the process for a byte of values':
-      kernelBytes === undefined ? 'not known' : times(kernelBytes),
+      kernelBytes === undefined ? 'unknown' : times(kernelBytes),
   };
 }
 
@@ -64,7 +66,7 @@ function conclusionOf(run: SustainedRun, { rate }: SustainedOptions): Record<str
   if (run.endedBy !== undefined) facts['ended early'] = run.endedBy;
   if (rate !== undefined) return { ...facts, rate: `${rate}/s, fixed` };
   if (held === undefined)
-    return { ...facts, rate: 'none was held: the run was too short for the search' };
+    return { ...facts, rate: 'not found: the run was too short for the search' };
   const { count, p99Ms } = held.figures.latencies.snapshot();
   const heldS = (held.windows * run.windowMs) / 1000;
   const verdict = p99Ms < GOAL_P99_MS ? 'under' : 'NOT under';
@@ -83,7 +85,7 @@ async function measure(options: SustainedOptions): Promise<void> {
     try {
       process.stderr.write(`loading ${formatSize(options.dataBytes)} into ${directory.path}\n`);
       await store.load(() => signal !== undefined);
-      process.stderr.write(`load for ${options.minutes} minutes\n`);
+      process.stderr.write(`running for ${options.minutes} minutes\n`);
       const minutes = new Minutes((minute, number) => {
         process.stderr.write(`${JSON.stringify(minuteRow(minute, number))}\n`);
       });

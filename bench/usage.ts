@@ -1,7 +1,10 @@
 import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 
-/** User and system time of processes, all threads, in seconds; Linux counts it in hundredths. */
+/**
+ * Total user and system CPU seconds of the processes, across all threads. Linux reports hundredths
+ * of a second.
+ */
 export function cpuSeconds(pids: readonly number[]): number {
   return pids.reduce((sum, pid) => {
     const fields = readFileSync(`/proc/${pid}/stat`, 'utf8').split(') ')[1]?.split(' ') ?? [];

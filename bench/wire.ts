@@ -10,9 +10,11 @@ import { LogRecorder, MetricsRecorder } from '../src/sim/recorders.js';
 import { printReport } from './report.js';
 
 /**
- * What one data stream between two nodes carries, over gRPC on loopback and with nothing behind it:
- * `node --import tsx bench/wire.ts [--json]`. With both ends in one process they share its core; in two processes
- * the figure of a core is that of the asking side. The same two processes are measured once more over a line that delays all bytes by 1 ms each way.
+ * Measures the throughput of one peer data stream over gRPC on loopback, without storage. Runs with
+ * both ends in one process (sharing a core), in two processes, and in two processes with 1 ms of
+ * delay each way. With two processes, CPU time covers only the requester.
+ *
+ *     node --import tsx bench/wire.ts [--json]
  */
 const ROUNDS = 5;
 const ROUND_MS = 600;
@@ -43,7 +45,7 @@ interface Load {
 interface Row extends Load {
   readonly ends: 'one process' | 'two processes' | '1 ms apart';
   readonly opsPerSecond: number;
-  /** Processor time of the asking process for one operation. */
+  /** CPU time per operation in the requesting process. */
   readonly cpuMicrosPerOp: number;
 }
 
@@ -53,7 +55,7 @@ const LOADS: readonly Load[] = [100, 1024, 10 * 1024].flatMap((valueBytes) =>
   ),
 );
 
-/** Measures every load with the other end in this process and in another; prints a table, or one JSON document. */
+/** Measures every workload against an in-process and a separate server, and prints the results. */
 export async function run(options: { readonly json: boolean }): Promise<void> {
   const { transport, port } = await openTransport();
   const rows = await measureAll('one process', transport.link({ host: HOST, port }));
@@ -68,7 +70,7 @@ export async function run(options: { readonly json: boolean }): Promise<void> {
   printReport('wire', rows, options);
 }
 
-/** Runs this file as another process, which tells its port. */
+/** Forks this file and waits for the child to report its port. */
 async function startOther(
   ...role: readonly string[]
 ): Promise<{ readonly port: number; readonly stop: () => void }> {
@@ -103,7 +105,7 @@ async function measureAll(ends: Row['ends'], link: PeerLink): Promise<Row[]> {
   return rows;
 }
 
-/** Keeps `inFlight` requests under way for one round. */
+/** Keeps `inFlight` requests outstanding for one round. */
 async function measureRound(link: PeerLink, load: Load): Promise<{ ops: number; cpu: number }> {
   const request = requestOf(load);
   const [startMs, startCpu] = [performance.now(), process.cpuUsage()];
@@ -132,7 +134,7 @@ function requestOf({ kind, valueBytes }: Load): DataRequest {
   const [epoch, namespace, key] = [7, 1, new Uint8Array(16)];
   if (kind === 'write')
     return { kind, epoch, namespace, key, record: new Uint8Array(valueBytes), repair: false };
-  // The test node reads the size of its answer from the namespace.
+  // The stub server uses the namespace as the reply size.
   return { kind, epoch, namespace: valueBytes, key, mode: 'value', stamp: STAMP };
 }
 
@@ -172,14 +174,14 @@ function median(values: readonly number[]): number {
   return sorted[Math.floor(sorted.length / 2)]!;
 }
 
-/** The other end, when this file is run as one: tells its port, and ends with the process that started it. */
+/** Runs the server process, which reports its port and exits with its parent. */
 async function serve(): Promise<void> {
   const { port } = await openTransport();
   process.once('disconnect', () => process.exit(0));
   process.send?.(port);
 }
 
-/** A line to a port that takes its time. */
+/** Runs a TCP proxy to `port` that delays traffic in both directions. */
 async function delay(port: number): Promise<void> {
   const server = createServer({ noDelay: true }, (near) => {
     const far = connect({ port, host: HOST, noDelay: true });
@@ -188,7 +190,7 @@ async function delay(port: number): Promise<void> {
   });
   await new Promise<void>((resolve) => server.listen(0, HOST, resolve));
   process.once('disconnect', () => process.exit(0));
-  // A server on a TCP port has an address of this form.
+  // A TCP server always returns an AddressInfo.
   process.send?.((server.address() as AddressInfo).port);
 }
 

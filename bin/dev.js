@@ -8,7 +8,7 @@ const { Plugin, execute, settings } = await import('@oclif/core');
 
 const { register } = await import('tsx/esm/api');
 register();
-settings.enableAutoTranspile = false; // tsx does it
+settings.enableAutoTranspile = false; // tsx transpiles instead
 settings.debug = true; // show stack traces
 
 const root = fileURLToPath(new URL('..', import.meta.url));
@@ -17,7 +17,7 @@ pjson.oclif.commands = './src/commands';
 for (const loaded of [pjson.oclif.helpClass, ...Object.values(pjson.oclif.hooks)])
   loaded.target = loaded.target.replace(/^\.\/dist\/(.*)\.js$/, './src/$1.ts');
 
-// The manifest describes what was built last, so it is left aside.
+// Ignore the manifest, which describes the last build.
 const plugins = [
   new Plugin({ ignoreManifest: true, isRoot: true, pjson, root }),
   ...pjson.oclif.plugins.map((name) => new Plugin({ name, root, type: 'core' })),

@@ -1,13 +1,14 @@
 #!/usr/bin/env node
-// What has to be settled before any other module is loaded: every import below is dynamic for that reason.
+// This setup must run before any other module loads, so every import below is dynamic.
 
-// React's development build records a measurement per render and never frees it; oclif looks for sources to compile.
+// In development mode, React leaks a measurement per render and oclif looks for sources to compile.
 process.env.NODE_ENV = 'production';
 
-// A reader that closes the pipe (`kv node list | head -1`) has all it wanted; a full disk is worth a line.
+// Exit quietly on a closed pipe (`kv node list | head -1`), but report other errors, such as a full
+// disk.
 for (const stream of [process.stdout, process.stderr]) {
   stream.on('error', (error) => {
-    // The command hears of it too, and may have an exit code for it.
+    // Defer the exit: the command also sees the error and may set an exit code.
     if (error.code === 'EPIPE') return void setImmediate(() => process.exit());
     if (stream === process.stdout) console.error(`Error: standard output: ${error.message}`);
     process.exit(74);
@@ -30,7 +31,8 @@ if (args.length === 1 && (args[0] === '--version' || args[0] === '-V')) {
   const { run, settings } = await import('@oclif/core');
   settings.enableAutoTranspile = false;
   try {
-    // Users cannot add plugins; looking for them would read the home directory, which may belong to somebody else.
+    // User plugins are unsupported, and looking for them would read a home directory that may
+    // belong to another user.
     await run(args, { root: fileURLToPath(import.meta.url), userPlugins: false });
   } catch (error) {
     const { reportEscaped } = await import('../dist/cli/escaped-error.js');
@@ -39,9 +41,11 @@ if (args.length === 1 && (args[0] === '--version' || args[0] === '-V')) {
 }
 
 /**
- * Some dependencies import `node:process`, which reads every property of `process` once; reading `stdin` opens standard input and
- * makes a pipe non-blocking for all who share it, so that the `read` of a shell fails. Here that happens while `stdin` is out of the
- * way; a command that reads it opens it with `process.stdin`.
+ * Imports `node:process` with `stdin` hidden, so that standard input stays unopened.
+ *
+ * Some dependencies import `node:process`, which reads every property of `process` once. Reading
+ * `stdin` opens it and makes a pipe non-blocking for every process that shares it, which breaks the
+ * shell's `read`. A command that needs input still opens it through `process.stdin`.
  */
 async function leaveInputAlone() {
   const stdin = Object.getOwnPropertyDescriptor(process, 'stdin');
@@ -50,7 +54,10 @@ async function leaveInputAlone() {
   Object.defineProperty(process, 'stdin', stdin);
 }
 
-/** One decision for all libraries: oclif follows NO_COLOR, Ink follows only FORCE_COLOR. */
+/**
+ * Applies one colour setting to all libraries. oclif follows NO_COLOR, but Ink follows only
+ * FORCE_COLOR.
+ */
 function settleColour(env) {
   const always = flags.includes('--color=always') || valueOf('--color') === 'always';
   const never =
@@ -73,7 +80,7 @@ function valueOf(flag) {
   return at === -1 ? undefined : flags[at + 1];
 }
 
-/** Scripts ask for the version often: the same line as oclif's, without loading oclif. */
+/** Prints oclif's version line without loading oclif, because scripts often check the version. */
 async function printVersion() {
   const { readFileSync } = await import('node:fs');
   const { name, version } = JSON.parse(readFileSync(new URL('../package.json', import.meta.url)));

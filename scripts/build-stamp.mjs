@@ -3,9 +3,9 @@ import { existsSync, readdirSync, readFileSync, statSync, writeFileSync } from '
 import { join } from 'node:path';
 
 /**
- * Tells whether dist/ is what a build of the present sources gives, without building.
+ * Checks whether dist/ is up to date without building.
  *
- * The stamp is a file in dist/ with two digests: one of everything that a build reads, one of everything it wrote.
+ * The stamp is a file in dist/ with two digests: one of the build's inputs and one of its outputs.
  */
 const STAMP = '.stamp.json';
 const MANIFEST = 'oclif.manifest.json';
@@ -21,7 +21,10 @@ const INPUTS = [
   'tsconfig.build.json',
 ];
 
-/** Digest of everything that a build reads. Take it before the build, so that a change meanwhile leads to another one. */
+/**
+ * Hashes all build inputs. Call it before the build, so that an edit during the build triggers a
+ * rebuild.
+ */
 export function digestInputs() {
   const hash = createHash('sha256');
   const files = INPUTS.flatMap((path) =>
@@ -40,13 +43,16 @@ export function writeStamp({ dist, inputs, manifest }) {
   writeFileSync(join(dist, STAMP), `${JSON.stringify({ inputs, outputs })}\n`);
 }
 
-/** What the stamp says: whether dist/ is as its build left it, and whether that build read the present inputs. */
+/**
+ * Returns whether dist/ is unchanged since its build, and whether that build used the current
+ * inputs.
+ */
 export function readStamp(inputs) {
   let stamp;
   try {
     stamp = JSON.parse(readFileSync(join('dist', STAMP), 'utf8'));
   } catch {
-    // Never built, or by another version of this script.
+    // Never built, or built by another version of this script.
     return { isIntact: false, isCurrent: false };
   }
   const isIntact = stamp.outputs === digestOutputs('dist', MANIFEST);

@@ -2,10 +2,10 @@ import { fileURLToPath } from 'node:url';
 import { build } from 'esbuild';
 
 /**
- * Bundles the dashboard into main.mjs in the folder that is named, or in dist/tui/.
+ * Bundles the dashboard into main.mjs in the given folder (default: dist/tui/).
  *
- * As one file, Ink and React load three times faster.
- * React is fixed to its production build, since the other one keeps a measurement of every render.
+ * Ink and React load three times faster as one file. The bundle uses React's production build,
+ * because the development build retains a measurement of every render.
  */
 const cwd = fileURLToPath(new URL('..', import.meta.url));
 const folder = process.argv[2] ?? 'dist/tui';
@@ -31,7 +31,7 @@ await build({
   target: 'node20.19',
   jsx: 'automatic',
   define: { 'process.env.NODE_ENV': '"production"', 'process.env.DEV': '"false"' },
-  // Ink's dependencies are CommonJS in part; inside an ES module they need a require of their own.
+  // Some of Ink's dependencies are CommonJS and need `require`, which an ES module lacks.
   banner: {
     js: "import { createRequire as kvCreateRequire } from 'node:module'; const require = kvCreateRequire(import.meta.url);",
   },

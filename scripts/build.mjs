@@ -5,13 +5,12 @@ import { fileURLToPath } from 'node:url';
 import { digestInputs, listFiles, readStamp, writeStamp } from './build-stamp.mjs';
 
 /**
- * Builds everything that is run or shipped: dist/ from src/, the command manifest, the dashboard bundle.
+ * Builds dist/ from src/, along with the command manifest and the dashboard bundle.
  *
- * Does nothing when no source has changed since the last build, and compiles only changed files otherwise;
- * `--clean` compiles all of them.
+ * Compiles only changed files, and does nothing if there are none. `--clean` compiles everything.
  *
- * The new dist/ is made elsewhere and replaces the old one whole: a process that runs from dist/ never sees
- * half of it, and a failed build changes nothing.
+ * The new dist/ is built in a temporary folder and then swapped in. A running process never sees a
+ * partial build, and a failed build changes nothing.
  */
 const MANIFEST = 'oclif.manifest.json';
 
@@ -25,14 +24,14 @@ if (isClean || !stamp.isCurrent) process.exitCode = build(isClean || !stamp.isIn
 /** Returns the exit code. */
 function build(all) {
   const started = performance.now();
-  // Standard output belongs to the command that needs the build: `npm pack` prints a file name there.
+  // Leave standard output to the calling command: `npm pack` prints a file name there.
   console.error(`building kv${all ? ', which can take a minute' : ': sources have changed'}`);
   mkdirSync('.cache', { recursive: true });
   const work = mkdtempSync('.cache/build-');
   try {
     const failed = makeDist(work, all);
     if (failed !== 0) {
-      console.error('the build failed; dist/ is as it was');
+      console.error('the build failed; dist/ is unchanged');
       return failed;
     }
     replaceDist(work);
@@ -59,7 +58,9 @@ function makeDist(work, all) {
   return failed;
 }
 
-/** Deletes what was compiled from sources that are gone: oclif loads every file under dist/commands. */
+/**
+ * Deletes output whose source no longer exists, because oclif loads every file under dist/commands.
+ */
 function dropOrphans(dist) {
   for (const file of listFiles(dist)) {
     const compiled = /^(.+?)(?:\.d\.ts|\.js)$/.exec(file.slice(dist.length));
@@ -76,7 +77,7 @@ function replaceDist(work) {
 }
 
 function step(...args) {
-  // What the steps print goes to standard error too.
+  // Send the step's output to standard error too.
   const { status, error } = spawnSync(process.execPath, args, { stdio: ['inherit', 2, 2] });
   if (error) throw error;
   return status ?? 1;

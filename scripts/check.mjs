@@ -2,10 +2,10 @@ import { spawnSync } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 
 /**
- * Everything that has to be green before a commit: `npm run check`.
+ * Runs the checks that must pass before a commit: `npm run check`.
  *
- * All steps run, so that one look shows all that is wrong; the exit code is 1 if any of them failed.
- * Generated files have to be staged or committed: what is compared is the working tree with the index.
+ * Every step runs even after a failure, and the exit code is 1 if any failed. Stage or commit
+ * generated files first, because the freshness step compares the working tree with the index.
  */
 const cwd = fileURLToPath(new URL('..', import.meta.url));
 const generated = ['oclif.manifest.json', 'src/generated'];
@@ -29,7 +29,7 @@ const steps = [
   ['tests', bin('vitest/vitest.mjs', 'run', ...fast.flatMap((name) => ['--project', name]))],
 ];
 
-/** Runs one step and answers whether it passed; a silent step fails when it says anything. */
+/** Runs one step and returns whether it passed. A silent step fails if it prints anything. */
 function passes([name, [command, ...args], silent]) {
   const started = Date.now();
   console.log(`\n== ${name}`);

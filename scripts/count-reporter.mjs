@@ -1,11 +1,11 @@
 import { writeSync } from 'node:fs';
 
 /**
- * A vitest reporter whose only output is the line `N passed, N failed`, the last of the run.
+ * A vitest reporter that prints `N passed, N failed` as the last line of the run.
  *
- * A test file that cannot be loaded and an error outside every test count as one failure each, so that
- * the line never says less than the exit code. It is written when the process exits, because the summary
- * and the coverage table of the other reporters come after the end of the run.
+ * A test file that fails to load and an error outside any test each count as one failure, so the
+ * line agrees with the exit code. The line is written on process exit, because other reporters
+ * print their summary and coverage table after the run ends.
  */
 export default class CountReporter {
   #line;

@@ -3,10 +3,10 @@ import { existsSync, mkdirSync, readdirSync, renameSync, rmSync } from 'node:fs'
 import { fileURLToPath } from 'node:url';
 
 /**
- * Writes src/generated from every file under proto/, byte for byte the same on every machine.
+ * Generates src/generated from the files under proto/. The output is identical on every machine.
  *
- * The code is written beside the old one and replaces it whole: a message that is gone leaves no file,
- * and a proto file with an error leaves everything as it was.
+ * The code is generated in a temporary folder and then swapped in, so no stale files remain and an
+ * invalid proto file changes nothing.
  */
 const cwd = fileURLToPath(new URL('..', import.meta.url));
 process.chdir(cwd);
@@ -18,7 +18,7 @@ const protos = existsSync('proto')
       .sort()
   : [];
 if (protos.length === 0) {
-  console.log('gen:proto: no file under proto/, nothing to write');
+  console.log('gen:proto: no files under proto/, nothing to generate');
   process.exit(0);
 }
 

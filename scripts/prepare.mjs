@@ -15,7 +15,9 @@ process.chdir(fileURLToPath(new URL('..', import.meta.url)));
 
 process.exitCode = process.argv.includes('--pack') ? buildForPackage() : buildForUse();
 
-/** Compiles everything again: what is shipped does not depend on what was built here before. Returns the exit code. */
+/**
+ * Runs a clean build, so that the package does not depend on earlier builds. Returns the exit code.
+ */
 function buildForPackage() {
   if (!hasTools()) {
     console.error('installing the development dependencies, which the build needs');
@@ -25,12 +27,15 @@ function buildForPackage() {
   return run(process.execPath, 'scripts/build.mjs', '--clean');
 }
 
-/** Builds where that is possible. A clone may do without; who installs kv for another project must not get one that cannot run. */
+/**
+ * Builds if the tools are installed. A clone may stay unbuilt, but installing an unbuilt kv as a
+ * dependency must fail.
+ */
 function buildForUse() {
   if (hasTools()) return run(process.execPath, 'scripts/build.mjs');
   if (readStamp(digestInputs()).isCurrent) return 0;
   console.error(
-    'kv is not built: run `npm ci`, since the build needs the development dependencies',
+    'kv is not built: run `npm ci`, because the build needs the development dependencies',
   );
   // npm sets this variable when it installs or packs kv for another project, and not in a clone.
   return process.env.npm_package_resolved === undefined ? 0 : 1;

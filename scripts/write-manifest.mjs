@@ -3,16 +3,17 @@ import { join, resolve } from 'node:path';
 import { Plugin, settings } from '@oclif/core';
 
 /**
- * Writes oclif.manifest.json into a folder that holds dist/: what every command under dist/commands is called and accepts.
+ * Writes oclif.manifest.json, which lists every command and its flags, into the folder that
+ * contains dist/.
  *
- * With it a command starts without loading all the others. It is oclif's own manifest, with the commands
- * sorted so that the same sources always give the same bytes; a command that cannot be loaded fails the build.
+ * The manifest lets one command start without loading the others. It uses oclif's format, with
+ * commands sorted for reproducible output. A command that fails to load fails the build.
  */
 process.env.NODE_ENV = 'production';
 settings.enableAutoTranspile = false;
 
 const root = resolve(process.argv[2] ?? '.');
-// oclif reads there where the commands are.
+// oclif reads the location of the commands from package.json.
 if (root !== process.cwd()) copyFileSync('package.json', join(root, 'package.json'));
 const plugin = new Plugin({
   errorOnManifestCreate: true,

@@ -15,11 +15,12 @@ import { ClassicLevel } from 'classic-level';
 import { STORE_OPTIONS } from '../../src/node/store/store-options.js';
 
 /**
- * What a join is measured against: the records of one LevelDB, read in order and sent in messages of 256 KiB over one gRPC stream on loopback to
- * another process, which writes each message as one synced batch. No hashes, no comparison, no other traffic.
+ * The baseline for a join: a plain copy of one LevelDB to another process. Records are read in
+ * order and sent in 256 KiB messages over one gRPC stream on loopback. The receiver writes each
+ * message as one synced batch. There is no hashing, comparison or other traffic.
  */
 
-/** First argument of the process that receives. */
+/** First argument of the receiver process. */
 const RECEIVE = 'receive-a-copy';
 const MESSAGE_BYTES = 256 * 1024;
 const identity = (bytes: Buffer): Buffer => bytes;
@@ -42,7 +43,7 @@ const OPTIONS = {
   valueEncoding: 'buffer',
 } as const;
 
-/** Bytes of values per second of such a copy. */
+/** Runs a copy and returns its rate in value bytes per second. */
 export async function plainCopyRate(bytes: number, valueBytes: number): Promise<number> {
   const dir = await mkdtemp(join(tmpdir(), 'kv-bench-copy-'));
   const source = new ClassicLevel<Buffer, Buffer>(join(dir, 'source'), OPTIONS);
@@ -56,7 +57,7 @@ export async function plainCopyRate(bytes: number, valueBytes: number): Promise<
       sink.once('message', resolve);
       sink.once('error', reject);
       sink.once('exit', (code) => {
-        reject(new Error(`the receiver has ended with ${code}`));
+        reject(new Error(`the receiver exited with code ${code}`));
       });
     });
     const beganMs = performance.now();
@@ -89,7 +90,7 @@ async function fill(
   await level.compactRange(Buffer.alloc(1), Buffer.alloc(12, 0xff));
 }
 
-/** Sends all of it, and waits until the last message is written. */
+/** Sends all records and waits until the last message is written. */
 async function send(level: ClassicLevel<Buffer, Buffer>, port: number): Promise<void> {
   const Client = makeGenericClientConstructor(SERVICE, 'Copy');
   const client = new Client(`127.0.0.1:${port}`, credentials.createInsecure());
@@ -112,7 +113,7 @@ async function send(level: ClassicLevel<Buffer, Buffer>, port: number): Promise<
     sent += 1;
     parts = [];
     size = 0;
-    // A few under way keep both sides busy.
+    // A few messages in flight keep both sides busy.
     await until(() => sent - acknowledged < 8);
   };
   for await (const [key, value] of level.iterator()) {
@@ -129,7 +130,7 @@ async function send(level: ClassicLevel<Buffer, Buffer>, port: number): Promise<
   client.close();
 }
 
-/** The other end, in a process of its own: says its port, then writes what comes. */
+/** Runs the receiver process, which reports its port and then writes incoming messages. */
 async function receive(dir: string): Promise<void> {
   const level = new ClassicLevel<Buffer, Buffer>(dir, OPTIONS);
   await level.open();

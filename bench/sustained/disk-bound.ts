@@ -4,10 +4,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { formatSize } from '../../src/stdx/size.js';
 
-/** What stays free for everyone else. */
+/** Disk space to leave free for other programs. */
 const SPARE_BYTES = 1024 ** 3;
 
-/** A fresh directory that is gone when the process is, and that says when it has taken what it may. */
+/** A temporary directory that reports when it reaches its size limit and is removed on exit. */
 export class BoundedDirectory {
   readonly path: string;
   readonly #boundBytes: number;
@@ -20,19 +20,19 @@ export class BoundedDirectory {
     });
   }
 
-  /** @throws Error when less than the bound is free */
+  /** @throws Error if there is not enough free space */
   static async make(boundBytes: number): Promise<BoundedDirectory> {
     const freeBytes = await freeOf(tmpdir());
     if (freeBytes < boundBytes + SPARE_BYTES) {
       const [free, wanted] = [formatSize(freeBytes), formatSize(boundBytes + SPARE_BYTES)];
       throw new Error(
-        `${tmpdir()} has ${free} free and ${wanted} are wanted: set TMPDIR, or --max-disk`,
+        `${tmpdir()} has ${free} free but the run needs ${wanted}: set TMPDIR or lower --max-disk`,
       );
     }
     return new BoundedDirectory(await mkdtemp(join(tmpdir(), 'kv-bench-sustained-')), boundBytes);
   }
 
-  /** Why nothing more may be written; undefined when it may. */
+  /** Returns the reason to stop writing, if any. */
   async reasonToStop(): Promise<string | undefined> {
     if ((await sizeOf(this.path)) > this.#boundBytes)
       return `the directory has reached ${formatSize(this.#boundBytes)}`;
@@ -62,7 +62,7 @@ async function sizeOfFile(entry: {
   try {
     return (await stat(join(entry.parentPath, entry.name))).size;
   } catch {
-    // A compaction has removed it meanwhile.
+    // A compaction removed the file after it was listed.
     return 0;
   }
 }

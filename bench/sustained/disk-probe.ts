@@ -5,7 +5,7 @@ import { Histogram, type HistogramSnapshot } from '../../src/stdx/histogram.js';
 const PROBE_MS = 2_000;
 const PROBE_BYTES = 10_240;
 
-/** How long the disk takes for one synced write after the other, without any store: no p99 of a store can be better. */
+/** Measures sequential synced writes to a plain file, a lower bound for the store's p99. */
 export async function probeDisk(folder: string, isOver: () => boolean): Promise<HistogramSnapshot> {
   const file = await open(join(folder, 'probe'), 'w');
   const took = new Histogram();

@@ -1,9 +1,9 @@
 import { Histogram } from '../../src/stdx/histogram.js';
 
-/** No acknowledgement for so long, while some were due, is a stall of the writes. */
+/** A stall is a gap longer than this between acknowledgements while operations are outstanding. */
 const STALL_MS = 100;
 
-/** Latencies and stalls of a stretch of time. */
+/** Latencies and stalls for one interval. */
 export class Figures {
   readonly latencies = new Histogram();
   stalls = 0;
@@ -24,7 +24,7 @@ export class Figures {
   }
 }
 
-/** Tells how long nothing was acknowledged while something was due. */
+/** Reports periods with outstanding operations and no acknowledgements. */
 export class StallMeter {
   readonly #onStall: (ms: number) => void;
   #outstanding = 0;
@@ -35,7 +35,7 @@ export class StallMeter {
     this.#onStall = onStall;
   }
 
-  /** An operation was due then; it may be told late. */
+  /** Records an operation scheduled for `atMs`, which may be in the past. */
   due(atMs: number): void {
     if (this.#outstanding === 0) this.#waitingSinceMs = Math.max(atMs, this.#lastMs);
     this.#outstanding += 1;

@@ -10,21 +10,23 @@ import type { Operation } from './open-loop.js';
 import type { SustainedOptions } from './options.js';
 
 export const VALUE_BYTES = 10_240;
-/** One put in so many is of a new key, until the data have doubled. */
+/** One in this many puts inserts a new key, until the data has doubled. */
 const INSERT_ONE_IN = 10;
 const LOAD_IN_FLIGHT = 512;
-/** LevelDB is at rest when it has written nothing for so long; it is waited for at most so long. */
+/** LevelDB counts as idle after this long without a write. */
 const REST_MS = 2_000;
 const REST_AT_MOST_MS = 120_000;
 
-/** What was written since the values were loaded; bytes, where `kernelBytes` is undefined when the system does not say. */
+/**
+ * Bytes written since the initial load. `kernelBytes` is undefined if the OS does not report it.
+ */
 export interface Written {
   readonly storedBytes: number;
   readonly levelBytes: number;
   readonly kernelBytes: number | undefined;
 }
 
-/** A store as a node opens it, with the puts that are its load. */
+/** A store opened the way a node opens it, and its put workload. */
 export class LoadedStore {
   readonly #opened: OpenedStore;
   readonly #prng = new Prng(1);
@@ -55,7 +57,7 @@ export class LoadedStore {
     return this.#keys;
   }
 
-  /** Puts the values that are there before the load, and waits until LevelDB is at rest. */
+  /** Writes the initial data and waits until LevelDB is idle. */
   async load(isOver: () => boolean): Promise<void> {
     const worker = async (): Promise<void> => {
       while (this.#keys < this.#most / 2 && !isOver()) {
@@ -73,7 +75,7 @@ export class LoadedStore {
     this.#before = await this.#counts();
   }
 
-  /** An overwrite of any key, or the first put of a new one. */
+  /** Overwrites a random key or inserts a new one. */
   readonly next: Operation = (done) => {
     const isInsert = this.#keys < this.#most && this.#prng.int(INSERT_ONE_IN) === 0;
     this.#put(isInsert ? this.#keys++ : this.#prng.int(this.#keys), done);
@@ -87,7 +89,7 @@ export class LoadedStore {
     const [before, now] = [this.#before, await this.#counts()];
     const kernelBytes = Number.isNaN(now.kernel) ? undefined : now.kernel - before.kernel;
     const storedBytes = (now.puts - before.puts) * VALUE_BYTES;
-    // What is given to LevelDB is written to its log first.
+    // LevelDB writes every batch to its log first.
     const levelBytes = now.given - before.given + now.levels - before.levels;
     return { storedBytes, levelBytes, kernelBytes };
   }

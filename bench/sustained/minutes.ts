@@ -1,15 +1,15 @@
 import { Figures } from './figures.js';
 
-/** One minute of the load: latencies by when operations were due, stalls by when they ended. */
+/** Results for one minute. Latencies are assigned by scheduled start, stalls by end time. */
 export interface Minute {
   readonly figures: Figures;
-  /** Processor time of the whole process in that minute, of one core. */
+  /** CPU use of the whole process, in cores. */
   cpu: number;
 }
 
 const MINUTE_MS = 60_000;
 
-/** The load minute by minute, and all of it. */
+/** Collects results per minute and in total. */
 export class Minutes {
   readonly all = new Figures();
   readonly #beganMs = performance.now();
@@ -41,12 +41,12 @@ export class Minutes {
     this.all.stalled(ms);
   }
 
-  /** Tells of the minutes that are over; to be called often. */
+  /** Reports completed minutes. Call it frequently. */
   tick(): void {
     while (this.tookMs >= (this.#closed + 1) * MINUTE_MS) this.#close();
   }
 
-  /** Tells of the last one, which may be a part of a minute. */
+  /** Reports the last minute, which may be partial. */
   end(): void {
     this.tick();
     if (this.#closed < this.#minutes.length) this.#close();

@@ -1,13 +1,13 @@
 import { Deferred } from '../../src/stdx/deferred.js';
 import { Figures, StallMeter } from './figures.js';
 
-/** Operations that are under way at once: the writer's queue holds more of 10 KB. */
+/** Maximum concurrent operations. This many 10 KB writes fit in the writer's queue. */
 const IN_FLIGHT = 2_048;
 
-/** Does one operation, and calls back when it is durable or was refused. */
+/** Runs one operation and calls back when it is durable or rejected. */
 export type Operation = (done: (error: Error | undefined) => void) => void;
 
-/** A stretch of the load: what was due in it, whenever that was answered. */
+/** Results for the operations scheduled in one interval, regardless of when they completed. */
 export interface Stretch {
   readonly figures: Figures;
   readonly beganMs: number;
@@ -18,16 +18,17 @@ export interface Stretch {
 
 export interface LoopParts {
   readonly operation: Operation;
-  /** Nothing is due from then on. */
+  /** No operations are scheduled from this time on. */
   readonly endMs: number;
-  /** Told of every operation, by when it was due, and of stalls, by when they ended. */
+  /** Called for each operation with its scheduled start and latency. */
   readonly onLatency: (dueMs: number, latencyMs: number) => void;
   readonly onStall: (endedMs: number, ms: number) => void;
 }
 
 /**
- * Load that does not wait for its answers: operations are due at a steady rate and their latency counts from then, so a stall is seen by
- * all that were due in it. Where too many are under way the others wait here, and are begun late.
+ * An open-loop load generator that schedules operations at a steady rate without waiting for
+ * replies. Latency is measured from the scheduled start, so a stall counts against every operation
+ * due during it. Operations beyond the concurrency limit start late.
  */
 export class OpenLoop {
   readonly #parts: LoopParts;
@@ -51,18 +52,21 @@ export class OpenLoop {
     return this.#failure;
   }
 
-  /** How long the next operation has been due. */
+  /** How far the next operation is behind schedule. */
   lagMs(): number {
     return Math.max(0, performance.now() - this.#nextMs);
   }
 
-  /** From now on operations are due so often; those that were due and not begun are given up. */
+  /** Changes the rate and abandons overdue operations that have not started. */
   setRate(perSecond: number): void {
     this.giveUp();
     this.#rate = perSecond;
   }
 
-  /** What was due and not begun will not be: it counts as answered now, which is better than it would have been. */
+  /**
+   * Abandons overdue operations that have not started. They count as completing now, which
+   * understates their latency.
+   */
   giveUp(): void {
     const nowMs = performance.now();
     if (this.#rate === 0) this.#nextMs = nowMs;
@@ -72,7 +76,7 @@ export class OpenLoop {
     }
   }
 
-  /** Ends the current stretch, and begins another. */
+  /** Closes the current interval and starts a new one. */
   begin(): Stretch {
     const ended = this.#stretch;
     ended.closed ??= new Deferred();
@@ -85,7 +89,7 @@ export class OpenLoop {
     this.#stopped = true;
   }
 
-  /** Begins operations as they are due, until it is stopped or one of them fails. */
+  /** Starts operations on schedule until the loop is stopped or an operation fails. */
   async run(): Promise<void> {
     while (!this.#stopped && this.#failure === undefined) {
       const lastMs = Math.min(performance.now(), this.#parts.endMs);

@@ -2,31 +2,36 @@ import { parseArgs } from 'node:util';
 import { STORE_OPTIONS } from '../../src/node/store/store-options.js';
 import { parseSize } from '../../src/stdx/size.js';
 
-/** What a run of sustained load is asked for; sizes in bytes. */
 export interface SustainedOptions {
   readonly minutes: number;
-  /** Puts per second; undefined when the highest that is quick enough is searched for. */
+  /** Puts per second, or undefined to search for the highest rate that meets the latency goal. */
   readonly rate: number | undefined;
   readonly writeBufferBytes: number;
   readonly maxFileBytes: number;
   readonly cacheBytes: number;
-  /** Values that are there before the load begins. */
+  /** Size of the initial data. */
   readonly dataBytes: number;
-  /** What the directory may take. */
+  /** Size limit of the data directory. */
   readonly diskBytes: number;
   readonly json: boolean;
 }
 
-/** The data are at least so many times the cache, or reads of what is replaced would all be answered from memory. */
+/**
+ * Minimum data size as a multiple of the cache, so that the reads before overwrites are not all
+ * cache hits.
+ */
 const DATA_PER_CACHE = 4;
-/** Inserts double the data, and what was replaced stays on the disk until it is compacted. */
+/** Inserts double the data, and obsolete records stay on disk until compaction. */
 const DISK_PER_DATA = 4;
 
 export const USAGE = `npm run bench -- sustained [--minutes 30] [--rate PUTS_PER_SECOND] [--write-buffer 64MiB] [--max-file-size 4MiB]
   [--cache 32MiB] [--data 1GiB] [--max-disk 6GiB] [--json]
 `;
 
-/** The options that the words say. @throws Error which says what is wrong with them */
+/**
+ * Parses command-line arguments.
+ * @throws Error if they are invalid
+ */
 export function parseOptions(words: readonly string[]): SustainedOptions {
   const { values } = parseArgs({
     args: [...words],
@@ -77,6 +82,6 @@ function size(name: string, text: string | undefined, usual: number): number {
   if (text === undefined) return usual;
   const bytes = parseSize(text);
   if (bytes === undefined || bytes === 0)
-    throw new Error(`${name} must be a size as 64MiB: ${text}`);
+    throw new Error(`${name} must be a size such as 64MiB: ${text}`);
   return bytes;
 }

@@ -1,4 +1,6 @@
-/** What a window of one rate has shown; `behind` when operations were begun long after they were due. */
+/**
+ * The result of one window at one rate. `behind` means that operations started far behind schedule.
+ */
 export interface WindowShown {
   readonly p99Ms: number;
   readonly behind: boolean;
@@ -9,14 +11,19 @@ const FIRST_RATE = 100;
 const LEAST_RATE = 10;
 const RAISE = 1.5;
 const BACK_OFF = 0.9;
-/** It is narrowed until the lowest rate that failed is within this of the highest that did not. */
+/**
+ * Bisection stops when the lowest failing rate is within this factor of the highest passing rate.
+ */
 const CLOSE = 1.05;
-/** A rate has failed when so many windows in a row did: one may have met what something else did to the machine. */
+/**
+ * Consecutive failed windows needed to reject a rate. A single failure may be caused by other load
+ * on the machine.
+ */
 const FAILURES = 2;
 
 /**
- * Looks for the highest rate whose p99 stays under the goal: raises it until it fails, narrows between what failed and what did not, then
- * holds the highest that did not, and backs off where that fails after all.
+ * Searches for the highest rate whose p99 stays under the goal. Raises the rate until it fails,
+ * bisects, then holds the highest passing rate. Backs off if that rate fails later.
  */
 export class RateSearch {
   #rate = FIRST_RATE;
@@ -29,17 +36,17 @@ export class RateSearch {
     return this.#rate;
   }
 
-  /** Whether the rate is one that is held, rather than tried. */
+  /** Whether the search has settled on the current rate. */
   get holding(): boolean {
     return this.#holding;
   }
 
-  /** The highest rate that has not failed; undefined when there was none. */
+  /** The highest passing rate, if any. */
   get found(): number | undefined {
     return this.#good === 0 ? undefined : this.#good;
   }
 
-  /** Takes what a window of the current rate has shown into account; says whether it was quick enough. */
+  /** Records a window at the current rate and returns whether it met the goal. */
   judge({ p99Ms, behind }: WindowShown): boolean {
     if (!behind && p99Ms < GOAL_P99_MS) {
       this.#failures = 0;

@@ -6,7 +6,7 @@ import { OpenLoop, type Stretch } from './open-loop.js';
 import type { SustainedOptions } from './options.js';
 import { RateSearch } from './rate-search.js';
 
-/** What one window of a rate has shown. */
+/** The result of one window. */
 export interface WindowRow {
   readonly atS: number;
   readonly rate: number;
@@ -15,7 +15,7 @@ export interface WindowRow {
   readonly quick: boolean;
 }
 
-/** The highest rate that was found, and all that was due since it was held. */
+/** The highest rate found, and the results while it was held. */
 export interface Held {
   readonly rate: number;
   readonly windows: number;
@@ -27,7 +27,7 @@ export interface RunParts {
   readonly store: LoadedStore;
   readonly directory: BoundedDirectory;
   readonly minutes: Minutes;
-  /** Why the run is over before its time; undefined when it is not. */
+  /** Returns the reason to stop early, if any. */
   readonly interrupted: () => string | undefined;
 }
 
@@ -35,14 +35,17 @@ const TICK_MS = 50;
 const DISK_EVERY_MS = 5_000;
 const WINDOWS = 40;
 const WINDOW_MS = { least: 1_000, most: 30_000 };
-/** So much of a window passes after a change of the rate before it counts. */
+/** Fraction of a window to wait after a rate change before measuring. */
 const SETTLE = 0.2;
-/** The rate is more than the store takes when operations are begun so long after they were due. */
+/** The store is overloaded when operations start this far behind schedule. */
 const BEHIND_MS = 1_000;
-/** All that is under way is answered within this, or the store hangs. */
+/** The store counts as hung if in-flight operations take longer than this. */
 const ANSWERED_MS = 120_000;
 
-/** Sustained load on a store: at one rate, or at rates among which the highest that is quick enough is searched for. */
+/**
+ * Runs sustained load on a store, at a fixed rate or searching for the highest rate that meets the
+ * latency goal.
+ */
 export class SustainedRun {
   readonly #parts: RunParts;
   readonly #loop: OpenLoop;
@@ -76,7 +79,7 @@ export class SustainedRun {
     return this.#windowMs;
   }
 
-  /** Why it ended before its time; undefined when it did not. */
+  /** The reason the run stopped early, if it did. */
   get endedBy(): string | undefined {
     return this.#over;
   }
@@ -85,7 +88,10 @@ export class SustainedRun {
     return this.#held;
   }
 
-  /** Runs until the time is over, or there is a reason to stop. @throws Error when an operation failed */
+  /**
+   * Runs for the configured duration, or until there is a reason to stop.
+   * @throws Error if an operation fails
+   */
   async run(): Promise<void> {
     const loop = this.#loop;
     loop.setRate(this.#rate());
@@ -104,7 +110,7 @@ export class SustainedRun {
     if (loop.failure !== undefined) throw loop.failure;
   }
 
-  /** What the window has shown decides about the next one. */
+  /** Evaluates a finished window and sets the rate for the next one. */
   async #judge(ended: Stretch): Promise<Stretch> {
     const [loop, search, rate] = [this.#loop, this.#search, this.#rate()];
     const behind = loop.lagMs() > BEHIND_MS;
@@ -140,7 +146,7 @@ export class SustainedRun {
     return isFailed || this.#over !== undefined || this.#parts.minutes.tookMs >= this.#totalMs;
   }
 
-  /** Waits so long; less when the run is over, or a rate that is tried is too much. */
+  /** Waits for `ms`. Returns early if the run is over or a trial rate overloads the store. */
   async #last(ms: number): Promise<void> {
     const untilMs = performance.now() + ms;
     while (performance.now() < untilMs && !this.#isOver()) {
@@ -154,12 +160,15 @@ export class SustainedRun {
   }
 }
 
-/** Waits until all that was due in a stretch that has ended is answered. @throws Error when it is not within two minutes */
+/**
+ * Waits for all operations of a closed interval to complete.
+ * @throws Error after two minutes
+ */
 async function answered({ closed }: Stretch): Promise<void> {
   let timer: NodeJS.Timeout | undefined;
   const late = new Promise<never>((_, reject) => {
     timer = setTimeout(() => {
-      reject(new Error(`puts were not answered within ${ANSWERED_MS / 1000} s`));
+      reject(new Error(`puts did not complete within ${ANSWERED_MS / 1000} s`));
     }, ANSWERED_MS);
   });
   try {

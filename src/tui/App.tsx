@@ -14,9 +14,10 @@ export interface AppProps {
 }
 
 /**
- * The dashboard: draws the shown state, and passes on what is typed.
+ * The dashboard's root component, which renders the state and forwards keystrokes.
  *
- * The lines go past Ink's own layout: that takes seven times as long as making them, and keeps every text it ever measured.
+ * Lines bypass Ink's layout, which takes seven times as long as building them and caches every
+ * string it measures.
  */
 export function App({ store, theme, onStrokes, onFrame }: AppProps): ReactNode {
   const state = useSyncExternalStore(store.subscribe, store.shown);

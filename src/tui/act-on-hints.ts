@@ -6,24 +6,27 @@ import type { TickSource } from './source.js';
 const ACT_MS = 4000;
 
 const DONE: Readonly<Record<HintAct['action'], string>> = {
-  replay: 'to be replayed now',
+  replay: 'queued for replay',
   pause: 'paused',
   resume: 'resumed',
 };
 
-/** Has every node that answers act on what it keeps; of a failure it is told which node, and what the others did. Never rejects. */
+/**
+ * Sends a hint command to every reporting node. The result names the nodes that failed and sums up
+ * the rest. Never rejects.
+ */
 export async function actOnHints(
   { action, target }: HintAct,
   source: Pick<TickSource, 'hints'>,
   nodes: readonly NodeView[],
 ): Promise<ActEnd> {
   const holders = nodes.filter(({ report }) => report !== undefined);
-  if (holders.length === 0) return { text: 'no node answers that could keep hints', bad: true };
+  if (holders.length === 0) return { text: 'no node is responding', bad: true };
   const ends = await Promise.all(
     holders.map(async (node) => {
       try {
         const asked = source.hints(action, target, node);
-        const { hints } = await withDeadline(asked, ACT_MS, 'no answer within 4 s');
+        const { hints } = await withDeadline(asked, ACT_MS, 'no reply within 4 s');
         return { hints, failure: undefined };
       } catch (error) {
         return { hints: 0, failure: `${node.name}: ${messageOf(error)}` };
@@ -38,5 +41,5 @@ export async function actOnHints(
       : `${hints === 1 ? '1 hint' : `${hints} hints`} for ${target} ${DONE[action]}`;
   return failures.length === 0
     ? { text: done, bad: false }
-    : { text: `not on ${failures.join('; ')}; else ${done}`, bad: true };
+    : { text: `failed on ${failures.join('; ')}; others: ${done}`, bad: true };
 }

@@ -4,26 +4,26 @@ import type { ActEnd, JobAct, PlanAct, RepairAct } from './act.js';
 import { messageOf, withDeadline } from './deadline.js';
 import type { SourceNode, TickSource } from './source.js';
 
-/** A change of a plan is agreed to by a majority of the voters. */
+/** Allows time for a majority of the voters to accept a plan change. */
 const ACT_MS = 10_000;
-const LATE = 'no answer within 10 s: it may have been done';
+const LATE = 'no reply within 10 s: it may have succeeded';
 
 type Source = Pick<TickSource, 'changePlan' | 'cancelRepair'>;
 
-/** Who may be asked. */
+/** The nodes that a command can be sent to. */
 export interface Askable {
   readonly nodes: readonly NodeView[];
-  /** The node that is viewed. */
+  /** The viewed node. */
   readonly target: SourceNode | undefined;
 }
 
 const DONE: Readonly<Record<PlanAct['action'], string>> = {
-  pause: 'waits: nothing is moved until z lets it go on',
-  resume: 'goes on',
-  cancel: 'is cancelled: the ring is as it was before',
+  pause: 'paused: no data moves until you press z again',
+  resume: 'resumed',
+  cancel: 'cancelled: the ring is unchanged',
 };
 
-/** Has one node act on what runs, and says how that went. Never rejects. */
+/** Sends a job command to one node and returns the outcome. Never rejects. */
 export async function actOnJob(act: JobAct, source: Source, whom: Askable): Promise<ActEnd> {
   try {
     return act.of === 'plan'
@@ -50,10 +50,10 @@ async function cancelRepair(
 ): Promise<ActEnd> {
   const driver = nodes.find(({ name }) => name === node);
   if (driver === undefined)
-    return { text: `${node}, which drives ${job}, is no member any more`, bad: true };
+    return { text: `${node}, which runs ${job}, is no longer a member`, bad: true };
   const after = await withDeadline(source.cancelRepair(job, driver), ACT_MS, LATE);
-  if (after === undefined) return { text: `${node} knows nothing of ${job} any more`, bad: true };
+  if (after === undefined) return { text: `${node} no longer has a record of ${job}`, bad: true };
   if (after.state === 'cancelled')
-    return { text: `${job} is cancelled: what it has done stays so`, bad: false };
-  return { text: `${job} has ended already (${after.state})`, bad: true };
+    return { text: `${job} cancelled: completed work is kept`, bad: false };
+  return { text: `${job} has already ended (${after.state})`, bad: true };
 }

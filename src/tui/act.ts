@@ -2,28 +2,31 @@ import { jobOf } from '../core/topology/topology-plan.js';
 import type { HintsAction } from '../core/views/hint-views.js';
 import { clean } from './line.js';
 
-/** How it went, in one line. */
+/** The one-line outcome of an operation. */
 export interface ActEnd {
   readonly text: string;
   readonly bad: boolean;
 }
 
-/** What may be done from here with the hints for a node; to give them up takes the command line, which asks for the name. */
+/**
+ * An operation on the hints for a node. Purging requires the CLI, which asks for the name as
+ * confirmation.
+ */
 export interface HintAct {
   readonly of: 'hints';
   readonly action: Exclude<HintsAction, 'purge'>;
-  /** Name of the node that missed writes, or its id when it is no member any more. */
+  /** Name of the node that missed writes, or its id if it is no longer a member. */
   readonly target: string;
 }
 
-/** What may be done from here with what runs. */
+/** An operation on a running job. */
 export type JobAct = PlanAct | RepairAct;
 
 export interface PlanAct {
   readonly of: 'plan';
   readonly action: 'pause' | 'resume' | 'cancel';
   readonly plan: number;
-  /** What comes of it, in one line. */
+  /** A one-line description of the effect. */
   readonly told: string;
 }
 
@@ -31,18 +34,18 @@ export interface RepairAct {
   readonly of: 'repair';
   readonly action: 'cancel';
   readonly job: string;
-  /** Name of the node that drives it. */
+  /** Name of the node that runs the repair. */
   readonly node: string;
   readonly told: string;
 }
 
-/** What the reader may have done to the cluster, once it is agreed to. */
+/** A cluster operation that runs after the user confirms it. */
 export type Act = HintAct | JobAct;
 
-/** What the reader is asked before it happens. */
+/** An operation awaiting confirmation. */
 export type Question = Act | { readonly of: 'cluster' };
 
-/** The command that does the same. */
+/** Returns the equivalent CLI command. */
 export function commandLine(act: Question): string {
   switch (act.of) {
     case 'cluster':
@@ -56,7 +59,7 @@ export function commandLine(act: Question): string {
   }
 }
 
-/** What comes of it, in one line; empty where the command says it. */
+/** Describes the effect in one line. Empty if the command is self-explanatory. */
 export function consequence(act: Question): string {
   if (act.of === 'cluster') return 'clients are connected, and this stops the cluster';
   return act.of === 'hints' ? '' : clean(act.told);

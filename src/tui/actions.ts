@@ -8,10 +8,10 @@ import type { Link, Lookup, Moment, Prompt, Size, ViewName } from './state.js';
 export type Motion =
   | { readonly by: 'row' | 'page' | 'half'; readonly count: 1 | -1 }
   | { readonly by: 'end'; readonly count: 1 | -1 }
-  /** Round and round through the matches. */
+  /** Cycles through the matches. */
   | { readonly by: 'match'; readonly count: 1 | -1 };
 
-/** Everything that changes the state. */
+/** A state change. */
 export type Action =
   | { readonly type: 'tick'; readonly tick: WatchTick }
   | { readonly type: 'events'; readonly events: readonly EventView[] }
@@ -42,7 +42,7 @@ export type Action =
   | { readonly type: 'lookup'; readonly lookup: Lookup | undefined }
   | { readonly type: 'notice'; readonly text: string; readonly bad?: boolean };
 
-/** What the dashboard does beyond its state: to the terminal, to files, to the source. */
+/** A side effect on the terminal, files or the source. */
 export type Effect =
   | { readonly type: 'quit' }
   | { readonly type: 'suspend' }
@@ -57,7 +57,7 @@ export type Effect =
 
 export type Command = { readonly action: Action } | { readonly effect: Effect };
 
-/** The moment an action is applied at is given with it, so that reducing is repeatable. */
+/** An action with the time it is applied, which keeps the reducer deterministic. */
 export interface Timed {
   readonly action: Action;
   readonly now: Moment;

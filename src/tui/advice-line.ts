@@ -2,12 +2,15 @@ import { shellQuote } from '../stdx/shell-words.js';
 import { clean, clip, span, type Line } from './line.js';
 import type { State } from './state.js';
 
-/** A command as the reader may paste it elsewhere: it asks the cluster that is shown here. */
+/**
+ * Adds the dashboard's endpoint to a command, so that it targets the same cluster when pasted into
+ * a shell.
+ */
 export function pasted(command: string, { endpoint }: Pick<State, 'endpoint'>): string {
   return clean(endpoint === undefined ? command : `${command} -e ${shellQuote(endpoint)}`);
 }
 
-/** The command that is most worth trying; one alone, so that the line can be pasted. */
+/** Renders a single suggested command, so that the line can be pasted. */
 export function adviceLine(
   command: string,
   state: Pick<State, 'endpoint'>,

@@ -2,16 +2,16 @@ import type { Action, Command, Effect } from './actions.js';
 import type { Stroke } from './keys.js';
 import type { State } from './state.js';
 
-/** What a key does, where, and how help names it. */
+/** A key binding and its help text. */
 export interface Binding {
   readonly strokes: readonly Stroke[];
-  /** As help and the key line write it; empty where another binding speaks for this one too. */
+  /** The keys as shown in help. Empty if another binding's entry covers this one. */
   readonly label: string;
-  /** What help says of it. */
+  /** The description in help. */
   readonly text: string;
-  /** Its rank in the key line, and what stands there; absent for keys that only help lists. */
+  /** Priority and text in the footer. Absent for keys listed only in help. */
   readonly hint?: readonly [rank: number, text: string] | undefined;
-  /** The command, given the row that is selected. */
+  /** Returns the command to run for the selected row. */
   run(state: State, selected: string | undefined): Command | undefined;
 }
 
@@ -20,9 +20,9 @@ type Made = Omit<Binding, 'run'>;
 export const act = (action: Action): Command => ({ action });
 export const effect = (made: Effect): Command => ({ effect: made });
 
-/** A key that always does the same to the state. */
+/** Binds a key to a fixed action. */
 export const does = (made: Made, action: Action): Binding => ({ ...made, run: () => act(action) });
-/** A key that always does the same beyond the state. */
+/** Binds a key to a fixed side effect. */
 export const causes = (made: Made, wanted: Effect): Binding => ({
   ...made,
   run: () => effect(wanted),

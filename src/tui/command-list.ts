@@ -1,9 +1,9 @@
-/** What can be typed after `:`. */
+/** A command for the `:` prompt. */
 export interface CommandEntry {
   readonly name: string;
   readonly usage: string;
   readonly text: string;
-  /** What its argument is completed from. */
+  /** The source of completions for the argument. */
   readonly argument?: 'node' | 'sort' | undefined;
 }
 
@@ -16,20 +16,20 @@ const entry = (usage: string, text: string, argument?: CommandEntry['argument'])
 
 export const COMMANDS: readonly CommandEntry[] = [
   entry('overview', 'nodes, alerts, events'),
-  entry('ring', 'who owns which keys'),
-  entry('gossip', 'what the nodes hear of each other'),
-  entry('matrix', 'who sees whom'),
-  entry('node NAME', 'one node', 'node'),
-  entry('hints', 'what is kept for nodes that missed writes'),
-  entry('jobs', 'what changes the ring, and repairs'),
-  entry('events', 'what happened'),
+  entry('ring', 'key ownership'),
+  entry('gossip', 'gossip state of each node'),
+  entry('matrix', 'peer liveness'),
+  entry('node NAME', 'node details', 'node'),
+  entry('hints', 'hints for nodes that missed writes'),
+  entry('jobs', 'topology changes and repairs'),
+  entry('events', 'event log'),
   entry('help', 'keys and commands'),
-  entry('view NAME', 'see the cluster as that node does', 'node'),
-  entry('key KEY', 'who owns that key'),
-  entry('filter TEXT', 'only rows with that text; !TEXT for the others'),
-  entry('sort COLUMN', 'order the rows', 'sort'),
-  entry('interval 2s', 'refresh that often'),
-  entry('pause', 'stand still, or go on'),
-  entry('save', 'what is shown, as JSON and as text'),
-  entry('quit', 'leave'),
+  entry('view NAME', 'view the cluster from a node', 'node'),
+  entry('key KEY', "find a key's owners"),
+  entry('filter TEXT', 'show matching rows; !TEXT inverts the match'),
+  entry('sort COLUMN', 'sort the rows', 'sort'),
+  entry('interval 2s', 'refresh interval'),
+  entry('pause', 'pause or resume'),
+  entry('save', 'save a JSON and text snapshot'),
+  entry('quit', 'exit'),
 ];

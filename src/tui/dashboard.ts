@@ -28,16 +28,16 @@ export interface DashboardParts {
   readonly theme: Theme;
   /** Where snapshots are saved. */
   readonly folder: string;
-  /** Called once when the reader wants to leave. */
+  /** Called once when the user quits. */
   quit(): void;
 }
 
-/** Does what the keys ask for: to the state, to the terminal, to files, to the source. */
+/** Turns keystrokes into state changes and side effects. */
 export class Dashboard {
   readonly #parts: DashboardParts;
   readonly #follower: Follower;
   readonly #jobs: JobWatch;
-  /** What the nodes were asked to do, and have not answered yet. */
+  /** The cluster command that is awaiting a reply. */
   #underWay: string | undefined;
 
   constructor(parts: DashboardParts) {
@@ -48,7 +48,7 @@ export class Dashboard {
       state: () => store.state,
       dispatch: (action) => {
         store.dispatch(action);
-        // Which node is viewed is told after its first tick.
+        // The viewed node is known only after its first tick.
         if (action.type === 'tick' || action.type === 'link') this.#jobs.look();
       },
     });
@@ -70,9 +70,9 @@ export class Dashboard {
     this.#jobs.stop();
   }
 
-  /** What was typed takes effect, and is shown, before this returns. */
+  /** Applies keystrokes and renders the result before returning. */
   readonly strokes = (strokes: readonly Stroke[]): void => {
-    // What a stroke does may depend on how long something has been there.
+    // Update the time first, because a key's effect can depend on how long a prompt has been open.
     this.#parts.store.dispatch({ type: 'time' });
     for (const stroke of strokes) {
       for (const command of commandsFor(this.#parts.store.state, stroke)) this.#perform(command);
@@ -138,12 +138,12 @@ export class Dashboard {
       return;
     }
     this.#follower.view(node);
-    this.#note(`asking ${name} for its view`);
+    this.#note(`switching to ${name}`);
   }
 
   async #act(act: Act): Promise<void> {
     if (this.#underWay !== undefined) {
-      this.#note(`not yet: ${this.#underWay} is still under way`, true);
+      this.#note(`wait: ${this.#underWay} is still running`, true);
       return;
     }
     this.#underWay = commandLine(act);
@@ -166,11 +166,11 @@ export class Dashboard {
   async #lookUp(key: string): Promise<void> {
     const { source, store } = this.#parts;
     store.dispatch({ type: 'lookup', lookup: { key, owners: undefined, error: undefined } }, true);
-    // An answer that comes after another key was asked for, or after esc, is not shown.
+    // Ignore a reply that arrives after esc or after a lookup of another key.
     const isWanted = (): boolean => store.state.lookup?.key === key;
     try {
       const asked = source.owners(new TextEncoder().encode(key), this.#follower.target);
-      const owners = await withDeadline(asked, LOOK_UP_MS, 'no answer within 5 s');
+      const owners = await withDeadline(asked, LOOK_UP_MS, 'no reply within 5 s');
       if (isWanted()) store.dispatch({ type: 'lookup', lookup: { key, owners, error: undefined } });
     } catch (error) {
       const lookup = { key, owners: undefined, error: messageOf(error) };

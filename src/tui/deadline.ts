@@ -11,7 +11,10 @@ export async function withDeadline<T>(promise: Promise<T>, ms: number, what: str
   }
 }
 
-/** Settles as the promise does, or resolves to undefined as soon as the signal aborts; leaves nothing behind on the signal. */
+/**
+ * Settles as the promise does, or resolves to undefined when the signal aborts. Always removes its
+ * listener.
+ */
 export async function unlessAborted<T>(
   promise: Promise<T>,
   signal: AbortSignal,
@@ -29,7 +32,7 @@ export async function unlessAborted<T>(
   }
 }
 
-/** What an error says, in one line. */
+/** Returns the first line of an error's message. */
 export function messageOf(error: unknown): string {
   const text = error instanceof Error ? error.message : String(error);
   return text.split('\n', 1)[0] ?? '';

@@ -5,14 +5,16 @@ import { messageOf, unlessAborted, withDeadline } from './deadline.js';
 import type { SourceNode, TickSource } from './source.js';
 import { silenceMs, type State } from './state.js';
 
-/** Events asked for when a node is viewed anew. */
+/** Number of past events to fetch after connecting to a node. */
 const EVENTS_BEFORE = 500;
 const EVENTS_MS = 5000;
-/** Pause after every candidate was tried in vain. */
+/** Delay after all candidates have failed. */
 const ROUND_MS = 1000;
-/** Timers are late by less, unless this process was stopped, by ctrl-z or from outside. */
+/** A timer later than this means that the process was suspended, by ctrl-z or a signal. */
 const LATE_MS = 100;
-/** Pause after that, in which is read what came meanwhile: the node may have closed the connection. */
+/**
+ * Delay after a suspension to process pending I/O, because the node may have closed the connection.
+ */
 const WAKE_MS = 100;
 
 export interface FollowerOptions {
@@ -21,11 +23,14 @@ export interface FollowerOptions {
   dispatch(action: Action): void;
 }
 
-/** What ended a stream: a wish to look elsewhere or otherwise, that this process was stopped, or its failure. */
+/**
+ * A request to switch node or reconnect. A stream also ends when it fails or this process is
+ * suspended.
+ */
 type Moved = { readonly kind: 'moved'; readonly to: SourceNode | undefined };
 type Ending = Moved | { readonly kind: 'stopped' | 'failed'; readonly reason: string };
 
-/** Keeps the dashboard supplied by one node after the other: when the viewed one is lost, the next one is asked, until it is stopped. */
+/** Streams ticks to the dashboard, failing over to another node when the viewed node is lost. */
 export class Follower {
   readonly #source: TickSource;
   readonly #state: () => State;
@@ -33,9 +38,9 @@ export class Follower {
   readonly #stopped = new AbortController();
   #stream = new AbortController();
   #wish: Moved | undefined;
-  /** Since when the next tick is waited for. */
+  /** When the wait for the next tick started. */
   #waitingMs = 0;
-  /** Asked now, or about to be. */
+  /** The node being watched or about to be tried. */
   #target: SourceNode | undefined;
   #lost:
     { readonly node: string | undefined; readonly sinceMs: number; reason: string } | undefined;
@@ -47,12 +52,12 @@ export class Follower {
     this.#dispatch = (action) => options.dispatch(action);
   }
 
-  /** The node that is asked, for questions beside the stream. */
+  /** The watched node, for requests outside the stream. */
   get target(): SourceNode | undefined {
     return this.#target;
   }
 
-  /** Follows until stopped; resolves then. */
+  /** Streams ticks, and resolves after `stop()`. */
   async run(): Promise<void> {
     while (!this.#isStopped()) {
       const ending = await this.#follow(this.#target);
@@ -68,12 +73,12 @@ export class Follower {
     }
   }
 
-  /** Asks that node from now on. */
+  /** Switches to the given node. */
   view(node: SourceNode): void {
     this.#move(node);
   }
 
-  /** Asks the same node anew, with the interval that is set now. */
+  /** Reconnects to the same node with the current interval. */
   refetch(): void {
     this.#move(this.#target);
   }
@@ -92,7 +97,7 @@ export class Follower {
     this.#stream.abort();
   }
 
-  /** The wish that came up while a stream was followed; it is granted once. */
+  /** Returns and clears the pending switch request. */
   #takeWish(): Moved | undefined {
     const wish = this.#wish;
     this.#wish = undefined;
@@ -115,7 +120,10 @@ export class Follower {
     return this.#takeWish() ?? { kind: this.#wasStopped() ? 'stopped' : 'failed', reason };
   }
 
-  /** True when a tick was waited for longer than the deadline allows: the node is not to blame, for this process stood still. */
+  /**
+   * Whether the wait for a tick overran its deadline. If so, this process was suspended and the
+   * node is not at fault.
+   */
   #wasStopped(): boolean {
     const waitedMs = performance.now() - this.#waitingMs;
     return waitedMs > silenceMs(this.#state().intervalMs) + LATE_MS;
@@ -157,10 +165,10 @@ export class Follower {
   async #fetchEvents(): Promise<void> {
     try {
       const asked = this.#source.events(EVENTS_BEFORE, this.#target);
-      const events = await withDeadline(asked, EVENTS_MS, 'no answer');
+      const events = await withDeadline(asked, EVENTS_MS, 'no reply');
       this.#dispatch({ type: 'events', events });
     } catch (error) {
-      const text = `earlier events are not known: ${messageOf(error)}`;
+      const text = `cannot load earlier events: ${messageOf(error)}`;
       this.#dispatch({ type: 'notice', text, bad: true });
     }
   }
@@ -179,8 +187,8 @@ export class Follower {
     this.#target = next;
     this.#announce(next);
     if (next === undefined) this.#tried.clear();
-    // All were tried: the endpoints that were given are asked after a while, then all over again. Between two others only
-    // what else there is to do gets its turn.
+    // After trying every node, wait and start again from the configured endpoints. Otherwise, only
+    // yield to the event loop.
     await this.#pause(next === undefined ? ROUND_MS : 0);
   }
 
@@ -197,7 +205,7 @@ export class Follower {
     this.#dispatch({ type: 'link', link });
   }
 
-  /** Waits, but not for longer than until it is stopped or sent elsewhere. */
+  /** Waits for `ms`, returning early on a stop or a switch. */
   async #pause(ms: number): Promise<void> {
     const stream = new AbortController();
     this.#stream = stream;
@@ -213,7 +221,7 @@ export class Follower {
   }
 }
 
-/** The best node that was not tried yet: those that are up before those that may not be. */
+/** Returns the best untried node, preferring nodes that are up. */
 export function nextCandidate(
   nodes: readonly NodeView[],
   tried: ReadonlySet<string>,

@@ -19,7 +19,7 @@ import { VIEW_BINDINGS } from './view-bindings.js';
 import { rule } from './widgets/rule.js';
 import { position, type Window } from './widgets/scroll.js';
 
-/** The two lines below the body: where the table is scrolled to, and the keys or what is being typed. */
+/** Renders the two footer lines: the scroll position, then the key hints or the prompt. */
 export function footLines(state: State, window: Window, theme: Theme): readonly Line[] {
   const { columns } = state.size;
   return [positionRule(state, window, theme), lastLine(state, columns, theme)];
@@ -32,7 +32,7 @@ function positionRule(state: State, window: Window, theme: Theme): Line {
   return rule(state.size.columns, theme.glyphs, { title, note });
 }
 
-/** What comes of what is asked about, else what is filtered by. */
+/** Returns the effect of the operation awaiting confirmation, or else the active filter. */
 function ruleTitle({ question, places, view, size }: State, { glyphs }: Theme): Line | undefined {
   const told = question === undefined ? '' : consequence(question);
   if (told !== '') return [span(clipText(told, size.columns - 6, glyphs.cut), 'warn')];
@@ -54,13 +54,13 @@ function lastLine(state: State, width: number, theme: Theme): Line {
   return keyLine(state, width);
 }
 
-/** The command that is meant, and the keys that answer: they are there also where the command has to be cut. */
+/** Renders the command to confirm. The keys stay visible even if the command is truncated. */
 function questionLine(question: Question, width: number, theme: Theme): Line {
   const keys: Line = [
     span(' y', 'bold'),
-    span(' do it  ', 'dim'),
+    span(' confirm  ', 'dim'),
     span('esc', 'bold'),
-    span(' leave it', 'dim'),
+    span(' back', 'dim'),
   ];
   const room = width - lineWidth(keys) - 2;
   const text = clip([span(commandLine(question), 'accent')], room, theme.glyphs.cut);
@@ -73,7 +73,7 @@ function promptLine(state: State, prompt: Prompt, width: number): Line {
   const sign = ` ${SIGNS[prompt.kind]}`;
   const room = width - textWidth(sign) - 2;
   const text = clean(prompt.text);
-  // The end of a long line is what is being typed.
+  // Keep the end of a long line visible, because the cursor is there.
   let shown = text;
   while (textWidth(shown) > room) shown = shown.slice(1);
   const typed: Line = [span(sign, 'accent'), span(shown), span(' ', 'sel')];
@@ -82,7 +82,7 @@ function promptLine(state: State, prompt: Prompt, width: number): Line {
   return left < 10 ? typed : [...typed, span('  '), ...joinFitting(endings, left, 2)];
 }
 
-/** The keys worth knowing here; the less important ones give way. */
+/** Renders the key hints for this view, dropping low-priority ones that do not fit. */
 function keyLine(state: State, width: number): Line {
   const bindings = [...VIEW_BINDINGS[state.view], ...globalBindings(state)].filter(
     ({ hint }) => hint !== undefined,

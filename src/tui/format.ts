@@ -1,9 +1,9 @@
 import { formatDuration } from '../stdx/duration.js';
 
-/** What is not known. */
+/** Placeholder for an unknown value. */
 export const UNKNOWN = '-';
 
-/** Per second, in five characters: `0`, `4.2`, `312`, `4.1k`, `12.4k`, `1.5M`. */
+/** A rate per second in five characters: `0`, `4.2`, `312`, `4.1k`, `12.4k`, `1.5M`. */
 export function formatRate(perSecond: number | undefined): string {
   if (perSecond === undefined) return UNKNOWN;
   if (perSecond < 0.05) return '0';
@@ -31,12 +31,12 @@ export function formatLatency(ms: number | undefined): string {
   return ms === undefined ? UNKNOWN : formatDuration(ms);
 }
 
-/** How long ago in five characters, in tenths of seconds while young: `0.4s`, `12s`, `3m12s`. */
+/** An age in five characters, with tenths below ten seconds: `0.4s`, `12s`, `3m12s`. */
 export function formatAge(ms: number): string {
   return ms < 9950 ? `${(Math.max(0, ms) / 1000).toFixed(1)}s` : formatDuration(ms);
 }
 
-/** How long something has lasted, in whole seconds: `4s`, `3m12s`, `41d`. */
+/** A duration in whole seconds: `4s`, `3m12s`, `41d`. */
 export function formatLasting(ms: number): string {
   return formatDuration(Math.max(1000, Math.floor(ms / 1000) * 1000)).replace('.0s', 's');
 }
@@ -49,7 +49,7 @@ export function formatClock(wallMs: number): string {
   return [at.getHours(), at.getMinutes(), at.getSeconds()].map(two).join(':');
 }
 
-/** Local date and time, fit for a file name: `20261122-130211`. */
+/** Local date and time for a file name: `20261122-130211`. */
 export function formatStamp(wallMs: number): string {
   const at = new Date(wallMs);
   const date = `${at.getFullYear()}${two(at.getMonth() + 1)}${two(at.getDate())}`;
@@ -67,7 +67,7 @@ export function formatInterval(ms: number): string {
   return `${ms / 1000}s`;
 }
 
-/** A token as a text: `0x6b3f90c2`. */
+/** A token in hexadecimal: `0x6b3f90c2`. */
 export function formatToken(token: number): string {
   return `0x${(token >>> 0).toString(16).padStart(8, '0')}`;
 }

@@ -4,10 +4,10 @@ const BEGIN = '\x1b[?2026h';
 const END = '\x1b[?2026l';
 const ERASE_REST = '\x1b[K';
 const ERASE_ALL = '\x1b[2J';
-// What the theme puts into a line.
+// The style sequences that the theme adds.
 const SGR = /\x1b\[[\d;]*m/g;
 
-/** The screen: it takes text, knows its size, and says when it can take no more for now. */
+/** A terminal output stream with a size and backpressure. */
 export interface Screen {
   readonly columns: number;
   readonly rows: number;
@@ -15,7 +15,7 @@ export interface Screen {
   once(event: 'drain', listener: () => void): unknown;
 }
 
-/** Draws whole frames by sending only the lines that changed, and never anything beyond the size of the screen. */
+/** Draws frames by writing only the changed lines, within the bounds of the screen. */
 export class FrameWriter {
   readonly #screen: Screen;
   #lines: readonly string[] = [];
@@ -29,25 +29,25 @@ export class FrameWriter {
     this.#screen = screen;
   }
 
-  /** From now on frames are drawn; the next one completely. */
+  /** Resumes drawing with a full repaint. */
   resume(): void {
     this.#paused = false;
     this.#full = true;
     this.#draw();
   }
 
-  /** From now on nothing is written. */
+  /** Stops all output until `resume()`. */
   pause(): void {
     this.#paused = true;
   }
 
-  /** Draws the frame; when the screen is busy, the newest one as soon as it is not. */
+  /** Draws a frame. Under backpressure, only the latest frame is drawn when the stream drains. */
   show(lines: readonly string[]): void {
     this.#lines = lines;
     this.#draw();
   }
 
-  /** Draws everything again. */
+  /** Redraws the whole screen. */
   repaint(): void {
     this.#full = true;
     this.#draw();
@@ -80,7 +80,8 @@ export class FrameWriter {
       if (this.#onScreen[row] === line) continue;
       this.#onScreen[row] = line;
       if (full && line === '') continue;
-      // After a line that fills the row the cursor is still on its last cell: erasing would take that.
+      // After a full-width line the cursor stays on the last cell, so erasing would clear that
+      // cell.
       const rest = textWidth(line.replace(SGR, '')) < columns && !full ? ERASE_REST : '';
       changes += `\x1b[${row + 1};1H${line}${rest}`;
     }

@@ -43,12 +43,12 @@ function withPane(state: State, body: readonly Line[], theme: Theme): readonly L
 
 function waitingLines({ link }: State): readonly Line[] {
   const node = link.kind === 'live' ? undefined : link.node;
-  const who = node === undefined ? 'a node of the cluster' : clean(node);
-  const text = link.kind === 'lost' ? 'no node answers yet; asking again' : `connecting to ${who}`;
+  const who = node === undefined ? 'the cluster' : clean(node);
+  const text = link.kind === 'lost' ? 'no node has replied yet; retrying' : `connecting to ${who}`;
   return [[], [span(` ${text}`, 'dim')]];
 }
 
-/** One line if it fits, else two; whatever the size, nothing is wider or higher than the screen. */
+/** Renders the size warning on one or two lines, clipped to the screen. */
 function tooSmallLines({ columns, rows }: Size): readonly Line[] {
   const need = `need ${LEAST.columns}x${LEAST.rows}`;
   const have = `have ${columns}x${rows}`;

@@ -15,7 +15,7 @@ const move = (
 const interval = (label: string, strokes: readonly Stroke[], step: number): Binding => ({
   strokes,
   label,
-  text: 'refresh interval longer, shorter',
+  text: 'longer, shorter refresh interval',
   run: ({ intervalMs }) =>
     effect({ type: 'set-interval', intervalMs: Math.max(INTERVAL_STEP_MS, intervalMs + step) }),
 });
@@ -25,7 +25,7 @@ const moving: readonly Binding[] = [
     {
       strokes: ['j', 'down'],
       label: 'j k',
-      text: 'down, up; arrows do the same',
+      text: 'down, up; also arrow keys',
       hint: [1, 'j/k move'],
     },
     { by: 'row', count: 1 },
@@ -36,13 +36,10 @@ const moving: readonly Binding[] = [
     { by: 'half', count: 1 },
   ),
   move({ strokes: ['ctrl-u'], label: '', text: '' }, { by: 'half', count: -1 }),
-  move(
-    { strokes: ['pgdn'], label: 'PgDn PgUp', text: 'a page down, up' },
-    { by: 'page', count: 1 },
-  ),
+  move({ strokes: ['pgdn'], label: 'PgDn PgUp', text: 'page down, up' }, { by: 'page', count: 1 }),
   move({ strokes: ['pgup'], label: '', text: '' }, { by: 'page', count: -1 }),
   move(
-    { strokes: ['g', 'home'], label: 'g G', text: 'first row, last row; Home and End too' },
+    { strokes: ['g', 'home'], label: 'g G', text: 'first row, last row; also Home, End' },
     { by: 'end', count: -1 },
   ),
   move({ strokes: ['G', 'end'], label: '', text: '' }, { by: 'end', count: 1 }),
@@ -52,17 +49,14 @@ const searching: readonly Binding[] = [
   {
     strokes: ['/'],
     label: '/',
-    text: 'show only rows with a text',
+    text: 'filter rows by text',
     hint: [3, '/ filter'],
     run: ({ places, view }) => {
       const { filter } = places[view];
       return act({ type: 'prompt', prompt: { kind: 'filter', text: filter, before: filter } });
     },
   },
-  move(
-    { strokes: ['n'], label: 'n N', text: 'next match, match before' },
-    { by: 'match', count: 1 },
-  ),
+  move({ strokes: ['n'], label: 'n N', text: 'next, previous match' }, { by: 'match', count: 1 }),
   move({ strokes: ['N'], label: '', text: '' }, { by: 'match', count: -1 }),
   {
     strokes: [':'],
@@ -82,15 +76,12 @@ const switching: readonly Binding[] = [
     );
   }),
   does(
-    { strokes: ['tab'], label: 'tab shift-tab', text: 'next view, view before' },
+    { strokes: ['tab'], label: 'tab shift-tab', text: 'next, previous view' },
     { type: 'next-view', count: 1 },
   ),
   does({ strokes: ['shift-tab'], label: '', text: '' }, { type: 'next-view', count: -1 }),
-  does({ strokes: ['-'], label: '-', text: 'the view before this one' }, { type: 'last-view' }),
-  does(
-    { strokes: ['esc'], label: 'esc', text: 'back: key, filter, order, view' },
-    { type: 'back' },
-  ),
+  does({ strokes: ['-'], label: '-', text: 'return to the last view' }, { type: 'last-view' }),
+  does({ strokes: ['esc'], label: 'esc', text: 'back: key, filter, sort, view' }, { type: 'back' }),
 ];
 
 const display: readonly Binding[] = [
@@ -98,20 +89,20 @@ const display: readonly Binding[] = [
     {
       strokes: ['p', 'space'],
       label: 'p',
-      text: 'pause and go on; space too',
+      text: 'pause, resume; also space',
       hint: [8, 'p pause'],
     },
     { type: 'freeze' },
   ),
   interval('+ _', ['+', '='], INTERVAL_STEP_MS),
-  // `-` is the last view, as in k9s; `_` is the same key with shift.
+  // `-` returns to the last view, as in k9s, so use `_`, the same key with shift.
   interval('', ['_'], -INTERVAL_STEP_MS),
   does(
-    { strokes: ['w'], label: 'w', text: 'wide: the table without the pane' },
+    { strokes: ['w'], label: 'w', text: 'wide table: hide the side pane' },
     { type: 'toggle', what: 'wide' },
   ),
   does(
-    { strokes: ['e'], label: 'e', text: 'header on and off' },
+    { strokes: ['e'], label: 'e', text: 'toggle the header' },
     { type: 'toggle', what: 'header' },
   ),
 ];
@@ -127,17 +118,14 @@ const doing: readonly Binding[] = [
     },
   },
   causes(
-    { strokes: ['ctrl-s'], label: 'ctrl-s', text: 'save what is shown: JSON and text' },
+    { strokes: ['ctrl-s'], label: 'ctrl-s', text: 'save a JSON and text snapshot' },
     { type: 'save' },
   ),
-  causes({ strokes: ['ctrl-r'], label: 'ctrl-r', text: 'ask the node again' }, { type: 'refetch' }),
-  causes(
-    { strokes: ['ctrl-l'], label: 'ctrl-l', text: 'draw everything again' },
-    { type: 'repaint' },
-  ),
+  causes({ strokes: ['ctrl-r'], label: 'ctrl-r', text: 'refresh now' }, { type: 'refetch' }),
+  causes({ strokes: ['ctrl-l'], label: 'ctrl-l', text: 'redraw the screen' }, { type: 'repaint' }),
   causes({ strokes: ['ctrl-z'], label: 'ctrl-z', text: 'suspend' }, { type: 'suspend' }),
   does(
-    { strokes: ['?', '0'], label: '?', text: 'help, and back', hint: [9, '? help'] },
+    { strokes: ['?', '0'], label: '?', text: 'toggle help', hint: [9, '? help'] },
     { type: 'view', view: 'help' },
   ),
   causes({ strokes: ['ctrl-c'], label: '', text: '' }, { type: 'quit' }),

@@ -29,12 +29,15 @@ import { healthSpan } from './views/node-state.js';
 import { TABS } from './views/registry.js';
 import { rule } from './widgets/rule.js';
 
-/** Where a plan and the latencies fit side by side. */
+/** Minimum width for showing both plan progress and latencies. */
 const WIDE_COLUMNS = 100;
-/** A switch to another node that is quicker than this is not worth a banner. */
+/** A node switch faster than this shows no banner. */
 const PATIENCE_MS = 500;
 
-/** The lines above the body: cluster and totals, tabs, and a rule that turns into a banner when the view is lost. */
+/**
+ * Renders the header: cluster totals, tabs, and a rule that becomes a banner when the connection is
+ * lost.
+ */
 export function headLines(state: State, theme: Theme): readonly Line[] {
   const { columns } = state.size;
   if (!state.header) return [bannerOr(state, theme, () => smallRule(state, theme))];
@@ -52,7 +55,8 @@ function headerLine(state: State, width: number): Line {
   if (tick === undefined) return spread([span(' kv', 'bold')], end, width);
   const { cluster, health, ranges, viewedFrom, reads, writes } = tick.status;
   const change = changeSpan(tick.status);
-  // What runs takes the room of the latencies, unless there is enough: nothing comes and goes with the length of a figure.
+  // On narrow screens, plan progress replaces the latencies. Fixed thresholds keep fields from
+  // flickering as the numbers change width.
   const roomy = width >= ROOMY_COLUMNS && (change === undefined || width >= WIDE_COLUMNS);
   const operation = (letter: string, { perSecond, p99Ms }: typeof reads): Line => [
     span(`${letter} `, 'dim'),
@@ -79,7 +83,7 @@ function headerLine(state: State, width: number): Line {
   );
 }
 
-/** The plan that runs, or what waits to be one, in a word and a figure. */
+/** Summarises the running plan or the staged changes. */
 function changeSpan({ plan, staged, nodes }: StatusView): Span | undefined {
   if (plan === undefined) {
     return staged.length === 0 ? undefined : span(`${staged.length} staged`, 'warn');
@@ -104,7 +108,7 @@ function tabsLine({ view }: State, width: number): Line {
   const tabs = TABS.map((tab) => tabSpan(tab.label, tab.view === view));
   const help = tabSpan('?Help', view === 'help');
   if (lineWidth([...tabs, help]) <= width) return spread(tabs, [help], width);
-  // One blank between two tabs instead of two.
+  // Separate tabs with one space instead of two.
   const close = [...tabs, help].flatMap(({ text, role }) => [span(' '), span(text.trim(), role)]);
   return pad(close, width);
 }
@@ -113,7 +117,7 @@ function tabSpan(label: string, selected: boolean): Span {
   return selected ? span(`[${label}]`, 'sel') : span(` ${label} `, 'dim');
 }
 
-/** Without the header, the rule says what cannot be missed. */
+/** Shows the essential status in the rule when the header is hidden. */
 function smallRule(state: State, theme: Theme): Line {
   const status = shownFacts(state).tick?.status;
   const title: Line =
@@ -138,7 +142,7 @@ function plainPad(text: string, width: number, { glyphs }: Theme): string {
   return (only?.text ?? '').padEnd(width);
 }
 
-/** What is wrong with the stream of ticks, if anything. */
+/** Describes the problem with the tick stream, if any. */
 function bannerText(state: State): string | undefined {
   const { link, now, facts } = state;
   const age =
@@ -151,7 +155,7 @@ function bannerText(state: State): string | undefined {
   }
   const waited = link.kind === 'connecting' ? now.monoMs - link.sinceMs : 0;
   if (link.kind === 'connecting' && facts.tick !== undefined && waited > PATIENCE_MS) {
-    return `asking ${clean(link.node ?? 'another node')}${age}`;
+    return `trying ${clean(link.node ?? 'another node')}${age}`;
   }
   if (!isStale(state)) return undefined;
   const silent = link.kind === 'live' ? ` from ${clean(link.node)}` : '';

@@ -2,10 +2,10 @@ import type { NodeView, OperationView } from '../core/views/node-views.js';
 import type { StatusView } from '../core/views/status-views.js';
 import type { Sample } from './widgets/spark.js';
 
-/** Ticks that sparklines look back. */
+/** Number of ticks retained for sparklines. */
 const HISTORY = 60;
 
-/** How rates and latencies went over the last ticks, oldest first. */
+/** Rates and latencies of recent ticks, oldest first. */
 export interface Trend {
   readonly reads: readonly Sample[];
   readonly writes: readonly Sample[];
@@ -21,7 +21,7 @@ export interface History {
 const NO_TREND: Trend = { reads: [], writes: [], readP99: [], writeP99: [] };
 export const NO_HISTORY: History = { cluster: NO_TREND, nodes: new Map() };
 
-/** The history with one tick more; nodes that are gone are forgotten, silent ones leave a gap. */
+/** Adds a tick to the history. Departed nodes are dropped, and nodes without a report get a gap. */
 export function remember(history: History, status: StatusView): History {
   const nodes = new Map<string, Trend>();
   for (const node of status.nodes) {

@@ -1,7 +1,10 @@
-/** Where Ink may write: nowhere, because the frames are drawn by the frame writer; it only asks for the width. */
+/**
+ * Returns a stream that gives Ink the width and discards its output, because `FrameWriter` draws
+ * the frames.
+ */
 export function inkOutput(columns: () => number): NodeJS.WriteStream {
   const output = {
-    // Not a terminal to Ink, so that it asks nothing of it.
+    // Prevents Ink from using terminal features.
     isTTY: false,
     get columns() {
       return columns();
@@ -10,6 +13,6 @@ export function inkOutput(columns: () => number): NodeJS.WriteStream {
     on: () => output,
     off: () => output,
   };
-  // Ink asks for a stream, and uses no more of it than this.
+  // Ink requires a stream type but uses only these members.
   return output as unknown as NodeJS.WriteStream;
 }

@@ -1,31 +1,31 @@
 import type { RepairJobView } from '../core/views/repair-views.js';
 import type { TopologyView } from '../core/views/topology-views.js';
 
-/** The repairs that one node drives, as it said last. */
+/** The repairs that one node last reported. */
 export interface NodeRepairs {
   readonly jobs: readonly RepairJobView[];
-  /** Why it did not answer when it was asked last, or empty. */
+  /** The error from the last request, or empty. */
   readonly problem: string;
 }
 
-/** What is asked for beside the ticks while it is looked at. */
+/** Job details, polled separately from the ticks while a view needs them. */
 export interface JobFacts {
-  /** How the ring changes, with what each node has to do with it; undefined until it was asked for. */
+  /** The topology change and each node's part in it. Undefined until fetched. */
   readonly topology: TopologyView | undefined;
-  /** By the name of the node. */
+  /** Keyed by node name. */
   readonly repairs: ReadonlyMap<string, NodeRepairs>;
 }
 
 export const NO_JOBS: JobFacts = { topology: undefined, repairs: new Map() };
 
-/** What a node said of its repairs, or why it did not. */
+/** A node's repair jobs, or the error from requesting them. */
 export interface RepairsAnswer {
   readonly node: string;
   readonly jobs: readonly RepairJobView[] | undefined;
   readonly problem: string;
 }
 
-/** The repairs with these answers; a node that did not answer keeps what it said before. */
+/** Merges replies into the known repairs. A node that did not reply retains its previous jobs. */
 export function withRepairs(
   known: ReadonlyMap<string, NodeRepairs>,
   answers: readonly RepairsAnswer[],

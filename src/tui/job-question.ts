@@ -5,24 +5,25 @@ import type { Command } from './actions.js';
 import type { JobRow } from './job-rows.js';
 import { askFor, refuse } from './question.js';
 
-const NOT_BEGUN = 'not begun yet: the cluster commands begin it, or take it back';
+const NOT_BEGUN = 'not started: run kv cluster commit or kv cluster discard';
 
-/** Asks whether a job is to wait, or to go on; where that cannot be, says why. */
+/** Prompts to pause or resume a job, or explains why that is not possible. */
 export function askPause({ of }: JobRow): Command {
   if (of.kind === 'staged') return refuse(NOT_BEGUN);
-  if (of.kind === 'repair') return refuse(hasEnded(of.job) ?? 'a repair does not wait: C stops it');
+  if (of.kind === 'repair')
+    return refuse(hasEnded(of.job) ?? 'repairs cannot be paused: C cancels');
   const { id, paused } = of.plan;
   return askFor({
     of: 'plan',
     action: paused ? 'resume' : 'pause',
     plan: id,
     told: paused
-      ? 'it goes on where it was'
-      : 'nothing is moved until it is resumed; reads and writes go on',
+      ? 'continues where it paused'
+      : 'no data moves until you resume; reads and writes continue',
   });
 }
 
-/** Asks whether a job is to be taken back, or stopped; where that cannot be, says why. */
+/** Prompts to cancel a job, or explains why that is not possible. */
 export function askCancel({ of }: JobRow): Command {
   switch (of.kind) {
     case 'staged':
@@ -36,15 +37,15 @@ export function askCancel({ of }: JobRow): Command {
 
 function cancelPlan(plan: PlanView): Command {
   if (plan.step === 'read-new')
-    return refuse(`all data is moved: ${jobOf(plan)} ends within seconds`);
+    return refuse(`all data has moved: ${jobOf(plan)} finishes in seconds`);
   const joiners = plan.changes.filter(({ kind }) => kind === 'join' || kind === 'replace');
   const names = joiners.map(({ node }) => node).join(' ');
-  const again = names === '' ? '' : `; ${names} to be started anew, with an empty directory`;
+  const again = names === '' ? '' : `; restart ${names} with an empty directory`;
   return askFor({
     of: 'plan',
     action: 'cancel',
     plan: plan.id,
-    told: `the ring stays as it was${again}`,
+    told: `the ring is unchanged${again}`,
   });
 }
 
@@ -57,7 +58,7 @@ function cancelRepair(job: RepairJobView): Command {
     action: 'cancel',
     job: id,
     node,
-    told: 'what it has done stays so',
+    told: 'completed work is kept',
   });
 }
 

@@ -9,7 +9,7 @@ import { matches } from './rows.js';
 import { shownFacts, type Facts, type State } from './state.js';
 import { rateOf } from './tracks.js';
 
-/** One thing that changes the ring or repairs it, or waits to. */
+/** A row for a plan, the staged changes or a repair. */
 export interface JobRow {
   readonly id: string;
   readonly of:
@@ -21,17 +21,20 @@ export interface JobRow {
   readonly ranges: number;
   readonly rangesDone: number;
   readonly bytes: number;
-  /** Undefined while nothing moves, or nobody knows. */
+  /** Undefined if no data is moving or the rate is unknown. */
   readonly rate: number | undefined;
-  /** Name of the node that drives it, or empty. */
+  /** Name of the node that drives the job, or empty. */
   readonly node: string;
-  /** `n4 joins`, `every range`. */
+  /** A short description, such as `n4 joins`. */
   readonly about: string;
-  /** Something keeps it that will not go by itself, or has gone wrong. */
+  /** Whether the job has an error or needs operator action. */
   readonly isBlocked: boolean;
 }
 
-/** The plan that runs, what is staged, the repairs that run, and those that have ended, the newest first. */
+/**
+ * Returns the rows that match the filter: the running plan, staged changes, running repairs, then
+ * finished repairs, newest first.
+ */
 export function jobRows(state: State): readonly JobRow[] {
   const { filter } = state.places.jobs;
   return allJobs(shownFacts(state)).filter((row) =>
@@ -39,7 +42,7 @@ export function jobRows(state: State): readonly JobRow[] {
   );
 }
 
-/** All of them, whatever is filtered. */
+/** Returns all jobs, ignoring the filter. */
 export function allJobs(facts: Facts): readonly JobRow[] {
   const status = facts.tick?.status;
   if (status === undefined) return [];
@@ -51,7 +54,7 @@ export function allJobs(facts: Facts): readonly JobRow[] {
   ];
 }
 
-/** What the nodes that are members said of their repairs: those that run first, then the newest. */
+/** Returns the repairs reported by current members: running first, then newest first. */
 export function repairJobs({ tick, jobs: { repairs } }: Facts): readonly RepairJobView[] {
   const nodes = tick?.status.nodes ?? [];
   const found = nodes.flatMap(({ name }) => repairs.get(name)?.jobs ?? []);
@@ -72,7 +75,7 @@ function planRow(plan: PlanView, { nodes }: StatusView, { tracks }: Facts): JobR
     rate: plan.paused ? undefined : rateOf(tracks.get(id)),
     node: plan.driver,
     about: changesText(plan.changes),
-    // A driver that waits for a node says so; only with a reason there is something in the way.
+    // Waiting for a node is normal. The plan is blocked only if a reason is reported too.
     isBlocked:
       plan.pausedFor !== '' ||
       (!plan.paused &&

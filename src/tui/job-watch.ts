@@ -6,32 +6,35 @@ import type { RepairsAnswer } from './job-facts.js';
 import type { SourceNode, TickSource } from './source.js';
 import type { State } from './state.js';
 
-/** What nodes have to do with a plan changes seldom; how far they are comes with the ticks. */
+/** The nodes' parts in a plan rarely change, and their progress arrives with the ticks. */
 const TOPOLOGY_MS = 3000;
 const REPAIRS_MS = 2000;
-/** Nodes asked for their repairs at a time: of a large cluster each has its turn. */
+/** Nodes queried for repairs per poll. Larger clusters are covered round-robin. */
 const NODES_AT_ONCE = 12;
 const ANSWER_MS = 4000;
 
 export interface JobWatchParts {
   readonly source: Pick<TickSource, 'topology' | 'repairs'>;
   state(): State;
-  /** The node that is viewed. */
+  /** The viewed node. */
   target(): SourceNode | undefined;
   dispatch(action: Action): void;
 }
 
-/** Asks for what the ticks do not tell of jobs, while somebody looks at it and no more often than it is worth; ticks and keys give it the time. */
+/**
+ * Polls for job details that ticks do not carry, while a view shows them. Polls are throttled, and
+ * ticks and keystrokes trigger them instead of a timer.
+ */
 export class JobWatch {
   readonly #parts: JobWatchParts;
-  /** When it was asked last, and about what; undefined to ask at once. */
+  /** Time and subject of the last request. Undefined forces a new request. */
   #topologyAsked: { readonly atMs: number; readonly about: string } | undefined;
   #repairsAskedMs: number | undefined;
   #asksTopology = false;
   #asksRepairs = false;
-  /** The node that was asked for its repairs last. */
+  /** The last node queried for repairs. */
   #turn: string | undefined;
-  /** The failure that was told last. */
+  /** The last error shown. */
   #told = '';
   #stopped = false;
 
@@ -39,7 +42,7 @@ export class JobWatch {
     this.#parts = parts;
   }
 
-  /** Asks for what is wanted now and not known freshly. */
+  /** Fetches any stale data that the current view needs. */
   look(): void {
     const state = this.#parts.state();
     const status = state.facts.tick?.status;
@@ -52,7 +55,7 @@ export class JobWatch {
     if (view === 'jobs') this.#lookAtRepairs(status, state.now.monoMs);
   }
 
-  /** What is known may have changed: it is asked for at the next look. */
+  /** Marks the data as stale, so that the next `look()` fetches it. */
   forget(): void {
     this.#topologyAsked = undefined;
     this.#repairsAskedMs = undefined;
@@ -78,12 +81,12 @@ export class JobWatch {
       const topology = await withDeadline(
         source.topology(this.#parts.target()),
         ANSWER_MS,
-        'no answer',
+        'no reply',
       );
       this.#told = '';
       this.#dispatch({ type: 'topology', topology });
     } catch (error) {
-      this.#tell(`what moves is not known: ${messageOf(error)}`);
+      this.#tell(`cannot load the plan: ${messageOf(error)}`);
     } finally {
       this.#asksTopology = false;
     }
@@ -97,7 +100,7 @@ export class JobWatch {
     void this.#askRepairs(this.#next(nodes));
   }
 
-  /** Those whose turn it is, round and round. */
+  /** Returns the next batch of nodes, round-robin. */
   #next(nodes: readonly NodeView[]): readonly NodeView[] {
     const asked = nodes.filter(({ report }) => report !== undefined);
     const from = asked.findIndex(({ name }) => name === this.#turn) + 1;
@@ -111,7 +114,7 @@ export class JobWatch {
     const answers = await Promise.all(
       nodes.map(async (node): Promise<RepairsAnswer> => {
         try {
-          const jobs = await withDeadline(source.repairs(node), ANSWER_MS, 'no answer');
+          const jobs = await withDeadline(source.repairs(node), ANSWER_MS, 'no reply');
           return { node: node.name, jobs, problem: '' };
         } catch (error) {
           return { node: node.name, jobs: undefined, problem: messageOf(error) };
@@ -122,7 +125,7 @@ export class JobWatch {
     this.#dispatch({ type: 'repairs', answers });
   }
 
-  /** What goes on failing is told once. */
+  /** Shows an error unless it repeats the previous one. */
   #tell(text: string): void {
     if (text !== this.#told) this.#dispatch({ type: 'notice', text, bad: true });
     this.#told = text;
@@ -133,7 +136,10 @@ export class JobWatch {
   }
 }
 
-/** What changes the ring, or is to, as far as what moves depends on it; empty when nothing does. */
+/**
+ * Returns a cache key for the running plan and staged changes, or an empty string if there are
+ * none.
+ */
 function changeOf({ plan, staged }: StatusView): string {
   if (plan === undefined && staged.length === 0) return '';
   const texts = staged.map(({ text }) => text).join();

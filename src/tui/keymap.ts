@@ -10,7 +10,10 @@ import type { State } from './state.js';
 import { VIEW_BINDINGS } from './view-bindings.js';
 import { selectedId } from './views/registry.js';
 
-/** What a stroke does now: an open question or prompt gets it first, then the view, then the dashboard as a whole. */
+/**
+ * Maps a keystroke to commands. An open confirmation or prompt takes priority, then the view's
+ * bindings, then the global ones.
+ */
 export function commandsFor(state: State, stroke: Stroke): readonly Command[] {
   if (tooSmall(state.size)) return whenTooSmall(state, stroke);
   if (state.question !== undefined) {
@@ -21,14 +24,14 @@ export function commandsFor(state: State, stroke: Stroke): readonly Command[] {
   return command === undefined ? [] : [command];
 }
 
-/** Nothing can be seen, so nothing is changed or asked. */
+/** Allows only quit and suspend, because the user cannot see changes or prompts. */
 function whenTooSmall(state: State, stroke: Stroke): readonly Command[] {
   if (stroke === 'ctrl-c') return [{ effect: { type: 'quit' } }];
   if (stroke === 'q') return [quitCommand(state)].filter((command) => 'effect' in command);
   return stroke === 'ctrl-z' ? [{ effect: { type: 'suspend' } }] : [];
 }
 
-/** The binding of a stroke in the current view: its own before those that work everywhere. */
+/** Finds the binding for a keystroke. View bindings override global ones. */
 function bindingOf(state: State, stroke: Stroke): Binding | undefined {
   const bound = ({ strokes }: Binding): boolean => strokes.includes(stroke);
   return VIEW_BINDINGS[state.view].find(bound) ?? globalBindings(state).find(bound);

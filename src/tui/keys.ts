@@ -1,6 +1,6 @@
 import type { Key } from 'ink';
 
-/** One stroke by name: `a`, `G`, `space`, `ctrl-d`, `up`, `enter`, `esc`, ...; text that is no key of its own stays as it is. */
+/** A key name such as `space`, `ctrl-d`, `up` or `esc`, or a literal character such as `G`. */
 export type Stroke = string;
 
 const NAMED: readonly (readonly [keyof Key, Stroke])[] = [
@@ -19,12 +19,12 @@ const NAMED: readonly (readonly [keyof Key, Stroke])[] = [
   ['delete', 'backspace'],
 ];
 
-/** The strokes in one piece of input: terminals deliver fast typing and pasted text in one go. */
+/** Splits input into keystrokes. Terminals deliver fast typing and pasted text as one chunk. */
 export function strokesOf(input: string, key: Key): readonly Stroke[] {
   if (key.tab) return [key.shift ? 'shift-tab' : 'tab'];
   for (const [name, stroke] of NAMED) if (key[name] === true) return [stroke];
   if (key.ctrl) return input === '' ? [] : [`ctrl-${input}`];
-  // Alt with a key, reports of a mouse, and sequences that nobody knows.
+  // Ignore Alt combinations, mouse reports and unknown escape sequences.
   if (key.meta || input.startsWith('[')) return input === '[' ? ['['] : [];
   return Array.from(input, strokeOf);
 }

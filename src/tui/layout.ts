@@ -1,8 +1,8 @@
 import type { Size, State } from './state.js';
 
-/** Below this the frame cannot be drawn. */
+/** Minimum terminal size. */
 export const LEAST: Size = { columns: 60, rows: 15 };
-/** From this width on the tables have room for sparklines and racks. */
+/** Minimum width for sparkline and rack columns. */
 export const ROOMY_COLUMNS = 79;
 const PANE_FROM_COLUMNS = 120;
 const PANE_COLUMNS = 40;
@@ -12,9 +12,9 @@ const TALL_ROWS = 40;
 export interface Area {
   readonly width: number;
   readonly height: number;
-  /** Width of the pane at the right, or 0. */
+  /** Width of the side pane, or 0. */
   readonly pane: number;
-  /** True when there is room for more than the necessary. */
+  /** Whether there is room for optional content. */
   readonly tall: boolean;
 }
 
@@ -27,7 +27,7 @@ function headRows(state: State): number {
   return state.header ? 3 : 1;
 }
 
-/** Where the body of the current view goes. */
+/** Returns the area available to the current view. */
 export function bodyArea(state: State): Area {
   const { columns, rows } = state.size;
   const hasPane =

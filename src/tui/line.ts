@@ -1,6 +1,6 @@
 import stringWidth from 'string-width';
 
-/** What a piece of text means; the theme decides how that looks. */
+/** The semantic role of text, which the theme maps to a style. */
 export type Role =
   | 'ok'
   | 'warn'
@@ -9,9 +9,9 @@ export type Role =
   | 'dim'
   | 'accent'
   | 'bold'
-  /** Selected: inverse. */
+  /** Selected text, in inverse video. */
   | 'sel'
-  /** Something is wrong and cannot be overlooked: inverse and bad. */
+  /** An urgent problem, in inverse video with the `bad` colour. */
   | 'alarm'
   | `hue${number}`;
 
@@ -23,13 +23,14 @@ export interface Span {
 /** One row of the screen, without a line break. */
 export type Line = readonly Span[];
 
-// Printable ASCII, punctuation of our own, arrows, boxes and blocks: one cell each.
+// Characters known to be one cell wide: printable ASCII, the dashboard's punctuation, arrows, boxes
+// and blocks.
 const NARROW = /^[\x20-\x7e·…←-↓─-▟▲▼]*$/;
-// Controls, and the invisible characters that reorder or hide text.
+// Control characters, and invisible characters that reorder or hide text.
 const UNSAFE =
   /[\u0000-\u001f\u007f-\u009f\u00ad\u061c\u200b-\u200f\u2028-\u202e\u2060-\u206f\ufeff]/g;
 
-/** Text from elsewhere, with whatever could move the cursor or hide replaced by `?`. */
+/** Sanitises untrusted text by replacing control and invisible characters with `?`. */
 export function clean(text: string): string {
   return text.replace(UNSAFE, '?');
 }
@@ -38,7 +39,7 @@ export function span(text: string, role?: Role): Span {
   return { text, role };
 }
 
-/** Cells that a text takes on a terminal. */
+/** Returns the width of text in terminal cells. */
 export function textWidth(text: string): number {
   return NARROW.test(text) ? text.length : stringWidth(text);
 }
@@ -49,7 +50,7 @@ export function lineWidth(line: Line): number {
   return width;
 }
 
-/** The text cut to at most `width` cells, with `cut` as its last character if something was lost. */
+/** Truncates text to `width` cells, ending it with `cut` if it was too long. */
 export function clipText(text: string, width: number, cut = ''): string {
   if (textWidth(text) <= width) return text;
   if (width <= 0) return '';
@@ -67,7 +68,7 @@ export function clipText(text: string, width: number, cut = ''): string {
   return taken + cut;
 }
 
-/** The line cut to at most `width` cells. */
+/** Truncates a line to `width` cells. */
 export function clip(line: Line, width: number, cut = ''): Line {
   if (lineWidth(line) <= width) return line;
   const spans: Span[] = [];
@@ -82,7 +83,7 @@ export function clip(line: Line, width: number, cut = ''): Line {
   return spans;
 }
 
-/** The line as exactly `width` cells: cut, or filled with blanks on the side that `align` leaves free. */
+/** Truncates or pads a line to exactly `width` cells. */
 export function pad(line: Line, width: number, align: 'left' | 'right' = 'left'): Line {
   const clipped = clip(line, width);
   const missing = width - lineWidth(clipped);
@@ -91,13 +92,15 @@ export function pad(line: Line, width: number, align: 'left' | 'right' = 'left')
   return align === 'left' ? [...clipped, blank] : [blank, ...clipped];
 }
 
-/** Text as exactly `width` cells. */
+/** Pads text to at least `width` cells. */
 export function padText(text: string, width: number, align: 'left' | 'right' = 'left'): string {
   const blank = ' '.repeat(Math.max(0, width - textWidth(text)));
   return align === 'left' ? text + blank : blank + text;
 }
 
-/** `left` and `right` at the two ends of exactly `width` cells; `right` gives way first. */
+/**
+ * Places `left` and `right` at opposite ends of exactly `width` cells. `right` is truncated first.
+ */
 export function spread(left: Line, right: Line, width: number): Line {
   const room = width - lineWidth(left);
   if (room <= lineWidth(right))
@@ -105,7 +108,10 @@ export function spread(left: Line, right: Line, width: number): Line {
   return [...left, ...pad(right, room, 'right')];
 }
 
-/** As many parts as fit, first to last, `gap` cells apart; a part that does not fit is left out, later ones may still fit. */
+/**
+ * Joins parts in order, `gap` cells apart. Skips a part that does not fit, but still tries later
+ * ones.
+ */
 export function joinFitting(parts: readonly Line[], width: number, gap = 3): Line {
   const spans: Span[] = [];
   let used = 0;
@@ -120,7 +126,7 @@ export function joinFitting(parts: readonly Line[], width: number, gap = 3): Lin
   return spans;
 }
 
-/** The line with every role replaced: selected rows are one colour, stale ones are grey. */
+/** Gives every span the same role, for selected or stale rows. */
 export function recolour(line: Line, role: Role): Line {
   return line.map(({ text }) => span(text, role));
 }

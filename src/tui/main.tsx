@@ -16,33 +16,38 @@ export interface DashboardOptions {
   readonly stderr: WriteStream;
   readonly env: Readonly<Record<string, string | undefined>>;
   readonly intervalMs: number;
-  /** Undefined: as the locale and TERM suggest. */
+  /** Default: detected from the locale and TERM. */
   readonly ascii?: boolean | undefined;
-  /** Undefined: unless the environment asks for none. */
+  /** Default: on, unless the environment disables colour. */
   readonly color?: boolean | undefined;
   readonly initialView?: ViewName | undefined;
-  /** The cluster stops when the reader quits: the keys say so, and `q` asks if there are clients. */
+  /**
+   * Whether quitting stops the cluster. If so, the key hints show it, and `q` asks for confirmation
+   * when there are clients.
+   */
   readonly stopsCluster?: boolean | undefined;
-  /** Nodes that the user named; the commands that are shown name them too. */
+  /** The endpoints that the user specified, repeated in suggested commands. */
   readonly endpoint?: string | undefined;
-  /** Called when the reader quits, before the returned promise resolves. */
+  /** Called when the user quits, before the returned promise resolves. */
   readonly onQuit?: (() => void) | undefined;
-  /** Closes the dashboard from outside. */
+  /** Closes the dashboard when aborted. */
   readonly signal?: AbortSignal | undefined;
-  /** Folder that snapshots are saved in; the current one if undefined. */
+  /** Folder for snapshots. Default: the working directory. */
   readonly folder?: string | undefined;
 }
 
 const SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
 
-/** What ended the dashboard. */
+/** The reason the dashboard closed. */
 type End =
   | { readonly kind: 'quit' | 'closed' }
   | { readonly kind: 'signal'; readonly signal: NodeJS.Signals };
 
 /**
- * Shows the dashboard until the reader quits, `signal` aborts, or a signal of the system arrives; the terminal is then as it was before.
- * Rejects, also with the terminal restored, on a defect. A signal that nobody else listens to ends the process as it would have without a dashboard.
+ * Runs the dashboard until the user quits, `signal` aborts or an OS signal arrives.
+ *
+ * Always restores the terminal, even when it rejects because of a bug. An OS signal with no other
+ * listener is raised again, so it terminates the process as usual.
  */
 export async function runDashboard(source: TickSource, options: DashboardOptions): Promise<void> {
   const terminal = new Terminal(options);
@@ -64,7 +69,7 @@ export async function runDashboard(source: TickSource, options: DashboardOptions
     instance = draw(terminal, { store, dashboard, options });
     store.start();
     const drawing = instance.waitUntilExit();
-    // Neither ends by itself: if one does, it is by a defect.
+    // These settle early only if there is a bug.
     const failing = Promise.all([dashboard.follow(), drawing]).then(() => ending.promise);
     end = await Promise.race([ending.promise, failing]);
   } finally {
@@ -113,7 +118,7 @@ function draw(
     stdin: options.stdin,
     stdout: inkOutput(() => terminal.size().columns),
     stderr: options.stderr,
-    // Each update at once, none held back or compared: the store decides when there is one.
+    // Disable Ink's throttling and diffing, because the store decides when to render.
     debug: true,
     exitOnCtrlC: false,
     patchConsole: false,
@@ -121,7 +126,10 @@ function draw(
   });
 }
 
-/** What comes from outside: sizes, signals, being continued, being closed. */
+/**
+ * Listens for resizes, OS signals and the abort signal. Returns a function that removes the
+ * listeners.
+ */
 function listen(
   terminal: Terminal,
   parts: {

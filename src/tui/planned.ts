@@ -2,10 +2,10 @@ import type { StatusView } from '../core/views/status-views.js';
 import type { PlanNodeView, TopologyView } from '../core/views/topology-views.js';
 import { shownFacts, type State } from './state.js';
 
-/** What a node is to become: it gets ranges as a new owner, or gives all of its own away. */
+/** Whether a node becomes a new owner or gives up all its ranges. */
 export type Planned = 'joins' | 'leaves';
 
-/** What the plan that runs, or what is staged, makes of each node that it names. */
+/** Returns the nodes that join or leave in the running plan or the staged changes. */
 export function plannedNodes({ plan, staged }: StatusView): ReadonlyMap<string, Planned> {
   const planned = new Map<string, Planned>();
   for (const { kind, node, replaces } of [...(plan?.changes ?? []), ...staged]) {
@@ -16,19 +16,19 @@ export function plannedNodes({ plan, staged }: StatusView): ReadonlyMap<string, 
   return planned;
 }
 
-/** True while a plan changes the ring, or waits to. */
+/** Whether a plan is running or changes are staged. */
 export function isChanging({ plan, staged }: StatusView): boolean {
   return plan !== undefined || staged.length > 0;
 }
 
-/** What moves, if that was asked for and is about what runs or is staged now. */
+/** Returns the fetched topology if it matches the current plan or staged changes. */
 export function topologyOf(state: State): TopologyView | undefined {
   const { tick, jobs } = shownFacts(state);
   const { topology } = jobs;
   if (tick === undefined || topology === undefined) return undefined;
   const { plan, staged } = tick.status;
   if (topology.plan?.id !== plan?.id) return undefined;
-  // Of a plan nothing else counts.
+  // Staged changes do not matter while a plan is running.
   const isSame = plan !== undefined || textsOf(topology.staged) === textsOf(staged);
   return isSame ? topology : undefined;
 }
@@ -37,7 +37,7 @@ function textsOf(changes: StatusView['staged']): string {
   return changes.map(({ text }) => text).join();
 }
 
-/** What each node has to do with what changes the ring, by its name; empty until that is known. */
+/** Returns each node's part in the topology change, by name. Empty until fetched. */
 export function planNodes(state: State): ReadonlyMap<string, PlanNodeView> {
   const nodes = topologyOf(state)?.preview?.nodes ?? [];
   return new Map(nodes.map((node) => [node.node, node]));

@@ -8,7 +8,7 @@ import { currentView } from './views/registry.js';
 
 const LONGEST = 256;
 
-/** What a stroke does to the line that is being typed: it changes, is taken back, or is done. */
+/** Handles a keystroke that edits, cancels or submits the prompt. */
 export function promptCommands(state: State, prompt: Prompt, stroke: Stroke): readonly Command[] {
   switch (stroke) {
     case 'enter':
@@ -41,7 +41,7 @@ function dropLast(text: string): string {
 
 function typed(prompt: Prompt, text: string): readonly Command[] {
   const line: Command = { action: { type: 'prompt', prompt: { ...prompt, text } } };
-  // A filter works while it is typed.
+  // Filters apply as the user types.
   return prompt.kind === 'filter' ? [line, { action: { type: 'filter', text } }] : [line];
 }
 
@@ -61,12 +61,12 @@ function submit({ kind, text }: Prompt, state: State): readonly Command[] {
 const act = (action: Action): readonly Command[] => [{ action }];
 const refuse = (text: string): readonly Command[] => act({ type: 'notice', text, bad: true });
 
-/** What a typed command does. */
+/** Parses a line entered at the `:` prompt. */
 function commandsOf(line: string, state: State): readonly Command[] {
   const [word = '', argument = ''] = splitFirst(line);
   const entries = COMMANDS.filter(({ name }) => name.startsWith(word));
   const entry = COMMANDS.find(({ name }) => name === word) ?? entries[0];
-  if (entry === undefined) return refuse(`no command ${word}: ? lists them`);
+  if (entry === undefined) return refuse(`unknown command ${word}: ? lists commands`);
   if (entry.usage.includes(' ') && argument === '' && !['node', 'filter'].includes(entry.name)) {
     return refuse(`:${entry.usage}`);
   }
@@ -138,7 +138,7 @@ function setInterval(text: string): readonly Command[] {
   return [{ effect: { type: 'set-interval', intervalMs } }];
 }
 
-/** Endings of what is typed, the first of which `tab` takes. */
+/** Returns completions for the prompt. `tab` accepts the first. */
 export function completions(state: State, prompt: Prompt): readonly string[] {
   if (prompt.kind !== 'command') return [];
   const [word, argument] = splitFirst(prompt.text);

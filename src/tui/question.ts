@@ -2,27 +2,27 @@ import type { Question } from './act.js';
 import type { Command } from './actions.js';
 import type { Stroke } from './keys.js';
 
-/** Nobody has read a question within this time: what comes so soon is the rest of pasted text, or of keys that had to wait. */
+/** Input this soon after a confirmation opens is pasted or buffered text, not a response. */
 const UNREAD_MS = 200;
 
-/** Asks whether to do it. */
+/** Asks the user for confirmation. */
 export function askFor(question: Question): Command {
   return { action: { type: 'question', question } };
 }
 
-/** Says why it would do nothing. */
+/** Shows why an operation is unavailable. */
 export function refuse(text: string): Command {
   return { action: { type: 'notice', text, bad: true } };
 }
 
-/** What a stroke answers: `y` does it, and what is not meant as an answer changes nothing. */
+/** Handles a keystroke during a confirmation. `y` confirms, and unrelated keys are ignored. */
 export function answerCommands(
   question: Question,
   stroke: Stroke,
   openMs: number,
 ): readonly Command[] {
   const quit: Command = { effect: { type: 'quit' } };
-  // The way out that always works.
+  // ctrl-c must always be able to quit.
   if (question.of === 'cluster' && stroke === 'ctrl-c') return [quit];
   if (openMs < UNREAD_MS) return [];
   const close: Command = { action: { type: 'question', question: undefined } };

@@ -6,7 +6,7 @@ import type { State } from './state.js';
 const QUIT: Binding = {
   strokes: ['q'],
   label: 'q',
-  text: 'quit; ctrl-c too',
+  text: 'quit; also ctrl-c',
   hint: [99, 'q quit'],
   run: quitCommand,
 };
@@ -17,22 +17,22 @@ const STOP: Binding = {
   hint: [99, 'q stop cluster'],
 };
 
-/** The key that quits, named after what it does to the cluster. */
+/** Returns the quit binding, whose label shows whether it stops the cluster. */
 export function quitBinding({ stopsCluster }: State): Binding {
   return stopsCluster ? STOP : QUIT;
 }
 
-/** Quits; where that stops the cluster, asks first if it has clients. */
+/** Quits, asking for confirmation if that would stop a cluster with clients. */
 export function quitCommand(state: State): Command {
   return state.stopsCluster && hasClients(state)
     ? askFor({ of: 'cluster' })
     : { effect: { type: 'quit' } };
 }
 
-/** The dashboard watches one node, which counts that as a client. */
+/** The watched node counts the dashboard as a client. */
 const OWN_STREAMS = 1;
 
-/** Whether other programs use the cluster: they are connected, or were a few seconds ago. */
+/** Whether other clients are connected or sent requests in the last few seconds. */
 function hasClients({ facts }: State): boolean {
   const reports = facts.tick?.status.nodes.flatMap(({ report }) => report ?? []) ?? [];
   const streams = reports.reduce((sum, { clientStreams }) => sum + clientStreams, 0);

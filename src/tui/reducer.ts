@@ -14,7 +14,7 @@ import { selectedIndex, windowOf } from './views/view.js';
 
 const NOTICE_MS = 5000;
 
-/** The state after an action; the old one is left as it was. */
+/** Returns the state after an action, without mutating the previous state. */
 export function reduce(before: State, { action, now }: Timed): State {
   const state: State = { ...before, now };
   switch (action.type) {
@@ -86,7 +86,7 @@ type Still =
 type Shown = 'freeze' | 'lookup' | 'notice' | 'severity' | 'toggle';
 type Moving = Exclude<Action, { type: Still | Shown }>;
 
-/** What changes the view, and the place in it. */
+/** Applies a navigation action. */
 function moveAbout(state: State, action: Moving): State {
   const place = state.places[state.view];
   switch (action.type) {
@@ -134,7 +134,7 @@ function withJobs(facts: Facts, change: Partial<JobFacts>): Facts {
   return { ...facts, jobs: { ...facts.jobs, ...change } };
 }
 
-/** Old and new events in the order of time, each once, the newest ones kept. */
+/** Merges events in time order, dropping duplicates and the oldest beyond the limit. */
 function merge(old: readonly EventView[], fresh: readonly EventView[]): readonly EventView[] {
   if (fresh.length === 0) return old;
   const known = new Set(old.map(eventId));
@@ -217,7 +217,7 @@ function destination(
   return Math.max(0, Math.min(total - 1, from + count * step));
 }
 
-/** Esc takes back one thing at a time: the key that was looked up, the filter, the sort order, the view. */
+/** Undoes one thing per esc: the key lookup, the filter, the sort order, then the view. */
 function back(state: State, place: Place): State {
   if (state.view === 'ring' && state.lookup !== undefined) return { ...state, lookup: undefined };
   if (place.filter !== '') return inPlace(state, { filter: '', top: 0 });
@@ -236,7 +236,7 @@ function startsLarge(state: State, id: string): boolean {
   return found?.descending ?? false;
 }
 
-/** The columns in turn, and after the last the order of the cluster itself. */
+/** Cycles through the sortable columns, then back to the default order. */
 function nextSort(state: State, { sort }: Place): Partial<Place> {
   const sorts = currentView(state).sorts(state);
   const at = sorts.findIndex(({ id }) => id === sort);

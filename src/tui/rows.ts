@@ -14,7 +14,7 @@ export function matches(filter: string, texts: readonly (string | undefined)[]):
   return texts.some((text) => text?.toLowerCase().includes(wanted)) !== inverse;
 }
 
-/** Identifies an event among those of all nodes, also after the node that saw it started anew. */
+/** Identifies an event uniquely across nodes and restarts. */
 export function eventId({ node, sequence, atMs }: EventView): string {
   return `${node}/${sequence}/${atMs}`;
 }
@@ -41,14 +41,14 @@ export function gossipRows(state: State): readonly GossipNodeView[] {
   return nodes.filter((node) => matches(filter, [node.name, node.state, node.release]));
 }
 
-/** Rows of the who-sees-whom matrix. */
+/** Rows of the liveness matrix. */
 export function observerRows(state: State): readonly ObserverView[] {
   const { filter } = state.places.gossip;
   const observers = shownFacts(state).tick?.gossip.observers ?? [];
   return observers.filter(({ node }) => matches(filter, [node]));
 }
 
-/** What is kept for each node that missed writes. */
+/** The stored hints for each node that missed writes. */
 export function hintRows(state: State): readonly TargetHints[] {
   const { filter } = state.places.hints;
   const nodes = shownFacts(state).tick?.status.nodes ?? [];
@@ -70,7 +70,7 @@ export function eventRows(state: State): readonly EventView[] {
     .reverse();
 }
 
-/** How many events their nodes counted that are not here; a node that starts anew counts from the beginning. */
+/** Counts missing events from gaps in each node's sequence numbers, which reset on restart. */
 export function missedEvents(events: readonly EventView[]): number {
   const last = new Map<string, number>();
   let missed = 0;

@@ -3,7 +3,10 @@ import { join } from 'node:path';
 import { formatStamp } from './format.js';
 import { shownFacts, type State } from './state.js';
 
-/** Saves what is shown, as facts and as text, under a name with the time in it, and returns that name; never overwrites. */
+/**
+ * Saves the displayed data as JSON and text under a timestamped name, and returns the name. Never
+ * overwrites a file.
+ */
 export async function saveSnapshot(
   state: State,
   text: readonly string[],

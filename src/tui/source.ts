@@ -4,41 +4,47 @@ import type { RepairJobView } from '../core/views/repair-views.js';
 import type { OwnersView } from '../core/views/ring-views.js';
 import type { TopologyView } from '../core/views/topology-views.js';
 
-/** A node to be asked, as the last view of the cluster named it. */
+/** A node to query, taken from the latest cluster view. */
 export interface SourceNode {
   readonly name: string;
   /** `host:port` of its client listener. */
   readonly address: string;
 }
 
-/** What may be asked of a plan that runs. */
+/** A command for a running plan. */
 export interface PlanChange {
   readonly action: 'pause' | 'resume' | 'cancel';
   readonly plan: number;
 }
 
 export interface TickOptions {
-  /** The node whose view is wanted; undefined for whichever the source reaches first. */
+  /** The node to watch, or undefined for the first reachable one. */
   readonly node: SourceNode | undefined;
   readonly intervalMs: number;
 }
 
-/** Where the dashboard gets its facts; it asks one node at a time and decides itself which, and whom to ask when that one is lost. */
+/**
+ * The dashboard's data source. Each call goes to one node; the dashboard chooses the node and
+ * handles failover.
+ */
 export interface TickSource {
-  /** Ticks of one node until `signal` aborts (then it ends); throws when the node is not reached or its stream breaks. */
+  /**
+   * Streams one node's ticks until `signal` aborts. Throws if the node is unreachable or the stream
+   * breaks.
+   */
   watch(options: TickOptions, signal: AbortSignal): AsyncIterable<WatchTick>;
-  /** Who owns a key, and what they hold of it, asked of the given node. */
+  /** Returns a key's owners and the record that each one holds. */
   owners(key: Uint8Array, node: SourceNode | undefined): Promise<OwnersView>;
-  /** Has a node act on the hints that it keeps for another one. */
+  /** Applies an action to the hints that `node` stores for `target`. */
   hints(action: HintsAction, target: string, node: SourceNode): Promise<HintsDone>;
-  /** How the ring changes, or is to change, and what each node has to do with it. */
+  /** Returns the running or staged topology change and each node's part in it. */
   topology(node: SourceNode | undefined): Promise<TopologyView>;
-  /** Has the plan paused, resumed or cancelled by the given node; no other is asked when that does not answer. */
+  /** Pauses, resumes or cancels the plan through the given node. Does not retry on another node. */
   changePlan(change: PlanChange, node: SourceNode | undefined): Promise<TopologyView>;
-  /** The repairs that a node drives, or drove. */
+  /** Returns a node's running and finished repairs. */
   repairs(node: SourceNode): Promise<readonly RepairJobView[]>;
-  /** Stops a repair that a node drives, and gives it as it is then. */
+  /** Cancels a repair on a node and returns its resulting state. */
   cancelRepair(job: string, node: SourceNode): Promise<RepairJobView | undefined>;
-  /** What happened before the first tick, as the given node remembers it. */
+  /** Returns the node's past events, to cover the time before the first tick. */
   events(limit: number, node: SourceNode | undefined): Promise<readonly EventView[]>;
 }

@@ -5,7 +5,7 @@ import { NO_HISTORY, type History } from './history.js';
 import { NO_JOBS, type JobFacts } from './job-facts.js';
 import { NO_TRACKS, type Tracks } from './tracks.js';
 
-/** The views with a tab, in their order: each has its place as its key, from 1. */
+/** The views in tab order. Each view's position, starting at 1, is its shortcut key. */
 export const TABBED_VIEWS = [
   'overview',
   'ring',
@@ -18,7 +18,7 @@ export const TABBED_VIEWS = [
 
 export type ViewName = (typeof TABBED_VIEWS)[number] | 'help';
 
-/** One moment on both clocks: durations are taken from the first, the time of day from the second. */
+/** A reading of the monotonic clock, for durations, and the wall clock, for the time of day. */
 export interface Moment {
   readonly monoMs: number;
   readonly wallMs: number;
@@ -29,19 +29,19 @@ export interface Size {
   readonly rows: number;
 }
 
-/** What is known of the cluster, and since when. */
+/** The latest cluster data and when it arrived. */
 export interface Facts {
   readonly tick: WatchTick | undefined;
   readonly receivedMs: number;
   readonly history: History;
-  /** How plans and repairs came on. */
+  /** Progress history of plans and repairs. */
   readonly tracks: Tracks;
   readonly jobs: JobFacts;
   /** Newest last, at most LIMITS.events. */
   readonly events: readonly EventView[];
 }
 
-/** The stream of ticks, as the banner tells it. */
+/** Connection state of the tick stream, shown in the banner. */
 export type Link =
   | { readonly kind: 'connecting'; readonly node: string | undefined; readonly sinceMs: number }
   | { readonly kind: 'live'; readonly node: string }
@@ -54,11 +54,11 @@ export type Link =
       readonly trying: string | undefined;
     };
 
-/** Where the reader is in one view. */
+/** The selection, scroll position, filter and sort order of one view. */
 export interface Place {
-  /** Row that is selected; undefined for the first, whichever that is. */
+  /** Id of the selected row. Undefined selects whichever row is first. */
   readonly selected: string | undefined;
-  /** Where it was when last seen, for the day it disappears. */
+  /** Last known index of the selected row, used if the row disappears. */
   readonly index: number;
   readonly top: number;
   readonly filter: string;
@@ -66,15 +66,15 @@ export interface Place {
   readonly reverse: boolean;
 }
 
-/** A line of text that is being typed, before anything else gets the keys. */
+/** A text input that captures all keys while it is open. */
 export interface Prompt {
   readonly kind: 'filter' | 'command' | 'key';
   readonly text: string;
-  /** What to go back to on esc. */
+  /** The text to restore on esc. */
   readonly before: string;
 }
 
-/** The owners of a key that was asked for. */
+/** The result of a key lookup. */
 export interface Lookup {
   readonly key: string;
   readonly owners: OwnersView | undefined;
@@ -89,37 +89,39 @@ interface Notice {
 
 export type Severity = EventView['severity'];
 
-/** All that a frame is drawn from. */
+/** Everything needed to render a frame. */
 export interface State {
-  /** Nodes that the user named to begin with; undefined when commands find them without. */
+  /**
+   * The endpoints that the user specified. Undefined if commands can find the cluster without them.
+   */
   readonly endpoint: string | undefined;
   readonly now: Moment;
   readonly size: Size;
   readonly facts: Facts;
-  /** The facts that are shown instead while the display stands still. */
+  /** The snapshot shown while the display is paused. */
   readonly frozen: { readonly facts: Facts; readonly at: Moment } | undefined;
   readonly link: Link;
   readonly view: ViewName;
   readonly previous: ViewName;
-  /** Where esc leads to from the views that are opened from others. */
+  /** The view that esc returns to from the node and help views. */
   readonly origins: { readonly node: ViewName; readonly help: ViewName };
   readonly places: Readonly<Record<ViewName, Place>>;
-  /** Subject of the Node view. */
+  /** The node shown in the Node view. */
   readonly node: string | undefined;
   readonly intervalMs: number;
-  /** Whoever opened the dashboard stops the cluster when it closes. */
+  /** Whether the caller stops the cluster when the dashboard closes. */
   readonly stopsCluster: boolean;
   readonly prompt: Prompt | undefined;
-  /** What is to be done once the reader says so, before anything else gets the keys. */
+  /** The operation awaiting confirmation. It captures all keys. */
   readonly question: Question | undefined;
-  /** When the last question was asked. */
+  /** When the last confirmation opened. */
   readonly askedMs: number;
   readonly lookup: Lookup | undefined;
   readonly notice: Notice | undefined;
   readonly header: boolean;
   readonly wide: boolean;
   readonly matrix: boolean;
-  /** First column of the matrix that is shown. */
+  /** First visible column of the matrix. */
   readonly matrixLeft: number;
   readonly ages: boolean;
   readonly severity: Severity;
@@ -134,7 +136,7 @@ const START: Place = {
   reverse: false,
 };
 
-/** The state before anything is known. */
+/** Returns the state before the first tick. */
 export function initialState(
   now: Moment,
   options: {
@@ -189,24 +191,24 @@ export function initialState(
   };
 }
 
-/** The facts on display: those of now, or those of when it was frozen. */
+/** Returns the displayed data: live, or the snapshot while paused. */
 export function shownFacts(state: State): Facts {
   return state.frozen?.facts ?? state.facts;
 }
 
-/** How old the shown facts are, in ms. */
+/** Age of the displayed data. */
 export function factsAgeMs(state: State): number {
   const at = state.frozen?.at ?? state.now;
   return Math.max(0, at.monoMs - shownFacts(state).receivedMs);
 }
 
-/** True when the facts no longer follow the cluster, because the viewed node is lost or silent. */
+/** Whether the data is out of date because the viewed node is lost or silent. */
 export function isStale(state: State): boolean {
   if (state.frozen !== undefined || state.facts.tick === undefined) return false;
   return state.link.kind === 'lost' || factsAgeMs(state) > quietMs(state.intervalMs);
 }
 
-/** How old facts may be before they count as old: a tick may be late, but two are not. */
+/** The age at which data is stale. It allows for one missed tick, but not two. */
 function quietMs(intervalMs: number): number {
   return Math.max(2500, 2.5 * intervalMs);
 }
@@ -216,7 +218,7 @@ export function silenceMs(intervalMs: number): number {
   return Math.max(4000, 3 * intervalMs + 1000);
 }
 
-/** Time since the last tick that ages may be extended by; none for facts that do not follow the cluster. */
+/** Time since the last tick, used to extrapolate ages. Zero for stale data. */
 export function elapsedMs(state: State): number {
   const ageMs = factsAgeMs(state);
   return isStale(state) || ageMs > quietMs(state.intervalMs) ? 0 : ageMs;

@@ -2,16 +2,21 @@ import type { Action } from './actions.js';
 import { reduce } from './reducer.js';
 import type { Moment, State } from './state.js';
 
-/** Ten frames a second are as many as the eye needs. */
+/** Limits rendering to ten frames per second. */
 const FRAME_MS = 100;
-/** Ages move in tenths of a second; a quarter of a second between two steps is calm. */
+/**
+ * Refresh interval for views that show ages in tenths of a second, slow enough to stay readable.
+ */
 const LIVELY_MS = 250;
 const CALM_MS = 1000;
 
-/** Reads both clocks at once. */
+/** Reads both clocks. */
 export type ReadMoment = () => Moment;
 
-/** Holds the state, and tells its listeners of a new one at most ten times a second, or at once when a key made it. */
+/**
+ * Holds the state and notifies listeners at most ten times per second, or immediately after a
+ * keystroke.
+ */
 export class Store {
   readonly #read: ReadMoment;
   readonly #listeners = new Set<() => void>();
@@ -34,7 +39,7 @@ export class Store {
     return this.#state;
   }
 
-  /** The state that the screen shows; the same object until listeners are called. */
+  /** Returns the displayed state, which stays the same object until listeners are notified. */
   readonly shown = (): State => this.#shown;
 
   readonly subscribe = (listener: () => void): (() => void) => {
@@ -50,12 +55,12 @@ export class Store {
     else this.#schedule();
   }
 
-  /** Makes clocks and ages go on by themselves. */
+  /** Starts the timer that advances clocks and ages. */
   start(): void {
     this.#wind();
   }
 
-  /** Ends all timers; nothing is shown any more. */
+  /** Stops all timers and updates. */
   close(): void {
     this.#closed = true;
     clearTimeout(this.#pending);
@@ -77,7 +82,10 @@ export class Store {
     for (const listener of this.#listeners) listener();
   }
 
-  /** Sets the next beat: soon where ages move, at the next full second elsewhere. */
+  /**
+   * Schedules the next time update: soon in views with live ages, otherwise at the next full
+   * second.
+   */
   #wind(): void {
     if (this.#closed) return;
     const lively =

@@ -6,13 +6,13 @@ import type { Size } from './state.js';
 const ENTER = '\x1b[?1049h\x1b[?25l\x1b[?7l\x1b[2J\x1b[H';
 const LEAVE = '\x1b[?2026l\x1b[0m\x1b[?7h\x1b[?25h\x1b[?1049l';
 
-/** The streams of a terminal, as far as the dashboard uses them. */
+/** The parts of the terminal streams that the dashboard uses. */
 export interface TerminalStreams {
   readonly stdin: Pick<ReadStream, 'isRaw' | 'setRawMode'>;
   readonly stdout: Pick<WriteStream, 'columns' | 'rows' | 'write' | 'once' | 'on' | 'off'>;
 }
 
-/** Takes the terminal over, and gives it back as it was, whichever way the process ends. */
+/** Takes over the terminal and restores it however the process exits. */
 export class Terminal {
   readonly writer: FrameWriter;
   readonly #streams: TerminalStreams;
@@ -36,7 +36,7 @@ export class Terminal {
     });
   }
 
-  /** Columns and rows; a terminal that does not know its size counts as 80x24. */
+  /** Returns the terminal size, or 80x24 if it is unknown. */
   size(): Size {
     const { columns, rows } = this.#streams.stdout;
     return { columns: columns || 80, rows: rows || 24 };
@@ -47,14 +47,15 @@ export class Terminal {
       this.#entered = true;
       this.#releaseWarnings = holdWarnings();
       process.on('exit', this.#giveBack);
-      // Before the trace of a crash is printed, so that it is printed where it can be read.
+      // Leave the alternate screen before a crash prints its stack trace, so that the trace stays
+      // visible.
       process.on('uncaughtExceptionMonitor', this.#giveBack);
     }
     this.#streams.stdout.write(ENTER);
     this.writer.resume();
   }
 
-  /** Safe to call at any time, any number of times. */
+  /** Restores the terminal. Idempotent and safe to call at any time. */
   leave(): void {
     if (!this.#entered) return;
     this.#entered = false;
@@ -65,31 +66,32 @@ export class Terminal {
     this.#releaseWarnings?.();
   }
 
-  /** Gives the terminal back, stops the process until it is continued, and takes the terminal over again. */
+  /** Restores the terminal, suspends the process, and takes over the terminal again on resume. */
   suspend(): void {
     const { stdin } = this.#streams;
     const wasRaw = stdin.isRaw;
     this.leave();
     if (wasRaw) stdin.setRawMode(false);
-    // The whole foreground group, as the terminal itself would do it.
+    // Signal the whole foreground process group, as the terminal would.
     process.kill(0, 'SIGTSTP');
-    // Stopped here until SIGCONT; where nothing can continue it, the system ignores the signal.
+    // Execution continues here after SIGCONT. The OS ignores SIGTSTP if there is no shell to resume
+    // the process.
     this.resume(wasRaw);
   }
 
-  /** Takes the terminal over again after the process was stopped, by itself or from outside. */
+  /** Takes over the terminal again after ctrl-z or an external stop signal. */
   resume(raw: boolean): void {
     if (raw) this.#streams.stdin.setRawMode(true);
     this.enter();
   }
 
-  /** Puts text on the clipboard of whoever sits at the terminal, if it knows OSC 52. */
+  /** Copies text to the user's clipboard, if the terminal supports OSC 52. */
   copy(text: string): void {
     const encoded = Buffer.from(text, 'utf8').toString('base64');
     this.#streams.stdout.write(`\x1b]52;c;${encoded}\x07`);
   }
 
-  /** Calls the listener after each change of size, until the returned function is called. */
+  /** Subscribes to resizes and returns a function that unsubscribes. */
   onResize(listener: (size: Size) => void): () => void {
     const { stdout } = this.#streams;
     const resized = (): void => listener(this.size());
@@ -100,12 +102,12 @@ export class Terminal {
 
 type Listener = (warning: Error) => void;
 
-/** As many as anybody reads. */
+/** Maximum number of buffered warnings. */
 const MOST = 20;
 
 /**
- * Keeps the warnings of the runtime off the screen, where they would be drawn over the frame, until the returned function is
- * called: then they are given to those who would have had them.
+ * Buffers Node.js warnings so that they do not overwrite the frame. The returned function restores
+ * the original listeners and replays the warnings to them.
  */
 function holdWarnings(): () => void {
   const held: Error[] = [];

@@ -3,7 +3,7 @@ import type { Line, Role, Span } from './line.js';
 
 /** The characters that draw the frame; each takes one cell. */
 export interface Glyphs {
-  /** Lowest to highest; the first stands for nothing at all. */
+  /** Sparkline levels, lowest to highest. The first represents zero. */
   readonly levels: readonly string[];
   readonly rule: string;
   readonly wall: string;
@@ -18,15 +18,15 @@ export interface Glyphs {
   readonly ascending: string;
   readonly cut: string;
   readonly pointer: string;
-  /** A node that is seen, and a count of nothing. */
+  /** Marks a live node or a zero count. */
   readonly dot: string;
-  /** A part of a bar that is not there. */
+  /** Marks an unavailable part of a bar. */
   readonly broken: string;
 }
 
 export interface Theme {
   readonly glyphs: Glyphs;
-  /** The line as the terminal wants it; only SGR sequences are added. */
+  /** Renders a line for the terminal, adding only SGR sequences. */
   paint(line: Line): string;
 }
 
@@ -71,7 +71,7 @@ const colour = (code: number): Sgr => [`\x1b[${code}m`, '\x1b[39m'];
 const BOLD: Sgr = ['\x1b[1m', '\x1b[22m'];
 const FAINT: Sgr = ['\x1b[2m', '\x1b[22m'];
 const INVERSE: Sgr = ['\x1b[7m', '\x1b[27m'];
-/** Told apart on dark and on light backgrounds, and none of them the red of trouble. */
+/** Colours that are distinct on dark and light backgrounds. Red is reserved for errors. */
 const HUES = [36, 33, 35, 32, 34, 96, 93, 95, 92, 94].map(colour);
 
 function inColour(role: Role): readonly Sgr[] {
@@ -97,7 +97,7 @@ function inColour(role: Role): readonly Sgr[] {
   }
 }
 
-/** Without colour the words and marks carry the meaning; weight and inverse still help the eye. */
+/** Monochrome styles. Words and symbols carry the meaning; bold and inverse add emphasis. */
 function inMono(role: Role): readonly Sgr[] {
   switch (role) {
     case 'bad':
@@ -117,7 +117,7 @@ function inMono(role: Role): readonly Sgr[] {
   }
 }
 
-/** The look for a terminal: 16 colours or none, line drawing or ASCII. */
+/** Creates a theme with 16 colours or none, and line drawing or ASCII. */
 export function makeTheme(options: { readonly color: boolean; readonly ascii: boolean }): Theme {
   const look = options.color ? inColour : inMono;
   const codes = new Map<Role, Sgr>();
@@ -144,7 +144,9 @@ export function makeTheme(options: { readonly color: boolean; readonly ascii: bo
   };
 }
 
-/** The line in as few spans as possible: neighbours of one role are one, and blanks need no role unless it is inverse. */
+/**
+ * Merges adjacent spans with the same role. Whitespace needs no role unless it is in inverse video.
+ */
 function merged(line: Line): Line {
   const spans: Span[] = [];
   for (const { text, role } of line) {
@@ -163,7 +165,7 @@ function merged(line: Line): Line {
   return withoutTail(spans);
 }
 
-/** What is blank up to the right margin is not sent: the rest of the row is erased instead. */
+/** Drops trailing whitespace, because the writer erases the rest of the row. */
 function withoutTail(spans: Span[]): Line {
   const last = spans.at(-1);
   if (last === undefined || last.role === 'sel' || last.role === 'alarm') return spans;
@@ -181,7 +183,7 @@ export function wantsAscii(env: Environment): boolean {
   return !/utf-?8/i.test(locale);
 }
 
-/** True unless the environment asks for no colour. */
+/** True unless the environment disables colour. */
 export function wantsColor(env: Environment): boolean {
   if (env['FORCE_COLOR'] !== undefined) return !['0', 'false'].includes(env['FORCE_COLOR']);
   return !env['NO_COLOR'] && !isSwitchedOn(env, 'KV_NO_COLOR');

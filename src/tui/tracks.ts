@@ -5,11 +5,11 @@ import type { RepairJobView } from '../core/views/repair-views.js';
 import type { StatusView } from '../core/views/status-views.js';
 import type { Sample } from './widgets/spark.js';
 
-/** As many as the widest sparkline has cells. */
+/** The width of the widest sparkline. */
 const POINTS = 60;
-/** A rate is taken over so long, so that it stands still enough to be read. */
+/** Rates are averaged over this window to keep them readable. */
 const RATE_MS = 10_000;
-/** What was followed for less time is no base for a forecast. */
+/** Minimum history needed to estimate the remaining time. */
 const FORECAST_MS = 5000;
 
 interface Point {
@@ -19,16 +19,16 @@ interface Point {
   readonly share: number;
 }
 
-/** How one job came on, oldest first. */
+/** Progress samples of one job, oldest first. */
 export interface Track {
-  /** What it was about: when that changes, it begins anew. */
+  /** The step being tracked. The samples reset when it changes. */
   readonly step: string;
   readonly points: readonly Point[];
-  /** What a node said last of its part in a plan; only in the track of that. */
+  /** The node's last plan report. Set only on per-node tracks. */
   readonly said?: PlanReport;
 }
 
-/** By the name of the job; what one node does for it is `p-12/n4`. */
+/** Tracks by job name. A per-node track has a key such as `p-12/n4`. */
 export type Tracks = ReadonlyMap<string, Track>;
 
 export const NO_TRACKS: Tracks = new Map();
@@ -37,7 +37,7 @@ interface Seen extends Point {
   readonly step: string;
 }
 
-/** The tracks with one look more at the plan that runs, and at what each node has done for it. */
+/** Adds a progress sample for the running plan and for each node in it. */
 export function trackPlan(tracks: Tracks, { plan, nodes }: StatusView, atMs: number): Tracks {
   const repairs = [...tracks].filter(([name]) => !name.startsWith('p-'));
   if (plan === undefined) return repairs.length === tracks.size ? tracks : new Map(repairs);
@@ -52,19 +52,20 @@ export function trackPlan(tracks: Tracks, { plan, nodes }: StatusView, atMs: num
       const seen = { step: String(said.stepEpoch), atMs, bytes: said.movedBytes, share };
       next.set(id, { ...extend(track, seen), said });
     } else if (track !== undefined) {
-      // It does not answer now. Without what it said before, all of that would count as just moved once it answers again.
+      // Keep the last report of a silent node. Otherwise all its bytes would count as newly moved
+      // when it reports again.
       next.set(id, track);
     }
   }
   const reports = [...next.values()].map(({ said }) => said);
   const { movedBytes, share = 0 } = planProgress(plan.id, reports);
-  // Whoever is heard for the first time may have moved much before.
+  // Reset the samples when a node first reports, because it may have moved a lot of data already.
   const step = `${plan.step} of ${next.size - repairs.length} nodes`;
   next.set(job, extend(tracks.get(job), { step, atMs, bytes: movedBytes, share }));
   return next;
 }
 
-/** The tracks with one look more at the repairs that run; those that have ended keep what they had. */
+/** Adds a progress sample for each running repair. Finished repairs retain their samples. */
 export function trackRepairs(tracks: Tracks, jobs: readonly RepairJobView[], atMs: number): Tracks {
   const next = new Map([...tracks].filter(([name]) => name.startsWith('p-')));
   for (const { id, state, restarts, sentBytes, done, ranges } of jobs) {
@@ -77,19 +78,19 @@ export function trackRepairs(tracks: Tracks, jobs: readonly RepairJobView[], atM
   return next;
 }
 
-/** Name of the track of what one node does for a job. */
+/** Returns the key of a per-node track. */
 export function trackOfNode(job: string, node: string): string {
   return `${job}/${node}`;
 }
 
 function extend(track: Track | undefined, { step, ...point }: Seen): Track {
   const last = track?.points.at(-1);
-  // Whoever has started again counts from the beginning.
+  // A restarted node counts from zero again.
   const goesOn = track?.step === step && last !== undefined && point.bytes >= last.bytes;
   return { step, points: goesOn ? [...track.points.slice(1 - POINTS), point] : [point] };
 }
 
-/** Bytes per second over the last seconds; undefined until it was looked at twice. */
+/** Recent bytes per second. Undefined with fewer than two samples. */
 export function rateOf(track: Track | undefined): number | undefined {
   const points = track?.points ?? [];
   const last = points.at(-1);
@@ -98,7 +99,7 @@ export function rateOf(track: Track | undefined): number | undefined {
   return between(points[Math.min(from, points.length - 2)], last);
 }
 
-/** Bytes per second from each look to the next. */
+/** Bytes per second between consecutive samples. */
 export function ratesOf(track: Track | undefined): readonly Sample[] {
   const points = track?.points ?? [];
   return points.slice(1).map((point, i) => between(points[i], point));
@@ -109,7 +110,10 @@ function between(from: Point | undefined, to: Point): number | undefined {
   return ((to.bytes - from.bytes) * 1000) / (to.atMs - from.atMs);
 }
 
-/** How long it takes to the end of the step at the speed so far; undefined while nobody can say. */
+/**
+ * Estimates the time left in the step from the rate so far. Undefined without enough progress to
+ * extrapolate.
+ */
 export function leftMsOf(track: Track | undefined): number | undefined {
   const points = track?.points ?? [];
   const [first, last] = [points[0], points.at(-1)];

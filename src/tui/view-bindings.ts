@@ -17,7 +17,7 @@ const openNode: Binding = {
   run: (_state, name) => (name === undefined ? undefined : act({ type: 'node', name })),
 };
 
-/** What is kept for a node that was removed has no view to lead to. */
+/** Does nothing for a removed node, which can have hints but has no node view. */
 const openTarget: Binding = {
   ...openNode,
   text: 'show the node that missed writes',
@@ -30,7 +30,7 @@ const openTarget: Binding = {
 const viewFrom: Binding = {
   strokes: ['V'],
   label: 'V',
-  text: 'see the cluster as the selected node does',
+  text: 'view the cluster from the selected node',
   hint: [10, 'V view from it'],
   run: (state, selected) => {
     const name = state.view === 'node' ? subjectOf(state)?.name : selected;
@@ -43,7 +43,7 @@ const nextSort = does(
   { type: 'sort-next' },
 );
 
-/** What is kept for the selected node. */
+/** The hints stored for the selected node. */
 function selectedHints(state: State, selected: string | undefined): TargetHints | undefined {
   return hintRows(state).find(({ target }) => target === selected);
 }
@@ -62,8 +62,8 @@ const onHints: readonly Binding[] = [
   {
     strokes: ['P'],
     label: 'P',
-    text: 'hold its hints back, or let them go on; asks first',
-    hint: [2.6, 'P hold back'],
+    text: 'pause or resume its hint replay; asks first',
+    hint: [2.6, 'P pause hints'],
     run: (state, selected) => {
       const hints = selectedHints(state, selected);
       if (hints === undefined) return undefined;
@@ -86,10 +86,10 @@ const onJobs: readonly Binding[] = [
     },
   },
   {
-    // As in the view of hints.
+    // P matches the hints view.
     strokes: ['z', 'P'],
     label: 'z',
-    text: 'let the plan wait, or go on; asks first; P too',
+    text: 'pause or resume the plan; asks first; also P',
     hint: [2.5, 'z pause/resume'],
     run: (state, selected) => {
       const job = selectedJob(state, selected);
@@ -99,7 +99,7 @@ const onJobs: readonly Binding[] = [
   {
     strokes: ['C'],
     label: 'C',
-    text: 'take the plan back, or stop the repair; asks first',
+    text: 'cancel the plan or repair; asks first',
     hint: [2.6, 'C cancel'],
     run: (state, selected) => {
       const job = selectedJob(state, selected);
@@ -113,14 +113,14 @@ const sorting: readonly Binding[] = [
   does({ strokes: ['S', 'r'], label: '', text: '' }, { type: 'sort-reverse' }),
 ];
 
-/** Keys of one view; they come before the global ones. */
+/** Per-view bindings, which override the global ones. */
 export const VIEW_BINDINGS: Readonly<Record<ViewName, readonly Binding[]>> = {
   overview: [openNode, viewFrom, ...sorting],
   ring: [
     {
       strokes: ['g'],
       label: 'g',
-      text: 'type a key, see its owners',
+      text: "look up a key's owners",
       hint: [1.5, 'g find a key'],
       run: () => act({ type: 'prompt', prompt: { kind: 'key', text: '', before: '' } }),
     },
@@ -131,12 +131,12 @@ export const VIEW_BINDINGS: Readonly<Record<ViewName, readonly Binding[]>> = {
   gossip: [
     openNode,
     does(
-      { strokes: ['M'], label: 'M', text: 'matrix: who sees whom', hint: [5, 'M matrix'] },
+      { strokes: ['M'], label: 'M', text: 'toggle liveness matrix', hint: [5, 'M matrix'] },
       { type: 'toggle', what: 'matrix' },
     ),
     viewFrom,
     does(
-      { strokes: ['l', 'right'], label: 'h l', text: 'columns of the matrix' },
+      { strokes: ['l', 'right'], label: 'h l', text: 'scroll matrix columns' },
       { type: 'matrix-column', count: 1 },
     ),
     does({ strokes: ['h', 'left'], label: '', text: '' }, { type: 'matrix-column', count: -1 }),
@@ -158,7 +158,7 @@ export const VIEW_BINDINGS: Readonly<Record<ViewName, readonly Binding[]>> = {
       {
         strokes: ['['],
         label: '[ ]',
-        text: 'the node before, the next one',
+        text: 'previous, next node',
         hint: [2, '[] other node'],
       },
       { type: 'next-node', count: -1 },
@@ -170,28 +170,28 @@ export const VIEW_BINDINGS: Readonly<Record<ViewName, readonly Binding[]>> = {
   ],
   events: [
     does(
-      { strokes: ['f'], label: 'f', text: 'follow: stay with the newest', hint: [2, 'f follow'] },
+      { strokes: ['f'], label: 'f', text: 'follow the newest event', hint: [2, 'f follow'] },
       { type: 'follow' },
     ),
     does(
       {
         strokes: ['v'],
         label: 'v',
-        text: 'all, warnings, or only the worst',
+        text: 'cycle the minimum severity',
         hint: [4, 'v severity'],
       },
       { type: 'severity' },
     ),
     does(
-      { strokes: ['t'], label: 't', text: 'time of day, or how long ago', hint: [5, 't times'] },
+      { strokes: ['t'], label: 't', text: 'show time of day or age', hint: [5, 't times'] },
       { type: 'toggle', what: 'ages' },
     ),
     does(
       {
         strokes: ['w'],
         label: 'w',
-        text: 'the whole text of the selected event',
-        hint: [6, 'w whole text'],
+        text: 'full text of the selected event',
+        hint: [6, 'w full text'],
       },
       { type: 'toggle', what: 'wide' },
     ),
@@ -199,7 +199,7 @@ export const VIEW_BINDINGS: Readonly<Record<ViewName, readonly Binding[]>> = {
   help: [],
 };
 
-/** Asks whether to do it; where it would do nothing, says why. */
+/** Prompts to confirm a hint operation, or explains why it would have no effect. */
 function askHints(
   hints: Pick<TargetHints, 'target' | 'targetState' | 'state'>,
   action: HintAct['action'],
@@ -216,5 +216,5 @@ function replayFails({
 }: Parameters<typeof askHints>[0]): string | undefined {
   if (state === 'paused') return `the hints for ${target} are paused: P resumes them`;
   const isAway = targetState === 'down' || targetState === 'suspect';
-  return isAway ? `${target} is ${targetState}: its hints are sent when it is back` : undefined;
+  return isAway ? `${target} is ${targetState}: hints replay when it is up` : undefined;
 }

@@ -2,18 +2,18 @@ import type { Area } from '../layout.js';
 import type { Line } from '../line.js';
 import type { Theme } from '../theme.js';
 
-/** The room that the details of a job have. */
+/** The space available for job details. */
 export interface DetailRoom {
   readonly rows: number;
   readonly area: Area;
   readonly theme: Theme;
 }
 
-/** What is told of a job: the first lines matter most, the last one says what can be typed. */
+/** Job details, with the most important lines first and a suggested command last. */
 export interface Detail {
   readonly facts: readonly Line[];
-  /** A table of at most so many rows of the screen; nothing where there are too few. */
+  /** Renders a table in at most `rows` lines, or nothing if it does not fit. */
   readonly table: (rows: number) => readonly Line[];
-  /** One that changes nothing: whoever pastes the line runs it. */
+  /** Must be read-only, because the user may paste the line into a shell. */
   readonly command: string;
 }

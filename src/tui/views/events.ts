@@ -12,7 +12,7 @@ import { selectedIndex, windowOf, type Drawn, type View } from './view.js';
 
 const TEXT_ROWS = 3;
 
-/** What happened, newest first. */
+/** The event log, newest first. */
 export const eventsView: View = {
   ids: (state) => eventRows(state).map(eventId),
   visible: (state) => tableRows(state),
@@ -20,7 +20,7 @@ export const eventsView: View = {
   draw,
 };
 
-/** With `wide` on, the whole text of the selected event is below the table. */
+/** Wide mode reserves rows below the table for the selected event's full text. */
 function tableRows(state: State): number {
   const text = state.wide ? 1 + TEXT_ROWS : 0;
   return Math.max(1, bodyArea(state).height - 2 - text);
@@ -58,16 +58,14 @@ function headLine(state: State, shown: number): Line {
   const { events } = shownFacts(state);
   const missed = missedEvents(events);
   const follows = state.places.events.selected === undefined;
-  const severity = { info: 'all', warn: 'warnings and worse', bad: 'only the worst' }[
-    state.severity
-  ];
+  const severity = { info: 'all', warn: 'warn and bad', bad: 'bad only' }[state.severity];
   return [
     span(
       shown === events.length ? ` ${events.length} events` : ` ${shown} of ${events.length} events`,
     ),
     span(`   severity: ${severity}`),
-    span(follows ? '   following' : '   f follows again', follows ? 'ok' : 'dim'),
-    span(missed === 0 ? '' : `   ${missed} were not received`, 'warn'),
+    span(follows ? '   following' : '   f to follow', follows ? 'ok' : 'dim'),
+    span(missed === 0 ? '' : `   ${missed} missed`, 'warn'),
   ];
 }
 
@@ -100,7 +98,7 @@ function eventColumns(state: State): readonly Column<EventView>[] {
 function textLines(state: State, event: EventView | undefined, theme: Theme): readonly Line[] {
   if (!state.wide) return [];
   const { width } = bodyArea(state);
-  const title: Line = [span('whole text', 'bold')];
+  const title: Line = [span('full text', 'bold')];
   const lines = event === undefined ? [] : wrap(clean(event.message), width - 2);
   return [
     rule(width, theme.glyphs, { title }),
@@ -108,7 +106,7 @@ function textLines(state: State, event: EventView | undefined, theme: Theme): re
   ];
 }
 
-/** The text in lines of at most `width` cells, broken at blanks where there are any. */
+/** Wraps text to `width` cells, breaking at spaces where possible. */
 export function wrap(text: string, width: number): readonly string[] {
   const lines: string[] = [];
   let rest = text;

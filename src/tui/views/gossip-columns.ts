@@ -9,12 +9,12 @@ import { stateRole, stateWord } from './node-state.js';
 
 export interface GossipColumnContext {
   readonly nodes: readonly GossipNodeView[];
-  /** Since the tick: ages and phi have grown by that much, as far as anyone here knows. */
+  /** Time since the tick, used to extrapolate ages and phi. */
   readonly elapsedMs: number;
   readonly suspectPhi: number;
   readonly intervalMs: number;
   readonly roomy: boolean;
-  /** Undefined when only the order of rows is wanted. */
+  /** Undefined when the columns are used only for sorting. */
   readonly glyphs: Glyphs | undefined;
 }
 
@@ -91,7 +91,7 @@ function figure(
   };
 }
 
-/** Age of the newest heartbeat, and how near it is to counting as down. */
+/** Age of the latest heartbeat, with a bar that fills at the down threshold. */
 function ageColumn({ elapsedMs, roomy, glyphs }: GossipColumnContext): GossipColumn {
   return {
     id: 'age',
@@ -112,7 +112,7 @@ function ageColumn({ elapsedMs, roomy, glyphs }: GossipColumnContext): GossipCol
   };
 }
 
-/** Phi on a scale to twice the threshold, which is marked. */
+/** Phi, with a bar that has the suspect threshold at its midpoint. */
 function phiColumn(context: GossipColumnContext): GossipColumn {
   const { suspectPhi, roomy, glyphs } = context;
   return {
@@ -140,7 +140,7 @@ function phiColumn(context: GossipColumnContext): GossipColumn {
   };
 }
 
-/** Phi grows with the age of the heartbeat: it is the age over 2.3026 mean intervals. */
+/** Extrapolates phi, which is the heartbeat age divided by 2.3026 mean intervals. */
 function phiNow(
   { phi, heartbeatAgeMs, self }: GossipNodeView,
   { elapsedMs, intervalMs }: GossipColumnContext,
@@ -154,7 +154,7 @@ function liveRole(node: GossipNodeView): Role {
   return stateRole(node.liveness);
 }
 
-/** Only where releases differ: those that are not the one of most nodes carry a `!`. */
+/** The release column. A `!` flags releases other than the most common one. */
 function releaseColumn(nodes: readonly GossipNodeView[]): readonly GossipColumn[] {
   const usual = mostCommon(nodes.map(({ release }) => release));
   const width = widest(

@@ -20,10 +20,10 @@ import {
   type View,
 } from './view.js';
 
-/** A line above, the titles, a rule and a line below. */
+/** The summary line, column titles, rule and reason line. */
 const FIXED_ROWS = 4;
 
-/** What the viewed node hears of the others, and how sure it is of them. */
+/** The viewed node's gossip state and suspicion level for each peer. */
 export const gossipView: View = {
   ids: (state) => (state.matrix ? matrixIds(state) : sorted(state).map(({ name }) => name)),
   visible: (state) => (state.matrix ? matrixRows(state) : tableRows(state)),
@@ -93,7 +93,7 @@ function headLine(gossip: GossipView, width: number): Line {
   const { hash, agreed, asked } = gossip.ring;
   const releases = new Set(gossip.nodes.map(({ release }) => release));
   const parts: readonly Line[] = [
-    [span('view of '), span(clean(gossip.viewedFrom), 'bold')],
+    [span('view from '), span(clean(gossip.viewedFrom), 'bold')],
     [span(`round ${gossip.round}`)],
     [span(`every ${formatInterval(gossip.intervalMs)} to ${gossip.fanout}`)],
     [
@@ -110,11 +110,11 @@ function headLine(gossip: GossipView, width: number): Line {
   return [span(' '), ...joinFitting(parts, width - 2)];
 }
 
-/** Why the selected node is in the state it is in. */
+/** Explains the selected node's state. */
 function reasonLine(node: GossipNodeView, gossip: GossipView, elapsed: number): Line {
   const word = stateWord(node.state, node.forMs + elapsed);
   const told = node.reason === '' ? '' : `${clean(gossip.viewedFrom)}: ${clean(node.reason)}`;
-  const reason = node.self ? 'the node that is asked' : told;
+  const reason = node.self ? 'the viewed node' : told;
   const seen =
     node.upIn === node.askedIn
       ? []

@@ -16,7 +16,7 @@ interface HelpRow {
   readonly where: string;
 }
 
-/** Keys of the view that help was opened from, then those of every view, then the commands and the marks. */
+/** Lists the keys of the previous view, then global keys, commands and symbols. */
 export const helpView: View = {
   ids: (state) => rowsOf(state).map(({ id }) => id),
   visible: (state) => Math.max(1, bodyArea(state).height - 1),
@@ -51,15 +51,15 @@ const column = (
 const COLUMNS: readonly Column<HelpRow>[] = [
   column({ id: 'where', title: 'WHERE', min: 10, max: 10 }, ({ where }) => [span(where, 'dim')]),
   column({ id: 'keys', title: 'KEYS', min: 13, max: 15 }, ({ keys }) => [span(keys, 'accent')]),
-  column({ id: 'text', title: 'WHAT', min: 20, max: 70 }, ({ text }) => [span(text)]),
+  column({ id: 'text', title: 'DESCRIPTION', min: 20, max: 70 }, ({ text }) => [span(text)]),
 ];
 
 const MARKS: readonly (readonly [string, string])[] = [
-  ['*', 'the node that is asked'],
-  ['?', 'suspect: not heard of for too long'],
+  ['*', 'the viewed node'],
+  ['?', 'suspect: heartbeat overdue'],
   ['x', 'down'],
   ['+  -', 'joining, leaving'],
-  ['!', 'out of the ordinary'],
+  ['!', 'needs attention'],
 ];
 
 function rowsOf(state: State): readonly HelpRow[] {
@@ -68,8 +68,8 @@ function rowsOf(state: State): readonly HelpRow[] {
     ...bindingRows(view, VIEW_BINDINGS[view]),
     ...bindingRows('everywhere', globalBindings(state)),
     ...COMMANDS.map(({ usage, text }) => row('commands', `:${usage}`, text)),
-    row('filter', '/text', 'rows with that text'),
-    row('filter', '/!text', 'rows without it'),
+    row('filter', '/text', 'matching rows'),
+    row('filter', '/!text', 'all other rows'),
     ...MARKS.map(([mark, text]) => row('marks', mark, text)),
   ];
   const { filter } = state.places.help;

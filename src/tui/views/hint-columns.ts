@@ -6,7 +6,7 @@ import { clean, span, type Line, type Role, type Span } from '../line.js';
 import { widest, type Column } from '../widgets/table.js';
 import { stateWord } from './node-state.js';
 
-/** What a row of the table and a row of one holder have in common. */
+/** Fields shared by target rows and holder rows. */
 type Kept = Pick<
   TargetHints,
   'count' | 'bytes' | 'oldestAgeMs' | 'windowLeftMs' | 'bytesPerSecond' | 'state'
@@ -51,7 +51,7 @@ export function hintColumns(context: HintColumnContext): readonly Column<TargetH
     ...keptColumns<TargetHints>(rows, elapsedMs),
     {
       id: 'on',
-      title: 'KEPT ON',
+      title: 'HOLDERS',
       align: 'left',
       ...{ min: 7, max: 48, drop: 3 },
       cell: ({ holders }) => [span(clean(holders.map(({ node }) => node).join(' ')))],
@@ -60,7 +60,7 @@ export function hintColumns(context: HintColumnContext): readonly Column<TargetH
   ];
 }
 
-/** Columns of what is kept, for all holders together or for one of them; a rate only where something is replayed. */
+/** Hint columns for one holder or for the total. The rate column appears only during replay. */
 export function keptColumns<Row extends Kept>(
   rows: readonly Row[],
   elapsedMs: number,
@@ -107,7 +107,7 @@ function rateColumn<Row extends Kept>(): Column<Row> {
   };
 }
 
-/** After its window a hint is given up, and its slot is marked for repair. */
+/** When the hint window closes, the hint is dropped and its slot becomes dirty. */
 function leftSpan(leftMs: number): Span {
   return leftMs === 0 ? span('closed', 'bad') : span(formatAge(leftMs));
 }

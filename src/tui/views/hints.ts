@@ -26,11 +26,11 @@ type Holder = TargetHints['holders'][number];
 
 /** Two lines above the table, and its titles. */
 const HEAD_ROWS = 3;
-/** A rule, titles, and what can be done. */
+/** The rule, column titles and suggested command. */
 const HOLDER_FRAME = 3;
 const MOST_HOLDERS = 8;
 
-/** What is kept for nodes that missed writes, for how long, and how fast they are sent it. */
+/** Shows stored hints per target node, with the time left and the replay rate. */
 export const hintsView: View = {
   ids: (state) => sorted(state).map(({ target }) => target),
   visible: (state) => tableRows(state),
@@ -47,7 +47,7 @@ function sorted(state: State): readonly TargetHints[] {
   return ordered(hintRows(state), hintColumns(columnContext(state)), state.places.hints);
 }
 
-/** The holders of the selected row get what room its table can spare. */
+/** Rows for the holder table, limited to half the available space. */
 function holderRows(state: State): number {
   const { height } = bodyArea(state);
   const rows = hintRows(state);
@@ -91,7 +91,7 @@ function draw(state: State, theme: Theme): Drawn {
   return { lines: [...head, ...table, ...held], window };
 }
 
-/** How much is kept in all, how fast it goes, and whose answer is missing. */
+/** Summarises total hints, the replay rate and nodes that did not report. */
 function headLine(status: StatusView, width: number): Line {
   const all = hintsByTarget(status);
   const sum = (pick: (one: TargetHints) => number): number =>
@@ -101,7 +101,7 @@ function headLine(status: StatusView, width: number): Line {
   const silent = status.nodes.filter(({ report }) => report === undefined);
   const missed = `${all.length} ${all.length === 1 ? 'node' : 'nodes'} missed writes`;
   const parts: readonly Line[] = [
-    [span(all.length === 0 ? 'nothing is kept' : missed, all.length === 0 ? 'ok' : 'warn')],
+    [span(all.length === 0 ? 'no hints stored' : missed, all.length === 0 ? 'ok' : 'warn')],
     all.length === 0
       ? []
       : [
@@ -109,15 +109,17 @@ function headLine(status: StatusView, width: number): Line {
             `${formatCount(hints)} ${hints === 1 ? 'hint' : 'hints'}, ${formatSize(sum(({ bytes }) => bytes))}`,
           ),
         ],
-    rate === 0 ? [] : [span(`replayed at ${formatSize(rate)}/s`, 'info')],
+    rate === 0 ? [] : [span(`replaying at ${formatSize(rate)}/s`, 'info')],
     silent.length === 0
       ? []
-      : [span(`not known of ${silent.map(({ name }) => clean(name)).join(' ')}`, 'dim')],
+      : [span(`no reply from ${silent.map(({ name }) => clean(name)).join(' ')}`, 'dim')],
   ];
   return [span(' '), ...joinFitting(parts, width - 2)];
 }
 
-/** Slots of the ring for which hints alone are not enough any more, and who says so. */
+/**
+ * Shows the number of dirty slots, which hints alone cannot fix, and the nodes that report them.
+ */
 function marksLine(status: StatusView, width: number): Line {
   const marks = repairMarks(status);
   if (marks === 0) return [span(' no slot needs repair', 'dim')];
@@ -127,7 +129,7 @@ function marksLine(status: StatusView, width: number): Line {
   const line: Line = [
     span(' ! '),
     span(`${formatCount(marks)} ${marks === 1 ? 'slot needs' : 'slots need'} repair`, 'warn'),
-    span(`   marked by ${by.join(', ')}`),
+    span(`   reported by ${by.join(', ')}`),
   ];
   return clip(line, width - 1);
 }
@@ -135,11 +137,11 @@ function marksLine(status: StatusView, width: number): Line {
 function emptyLines(state: State, { nodes }: StatusView): readonly Line[] {
   if (state.places.hints.filter !== '') return [[], [span(' no hints match the filter', 'dim')]];
   const silent = nodes.some(({ report }) => report === undefined);
-  const who = silent ? 'no node that answered keeps hints' : 'no node keeps hints';
-  return [[], [span(` ${who}: nobody has missed a write, or all were told`, 'dim')]];
+  const who = silent ? 'no hints on responding nodes' : 'no node stores hints';
+  return [[], [span(` ${who}: no missed writes to replay`, 'dim')]];
 }
 
-/** Who keeps what for the selected node, and the command that sends it. */
+/** Lists the nodes that store hints for the selected node, and the command to replay them. */
 function holderLines(
   state: State,
   { subject, area, theme }: { subject: TargetHints; area: Area; theme: Theme },
@@ -147,7 +149,7 @@ function holderLines(
   const visible = holderRows(state);
   if (visible === 0) return [];
   const more = subject.holders.length - visible;
-  const title: Line = [span(`kept for ${clean(subject.target)}`, 'bold')];
+  const title: Line = [span(`hints for ${clean(subject.target)}`, 'bold')];
   const note: Line | undefined = more > 0 ? [span(`${more} more`, 'warn')] : undefined;
   const names = widest(
     subject.holders.map(({ node }) => [span(node)]),

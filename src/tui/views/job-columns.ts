@@ -11,7 +11,7 @@ import { widest, type Column } from '../widgets/table.js';
 export interface JobColumnContext {
   readonly rows: readonly JobRow[];
   readonly width: number;
-  /** Undefined where nothing is drawn. */
+  /** Undefined when the columns are used only for sorting. */
   readonly glyphs: Glyphs | undefined;
 }
 
@@ -26,18 +26,17 @@ const ROLES: Readonly<Record<JobRow['state'], Role>> = {
   interrupted: 'bad',
 };
 
-/** The state in its colour. */
+/** The job's state as coloured text. */
 function jobWord({ state }: JobRow): Span {
   return span(state, ROLES[state]);
 }
 
-/** One letter before a job: it went wrong, or something is in its way. */
+/** The marker for a failed or blocked job. */
 export function jobMark({ state, isBlocked }: JobRow): Span {
   if (state === 'failed' || state === 'interrupted') return span('x', 'bad');
   return isBlocked ? span('!', 'warn') : span(' ');
 }
 
-/** Columns of the table of jobs. */
 export function jobColumns(context: JobColumnContext): readonly Column<JobRow>[] {
   return [...identityColumns(context), ...progressColumns(context), ...endColumns(context)];
 }
@@ -68,14 +67,14 @@ function identityColumns({ rows }: JobColumnContext): readonly Column<JobRow>[] 
       align: 'left',
       ...width(
         rows.map(({ state }) => state),
-        // So that nothing moves when what runs is paused.
+        // Keeps the layout stable when a running job is paused.
         [7, 11],
       ),
       drop: 0,
       cell: (row) => [jobWord(row)],
       sort: ({ state }) => state,
     },
-    // As wide as the longest step of a plan, so that nothing moves when a step ends.
+    // Fits the longest plan step, so the layout is stable between steps.
     { ...text('step', 'STEP', ({ step }) => step || UNKNOWN), min: 10, max: 10, drop: 4 },
   ];
 }
@@ -135,7 +134,7 @@ function endColumns({ rows }: JobColumnContext): readonly Column<JobRow>[] {
   ];
 }
 
-/** How much of it is done, 0..1; undefined while nobody knows how much there is. */
+/** Fraction complete, 0..1. Undefined until the total is known. */
 function shareOf({ ranges, rangesDone }: JobRow): number | undefined {
   return ranges === 0 ? undefined : rangesDone / ranges;
 }

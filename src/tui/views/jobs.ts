@@ -28,12 +28,12 @@ import {
 
 /** A line above the table, and its titles. */
 const HEAD_ROWS = 2;
-/** Rows of jobs that the details of the selected one leave room for. */
+/** Maximum job rows, leaving room for the selected job's details. */
 const MOST_ROWS = 6;
-/** A rule, and what is worth knowing at least. */
+/** Minimum rows for the details, including the rule. */
 const LEAST_DETAIL = 4;
 
-/** What changes the ring and what repairs it: how far it is, how fast, who drives it, and what is in its way. */
+/** Shows plans and repairs with their progress, rate, driver and blockers. */
 export const jobsView: View = {
   ids: (state) => sorted(state).map(({ id }) => id),
   visible: (state) => tableRows(state, bodyArea(state)),
@@ -90,7 +90,7 @@ function draw(state: State, theme: Theme): Drawn {
   return { lines: [head, ...table, ...detail], window };
 }
 
-/** What runs in all, how fast it goes, and whose answer is missing. */
+/** Summarises running jobs, their total rate and nodes that did not report. */
 function headLine(state: State, status: StatusView, width: number): Line {
   const facts = shownFacts(state);
   const rows = allJobs(facts);
@@ -106,25 +106,27 @@ function headLine(state: State, status: StatusView, width: number): Line {
       report === undefined || (facts.jobs.repairs.get(name)?.problem ?? '') !== '',
   );
   const parts: readonly Line[] = [
-    idle ? [span('nothing runs', 'ok')] : [],
-    // Where there are rows, there is no list of what was before.
+    idle ? [span('no jobs running', 'ok')] : [],
+    // The plan history is hidden when there are rows, so show its last entry here.
     idle && rows.length > 0 ? lastPlan(facts.events) : [],
-    plans === 0 ? [] : [span('a plan changes the ring', 'info')],
+    plans === 0 ? [] : [span('a plan is running', 'info')],
     ...rows
       .filter(({ state: word }) => word === 'paused' || word === 'staged')
       .map(({ of, state: word }): Line => [
         span(of.kind === 'staged' ? stagedText(of.changes.length) : `the plan is ${word}`, 'warn'),
       ]),
-    repairs === 0 ? [] : [span(repairs === 1 ? '1 repair runs' : `${repairs} repairs run`, 'info')],
+    repairs === 0
+      ? []
+      : [span(repairs === 1 ? '1 repair running' : `${repairs} repairs running`, 'info')],
     silent.length === 0
       ? []
-      : [span(`repairs not known of ${silent.map(({ name }) => clean(name)).join(' ')}`, 'dim')],
+      : [span(`no repair status from ${silent.map(({ name }) => clean(name)).join(' ')}`, 'dim')],
     idle ? [] : [span(`${formatSize(rate)}/s moved`.padEnd('1023 KiB/s moved'.length))],
   ];
   return [span(' '), ...joinFitting(parts, width - 2)];
 }
 
-/** How the plan before has ended, or what became of it last; no plan is kept. */
+/** Shows the latest plan event, because the status does not include finished plans. */
 function lastPlan(events: readonly EventView[]): Line {
   const last = pastEvents(events).at(-1);
   return last === undefined ? [] : [span(clean(last.message.replace(EPOCH, '')), 'dim')];
@@ -134,28 +136,28 @@ function stagedText(count: number): string {
   return count === 1 ? 'a change is staged' : `${count} changes are staged`;
 }
 
-/** What can be begun, and what the jobs before did, as far as it was seen. */
+/** Renders the empty state: a suggested command and any past plan events. */
 function emptyLines(state: State, area: Area, theme: Theme): readonly Line[] {
   if (state.places.jobs.filter !== '') return [[], [span(' no job matches the filter', 'dim')]];
   const past = pastEvents(shownFacts(state).events).slice(-Math.max(0, area.height - 7));
   const texts: readonly Line[] = [
     [],
-    [span(' no plan changes the ring, and nobody has asked for a repair', 'dim')],
+    [span(' no topology changes or manual repairs', 'dim')],
     adviceLine('kv repair --dry-run', state, { width: area.width, cut: theme.glyphs.cut }),
   ];
   if (past.length === 0) return texts;
   return [
     ...texts,
-    rule(area.width, theme.glyphs, { title: [span('before', 'bold')] }),
+    rule(area.width, theme.glyphs, { title: [span('history', 'bold')] }),
     ...[...past].reverse().map((event) => eventLine(event)),
   ];
 }
 
-/** As the log of the cluster tells of its entries. */
+/** The prefix of metadata log events. */
 const EPOCH = /^epoch \d+: /;
 const OF_PLAN = /^epoch \d+: plan \d/;
 
-/** What happened to plans, each once however many nodes tell it. */
+/** Returns plan events, deduplicated across nodes. */
 function pastEvents(events: readonly EventView[]): readonly EventView[] {
   const first = new Map<string, EventView>();
   for (const event of events) {
@@ -165,7 +167,7 @@ function pastEvents(events: readonly EventView[]): readonly EventView[] {
   return [...first.values()];
 }
 
-/** All that is known of the selected job, in as many lines as there are. */
+/** Renders as many details of the selected job as fit. */
 function jobDetail(state: State, row: JobRow, room: DetailRoom): readonly Line[] {
   const { rows, area, theme } = room;
   if (rows < 2) return [];
@@ -186,7 +188,7 @@ function jobDetail(state: State, row: JobRow, room: DetailRoom): readonly Line[]
   ];
 }
 
-/** Also while nothing moves: what stands below it stays where it is. */
+/** The rate line stays even when no data is moving, to keep the layout stable. */
 function hasRate({ of }: JobRow): boolean {
   return of.kind === 'plan' || (of.kind === 'repair' && of.job.state === 'running');
 }

@@ -10,14 +10,14 @@ import { stateMark, stateWord } from './node-state.js';
 
 const MOST_OWNERS = 5;
 
-/** Rows that the owners of the key take below the table. */
+/** Height of the key lookup panel. */
 export function lookupRows(lookup: Lookup | undefined, height: number): number {
   if (lookup === undefined) return 0;
   const owners = lookup.owners?.replicas.length ?? 1;
   return 1 + Math.max(1, Math.min(owners, MOST_OWNERS, height - 8));
 }
 
-/** Who owns the key that was asked for, and what each of them holds of it. */
+/** Renders the owners of the looked-up key and the record that each one holds. */
 export function lookupLines(state: State, area: Area, theme: Theme): readonly Line[] {
   const { lookup } = state;
   if (lookup === undefined) return [];
@@ -28,7 +28,7 @@ export function lookupLines(state: State, area: Area, theme: Theme): readonly Li
   }
   const { owners } = lookup;
   if (owners === undefined) {
-    return [rule(area.width, theme.glyphs, { title }), [span(' asking its owners', 'dim')]];
+    return [rule(area.width, theme.glyphs, { title }), [span(' querying owners', 'dim')]];
   }
   const names = Math.max(...owners.replicas.map(({ node }) => node.length), 2);
   const lines = owners.replicas
@@ -47,7 +47,7 @@ function summary({ token, quorum, alive, replicas }: OwnersView): Line {
   ];
 }
 
-/** What it holds was asked once; whether it is up is known live. */
+/** Combines an owner's record, which was fetched once, with the node's live state. */
 function current(owner: OwnerView, state: State): OwnerView {
   const node = shownFacts(state).tick?.status.nodes.find(({ name }) => name === owner.node);
   return node === undefined ? owner : { ...owner, state: node.state, forMs: node.forMs };

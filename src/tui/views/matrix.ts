@@ -21,12 +21,12 @@ export function matrixRows(state: State): number {
   return Math.max(1, bodyArea(state).height - FIXED_ROWS);
 }
 
-/** Names of the nodes that are looked at: the columns. */
+/** Names of the observed nodes, one per column. */
 export function matrixSubjects(state: State): readonly string[] {
   return (shownFacts(state).tick?.gossip.nodes ?? []).map(({ name }) => name);
 }
 
-/** Who sees whom: a row for each observer, a column for each node it looks at. */
+/** Draws the liveness matrix, with a row per observer and a column per observed node. */
 export function drawMatrix(state: State, theme: Theme): Drawn {
   const area = bodyArea(state);
   const place = state.places.gossip;
@@ -71,19 +71,19 @@ export function drawMatrix(state: State, theme: Theme): Drawn {
 
 function headLine({ glyphs }: Theme): Line {
   return [
-    span(' who sees whom  '),
+    span(' peer liveness  '),
     sightMark('up', glyphs.dot),
     span(' up  '),
     sightMark('suspect', glyphs.dot),
     span(' suspect  '),
     sightMark('down', glyphs.dot),
-    span(' down  blank: no answer'),
+    span(' down  blank: no reply'),
   ];
 }
 
 function columnsLine(left: number, shown: number, total: number): Line {
   if (shown >= total) return [];
-  return [span(` columns ${left + 1}-${left + shown}/${total}   h l to move`, 'dim')];
+  return [span(` columns ${left + 1}-${left + shown}/${total}   h l to scroll`, 'dim')];
 }
 
 function observerColumn(width: number): Column<ObserverView> {

@@ -13,7 +13,7 @@ import {
 import { clean, span, type Line, type Role, type Span } from '../line.js';
 import { nodeWord } from './node-state.js';
 
-/** One line of a list: what it is, and how it is. */
+/** A labelled value. */
 export interface Fact {
   readonly label: string;
   readonly value: Span;
@@ -24,7 +24,7 @@ const fact = (label: string, value: string, role?: Role): Fact => ({
   value: span(clean(value), role),
 });
 
-/** Who the node is and where it lives. */
+/** The node's identity and location. */
 export function identityFacts(node: NodeView, elapsedMs: number): readonly Fact[] {
   const { report } = node;
   const state = nodeWord(node, elapsedMs);
@@ -34,12 +34,12 @@ export function identityFacts(node: NodeView, elapsedMs: number): readonly Fact[
     fact('peers', node.peerAddress),
     fact('http', node.httpAddress),
     fact('host', node.host),
-    fact('rack', `${node.rack} of ${node.dc}`),
+    fact('rack', `${node.rack} in ${node.dc}`),
     fact('id', node.nodeId),
     fact('member', node.voter ? `${node.membership}, voter` : node.membership),
     fact('vnodes', String(node.vnodes)),
     fact(
-      'runs',
+      'version',
       report === undefined
         ? UNKNOWN
         : `kv ${report.release}, node ${report.nodeVersion.replace(/^v/, '')}`,
@@ -47,7 +47,7 @@ export function identityFacts(node: NodeView, elapsedMs: number): readonly Fact[
   ];
 }
 
-/** What it holds and what it does. */
+/** The node's ownership and workload. */
 export function workFacts(node: NodeView, elapsedMs: number): readonly Fact[] {
   const { report } = node;
   return [
@@ -57,7 +57,7 @@ export function workFacts(node: NodeView, elapsedMs: number): readonly Fact[] {
 }
 
 function silentFacts({ error }: NodeView): readonly Fact[] {
-  const reason = error === undefined ? 'not asked' : `${error.code}: ${error.message}`;
+  const reason = error === undefined ? 'not queried' : `${error.code}: ${error.message}`;
   return [fact('report', reason, 'dim')];
 }
 
@@ -73,7 +73,7 @@ function reportFacts(report: NodeReport, elapsedMs: number): readonly Fact[] {
     fact('reads', operation(report.reads)),
     fact('writes', operation(report.writes)),
     report.ready && report.writesRefused !== ''
-      ? fact('ready', `to read: ${report.writesRefused}`, 'bad')
+      ? fact('ready', `read-only: ${report.writesRefused}`, 'bad')
       : report.ready
         ? fact('ready', 'yes', 'ok')
         : fact('ready', `no: ${report.notReadyReason}`, 'bad'),
@@ -91,19 +91,19 @@ function reportFacts(report: NodeReport, elapsedMs: number): readonly Fact[] {
   ];
 }
 
-/** Why the records take more on the disk than they have, and whether that goes away by itself. */
+/** Explains disk use beyond the live records, and whether it is reclaimed automatically. */
 function diskFact({ diskBytes, loadBytes, log }: NodeReport): Fact {
   const garbageBytes = log === undefined ? 0 : log.bytes - log.neededBytes;
   const used = formatSize((diskBytes ?? loadBytes) + garbageBytes);
   const told = (text: string, role?: Role): Fact => fact('on disk', `${used}, ${text}`, role);
   if (log === undefined) return fact('on disk', used);
-  // The end is cut off where there is no room for it.
+  // The important part comes first, because narrow screens truncate the text.
   if (log.stuckSegments > 0)
     return told(`${formatSize(log.stuckBytes)} cannot be freed: check the disk`, 'warn');
   if (log.migration === undefined) return told(`${formatSize(garbageBytes)} of it garbage`);
   const { leftBytes, waitsFor } = log.migration;
   const left = `${formatSize(leftBytes)} to upgrade`;
-  return waitsFor === '' ? told(left) : told(`${left}: waits for ${waitsFor}`, 'warn');
+  return waitsFor === '' ? told(left) : told(`${left}: waiting for ${waitsFor}`, 'warn');
 }
 
 function offset({ clockOffsetMs }: NodeReport): string {
@@ -111,12 +111,12 @@ function offset({ clockOffsetMs }: NodeReport): string {
   return `${clockOffsetMs < 0 ? '' : '+'}${formatDuration(clockOffsetMs)}`;
 }
 
-/** The fact as a line; the labels are one column. */
+/** Renders a fact with an aligned label. */
 export function factLine({ label, value }: Fact): Line {
   return [span(` ${label.padEnd(8)} `, 'dim'), value];
 }
 
-/** How one of the others sees the node. */
+/** A peer's liveness view of the node. */
 export interface Sighting {
   readonly from: string;
   readonly liveness: 'up' | 'suspect' | 'down' | undefined;
@@ -126,7 +126,9 @@ export interface Sighting {
   readonly reason: string;
 }
 
-/** What every other node says of this one; those that did not answer are listed without an opinion. */
+/**
+ * Returns every peer's view of the node. Peers that did not reply are listed without a liveness.
+ */
 export function sightingsOf(status: StatusView, name: string): readonly Sighting[] {
   return status.nodes
     .filter((other) => other.name !== name)
@@ -140,7 +142,7 @@ export function sightingsOf(status: StatusView, name: string): readonly Sighting
         roundTripMs: seen?.roundTripMs,
         reason:
           seen?.reason ??
-          (report === undefined ? `no answer${error === undefined ? '' : `: ${error.code}`}` : ''),
+          (report === undefined ? `no reply${error === undefined ? '' : `: ${error.code}`}` : ''),
       };
     });
 }

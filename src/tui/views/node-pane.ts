@@ -8,7 +8,7 @@ import { spark, type Sample } from '../widgets/spark.js';
 import { factLine, identityFacts, workFacts } from './node-facts.js';
 import { nodeMark } from './node-state.js';
 
-/** The selected node at the right of a wide screen, in at most `width` cells a line. */
+/** Renders the selected node in the side pane of a wide screen, at most `width` cells per line. */
 export function nodePane(
   state: State,
   node: NodeView | undefined,

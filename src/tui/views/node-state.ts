@@ -23,27 +23,30 @@ const MARKS: Readonly<Record<ShownState, string>> = {
   removed: '-',
 };
 
-/** One letter for the state of a node: what a plan makes of it comes first; `*` for the healthy node that was asked. */
+/**
+ * The marker for a node's state. A planned join or leave takes priority, and `*` marks the viewed
+ * node when it is up.
+ */
 export function stateMark(state: ShownState, viewing = false, planned?: Planned): Span {
   if (planned === 'joins') return span('+', 'info');
   if (planned === 'leaves') return span('-', state === 'down' ? 'bad' : 'warn');
   return viewing && state === 'up' ? span('*', 'accent') : span(MARKS[state], ROLES[state]);
 }
 
-/** The state in words, with how long it lasts when that matters. */
+/** The state as text, with its duration if the node is suspect or down. */
 export function stateWord(state: ShownState, forMs: number): Span {
   const lasting = state === 'down' || state === 'suspect' ? ` ${formatLasting(forMs)}` : '';
   return span(state + lasting, ROLES[state]);
 }
 
-/** The letter of a member; `~` for one in maintenance, whose being down is no alarm. */
+/** The marker for a member. `~` means maintenance, when downtime is expected. */
 export function nodeMark({ state, membership, maintenance, viewing, report }: NodeView): Span {
   if (maintenance && membership === 'normal') return span('~', 'warn');
   if (state === 'up' && report?.ready === false) return span('!', 'warn');
   return stateMark(state, viewing);
 }
 
-/** The state of a member in words, so many ms after it was told. */
+/** A member's state as text, `elapsedMs` after it was reported. */
 export function nodeWord({ state, forMs, maintenance, report }: NodeView, elapsedMs: number): Span {
   if (state === 'up' && report?.ready === false) return span('not ready', 'warn');
   const word = stateWord(state, forMs + elapsedMs);
@@ -55,7 +58,7 @@ export function stateRole(state: ShownState): Role {
   return ROLES[state];
 }
 
-/** One letter for what one node sees of another. */
+/** The marker for one node's liveness view of another. */
 export function sightMark(liveness: LivenessState | undefined, up: string): Span {
   if (liveness === undefined) return span(' ');
   return liveness === 'up' ? span(up, 'ok') : stateMark(liveness);
@@ -72,7 +75,7 @@ export function healthSpan(health: Health): Span {
   return span(health, HEALTH_ROLES[health]);
 }
 
-/** One letter for how bad an event is. */
+/** The marker for an event's severity. */
 export function severityMark(severity: EventView['severity']): Span {
   if (severity === 'bad') return span('x', 'bad');
   return severity === 'warn' ? span('!', 'warn') : span(' ');

@@ -28,7 +28,7 @@ import {
   type View,
 } from './view.js';
 
-/** Everything one node says of itself, and what the others say of it. */
+/** Shows one node's report and its peers' liveness views of it. */
 export const nodeView: View = {
   ids: (state) => sorted(state).map(({ from }) => from),
   visible: (state) => tableRows(state),
@@ -36,7 +36,7 @@ export const nodeView: View = {
   draw,
 };
 
-/** The node that the view is about: the chosen one, else the viewed one, else the first. */
+/** Returns the chosen node, falling back to the viewed node and then the first. */
 export function subjectOf(state: State): NodeView | undefined {
   const nodes = shownFacts(state).tick?.status.nodes ?? [];
   return (
@@ -67,7 +67,7 @@ function tableRows(state: State): number {
   return Math.max(1, height - 1 - factRows(state) - trendRows(height) - 2);
 }
 
-/** Two sparklines, where they do not cost the table. */
+/** Shows two sparklines only if they leave enough room for the table. */
 function trendRows(height: number): number {
   return height >= 19 ? 2 : 0;
 }
@@ -92,7 +92,7 @@ function draw(state: State, theme: Theme): Drawn {
     area.width,
     theme,
   );
-  const title: Line = [span(`how the others see ${clean(node.name)}`, 'bold')];
+  const title: Line = [span(`how peers see ${clean(node.name)}`, 'bold')];
   return {
     lines: [
       titleLine(state, node),
@@ -116,7 +116,7 @@ function titleLine(state: State, node: NodeView): Line {
   ];
 }
 
-/** Two columns of facts; of each, the most important first, since a short screen cuts the rest. */
+/** Renders two columns of facts, most important first because a short screen cuts off the rest. */
 function factLines(state: State, node: NodeView, { glyphs }: Theme): readonly Line[] {
   const { width } = bodyArea(state);
   const elapsed = elapsedMs(state);
@@ -194,6 +194,6 @@ function sightingColumns(rows: readonly Sighting[], elapsed: number): readonly C
       (phi) => phi.toFixed(2),
     ),
     figure({ id: 'rtt', title: 'RTT' }, ({ roundTripMs }) => roundTripMs, formatLatency),
-    text({ id: 'reason', title: 'WHY', min: 10, max: 80, drop: 3 }, ({ reason }) => reason),
+    text({ id: 'reason', title: 'REASON', min: 10, max: 80, drop: 3 }, ({ reason }) => reason),
   ];
 }

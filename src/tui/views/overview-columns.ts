@@ -18,13 +18,12 @@ export interface NodeColumnContext {
   readonly nodes: readonly NodeView[];
   readonly elapsedMs: number;
   readonly roomy: boolean;
-  /** Hints kept for each node that missed writes, by its id. */
+  /** Hint counts by target node id. */
   readonly hints: ReadonlyMap<string, number>;
   readonly levels: readonly string[];
   trend(name: string): Trend;
 }
 
-/** Columns of the table of nodes. */
 export function nodeColumns(context: NodeColumnContext): readonly Column<NodeView>[] {
   const { nodes, elapsedMs, roomy } = context;
   const named = (value: (node: NodeView) => string, max: number): { min: number; max: number } => {
@@ -143,14 +142,14 @@ function operationColumns(context: NodeColumnContext): readonly Column<NodeView>
   ];
 }
 
-/** How many writes others keep for each node: there only when there are any. */
+/** The number of hints stored for each node. Hidden when there are none. */
 function hintColumns({ hints }: NodeColumnContext): readonly Column<NodeView>[] {
   if (hints.size === 0) return [];
   const kept = ({ nodeId }: NodeView): number | undefined => hints.get(nodeId);
   return [figure({ id: 'hint', title: 'HINT', drop: 2 }, kept, { width: 5, format: formatCount })];
 }
 
-/** What is shown only where there is much room. */
+/** Columns for wide screens only. */
 function extraColumns(elapsedMs: number): readonly Column<NodeView>[] {
   return [
     {

@@ -10,7 +10,7 @@ const CLASSES = 8;
 /** Rows that `trendLines` takes. */
 export const TREND_ROWS = 9;
 
-/** How rates and latencies of the whole cluster went, and how the latencies of the nodes are spread. */
+/** Renders cluster-wide rate and latency trends, and the distribution of latency across nodes. */
 export function trendLines(facts: Facts, width: number, theme: Theme): readonly Line[] {
   const { cluster } = facts.history;
   const ticks = cluster.reads.length;

@@ -37,7 +37,7 @@ interface Heights {
   readonly trends: boolean;
 }
 
-/** Verdict, nodes, what is wrong, what happened last. */
+/** Shows cluster health, nodes, alerts and recent events. */
 export const overviewView: View = {
   ids: (state) => sorted(state).map(({ name }) => name),
   visible: (state) => heights(state, bodyArea(state)).table,
@@ -63,7 +63,7 @@ function sorted(state: State, theme?: Theme): readonly NodeView[] {
   return ordered(overviewRows(state), columns, state.places.overview);
 }
 
-/** The table comes first; what it does not need goes to the events. */
+/** The node table has priority, and events get the remaining rows. */
 function heights(state: State, area: Area): Heights {
   const facts = shownFacts(state);
   const alerts = facts.tick?.status.alerts.length ?? 0;
@@ -133,7 +133,7 @@ function alertLines(alerts: readonly AlertView[], state: State, section: Section
   ];
 }
 
-/** What is wrong, and what to try where there is room for the whole command. */
+/** Renders an alert, with a suggested command if it fits in full. */
 function alertLine(
   { severity, node, message, hints }: AlertView,
   state: State,
@@ -153,7 +153,7 @@ function eventLines(state: State, section: Section): readonly Line[] {
   const { events } = shownFacts(state);
   const newest = events.slice(-(section.rows - 1)).reverse();
   const lines = newest.map((event) => eventLine(event));
-  const none: Line = [span(' nothing has happened yet', 'dim')];
+  const none: Line = [span(' no events yet', 'dim')];
   return [
     rule(section.width, section.theme.glyphs, { title: [span('events', 'bold')] }),
     ...(lines.length === 0 ? [none] : lines),

@@ -14,7 +14,7 @@ import type { Detail, DetailRoom } from './detail.js';
 import { stateMark } from './node-state.js';
 import { planNodeColumns, planNodeRows, type PlanNodeRow } from './plan-node-columns.js';
 
-/** How far the plan is, who drives it, what it waits for, and what each node has to do with it. */
+/** Shows a plan's progress, driver and blockers, and each node's part in it. */
 export function planDetail(state: State, plan: PlanView, room: DetailRoom): Detail {
   const status = shownFacts(state).tick?.status;
   const nodes = status?.nodes ?? [];
@@ -31,7 +31,7 @@ export function planDetail(state: State, plan: PlanView, room: DetailRoom): Deta
   };
 }
 
-/** What would move, and what speaks against it. */
+/** Shows the data that the staged changes would move, and any failed checks. */
 export function stagedDetail(state: State, room: DetailRoom): Detail {
   const topology = topologyOf(state);
   const preview = topology?.preview;
@@ -43,13 +43,13 @@ export function stagedDetail(state: State, room: DetailRoom): Detail {
       ...failed.map(({ message }): Line => [span(' ! '), span(clean(message), 'warn')]),
     ],
     table: (rows) => nodeTable(state, { rows, room, topology }),
-    // It says whether the change may begin, and how.
+    // This command reports whether the change can start, and how to start it.
     command: 'kv cluster plan',
   };
 }
 
 function asking(): Line {
-  return [span(' asking what would move', 'dim')];
+  return [span(' loading the preview', 'dim')];
 }
 
 function movesLine(preview: PlanPreview): Line {
@@ -63,21 +63,21 @@ function movesLine(preview: PlanPreview): Line {
   ];
 }
 
-/** What its step means, and who drives it. */
+/** Describes the current step and the driver. */
 function stepLine({ step, driver }: PlanView, width: number): Line {
   const drives: Line =
     driver === ''
-      ? [span('nobody can drive it: no voter is up', 'bad')]
+      ? [span('no driver: no voter is up', 'bad')]
       : [span(`driven by ${clean(driver)}`, 'dim')];
   const parts = [[span(describeStep(step))], drives];
   return [span(' '), ...joinFitting(driver === '' ? [...parts].reverse() : parts, width - 2)];
 }
 
-/** It has its line also while nothing is in the way: what stands below it stays where it is. */
+/** Renders a line even when the plan is not blocked, to keep the layout stable. */
 function waitsLine(waits: readonly string[]): Line {
-  if (waits.length === 0) return [span(' nothing is in its way', 'dim')];
+  if (waits.length === 0) return [span(' not blocked', 'dim')];
   const text = clean(waits.join('; '));
-  // Only with a reason there is something to be done.
+  // Only a wait with a reason needs operator action.
   return text.includes(': ') ? [span(' ! '), span(text, 'warn')] : [span(` ${text}`, 'dim')];
 }
 
@@ -98,7 +98,7 @@ function progressLine(state: State, plan: PlanView, topology: TopologyView | und
   ];
 }
 
-/** The nodes that have something to do with it, those that get most first. */
+/** Lists the affected nodes, largest gain first. */
 function nodeTable(
   state: State,
   {

@@ -3,7 +3,7 @@ import type { StatusView } from '../../core/views/status-views.js';
 import { clean, clip, joinFitting, lineWidth, span, type Line } from '../line.js';
 import type { Theme } from '../theme.js';
 
-/** What changes the ring, or waits to; undefined while nothing does. */
+/** Summarises the running plan or staged changes, if any. */
 export function planLine(
   { plan, staged, nodes }: StatusView,
   width: number,
@@ -15,7 +15,8 @@ export function planLine(
   }
   const reports = nodes.map(({ report }) => report?.planReport);
   const [head = '', step = '', ...rest] = planParts(plan, reports).map(clean);
-  // What it waits for may be long, and comes last: it is cut, the others are left out.
+  // The wait reason may be long, so it comes last and is truncated. Other parts are dropped if they
+  // do not fit.
   const share = rest[0]?.endsWith('of ranges') === true ? rest[0] : '';
   const why = rest.slice(share === '' ? 0 : 1).join(', ');
   const parts: readonly Line[] = [

@@ -11,19 +11,19 @@ import { rateOf, trackOfNode, type Tracks } from '../tracks.js';
 import { widest, type Column } from '../widgets/table.js';
 import { stateWord } from './node-state.js';
 
-/** What one node has to do with a plan. */
+/** One node's part in a plan. */
 export interface PlanNodeRow {
   readonly name: string;
   readonly state: ShownState;
   readonly planned: Planned | undefined;
   readonly holds: number;
-  /** Undefined until it was asked for. */
+  /** Undefined until fetched. */
   readonly moves: PlanNodeView | undefined;
   readonly report: PlanReport | undefined;
   readonly rate: number | undefined;
 }
 
-/** The nodes that a plan changes, those that get most first; the others stay as they are. */
+/** Returns the nodes that a plan affects, largest gain first. */
 export function planNodeRows(
   status: StatusView,
   topology: TopologyView | undefined,
@@ -55,7 +55,7 @@ export function planNodeRows(
   return concerned.sort((a, b) => (b.moves?.gains ?? 0) - (a.moves?.gains ?? 0));
 }
 
-/** Columns of what nodes hold and get; of how far they are while a plan runs. */
+/** Ownership columns, plus progress columns while a plan is running. */
 export function planNodeColumns(
   rows: readonly PlanNodeRow[],
   isRunning: boolean,
@@ -91,7 +91,7 @@ export function planNodeColumns(
   ];
 }
 
-/** What a node holds after the plan; in colour where that is something else. */
+/** A node's share after the plan, coloured if it changes. */
 export function afterSpan(moves: PlanNodeView | undefined): Line[number] {
   if (moves === undefined) return span(UNKNOWN, 'dim');
   const { holds, holdsAfter } = moves;
@@ -119,7 +119,7 @@ function progressColumns(): readonly Column<PlanNodeRow>[] {
   ];
 }
 
-/** Nothing is known, or there is nothing, where the text is empty. */
+/** A numeric column that shows a dash for empty text. */
 function figure(
   title: string,
   width: number,

@@ -20,19 +20,18 @@ const VIEWS: Readonly<Record<ViewName, View>> = {
   help: helpView,
 };
 
-/** Tabs in their order, each with the key that leads to it. */
+/** The tabs in order, labelled with their shortcut keys. */
 export const TABS: readonly { readonly view: ViewName; readonly label: string }[] =
   TABBED_VIEWS.map((view, i) => ({
     view,
     label: `${i + 1}${view.slice(0, 1).toUpperCase()}${view.slice(1)}`,
   }));
 
-/** The view on display. */
 export function currentView(state: State): View {
   return VIEWS[state.view];
 }
 
-/** Identity of the selected row of the view on display. */
+/** Id of the selected row in the current view. */
 export function selectedId(state: State): string | undefined {
   const ids = currentView(state).ids(state);
   const index = selectedIndex(state.places[state.view], ids);

@@ -11,7 +11,7 @@ import { formatClock, formatCount } from '../format.js';
 import { clean, span, type Line } from '../line.js';
 import type { Detail } from './detail.js';
 
-/** What one repair does now, what it has done, and what is in its way. */
+/** Shows a repair's current step, progress and problems. */
 export function repairDetail(job: RepairJobView, rate: number | undefined): Detail {
   const { id, state, node } = job;
   const isRunning = state === 'running';
@@ -29,14 +29,14 @@ export function repairDetail(job: RepairJobView, rate: number | undefined): Deta
       ],
       [
         span(
-          ` moved ${count(job.sent)} records, ${formatSize(job.sentBytes)}; removed ${count(job.dropped)} dead copies`,
+          ` moved ${count(job.sent)} records, ${formatSize(job.sentBytes)}; removed ${count(job.dropped)} dead records`,
         ),
         ...(rate === undefined ? [] : [span(`   ${formatSize(rate)}/s now`, 'info')]),
       ],
       ...warning(repairSlowness(job), 'warn'),
       [
         span(
-          ` driven by ${clean(node)}   began ${formatClock(job.startedAtMs)}, worked ${formatDuration(job.tookMs)}`,
+          ` driven by ${clean(node)}   started ${formatClock(job.startedAtMs)}, ran for ${formatDuration(job.tookMs)}`,
           'dim',
         ),
       ],

@@ -13,13 +13,12 @@ export interface RingColumnContext {
   readonly width: number;
   readonly levels: readonly string[];
   readonly letter: (name: string) => { readonly letter: string; readonly role: Role };
-  /** 1 for the first owner of the key that was asked for. */
+  /** The node's position among the owners of the looked-up key, starting at 1. */
   readonly rank: (name: string) => number | undefined;
-  /** What each node has to do with what changes the ring; undefined while nothing does. */
+  /** Each node's part in the topology change. Undefined if there is no change. */
   readonly after: ReadonlyMap<string, PlanNodeView> | undefined;
 }
 
-/** Columns of the ring's table of nodes. */
 export function ringColumns(context: RingColumnContext): readonly Column<RingNodeView>[] {
   const roomy = context.width >= ROOMY_COLUMNS;
   return [
@@ -71,7 +70,7 @@ function identityColumns(
       min: 7,
       max: 8,
       drop: 0,
-      // Since when is in the other views: here the strip needs the room.
+      // Omit the duration to leave room for the strip. Other views show it.
       cell: ({ name, state }) => {
         const owner = rank(name);
         const word = span(state, stateWord(state, 0).role);
@@ -94,7 +93,7 @@ function identityColumns(
   return [...columns, rack];
 }
 
-/** What each node holds once the ring has changed; there only while it changes, or is to. */
+/** Each node's share after the change. Shown only while a change is running or staged. */
 function afterColumns({ after }: RingColumnContext): readonly Column<RingNodeView>[] {
   if (after === undefined) return [];
   return [
@@ -130,14 +129,14 @@ function stripColumn(
   };
 }
 
-/** `joining, gets 49.8%` */
+/** Describes a node with no ranges, such as `joining, gets 49.8%`. */
 function withoutRanges(state: RingNodeView['state'], moves: PlanNodeView | undefined): string {
   return moves === undefined || moves.gains === 0
     ? state
     : `${state}, gets ${formatShare(moves.gains)}`;
 }
 
-/** The strip in fewer parts, each the mean of those it covers. */
+/** Downsamples the strip to `width` cells by averaging. */
 function squeeze(strip: readonly number[], width: number): readonly number[] {
   if (strip.length <= width) return strip;
   return Array.from({ length: width }, (_, cell) => {

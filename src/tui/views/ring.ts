@@ -24,7 +24,7 @@ import {
 /** Two lines, the scale, the bar, a line below it, and the titles of the table. */
 const HEAD_ROWS = 6;
 
-/** Who owns which part of the token space. */
+/** Shows ownership of the token space. */
 export const ringView: View = {
   ids: (state) => sorted(state).map(({ name }) => name),
   visible: (state) => tableRows(state, bodyArea(state)),
@@ -39,7 +39,7 @@ function tableRows(state: State, area: Area): number {
   );
 }
 
-/** What changes the ring takes a line of its own. */
+/** A topology change adds one line. */
 function planRows(state: State): number {
   const status = shownFacts(state).tick?.status;
   return status !== undefined && isChanging(status) ? 1 : 0;
@@ -117,8 +117,8 @@ function headLines(ring: RingView, width: number): readonly Line[] {
   const racks = new Set(ring.nodes.map(({ rack }) => rack)).size;
   const apart =
     racks > 1
-      ? `${spanningRacks} of ${total} over racks`
-      : `${spanningHosts} of ${total} over hosts`;
+      ? `${spanningRacks} of ${total} span racks`
+      : `${spanningHosts} of ${total} span hosts`;
   const balance = ring.balance.map(({ dc, rack, maxOverMean }): Line => [
     span(`${rack ?? dc} `, 'dim'),
     span(maxOverMean.toFixed(2), maxOverMean > 1.1 ? 'warn' : undefined),
@@ -136,7 +136,7 @@ function headLines(ring: RingView, width: number): readonly Line[] {
   ];
 }
 
-/** The scale, the bar, and below it the place of the key that was asked for. */
+/** Renders the scale, the token bar and a pointer to the looked-up key. */
 function barLines(
   ring: RingView,
   { lookup, width, theme }: { lookup: Lookup | undefined; width: number; theme: Theme },
@@ -146,7 +146,7 @@ function barLines(
   const lit = new Set(owners?.replicas.map(({ node }) => node) ?? []);
   const bar = [span(' '), ...tokenBar(ring, cells, lit)];
   if (owners === undefined) {
-    const hint = 'each letter: who is the first replica of most of that part';
+    const hint = 'each letter is the primary replica for most of that part';
     return [scale(cells), bar, recolour([span(` ${hint}`)], 'dim')];
   }
   const at = tokenCell(owners.token, cells);

@@ -8,7 +8,7 @@ import { stateRole } from './node-state.js';
 
 const ORDER: readonly ShownState[] = ['up', 'suspect', 'down', 'joining', 'leaving', 'removed'];
 
-/** Two lines: who is there and whether they agree; how many copies of the data are alive. */
+/** Renders two lines: membership and ring agreement, then replica availability. */
 export function verdictLines(status: StatusView, width: number, theme: Theme): readonly Line[] {
   return [
     [span(' '), ...joinFitting([members(status), ...agreement(status)], width - 2)],

@@ -4,15 +4,15 @@ import type { Theme } from '../theme.js';
 import { scrollTo, type Window } from '../widgets/scroll.js';
 import { sortRows, type Column } from '../widgets/table.js';
 
-/** One screen of the dashboard: which rows it has, how many fit, and how it looks. */
+/** One screen of the dashboard. */
 export interface View {
-  /** Identities of all its rows, in the order shown. */
+  /** Ids of all rows, in display order. */
   ids(state: State): readonly string[];
   /** How many rows fit. */
   visible(state: State): number;
-  /** Ids of the columns that order the rows; the first time each is chosen, the ones marked true run from large to small. */
+  /** The sortable columns and the initial direction of each. */
   sorts(state: State): readonly { readonly id: string; readonly descending: boolean }[];
-  /** The body: any number of lines up to the height of its area. */
+  /** Renders the body, up to the height of its area. */
   draw(state: State, theme: Theme): Drawn;
 }
 
@@ -21,7 +21,7 @@ export interface Drawn {
   readonly window: Window;
 }
 
-/** Row that is selected: the one of that name, or the one now in its place; undefined when there are none. */
+/** Index of the selected row, or of the row that took its place. Undefined if there are no rows. */
 export function selectedIndex(place: Place, ids: readonly string[]): number | undefined {
   if (ids.length === 0) return undefined;
   if (place.selected === undefined) return 0;
@@ -29,13 +29,13 @@ export function selectedIndex(place: Place, ids: readonly string[]): number | un
   return found === -1 ? Math.min(place.index, ids.length - 1) : found;
 }
 
-/** The part of the list that is shown. */
+/** The visible part of the list. */
 export function windowOf(place: Place, ids: readonly string[], visible: number): Window {
   const whole = { top: place.top, visible, total: ids.length };
   return scrollTo(whole, selectedIndex(place, ids));
 }
 
-/** Rows ordered as the reader chose. */
+/** Sorts rows in the order the user chose. */
 export function ordered<Row>(
   rows: readonly Row[],
   columns: readonly Column<Row>[],
@@ -46,7 +46,7 @@ export function ordered<Row>(
   return sortRows(rows, column, place.reverse);
 }
 
-/** Columns that order, and which of them start with the largest. */
+/** Returns the sortable columns. Right-aligned ones start in descending order. */
 export function sortsOf<Row>(
   columns: readonly Column<Row>[],
 ): readonly { readonly id: string; readonly descending: boolean }[] {
@@ -55,7 +55,7 @@ export function sortsOf<Row>(
     .map(({ id, align }) => ({ id, descending: align === 'right' }));
 }
 
-/** What a table shows of its sort order. */
+/** The sort indicator for a table. */
 export function sortShown(place: Place): { id: string; reverse: boolean } | undefined {
   return place.sort === undefined ? undefined : { id: place.sort, reverse: place.reverse };
 }

@@ -5,7 +5,7 @@ export interface Bar {
   readonly value: number;
   /** The value of a full bar. */
   readonly max: number;
-  /** A value worth a mark on the bar. */
+  /** A value to mark on the bar. */
   readonly threshold?: number | undefined;
   readonly role: Role;
 }
@@ -14,7 +14,7 @@ export interface Bar {
 export function bar({ value, max, threshold, role }: Bar, width: number, glyphs: Glyphs): Line {
   if (width <= 0) return [];
   const share = max > 0 ? Math.min(1, Math.max(0, value / max)) : 0;
-  // Anything above nothing shows, and only a full value fills the last cell.
+  // Any non-zero value is visible, and only the maximum fills the last cell.
   const filled = share >= 1 ? width : Math.min(width - 1, Math.ceil(share * width));
   const mark =
     threshold === undefined || !(max > 0)
@@ -31,7 +31,10 @@ export function bar({ value, max, threshold, role }: Bar, width: number, glyphs:
   return spans.filter(({ text }) => text !== '');
 }
 
-/** Parts of a whole as one bar of exactly `width` cells; a part that is there takes a cell at least, if there are enough. */
+/**
+ * A stacked bar of exactly `width` cells. Each non-empty part gets at least one cell if there is
+ * room.
+ */
 export function stackedBar(
   parts: readonly { readonly size: number; readonly mark: string; readonly role: Role }[],
   width: number,
@@ -39,7 +42,7 @@ export function stackedBar(
   const present = parts.filter(({ size }) => size > 0).slice(0, width);
   if (present.length === 0) return [span(' '.repeat(Math.max(0, width)))];
   const total = present.reduce((sum, { size }) => sum + size, 0);
-  // One cell for each, and the others by size: rounded so that the sum is exact.
+  // Give each part one cell and divide the rest by size. Cumulative rounding keeps the total exact.
   const spare = width - present.length;
   let before = 0;
   let given = 0;

@@ -1,23 +1,26 @@
-/** How wide a column may be, and how soon it goes when there is no room. */
+/** A column's width limits and drop priority. */
 export interface ColumnSize {
   readonly min: number;
   readonly max: number;
-  /** Columns with the greatest number go first; 0 stays to the end. */
+  /** Higher values are dropped first; 0 marks a required column. */
   readonly drop: number;
 }
 
 export interface Fitted {
   /** Cells between two columns. */
   readonly gap: number;
-  /** One per column; 0 means left out. */
+  /** One width per column; 0 means hidden. */
   readonly widths: readonly number[];
 }
 
-/** Widths that, with the gaps, never exceed `width`; columns are dropped before any is squeezed, and the rest share what is left. */
+/**
+ * Fits columns and gaps into `width`. Drops optional columns before shrinking any below its
+ * minimum, then distributes the spare cells.
+ */
 export function fit(columns: readonly ColumnSize[], width: number): Fitted {
   const kept = columns.map(() => true);
   const widths = columns.map(({ max }) => max);
-  // Two cells between columns only where that takes nothing from any of them.
+  // Use a two-cell gap only if every column still gets its maximum width.
   if (total(widths) + columns.length - 1 <= width) return { gap: 2, widths };
   while (needed(columns, kept) > width) {
     const next = nextToDrop(columns, kept);
@@ -27,7 +30,7 @@ export function fit(columns: readonly ColumnSize[], width: number): Fitted {
   return { gap: 1, widths: share(columns, kept, width - needed(columns, kept)) };
 }
 
-/** Cells taken by columns of these widths with one between two of them. */
+/** Total width of these columns with one-cell gaps. */
 function total(widths: readonly number[]): number {
   const shown = widths.filter((cells) => cells > 0);
   return shown.reduce((sum, cells) => sum + cells, 0) + Math.max(0, shown.length - 1);
@@ -46,7 +49,7 @@ function nextToDrop(columns: readonly ColumnSize[], kept: readonly boolean[]): n
   return found;
 }
 
-/** Gives spare cells to the columns in turn, so that columns of one kind grow alike. */
+/** Distributes spare cells round-robin, so similar columns grow equally. */
 function share(columns: readonly ColumnSize[], kept: readonly boolean[], spare: number): number[] {
   const widths = columns.map((column, i) => (kept[i] ? column.min : 0));
   let left = spare;
@@ -63,7 +66,10 @@ function share(columns: readonly ColumnSize[], kept: readonly boolean[], spare: 
   return widths;
 }
 
-/** Not even the columns that must stay fit: the widest give, one cell at a time, then the last ones go. */
+/**
+ * Handles required columns that do not fit: shrinks the widest one cell at a time, then drops
+ * columns from the right.
+ */
 function squeeze(columns: readonly ColumnSize[], kept: boolean[], width: number): Fitted {
   const widths = columns.map((column, i) => (kept[i] ? column.min : 0));
   while (total(widths) > width) {

@@ -1,13 +1,15 @@
 import type { Sample } from './spark.js';
 
-/** One class of a histogram. */
 export interface Bucket {
   /** Upper bound, exclusive; Infinity for the last. */
   readonly below: number;
   readonly count: number;
 }
 
-/** Counts the known samples in classes that double: below `first`, below 2 `first`, ... and a last one without bound. */
+/**
+ * Counts known samples in buckets whose upper bounds double, starting at `first`. The last bucket
+ * is unbounded.
+ */
 export function histogram(
   samples: readonly Sample[],
   first: number,

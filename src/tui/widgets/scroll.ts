@@ -1,11 +1,11 @@
-/** Which rows of a longer list are shown. */
+/** The visible rows of a list. */
 export interface Window {
   readonly top: number;
   readonly visible: number;
   readonly total: number;
 }
 
-/** The window nearest to the old one that lies inside the list and shows row `selected`. */
+/** Scrolls as little as possible to show row `selected` and stay within the list. */
 export function scrollTo(old: Window, selected: number | undefined): Window {
   const { visible, total } = old;
   let top = old.top;
@@ -21,14 +21,14 @@ export function position({ top, visible, total }: Window): string {
   return total <= visible ? '' : `${top + 1}-${Math.min(total, top + visible)}/${total}`;
 }
 
-/** One character per shown row: where the window is in the list; blanks when everything is shown. */
+/** Returns one scrollbar character per visible row, or spaces if the whole list fits. */
 export function scrollbar(
   { top, visible, total }: Window,
   marks: { readonly thumb: string; readonly track: string },
 ): readonly string[] {
   if (total <= visible) return Array.from({ length: visible }, () => ' ');
   const size = Math.max(1, Math.floor((visible * visible) / total));
-  // At the very top and bottom only when nothing is hidden there.
+  // Scale the offset so that the thumb reaches each end when the list does.
   const start = Math.round((top / (total - visible)) * (visible - size));
   return Array.from({ length: visible }, (_, i) =>
     i >= start && i < start + size ? marks.thumb : marks.track,

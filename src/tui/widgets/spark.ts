@@ -1,6 +1,6 @@
 import { span, type Line, type Role } from '../line.js';
 
-/** A value at one moment; undefined when it was not known. */
+/** A sampled value, or undefined if unknown. */
 export type Sample = number | undefined;
 
 /** The newest `width` samples as one character each, newest at the right, scaled from 0 to `max`. */
@@ -15,7 +15,7 @@ export function sparkline(
   return marks.join('').padStart(width);
 }
 
-/** The character for a value on a scale from 0 to `max`; a blank when it is not known. */
+/** The character for a value on a scale from 0 to `max`, or a space if it is unknown. */
 export function level(value: Sample, max: number, levels: readonly string[]): string {
   if (value === undefined) return ' ';
   if (!(max > 0)) return levels[0]!;

@@ -3,7 +3,7 @@ import type { Theme } from '../theme.js';
 import { fit, type ColumnSize } from './fit.js';
 import { scrollbar, type Window } from './scroll.js';
 
-/** One column: its title, its bounds, and what it shows and sorts by. */
+/** A column's title, width limits, cell renderer and sort key. */
 export interface Column<Row> extends ColumnSize {
   readonly id: string;
   readonly title: string;
@@ -11,11 +11,11 @@ export interface Column<Row> extends ColumnSize {
   /** Shown only in tables at least this wide. */
   readonly from?: number | undefined;
   cell(row: Row, width: number): Line;
-  /** What the rows are ordered by; absent when the column does not order. */
+  /** The sort key. Absent if the column is not sortable. */
   readonly sort?: ((row: Row) => number | string | undefined) | undefined;
 }
 
-/** A table as it is to be drawn: the rows are those of the window only. */
+/** A table to draw. `rows` contains only the visible rows. */
 export interface Table<Row> {
   readonly columns: readonly Column<Row>[];
   readonly rows: readonly Row[];
@@ -23,15 +23,18 @@ export interface Table<Row> {
   /** Index in the whole list. */
   readonly selected: number | undefined;
   readonly sort: { readonly id: string; readonly reverse: boolean } | undefined;
-  /** One character before the row: its state. */
+  /** The one-character state marker before the row. */
   mark(row: Row): Span;
-  /** A colour for the whole row, if not the one of its cells. */
+  /** A colour for the whole row, overriding the cell colours. */
   readonly tint?: ((row: Row) => Span['role']) | undefined;
 }
 
 const MARGIN = 3;
 
-/** The title line and `window.visible` rows, each exactly `width` cells, the last of them the scrollbar. */
+/**
+ * Draws the title line and `window.visible` rows, each exactly `width` cells. The last cell of each
+ * row is the scrollbar.
+ */
 export function drawTable<Row>(table: Table<Row>, width: number, theme: Theme): readonly Line[] {
   const inner = width - MARGIN - 1;
   const columns = table.columns
@@ -67,7 +70,10 @@ export function drawTable<Row>(table: Table<Row>, width: number, theme: Theme): 
   return lines;
 }
 
-/** The title is whole also with the arrow, and nothing moves when it gets one; the column that orders the rows is never left out. */
+/**
+ * Reserves room for the sort arrow so that sorting does not shift the layout. The sorted column is
+ * never dropped.
+ */
 function withRoomForArrow<Row>(column: Column<Row>, orders: boolean): Column<Row> {
   if (column.sort === undefined) return column;
   const least = textWidth(column.title) + 1;
@@ -95,7 +101,7 @@ function title<Row>(column: Column<Row>, { sort }: Table<Row>, { glyphs }: Theme
   return [span(column.title + arrow, 'accent')];
 }
 
-/** Rows in the order of a column, unknown values last; those that are equal keep their order. */
+/** Sorts rows stably by a column, with unknown values last. */
 export function sortRows<Row>(
   rows: readonly Row[],
   column: Column<Row> | undefined,
@@ -115,14 +121,14 @@ export function sortRows<Row>(
 
 const collator = new Intl.Collator('en', { numeric: true });
 
-/** Numbers by size, texts so that n2 comes before n10. */
+/** Compares numbers by value and strings in natural order, so n2 comes before n10. */
 function compare(a: number | string, b: number | string): number {
   return typeof a === 'number' && typeof b === 'number'
     ? a - b
     : collator.compare(String(a), String(b));
 }
 
-/** Cells that the widest of some texts takes, within bounds. */
+/** Width of the widest line, clamped to `bounds`. */
 export function widest(lines: readonly Line[], bounds: { min: number; max: number }): number {
   let width = bounds.min;
   for (const line of lines) width = Math.max(width, lineWidth(line));

@@ -9,7 +9,10 @@ export function ringLetter(index: number): { readonly letter: string; readonly r
   return { letter: LETTERS[index % LETTERS.length]!, role: `hue${index}` };
 }
 
-/** For each of `width` equal parts of the token space, the index of the node that is the first replica of most of it. */
+/**
+ * Splits the token space into `width` equal parts and returns the index of the node that is primary
+ * for most of each.
+ */
 export function mostlyPrimary(ring: RingView, width: number): readonly (number | undefined)[] {
   return ring.ranges.length > 0 ? fromRanges(ring, width) : fromStrips(ring, width);
 }
@@ -30,7 +33,7 @@ export function tokenBar(ring: RingView, width: number, lit: ReadonlySet<string>
   return spans;
 }
 
-/** Cell of `width` that a token falls into. */
+/** The cell that contains a token, in a bar of `width` cells. */
 export function tokenCell(token: number, width: number): number {
   return Math.min(width - 1, Math.floor(((token >>> 0) / SPACE) * width));
 }

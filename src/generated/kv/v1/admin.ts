@@ -27,7 +27,7 @@ export const protobufPackage = "kv.v1";
 export const protobufFileName = "kv/v1/admin.proto";
 
 export interface TickRequest {
-  /** Events after this number are wanted; absent: none yet. */
+  /** Returns events after this sequence number. Absent on the first request. */
   readonly afterEvent?: number | undefined;
 }
 
@@ -35,18 +35,18 @@ export interface TickResponse {
   readonly tick:
     | WatchTick
     | undefined;
-  /** For the next request: the number of the newest event. */
+  /** Sequence number of the latest event, for the next request. */
   readonly lastEvent: number;
 }
 
 export interface ForwardRequest {
-  /** Name or id of the node that is to answer. */
+  /** Name or id of the target node. */
   readonly node: string;
-  /** Name of the method: `Storage`. `Forward` and `Watch` cannot be forwarded. */
+  /** Method name, such as `Storage`. `Forward` and `Watch` cannot be forwarded. */
   readonly method: string;
   /** The encoded request message of that method. */
   readonly request: Uint8Array;
-  /** The call changes something: if its answer is lost, the error is KV_ANSWER_LOST. */
+  /** Set for calls that change state. If the response is lost, the error is KV_ANSWER_LOST. */
   readonly order: boolean;
 }
 
@@ -56,10 +56,10 @@ export interface ForwardResponse {
     /** The encoded response message of the method. */
     { readonly $case: "response"; readonly value: Uint8Array }
     | //
-    /** The other node failed the call, or was not reached. */
+    /** The target returned an error or was unreachable. */
     { readonly $case: "failed"; readonly value: Error }
     | //
-    /** Name of the other node, whose release does not take forwarded calls. Nothing was sent. */
+    /** Name of the target, if its release does not support forwarding. Nothing was sent. */
     { readonly $case: "tooOld"; readonly value: string }
     | undefined;
 }
@@ -84,7 +84,7 @@ export interface DescribeResponse {
 
 export interface DescribedNamespace {
   readonly name: string;
-  /** Copies of each key in each data centre, by the nodes that there are. */
+  /** Effective replicas per data centre, given the current nodes. */
   readonly copies: { [key: string]: number };
 }
 
@@ -101,13 +101,13 @@ export interface DescribedNode {
   readonly host: string;
   readonly rack: string;
   readonly dc: string;
-  /** The host of the three ports, as other machines reach it. */
+  /** The host that other machines use to reach the three ports. */
   readonly addressHost: string;
   readonly clientPort: number;
   readonly peerPort: number;
   readonly httpPort: number;
   readonly tokens: readonly number[];
-  /** Of a node that is to join: those that it is going to own. */
+  /** The tokens that a joining node will own. */
   readonly plannedTokens: readonly number[];
 }
 
@@ -117,13 +117,13 @@ export interface StatusRequest {
 export interface StatusResponse {
   readonly clusterId: string;
   readonly cluster: string;
-  /** HEALTHY DEGRADED CRITICAL UNKNOWN */
+  /** One of: HEALTHY, DEGRADED, CRITICAL, UNKNOWN. */
   readonly health: string;
   readonly viewedFrom: string;
   readonly atMs: number;
   readonly opened: boolean;
   readonly replicationFactor: number;
-  /** Copies that each range really has: min(replication factor, eligible nodes). */
+  /** Actual replicas per range: min(replication factor, eligible nodes). */
   readonly effectiveReplication: number;
   readonly ring: RingAgreement | undefined;
   readonly ranges: Ranges | undefined;
@@ -133,16 +133,16 @@ export interface StatusResponse {
   readonly loadBytes: number;
   readonly nodes: readonly NodeRow[];
   readonly alerts: readonly Alert[];
-  /** What waits to change the ring, and the plan that changes it. */
+  /** Staged topology changes, and the running plan. */
   readonly staged: readonly PlannedChange[];
   readonly plan?:
     | TopologyPlan
     | undefined;
-  /** So fast is a node that gains ranges given records, at most. */
+  /** Streaming rate limit for each node that gains ranges. */
   readonly streamBytesPerSecond: number;
 }
 
-/** How many of the nodes asked have the ring of the node that answers. */
+/** How many of the queried nodes have the same ring as the responding node. */
 export interface RingAgreement {
   readonly hash: string;
   readonly epoch: number;
@@ -150,15 +150,15 @@ export interface RingAgreement {
   readonly asked: number;
 }
 
-/** Ranges by how many of their copies are alive. */
+/** Range counts by replica availability. */
 export interface Ranges {
   readonly total: number;
   readonly full: number;
   readonly degraded: number;
   readonly noQuorum: number;
-  /** The namespaces in which these have none, where it is not all of them. */
+  /** The namespaces without a quorum, if only some are affected. */
   readonly noQuorumIn: readonly string[];
-  /** Those that have a quorum, but none that takes writes, because disks are full. */
+  /** Ranges that have a quorum for reads but not for writes, because disks are full. */
   readonly readOnly: number;
 }
 
@@ -167,7 +167,7 @@ export interface Voters {
   readonly alive: number;
 }
 
-/** Over the last 5 seconds. */
+/** Measured over the last 5 seconds. */
 export interface OperationRate {
   readonly perSecond: number;
   readonly p50Ms?: number | undefined;
@@ -180,10 +180,10 @@ export interface NodeRow {
   readonly state: string;
   readonly liveness: string;
   readonly membership: string;
-  /** How long it has been so, and why. */
+  /** How long the node has been in this state, and why. */
   readonly forMs: number;
   readonly reason: string;
-  /** True for the node that answers. */
+  /** True for the responding node. */
   readonly viewing: boolean;
   readonly address: string;
   readonly peerAddress: string;
@@ -193,19 +193,19 @@ export interface NodeRow {
   readonly dc: string;
   readonly vnodes: number;
   readonly voter: boolean;
-  /** Share of the keys it is the first replica of, and of those it holds a copy of. */
+  /** Fraction of keys for which the node is the primary replica, and any replica. */
   readonly primary: number;
   readonly holds: number;
   readonly phi?: number | undefined;
   readonly heartbeatAgeMs?:
     | number
     | undefined;
-  /** What the node said when asked, or why it did not. */
+  /** The node's report, or the error from requesting it. */
   readonly report?: NodeReport | undefined;
   readonly error?:
     | AskError
     | undefined;
-  /** Its being down is no alarm, and it takes no clients. */
+  /** In maintenance, a node accepts no clients and its downtime is expected. */
   readonly maintenance: boolean;
 }
 
@@ -214,7 +214,7 @@ export interface AskError {
   readonly message: string;
 }
 
-/** What a node says of itself and of the others. */
+/** A node's own status and its view of its peers. */
 export interface NodeReport {
   readonly nodeId: string;
   readonly name: string;
@@ -223,11 +223,11 @@ export interface NodeReport {
   readonly boot: number;
   readonly uptimeMs: number;
   readonly ready: boolean;
-  /** Why it is not ready, or empty. */
+  /** Why the node is not ready, or empty. */
   readonly notReadyReason: string;
-  /** Of all records, with their keys. */
+  /** Size of all records, including keys. */
   readonly loadBytes: number;
-  /** Client operations that it coordinated. */
+  /** Client operations coordinated by the node. */
   readonly reads: OperationRate | undefined;
   readonly writes: OperationRate | undefined;
   readonly sequence: number;
@@ -243,133 +243,139 @@ export interface NodeReport {
   readonly queuedBytes: number;
   readonly gossipRound: number;
   readonly sightings: readonly Sighting[];
-  /** Why it takes no writes while it answers reads, or empty. */
+  /** Why the node is read-only, or empty. */
   readonly writesRefused: string;
   readonly hints: readonly KeptHints[];
-  /** Slots of the ring that need a repair, because hints for them could not be kept to their end. */
+  /** Dirty slots, which need repair because their hints were dropped before delivery. */
   readonly repairMarkedSlots: number;
-  /** How long ago the owners of a range were last equal, of its range for which that is longest ago; absent while nothing is to be repaired. */
+  /**
+   * Time since the node's least recently repaired range was known to match on all owners. Absent if
+   * there is nothing to repair.
+   */
   readonly repairOldestAgeMs?:
     | number
     | undefined;
-  /** In what time each range is to be repaired once. */
+  /** Target interval between repairs of each range. */
   readonly repairCycleMs: number;
-  /** Absent unless a loss of its store was accepted, and not all of it is back. */
+  /** Present while the node recovers from an accepted data loss. */
   readonly recovery?:
     | Recovery
     | undefined;
-  /** Absent in what a node says that does not know it. */
+  /** Absent from older nodes. */
   readonly damage?:
     | Damage
     | undefined;
-  /** Absent while no plan changes the ring. */
+  /** Absent when no plan is running. */
   readonly planReport?:
     | PlanReport
     | undefined;
-  /** Why the next step of the plan does not come, where this node drives it; else empty. */
+  /** Why the plan cannot advance. Empty unless this node is the driver. */
   readonly planWaitsFor?:
     | string
     | undefined;
-  /** An operator has sent its clients elsewhere. */
+  /** An operator has redirected the node's clients. */
   readonly drained: boolean;
-  /** For how long the plan has not come on, where this node drives it; else 0. */
+  /** How long the plan has made no progress. 0 unless this node is the driver. */
   readonly planStalledMs?:
     | number
     | undefined;
-  /** False while it has not counted the hints of its earlier starts: it may keep more than `hints` says. Absent in what a node says that does not know it. */
+  /**
+   * False until the node has counted hints from earlier runs, so `hints` may be incomplete. Absent
+   * from older nodes.
+   */
   readonly hintsRecovered?:
     | boolean
     | undefined;
-  /** What its records take on the disk, roughly. Absent in what a node says that does not know it. */
+  /** Approximate size of the records on disk. Absent from older nodes. */
   readonly diskBytes?:
     | number
     | undefined;
-  /** The log of its values. Absent in what a node says that does not know it. */
+  /** Record log statistics. Absent from older nodes. */
   readonly log?: ValueLog | undefined;
 }
 
-/** How far one node is with what a plan asks of it. */
+/** One node's progress in a plan. */
 export interface PlanReport {
-  /** The plan, and the epoch that began the step this is about. */
+  /** The plan id, and the epoch that started the reported step. */
   readonly plan: number;
   readonly stepEpoch: number;
   readonly isDone: boolean;
-  /** Ranges of the ring that the node has to see to in this step, and those of them that are done. */
+  /** Ranges that the node must handle in this step, and how many are done. */
   readonly ranges: number;
   readonly rangesDone: number;
-  /** Bytes of records that were moved for it since its process started. */
+  /** Record bytes moved for the plan since the node's process started. */
   readonly movedBytes: number;
-  /** Why it does not go on, or empty. */
+  /** Why the node is blocked, or empty. */
   readonly waitsFor: string;
-  /** What is being moved for it now. */
+  /** Active streams. */
   readonly streams: readonly PlanStream[];
-  /** Who takes less than might be moved, and why, or empty. */
+  /** The node that is throttling the transfer and why, or empty. */
   readonly slowedBy: string;
 }
 
 /** Ranges that are being moved together. */
 export interface PlanStream {
   readonly namespace: string;
-  /** Names of those that have them, and of those that get them. */
+  /** Names of the source and destination nodes. */
   readonly from: readonly string[];
   readonly to: readonly string[];
   readonly ranges: number;
-  /** Bytes of records that were moved of them, and for how long. */
+  /** Record bytes moved so far, and the elapsed time. */
   readonly movedBytes: number;
   readonly forMs: number;
 }
 
-/** What a node has found that it cannot read of its store. */
+/** Unreadable data that a node has found in its store. */
 export interface Damage {
-  /** Copies that did not match their checksum when they were met within the last day, and those of them that are not healed yet. */
+  /** Records that failed their checksum in the last day, and how many are not yet repaired. */
   readonly rotten: number;
   readonly unhealed: number;
-  /** Parts of the store that the scrub could not read at all, since the start. */
+  /** Parts of the store that the scrub could not read since the node started. */
   readonly unreadable: number;
 }
 
-/** How far a node is that has lost a part of its store. */
+/** A node's progress in recovering from data loss. */
 export interface Recovery {
   /** How long ago the loss was accepted. */
   readonly forMs: number;
-  /** Ranges that other nodes hold copies of, and those of them that were equal on all owners since. */
+  /** Ranges with replicas on other nodes, and how many have matched on all owners since the loss. */
   readonly ranges: number;
   readonly back: number;
-  /** Ranges that no other node holds a copy of, and the names of the namespaces that they are in. */
+  /** Ranges with no other replica, and their namespaces. */
   readonly alone: number;
   readonly aloneIn: readonly string[];
 }
 
-/** What one node keeps for another that missed writes. */
+/** The hints that one node stores for another. */
 export interface KeptHints {
-  /** Id of the node that missed them. */
+  /** Id of the node that missed the writes. */
   readonly target: string;
   readonly count: number;
   readonly bytes: number;
   readonly oldestAgeMs: number;
-  /** How long the oldest is still kept. */
+  /** Time until the oldest hint expires. */
   readonly windowLeftMs: number;
-  /** Replayed now. */
+  /** Current replay rate. */
   readonly bytesPerSecond: number;
-  /** waiting replaying paused */
+  /** One of: waiting, replaying, paused. */
   readonly state: string;
 }
 
 export interface HintsRequest {
-  /** pause resume replay purge */
+  /** One of: pause, resume, replay, purge. */
   readonly action: string;
-  /** Name or id of the node that missed writes; empty for all, but for a purge. */
+  /** Name or id of the node that missed writes. Empty means all nodes; purge requires a target. */
   readonly target: string;
 }
 
 export interface HintsResponse {
-  /** Name of the node that did it. */
+  /** Name of the responding node. */
   readonly node: string;
-  /** Hints concerned: that are kept, or were purged. */
+  /** Number of affected hints, whether still stored or purged. */
   readonly hints: number;
 }
 
-/** What one node sees of another through gossip. */
+/** One node's liveness view of a peer, from gossip. */
 export interface Sighting {
   readonly nodeId: string;
   readonly name: string;
@@ -386,17 +392,17 @@ export interface Sighting {
 }
 
 export interface Alert {
-  /** warn bad */
+  /** One of: warn, bad. */
   readonly severity: string;
   readonly code: string;
   readonly node?: string | undefined;
   readonly message: string;
-  /** Commands worth trying. */
+  /** Suggested commands. */
   readonly hints: readonly string[];
 }
 
 export interface RingRequest {
-  /** Every range too. */
+  /** Also return every range. */
   readonly all: boolean;
 }
 
@@ -422,7 +428,7 @@ export interface RingNode {
   readonly vnodes: number;
   readonly primary: number;
   readonly holds: number;
-  /** Share of each 1/40 of the token space that it is the first replica of. */
+  /** The node's primary share of each 1/40 of the token space. */
   readonly strip: readonly number[];
 }
 
@@ -432,7 +438,7 @@ export interface Balance {
   readonly rack?:
     | string
     | undefined;
-  /** Largest replicated share over the mean. */
+  /** Largest replicated share divided by the mean. */
   readonly maxOverMean: number;
 }
 
@@ -443,17 +449,17 @@ export interface ReplicaSets {
   readonly total: number;
 }
 
-/** Tokens from `start` to below `end`; it wraps when `end` is not above `start`. */
+/** The tokens in [start, end). The range wraps around if `end` <= `start`. */
 export interface Range {
   readonly start: number;
   readonly end: number;
-  /** Names, in preference order. */
+  /** Node names, in preference order. */
   readonly replicas: readonly string[];
 }
 
 export interface OwnersRequest {
   readonly key: Uint8Array;
-  /** Do not ask the replicas for their copies. */
+  /** Do not query the replicas for their records. */
   readonly offline: boolean;
   /** Empty: `default`. */
   readonly namespace: string;
@@ -468,11 +474,11 @@ export interface OwnersResponse {
   readonly alive: number;
   readonly replicas: readonly Owner[];
   readonly namespace: string;
-  /** The time of the node that was asked. */
+  /** The responding node's clock. */
   readonly atMs: number;
 }
 
-/** As Range, without its replicas. */
+/** A Range without its replicas. */
 export interface TokenRange {
   readonly start: number;
   readonly end: number;
@@ -481,21 +487,21 @@ export interface TokenRange {
 export interface Owner {
   readonly node: string;
   readonly rack: string;
-  /** primary replica */
+  /** One of: primary, replica. */
   readonly role: string;
   readonly state: string;
   readonly forMs: number;
-  /** present tombstone missing corrupt unknown */
+  /** One of: present, tombstone, missing, corrupt, unknown. */
   readonly copy: string;
   readonly sizeBytes?:
     | number
     | undefined;
-  /** As text: 16 hex digits of stamp, a dash, 16 hex digits of writer. */
+  /** 16 hex digits of timestamp, a dash, then 16 hex digits of writer id. */
   readonly version?: string | undefined;
   readonly error?:
     | AskError
     | undefined;
-  /** Milliseconds since 1970. */
+  /** Unix time in milliseconds. */
   readonly expiresAtMs?: number | undefined;
 }
 
@@ -513,14 +519,14 @@ export interface GossipResponse {
   readonly observers: readonly Observer[];
 }
 
-/** As RingAgreement, without the epoch. */
+/** A RingAgreement without the epoch. */
 export interface GossipRing {
   readonly hash: string;
   readonly agreed: number;
   readonly asked: number;
 }
 
-/** A Sighting, and what only the node that answers can say. */
+/** A Sighting, plus fields computed by the responding node. */
 export interface GossipNode {
   readonly nodeId: string;
   readonly name: string;
@@ -536,15 +542,15 @@ export interface GossipNode {
   readonly release: string;
   readonly state: string;
   readonly self: boolean;
-  /** How many of the nodes that answered see it up, and how many answered. */
+  /** How many nodes report this node as up, and how many replied. */
   readonly upIn: number;
   readonly askedIn: number;
 }
 
-/** What one node sees. */
+/** One node's liveness view of the cluster. */
 export interface Observer {
   readonly node: string;
-  /** Absent when it did not answer. */
+  /** Absent if the node did not reply. */
   readonly sees?: Sees | undefined;
 }
 
@@ -559,21 +565,24 @@ export interface Sees_LivenessEntry {
 }
 
 export interface RepairRequest {
-  /** plan start jobs cancel */
+  /** One of: plan, start, jobs, cancel. */
   readonly action: string;
-  /** For a plan and a start: ranges with this owner, those that meet a range, that of a key, those of a namespace; all of them, if absent. */
+  /**
+   * For plan and start, these select ranges by owner, overlapping range, key or namespace. Default:
+   * all ranges.
+   */
   readonly node?: string | undefined;
   readonly range?: TokenRange | undefined;
   readonly key?: Uint8Array | undefined;
   readonly namespace?:
     | string
     | undefined;
-  /** Which job is shown or ended; all are shown, if absent. */
+  /** The job to show or cancel. If absent, all jobs are shown. */
   readonly job?: string | undefined;
 }
 
 export interface RepairResponse {
-  /** Name of the node that answers. */
+  /** Name of the responding node. */
   readonly node: string;
   readonly plan?:
     | RepairPlan
@@ -585,7 +594,10 @@ export interface RepairResponse {
 export interface RepairPlan {
   readonly ranges: number;
   readonly slots: number;
-  /** Ranges of which an owner is away, and those of them that cannot be compared: no owner is alive, or only one of several. */
+  /**
+   * Ranges with an unavailable owner, and how many of those cannot be compared because no owner, or
+   * only one of several, is alive.
+   */
   readonly partial: number;
   readonly blocked: number;
   readonly owners: readonly RepairOwner[];
@@ -600,38 +612,41 @@ export interface RepairOwner {
 
 export interface RepairJob {
   readonly id: string;
-  /** Name of the node that drives it. */
+  /** Name of the node that drives the repair. */
   readonly node: string;
   readonly scope: string;
-  /** running done failed cancelled; interrupted: it could not go on after a restart of that node */
+  /**
+   * One of: running, done, failed, cancelled, interrupted (could not resume after the node
+   * restarted).
+   */
   readonly state: string;
   readonly startedAtMs: number;
-  /** How long it has worked: the time between two runs of its node is not counted. */
+  /** Running time, excluding the node's downtime. */
   readonly tookMs: number;
   readonly ranges: number;
-  /** Ranges that were gone over; of these, that differed, that lacked an owner, that failed. */
+  /** Ranges processed, and how many of those differed, lacked an owner or failed. */
   readonly done: number;
   readonly repaired: number;
   readonly partial: number;
   readonly failed: number;
-  /** Slots that differed, records and bytes moved, dead copies removed. */
+  /** Slots that differed, records and bytes moved, and dead records removed. */
   readonly differing: number;
   readonly sent: number;
   readonly sentBytes: number;
   readonly dropped: number;
-  /** What it does now, and where. */
+  /** The current step and position. */
   readonly step: string;
   readonly at: string;
-  /** How long nothing has come to its end, and why. */
+  /** How long the repair has made no progress, and why. */
   readonly idleMs: number;
   readonly problem: string;
   readonly away: readonly string[];
-  /** How often it went on after a restart of that node, and when that was last. */
+  /** How many times the repair resumed after a node restart, and when it last did. */
   readonly restarts: number;
   readonly resumedAtMs?:
     | number
     | undefined;
-  /** That it may move now, and the owner that it goes slowly for, and why; empty at the full rate. */
+  /** The current rate limit, and the owner that is throttling it and why (empty at the full rate). */
   readonly bytesPerSecond: number;
   readonly slowedBy: string;
 }
@@ -646,7 +661,7 @@ export interface NodeResponse {
   readonly cluster: string;
   readonly node: NodeRow | undefined;
   readonly seenBy: readonly SeenBy[];
-  /** Figures of the storage engine; of the node that answers only. */
+  /** Storage engine statistics, available only for the responding node. */
   readonly storage: readonly Figure[];
 }
 
@@ -663,7 +678,7 @@ export interface Figure {
 }
 
 export interface EventsRequest {
-  /** The newest this many; 0: all that are kept. */
+  /** Number of most recent events to return. 0 returns all retained events. */
   readonly limit: number;
 }
 
@@ -672,14 +687,14 @@ export interface EventsResponse {
 }
 
 export interface Event {
-  /** Grows by one per event of a node; gaps mean that events were dropped. */
+  /** Increases by one for each event on a node. Gaps mean that events were dropped. */
   readonly sequence: number;
   readonly atMs: number;
-  /** Node that saw it. */
+  /** The node that recorded the event. */
   readonly node: string;
-  /** gossip metadata store node clock transport */
+  /** One of: gossip, metadata, store, node, clock, transport. */
   readonly kind: string;
-  /** info warn bad */
+  /** One of: info, warn, bad. */
   readonly severity: string;
   readonly message: string;
 }
@@ -688,33 +703,33 @@ export interface StorageRequest {
 }
 
 export interface StorageResponse {
-  /** Name of the node that answers. */
+  /** Name of the responding node. */
   readonly node: string;
   readonly shards: readonly Shard[];
   readonly diskFreeBytes?: number | undefined;
   readonly diskReserveBytes: number;
-  /** Why it takes no writes while it answers reads, or empty. */
+  /** Why the node is read-only, or empty. */
   readonly writesRefused: string;
-  /** The last of each kind, since the start of the node. */
+  /** The latest job of each kind since the node started. */
   readonly jobs: readonly StorageJobResponse[];
-  /** Absent unless a loss was accepted, and not all of it is back. */
+  /** Present while the node recovers from an accepted data loss. */
   readonly recovery?: Recovery | undefined;
 }
 
 export interface Shard {
   readonly name: string;
   readonly levels: readonly StorageLevel[];
-  /** Of what is not in tables yet, and of the cache. */
+  /** Size of the memtables and the cache. */
   readonly memoryBytes: number;
-  /** Of all records, with their keys. */
+  /** Size of all records, including keys. */
   readonly loadBytes: number;
-  /** Of keys and values that were put, since the start. */
+  /** Key and value bytes written since the node started. */
   readonly writtenBytes: number;
-  /** Bytes written to the disk for each of them; absent until enough was written to tell. */
+  /** Disk bytes written per byte of `written_bytes`. Absent until there is enough data to measure. */
   readonly writeAmplification?:
     | number
     | undefined;
-  /** By the bytes of their index; absent while there are no tables. */
+  /** Estimated from the size of the tombstone index. Absent if there are no tables. */
   readonly tombstoneShare?: number | undefined;
   readonly sequence: number;
   readonly gridComplete: boolean;
@@ -722,50 +737,56 @@ export interface Shard {
   readonly rotten:
     | RottenCopies
     | undefined;
-  /** Where the values lie; `levels` are those of its index then. Absent in what a node says that does not know it. */
+  /**
+   * The record log, which holds the values. If present, `levels` describes its index. Absent from
+   * older nodes.
+   */
   readonly log?: ValueLog | undefined;
 }
 
-/** The log of values; what was done counts since the start. */
+/** Record log statistics. Activity counters reset when the node starts. */
 export interface ValueLog {
   readonly segments: number;
   readonly bytes: number;
-  /** The rest is garbage, which is freed by itself. */
+  /** Live bytes. The rest is garbage, which is collected automatically. */
   readonly neededBytes: number;
-  /** Moves included. */
+  /** Includes `moved_bytes`. */
   readonly writtenBytes: number;
-  /** Of keys and values that its index was given. */
+  /** Key and value bytes written to the index. */
   readonly indexedBytes: number;
-  /** Written again so that segments could be freed. */
+  /** Bytes rewritten to free segments. */
   readonly movedBytes: number;
   readonly freedSegments: number;
   readonly freedBytes: number;
-  /** Segments that cannot be freed, because a part of them is damaged. */
+  /** Segments that cannot be freed because they are partly damaged. */
   readonly stuckSegments: number;
   readonly stuckBytes: number;
   /** Absent when all values are in the log. */
   readonly migration?:
     | LogMigration
     | undefined;
-  /** Why the index was made again from the log at the start; absent when it was not. */
+  /** Why the index was rebuilt from the log at start-up. Absent if it was not. */
   readonly rebuilt?: string | undefined;
 }
 
-/** How far the values of an older version are moved into the log. */
+/** Progress in moving values written by an older release into the log. */
 export interface LogMigration {
-  /** Roughly. */
+  /** An estimate. */
   readonly leftBytes: number;
-  /** Empty while it goes on. */
+  /** Why the migration is blocked, or empty. */
   readonly waitsFor: string;
 }
 
-/** Copies that did not match their checksum when they were met within the last day, and those of them that are not healed yet. */
+/** Records that failed their checksum in the last day, and how many are not yet repaired. */
 export interface RottenCopies {
   readonly rotten: number;
   readonly unhealed: number;
 }
 
-/** A level of tables; what compactions into it have read and written since the start is in whole MiB. */
+/**
+ * One level of tables. Bytes read and written cover compactions into the level since the node
+ * started, rounded to whole MiB.
+ */
 export interface StorageLevel {
   readonly level: number;
   readonly files: number;
@@ -774,14 +795,14 @@ export interface StorageLevel {
   readonly writtenBytes: number;
 }
 
-/** The slow reading of all records; the counts are those since the start. */
+/** The background scan of all records. Counters reset when the node starts. */
 export interface Scrub {
-  /** Share of the ring that the walk under way has read. */
+  /** Fraction of the ring covered by the current pass. */
   readonly progress: number;
   readonly beganAtMs: number;
-  /** In what time all records are read once. */
+  /** Target duration of a full pass. */
   readonly cycleMs: number;
-  /** The last whole walk: when it ended, and how many records it has read; absent before the first. */
+  /** End time and record count of the last full pass. Absent until one finishes. */
   readonly endedAtMs?: number | undefined;
   readonly endedRecords: number;
   readonly records: number;
@@ -796,7 +817,7 @@ export interface TombstonesRequest {
 export interface TombstonesResponse {
   readonly node: string;
   readonly atMs: number;
-  /** Least age of a tombstone before it may go. */
+  /** Minimum age of a tombstone before it can be purged. */
   readonly graceMs: number;
   readonly namespaces: readonly NamespaceTombstones[];
 }
@@ -804,18 +825,18 @@ export interface TombstonesResponse {
 export interface NamespaceTombstones {
   readonly namespace: string;
   readonly tombstones: number;
-  /** False: there are at least so many. */
+  /** If false, `tombstones` is a lower bound. */
   readonly counted: boolean;
-  /** Stamp of the oldest that was counted. */
+  /** Timestamp of the oldest counted tombstone. */
   readonly oldestMs?:
     | number
     | undefined;
-  /** Slots of the ring that the node owns, and those of them whose floor is 0. */
+  /** Slots that the node owns, and how many have a purge watermark of 0. */
   readonly slots: number;
   readonly slotsAtZero: number;
-  /** The lowest floor: tombstones stamped up to then may go; 0: none may. */
+  /** The lowest purge watermark. Tombstones up to this timestamp can be purged; 0 means none. */
   readonly floorMs: number;
-  /** The ranges with the lowest floors. */
+  /** The ranges with the lowest watermarks. */
   readonly ranges: readonly HeldRange[];
 }
 
@@ -826,47 +847,47 @@ export interface HeldRange {
   readonly ranges: number;
   readonly owners: readonly string[];
   readonly floorMs: number;
-  /** owner-away not-repaired grace */
+  /** One of: owner-away, not-repaired, grace. */
   readonly heldBy: string;
   readonly away: readonly string[];
-  /** When its owners were last equal, or first known. */
+  /** When the owners last matched, or were first known. */
   readonly repairedAtMs?: number | undefined;
 }
 
 export interface StorageJobRequest {
-  /** flush compact verify */
+  /** One of: flush, compact, verify. */
   readonly kind: string;
-  /** start status stop; a start of one that runs gives that one. */
+  /** One of: start, status, stop. Starting a job that is already running returns that job. */
   readonly action: string;
-  /** All of the store, if absent. */
+  /** Default: the whole store. */
   readonly range?: TokenRange | undefined;
 }
 
 export interface StorageJobResponse {
   readonly node: string;
   readonly kind: string;
-  /** none running done stopped failed */
+  /** One of: none, running, done, stopped, failed. */
   readonly state: string;
   readonly range?: TokenRange | undefined;
   readonly beganAtMs: number;
   readonly tookMs: number;
-  /** Roughly. */
+  /** An estimate. */
   readonly totalBytes: number;
   readonly doneBytes: number;
   readonly parts: number;
   readonly doneParts: number;
-  /** Of tables. */
+  /** Size of the tables before and after the job. */
   readonly beforeBytes: number;
   readonly afterBytes: number;
-  /** Why it failed, or empty. */
+  /** Why the job failed, or empty. */
   readonly reason: string;
   readonly verdict?: GridVerdict | undefined;
 }
 
-/** How the hash grid compares with the records. */
+/** The result of verifying the hash tree against the records. */
 export interface GridVerdict {
   readonly pages: number;
-  /** Slots whose hash is not that of their records, and the first of them. */
+  /** Number of slots whose hash does not match their records, and the first few of them. */
   readonly differing: number;
   readonly slots: readonly number[];
   /** Slots with records that cannot be read. */
@@ -886,16 +907,16 @@ export interface NamespacesResponse {
 }
 
 export interface Namespace {
-  /** The epoch that created it. */
+  /** The epoch that created the namespace. */
   readonly id: number;
   readonly name: string;
-  /** lww */
+  /** The conflict resolution mode: lww. */
   readonly mode: string;
-  /** Copies that were asked for in each data centre; empty: the default of the cluster in each that there is. */
+  /** Requested replicas per data centre. If empty, every data centre uses the cluster default. */
   readonly replication: { [key: string]: number };
-  /** Copies of each key in each data centre, by the nodes that there are. */
+  /** Effective replicas per data centre, given the current nodes. */
   readonly copies: { [key: string]: number };
-  /** Absent: values live for ever unless their put says otherwise. */
+  /** If absent, values expire only if their put sets a TTL. */
   readonly defaultTtlMs?: number | undefined;
   readonly defaultLevel: string;
 }
@@ -911,16 +932,19 @@ export interface Namespace_CopiesEntry {
 }
 
 export interface ChangeNamespaceRequest {
-  /** create alter drop */
+  /** One of: create, alter, drop. */
   readonly action: string;
   readonly name: string;
-  /** Of a create. */
+  /** For create only. */
   readonly replication: { [key: string]: number };
-  /** Absent: for ever with create, as it was with alter; 0 with alter: for ever. */
+  /**
+   * Absent means no expiry for create and unchanged for alter. For alter, 0 removes the default
+   * TTL.
+   */
   readonly defaultTtlMs?:
     | number
     | undefined;
-  /** Empty: quorum with create, as it was with alter. */
+  /** Empty means quorum for create and unchanged for alter. */
   readonly defaultLevel: string;
 }
 
@@ -933,11 +957,11 @@ export interface ChangeNamespaceResponse {
   readonly node: string;
   readonly cluster: string;
   readonly epoch: number;
-  /** As it is now, or as it was when it was dropped. */
+  /** The namespace after the change, or its last state if it was dropped. */
   readonly namespace:
     | Namespace
     | undefined;
-  /** Nodes that have not said that they know it. */
+  /** Nodes that have not confirmed the change. */
   readonly behind: readonly string[];
 }
 
@@ -949,41 +973,41 @@ export interface TopologyResponse {
   readonly cluster: string;
   readonly epoch: number;
   readonly staged: readonly PlannedChange[];
-  /** The plan that runs. */
+  /** The running plan. */
   readonly plan?:
     | TopologyPlan
     | undefined;
-  /** Of the plan that runs, else of what is staged. */
+  /** Preview of the running plan, or of the staged changes if no plan is running. */
   readonly preview?:
     | PlanPreview
     | undefined;
-  /** The last plans that have ended, the newest at the end. */
+  /** Recently finished plans, oldest first. */
   readonly ended: readonly EndedPlan[];
-  /** So fast is a node that gains ranges given records, at most. */
+  /** Streaming rate limit for each node that gains ranges. */
   readonly streamBytesPerSecond: number;
 }
 
 export interface EndedPlan {
   readonly id: number;
-  /** done cancelled */
+  /** One of: done, cancelled. */
   readonly end: string;
-  /** In which it ended. */
+  /** The epoch in which the plan ended. */
   readonly epoch: number;
   readonly changes: readonly string[];
 }
 
-/** One thing that is staged, or that a plan changes. */
+/** One change, either staged or part of a plan. */
 export interface PlannedChange {
-  /** join replace leave remove replication rebalance */
+  /** One of: join, replace, leave, remove, replication, rebalance. */
   readonly kind: string;
-  /** Name of the node, and of the dead one whose place it takes. */
+  /** Name of the node, and of the dead node that it replaces. */
   readonly node: string;
   readonly replaces: string;
-  /** Name of the namespace whose replication it is. */
+  /** The namespace whose replication changes. */
   readonly namespace: string;
-  /** In a few words. */
+  /** A short description. */
   readonly text: string;
-  /** Copies that the namespace is to have in each data centre. */
+  /** Target replicas per data centre. */
   readonly replication: { [key: string]: number };
 }
 
@@ -993,40 +1017,40 @@ export interface PlannedChange_ReplicationEntry {
 }
 
 export interface TopologyPlan {
-  /** The epoch that began it. */
+  /** The epoch that started the plan. */
   readonly id: number;
-  /** prepare write-both read-new */
+  /** One of: prepare, write-both, read-new. */
   readonly step: string;
   readonly paused: boolean;
   readonly changes: readonly PlannedChange[];
-  /** Why the next step does not come, or empty. */
+  /** Why the plan cannot advance, or empty. */
   readonly waitsFor: string;
-  /** Name of the node that drives it; empty while none can. */
+  /** Name of the node that drives the plan. Empty if no node can. */
   readonly driver: string;
-  /** Name of the node that is to join and is down, for which it is paused; else empty. */
+  /** Name of the joining node that paused the plan by going down, or empty. */
   readonly pausedFor: string;
-  /** For how long it has not come on, as whoever drives it says. */
+  /** How long the plan has made no progress, according to the driver. */
   readonly stalledMs: number;
 }
 
-/** What would move, or moves. Shares are of the ring, 0..1. */
+/** The data movement of a staged or running plan. Shares are fractions of the ring. */
 export interface PlanPreview {
-  /** Pieces of the ring, over all namespaces. */
+  /** Number of ranges across all namespaces. */
   readonly ranges: number;
   readonly movingRanges: number;
   readonly movedBytes: number;
   readonly movedMs: number;
   readonly nodes: readonly PlanNode[];
   readonly checks: readonly PlanCheck[];
-  /** Of which records are copied to somebody; absent from older nodes, which do not say it. */
+  /** Ranges whose records are copied to another node. Absent from older nodes. */
   readonly copiedRanges?: number | undefined;
 }
 
 export interface PlanNode {
   readonly node: string;
-  /** joining normal leaving removed */
+  /** One of: joining, normal, leaving, removed. */
   readonly membership: string;
-  /** up suspect down */
+  /** One of: up, suspect, down. */
   readonly liveness: string;
   readonly holds: number;
   readonly holdsAfter: number;
@@ -1038,50 +1062,56 @@ export interface PlanNode {
 }
 
 export interface PlanCheck {
-  /** running dead maintenance quorum up copies nodes disk release */
+  /** One of: running, dead, maintenance, quorum, up, copies, nodes, disk, release. */
   readonly name: string;
   readonly passed: boolean;
   readonly message: string;
 }
 
 export interface DrainRequest {
-  /** False takes clients again. */
+  /** Set to false to accept clients again. */
   readonly drained: boolean;
 }
 
 export interface DrainResponse {
   readonly node: string;
   readonly drained: boolean;
-  /** Of what clients have asked it before, and is not answered yet. */
+  /** Size of the client requests still in progress. */
   readonly queuedBytes: number;
 }
 
 export interface ChangeTopologyRequest {
-  /** leave remove forget replace replicate rebalance discard commit pause resume cancel limit maintain serve recover */
+  /**
+   * One of: leave, remove, forget, replace, replicate, rebalance, discard, commit, pause, resume,
+   * cancel, limit, maintain, serve, recover.
+   */
   readonly action: string;
-  /** Name of the node; with discard, empty for all that is staged. */
+  /** Node name. For discard, empty means all staged changes. */
   readonly node: string;
-  /** Name of the new node that takes the place of a dead one. */
+  /** Name of the node that replaces the dead one. */
   readonly by: string;
   readonly namespace: string;
   readonly replication: { [key: string]: number };
-  /** Of a pause, resume or cancel. */
+  /** The plan to pause, resume or cancel. */
   readonly plan: number;
-  /** strict enabled skip */
+  /** One of: strict, enabled, skip. */
   readonly checks: string;
-  /** What is staged by it is begun at once. */
+  /** Start the change immediately after staging it. */
   readonly commit: boolean;
-  /** Nothing is changed; the answer is as if it had been. */
+  /** Return the result without changing anything. */
   readonly dryRun: boolean;
-  /** The texts of all changes that are to be begun, as they were shown; empty: whatever is staged. */
+  /**
+   * The descriptions of all changes to start, as shown to the user. Empty accepts whatever is
+   * staged.
+   */
   readonly expected: readonly string[];
-  /** Of a limit of streams; absent for the usual one. */
+  /** For limit: the streaming rate limit. Absent restores the default. */
   readonly bytesPerSecond?:
     | number
     | undefined;
-  /** Vnodes that other nodes are to own. */
+  /** Vnodes to reassign to other nodes. */
   readonly moves: readonly TokenMove[];
-  /** Of a recovery: also without most of the nodes. */
+  /** For recover: proceed even without a majority of the nodes. */
   readonly isMinorityMeant: boolean;
 }
 
@@ -1092,12 +1122,12 @@ export interface ChangeTopologyRequest_ReplicationEntry {
 
 export interface TokenMove {
   readonly token: number;
-  /** Name of the node. */
+  /** Name of the new owner. */
   readonly to: string;
 }
 
 export interface WatchRequest {
-  /** At least 100; 0: 1000. */
+  /** At least 100, or 0 for the default of 1000. */
   readonly intervalMs: number;
 }
 
@@ -1107,7 +1137,7 @@ export interface WatchTick {
   readonly gossip:
     | GossipResponse
     | undefined;
-  /** Events since the tick before. */
+  /** Events since the previous tick. */
   readonly events: readonly Event[];
 }
 
@@ -10609,7 +10639,7 @@ export const WatchTick: MessageFns<WatchTick> = {
 
 export type AdminService = typeof AdminService;
 export const AdminService = {
-  /** Enough to join, and to route. */
+  /** Returns the information needed to join the cluster and route requests. */
   describe: {
     path: "/kv.v1.Admin/Describe" as const,
     requestStream: false as const,
@@ -10637,7 +10667,7 @@ export const AdminService = {
     responseSerialize: (value: RingResponse): Buffer => Buffer.from(RingResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): RingResponse => RingResponse.decode(value),
   },
-  /** Who keeps a key, and what each of them has. */
+  /** Returns a key's owners and the record that each one holds. */
   owners: {
     path: "/kv.v1.Admin/Owners" as const,
     requestStream: false as const,
@@ -10665,7 +10695,7 @@ export const AdminService = {
     responseSerialize: (value: NodeResponse): Buffer => Buffer.from(NodeResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): NodeResponse => NodeResponse.decode(value),
   },
-  /** Plans, begins, shows or ends repairs that the node that is asked drives. */
+  /** Plans, starts, lists or cancels repairs driven by this node. */
   repair: {
     path: "/kv.v1.Admin/Repair" as const,
     requestStream: false as const,
@@ -10684,7 +10714,7 @@ export const AdminService = {
     responseSerialize: (value: EventsResponse): Buffer => Buffer.from(EventsResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): EventsResponse => EventsResponse.decode(value),
   },
-  /** What the node that is asked shall do with the hints that it keeps itself. */
+  /** Controls the hints stored on this node. */
   hints: {
     path: "/kv.v1.Admin/Hints" as const,
     requestStream: false as const,
@@ -10694,7 +10724,7 @@ export const AdminService = {
     responseSerialize: (value: HintsResponse): Buffer => Buffer.from(HintsResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): HintsResponse => HintsResponse.decode(value),
   },
-  /** The store of the node that is asked. */
+  /** Returns this node's storage statistics. */
   storage: {
     path: "/kv.v1.Admin/Storage" as const,
     requestStream: false as const,
@@ -10704,7 +10734,7 @@ export const AdminService = {
     responseSerialize: (value: StorageResponse): Buffer => Buffer.from(StorageResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): StorageResponse => StorageResponse.decode(value),
   },
-  /** The deletes that the node that is asked still keeps, and why. */
+  /** Reports the tombstones on this node and why they have not been purged. */
   tombstones: {
     path: "/kv.v1.Admin/Tombstones" as const,
     requestStream: false as const,
@@ -10714,7 +10744,7 @@ export const AdminService = {
     responseSerialize: (value: TombstonesResponse): Buffer => Buffer.from(TombstonesResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): TombstonesResponse => TombstonesResponse.decode(value),
   },
-  /** Work on the store of the node that is asked: it is begun, asked for, or stopped. */
+  /** Starts, queries or stops a storage job on this node. */
   storageJob: {
     path: "/kv.v1.Admin/StorageJob" as const,
     requestStream: false as const,
@@ -10733,7 +10763,7 @@ export const AdminService = {
     responseSerialize: (value: NamespacesResponse): Buffer => Buffer.from(NamespacesResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): NamespacesResponse => NamespacesResponse.decode(value),
   },
-  /** Answers when the change is decided, and, if that does not take long, known to all nodes that answer. */
+  /** Returns after the change is committed, waiting briefly for all responding nodes to learn it. */
   changeNamespace: {
     path: "/kv.v1.Admin/ChangeNamespace" as const,
     requestStream: false as const,
@@ -10745,7 +10775,7 @@ export const AdminService = {
       Buffer.from(ChangeNamespaceResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): ChangeNamespaceResponse => ChangeNamespaceResponse.decode(value),
   },
-  /** How the ring is to change, or changes. */
+  /** Returns the staged and running topology changes. */
   topology: {
     path: "/kv.v1.Admin/Topology" as const,
     requestStream: false as const,
@@ -10755,7 +10785,10 @@ export const AdminService = {
     responseSerialize: (value: TopologyResponse): Buffer => Buffer.from(TopologyResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): TopologyResponse => TopologyResponse.decode(value),
   },
-  /** Stages, discards, begins, pauses or cancels; what was begun goes on after the answer. */
+  /**
+   * Stages, discards, starts, pauses or cancels a change. A plan keeps running after the call
+   * returns.
+   */
   changeTopology: {
     path: "/kv.v1.Admin/ChangeTopology" as const,
     requestStream: false as const,
@@ -10766,7 +10799,7 @@ export const AdminService = {
     responseSerialize: (value: TopologyResponse): Buffer => Buffer.from(TopologyResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): TopologyResponse => TopologyResponse.decode(value),
   },
-  /** Sends the clients of the node that is asked elsewhere, or takes them again. */
+  /** Redirects this node's clients to other nodes, or accepts clients again. */
   drain: {
     path: "/kv.v1.Admin/Drain" as const,
     requestStream: false as const,
@@ -10776,7 +10809,10 @@ export const AdminService = {
     responseSerialize: (value: DrainResponse): Buffer => Buffer.from(DrainResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): DrainResponse => DrainResponse.decode(value),
   },
-  /** The whole state at every interval, so that a tick that a slow reader misses costs nothing; events are never left out. */
+  /**
+   * Streams the full state at each interval, so a slow reader can safely miss ticks. Events are
+   * never skipped.
+   */
   watch: {
     path: "/kv.v1.Admin/Watch" as const,
     requestStream: false as const,
@@ -10786,7 +10822,7 @@ export const AdminService = {
     responseSerialize: (value: WatchTick): Buffer => Buffer.from(WatchTick.encode(value).finish()),
     responseDeserialize: (value: Buffer): WatchTick => WatchTick.decode(value),
   },
-  /** One picture, as `Watch` sends them, for callers that ask at their own pace. */
+  /** Returns one `Watch` snapshot, for callers that poll. */
   tick: {
     path: "/kv.v1.Admin/Tick" as const,
     requestStream: false as const,
@@ -10797,8 +10833,8 @@ export const AdminService = {
     responseDeserialize: (value: Buffer): TickResponse => TickResponse.decode(value),
   },
   /**
-   * Passes a unary call of this service to another node of the cluster, which this node reaches over its peer connection.
-   * An error of this call is about the node that was asked; what happened at the other node is in the response.
+   * Forwards a unary Admin call to another node over the peer connection. An error from this call
+   * concerns the forwarding node; the target's outcome is in the response.
    */
   forward: {
     path: "/kv.v1.Admin/Forward" as const,
@@ -10812,47 +10848,53 @@ export const AdminService = {
 } as const;
 
 export interface AdminServer extends UntypedServiceImplementation {
-  /** Enough to join, and to route. */
+  /** Returns the information needed to join the cluster and route requests. */
   describe: handleUnaryCall<DescribeRequest, DescribeResponse>;
   status: handleUnaryCall<StatusRequest, StatusResponse>;
   ring: handleUnaryCall<RingRequest, RingResponse>;
-  /** Who keeps a key, and what each of them has. */
+  /** Returns a key's owners and the record that each one holds. */
   owners: handleUnaryCall<OwnersRequest, OwnersResponse>;
   gossip: handleUnaryCall<GossipRequest, GossipResponse>;
   node: handleUnaryCall<NodeRequest, NodeResponse>;
-  /** Plans, begins, shows or ends repairs that the node that is asked drives. */
+  /** Plans, starts, lists or cancels repairs driven by this node. */
   repair: handleUnaryCall<RepairRequest, RepairResponse>;
   events: handleUnaryCall<EventsRequest, EventsResponse>;
-  /** What the node that is asked shall do with the hints that it keeps itself. */
+  /** Controls the hints stored on this node. */
   hints: handleUnaryCall<HintsRequest, HintsResponse>;
-  /** The store of the node that is asked. */
+  /** Returns this node's storage statistics. */
   storage: handleUnaryCall<StorageRequest, StorageResponse>;
-  /** The deletes that the node that is asked still keeps, and why. */
+  /** Reports the tombstones on this node and why they have not been purged. */
   tombstones: handleUnaryCall<TombstonesRequest, TombstonesResponse>;
-  /** Work on the store of the node that is asked: it is begun, asked for, or stopped. */
+  /** Starts, queries or stops a storage job on this node. */
   storageJob: handleUnaryCall<StorageJobRequest, StorageJobResponse>;
   namespaces: handleUnaryCall<NamespacesRequest, NamespacesResponse>;
-  /** Answers when the change is decided, and, if that does not take long, known to all nodes that answer. */
+  /** Returns after the change is committed, waiting briefly for all responding nodes to learn it. */
   changeNamespace: handleUnaryCall<ChangeNamespaceRequest, ChangeNamespaceResponse>;
-  /** How the ring is to change, or changes. */
+  /** Returns the staged and running topology changes. */
   topology: handleUnaryCall<TopologyRequest, TopologyResponse>;
-  /** Stages, discards, begins, pauses or cancels; what was begun goes on after the answer. */
+  /**
+   * Stages, discards, starts, pauses or cancels a change. A plan keeps running after the call
+   * returns.
+   */
   changeTopology: handleUnaryCall<ChangeTopologyRequest, TopologyResponse>;
-  /** Sends the clients of the node that is asked elsewhere, or takes them again. */
+  /** Redirects this node's clients to other nodes, or accepts clients again. */
   drain: handleUnaryCall<DrainRequest, DrainResponse>;
-  /** The whole state at every interval, so that a tick that a slow reader misses costs nothing; events are never left out. */
+  /**
+   * Streams the full state at each interval, so a slow reader can safely miss ticks. Events are
+   * never skipped.
+   */
   watch: handleServerStreamingCall<WatchRequest, WatchTick>;
-  /** One picture, as `Watch` sends them, for callers that ask at their own pace. */
+  /** Returns one `Watch` snapshot, for callers that poll. */
   tick: handleUnaryCall<TickRequest, TickResponse>;
   /**
-   * Passes a unary call of this service to another node of the cluster, which this node reaches over its peer connection.
-   * An error of this call is about the node that was asked; what happened at the other node is in the response.
+   * Forwards a unary Admin call to another node over the peer connection. An error from this call
+   * concerns the forwarding node; the target's outcome is in the response.
    */
   forward: handleUnaryCall<ForwardRequest, ForwardResponse>;
 }
 
 export interface AdminClient extends Client {
-  /** Enough to join, and to route. */
+  /** Returns the information needed to join the cluster and route requests. */
   describe(
     request: DescribeRequest,
     callback: (error: ServiceError | null, response: DescribeResponse) => void,
@@ -10895,7 +10937,7 @@ export interface AdminClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: RingResponse) => void,
   ): ClientUnaryCall;
-  /** Who keeps a key, and what each of them has. */
+  /** Returns a key's owners and the record that each one holds. */
   owners(
     request: OwnersRequest,
     callback: (error: ServiceError | null, response: OwnersResponse) => void,
@@ -10938,7 +10980,7 @@ export interface AdminClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: NodeResponse) => void,
   ): ClientUnaryCall;
-  /** Plans, begins, shows or ends repairs that the node that is asked drives. */
+  /** Plans, starts, lists or cancels repairs driven by this node. */
   repair(
     request: RepairRequest,
     callback: (error: ServiceError | null, response: RepairResponse) => void,
@@ -10969,7 +11011,7 @@ export interface AdminClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: EventsResponse) => void,
   ): ClientUnaryCall;
-  /** What the node that is asked shall do with the hints that it keeps itself. */
+  /** Controls the hints stored on this node. */
   hints(
     request: HintsRequest,
     callback: (error: ServiceError | null, response: HintsResponse) => void,
@@ -10985,7 +11027,7 @@ export interface AdminClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: HintsResponse) => void,
   ): ClientUnaryCall;
-  /** The store of the node that is asked. */
+  /** Returns this node's storage statistics. */
   storage(
     request: StorageRequest,
     callback: (error: ServiceError | null, response: StorageResponse) => void,
@@ -11001,7 +11043,7 @@ export interface AdminClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: StorageResponse) => void,
   ): ClientUnaryCall;
-  /** The deletes that the node that is asked still keeps, and why. */
+  /** Reports the tombstones on this node and why they have not been purged. */
   tombstones(
     request: TombstonesRequest,
     callback: (error: ServiceError | null, response: TombstonesResponse) => void,
@@ -11017,7 +11059,7 @@ export interface AdminClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: TombstonesResponse) => void,
   ): ClientUnaryCall;
-  /** Work on the store of the node that is asked: it is begun, asked for, or stopped. */
+  /** Starts, queries or stops a storage job on this node. */
   storageJob(
     request: StorageJobRequest,
     callback: (error: ServiceError | null, response: StorageJobResponse) => void,
@@ -11048,7 +11090,7 @@ export interface AdminClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: NamespacesResponse) => void,
   ): ClientUnaryCall;
-  /** Answers when the change is decided, and, if that does not take long, known to all nodes that answer. */
+  /** Returns after the change is committed, waiting briefly for all responding nodes to learn it. */
   changeNamespace(
     request: ChangeNamespaceRequest,
     callback: (error: ServiceError | null, response: ChangeNamespaceResponse) => void,
@@ -11064,7 +11106,7 @@ export interface AdminClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: ChangeNamespaceResponse) => void,
   ): ClientUnaryCall;
-  /** How the ring is to change, or changes. */
+  /** Returns the staged and running topology changes. */
   topology(
     request: TopologyRequest,
     callback: (error: ServiceError | null, response: TopologyResponse) => void,
@@ -11080,7 +11122,10 @@ export interface AdminClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: TopologyResponse) => void,
   ): ClientUnaryCall;
-  /** Stages, discards, begins, pauses or cancels; what was begun goes on after the answer. */
+  /**
+   * Stages, discards, starts, pauses or cancels a change. A plan keeps running after the call
+   * returns.
+   */
   changeTopology(
     request: ChangeTopologyRequest,
     callback: (error: ServiceError | null, response: TopologyResponse) => void,
@@ -11096,7 +11141,7 @@ export interface AdminClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: TopologyResponse) => void,
   ): ClientUnaryCall;
-  /** Sends the clients of the node that is asked elsewhere, or takes them again. */
+  /** Redirects this node's clients to other nodes, or accepts clients again. */
   drain(
     request: DrainRequest,
     callback: (error: ServiceError | null, response: DrainResponse) => void,
@@ -11112,10 +11157,13 @@ export interface AdminClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: DrainResponse) => void,
   ): ClientUnaryCall;
-  /** The whole state at every interval, so that a tick that a slow reader misses costs nothing; events are never left out. */
+  /**
+   * Streams the full state at each interval, so a slow reader can safely miss ticks. Events are
+   * never skipped.
+   */
   watch(request: WatchRequest, options?: Partial<CallOptions>): ClientReadableStream<WatchTick>;
   watch(request: WatchRequest, metadata?: Metadata, options?: Partial<CallOptions>): ClientReadableStream<WatchTick>;
-  /** One picture, as `Watch` sends them, for callers that ask at their own pace. */
+  /** Returns one `Watch` snapshot, for callers that poll. */
   tick(request: TickRequest, callback: (error: ServiceError | null, response: TickResponse) => void): ClientUnaryCall;
   tick(
     request: TickRequest,
@@ -11129,8 +11177,8 @@ export interface AdminClient extends Client {
     callback: (error: ServiceError | null, response: TickResponse) => void,
   ): ClientUnaryCall;
   /**
-   * Passes a unary call of this service to another node of the cluster, which this node reaches over its peer connection.
-   * An error of this call is about the node that was asked; what happened at the other node is in the response.
+   * Forwards a unary Admin call to another node over the peer connection. An error from this call
+   * concerns the forwarding node; the target's outcome is in the response.
    */
   forward(
     request: ForwardRequest,

@@ -85,7 +85,10 @@ export interface GetRequest {
   /** Empty: `default`. */
   readonly namespace: string;
   readonly key: Uint8Array;
-  /** one two three quorum all any local-one local-quorum each-quorum; empty: as the namespace says. */
+  /**
+   * One of: one, two, three, quorum, all, any, local-one, local-quorum, each-quorum. Default: the
+   * namespace's setting.
+   */
   readonly level: string;
   readonly trace: boolean;
 }
@@ -96,11 +99,14 @@ export interface PutRequest {
   readonly level: string;
   readonly trace: boolean;
   readonly value: Uint8Array;
-  /** Life of the value in milliseconds; absent: as the namespace says. */
+  /** Time to live in milliseconds. Default: the namespace's setting. */
   readonly ttlMs?:
     | number
     | undefined;
-  /** The version to write under, 16 bytes; empty: the coordinator chooses one, and another above whatever supersedes it. */
+  /**
+   * The 16-byte version to write. If empty, the coordinator chooses one and restamps the write if
+   * it is superseded.
+   */
   readonly version: Uint8Array;
 }
 
@@ -118,9 +124,9 @@ export interface ReadResponse {
   readonly value?:
     | Uint8Array
     | undefined;
-  /** Version of the record, or of the tombstone, that answered; empty when there is none. */
+  /** Version of the record or tombstone that was read. Empty if there is none. */
   readonly version: Uint8Array;
-  /** Milliseconds since 1970. */
+  /** Unix time in milliseconds. */
   readonly expiresAtMs?: number | undefined;
   readonly coordinator: string;
   readonly tookMs: number;
@@ -128,9 +134,9 @@ export interface ReadResponse {
 }
 
 export interface WriteResponse {
-  /** The version under which it was acknowledged. */
+  /** The version of the acknowledged write. */
   readonly version: Uint8Array;
-  /** Names of the replicas that had acknowledged when the answer was sent. */
+  /** Names of the replicas that had acknowledged when the response was sent. */
   readonly acks: readonly string[];
   readonly coordinator: string;
   readonly tookMs: number;
@@ -138,7 +144,7 @@ export interface WriteResponse {
   readonly trace?: Trace | undefined;
 }
 
-/** At most 256 KiB. What is larger travels as chunks: the bytes of one frame, in parts. */
+/** At most 256 KiB. A larger frame is encoded and split into chunks. */
 export interface ClientFrame {
   readonly ops: readonly Op[];
   readonly chunk?: Chunk | undefined;
@@ -150,8 +156,8 @@ export interface ServerFrame {
 }
 
 /**
- * A part of the bytes of one frame. The parts of a frame come in order, index 0 first; other frames may come between them,
- * parts of another frame may not. Together at most 16 MiB + 64 KiB.
+ * Part of an encoded frame. Chunks arrive in order, starting at index 0. Whole frames may arrive
+ * between them, but chunks of another frame may not. The total is at most 16 MiB + 64 KiB.
  */
 export interface Chunk {
   readonly id: number;
@@ -161,10 +167,10 @@ export interface Chunk {
 }
 
 export interface Op {
-  /** Chosen by the client; free again once answered. */
+  /** Chosen by the client. It can be reused after the result arrives. */
   readonly id: number;
   readonly kind: OpKind;
-  /** What is left of the deadline when the frame is sent. */
+  /** Time left until the deadline when the frame is sent. */
   readonly remainingMs: number;
   readonly namespace: string;
   readonly key: Uint8Array;
@@ -175,13 +181,16 @@ export interface Op {
     | number
     | undefined;
   /**
-   * The version to write under; empty: the coordinator chooses one. A write that brings its version is never stamped again by
-   * the node: when the key holds something newer, it fails with KV_SUPERSEDED.
+   * The version to write. If empty, the coordinator chooses one. The node never restamps a
+   * client-supplied version: if the key has a newer one, the write fails with KV_SUPERSEDED.
    */
   readonly version: Uint8Array;
 }
 
-/** The fields are those of ReadResponse, WriteResponse or Error, flat because every operation has one. */
+/**
+ * The fields of ReadResponse, WriteResponse or Error, flattened because this message is sent for
+ * every operation.
+ */
 export interface OpResult {
   readonly id: number;
   readonly kind: ResultKind;
@@ -197,28 +206,31 @@ export interface OpResult {
   readonly error?: Error | undefined;
 }
 
-/** A row of docs/errors.md with what is special to this case. */
+/** An error from docs/errors.md, with the details of this occurrence. */
 export interface Error {
   readonly code: string;
   readonly message: string;
   readonly outcome: Outcome;
-  /** The same request may be sent again without risk and may then succeed. */
+  /** The same request is safe to retry and may succeed. */
   readonly retryable: boolean;
   readonly replicas: readonly ReplicaReply[];
-  /** Commands worth trying next. */
+  /** Suggested commands. */
   readonly hints: readonly string[];
-  /** With KV_SUPERSEDED: the highest version that the key is known to hold, or the time where the one sent is only too old; 16 bytes. A write under one above it may succeed. */
+  /**
+   * For KV_SUPERSEDED: the key's highest known version, or the current time if the sent version was
+   * only too old. 16 bytes. A write with a higher version may succeed.
+   */
   readonly supersededBy: Uint8Array;
 }
 
-/** What one replica did for the operation. */
+/** One replica's outcome for the operation. */
 export interface ReplicaReply {
   readonly node: string;
   readonly state: string;
   readonly detail?: string | undefined;
 }
 
-/** How one operation went, in milliseconds since the coordinator received it. */
+/** The timeline of one operation, in milliseconds since the coordinator received it. */
 export interface Trace {
   readonly operation: string;
   readonly coordinator: string;
@@ -227,7 +239,7 @@ export interface Trace {
   readonly needed: number;
   readonly replicas: number;
   readonly tookMs: number;
-  /** ok applied not_applied unknown */
+  /** One of: ok, applied, not_applied, unknown. */
   readonly outcome: string;
   readonly readRepair: string;
   readonly steps: readonly TraceStep[];
@@ -237,7 +249,7 @@ export interface TraceStep {
   readonly node: string;
   readonly what: string;
   readonly startMs: number;
-  /** Absent when it did not end. */
+  /** Absent if the step did not finish. */
   readonly tookMs?: number | undefined;
   readonly note: string;
 }
@@ -1754,8 +1766,8 @@ export const KvService = {
     responseDeserialize: (value: Buffer): WriteResponse => WriteResponse.decode(value),
   },
   /**
-   * Operations in any order, answers in any order; an answer names the operation by its id.
-   * A frame that does not parse ends the connection.
+   * Operations and results may arrive in any order and are matched by id. A malformed frame closes
+   * the connection.
    */
   session: {
     path: "/kv.v1.Kv/Session" as const,
@@ -1774,8 +1786,8 @@ export interface KvServer extends UntypedServiceImplementation {
   put: handleUnaryCall<PutRequest, WriteResponse>;
   delete: handleUnaryCall<DeleteRequest, WriteResponse>;
   /**
-   * Operations in any order, answers in any order; an answer names the operation by its id.
-   * A frame that does not parse ends the connection.
+   * Operations and results may arrive in any order and are matched by id. A malformed frame closes
+   * the connection.
    */
   session: handleBidiStreamingCall<ClientFrame, ServerFrame>;
 }
@@ -1833,8 +1845,8 @@ export interface KvClient extends Client {
     callback: (error: ServiceError | null, response: WriteResponse) => void,
   ): ClientUnaryCall;
   /**
-   * Operations in any order, answers in any order; an answer names the operation by its id.
-   * A frame that does not parse ends the connection.
+   * Operations and results may arrive in any order and are matched by id. A malformed frame closes
+   * the connection.
    */
   session(): ClientDuplexStream<ClientFrame, ServerFrame>;
   session(options: Partial<CallOptions>): ClientDuplexStream<ClientFrame, ServerFrame>;

@@ -30,11 +30,11 @@ export const protobufFileName = "kv/peer/v1/peer.proto";
 export const DataOpKind = {
   DATA_OP_KIND_UNSPECIFIED: 0,
   DATA_OP_KIND_WRITE: 1,
-  /** DATA_OP_KIND_REPAIR - A write of what a quorum read found; it may replace a corrupt copy. */
+  /** DATA_OP_KIND_REPAIR - A read repair after a quorum read. It may replace a corrupt record. */
   DATA_OP_KIND_REPAIR: 2,
   DATA_OP_KIND_READ_VALUE: 3,
   DATA_OP_KIND_READ_DIGEST: 4,
-  /** DATA_OP_KIND_HINT - A write that the replica has missed; it takes it behind live traffic. */
+  /** DATA_OP_KIND_HINT - A write that the replica missed. It has lower priority than live traffic. */
   DATA_OP_KIND_HINT: 5,
   UNRECOGNIZED: -1,
 } as const;
@@ -54,17 +54,20 @@ export namespace DataOpKind {
 export const DataReplyKind = {
   DATA_REPLY_KIND_UNSPECIFIED: 0,
   DATA_REPLY_KIND_WRITTEN: 1,
-  /** DATA_REPLY_KIND_SUPERSEDED - The replica holds something newer: `version`. */
+  /** DATA_REPLY_KIND_SUPERSEDED - The replica has a newer record. Sets `version`. */
   DATA_REPLY_KIND_SUPERSEDED: 2,
-  /** DATA_REPLY_KIND_VALUE - `record`, absent when there is none. */
+  /** DATA_REPLY_KIND_VALUE - Sets `record` if there is one. */
   DATA_REPLY_KIND_VALUE: 3,
-  /** DATA_REPLY_KIND_DIGEST - `version`, `checksum`, `tombstone`, `expires_at_ms`, `size_bytes`; an empty version when there is no record. */
+  /**
+   * DATA_REPLY_KIND_DIGEST - Sets `version`, `checksum`, `tombstone`, `expires_at_ms` and `size_bytes`. The version is empty
+   * if there is no record.
+   */
   DATA_REPLY_KIND_DIGEST: 4,
-  /** DATA_REPLY_KIND_CORRUPT - The copy fails its checksum. */
+  /** DATA_REPLY_KIND_CORRUPT - The record failed its checksum. */
   DATA_REPLY_KIND_CORRUPT: 5,
-  /** DATA_REPLY_KIND_FENCED - The plan is older than the last change of the range: `epoch` is what the replica has applied. */
+  /** DATA_REPLY_KIND_FENCED - The replica plan predates the last change to the range. `epoch` is the replica's applied epoch. */
   DATA_REPLY_KIND_FENCED: 6,
-  /** DATA_REPLY_KIND_FAILED - `code` and `message`. */
+  /** DATA_REPLY_KIND_FAILED - Sets `code` and `message`. */
   DATA_REPLY_KIND_FAILED: 7,
   UNRECOGNIZED: -1,
 } as const;
@@ -83,7 +86,7 @@ export namespace DataReplyKind {
   export type UNRECOGNIZED = typeof DataReplyKind.UNRECOGNIZED;
 }
 
-/** Whether others than repairs ask a node for something, and wait for it. */
+/** Whether a node is serving non-repair requests, and whether they are delayed. */
 export const ClientLoad = {
   CLIENT_LOAD_NONE: 0,
   CLIENT_LOAD_SERVED: 1,
@@ -100,47 +103,47 @@ export namespace ClientLoad {
   export type UNRECOGNIZED = typeof ClientLoad.UNRECOGNIZED;
 }
 
-/** How a node introduces itself. */
+/** Identifies a node to its peer. */
 export interface Hello {
   /** Empty for a node that has not joined yet. */
   readonly clusterId: string;
   readonly nodeId: string;
   readonly name: string;
-  /** Times it has started. */
+  /** Number of times the node has started. */
   readonly boot: number;
-  /** 16 hex digits, fresh at each start. */
+  /** 16 hex digits, generated at each start. */
   readonly nonce: string;
-  /** Durable store sequence when it started. */
+  /** The store's durable sequence number at start-up. */
   readonly sequence: number;
-  /** Wire versions it speaks, both inclusive. */
+  /** Inclusive range of supported wire versions. */
   readonly wireMin: number;
   readonly wireMax: number;
-  /** Newest metadata format it knows. */
+  /** Newest supported metadata format. */
   readonly format: number;
-  /** The past of its metadata log; absent for a node that has none. */
+  /** History of the node's metadata log. Absent if it has no log. */
   readonly history?: History | undefined;
 }
 
 export interface History {
   readonly epoch: number;
-  /** The newest at the end. */
+  /** Oldest first. */
   readonly recoveries: readonly Recovery[];
 }
 
-/** An epoch that was decided without the voters of the one before, a majority of which was lost. */
+/** An epoch decided without the previous voters, after a majority of them was lost. */
 export interface Recovery {
   readonly epoch: number;
-  /** Of its entry. */
+  /** Id of the epoch's log entry. */
   readonly id: string;
 }
 
-/** At most 256 KiB. What is larger travels as chunks: the bytes of one frame, in parts. */
+/** At most 256 KiB. A larger frame is encoded and split into chunks. */
 export interface DataFrame {
-  /** First frame of each side; alone. */
+  /** Sent alone in each side's first frame. */
   readonly hello?:
     | Hello
     | undefined;
-  /** Instead of a hello: why the other side is refused. The stream ends. */
+  /** Sent instead of a hello to reject the peer. The stream then closes. */
   readonly refused?: Error | undefined;
   readonly ops: readonly DataOp[];
   readonly replies: readonly DataReply[];
@@ -150,22 +153,25 @@ export interface DataFrame {
 export interface DataOp {
   readonly id: number;
   readonly kind: DataOpKind;
-  /** What is left of the deadline when the frame is sent. */
+  /** Time left until the deadline when the frame is sent. */
   readonly remainingMs: number;
-  /** Of the plan that it was routed by. */
+  /** Epoch of the replica plan that routed the request. */
   readonly epoch: number;
   readonly namespace: number;
   readonly key: Uint8Array;
-  /** Of a write, a hint or a repair. A repair without one: a quorum of the other replicas has no copy of the key, and a corrupt one is to go. */
+  /**
+   * Set for a write, hint or repair. A repair without a record removes a corrupt record, because a
+   * quorum of the other replicas does not have the key.
+   */
   readonly record: Uint8Array;
-  /** Of a read: the clock of the coordinator, 8 bytes. */
+  /** For a read: the coordinator's clock, 8 bytes. */
   readonly stamp: Uint8Array;
 }
 
 export interface DataReply {
   readonly id: number;
   readonly kind: DataReplyKind;
-  /** Clock of the replica, 8 bytes; for written, superseded, value and digest. */
+  /** The replica's clock, 8 bytes. Set for written, superseded, value and digest. */
   readonly stamp: Uint8Array;
   readonly version: Uint8Array;
   readonly record?: Uint8Array | undefined;
@@ -175,11 +181,11 @@ export interface DataReply {
   readonly epoch: number;
   readonly code: string;
   readonly message: string;
-  /** Milliseconds since 1970. */
+  /** Unix time in milliseconds. */
   readonly expiresAtMs?: number | undefined;
 }
 
-/** Shaped as DataFrame. */
+/** Has the same structure as DataFrame. */
 export interface ControlFrame {
   readonly hello?: Hello | undefined;
   readonly refused?: Error | undefined;
@@ -213,7 +219,7 @@ export interface ControlReply {
 export interface EndpointDigest {
   readonly nodeId: string;
   readonly boot: number;
-  /** Highest version known of the endpoint, heartbeat included. */
+  /** Highest known version for the endpoint, including its heartbeat. */
   readonly version: number;
 }
 
@@ -233,7 +239,7 @@ export interface EndpointDelta {
 
 export interface GossipDigests {
   readonly digests: readonly EndpointDigest[];
-  /** False when they are a rotation of a larger table. */
+  /** False if the digests are a rotating subset of a larger table. */
   readonly complete: boolean;
   readonly wallMs: number;
 }
@@ -244,7 +250,7 @@ export interface GossipDeltas {
 
 export interface GossipDeltasReply {
   readonly deltas: readonly EndpointDelta[];
-  /** What the sender wants, from these versions on. */
+  /** The sender requests updates newer than these versions. */
   readonly wanted: readonly EndpointDigest[];
   readonly wallMs: number;
 }
@@ -280,7 +286,7 @@ export interface MetaRequest {
     | { readonly $case: "join"; readonly value: Join }
     | { readonly $case: "report"; readonly value: ReportRequest }
     | //
-    /** Only to peers of wire version 4 or later. */
+    /** Requires wire version 4 or later. */
     { readonly $case: "admin"; readonly value: AdminCall }
     | undefined;
 }
@@ -289,7 +295,7 @@ export interface MetaResponse {
   readonly hello: Hello | undefined;
   readonly body:
     | //
-    /** The hello of the request is refused. */
+    /** The request's hello was rejected. */
     { readonly $case: "refused"; readonly value: Error }
     | { readonly $case: "promised"; readonly value: Promised }
     | { readonly $case: "accepted"; readonly value: Accepted }
@@ -304,9 +310,9 @@ export interface MetaResponse {
     | undefined;
 }
 
-/** A unary call of kv.v1.Admin that a client sent to another node. The receiver answers it itself and never passes it on. */
+/** A forwarded unary kv.v1.Admin call. The receiver handles it and never forwards it again. */
 export interface AdminCall {
-  /** Name of the method: `Storage`. */
+  /** Method name, such as `Storage`. */
   readonly method: string;
   readonly request: Uint8Array;
   readonly order: boolean;
@@ -326,11 +332,14 @@ export interface Prepare {
   readonly ballot:
     | Ballot
     | undefined;
-  /** A majority of the voters is lost: every member is asked, whether it votes or not. */
+  /**
+   * Set when a majority of the voters is lost. The request then goes to every member, including
+   * non-voters.
+   */
   readonly recovery?:
     | boolean
     | undefined;
-  /** Of the log of the sender; here and below. */
+  /** History of the sender's log, as in the following messages. */
   readonly history?: History | undefined;
 }
 
@@ -342,13 +351,13 @@ export interface Accept {
   readonly history?: History | undefined;
 }
 
-/** Tells that an entry is decided. */
+/** Announces a decided entry. */
 export interface Learn {
   readonly entry: Uint8Array;
   readonly history?: History | undefined;
 }
 
-/** Asks for the log after an epoch. */
+/** Requests the log entries after an epoch. */
 export interface Pull {
   readonly after: number;
   readonly history?: History | undefined;
@@ -363,7 +372,7 @@ export interface ReportRequest {
 }
 
 export interface Promised {
-  /** What the acceptor accepted last for the epoch; absent when nothing. */
+  /** The last proposal that the acceptor accepted for the epoch, if any. */
   readonly acceptedBallot?: Ballot | undefined;
   readonly acceptedEntry?: Uint8Array | undefined;
 }
@@ -376,7 +385,7 @@ export interface Rejected {
   readonly ballot: Ballot | undefined;
 }
 
-/** The receiver has applied another epoch than the request needs. */
+/** The receiver's applied epoch differs from the one that the request requires. */
 export interface Behind {
   readonly epoch: number;
 }
@@ -386,7 +395,7 @@ export interface Decided {
 }
 
 export interface Log {
-  /** Sent when the entries asked for are no longer kept. */
+  /** Sent if the requested entries are no longer stored. */
   readonly snapshot?: Uint8Array | undefined;
   readonly entries: readonly Uint8Array[];
 }
@@ -403,7 +412,7 @@ export interface Report {
 export interface RepairRequest {
   readonly hello: Hello | undefined;
   readonly remainingMs: number;
-  /** By which the driver knows the owners. */
+  /** The epoch from which the driver determined the owners. */
   readonly epoch: number;
   readonly namespace: number;
   readonly body:
@@ -423,7 +432,7 @@ export interface RepairResponse {
   readonly hello: Hello | undefined;
   readonly body:
     | //
-    /** The hello of the request is refused. */
+    /** The request's hello was rejected. */
     { readonly $case: "refused"; readonly value: Error }
     | { readonly $case: "begun"; readonly value: RepairBegun }
     | { readonly $case: "settled"; readonly value: RepairSettled }
@@ -437,7 +446,7 @@ export interface RepairResponse {
     | undefined;
 }
 
-/** The last one is excluded. */
+/** The slots in [from, to). */
 export interface Slots {
   readonly from: number;
   readonly to: number;
@@ -446,11 +455,11 @@ export interface Slots {
 export interface SlotFloor {
   readonly from: number;
   readonly to: number;
-  /** Milliseconds of stamps. */
+  /** The purge watermark, as the millisecond part of a timestamp. */
   readonly floorMs: number;
 }
 
-/** Whether it can take part, and how far it is complete. */
+/** Checks that an owner can take part, and requests its purge watermarks. */
 export interface RepairBegin {
   readonly runs: readonly Slots[];
 }
@@ -458,45 +467,48 @@ export interface RepairBegin {
 export interface RepairBegun {
   readonly boot: number;
   readonly floors: readonly SlotFloor[];
-  /** It has lost what it held of them, and not all of that is back. */
+  /** The owner lost data in these slots and has not fully recovered it. */
   readonly hasLost: boolean;
 }
 
-/** Drops tombstones up to these floors. */
+/** Purges tombstones up to these watermarks. */
 export interface RepairSettle {
   readonly floors: readonly SlotFloor[];
-  /** Where the answer before has ended; absent at the beginning. */
+  /** The previous reply's `until`. Absent on the first request. */
   readonly after?: Uint8Array | undefined;
 }
 
 export interface RepairSettled {
   readonly dropped: number;
-  /** How far it has come in the time that one question may take; absent at the end. */
+  /** The position reached within the request's time budget. Absent when finished. */
   readonly until?: Uint8Array | undefined;
 }
 
-/** The runs, cut into so many pieces of equal size. */
+/** Requests hashes of the runs, split into `pieces` equal pieces. */
 export interface RepairHashes {
   readonly runs: readonly Slots[];
   readonly pieces: number;
-  /** Eight bytes: asks, of runs of one slot each, for sums of their copies instead of hashes. */
+  /** An 8-byte seed that requests record sums instead of hashes. Each run must be a single slot. */
   readonly sumSeed?: Uint8Array | undefined;
 }
 
 /** Eight bytes for each piece. */
 export interface RepairHashed {
   readonly hashes: Uint8Array;
-  /** Of the first of the slots, one at least, if they were asked for. */
+  /** If requested, sums for a prefix of the slots (at least one). */
   readonly sums: readonly SlotSums[];
 }
 
-/** The hashes, under the seed, of the copies in equal parts of a slot. */
+/** Seeded hashes of the records in equal parts of a slot. */
 export interface SlotSums {
-  /** Eight bytes for each of 1, 2, 4 and so on to 1024 parts; absent for a slot that is too large for it. */
+  /**
+   * Eight bytes per part; the part count is a power of two up to 1024. Absent if the slot is too
+   * large to sum.
+   */
   readonly sums?: Uint8Array | undefined;
 }
 
-/** Of 1024 parts of a slot; the last one is excluded. */
+/** The parts in [from, to), out of 1024 per slot. */
 export interface SlotParts {
   readonly from: number;
   readonly to: number;
@@ -504,11 +516,11 @@ export interface SlotParts {
 
 export interface RepairList {
   readonly slot: number;
-  /** Data key; absent for the beginning of the slot. */
+  /** The data key to resume after. Absent at the start of the slot. */
   readonly after?:
     | Uint8Array
     | undefined;
-  /** Only of these, ascending; empty is the whole slot. */
+  /** The parts to list, in ascending order. Empty means the whole slot. */
   readonly parts: readonly SlotParts[];
 }
 
@@ -524,11 +536,11 @@ export interface ListedCopy {
 export interface RepairListed {
   readonly copies: readonly ListedCopy[];
   readonly floorMs: number;
-  /** Up to which the slot was read; absent at its end. */
+  /** The last data key read. Absent at the end of the slot. */
   readonly until?:
     | Uint8Array
     | undefined;
-  /** Data keys of copies that do not match their checksum, in that part. */
+  /** Data keys of the records in this page that failed their checksum. */
   readonly unreadable: readonly Uint8Array[];
 }
 
@@ -537,11 +549,11 @@ export interface RepairFetch {
 }
 
 export interface FetchedCopy {
-  /** Absent when the copy is gone, or cannot be read. */
+  /** Absent if the record is gone or unreadable. */
   readonly record?: Uint8Array | undefined;
 }
 
-/** Of the first keys, as many as fit. */
+/** Records for as many of the requested keys as fit, in order. */
 export interface RepairFetched {
   readonly copies: readonly FetchedCopy[];
 }
@@ -562,47 +574,53 @@ export interface RepairApply {
   readonly drops: readonly DroppedCopy[];
 }
 
-/** All owners are equal, and complete up to the floor. */
+/** Announces that all owners match and have all writes up to the watermark. */
 export interface RepairComplete {
   readonly runs: readonly Slots[];
-  /** 0 raises nothing. */
+  /** The new purge watermark. 0 leaves it unchanged. */
   readonly floorMs: number;
-  /** Of the process that began. */
+  /** The receiver's boot number when the repair started. */
   readonly boot: number;
-  /** How long ago the repair began. */
+  /** Time since the repair started. */
   readonly agoMs: number;
 }
 
-/** Repairs the slots soon, whoever's turn it is. */
+/** Requests an early repair of the slots, regardless of the schedule. */
 export interface RepairMend {
   readonly runs: readonly Slots[];
-  /** A repair that began later than this moment of the process will do; absent asks for one that begins later than the question. */
+  /**
+   * Any repair started after this boot and monotonic time satisfies the request. If absent, the
+   * repair must start after the request.
+   */
   readonly sinceBoot?: number | undefined;
   readonly sinceMs: number;
 }
 
 export interface RepairMended {
   readonly boot: number;
-  /** Monotonic time of the process that answers. */
+  /** The responding process's monotonic time. */
   readonly nowMs: number;
-  /** For each run, when the last repair between all owners began that it has driven to its end; -1 before the first. */
+  /**
+   * For each run, the start time of the last all-owner repair that this node drove to completion,
+   * or -1.
+   */
   readonly beganMs: readonly number[];
 }
 
-/** All records of some slots, one page after the other. Since version 3. */
+/** Pages through all records in the given slots. Requires wire version 3 or later. */
 export interface RepairScan {
   readonly runs: readonly Slots[];
-  /** Data key; absent for the beginning. */
+  /** The data key to resume after. Absent on the first request. */
   readonly after?:
     | Uint8Array
     | undefined;
-  /** The answer ends behind the record that reaches so many. */
+  /** The page ends after the record that reaches this size. */
   readonly pageBytes: number;
 }
 
 export interface RepairScanned {
   readonly copies: readonly SentCopy[];
-  /** Up to which they were read; absent at the end. */
+  /** The last data key read. Absent on the last page. */
   readonly until?: Uint8Array | undefined;
   readonly clients: ClientLoad;
 }
@@ -611,7 +629,7 @@ export interface RepairCompleted {
 }
 
 export interface RepairApplied {
-  /** Waiting in the queue of the store. */
+  /** Bytes waiting in the store's write queue. */
   readonly queuedBytes: number;
   readonly clients: ClientLoad;
 }
@@ -5406,8 +5424,9 @@ export const RepairApplied: MessageFns<RepairApplied> = {
 export type PeerService = typeof PeerService;
 export const PeerService = {
   /**
-   * Reads and writes of replicas, on a connection of its own. The first frame of each side is its hello.
-   * The one who opened the stream asks, the other answers, in any order. A frame that does not parse ends the connection.
+   * Replica reads and writes, on a dedicated connection. Each side sends a hello first. The node
+   * that opens the stream sends requests, and the other replies in any order. A malformed frame
+   * closes the connection.
    */
   data: {
     path: "/kv.peer.v1.Peer/Data" as const,
@@ -5418,7 +5437,10 @@ export const PeerService = {
     responseSerialize: (value: DataFrame): Buffer => Buffer.from(DataFrame.encode(value).finish()),
     responseDeserialize: (value: Buffer): DataFrame => DataFrame.decode(value),
   },
-  /** Gossip and probes, on another connection, so that data never delays them. Hello first, as in Data. */
+  /**
+   * Gossip and probes, on a second connection so that data never delays them. Each side sends a
+   * hello first.
+   */
   control: {
     path: "/kv.peer.v1.Peer/Control" as const,
     requestStream: true as const,
@@ -5428,7 +5450,10 @@ export const PeerService = {
     responseSerialize: (value: ControlFrame): Buffer => Buffer.from(ControlFrame.encode(value).finish()),
     responseDeserialize: (value: Buffer): ControlFrame => ControlFrame.decode(value),
   },
-  /** The metadata log, joins and reports, on the connection of Control. A handler's failure is an `Error` in `kv-error-bin`. */
+  /**
+   * The metadata log, joins and reports, on the Control connection. A failed call returns an
+   * `Error` in `kv-error-bin`.
+   */
   meta: {
     path: "/kv.peer.v1.Peer/Meta" as const,
     requestStream: false as const,
@@ -5438,7 +5463,10 @@ export const PeerService = {
     responseSerialize: (value: MetaResponse): Buffer => Buffer.from(MetaResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): MetaResponse => MetaResponse.decode(value),
   },
-  /** Anti-entropy: owners of a range compare and exchange copies, on a third connection, so that it delays neither data nor gossip. */
+  /**
+   * Anti-entropy: the owners of a range compare and exchange records. A third connection keeps this
+   * from delaying data or gossip.
+   */
   repair: {
     path: "/kv.peer.v1.Peer/Repair" as const,
     requestStream: false as const,
@@ -5452,31 +5480,48 @@ export const PeerService = {
 
 export interface PeerServer extends UntypedServiceImplementation {
   /**
-   * Reads and writes of replicas, on a connection of its own. The first frame of each side is its hello.
-   * The one who opened the stream asks, the other answers, in any order. A frame that does not parse ends the connection.
+   * Replica reads and writes, on a dedicated connection. Each side sends a hello first. The node
+   * that opens the stream sends requests, and the other replies in any order. A malformed frame
+   * closes the connection.
    */
   data: handleBidiStreamingCall<DataFrame, DataFrame>;
-  /** Gossip and probes, on another connection, so that data never delays them. Hello first, as in Data. */
+  /**
+   * Gossip and probes, on a second connection so that data never delays them. Each side sends a
+   * hello first.
+   */
   control: handleBidiStreamingCall<ControlFrame, ControlFrame>;
-  /** The metadata log, joins and reports, on the connection of Control. A handler's failure is an `Error` in `kv-error-bin`. */
+  /**
+   * The metadata log, joins and reports, on the Control connection. A failed call returns an
+   * `Error` in `kv-error-bin`.
+   */
   meta: handleUnaryCall<MetaRequest, MetaResponse>;
-  /** Anti-entropy: owners of a range compare and exchange copies, on a third connection, so that it delays neither data nor gossip. */
+  /**
+   * Anti-entropy: the owners of a range compare and exchange records. A third connection keeps this
+   * from delaying data or gossip.
+   */
   repair: handleUnaryCall<RepairRequest, RepairResponse>;
 }
 
 export interface PeerClient extends Client {
   /**
-   * Reads and writes of replicas, on a connection of its own. The first frame of each side is its hello.
-   * The one who opened the stream asks, the other answers, in any order. A frame that does not parse ends the connection.
+   * Replica reads and writes, on a dedicated connection. Each side sends a hello first. The node
+   * that opens the stream sends requests, and the other replies in any order. A malformed frame
+   * closes the connection.
    */
   data(): ClientDuplexStream<DataFrame, DataFrame>;
   data(options: Partial<CallOptions>): ClientDuplexStream<DataFrame, DataFrame>;
   data(metadata: Metadata, options?: Partial<CallOptions>): ClientDuplexStream<DataFrame, DataFrame>;
-  /** Gossip and probes, on another connection, so that data never delays them. Hello first, as in Data. */
+  /**
+   * Gossip and probes, on a second connection so that data never delays them. Each side sends a
+   * hello first.
+   */
   control(): ClientDuplexStream<ControlFrame, ControlFrame>;
   control(options: Partial<CallOptions>): ClientDuplexStream<ControlFrame, ControlFrame>;
   control(metadata: Metadata, options?: Partial<CallOptions>): ClientDuplexStream<ControlFrame, ControlFrame>;
-  /** The metadata log, joins and reports, on the connection of Control. A handler's failure is an `Error` in `kv-error-bin`. */
+  /**
+   * The metadata log, joins and reports, on the Control connection. A failed call returns an
+   * `Error` in `kv-error-bin`.
+   */
   meta(request: MetaRequest, callback: (error: ServiceError | null, response: MetaResponse) => void): ClientUnaryCall;
   meta(
     request: MetaRequest,
@@ -5489,7 +5534,10 @@ export interface PeerClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: MetaResponse) => void,
   ): ClientUnaryCall;
-  /** Anti-entropy: owners of a range compare and exchange copies, on a third connection, so that it delays neither data nor gossip. */
+  /**
+   * Anti-entropy: the owners of a range compare and exchange records. A third connection keeps this
+   * from delaying data or gossip.
+   */
   repair(
     request: RepairRequest,
     callback: (error: ServiceError | null, response: RepairResponse) => void,
