@@ -3,10 +3,13 @@ import type { Clock } from '../env/clock.js';
 import type { Connections } from './connections.js';
 import type { ClientConnection, Endpoint } from './transport.js';
 
-/** A node that owes an answer to an administrative question for this long is asked last; it gives its peers half of it. */
+/**
+ * A node that leaves an admin request unanswered for this long is tried last. Nodes wait half as
+ * long for their peers.
+ */
 const SILENT_MS = 2_000;
 
-/** Orders the nodes for an administrative question: the one that answered last comes first, silent ones come last. */
+/** Orders nodes for an admin request: the most recent responder first, unresponsive nodes last. */
 export class AnswerOrder {
   readonly #clock: Clock;
   readonly #connections: Connections;
@@ -18,21 +21,22 @@ export class AnswerOrder {
     this.#connections = connections;
   }
 
-  /** A question is sent over this connection. */
+  /** Records that a request was sent on this connection. */
   asked(connection: ClientConnection): void {
     if (!this.#owingSinceMs.has(connection))
       this.#owingSinceMs.set(connection, this.#clock.monotonicMs());
   }
 
-  /** The node has answered, whatever it said. */
+  /** Records a reply from the node, which may be an error. */
   answered(connection: ClientConnection): void {
     this.#owingSinceMs.delete(connection);
     this.#last = connection.endpoint;
   }
 
-  /** The question has failed. */
+  /** Records a failed request. */
   failed(connection: ClientConnection, { code }: KvError): void {
-    // The node may be stopped: it owes the answer until it gives another one.
+    // The process may be paused. Treat the reply as outstanding until the node replies to another
+    // request.
     if (code === 'KV_READ_TIMEOUT') return;
     if (code !== 'KV_UNREACHABLE' && code !== 'KV_ANSWER_LOST') {
       this.answered(connection);
@@ -42,13 +46,13 @@ export class AnswerOrder {
     if (this.#last === connection.endpoint) this.#last = undefined;
   }
 
-  /** Whether a node takes questions and does not answer them. */
+  /** Whether the node accepts requests but does not reply. */
   isSilent(connection: ClientConnection): boolean {
     const sinceMs = this.#owingSinceMs.get(connection);
     return sinceMs !== undefined && this.#clock.monotonicMs() - sinceMs > SILENT_MS;
   }
 
-  /** The connections in the order in which to ask. */
+  /** Returns the connections in the order to try them. */
   of(routes: readonly ClientConnection[]): readonly ClientConnection[] {
     const last = this.#last === undefined ? [] : [this.#connections.to(this.#last)];
     const all = [...new Set([...last, ...routes])];

@@ -1,27 +1,28 @@
 import { utf8Encode } from '../stdx/bytes.js';
 import { nearest, shortened } from '../stdx/nearest.js';
 
-/** A key or a value: a string is stored as UTF-8, the others as the bytes that they hold. */
+/** A key or a value. Strings are stored as UTF-8, other types as raw bytes. */
 export type BytesLike = string | Uint8Array | ArrayBuffer;
 
-/** Size of the memory that copies share, and of the smallest and the largest copy in it. */
+/** Size of the buffer that copies share, and the range of copy sizes that use it. */
 const SHARED_BYTES = 64 * 1024;
 const SHARED_FROM_BYTES = 64;
 const SHARED_TO_BYTES = 4 * 1024;
 let shared = new Uint8Array(0);
 let sharedBytes = 0;
 
-/** What all typed arrays inherit from. */
+/** The common prototype of all typed arrays. */
 const typedArray = Object.getPrototypeOf(Uint8Array.prototype) as object;
 
 /**
- * A copy of the bytes of a key or a value: the caller may reuse its buffer at once, while retries still send what was passed.
- * @throws TypeError for any other type, and for a string that UTF-8 cannot hold
+ * Copies the bytes of a key or value, so the caller can reuse its buffer immediately without
+ * affecting retries.
+ * @throws TypeError for an unsupported type, or a string that UTF-8 cannot encode
  */
 export function bytesOf(name: string, given: unknown): Uint8Array {
   if (typeof given === 'string') {
     if (given.isWellFormed()) return utf8Encode(given);
-    const problem = 'half of a surrogate pair, which UTF-8 cannot hold';
+    const problem = 'an unpaired surrogate, which UTF-8 cannot encode';
     throw new TypeError(`${name} contains ${problem}: pass its bytes as a Uint8Array`);
   }
   if (isUint8Array(given)) return copyOf(given);
@@ -30,7 +31,10 @@ export function bytesOf(name: string, given: unknown): Uint8Array {
   throw new TypeError(`${wanted}, not ${describe(given)}${adviceFor(given)}`);
 }
 
-/** A copy; those of small values share memory, because memory of its own costs more than the copy. */
+/**
+ * Copies bytes. Small copies share a buffer, because a separate allocation costs more than the
+ * copy.
+ */
 function copyOf(given: Uint8Array): Uint8Array {
   const { length } = given;
   if (length < SHARED_FROM_BYTES || length > SHARED_TO_BYTES) return new Uint8Array(given);
@@ -44,7 +48,7 @@ function copyOf(given: Uint8Array): Uint8Array {
   return copy;
 }
 
-/** True also for a Buffer, and for an array from another realm, such as that of a test runner. */
+/** Also accepts a Buffer, or an array from another realm such as a test runner's. */
 function isUint8Array(given: unknown): given is Uint8Array {
   return Reflect.get(typedArray, Symbol.toStringTag, given) === 'Uint8Array';
 }
@@ -57,7 +61,7 @@ function tagOf(given: unknown): string {
   return Object.prototype.toString.call(given).slice('[object '.length, -1);
 }
 
-/** A value that has the wrong type, as a message names it. */
+/** Describes a value of the wrong type for an error message. */
 function describe(given: unknown): string {
   if (given === undefined || given === null) return String(given);
   if (typeof given === 'string') return `the string ${JSON.stringify(shortened(given))}`;
@@ -79,13 +83,13 @@ function adviceFor(given: unknown): string {
   return tag === 'Object' || tag === 'Array' ? ': use JSON.stringify(...)' : '';
 }
 
-/** Checks one argument or option, and names it in the TypeError when it has the wrong type. */
+/** Validates one argument or option, and throws a TypeError that names it if its type is wrong. */
 export type Check = (name: string, given: unknown) => void;
 
-/** A check for each option that a function knows. */
+/** One check for each option that a function accepts. */
 export type OptionChecks<T> = { readonly [Name in keyof T]-?: Check };
 
-/** A check by a predicate; `wanted` completes "must be". */
+/** Builds a check from a predicate. `wanted` completes the phrase "must be". */
 export function check(wanted: string, accepts: (given: unknown) => boolean): Check {
   return (name, given) => {
     if (!accepts(given)) throw new TypeError(`${name} must be ${wanted}, not ${describe(given)}`);
@@ -95,19 +99,19 @@ export function check(wanted: string, accepts: (given: unknown) => boolean): Che
 export const TEXT = check('a string', (given) => typeof given === 'string');
 export const FLAG = check('true or false', (given) => typeof given === 'boolean');
 export const NUMBER = check('a number', (given) => typeof given === 'number');
-/** NaN is refused: it comes from a calculation that went wrong, and no time limit would ever pass. */
+/** Accepts any number except NaN, which indicates a failed calculation and would never time out. */
 export const MILLISECONDS = check(
   'a number of milliseconds',
   (given) => typeof given === 'number' && !Number.isNaN(given),
 );
 
-/** One of a few strings. */
+/** Accepts only the given strings. */
 export function oneOf(...texts: readonly string[]): Check {
   const wanted = texts.map((text) => JSON.stringify(text)).join(' or ');
   return check(wanted, (given) => typeof given === 'string' && texts.includes(given));
 }
 
-/** An object whose fields pass their own checks; it may have others. */
+/** Accepts an object whose listed fields pass their checks. Extra fields are allowed. */
 export function objectWith(wanted: string, fields: Readonly<Record<string, Check>> = {}): Check {
   const isObject = check(wanted, (given) => typeof given === 'object' && given !== null);
   return (name, given) => {
@@ -117,7 +121,7 @@ export function objectWith(wanted: string, fields: Readonly<Record<string, Check
   };
 }
 
-/** An array of which each item passes. */
+/** Accepts an array if every item passes the check. */
 export function arrayOf(checkItem: Check): Check {
   const isArray = check('an array', Array.isArray);
   return (name, given) => {
@@ -128,8 +132,8 @@ export function arrayOf(checkItem: Check): Check {
 }
 
 /**
- * Checks the options of a call: TypeScript refuses a wrong name or type, plain JavaScript does not. `undefined` and `null` count as
- * not given.
+ * Validates option names and types at run time, for callers in plain JavaScript. `undefined` and
+ * `null` count as omitted.
  * @throws TypeError naming the option
  */
 export function checkOptions<T>(
@@ -149,6 +153,6 @@ export function checkOptions<T>(
 
 function unknownOption(name: string, names: readonly string[]): TypeError {
   const meant = nearest(name, names);
-  const next = meant === undefined ? `the options are ${names.join(', ')}` : `use ${meant}`;
-  return new TypeError(`there is no option ${JSON.stringify(shortened(name))}: ${next}`);
+  const next = meant === undefined ? `valid options are ${names.join(', ')}` : `use ${meant}`;
+  return new TypeError(`unknown option ${JSON.stringify(shortened(name))}: ${next}`);
 }

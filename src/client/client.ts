@@ -49,42 +49,50 @@ import { RetryBudget } from './retry-budget.js';
 import { RingCopy } from './ring-copy.js';
 import type { ClientTransport, Endpoint } from './transport.js';
 
-// Programs whose own settings leave `lib` at an older one could not compile `Symbol.asyncDispose` below.
-/// <reference lib="esnext.disposable" preserve="true" />
+// Lets programs with an older `lib` setting compile `Symbol.asyncDispose` below.
 
 export interface ClientOptions {
-  /** Nodes to begin with; the others are learned from them. */
+  /** Initial nodes to contact. The client discovers the rest from them. */
   readonly endpoints: readonly Endpoint[];
   readonly transport: ClientTransport;
   readonly clock: Clock;
   readonly random: Random;
-  /** Whole time of one operation, retries included, in ms. */
+  /** Total timeout per operation, including retries, in ms. */
   readonly timeoutMs?: number | undefined;
-  /** `token` keeps a copy of the ring; `any` suits a program that runs one operation. */
+  /** `token` caches the ring; `any` suits a program that runs a single operation. */
   readonly routing?: Routing | undefined;
-  /** The data centre whose nodes are asked first, and alone at `local-` levels; without it that of the first endpoint that answers. */
+  /**
+   * The preferred data centre, and the only one used at `local-` levels. Defaults to that of the
+   * first endpoint to reply.
+   */
   readonly dc?: string | undefined;
-  /** Level of the operations that name none; without it the namespace's own. */
+  /** Default consistency level. If unset, the namespace's level applies. */
   readonly level?: ConsistencyLevel | undefined;
-  /** Namespace of the operations that name none (default `default`). */
+  /** Namespace for operations that do not specify one. Defaults to `default`. */
   readonly namespace?: string | undefined;
-  /** Refuse options that do not exist, as clients of `connect()` do; by default they are ignored. */
+  /** Reject unknown options, as clients from `connect()` do. By default they are ignored. */
   readonly strict?: boolean | undefined;
 }
 
 export interface ReadOptions {
-  /** How many replicas must answer, for example `one`, `quorum` or `all`; without it as the client or the namespace says. */
+  /**
+   * How many replicas must reply, such as `one`, `quorum` or `all`. Defaults to the client's level,
+   * then the namespace's.
+   */
   readonly level?: ConsistencyLevel | undefined;
   readonly namespace?: string | undefined;
   readonly trace?: boolean | undefined;
-  /** Time limit of the operation, retries included, in ms, counted from when it is sent. */
+  /** Timeout in ms, including retries. It starts when the operation is sent. */
   readonly timeoutMs?: number | undefined;
-  /** Cancels the operation: it fails with KV_CANCELLED, and `outcome` says whether a write may have applied. */
+  /**
+   * Cancels the operation. It fails with KV_CANCELLED, and `outcome` shows whether a write may have
+   * been applied.
+   */
   readonly signal?: AbortSignal | undefined;
 }
 
 export interface WriteOptions extends ReadOptions {
-  /** Life of the value from now on; undefined keeps it for good. */
+  /** Time to live, in ms from now. If unset, the namespace's setting applies. */
   readonly ttlMs?: number | undefined;
 }
 
@@ -94,8 +102,9 @@ export type WriteResult = Extract<ClientResult, { readonly kind: 'written' }>;
 const ANYWHERE = { key: new Uint8Array(0), namespace: '', level: '' };
 
 /**
- * A client of one cluster: routes each operation to a replica of its key, stamps it, again only while that is safe, and retries
- * what is safe to retry. Every failure is a KvError. Close it: its connections keep a process alive.
+ * A client for one cluster. It routes each operation to a replica of the key, assigns versions to
+ * writes, and retries or restamps only when that is safe. Failed operations throw a KvError. Close
+ * the client when done: its connections keep the process alive.
  */
 export class KvClient {
   readonly #options: ClientOptions;
@@ -154,7 +163,8 @@ export class KvClient {
   }
 
   /**
-   * Reads a key. The answer has `text()`, `json()` and `bytes()`, which give `undefined` when the key has no value.
+   * Reads a key. The result's `text()`, `json()` and `bytes()` return `undefined` if the key has no
+   * value.
    * @throws KvError
    */
   async get(key: BytesLike, options: ReadOptions = {}): Promise<GetResult> {
@@ -162,14 +172,14 @@ export class KvClient {
     return getResult(bytes, await this.#read('get', bytes, options));
   }
 
-  /** Like `get`, without the value: `found` says whether there is one. @throws KvError */
+  /** Checks whether a key has a value, without fetching it; see `found`. @throws KvError */
   async exists(key: BytesLike, options: ReadOptions = {}): Promise<ReadResult> {
     return await this.#read('exists', bytesOf('key', key), options);
   }
 
   /**
-   * Writes a value. Strings are stored as UTF-8; for an object pass `JSON.stringify(object)`.
-   * @throws KvError; `outcome` says whether the write may have applied
+   * Writes a value. Strings are stored as UTF-8. To store an object, pass `JSON.stringify(object)`.
+   * @throws KvError; `outcome` shows whether the write may have been applied
    */
   async put(key: BytesLike, value: BytesLike, options: WriteOptions = {}): Promise<WriteResult> {
     const [keyBytes, valueBytes] = [bytesOf('key', key), bytesOf('value', value)];
@@ -182,7 +192,7 @@ export class KvClient {
     return await this.#write({ kind: 'put', value: valueBytes, ttlMs }, keyBytes, options);
   }
 
-  /** Deletes a key, whether or not it exists. @throws KvError as `put` */
+  /** Deletes a key, whether or not it exists. @throws KvError as for `put` */
   async delete(key: BytesLike, options: ReadOptions = {}): Promise<WriteResult> {
     const keyBytes = bytesOf('key', key);
     this.#check<WriteOptions>(options, OPERATION_OPTIONS);
@@ -190,8 +200,8 @@ export class KvClient {
   }
 
   /**
-   * Reads many keys; the answers come in the order of the keys.
-   * @throws KvManyError when some keys failed; it has the error of each of them, and the answers of the others
+   * Reads many keys and returns the results in the same order.
+   * @throws KvManyError if any key fails; it holds each error and the results for the other keys
    */
   async getMany(
     keys: Iterable<BytesLike>,
@@ -203,8 +213,8 @@ export class KvClient {
   }
 
   /**
-   * Writes many values: a Map, an array of `[key, value]`, or `Object.entries(object)`.
-   * @throws KvManyError when some keys failed; the others are stored
+   * Writes many values from a Map, an array of `[key, value]`, or `Object.entries(object)`.
+   * @throws KvManyError if any key fails; the others are stored
    */
   async putMany(
     entries: Iterable<readonly [key: BytesLike, value: BytesLike]>,
@@ -215,7 +225,7 @@ export class KvClient {
     return await runMany(keys, (key, i) => this.put(key, values[i]!, options));
   }
 
-  /** Deletes many keys. @throws KvManyError when some keys failed; the others are deleted */
+  /** Deletes many keys. @throws KvManyError if any key fails; the others are deleted */
   async deleteMany(
     keys: Iterable<BytesLike>,
     options: ReadOptions = {},
@@ -236,7 +246,10 @@ export class KvClient {
     return view;
   }
 
-  /** Which cluster each endpoint of this client belongs to, as far as they answer at once; two clusters may have one name. */
+  /**
+   * Returns the cluster of each endpoint that replies within a second. Cluster names are not
+   * unique.
+   */
   async clusters(): Promise<readonly EndpointCluster[]> {
     return await this.#pin.clusters();
   }
@@ -262,7 +275,7 @@ export class KvClient {
     return await this.askAny((node, ms) => node.gossip(ms));
   }
 
-  /** Plans, begins, shows or ends repairs that one node drives. */
+  /** Plans, starts, lists or cancels the repairs that one node coordinates. */
   async repair(node: Endpoint | NodeEndpoint, call: RepairOrder): Promise<RepairAnswer> {
     const checked = repairCall(call);
     return await this.askNode(node, (one, ms) => one.repair(checked, ms));
@@ -283,8 +296,9 @@ export class KvClient {
   }
 
   /**
-   * Asks one node something about itself; no other node answers in its place. A node that is given by its name, or by the address that
-   * it advertises, is asked through whichever node answers, so its address need not be reachable from here.
+   * Sends an admin request to a specific node, with no failover. If the node is identified by name
+   * or advertised address, any reachable node can forward the request, so the client needs no
+   * direct route to it.
    */
   async askNode<T>(
     node: Endpoint | NodeEndpoint,
@@ -294,7 +308,7 @@ export class KvClient {
     return await this.#nodes.ask(node, ask, this.#options.timeoutMs ?? LIMITS.clientTotalMs);
   }
 
-  /** Asks one node after the other, until one answers. @throws KvError */
+  /** Tries each node in turn until one replies. @throws KvError */
   async askAny<T>(question: (node: AdminCalls, timeoutMs: number) => Promise<T>): Promise<T> {
     const { clock } = this.#options;
     const deadlineMs = clock.monotonicMs() + (this.#options.timeoutMs ?? LIMITS.clientTotalMs);
@@ -316,7 +330,7 @@ export class KvClient {
     throw mergeErrors(errors);
   }
 
-  /** Does something with the hints that one node keeps. */
+  /** Runs an action on the hints that one node stores. */
   async hints(
     node: Endpoint | NodeEndpoint,
     action: HintsAction,
@@ -327,7 +341,9 @@ export class KvClient {
     return await this.askNode(node, (one, ms) => one.hints(action, target, ms));
   }
 
-  /** Live ticks of one node; ends when `signal` aborts, throws when the node goes away. */
+  /**
+   * Streams live ticks from one node until `signal` aborts. Throws if the node becomes unreachable.
+   */
   watch(
     endpoint: Endpoint | NodeEndpoint,
     options: { readonly intervalMs: number },
@@ -338,7 +354,10 @@ export class KvClient {
     return this.#nodes.watch(endpoint, options, signal);
   }
 
-  /** Ends all connections; operations under way fail, and those that wait. It takes effect at once, awaited or not. */
+  /**
+   * Closes all connections and fails in-flight and queued operations. Takes effect immediately,
+   * even if not awaited.
+   */
   close(): PromiseLike<void> {
     this.#closed = true;
     this.#context.window.close(new KvError('KV_UNREACHABLE', 'the client is closed'));
@@ -346,17 +365,20 @@ export class KvClient {
     return Promise.resolve();
   }
 
-  /** Does the same as `close()`, at the end of a block that begins with `await using kv = await connect()`. */
+  /** Calls `close()` at the end of a block that declares `await using kv = await connect()`. */
   [Symbol.asyncDispose](): PromiseLike<void> {
     return this.close();
   }
 
-  /** Programs in plain JavaScript may pass anything. @throws TypeError naming the option */
+  /**
+   * Validates options, because plain JavaScript can pass anything.
+   * @throws TypeError naming the option
+   */
   #check<T>(options: T, checks: OptionChecks<T>): void {
     checkOptions(options, checks, { ignoreUnknown: this.#options.strict !== true });
   }
 
-  /** Read at each use, because the ring may have changed. */
+  /** Uses getters, because the ring can change between uses. */
   #sources(): RouteSources {
     const { endpoints, routing } = this.#options;
     const ring = this.#ring;
@@ -386,12 +408,15 @@ export class KvClient {
       options,
     );
     if (result.kind !== 'read')
-      throw new KvError('KV_INTERNAL', `a ${kind} was answered as a write`);
+      throw new KvError('KV_INTERNAL', `received a write response to a ${kind} request`);
     if (!result.found) await this.#confirmAbsence();
     return result;
   }
 
-  /** A key may be missing because another cluster was asked for it. @throws KvError KV_CLUSTER_MISMATCH */
+  /**
+   * Checks that a key is not missing just because the read went to the wrong cluster.
+   * @throws KvError KV_CLUSTER_MISMATCH
+   */
   async #confirmAbsence(): Promise<void> {
     if (this.#options.endpoints.length < 2 || this.#closed) return;
     const doubt = await this.#pin.doubt();
@@ -411,14 +436,14 @@ export class KvClient {
         namespace: options.namespace ?? this.#options.namespace ?? 'default',
         level: options.level ?? this.#options.level ?? '',
         trace: options.trace ?? false,
-        // It is stamped when it is sent.
+        // The version is assigned when the write is sent.
         version: undefined,
         ...what,
       },
       options,
     );
     if (result.kind !== 'written')
-      throw new KvError('KV_INTERNAL', 'a write was answered as a read');
+      throw new KvError('KV_INTERNAL', 'received a read response to a write request');
     return result;
   }
 
@@ -440,14 +465,14 @@ export class KvClient {
     const call = { request, timeoutMs, start, signal: options.signal };
     const end = await new Promise<ClientResult | KvError>((resolve) => {
       runOperation(this.#context, call, (result) => {
-        // What was read or written is before whatever this client writes next.
+        // Order this client's next write after every version it has read or written.
         if (!(result instanceof KvError) && result.version !== undefined)
           this.#hlc.observe(result.version);
         resolve(result);
       });
     });
     if (!(end instanceof KvError)) return end;
-    // The error was made where the answer arrived; from here its stack names the line of the program that called.
+    // The error was created in the reply handler. Recapture its stack so that it shows the caller.
     Error.captureStackTrace(end);
     throw end;
   }
@@ -471,7 +496,7 @@ export class KvClient {
         this.askAny(async (by, ms) => {
           const view = await by.describe(ms);
           const refusal = await this.#pin.admitRing(view.name, view);
-          // Another one is asked: this one is as good as not there.
+          // Treat this node as unreachable, so that the next one is tried.
           if (refusal !== undefined) throw new KvError('KV_UNREACHABLE', refusal.message);
           return { by, view };
         }),
@@ -487,7 +512,7 @@ export class KvClient {
   }
 }
 
-/** What a program asks of the repairs of a node; the key of a scope may be a string. */
+/** A repair request as callers pass it: the scope's key may be a string. */
 type RepairOrder =
   | RepairCall
   | {
@@ -495,7 +520,7 @@ type RepairOrder =
       readonly scope: Omit<RepairScope, 'key'> & { readonly key?: BytesLike | undefined };
     };
 
-/** The same with the key as bytes. @throws TypeError for a key of another type */
+/** Converts the scope's key to bytes. @throws TypeError for an unsupported key type */
 function repairCall(order: RepairOrder): RepairCall {
   if (!('scope' in order) || order.scope.key === undefined) return order as RepairCall;
   const scope = { ...order.scope, key: bytesOf('scope.key', order.scope.key) };

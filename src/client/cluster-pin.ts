@@ -11,22 +11,23 @@ import type { ClientConnection } from './transport.js';
 
 export interface ClusterPinParts {
   readonly clock: Clock;
-  /** Connections to the endpoints that the client was given. */
+  /** Connections to the configured endpoints. */
   readonly given: () => readonly ClientConnection[];
-  /** Connections to every node that the client knows, the best ones first. */
+  /** Connections to all known nodes, best first. */
   readonly known: () => readonly ClientConnection[];
 }
 
-/** The endpoints are asked again after this time which cluster they belong to. */
+/** How long to cache which cluster each endpoint belongs to. */
 const FRESH_MS = 10_000;
-/** At most this often all known nodes are asked whether they have moved to another cluster. */
+/** Minimum interval between checks of whether all known nodes have moved to another cluster. */
 const MOVED_MS = 1_000;
 
 /**
- * Keeps a client in one cluster: the first one that answers it. A key of one cluster is `not found` in another, and the two answers
- * look the same. Two clusters may have one name, so only ids are compared.
+ * Pins a client to the first cluster that replies. Otherwise a read sent to the wrong cluster would
+ * look like an ordinary `not found`. Cluster names are not unique, so only ids are compared.
  *
- * The client moves to another cluster only when every node that it knows answers from that one, as after a test cluster was recreated.
+ * The client switches clusters only when every known node reports the same new cluster, for example
+ * after a test cluster is recreated.
  */
 export class ClusterPin {
   readonly #parts: ClusterPinParts;
@@ -41,7 +42,10 @@ export class ClusterPin {
     this.#parts = parts;
   }
 
-  /** Says why a node of that cluster is sent no operation. A node that does not say its cluster is admitted. */
+  /**
+   * Returns an error if the node belongs to another cluster. A node that reports no cluster id is
+   * admitted.
+   */
   admit(address: string, clusterId: string): KvError | undefined {
     if (clusterId === '') return undefined;
     this.#clusterId ??= clusterId;
@@ -49,11 +53,14 @@ export class ClusterPin {
     void this.#follow(clusterId);
     return new KvError(
       'KV_CLUSTER_MISMATCH',
-      `${address} belongs to cluster ${clusterId}, and this client works with cluster ${this.#clusterId}`,
+      `${address} belongs to cluster ${clusterId}, but this client uses cluster ${this.#clusterId}`,
     );
   }
 
-  /** The same for a node that describes the ring; resolves when the client has followed, if it does. */
+  /**
+   * Like `admit`, for a node that supplies the ring, but first waits for a possible switch to its
+   * cluster.
+   */
   async admitRing(by: string, { clusterId }: DescribeView): Promise<KvError | undefined> {
     if (this.#clusterId !== undefined && clusterId !== this.#clusterId)
       await this.#follow(clusterId);
@@ -61,8 +68,9 @@ export class ClusterPin {
   }
 
   /**
-   * Why a key that was not found may be in another cluster: the endpoints belong to several, and this client does not work with the one
-   * that most of them belong to. Only the first call waits for the endpoints, and those while there is a doubt.
+   * Returns an error if a missing key might be in another cluster. That is the case when the
+   * endpoints span several clusters and the pinned one has no majority among them. Waits for the
+   * endpoints only on the first call and while the mismatch lasts.
    */
   async doubt(): Promise<KvError | undefined> {
     const nowMs = this.#parts.clock.monotonicMs();
@@ -74,7 +82,7 @@ export class ClusterPin {
     return this.#doubt;
   }
 
-  /** Which cluster each endpoint belongs to, as far as they answer within a second. */
+  /** Returns the cluster of each endpoint that replies within a second. */
   async clusters(): Promise<readonly EndpointCluster[]> {
     const found = await Promise.all(
       this.#parts.given().map(async (connection) => {
@@ -94,7 +102,10 @@ export class ClusterPin {
     this.#looked = true;
   }
 
-  /** Whether most of the endpoints belong to the cluster of this client; while that is not known, whether all belong to one. */
+  /**
+   * Whether most endpoints belong to the pinned cluster or, if none is pinned yet, all belong to
+   * the same cluster.
+   */
   #isMostly(found: readonly EndpointCluster[]): boolean {
     const ownId = this.#clusterId ?? found[0]?.clusterId;
     const own = found.filter(({ clusterId }) => clusterId === ownId);
@@ -112,7 +123,7 @@ export class ClusterPin {
   }
 }
 
-/** Undefined when the node does not answer within a second. */
+/** Returns undefined if the node does not reply within a second. */
 async function describe(connection: ClientConnection): Promise<DescribeView | undefined> {
   try {
     return await connection.describe(LIMITS.silentNodeAskMs);

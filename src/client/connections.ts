@@ -4,20 +4,22 @@ import type { Clock } from '../env/clock.js';
 import { NodeHealth } from './node-health.js';
 import type { AdmitsCluster, ClientConnection, ClientTransport, Endpoint } from './transport.js';
 
-/** One connection per endpoint, made at the first use, kept until the client closes. */
+/** Holds one connection per endpoint, from first use until the client closes. */
 export class Connections {
   readonly #transport: ClientTransport;
   readonly #clock: Clock;
   readonly #admits: (address: string, clusterId: string) => ReturnType<AdmitsCluster>;
   readonly #byAddress = new Map<string, ClientConnection>();
-  /** Endpoint objects live as long as a token map, so most look-ups need no text. */
+  /**
+   * Endpoint objects live as long as their token map, so most lookups avoid formatting an address.
+   */
   #byObject = new WeakMap<Endpoint, ClientConnection>();
   readonly #watches = new WeakMap<ClientConnection, NodeHealth>();
-  /** When each silent node was last asked whether it is still there. */
+  /** When each unresponsive node was last probed. */
   readonly #askedMs = new WeakMap<ClientConnection, number>();
   #closed = false;
 
-  /** `admits` says why a node of a cluster is sent no operation. */
+  /** `admits` returns an error if operations must not go to a node of the given cluster. */
   constructor(
     transport: ClientTransport,
     clock: Clock,
@@ -28,7 +30,10 @@ export class Connections {
     this.#clock = clock;
   }
 
-  /** The connection to an endpoint. @throws KvError KV_UNREACHABLE after `close`: nobody would close a new one */
+  /**
+   * Returns the connection to an endpoint.
+   * @throws KvError KV_UNREACHABLE after `close`, because a new connection would leak
+   */
   to(endpoint: Endpoint): ClientConnection {
     if (this.#closed) throw new KvError('KV_UNREACHABLE', 'the client is closed');
     const known = this.#byObject.get(endpoint);
@@ -42,7 +47,7 @@ export class Connections {
     return connection;
   }
 
-  /** What is known of the answers that come over a connection. */
+  /** Returns the health tracker for a connection. */
   watchOf(connection: ClientConnection): NodeHealth {
     let watch = this.#watches.get(connection);
     if (watch === undefined) {
@@ -52,7 +57,10 @@ export class Connections {
     return watch;
   }
 
-  /** True when the connection stands and the node behind it serves clients, as far as is known; a silent one is asked whether it is there. */
+  /**
+   * Whether the connection is usable and its node appears to serve clients. Probes the node if it
+   * is unresponsive.
+   */
   works(connection: ClientConnection): boolean {
     if (connection.state() === 'broken') return false;
     const watch = this.#watches.get(connection);
@@ -64,12 +72,12 @@ export class Connections {
     return false;
   }
 
-  /** As `works`, and an operation need not wait for the connection. */
+  /** Like `works`, but also requires an established connection. */
   isReady(connection: ClientConnection): boolean {
     return connection.state() === 'ready' && this.works(connection);
   }
 
-  /** Closes the connections to endpoints that are no longer wanted. */
+  /** Closes the connections to all endpoints not in `wanted`. */
   retain(wanted: readonly Endpoint[]): void {
     const keep = new Set(wanted.map(addressOf));
     for (const [address, connection] of this.#byAddress) {
@@ -80,13 +88,15 @@ export class Connections {
     }
   }
 
-  /** Closes all connections, for good. */
+  /** Closes all connections permanently. */
   close(): void {
     this.#closed = true;
     this.retain([]);
   }
 
-  /** No operation is spent on finding out that a node goes on. */
+  /**
+   * Probes an unresponsive node, so that detecting its recovery does not put an operation at risk.
+   */
   #ask(connection: ClientConnection, watch: NodeHealth): void {
     const nowMs = this.#clock.monotonicMs();
     const askedMs = this.#askedMs.get(connection) ?? Number.NEGATIVE_INFINITY;
@@ -97,13 +107,13 @@ export class Connections {
         watch.heard(this.#clock.monotonicMs());
       },
       () => {
-        // It stays silent, and is asked again.
+        // Still unresponsive. A later call probes it again.
       },
     );
   }
 }
 
-/** The text form of an endpoint, unique per endpoint. */
+/** Formats an endpoint as a unique string. */
 export function addressOf(endpoint: Endpoint): string {
   return endpoint.host.includes(':')
     ? `[${endpoint.host}]:${endpoint.port}`

@@ -4,30 +4,30 @@ import type { TraceView } from '../core/views/trace-views.js';
 import { toHex, utf8DecodeStrict } from '../stdx/bytes.js';
 import { shortened } from '../stdx/nearest.js';
 
-/** What a read answers: whether the key has a value, and who said so. */
+/** The raw result of a read: whether the key has a value, and which node coordinated. */
 type ReadResult = Extract<ClientResult, { readonly kind: 'read' }>;
 
 /**
- * What `get` answers. `text()`, `json()` and `bytes()` give `undefined` when the key has no value; after
- * `if (result.found)` TypeScript knows that there is one.
+ * The result of `get`. `text()`, `json()` and `bytes()` return `undefined` if the key has no value.
+ * `if (result.found)` narrows the type to a result with a value.
  *
  * @example
  * const user = (await kv.get('user:1')).json<User>() ?? newUser();
  */
 export type GetResult = FoundValue | NoValue;
 
-/** The part that both answers share. */
+/** Fields common to both kinds of result. */
 class ReadAnswer {
   readonly kind = 'read';
-  /** Version of the record, or of the delete, that answered; undefined when the key was never written. */
+  /** Version of the value or tombstone; undefined if the key was never written. */
   readonly version: Version | undefined;
-  /** When the value expires, in ms since 1970; undefined when it does not. */
+  /** Expiry time in ms since the Unix epoch; undefined if the value does not expire. */
   readonly expiresAtMs: number | undefined;
   /** Name of the node that coordinated the read. */
   readonly coordinator: string;
-  /** How long that node took. */
+  /** Time spent on the coordinator. */
   readonly tookMs: number;
-  /** What each replica did, when the option `trace` asked for it. */
+  /** Per-replica trace, if the `trace` option was set. */
   readonly trace: TraceView | undefined;
 
   constructor(result: ReadResult) {
@@ -39,7 +39,7 @@ class ReadAnswer {
   }
 }
 
-/** The answer for a key that has a value. */
+/** The result for a key that has a value. */
 export class FoundValue extends ReadAnswer {
   readonly found = true;
   readonly value: Uint8Array;
@@ -51,17 +51,20 @@ export class FoundValue extends ReadAnswer {
     this.#key = key;
   }
 
-  /** The value as a string. @throws TypeError when it is not UTF-8 */
+  /** Returns the value as a string. @throws TypeError if it is not UTF-8 */
   text(): string {
     const text = utf8DecodeStrict(this.value);
     if (text !== undefined) return text;
     throw new TypeError(`the value of ${shown(this.#key)} is not UTF-8 text: use bytes()`);
   }
 
-  /** The value parsed as JSON; `T` is what the program expects, and is not checked. @throws SyntaxError when it is not JSON */
+  /**
+   * Parses the value as JSON, without validating it against `T`.
+   * @throws SyntaxError if it is not JSON
+   */
   json<T = unknown>(): T {
     try {
-      // Files saved on Windows begin with a byte order mark, which JSON.parse refuses.
+      // Files saved on Windows may start with a byte order mark, which JSON.parse rejects.
       return JSON.parse(this.text().replace(/^\uFEFF/, '')) as T;
     } catch (cause) {
       if (!(cause instanceof SyntaxError)) throw cause;
@@ -71,13 +74,13 @@ export class FoundValue extends ReadAnswer {
     }
   }
 
-  /** The value as it is stored. */
+  /** Returns the stored bytes. */
   bytes(): Uint8Array {
     return this.value;
   }
 }
 
-/** The answer for a key that has no value. */
+/** The result for a key that has no value. */
 export class NoValue extends ReadAnswer {
   readonly found = false;
   readonly value = undefined;
@@ -98,13 +101,13 @@ export class NoValue extends ReadAnswer {
   }
 }
 
-/** What `get` answers for a key. */
+/** Wraps a raw read result for `get`. */
 export function getResult(key: Uint8Array, result: ReadResult): GetResult {
   if (!result.found) return new NoValue(result);
   return new FoundValue(key, result.value ?? new Uint8Array(0), result);
 }
 
-/** A key as messages show it. */
+/** Formats a key for an error message. */
 function shown(key: Uint8Array): string {
   const text = utf8DecodeStrict(key);
   return text === undefined ? `0x${shortened(toHex(key))}` : JSON.stringify(shortened(text));

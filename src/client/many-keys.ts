@@ -2,23 +2,24 @@ import { KvError } from '../core/errors.js';
 import { toHex } from '../stdx/bytes.js';
 import { bytesOf, type BytesLike } from './arguments.js';
 
-/** Keys of one call that are under way at once; the client itself decides how many of them it sends. */
+/** Maximum concurrent keys per call. The client's window decides how many of them are in flight. */
 const AT_ONCE = 2048;
 
-/** One key that failed, as the program gave it, and why. */
+/** A failed key, as the caller passed it, and its error. */
 export interface KeyFailure {
   readonly key: BytesLike;
   readonly error: KvError;
 }
 
 /**
- * Some keys of `getMany`, `putMany` or `deleteMany` failed; all others were read, stored or deleted. `code` is that of the first
- * failure, and `outcome` is `not_applied` only when that is certain for every key that failed.
+ * Thrown when some keys of `getMany`, `putMany` or `deleteMany` fail. All other keys succeeded.
+ * `code` comes from the first failure. `outcome` is `not_applied` only if that holds for every
+ * failed key.
  */
 export class KvManyError<T = unknown> extends KvError {
-  /** The keys that failed, in their order. */
+  /** The failed keys, in input order. */
   readonly failures: readonly KeyFailure[];
-  /** What the call would have returned, with `undefined` in the place of each key that failed. */
+  /** The results in input order, with `undefined` for each failed key. */
   readonly results: readonly (T | undefined)[];
 
   constructor(
@@ -40,18 +41,18 @@ export class KvManyError<T = unknown> extends KvError {
   }
 }
 
-/** A key as the program gave it, and a copy of its bytes. */
+/** A key as the caller passed it, and a copy of its bytes. */
 interface GivenKey {
   readonly given: BytesLike;
   readonly bytes: Uint8Array;
 }
 
-/** All keys are checked before the first one is sent. @throws TypeError naming the one that has the wrong type */
+/** Validates and copies all keys before any is sent. @throws TypeError naming the invalid key */
 export function keysOf(keys: Iterable<BytesLike>): readonly GivenKey[] {
   return listOf('keys', keys).map((given, i) => ({ given, bytes: bytesOf(`keys[${i}]`, given) }));
 }
 
-/** The same for keys with values. Where a key stands twice, its last value is the one that is written. */
+/** Like `keysOf`, for key-value pairs. If a key repeats, its last value wins. */
 export function entriesOf(entries: Iterable<readonly [key: BytesLike, value: BytesLike]>): {
   readonly keys: readonly GivenKey[];
   readonly values: readonly Uint8Array[];
@@ -71,20 +72,21 @@ export function entriesOf(entries: Iterable<readonly [key: BytesLike, value: Byt
 }
 
 function listOf<T>(name: string, given: Iterable<T>): readonly T[] {
-  // A string is iterable too, but its characters are not what was meant.
+  // A string is iterable too, but the caller does not mean a list of characters.
   const isList = typeof given === 'object' && !ArrayBuffer.isView(given);
   if (isList && Symbol.iterator in Object(given)) return [...given];
   const wanted =
     name === 'keys'
-      ? 'an array, or a Set'
-      : 'a Map, or an array of [key, value]: use Object.entries(...)';
+      ? 'an array or a Set'
+      : 'a Map or an array of [key, value]: use Object.entries(...)';
   throw new TypeError(`${name} must be ${wanted}`);
 }
 
 /**
- * Runs one operation for each key. A key that fails does not end the others, unless no node answers any more: then the rest is not
- * sent, so that a long list does not wait for the time limit of each of its keys.
- * @throws KvManyError when a key failed
+ * Runs one operation per key. A failed key does not stop the others. If the cluster stops
+ * responding, however, the remaining keys are skipped, so that a long list does not wait for each
+ * key to time out.
+ * @throws KvManyError if any key fails
  */
 export async function runMany<T>(
   keys: readonly GivenKey[],
@@ -112,11 +114,11 @@ export async function runMany<T>(
   await Promise.all(Array.from({ length: Math.min(AT_ONCE, keys.length) }, work));
   const [first, ...others] = failures.filter((failure) => failure !== undefined);
   if (first !== undefined) throw new KvManyError([first, ...others], results);
-  // Without a failure each key has its result.
+  // Nothing failed, so every key has a result.
   return results as readonly T[];
 }
 
 function notSent(): KvError {
-  const message = `not sent, because the ${AT_ONCE} keys before it failed too`;
+  const message = `not sent, because the previous ${AT_ONCE} keys failed`;
   return new KvError('KV_UNAVAILABLE', message);
 }

@@ -7,44 +7,47 @@ import { addressOf, type Connections } from './connections.js';
 import { mergeErrors } from './merge-errors.js';
 import { NotForwarded, type ClientConnection, type Endpoint } from './transport.js';
 
-/** A node of the cluster, and where it says that clients find it. */
+/** A cluster node and its advertised client address. */
 export interface NodeEndpoint extends Endpoint {
-  /** Its name or id. */
+  /** Node name or id. */
   readonly node: string;
 }
 
-/** What the calls to certain nodes rest on. */
+/** Dependencies of NodeCalls. */
 export interface NodeCallsParts {
   readonly clock: Clock;
   readonly connections: Connections;
   readonly order: AnswerOrder;
-  /** The connections over which any node may be asked, best first. */
+  /** Connections that can forward a request, best first. */
   readonly routes: () => readonly ClientConnection[];
 }
 
-/** One way to a node: over a connection to it, or to another node that passes calls on. */
+/** A route to a node, either direct or through a forwarding node. */
 interface Way {
   readonly connection: ClientConnection;
   readonly calls: AdminCalls;
 }
 
-/** What a node may take of the time that is left to pass a call on and answer; in the rest another way is tried. */
+/**
+ * Fraction of the remaining time given to a forwarded call. The rest is reserved for another route.
+ */
 const FORWARD_SHARE = 0.8;
 
 /**
- * Asks certain nodes through whichever node answers, since the addresses that nodes advertise may not be reachable from here. A node is
- * dialled itself when its name is not known, or when no other node passes calls on to it.
+ * Calls specific nodes through any reachable node, because the client may not be able to reach
+ * their advertised addresses. Dials the target directly if its name is unknown or no node can
+ * forward to it.
  */
 export class NodeCalls {
   readonly #parts: NodeCallsParts;
-  /** Ids of nodes by the client address that they advertise. */
+  /** Node ids by advertised client address. */
   #idByAddress: ReadonlyMap<string, string> = new Map();
 
   constructor(parts: NodeCallsParts) {
     this.#parts = parts;
   }
 
-  /** The nodes that there are now, by the client address that they advertise. */
+  /** Replaces the known nodes and their advertised client addresses. */
   learn(nodes: readonly { readonly address: string; readonly nodeId: string }[]): void {
     const known = new Map<string, string>();
     const shared = new Set<string>();
@@ -52,12 +55,12 @@ export class NodeCalls {
       if (known.has(address)) shared.add(address);
       known.set(address, nodeId);
     }
-    // Which node is meant by an address that several advertise, only its listener knows.
+    // An address that several nodes advertise is ambiguous, so it must be dialled directly.
     for (const address of shared) known.delete(address);
     this.#idByAddress = known;
   }
 
-  /** Asks one node. @throws KvError */
+  /** Sends a request to one node. @throws KvError */
   async ask<T>(
     target: Endpoint | NodeEndpoint,
     question: (node: AdminCalls, timeoutMs: number) => Promise<T>,
@@ -82,7 +85,10 @@ export class NodeCalls {
     throw tried.error;
   }
 
-  /** Ticks of one node until `signal` aborts. @throws KvError when the node is not reached, or goes away */
+  /**
+   * Streams ticks from one node until `signal` aborts.
+   * @throws KvError if the node is or becomes unreachable
+   */
   async *watch(
     target: Endpoint | NodeEndpoint,
     options: { readonly intervalMs: number },
@@ -101,7 +107,8 @@ export class NodeCalls {
         }
         return;
       } catch (error) {
-        // After the first tick the caller decides whether to start again: it has seen a part already.
+        // After the first tick the caller has seen part of the stream, so it decides whether to
+        // restart.
         if (hasTicked) throw error;
         tried.failed(way, error);
       }
@@ -109,7 +116,10 @@ export class NodeCalls {
     throw tried.error;
   }
 
-  /** Through the nodes that answer, then directly, and at last through those that keep silent. */
+  /**
+   * Yields routes through responsive nodes, then the direct route, then routes through unresponsive
+   * nodes.
+   */
   *#waysTo(target: Endpoint | NodeEndpoint, tried: TriedWays): Generator<Way, void, undefined> {
     const { connections, order, routes } = this.#parts;
     const node = this.#nameOf(target);
@@ -125,7 +135,10 @@ export class NodeCalls {
     yield* silent;
   }
 
-  /** Undefined when the node is to be asked at its address: its name is not known, or a plain address is connected already. */
+  /**
+   * Returns undefined if the call should go direct: the node's name is unknown, or the target is a
+   * plain address that is already connected.
+   */
   #nameOf(target: Endpoint | NodeEndpoint): string | undefined {
     if ('node' in target) return target.node;
     const { connections } = this.#parts;
@@ -134,12 +147,15 @@ export class NodeCalls {
   }
 }
 
-/** The ways to a node that were of no use. */
+/** Tracks the failed routes to a node. */
 class TriedWays {
   readonly #errors: KvError[] = [];
-  /** A node of the cluster has not reached the one that was meant, either: this names that node, not only an address. */
+  /**
+   * A forwarding node's failure to reach the target. Preferred because it names the node, not just
+   * an address.
+   */
   #unreached: KvError | undefined;
-  /** Connections over which nobody answered. */
+  /** Connections that gave no reply. */
   readonly lost = new Set<ClientConnection>();
   readonly #order: AnswerOrder;
 
@@ -147,12 +163,15 @@ class TriedWays {
     this.#order = order;
   }
 
-  /** The error to throw when every way has failed. */
+  /** The error to throw once every route has failed. */
   get error(): KvError {
     return this.#unreached ?? mergeErrors(this.#errors);
   }
 
-  /** Keeps why a way was of no use. @throws the error when it is what the node itself has to say, or may have done */
+  /**
+   * Records a failed route.
+   * @throws the error if it came from the target, or if the target may have executed the call
+   */
   failed({ connection, calls }: Way, error: unknown): void {
     if (!(error instanceof KvError)) throw error;
     const isAnswered = error instanceof NotForwarded ? error.isSound : calls !== connection;

@@ -1,48 +1,51 @@
 import { LIMITS } from '../core/limits.js';
 
 /**
- * Tells a node that answers from one that only takes requests: a stopped process keeps its connections, and each operation that is
- * sent there waits for its whole deadline.
+ * Detects a node that accepts requests but does not reply. A paused process keeps its connections
+ * open, so every operation sent to it would wait until its deadline.
  */
 export class NodeHealth {
-  /** Since when an answer is owed; kept when the requests expire, until something answers. */
+  /** When the wait for a reply started. Only a reply resets it; a timeout does not. */
   #owedSinceMs: number | undefined;
   #waiting = 0;
   #restsUntilMs = Number.NEGATIVE_INFINITY;
 
-  /** A request is sent now; `answered` or `expired` follows. */
+  /** Records a sent request. Follow it with `answered` or `expired`. */
   sent(nowMs: number): void {
     this.#waiting += 1;
     this.#owedSinceMs ??= nowMs;
   }
 
-  /** One of the requests was answered, whatever the answer says. */
+  /** Records a reply, which may be an error. */
   answered(nowMs: number): void {
     this.#waiting -= 1;
     this.heard(nowMs);
   }
 
-  /** One of the requests has waited for nothing. */
+  /** Records a request that timed out. */
   expired(): void {
     this.#waiting -= 1;
   }
 
-  /** The node has answered something else. */
+  /** Records a reply to an untracked request, such as a probe. */
   heard(nowMs: number): void {
     this.#owedSinceMs = this.#waiting > 0 ? nowMs : undefined;
   }
 
-  /** The node refuses clients: it is drained, starting or stopping, or its store has failed. */
+  /**
+   * Records that the node rejects clients: it is drained, starting or stopping, or its store has
+   * failed.
+   */
   declined(nowMs: number): void {
     this.#restsUntilMs = nowMs + LIMITS.notReadyRestMs;
   }
 
-  /** True for a while after the node has declined. */
+  /** True during the backoff that follows `declined`. */
   rests(nowMs: number): boolean {
     return nowMs < this.#restsUntilMs;
   }
 
-  /** True while the node owes an answer for too long. */
+  /** True while a reply is overdue. */
   silent(nowMs: number): boolean {
     return this.#owedSinceMs !== undefined && nowMs - this.#owedSinceMs > LIMITS.silentNodeMs;
   }

@@ -5,32 +5,38 @@ import { formatDuration } from '../stdx/duration.js';
 import { FifoQueue } from '../stdx/fifo-queue.js';
 import { formatSize } from '../stdx/size.js';
 
-/** What an operation occupies of the window beside its bytes. */
+/** Fixed window cost of an operation, in addition to its payload. */
 const OPERATION_BYTES = 8 * 1024;
-/** The window of a new client, the smallest, and the largest: 64, 8 and 1024 small operations. */
+/** Initial, minimum and maximum window size: 64, 8 and 1024 small operations. */
 const FIRST_BYTES = 64 * OPERATION_BYTES;
 const LEAST_BYTES = 8 * OPERATION_BYTES;
 const MOST_BYTES = 1024 * OPERATION_BYTES;
-/** The window grows while operations take less than this part of their time, and shrinks when they take more than that part. */
+/**
+ * Fractions of the timeout. The window grows when latency is below QUICK and shrinks when it is
+ * above SLOW.
+ */
 const QUICK = 1 / 8;
 const SLOW = 1 / 2;
-/** How slowly the expected size of an answer follows smaller ones; larger ones it follows at once. */
+/**
+ * Rate at which the reply size estimate decays towards smaller replies. A larger reply raises it
+ * immediately.
+ */
 const ANSWER_DECAY = 1 / 64;
 
-/** What the window does with an operation. */
+/** An operation as the window sees it. */
 export interface Sendable {
-  /** Sends it. Never throws. */
+  /** Sends the operation. Never throws. */
   begin(): void;
-  /** Ends it before it was sent. */
+  /** Fails the operation without sending it. */
   refuse(error: KvError): void;
 }
 
-/** The place of one operation in the window or in the queue before it. */
+/** An operation's entry in the window or its queue. */
 export class WindowPlace {
   readonly requestBytes: number;
   readonly timeoutMs: number;
   readonly awaitsValue: boolean;
-  /** Undefined when the operation has ended. */
+  /** Undefined once the operation has finished. */
   operation: Sendable | undefined;
   state: 'new' | 'queued' | 'sent' = 'new';
   sinceMs = 0;
@@ -51,7 +57,7 @@ export class WindowPlace {
   }
 }
 
-/** What may wait in one client. */
+/** Limits on a client's queue. */
 export interface QueueBounds {
   readonly operations: number;
   readonly bytes: number;
@@ -63,9 +69,9 @@ const QUEUE: QueueBounds = {
 };
 
 /**
- * Bounds the operations that one client has under way; the others wait in a queue, first in, first out. The window adapts to what the
- * nodes and the network manage within the time limits of the operations: it doubles with each round of quick answers, and halves when
- * answers come late or a node is overloaded.
+ * Limits a client's in-flight operations and queues the rest in FIFO order. The window adapts to
+ * what the nodes and network can handle within the timeouts. It doubles with each round of fast
+ * replies, and halves when replies are slow or a node is overloaded.
  */
 export class OperationWindow {
   readonly #clock: Pick<Clock, 'monotonicMs'>;
@@ -74,12 +80,12 @@ export class OperationWindow {
   #queuedBytes = 0;
   #limitBytes = FIRST_BYTES;
   #usedBytes = 0;
-  /** Size of the values that reads bring, as far as is known. */
+  /** Estimated size of the values that reads return. */
   #answerBytes = 0;
   #shrunkMs = Number.NEGATIVE_INFINITY;
-  /** When a node answered last. */
+  /** When any node last replied. */
   #heardMs: number | undefined;
-  /** When the oldest operation was sent that no node answered, if none has answered since. */
+  /** Send time of the oldest operation that got no reply. Any reply clears it. */
   #silentSinceMs: number | undefined;
   #advancing = false;
   #scheduled = false;
@@ -90,8 +96,9 @@ export class OperationWindow {
   }
 
   /**
-   * Queues the operation, or refuses it when the queue is full. It is sent as soon as there is room and the program has finished its
-   * turn: a program that starts many at once must not use up the time of the first ones by that.
+   * Queues the operation, or rejects it if the queue is full. It is sent once the window has room
+   * and the caller has yielded, so that starting a large batch does not use up the timeouts of its
+   * first operations.
    */
   enter(place: WindowPlace): void {
     const isFull =
@@ -113,7 +120,7 @@ export class OperationWindow {
     });
   }
 
-  /** The operation has ended, wherever it was. */
+  /** Releases a finished operation, whether it was queued or in flight. */
   leave(place: WindowPlace): void {
     if (place.operation === undefined) return;
     place.operation = undefined;
@@ -124,12 +131,12 @@ export class OperationWindow {
     this.#advance();
   }
 
-  /** True when any node has answered since the client was made. */
+  /** True once any node has replied to this client. */
   get hasHeard(): boolean {
     return this.#heardMs !== undefined;
   }
 
-  /** A node has answered; `valueBytes` of a value, if it brought one. */
+  /** Records a reply. `valueBytes` is the size of the returned value, if any. */
   heard(valueBytes: number | undefined): void {
     this.#heardMs = this.#clock.monotonicMs();
     this.#silentSinceMs = undefined;
@@ -138,20 +145,20 @@ export class OperationWindow {
     this.#answerBytes = Math.max(valueBytes, smaller);
   }
 
-  /** A node has refused the operation because it has too much to do. */
+  /** Records that an overloaded node rejected the operation. */
   overloaded(place: WindowPlace): void {
     this.#shrink(place);
   }
 
-  /** Refuses all that is queued. */
+  /** Rejects all queued operations. */
   close(error: KvError): void {
     for (let place = this.#queue.shift(); place !== undefined; place = this.#queue.shift())
       place.operation?.refuse(error);
   }
 
-  /** Sends what is queued as far as there is room. */
+  /** Sends queued operations while the window has room. */
   #advance(): void {
-    // An operation may end before its `begin` returns, and thousands may do so in a row: none may add to the stack.
+    // Avoid recursion: thousands of operations in a row may finish synchronously inside `begin`.
     if (this.#advancing) return;
     this.#advancing = true;
     for (let next = this.#queue.peek(); next !== undefined; next = this.#queue.peek()) {
@@ -190,15 +197,16 @@ export class OperationWindow {
     const tookMs = this.#clock.monotonicMs() - place.sinceMs;
     if (tookMs > timeMs * SLOW) {
       this.#shrink(place);
-      // That the program itself stood still is no silence: only an operation that has failed shows one.
+      // A paused client does not imply an unresponsive cluster. Only an operation that got no reply
+      // counts.
       if ((this.#heardMs ?? -Infinity) < place.sinceMs) this.#silentSinceMs ??= place.sinceMs;
     }
-    // A window that is not used says nothing about a larger one.
+    // Grow only under demand: an underused window is no evidence that a larger one would work.
     else if (tookMs < timeMs * QUICK && this.#queue.size > 0)
       this.#limitBytes = Math.min(MOST_BYTES, this.#limitBytes + place.costBytes);
   }
 
-  /** Once for all operations that were under way together. */
+  /** Halves the window, once per group of operations that were in flight together. */
   #shrink(place: WindowPlace): void {
     if (place.sinceMs < this.#shrunkMs) return;
     this.#shrunkMs = this.#clock.monotonicMs();
@@ -209,7 +217,7 @@ export class OperationWindow {
     const { size } = this.#queue;
     return new KvError(
       'KV_OVERLOADED',
-      `the queue of this client is full: ${size} operations, ${formatSize(this.#queuedBytes)}; await some of them before you start more`,
+      `the client queue is full: ${size} operations, ${formatSize(this.#queuedBytes)}; await some before starting more`,
     );
   }
 }
@@ -217,7 +225,7 @@ export class OperationWindow {
 function notSent(silentMs: number, timeoutMs: number): KvError {
   const why =
     timeoutMs <= 0
-      ? `a time limit of ${timeoutMs} ms leaves no time`
-      : `no node has answered for ${formatDuration(silentMs)}`;
+      ? `the timeout of ${timeoutMs} ms has already expired`
+      : `no node has responded for ${formatDuration(silentMs)}`;
   return new KvError('KV_UNREACHABLE', `${why}; the operation was not sent`);
 }

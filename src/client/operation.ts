@@ -13,49 +13,50 @@ import { allRoutes, firstRoute, isLocal, type RouteSources } from './policies/ro
 import type { RetryBudget } from './retry-budget.js';
 import { QueueFull, type ClientConnection } from './transport.js';
 
-/** What all operations of one client share. */
+/** State shared by all operations of a client. */
 export interface OperationContext {
   readonly clock: Clock;
   readonly random: Random;
   readonly budget: RetryBudget;
   readonly window: OperationWindow;
   readonly sources: RouteSources;
-  /** Called after a failure that a newer copy of the ring may avoid. */
+  /** Called after a failure that refreshing the ring might avoid. */
   readonly refresh: () => void;
-  /** Stamps issued later are above this one. */
+  /** Ensures that versions issued later are higher than this one. */
   readonly observe: (version: Version) => void;
-  /** A stamp of this client, above all that it has issued or observed. */
+  /** Returns a version higher than any this client has issued or observed. */
   readonly issue: () => Version;
-  /** No attempt begins any more. */
+  /** Once true, no new attempt starts. */
   readonly isClosed: () => boolean;
 }
 
 export interface OperationCall {
   readonly request: ClientRequest;
-  /** Counted from when the operation is sent; it may wait in the queue of the client before. */
+  /** Starts when the operation is sent, so it excludes time in the client's queue. */
   readonly timeoutMs: number;
   readonly start: number;
   readonly signal: AbortSignal | undefined;
 }
 
 const DELAY_MS = 25;
-/** An operation looks so often whether the client may retry again. */
+/** Backoff while waiting for the retry budget. */
 const UNTIL_ALLOWED: Patience = { atOnce: 0, mostMs: 400 };
-/** Attempts of one operation that may have cost a node work, whatever time is left. */
+/** Maximum attempts per operation that may have cost a node work, regardless of the time left. */
 const ATTEMPTS_MAX = 16;
 
 /**
- * Runs one operation to its end, once there is room in the window: one attempt after the other, never two at once, each elsewhere,
- * under one deadline. `done` is called exactly once.
+ * Runs one operation to completion once the window has room. Attempts are sequential, each goes to
+ * a different node, and all share one deadline. `done` is called exactly once.
  *
- * A write that is superseded is stamped again here, never by a node. What is not done must stay undone: a node that stood still
- * may begin an attempt long after the operation has ended, and a new stamp, given then, would bring the value back over what was
- * acknowledged since. Only the client knows whether the operation goes on. An attempt of an old stamp that comes late does no harm:
- * its stamp is below what superseded it.
+ * Only the client restamps a superseded write, because only the client knows whether the operation
+ * is still active. A paused node may start an attempt long after the operation has finished. If it
+ * assigned a new version then, the old value would overwrite writes acknowledged in the meantime. A
+ * late attempt with its original version is harmless: it loses to the write that superseded it.
  *
- * It is stamped again only when all attempts so far were answered. A superseded answer means that its node has done with the old
- * stamp and will not acknowledge it. An attempt without an answer may have been acknowledged, and its value read and overwritten on
- * purpose; a newer stamp would undo that. So a write of which one outcome is unknown keeps its stamp to the end.
+ * The client restamps only if every earlier attempt got a reply. A superseded reply guarantees that
+ * its node has abandoned the old version and will not acknowledge it. An unanswered attempt may
+ * have been acknowledged, then read and deliberately overwritten, and a newer version would undo
+ * that overwrite. So once any outcome is unknown, the write keeps its version.
  */
 export function runOperation(
   context: OperationContext,
@@ -72,21 +73,24 @@ class Operation implements Sendable {
   readonly #place: WindowPlace;
   #deadlineMs = 0;
   #tried: ClientConnection[] = [];
-  /** That of the next attempt: a write that was superseded goes on under another stamp. */
+  /** The request for the next attempt. Restamping replaces it. */
   #request: ClientRequest;
-  /** Attempts under whatever stamp, but for those that only followed a new one, and those that no node took. */
+  /**
+   * Attempts across all versions, excluding resends after a restamp and attempts that no node
+   * accepted.
+   */
   #attempts = 0;
-  /** How often it has waited before an attempt. */
+  /** Number of backoffs so far. */
   #waits = 0;
-  /** What superseded the write, each time that it was stamped again. */
+  /** The superseding version for each restamp. */
   readonly #beaten: Version[] = [];
-  /** An attempt of which nobody said how it ended: it may still run, or have been acknowledged. */
+  /** An attempt with an unknown outcome: it may still be running, or may have been acknowledged. */
   #unknown: KvError | undefined;
-  /** An attempt that was superseded, and has left its stamp on some replica, or may yet. */
+  /** A superseded attempt that some replica has stored or may still store. */
   #leftBehind: KvError | undefined;
-  /** What was said last of each node that could not be reached; undefined before the first. */
+  /** The latest error for each unreachable node. Created on first use. */
   #unreached: Map<ClientConnection, KvError> | undefined;
-  /** The node that was sent the request and has not answered yet. */
+  /** The connection with the in-flight attempt. */
   #asked: ClientConnection | undefined;
   #timer: Timer | undefined;
   #stopListening: (() => void) | undefined;
@@ -124,12 +128,13 @@ class Operation implements Sendable {
   begin(): void {
     const { clock, issue } = this.#context;
     this.#deadlineMs = clock.monotonicMs() + this.#call.timeoutMs;
-    // An older stamp would lose against writes that others have made while this one waited.
+    // Assign the version now. An earlier one would lose to writes made while this operation was
+    // queued.
     if (isWrite(this.#request)) this.#request = stamped(this.#request, issue());
     try {
       this.#attempt();
     } catch (cause) {
-      // The error belongs to this operation, not to the one whose end made room for it.
+      // Fail this operation, not the one whose completion triggered the call.
       this.#end(new KvError('KV_INTERNAL', `the operation failed: ${String(cause)}`, { cause }));
     }
   }
@@ -138,7 +143,7 @@ class Operation implements Sendable {
     this.#end(error);
   }
 
-  /** Says that the write was not applied only when that is certain. */
+  /** Reports `not_applied` only when that is certain. */
   #cancel(signal: AbortSignal): void {
     const isUnderWay = this.#asked !== undefined && isWrite(this.#request);
     const error = new KvError('KV_CANCELLED', 'the operation was cancelled', {
@@ -167,7 +172,7 @@ class Operation implements Sendable {
     }
     const connection = this.#pick();
     if (connection === undefined) {
-      this.#end(this.#verdict(new KvError('KV_UNREACHABLE', 'no endpoint is known')));
+      this.#end(this.#verdict(new KvError('KV_UNREACHABLE', 'no known endpoints')));
       return;
     }
     this.#attempts += 1;
@@ -177,7 +182,7 @@ class Operation implements Sendable {
 
   #send(connection: ClientConnection): void {
     const leftMs = this.#deadlineMs - this.#context.clock.monotonicMs();
-    // A silent node never takes all of the time while another one could still answer.
+    // Do not let one unresponsive node use the whole timeout when another could still reply.
     const mostMs = connection.endsSilence === true ? leftMs : Math.min(leftMs, LIMITS.requestMs);
     const watch = this.#context.sources.connections.watchOf(connection);
     watch.sent(this.#context.clock.monotonicMs());
@@ -203,7 +208,8 @@ class Operation implements Sendable {
     } else if (result.code === 'KV_SUPERSEDED') {
       this.#superseded(connection, result);
     } else {
-      // A failed store refuses everything until a restart; asking it first would use up the retry budget.
+      // A failed store rejects everything until a restart, so trying it first would drain the retry
+      // budget.
       if (result.code === 'KV_NOT_READY' || result.code === 'KV_STORE_FAILED')
         this.#declined(connection);
       this.#failed(connection, result);
@@ -215,7 +221,10 @@ class Operation implements Sendable {
     sources.connections.watchOf(connection).declined(clock.monotonicMs());
   }
 
-  /** Stamps the write again, above what superseded it, and sends it to the node that knows; or ends it, and says why. */
+  /**
+   * Restamps the write above the superseding version and resends it to the same node, or fails with
+   * the reason it cannot.
+   */
   #superseded(connection: ClientConnection, answer: KvError): void {
     const { supersededBy } = answer;
     const request = this.#request;
@@ -238,9 +247,9 @@ class Operation implements Sendable {
   #whyNotAgain(): string | undefined {
     if (this.#unknown !== undefined) return 'an earlier attempt may have been acknowledged';
     if (this.#beaten.length === LIMITS.restamps)
-      return `that was done ${LIMITS.restamps} times already`;
+      return `the limit of ${LIMITS.restamps} restamps was reached`;
     const timeLeft = this.#context.clock.monotonicMs() < this.#deadlineMs;
-    return timeLeft ? undefined : 'the time is over';
+    return timeLeft ? undefined : 'the operation timed out';
   }
 
   #pick(): ClientConnection | undefined {
@@ -273,7 +282,7 @@ class Operation implements Sendable {
     }
   }
 
-  /** An attempt may have cost nodes work: while the client has no retries left it waits for one. */
+  /** Retries an attempt that may have cost nodes work. Waits if the retry budget is empty. */
   #tryElsewhere(error: KvError): void {
     const { budget, clock } = this.#context;
     const nowMs = clock.monotonicMs();
@@ -285,7 +294,7 @@ class Operation implements Sendable {
       });
   }
 
-  /** Goes on after a delay; gives up at once when the time is over before. */
+  /** Continues after a backoff, or gives up immediately if the backoff would pass the deadline. */
   #after({ atOnce, mostMs }: Patience, error: KvError, goOn: () => void): void {
     const { clock, random } = this.#context;
     this.#waits += 1;
@@ -301,7 +310,10 @@ class Operation implements Sendable {
     this.#end(this.#verdict(error.code === 'KV_UNREACHABLE' ? mergeErrors(unreached) : error));
   }
 
-  /** Every node that is known refused a connection, some of them twice, and none has ever answered: the endpoints are wrong, or no node runs. */
+  /**
+   * Whether the endpoints are wrong or no node is running. That is assumed if no node has ever
+   * replied and every known node refused a connection, some twice.
+   */
   #nobodyThere(error: KvError): boolean {
     if (error.code !== 'KV_UNREACHABLE' || this.#unknown !== undefined) return false;
     if (this.#context.window.hasHeard) return false;
@@ -315,7 +327,7 @@ class Operation implements Sendable {
     const unknown = this.#unknown !== undefined || this.#leftBehind !== undefined;
     return new KvError(
       unknown ? 'KV_WRITE_TIMEOUT' : 'KV_SUPERSEDED',
-      `${message}; it was not stamped again: ${why}`,
+      `${message}; not retried with a newer version: ${why}`,
       {
         outcome: unknown ? 'unknown' : 'not_applied',
         replicas,
@@ -326,7 +338,10 @@ class Operation implements Sendable {
     );
   }
 
-  /** A write that may have applied, under whatever stamp, stays `unknown`, whatever the last attempt said. */
+  /**
+   * Keeps the outcome `unknown` if any attempt may have been applied, whatever its version and the
+   * last error.
+   */
   #verdict(error: KvError): KvError {
     const last = this.#explained(error);
     const earlier = this.#unknown ?? this.#leftBehind;
@@ -339,12 +354,14 @@ class Operation implements Sendable {
     });
   }
 
-  /** Nodes elsewhere may well answer: whoever reads that none could be reached is told why these were not asked. */
+  /**
+   * Explains why a `local-` operation did not try other data centres, whose nodes may be reachable.
+   */
   #explained(error: KvError): KvError {
     const { level } = this.#call.request;
     const { dc } = this.#context.sources;
     if (error.code !== 'KV_UNREACHABLE' || !isLocal(level) || dc === undefined) return error;
-    const message = `${error.message}; ${level} asks no node outside of data centre ${dc}`;
+    const message = `${error.message}; ${level} only uses nodes in data centre ${dc}`;
     return new KvError(error.code, message, { hints: error.hints, cause: error });
   }
 }
@@ -355,7 +372,10 @@ function isWrite(request: ClientRequest): request is WriteRequest {
   return request.kind === 'put' || request.kind === 'delete';
 }
 
-/** The write under another version; field by field, because a spread is slow in what every operation does. */
+/**
+ * Copies the write with a new version. Lists each field, because object spread is slow on this hot
+ * path.
+ */
 function stamped(request: WriteRequest, version: Version): WriteRequest {
   const { namespace, key, level, trace } = request;
   if (request.kind === 'delete') return { kind: 'delete', namespace, key, level, trace, version };
@@ -367,13 +387,16 @@ function sizeOf(request: ClientRequest): number {
   return request.key.length + (request.kind === 'put' ? request.value.length : 0);
 }
 
-/** Size of the value that a read has brought; undefined for all else. */
+/** Returns the size of the value in a read result, otherwise undefined. */
 function valueBytesOf(result: ClientResult | KvError): number | undefined {
   if (result instanceof KvError || result.kind !== 'read') return undefined;
   return result.value?.length;
 }
 
-/** A time-out may be the node's own word, but one that needs so long is not to be asked first either. */
+/**
+ * Whether the result shows a responsive node. Even a timeout reported by the node does not count: a
+ * node that slow should not be tried first.
+ */
 function isAnswer(result: ClientResult | KvError): boolean {
   if (!(result instanceof KvError)) return true;
   if (result instanceof QueueFull) return false;
@@ -381,7 +404,10 @@ function isAnswer(result: ClientResult | KvError): boolean {
   return code !== 'KV_READ_TIMEOUT' && code !== 'KV_WRITE_TIMEOUT' && code !== 'KV_UNREACHABLE';
 }
 
-/** The trace of the last attempt begins with what each new stamp had to be above: a version of the key, or the time where the stamp was too old. */
+/**
+ * Prepends one trace step per restamp. Each shows the bound that the new version had to exceed: a
+ * version of the key, or a time if the timestamp was too old.
+ */
 function withRestamps(result: ClientResult, beaten: readonly Version[]): ClientResult {
   const { kind, trace } = result;
   if (kind !== 'written' || trace === undefined || beaten.length === 0) return result;

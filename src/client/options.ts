@@ -10,7 +10,10 @@ import {
   oneOf,
 } from './arguments.js';
 
-/** How many replicas must answer. Editors offer the known levels; any other string compiles, and the cluster refuses it. */
+/**
+ * How many replicas must reply. Editors suggest the known levels. Other strings compile, but the
+ * cluster rejects them.
+ */
 export type ConsistencyLevel =
   (typeof CONSISTENCY_LEVELS)[number] | (string & Record<never, never>);
 
@@ -23,7 +26,7 @@ const ABORT_SIGNAL = check(
     typeof given.aborted === 'boolean',
 );
 
-/** A read accepts the options of a write, so that a program can keep one object for both. */
+/** Reads also accept write options, so that a program can use one object for both. */
 export const OPERATION_OPTIONS = {
   level: TEXT,
   namespace: TEXT,
@@ -33,7 +36,10 @@ export const OPERATION_OPTIONS = {
   ttlMs: NUMBER,
 };
 
-/** Digits will do: plain JavaScript passes a variable of the environment as it is, and the first release took that. */
+/**
+ * Also accepts a string of digits, such as an unparsed environment variable, for compatibility with
+ * the first release.
+ */
 const PORT = check('a number', (given) => /^\d+$/.test(String(given)));
 
 /** The address of a node. */
@@ -45,8 +51,8 @@ export const ENDPOINT = objectWith('an object such as { host: "127.0.0.1", port:
 export const CLIENT_OPTIONS = {
   endpoints: arrayOf(ENDPOINT),
   transport: objectWith('a transport, such as new GrpcClientTransport(env) from kv/grpc'),
-  clock: objectWith('the clock of systemEnv() from kv/system-env'),
-  random: objectWith('the random source of systemEnv() from kv/system-env'),
+  clock: objectWith('the clock from systemEnv() in kv/system-env'),
+  random: objectWith('the random source from systemEnv() in kv/system-env'),
   timeoutMs: MILLISECONDS,
   routing: oneOf('token', 'any'),
   dc: TEXT,
@@ -55,5 +61,5 @@ export const CLIENT_OPTIONS = {
   strict: FLAG,
 };
 
-/** What a node can do with the hints that it keeps. */
+/** The actions that a node can run on its stored hints. */
 export const HINTS_ACTION = oneOf('pause', 'resume', 'replay', 'purge');

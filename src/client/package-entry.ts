@@ -1,4 +1,7 @@
-/** What `import ... from 'kv'` gives. The other entry points of the package, in `package.json`, stay for programs that use them. */
+/**
+ * The public API of `import ... from 'kv'`. The other entry points in `package.json` remain for
+ * compatibility.
+ */
 export { KvClient } from './client.js';
 export type { ClientOptions, ReadOptions, ReadResult } from './client.js';
 export type { WriteOptions, WriteResult } from './client.js';

@@ -9,9 +9,9 @@ const BRACKETED = /^\[([0-9a-fA-F:.%]+)\](?::(\d{1,5}))?$/;
 const NAMED = /^([^\s:/[\]]+)(?::(\d{1,5}))?$/;
 
 /**
- * The nodes that a text names, such as `10.0.0.1:7401, kv.example.com, [::1]:7400`; without a port 7400 is meant.
- * Commas or white space separate them.
- * @throws KvError KV_USAGE for a part that is not an address, and for a text without any
+ * Parses addresses separated by commas or whitespace, such as `10.0.0.1:7401, kv.example.com,
+ * [::1]:7400`. The port defaults to 7400.
+ * @throws KvError KV_USAGE if an address is invalid or the list is empty
  */
 export function parseEndpoints(text: string): readonly Endpoint[] {
   const parts = text.split(/[\s,]+/).filter((part) => part !== '');
@@ -22,7 +22,7 @@ function parseEndpoint(text: string): Endpoint {
   const [, host, digits] = BRACKETED.exec(text) ?? NAMED.exec(text) ?? [];
   const port = digits === undefined ? DEFAULT_PORT : Number(digits);
   if (host !== undefined && port > 0 && port <= 65_535) return { host, port };
-  const given = text === '' ? 'an empty text' : JSON.stringify(shortened(text));
+  const given = text === '' ? 'an empty string' : JSON.stringify(shortened(text));
   throw new KvError(
     'KV_USAGE',
     `${given} is not an address: use HOST:PORT, such as 127.0.0.1:7400 or [::1]:7400`,

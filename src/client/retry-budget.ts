@@ -1,13 +1,16 @@
 import { LIMITS } from '../core/limits.js';
 
-/** Bounds how much retries may add to the load: each costs a token, each success gives back a part of one, and so does time. */
+/**
+ * A token bucket that limits the load from retries. Each retry costs a token. Tokens refill over
+ * time, and by a fraction with each success.
+ */
 export class RetryBudget {
   static readonly #MAX = 1_000;
   static readonly #PER_SUCCESS = 0.1;
   #tokens = RetryBudget.#MAX;
   #nowMs = 0;
 
-  /** Takes a token, or says that none is left; the time is monotonic. */
+  /** Takes a token, or returns false if none is left. `nowMs` is monotonic. */
   take(nowMs: number): boolean {
     this.#add(((nowMs - this.#nowMs) / 1000) * LIMITS.retriesPerSecond);
     this.#nowMs = nowMs;
@@ -16,7 +19,7 @@ export class RetryBudget {
     return true;
   }
 
-  /** An operation succeeded. */
+  /** Credits a successful operation. */
   refill(): void {
     this.#add(RetryBudget.#PER_SUCCESS);
   }

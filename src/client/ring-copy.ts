@@ -8,13 +8,13 @@ import type { ClientConnection } from './transport.js';
 
 export interface RingCopyParts {
   readonly clock: Clock;
-  /** The data centre of the client; undefined: that of the first endpoint that answers. */
+  /** The client's data centre. Defaults to that of the first endpoint to reply. */
   readonly dc: string | undefined;
-  /** Asks one node after the other, until one answers. @throws KvError */
+  /** Tries each node in turn until one replies. @throws KvError */
   readonly ask: () => Promise<Told>;
-  /** Every connection worth trying. */
+  /** All candidate connections. */
   readonly connections: () => readonly ClientConnection[];
-  /** Called with each copy that is taken. */
+  /** Called with each newly adopted token map. */
   readonly taken: (map: TokenMap) => void;
 }
 
@@ -24,20 +24,24 @@ export interface Told {
   readonly view: DescribeView;
 }
 
-/** How long a copy is used before it is asked for again. */
+/** How long the cached ring is used before a refresh. */
 const FRESH_MS = 10_000;
-/** Failures ask for a new copy at most this often. */
+/** Minimum interval between refreshes triggered by failures. */
 const RETRY_MS = 500;
-/** So many others are asked about a view that is in doubt, the next ones the next time. */
+/** Number of other nodes queried to confirm a suspect view. The choice rotates. */
 const SECOND_OPINIONS = 3;
 
 /**
- * A client's copy of the ring, and of who is alive, never replaced by one of an older epoch. One node's word is not enough for half of
- * the cluster being down: a node that is cut off says so of all the others, and would draw every operation to itself.
+ * The client's cached view of the ring and node liveness. It never moves to an older epoch. A
+ * report that half the cluster is down is checked with other nodes: a partitioned node sees all its
+ * peers as down and would attract every operation.
  */
 export class RingCopy {
   readonly #parts: RingCopyParts;
-  /** Of the nodes that have answered, by the connection: an endpoint need not be the address that the cluster knows. */
+  /**
+   * Data centre of each node that has replied. Keyed by connection, because an endpoint may differ
+   * from the advertised address.
+   */
   readonly #dcs = new WeakMap<AdminCalls, string>();
   #dc: string | undefined;
   #map: TokenMap | undefined;
@@ -54,35 +58,35 @@ export class RingCopy {
     return this.#map;
   }
 
-  /** The data centre of the client; undefined until a node has answered. */
+  /** The client's data centre; unless configured, undefined until a node replies. */
   get dc(): string | undefined {
     return this.#dc;
   }
 
-  /** True when a connection is known to lead to the data centre of the client. */
+  /** Whether a connection is known to lead to the client's data centre. */
   isNear(connection: ClientConnection): boolean {
     const dc = this.#map?.dcOf(connection.endpoint) ?? this.#dcs.get(connection);
     return (dc ?? this.#map?.onlyDc) === this.#dc;
   }
 
-  /** Asks for a new copy when this one is old, or none. */
+  /** Refreshes the ring if it is stale or missing. */
   keepFresh(): void {
     this.#refresh(FRESH_MS);
   }
 
-  /** Asks for a new copy after a failure that it may avoid. */
+  /** Refreshes the ring after a failure that a newer one might avoid. */
   renew(): void {
     this.#refresh(RETRY_MS);
   }
 
-  /** Resolves when there is a copy. @throws KvError when no node tells the ring in that time */
+  /** Resolves once the ring is known. @throws KvError if no node returns it in time */
   async known(timeoutMs: number): Promise<void> {
     if (this.#map !== undefined) return;
     this.renew();
     const asking = this.#asking;
     await new Promise<void>((resolve, reject) => {
       const timer = this.#parts.clock.after(timeoutMs, () => {
-        reject(new KvError('KV_UNREACHABLE', 'no node has told the ring in time'));
+        reject(new KvError('KV_UNREACHABLE', 'timed out fetching the ring'));
       });
       void asking.then(resolve, reject).finally(() => {
         timer.cancel();
@@ -96,7 +100,7 @@ export class RingCopy {
     this.#askedMs = nowMs;
     this.#asking = this.#look();
     this.#asking.catch(() => {
-      // Nobody answered: operations go on with the copy there is, and their own errors say what is wrong.
+      // The refresh failed. Operations continue with the cached ring and report their own errors.
       this.#askedMs = nowMs - freshMs + RETRY_MS;
     });
   }
@@ -107,12 +111,13 @@ export class RingCopy {
     const told = this.#isDoubtful(first.view)
       ? [first, ...(await this.#others(first.by))]
       : [first];
-    // Looked at only now: another answer may have brought a newer epoch.
+    // Compare epochs after the await: a concurrent refresh may have installed a newer one.
     const views = told
       .map(({ view }) => view)
       .filter((view) => view.clusterId === first.view.clusterId && !this.#isOlder(view));
     const [best] = views.toSorted((a, b) => livingIn(b) - livingIn(a) || b.epoch - a.epoch);
-    if (best === undefined) throw new KvError('KV_UNREACHABLE', 'only older rings were told');
+    if (best === undefined)
+      throw new KvError('KV_UNREACHABLE', 'the nodes returned only outdated rings');
     this.#map = new TokenMap(best, this.#map);
     this.#parts.taken(this.#map);
   }
@@ -125,7 +130,7 @@ export class RingCopy {
     return this.#map?.isNewerThan(view) ?? false;
   }
 
-  /** What other nodes say, also those that are said to be down. */
+  /** Fetches the views of other nodes, including nodes reported as down. */
   async #others(first: AdminCalls): Promise<readonly Told[]> {
     const others = this.#parts.connections().filter((connection) => connection !== first);
     const from = (this.#doubts++ * SECOND_OPINIONS) % Math.max(1, others.length);
@@ -134,7 +139,7 @@ export class RingCopy {
       asked.map((by) =>
         by.describe(LIMITS.silentNodeAskMs).then(
           (view): readonly Told[] => [{ by, view }],
-          // Who does not answer has no opinion.
+          // Ignore nodes that do not reply.
           () => [],
         ),
       ),

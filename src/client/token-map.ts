@@ -5,34 +5,41 @@ import type { DescribedNode, DescribeView } from '../core/views/describe-views.j
 import { addressOf } from './connections.js';
 import type { Endpoint } from './transport.js';
 
-/** One node as a client reaches it. */
+/** Routing information for one node. */
 export interface RoutedNode {
   readonly nodeId: string;
   readonly name: string;
   readonly dc: string;
   readonly endpoint: Endpoint;
-  /** False when the described view has it down. */
+  /** False if the view reports the node as down. */
   readonly alive: boolean;
 }
 
-/** A client's copy of the ring at one epoch: which nodes hold a key, and who else could coordinate. */
+/**
+ * The client's ring at one epoch: the replicas of each key, and the other possible coordinators.
+ */
 export class TokenMap {
   readonly epoch: number;
   readonly nodes: readonly RoutedNode[];
-  /** The data centre of all nodes; undefined when there are several. */
+  /** The data centre that all nodes share; undefined if there are several. */
   readonly onlyDc: string | undefined;
   readonly #clusterId: string;
   readonly #byId: ReadonlyMap<string, RoutedNode>;
   readonly #dcByAddress: ReadonlyMap<string, string>;
   readonly #ring: Ring | undefined;
   readonly #copies: ReadonlyMap<string, Readonly<Record<string, number>>>;
-  /** Of a namespace that this map does not know. */
+  /** Replica counts for namespaces that this map does not know. */
   readonly #usualCopies: Readonly<Record<string, number>>;
   readonly #placements: Map<string, Placement>;
-  /** The nodes of each replica set, which a placement gives as the same array each time. */
+  /**
+   * Nodes by replica set. Keyed by identity, because a placement returns the same array each time.
+   */
   readonly #nodesOf = new Map<readonly string[], readonly RoutedNode[]>();
 
-  /** `before` is the copy that this one replaces: whoever looks every second works out the ring of an epoch only once. */
+  /**
+   * Reuses the ring of `before`, the previous map, so that frequent refreshes compute it only once
+   * per epoch.
+   */
   constructor(view: DescribeView, before?: TokenMap) {
     this.epoch = view.epoch;
     this.#clusterId = view.clusterId;
@@ -61,12 +68,14 @@ export class TokenMap {
     return view.clusterId === this.#clusterId && view.epoch < this.epoch;
   }
 
-  /** The data centre of the node at an endpoint; undefined when no node has that address. */
+  /**
+   * Returns the data centre of the node at an endpoint, or undefined if no node has that address.
+   */
   dcOf(endpoint: Endpoint): string | undefined {
     return this.#dcByAddress.get(addressOf(endpoint));
   }
 
-  /** The replicas of a key in preference order; empty when nobody owns anything yet. */
+  /** Returns a key's replicas in preference order; empty if no node owns tokens yet. */
   replicasOf(key: Uint8Array, namespace: string): readonly RoutedNode[] {
     const placement = this.#placementOf(namespace);
     if (placement === undefined) return [];
@@ -82,7 +91,7 @@ export class TokenMap {
   #placementOf(namespace: string): Placement | undefined {
     if (this.#ring === undefined) return undefined;
     const copies = this.#copies.get(namespace);
-    // Names that nobody knows share one placement: there is no end to them.
+    // Unknown namespaces share one placement, which keeps the cache bounded.
     const name = copies === undefined ? '' : namespace;
     let placement = this.#placements.get(name);
     if (placement === undefined) {

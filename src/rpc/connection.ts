@@ -16,7 +16,7 @@ import type { Clock } from '../env/clock.js';
 import { CHANNEL_OPTIONS } from './channel-options.js';
 import { connectionError, isConnectionLost, orderError } from './connection-error.js';
 
-/** Where a listener is. */
+/** A listener's address. */
 export interface Target {
   readonly host: string;
   readonly port: number;
@@ -27,13 +27,13 @@ export type FrameCall = ClientDuplexStream<Buffer, Buffer>;
 
 const asIs = (bytes: Buffer): Buffer => bytes;
 
-/** As long as a vanished host goes unnoticed on a connection that stands. */
+/** Matches the time that keepalive takes to detect a dead host on an established connection. */
 const REDIAL_MS = 15_000;
 
-/** How long a dial, and how large a message may be. */
+/** Dial timeouts and the message size limit. */
 export interface ConnectionBounds {
   readonly dialMs?: number | undefined;
-  /** A socket over which nobody has answered for so long is closed, and the next call dials over a new one. */
+  /** A socket that gets no response for this long is closed, and the next call dials a new one. */
   readonly redialMs?: number | undefined;
   readonly receiveBytes?: number | undefined;
 }
@@ -41,15 +41,15 @@ export interface ConnectionBounds {
 /** One TCP connection to a listener, dialled by the first call, replaced after `discard`. */
 export class Connection {
   readonly target: Target;
-  /** A dial that takes longer has failed. */
+  /** Dial timeout. */
   readonly dialMs: number;
   readonly #clock: Clock;
   readonly #redialMs: number;
   readonly #receiveBytes: number;
   #client: Client | undefined;
-  /** Those that were connected when they were discarded: calls that run over them are served to their end. */
+  /** Clients that were connected when discarded. Their in-flight calls run to completion. */
   readonly #discarded = new WeakSet<Client>();
-  /** When the dial began that is under way, if one is. */
+  /** Start time of the current dial, if any. */
   #dialledMs = 0;
 
   constructor(
@@ -68,17 +68,24 @@ export class Connection {
     this.#clock = clock;
   }
 
-  /** Opens a bidirectional stream; whoever opens it listens to its `error` and `status`. */
+  /** Opens a bidirectional stream. The caller must listen for `error` and `status`. */
   stream(path: string): FrameCall {
     return this.#current().makeBidiStreamRequest(path, asIs, asIs, new Metadata(), {});
   }
 
-  /** One unary call. @throws KvError KV_UNREACHABLE, KV_NOT_A_KV_NODE, KV_READ_TIMEOUT at the deadline, or what the server answered */
+  /**
+   * Makes a unary call.
+   * @throws KvError KV_UNREACHABLE, KV_NOT_A_KV_NODE, KV_READ_TIMEOUT at the deadline, or the
+   * server's error
+   */
   unary<Q, R>(method: MethodDefinition<Q, R>, request: Q, timeoutMs: number): Promise<R> {
     return this.#call(method, request, { timeoutMs, isOrder: false });
   }
 
-  /** The same for what changes something. @throws KvError as `unary`; KV_ANSWER_LOST when it may have been carried out */
+  /**
+   * Makes a mutating unary call.
+   * @throws KvError as for `unary`; KV_ANSWER_LOST if it may have been executed
+   */
   order<Q, R>(method: MethodDefinition<Q, R>, request: Q, timeoutMs: number): Promise<R> {
     return this.#call(method, request, { timeoutMs, isOrder: true });
   }
@@ -96,12 +103,12 @@ export class Connection {
         method.responseDeserialize,
         request,
         new Metadata(),
-        // Milliseconds on the wall clock, as gRPC wants them.
+        // gRPC expects a wall-clock deadline in ms.
         { deadline: this.#clock.wallMs() + timeoutMs },
         (error, response) => {
           dial.cancel();
           if (error !== null) reject(this.#failure(client, error, isOrder));
-          else if (response === undefined) reject(new KvError('KV_INTERNAL', 'an empty answer'));
+          else if (response === undefined) reject(new KvError('KV_INTERNAL', 'empty response'));
           else resolve(response);
         },
       );
@@ -111,7 +118,9 @@ export class Connection {
     });
   }
 
-  /** A server-streaming call, cancelled when the dial takes too long; `release` stops watching the dial. */
+  /**
+   * Opens a server stream that is cancelled if the dial times out. `release` cancels that timer.
+   */
   serverStream<Q, R>(
     method: MethodDefinition<Q, R>,
     request: Q,
@@ -136,7 +145,7 @@ export class Connection {
     };
   }
 
-  /** Ends the connection after the calls that run over it; the next call dials a new one. */
+  /** Closes the connection once its in-flight calls finish. The next call dials a new one. */
   discard(): void {
     const client = this.#client;
     if (client === undefined) return;
@@ -145,7 +154,7 @@ export class Connection {
     this.#client = undefined;
   }
 
-  /** Whether a call over it may have come to the server. */
+  /** Whether a call on this client may have reached the server. */
   #isReached(client: Client): boolean {
     return isReady(client) || this.#discarded.has(client);
   }
@@ -159,7 +168,10 @@ export class Connection {
     return this.#client;
   }
 
-  /** gRPC waits for the answer to a dial without an end, also when the host that accepted it is gone. */
+  /**
+   * Abandons a stuck dial. gRPC would wait forever, even if the host that accepted the socket is
+   * gone.
+   */
   #endLostDial(): void {
     const nowMs = this.#clock.monotonicMs();
     const isDialling =
@@ -171,11 +183,14 @@ export class Connection {
 
   #failure(client: Client, error: ServiceError, isOrder: boolean): KvError {
     const reached = this.#isReached(client);
-    // A new connection serves the next call better than one that waits for its own backoff.
+    // Discard the connection, so that the next call does not wait for gRPC's reconnect backoff.
     if (isConnectionLost(error) && client === this.#client) this.discard();
     if (isOrder) return orderError(this.target, error, reached);
     if (reached && error.code === codes.DEADLINE_EXCEEDED)
-      return new KvError('KV_READ_TIMEOUT', `${addressOf(this.target)}: no answer in time`);
+      return new KvError(
+        'KV_READ_TIMEOUT',
+        `${addressOf(this.target)}: timed out waiting for a response`,
+      );
     return connectionError(this.target, error);
   }
 }
@@ -193,7 +208,7 @@ function stateOf(client: Client): connectivityState {
   try {
     return client.getChannel().getConnectivityState(false);
   } catch {
-    // The one thing that it throws for is a channel that was closed.
+    // It throws only if the channel is closed.
     return connectivityState.SHUTDOWN;
   }
 }
@@ -202,8 +217,8 @@ type CreateConnector = ChannelCredentials['_createSecureConnector'];
 type Connector = ReturnType<CreateConnector>;
 
 /**
- * Connections without TLS, as `createInsecure` makes them, whose socket is closed with the channel also while nobody has answered
- * over it: gRPC itself would wait for the answer without an end.
+ * Plaintext credentials like `createInsecure`, except that closing the channel also closes a socket
+ * that never got a response. gRPC would otherwise wait on that socket forever.
  */
 export class DialCredentials extends ChannelCredentials {
   readonly #plain = ChannelCredentials.createInsecure();
@@ -224,14 +239,14 @@ export class DialCredentials extends ChannelCredentials {
       waitForReady: () => plain.waitForReady(),
       getCallCredentials: () => plain.getCallCredentials(),
       connect: (socket) => {
-        // gRPC closes the socket of a connector that fails.
+        // gRPC closes the socket when a connector fails.
         if (isClosed) return Promise.reject(new Error('the channel was closed'));
         last = socket;
         return plain.connect(socket);
       },
       destroy: () => {
         isClosed = true;
-        // Calls may still be under way over one that was answered: gRPC closes it after them.
+        // A socket that got a response may have calls in flight. gRPC closes it when they finish.
         if (last?.bytesRead === 0) last.destroy();
         plain.destroy();
       },

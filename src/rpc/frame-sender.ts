@@ -3,18 +3,21 @@ import { cutIntoChunks } from './wire/chunk.js';
 import { giveSlab } from './wire/frame-slabs.js';
 import { ProtoWriter } from './wire/proto-writer.js';
 
-/** Bytes handed to the stream and not yet taken by the network: more wait in the own queue, where their deadlines are watched. */
+/**
+ * Maximum bytes buffered in the stream. Further items stay in the sender's queue, where they can
+ * still expire.
+ */
 const STREAM_BYTES = 1024 * 1024;
 
-/** How the items of one kind of stream become frames. */
+/** How one kind of stream encodes items into frames. */
 export interface FrameFormat<T> {
-  /** Field of the frame that holds a Chunk. */
+  /** The frame's field number for a Chunk. */
   readonly chunkField: number;
-  /** Size of the largest message that may be sent now. */
+  /** Returns the current maximum message size. */
   messageBytes(): number;
-  /** What `write` appends, roughly, never less than the payload. */
+  /** Estimates the encoded size, which is never below the payload size. */
   bytesOf(item: T): number;
-  /** Appends the item, or nothing when nobody waits for it any more. */
+  /** Appends the item, unless it has expired or failed. */
   write(writer: ProtoWriter, item: T): void;
 }
 
@@ -24,15 +27,15 @@ export interface FrameStream {
 }
 
 /**
- * Sends items over one stream: all that are pushed in one turn of the event loop travel together, in messages of a bounded size,
- * larger items in chunks. While the other side does not take them they wait here, and `queuedBytes` tells how much; the bound
- * is the owner's. The frames of one sender are in the order of the pushes.
+ * Sends items over one stream in push order. Items pushed in the same event-loop turn are batched
+ * into messages of bounded size, and larger items are chunked. Under backpressure items queue here;
+ * the owner must limit the queue using `queuedBytes`.
  */
 export class FrameSender<T> {
   readonly #format: FrameFormat<T>;
   readonly #onWritten: () => void;
   readonly #queue = new FifoQueue<T>();
-  /** Chunks of an item that is on its way; they go before the queue. */
+  /** Remaining chunks of the current item, sent before anything in the queue. */
   readonly #chunks = new FifoQueue<Buffer>();
   #stream: FrameStream | undefined;
   #scheduled = false;
@@ -40,13 +43,15 @@ export class FrameSender<T> {
   #streamBytes = 0;
   #chunkedFrames = 0;
 
-  /** `onWritten` is called whenever the network has taken a frame: `queuedBytes` is lower then. */
+  /**
+   * `onWritten` is called after each frame is written to the network, which lowers `queuedBytes`.
+   */
   constructor(format: FrameFormat<T>, onWritten: () => void = () => undefined) {
     this.#format = format;
     this.#onWritten = onWritten;
   }
 
-  /** Bytes pushed that the network has not taken yet. */
+  /** Returns the bytes pushed but not yet written to the network. */
   queuedBytes(): number {
     return this.#waitingBytes + this.#streamBytes;
   }
@@ -59,13 +64,13 @@ export class FrameSender<T> {
     setImmediate(this.#flush);
   }
 
-  /** Begins to send over `stream`; what was pushed before goes first. */
+  /** Starts sending on `stream`, beginning with the items already queued. */
   open(stream: FrameStream): void {
     this.#stream = stream;
     this.#flush();
   }
 
-  /** Forgets the stream and everything queued. */
+  /** Detaches the stream and drops all queued items. */
   reset(): void {
     this.#stream = undefined;
     this.#queue.clear();
@@ -87,7 +92,7 @@ export class FrameSender<T> {
     const { length } = frame;
     this.#streamBytes += length;
     stream.write(frame, (error) => {
-      // A failed write ends the stream, and its end resets this sender.
+      // A failed write closes the stream, which resets this sender.
       if (error !== undefined && error !== null) return;
       giveSlab(frame.buffer);
       if (stream !== this.#stream) return;
@@ -115,7 +120,7 @@ export class FrameSender<T> {
     return undefined;
   }
 
-  /** Writes what is queued into one frame, as much as fits, at least one item. */
+  /** Packs as many queued items as fit into one frame, and always at least one. */
   #pack(messageBytes: number): Buffer {
     const writer = new ProtoWriter(Math.min(this.#waitingBytes, messageBytes));
     let frameBytes = 0;

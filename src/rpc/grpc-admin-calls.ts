@@ -46,12 +46,12 @@ import {
 } from './wire/storage-message.js';
 import { orderToMessage, topologyFromMessage } from './wire/topology-message.js';
 
-/** Carries the calls of kv.v1.Admin to one node: over a connection to it, or through another node. */
+/** Sends kv.v1.Admin calls to one node, directly or through another node. */
 export interface AdminCaller {
-  /** The listener that answers, for errors. */
+  /** The connected listener, for error messages. */
   readonly target: Target;
   unary<Q, R>(method: MethodDefinition<Q, R>, request: Q, timeoutMs: number): Promise<R>;
-  /** The same for what changes something. */
+  /** Like `unary`, for a mutating call. */
   order<Q, R>(method: MethodDefinition<Q, R>, request: Q, timeoutMs: number): Promise<R>;
   watch(intervalMs: number, signal: AbortSignal): AsyncIterable<WatchTick>;
 }
@@ -66,7 +66,7 @@ export function directCaller(connection: Connection): AdminCaller {
   };
 }
 
-/** Asks the node at a client address to describe its cluster, on a connection used for this call only. */
+/** Calls Describe on a client address over a temporary connection. */
 export async function describeAt(
   target: Target,
   clock: Clock,
@@ -80,7 +80,7 @@ export async function describeAt(
   }
 }
 
-/** The administrative questions as calls of kv.v1.Admin. */
+/** Implements AdminCalls over kv.v1.Admin. */
 export class GrpcAdminCalls implements AdminCalls {
   readonly #caller: AdminCaller;
 
@@ -196,7 +196,7 @@ export class GrpcAdminCalls implements AdminCalls {
       const address = addressOf(this.#caller.target);
       throw new KvError(
         'KV_NOT_A_KV_NODE',
-        `${address} answered what this version does not understand: ${cause.message}`,
+        `${address} sent a response that this version does not understand: ${cause.message}`,
         { cause },
       );
     }

@@ -1,23 +1,29 @@
 import type { Clock, Timer } from '../env/clock.js';
 
-/** Room of the part of an id that names the slot; the rest counts how often the slot was used. */
+/**
+ * Number of slots. An id is `generation * SLOTS + slot`, where the generation counts the slot's
+ * reuses.
+ */
 const SLOTS = 0x10_0000;
-/** Deadlines are looked at in steps of this size: they pass this late at most. */
+/** Timer granularity. An entry expires at most this long after its deadline. */
 const STEP_MS = 5;
-/** A timer that comes later than this means that the process stood still: what came meanwhile is read before deadlines pass. */
+/**
+ * A timer this late means that the process was paused. Replies received during the pause are read
+ * before entries expire.
+ */
 const STALLED_MS = 50;
 
-/** Something that waits for an answer until a deadline. */
+/** A request that awaits a reply until a deadline. */
 export interface Awaited {
   /** On the monotonic clock. */
   readonly deadlineMs: number;
-  /** Called once, when the deadline passes without an answer. */
+  /** Called once, if the deadline passes without a reply. */
   expire(): void;
 }
 
 /**
- * What waits for answers on one stream, by id, with one timer for all of it.
- * An id is never given twice before 2^33 uses of its slot, so that an answer that comes after its deadline finds nobody.
+ * The pending requests of one stream, indexed by id and sharing one timer. An id does not repeat
+ * within 2^33 uses of its slot, so a late reply cannot match a newer request.
  */
 export class PendingTable<T extends Awaited> {
   readonly #clock: Clock;
@@ -37,7 +43,10 @@ export class PendingTable<T extends Awaited> {
     return this.#size;
   }
 
-  /** Keeps `entry` until it is taken or its deadline passes; undefined when a million wait already. */
+  /**
+   * Stores `entry` until it is taken or expires. Returns its id, or undefined if the table is full
+   * (2^20 entries).
+   */
   add(entry: T): number | undefined {
     const slot = this.#free.pop() ?? this.#slots.length;
     if (slot === SLOTS) return undefined;
@@ -48,7 +57,9 @@ export class PendingTable<T extends Awaited> {
     return this.#generations[slot]! * SLOTS + slot;
   }
 
-  /** Removes and returns what waits under `id`; undefined when it was answered, or has expired. */
+  /**
+   * Removes and returns the entry for `id`, or undefined if it was already taken or has expired.
+   */
   take(id: number): T | undefined {
     const slot = id % SLOTS;
     const entry = this.#slots[slot];
@@ -57,7 +68,7 @@ export class PendingTable<T extends Awaited> {
     return entry;
   }
 
-  /** Empties the table and returns what was in it. */
+  /** Removes and returns all entries. */
   drain(): T[] {
     const entries: T[] = [];
     for (let slot = 0; slot < this.#slots.length; slot++) {
@@ -97,7 +108,7 @@ export class PendingTable<T extends Awaited> {
     const isStalled = nowMs - this.#timerAtMs > STALLED_MS;
     this.#disarm();
     if (isStalled && !this.#wasStalled) {
-      // Timers run before the sockets are read; the next one runs after them.
+      // Timers run before socket reads, so defer expiry to the next timer.
       this.#wasStalled = true;
       this.#arm(nowMs);
       return;
@@ -115,7 +126,7 @@ export class PendingTable<T extends Awaited> {
         nextMs = entry.deadlineMs;
       }
     }
-    // Armed before the calls: they may add entries of their own.
+    // Arm the timer first, because the callbacks may add entries.
     if (nextMs < this.#timerAtMs) this.#arm(nextMs);
     for (const entry of expired) entry.expire();
   }

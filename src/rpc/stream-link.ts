@@ -7,34 +7,37 @@ import { connectionError, isConnectionLost } from './connection-error.js';
 import { addressOf, type Connection, type FrameCall } from './connection.js';
 import { BadFrame } from './wire/bad-frame.js';
 
-/** As in env/transport: `connecting` is the first dial only; after a failure it stays `broken` until it is ready again. */
+/**
+ * The state of a stream, as in env/transport. `connecting` covers only the first dial. After a
+ * failure the state is `broken` until the stream is ready again.
+ */
 export type StreamState = 'idle' | 'connecting' | 'ready' | 'broken';
 
-/** What is special to one kind of stream. */
+/** The protocol-specific part of a stream. */
 export interface StreamOwner {
-  /** Path of the method: `/kv.v1.Kv/Session`. */
+  /** The method path, such as `/kv.v1.Kv/Session`. */
   readonly path: string;
-  /** The stream is open on this side: the time to introduce oneself. */
+  /** Called when the stream opens locally. Send any hello here. */
   opened(call: FrameCall): void;
-  /** The server has answered the headers; these are its own. */
+  /** Called with the server's response headers. */
   answered(headers: Metadata): void;
-  /** A message came. @throws BadFrame to end the connection */
+  /** Handles a message. @throws BadFrame to close the connection */
   frame(bytes: Buffer): void;
-  /** The stream is gone, or could not be had; what waits on it fails now. */
+  /** Called when the stream breaks or fails to open. Fail all pending requests here. */
   broken(error: KvError): void;
-  /** The server sent a frame that does not parse. */
+  /** Called when the server sends a malformed frame. */
   badFrame(error: BadFrame): void;
 }
 
-/** Time, and chance for the jitter. */
+/** A clock, and randomness for jitter. */
 export interface StreamEnv {
   readonly clock: Clock;
   readonly random: Random;
 }
 
 /**
- * Keeps one long-lived stream to a server: dials at the first use, gives up a dial after 2 s, and after every failure dials again
- * by itself, after delays that grow to a second.
+ * Maintains one long-lived stream to a server. It dials on first use with a default timeout of 2 s,
+ * and reconnects after every failure with a backoff of up to 1 s.
  */
 export class StreamLink {
   readonly #connection: Connection;
@@ -63,19 +66,22 @@ export class StreamLink {
     return this.#state;
   }
 
-  /** Why it is broken. */
+  /** Returns the error that broke the stream. */
   lastError(): KvError {
     return this.#lastError;
   }
 
-  /** Dials, unless that has been done before. */
+  /** Starts the first dial. Later calls do nothing. */
   connect(): void {
     if (this.#state !== 'idle' || this.#closed) return;
     this.#state = 'connecting';
     this.#dial();
   }
 
-  /** The owner has found the server to be whom it looked for; returns the call to write to. */
+  /**
+   * Marks the stream ready once the owner has verified the server, and returns the call to write
+   * to.
+   */
   accept(): FrameCall | undefined {
     this.#timer?.cancel();
     this.#timer = undefined;
@@ -85,8 +91,8 @@ export class StreamLink {
   }
 
   /**
-   * Ends the stream because of `error`, and tries again later. The connection under it stays: a peer that only stands still would
-   * have to accept each new one. The connection itself replaces a socket that stays without an answer.
+   * Fails the stream and schedules a retry. Keeps the underlying connection, so that a paused peer
+   * does not accumulate sockets. The connection replaces an unresponsive socket itself.
    */
   fail(error: KvError): void {
     if (this.#closed) return;
@@ -99,7 +105,7 @@ export class StreamLink {
     this.#owner.broken(error);
   }
 
-  /** Ends it for good. */
+  /** Closes the link permanently. */
   close(): void {
     if (this.#closed) return;
     this.#closed = true;
@@ -115,9 +121,9 @@ export class StreamLink {
     this.#call = call;
     const { dialMs } = this.#connection;
     this.#timer = this.#clock.after(dialMs, () => {
-      this.fail(this.#unreachable(`no answer in ${dialMs} ms`));
+      this.fail(this.#unreachable(`no response in ${dialMs} ms`));
     });
-    // Every end is told by `status`; an `error` without a listener would end the process.
+    // `status` reports every ending, but an unhandled `error` would crash the process.
     call.on('error', () => undefined);
     call.on('status', (status: StatusObject) => {
       if (call === this.#call) this.#ended(status);
@@ -132,7 +138,7 @@ export class StreamLink {
   }
 
   #ended(status: StatusObject): void {
-    // A fresh connection is dialled when this link says so, not when the old one comes out of its own backoff.
+    // Discard the connection, so that this link's backoff controls the redial, not gRPC's.
     if (isConnectionLost(status)) this.#connection.discard();
     this.fail(connectionError(this.#connection.target, status));
   }
@@ -144,7 +150,7 @@ export class StreamLink {
       if (!(error instanceof BadFrame)) throw error;
       this.#owner.badFrame(error);
       this.#connection.discard();
-      this.fail(this.#unreachable(`sent a frame that does not parse: ${error.message}`));
+      this.fail(this.#unreachable(`sent a malformed frame: ${error.message}`));
     }
   }
 

@@ -7,7 +7,10 @@ import { addressOf, type Connection } from './connection.js';
 import { BadFrame } from './wire/bad-frame.js';
 import { tickFromMessage } from './wire/gossip-message.js';
 
-/** The live view, tick by tick, as fast as it is taken; ends quietly when `signal` aborts. @throws KvError when the stream ends */
+/**
+ * Streams watch ticks at the consumer's rate, and returns when `signal` aborts.
+ * @throws KvError if the stream closes first
+ */
 export async function* watchTicks(
   connection: Connection,
   intervalMs: number,
@@ -15,14 +18,14 @@ export async function* watchTicks(
 ): AsyncGenerator<WatchTick, void, undefined> {
   const aborted = (): boolean => signal.aborted;
   if (aborted()) return;
-  // The field takes no fractions.
+  // The field is an integer.
   const request = { intervalMs: Math.ceil(intervalMs) };
   const { call, release } = connection.serverStream(AdminService.watch, request);
   const cancel = (): void => {
     call.cancel();
   };
   signal.addEventListener('abort', cancel);
-  // The iteration below listens only while it runs; the cancel at its end is told as an error too.
+  // The final cancel emits an error after the loop below has stopped listening.
   call.on('error', () => undefined);
   try {
     const messages: AsyncIterable<TickMessage> = call;
@@ -30,7 +33,7 @@ export async function* watchTicks(
       if (aborted()) return;
       yield tickFromMessage(message);
     }
-    if (!aborted()) throw unreachable(connection, 'the node ended the watch');
+    if (!aborted()) throw unreachable(connection, 'the node closed the watch');
   } catch (error) {
     if (!aborted()) throw watchError(connection, error);
   } finally {

@@ -9,15 +9,17 @@ import type { Endpoint } from '../transport.js';
 import { GrpcClientTransport } from './grpc-client-transport.js';
 import { systemEnv } from './system-env.js';
 
-/** One address (`127.0.0.1:7400`), several with commas between them, or a list. A missing port means 7400. */
+/**
+ * An address (`127.0.0.1:7400`), comma-separated addresses, or an array. The port defaults to 7400.
+ */
 export type Endpoints = string | readonly (string | Endpoint)[];
 
-/** Options of `connect`. */
+/** Options for `connect`. */
 export interface ConnectOptions extends Pick<
   ClientOptions,
   'timeoutMs' | 'dc' | 'level' | 'namespace'
 > {
-  /** Nodes to begin with; the others are learned from them. */
+  /** Initial nodes to contact. The client discovers the rest from them. */
   readonly endpoints?: Endpoints | undefined;
 }
 
@@ -43,9 +45,9 @@ const CONNECT_OPTIONS: OptionChecks<ConnectOptions> = {
 };
 
 /**
- * Connects to a cluster, and resolves once a node has answered. One address is enough: the client learns the other nodes.
- * With several, a program can start while a node is down. Without an address, those in the environment variable `KV_ENDPOINTS`
- * are used; when that is not set, `127.0.0.1:7400`.
+ * Connects to a cluster and resolves once a node replies. One address is enough, because the client
+ * discovers the other nodes. Pass several so that the program can start while a node is down. The
+ * default is the `KV_ENDPOINTS` environment variable, then `127.0.0.1:7400`.
  *
  * @example
  * const kv = await connect('127.0.0.1:7401');
@@ -53,7 +55,8 @@ const CONNECT_OPTIONS: OptionChecks<ConnectOptions> = {
  * console.log((await kv.get('hello')).text());
  * await kv.close();
  *
- * @throws KvError KV_UNREACHABLE when no node answers within 5 s, or within `timeoutMs` if that is less; with the reason for each address
+ * @throws KvError KV_UNREACHABLE, with a reason per address, if no node replies within 5 s or a
+ * shorter `timeoutMs`
  */
 export async function connect(
   to?: Endpoints | ConnectOptions,
@@ -73,7 +76,7 @@ export async function connect(
     client.close();
     if (!(error instanceof KvError)) throw error;
     const { code, hints } = error;
-    throw new KvError(code, `no node answered: ${error.message}; ${advice}`, {
+    throw new KvError(code, `no node responded: ${error.message}; ${advice}`, {
       hints,
       cause: error,
     });
@@ -94,7 +97,7 @@ function isList(given: unknown): given is readonly (string | Endpoint)[] {
   return Array.isArray(given);
 }
 
-/** Where to connect, and what to do when nobody answers there. */
+/** The endpoints to connect to, and the advice to show if none replies. */
 interface Chosen {
   readonly endpoints: readonly Endpoint[];
   readonly advice: string;
@@ -104,11 +107,11 @@ function chosen(given: Endpoints): Chosen {
   const parts = typeof given === 'string' ? [given] : given;
   const endpoints = parts.flatMap((one) => (typeof one === 'string' ? parseEndpoints(one) : one));
   if (endpoints.length === 0)
-    throw new KvError('KV_USAGE', 'the list of endpoints is empty: name at least one node');
-  return { endpoints, advice: 'start a node there, or pass the address of one that runs' };
+    throw new KvError('KV_USAGE', 'the endpoint list is empty: specify at least one node');
+  return { endpoints, advice: 'start a node there, or pass the address of a running node' };
 }
 
-/** An empty variable counts as not set. */
+/** An empty variable counts as unset. */
 function fromEnvironment(): Chosen {
   const text = process.env['KV_ENDPOINTS']?.trim() ?? '';
   if (text !== '')
@@ -122,7 +125,7 @@ function fromEnvironment(): Chosen {
   };
 }
 
-/** Asks all at once, so that one that is gone does not delay the others. */
+/** Queries all endpoints concurrently, so that a dead one does not delay the rest. */
 async function anyAnswers(client: KvClient, endpoints: readonly Endpoint[]): Promise<void> {
   const asked = endpoints.map((endpoint) =>
     client.askNode(endpoint, (node, ms) => node.describe(Math.min(ms, LIMITS.clientTotalMs))),

@@ -17,10 +17,10 @@ import { tickFromMessage } from '../../rpc/wire/gossip-message.js';
 import { required } from '../../rpc/wire/required.js';
 import { NotForwarded } from '../transport.js';
 
-/** The shortest time between two ticks, as for a watch. */
+/** Minimum interval between ticks, the same as for a direct watch. */
 const LEAST_INTERVAL_MS = 100;
 
-/** Has the node behind a connection pass the calls of kv.v1.Admin on to another node. */
+/** Sends kv.v1.Admin calls to a target node by forwarding them through the connected node. */
 export class ForwardingCaller implements AdminCaller {
   readonly target: Target;
   readonly #connection: Connection;
@@ -42,7 +42,10 @@ export class ForwardingCaller implements AdminCaller {
     return this.#forward(method, request, { timeoutMs, order: true });
   }
 
-  /** Asks for one picture after the other, each when the one before was taken and the interval has passed. */
+  /**
+   * Polls for ticks. Each poll waits until the previous tick is consumed and the interval has
+   * elapsed.
+   */
   async *watch(intervalMs: number, signal: AbortSignal): AsyncGenerator<WatchTick> {
     let afterEvent: number | undefined;
     while (!signal.aborted) {
@@ -96,13 +99,13 @@ export class ForwardingCaller implements AdminCaller {
         : await this.#connection.unary(AdminService.forward, call, timeoutMs);
     } catch (error) {
       if (!(error instanceof KvError)) throw error;
-      // An earlier release does not know the method.
+      // Older releases do not implement this method.
       if (error.code === 'KV_NOT_A_KV_NODE')
         throw new NotForwarded(
-          this.#unreachable('an older release of kv, which does not pass calls on to other nodes'),
+          this.#unreachable('an older kv release that cannot forward calls to other nodes'),
           { isSound: true },
         );
-      // A node that has not heard of the other one, or belongs to another cluster.
+      // The forwarding node does not know the target, or belongs to another cluster.
       if (error.code === 'KV_USAGE') throw new NotForwarded(error, { isSound: true });
       throw error.row.retryable ? new NotForwarded(error, { isSound: false }) : error;
     }
@@ -118,14 +121,14 @@ export class ForwardingCaller implements AdminCaller {
         throw new NotForwarded(
           new KvError(
             'KV_UNREACHABLE',
-            `${body.value} runs an older release of kv, which takes no calls through other nodes`,
+            `${body.value} runs an older kv release that does not accept forwarded calls`,
           ),
           { isSound: true },
         );
       case undefined:
         throw new KvError(
           'KV_NOT_A_KV_NODE',
-          `${addressOf(this.target)} answered what this version does not understand`,
+          `${addressOf(this.target)} sent a response that this version does not understand`,
         );
     }
   }
@@ -135,7 +138,7 @@ export class ForwardingCaller implements AdminCaller {
   }
 }
 
-/** Undefined as soon as the signal aborts; what the answer was does not matter then. */
+/** Resolves to undefined as soon as the signal aborts, discarding the reply. */
 async function unlessAborted<T>(answer: Promise<T>, signal: AbortSignal): Promise<T | undefined> {
   let abort: () => void = () => undefined;
   const aborted = new Promise<undefined>((resolve) => {
@@ -149,7 +152,7 @@ async function unlessAborted<T>(answer: Promise<T>, signal: AbortSignal): Promis
     throw error;
   } finally {
     signal.removeEventListener('abort', abort);
-    // It may still fail, when nobody waits for it any more.
+    // Avoid an unhandled rejection if the call fails after the abort.
     answer.catch(() => undefined);
   }
 }

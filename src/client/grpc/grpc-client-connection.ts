@@ -8,7 +8,10 @@ import { ForwardingCaller } from './forwarding-caller.js';
 import { SessionStream } from './session-stream.js';
 import type { SystemEnv } from './system-env.js';
 
-/** One node over gRPC: operations over a session, questions as unary calls, on one connection. */
+/**
+ * A gRPC connection to one node. Operations use a session stream, and admin requests use unary
+ * calls.
+ */
 export class GrpcClientConnection extends GrpcAdminCalls implements ClientConnection {
   readonly endpoint: Endpoint;
   readonly endsSilence = true;

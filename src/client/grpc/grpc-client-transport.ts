@@ -2,12 +2,12 @@ import type { AdmitsCluster, ClientConnection, ClientTransport, Endpoint } from 
 import { GrpcClientConnection } from './grpc-client-connection.js';
 import type { SystemEnv } from './system-env.js';
 
-/** Reaches nodes over gRPC: one connection per node, dialled at the first call. */
+/** The client's gRPC transport: one connection per node, dialled on first use. */
 export class GrpcClientTransport implements ClientTransport {
   readonly #env: SystemEnv;
   readonly #dialMs: number | undefined;
 
-  /** `dialMs` replaces the 2 s after which a dial has failed. */
+  /** `dialMs` overrides the default dial timeout of 2 s. */
   constructor(env: SystemEnv, options: { readonly dialMs?: number | undefined } = {}) {
     this.#env = env;
     this.#dialMs = options.dialMs;

@@ -15,13 +15,16 @@ import { decodeServerFrame, type OpResult } from '../../rpc/wire/server-frame.js
 import { QueueFull, type AdmitsCluster } from '../transport.js';
 import type { SystemEnv } from './system-env.js';
 
-/** A line that carries so many bytes in a ms takes half of the time that a node may be silent for the longest message. */
+/** Throughput, in bytes per ms, at which the largest message takes half the request timeout. */
 const FAST = (2 * LIMITS.streamMessageBytes) / LIMITS.requestMs;
 
-/** An operation that waits for its answer. A class, because many are made: no closures. */
+/** An operation awaiting its reply. A class avoids allocating closures on this hot path. */
 class Operation implements Awaited {
   id = 0;
-  /** What the line carried from then on until the answer: this operation and what was queued before it. */
+  /**
+   * Bytes that must cross the link before the reply: this operation and everything queued ahead of
+   * it.
+   */
   carriedBytes = 0;
   readonly request: ClientRequest;
   readonly bytes: number;
@@ -29,7 +32,7 @@ class Operation implements Awaited {
   readonly #beganMs: number;
   readonly #endMs: number;
   readonly done: (result: ClientResult | KvError) => void;
-  /** `over` is not sent any more. */
+  /** An operation in phase `over` is no longer sent. */
   phase: 'queued' | 'sent' | 'over' = 'queued';
 
   constructor(
@@ -49,19 +52,28 @@ class Operation implements Awaited {
     this.done = done;
   }
 
-  /** Later with each sign of the node: it answers everything that it has taken, and while a large value is on its way it says what has arrived. */
+  /**
+   * The deadline, which extends with each frame from the node. The node replies to every operation
+   * it accepts, and acknowledges progress while it receives a large value.
+   */
   get deadlineMs(): number {
     const lastMs = Math.max(this.#beganMs, this.#stream.heardMs);
     return Math.min(this.#endMs, lastMs + LIMITS.requestMs);
   }
 
-  /** Whether the answer, which comes now, shows that the line is fast; what is shorter than a message shows nothing. */
+  /**
+   * Whether a reply at `nowMs` proves that the link is fast. A transfer smaller than one message
+   * proves nothing.
+   */
   showsFastLine(nowMs: number): boolean {
     const tookMs = nowMs - this.#beganMs;
     return this.carriedBytes >= Math.max(LIMITS.sessionMessageBytes, FAST * tookMs);
   }
 
-  /** What the node may take from now on, so that it tells in time that its replicas are silent. */
+  /**
+   * The node's time budget, capped so that it can report replica timeouts before the client gives
+   * up.
+   */
   remainingMs(nowMs: number): number {
     return Math.max(1, Math.floor(Math.min(this.#endMs - nowMs, LIMITS.requestMs)));
   }
@@ -69,8 +81,8 @@ class Operation implements Awaited {
   expire(): void {
     const sent = this.phase === 'sent';
     this.phase = 'over';
-    if (sent) this.done(unanswered(this.request, 'no answer in time'));
-    else this.done(new KvError('KV_UNREACHABLE', 'the operation was not sent in time'));
+    if (sent) this.done(unanswered(this.request, 'timed out waiting for a response'));
+    else this.done(new KvError('KV_UNREACHABLE', 'the operation timed out before it was sent'));
   }
 
   broken(error: KvError): void {
@@ -80,18 +92,21 @@ class Operation implements Awaited {
   }
 }
 
-/** The session with one node: operations of a turn travel together, answers come by id. */
+/**
+ * A session with one node. Operations from one event-loop turn are batched, and replies are matched
+ * by id.
+ */
 export class SessionStream {
   readonly #clock: Clock;
   readonly #admits: AdmitsCluster | undefined;
   readonly #link: StreamLink;
   readonly #pending: PendingTable<Operation>;
   readonly #sender: FrameSender<Operation>;
-  /** When the node sent something last. */
+  /** When the last frame arrived from the node. */
   #heardMs = Number.NEGATIVE_INFINITY;
-  /** When an answer showed last that the line is fast. */
+  /** When a reply last proved that the link is fast. */
   #fastMs = Number.NEGATIVE_INFINITY;
-  /** False for a node of the first release: it drops what has waited too long there, and goes on with the rest. */
+  /** False for first-release nodes, which silently drop operations that have queued too long. */
   #answersAll = false;
   #chunks = new ChunkAssembly();
 
@@ -114,12 +129,12 @@ export class SessionStream {
     return this.#link.state();
   }
 
-  /** When the node showed last that it will answer what it has taken. */
+  /** The last sign of activity, if the node guarantees a reply to every accepted operation. */
   get heardMs(): number {
     return this.#answersAll ? this.#heardMs : Number.NEGATIVE_INFINITY;
   }
 
-  /** As ClientConnection.operate. */
+  /** See ClientConnection.operate. */
   operate(
     request: ClientRequest,
     remainingMs: number,
@@ -144,7 +159,7 @@ export class SessionStream {
     this.#link.connect();
   }
 
-  /** Dials, unless that has been done. */
+  /** Dials, unless already connected or connecting. */
   connect(): void {
     this.#link.connect();
   }
@@ -153,7 +168,7 @@ export class SessionStream {
     this.#link.close();
   }
 
-  /** Long messages cost less, and a slow line shows only with short ones that it works. */
+  /** Large messages are cheaper, but a slow link needs small ones to show progress in time. */
   #messageBytes(): number {
     const isFast = this.#clock.monotonicMs() - this.#fastMs < LIMITS.requestMs;
     return isFast ? LIMITS.streamMessageBytes : LIMITS.sessionMessageBytes;
@@ -173,7 +188,8 @@ export class SessionStream {
       opened: () => {
         this.#chunks = new ChunkAssembly();
       },
-      // A node answers the headers at once; another server that accepts the connection does not.
+      // A kv node sends response headers immediately, unlike other servers that merely accept the
+      // connection.
       answered: (headers) => {
         const [clusterId] = headers.get(CLUSTER_HEADER);
         this.#answersAll = clusterId !== undefined;
@@ -213,7 +229,9 @@ export class SessionStream {
   }
 }
 
-/** Nobody knows what became of a write that was sent and not answered; a read has only failed. */
+/**
+ * The error for an operation that was sent but got no reply. For a write, the outcome is unknown.
+ */
 function unanswered(request: ClientRequest, why: string): KvError {
   if (request.kind === 'get' || request.kind === 'exists')
     return new KvError('KV_READ_TIMEOUT', why);

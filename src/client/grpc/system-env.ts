@@ -1,13 +1,13 @@
 import type { Clock } from '../../env/clock.js';
 import type { Random } from '../../env/random.js';
 
-/** Time, and chance for the jitter of reconnects, as a client outside a node has them. */
+/** The clock and randomness (for reconnect jitter) of a client that runs outside a node. */
 export interface SystemEnv {
   readonly clock: Clock;
   readonly random: Random;
 }
 
-/** The real clock, and random numbers from the operating system. */
+/** Returns the real clock and the operating system's randomness. */
 export function systemEnv(): SystemEnv {
   return { clock: systemClock, random: systemRandom };
 }
@@ -27,7 +27,7 @@ const systemClock: Clock = {
 
 const systemRandom: Random = {
   nextU32: () => crypto.getRandomValues(new Uint32Array(1))[0]!,
-  // Spreads delays and choices; nothing secret depends on it.
+  // Used only for jitter and load spreading, so it need not be cryptographically secure.
   nextFloat: () => Math.random(),
   bytes: (length) => crypto.getRandomValues(new Uint8Array(length)),
 };

@@ -1,15 +1,18 @@
 import type { KvError } from '../../core/errors.js';
 import { unreachable } from '../../stdx/unreachable.js';
 
-/** How an operation waits: the first `atOnce` times not at all, then for delays that grow to `mostMs`. */
+/** A backoff policy: the first `atOnce` retries are immediate, then delays grow up to `mostMs`. */
 export interface Patience {
   readonly atOnce: number;
   readonly mostMs: number;
 }
 
 /**
- * What to do after a failed attempt. `elsewhere`: try again as far as the budget of the client allows. `wait`: no node has begun the operation, so
- * trying again costs them nothing; it goes on as long as the time of the operation allows.
+ * The next step after a failed attempt.
+ *
+ * - `elsewhere`: retry on another node, subject to the client's retry budget.
+ * - `wait`: retry until the deadline. No node started the operation, so a retry costs the cluster
+ *   nothing.
  */
 export type RetryDecision =
   | { readonly kind: 'give-up' }
@@ -21,12 +24,12 @@ const ELSEWHERE: RetryDecision = { kind: 'elsewhere' };
 const UNTIL_REACHED: RetryDecision = { kind: 'wait', patience: { atOnce: 2, mostMs: 400 } };
 const UNTIL_LESS_BUSY: RetryDecision = { kind: 'wait', patience: { atOnce: 0, mostMs: 1_600 } };
 
-/** Attempts that say `unavailable` before another coordinator is no longer asked: it sees the same cluster. */
+/** Attempt limit for `unavailable` errors. Further coordinators would see the same cluster. */
 const UNAVAILABLE_ATTEMPTS = 2;
 
 /**
- * Says whether an attempt may be made again. A repeated attempt of a write carries the stamp of the one before, so it cannot apply
- * over what came after it; what must not be repeated is what cannot succeed.
+ * Decides whether to retry. A retried write keeps its version and cannot overwrite a later write,
+ * so the only reason to give up is that a retry cannot succeed.
  */
 export function decideRetry(error: KvError, attempts: number): RetryDecision {
   switch (error.code) {
@@ -46,10 +49,10 @@ export function decideRetry(error: KvError, attempts: number): RetryDecision {
     case 'KV_CORRUPT':
       return attempts < UNAVAILABLE_ATTEMPTS ? ELSEWHERE : GIVE_UP;
     case 'KV_CLOCK_SKEW':
-      // The coordinator's clock may be the wrong one; two of them agreeing means that it is ours.
+      // One coordinator's clock may be wrong. If two agree, the client's clock is wrong.
       return attempts < UNAVAILABLE_ATTEMPTS ? ELSEWHERE : GIVE_UP;
     case 'KV_SUPERSEDED':
-      // With the same stamp it is superseded again; who may give it another is decided where the stamp is kept.
+      // The same version would be superseded again. `runOperation` decides whether to restamp.
       return GIVE_UP;
     case 'KV_USAGE':
     case 'KV_KEY_INVALID':

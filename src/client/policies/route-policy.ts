@@ -2,10 +2,13 @@ import { addressOf, type Connections } from '../connections.js';
 import type { RoutedNode, TokenMap } from '../token-map.js';
 import type { ClientConnection, Endpoint } from '../transport.js';
 
-/** `token`: to a replica of the key, as the ring says. `any`: to the endpoints given, which forward. */
+/**
+ * The routing mode. `token` sends to a replica of the key; `any` sends to the configured endpoints,
+ * which forward.
+ */
 export type Routing = 'token' | 'any';
 
-/** A key, where it is one, and the level at which it is asked for. */
+/** A key with its namespace and consistency level. */
 export interface RoutedKey {
   readonly key: Uint8Array;
   readonly namespace: string;
@@ -16,21 +19,29 @@ export interface RouteSources {
   readonly endpoints: readonly Endpoint[];
   readonly map: TokenMap | undefined;
   readonly connections: Connections;
-  /** The data centre of the client, whose nodes are asked first; undefined while it is not known. */
+  /** The client's preferred data centre; undefined until known. */
   readonly dc: string | undefined;
-  /** True for a connection to a node of that data centre. */
+  /** Whether a connection leads to that data centre. */
   readonly isNear: (connection: ClientConnection) => boolean;
 }
 
-/** True for a level that counts the replicas in the data centre of the coordinator: asked elsewhere it would count others. */
+/**
+ * Whether a level counts only replicas in the coordinator's data centre. A remote coordinator would
+ * count the wrong ones.
+ */
 export function isLocal(level: string): boolean {
   return level.startsWith('local-');
 }
 
 /**
- * The connection to try first: a living replica in the data centre of the client that is connected and answers, else any such node
- * there, else an endpoint that was given: it may stand for a node whose own address cannot be reached from here. In turn (`start`), so that load is
- * spread over them. Only when there is none, an operation has to wait for a connection.
+ * Picks the connection to try first. Among connected, responsive nodes it prefers:
+ *
+ * - a live replica in the client's data centre,
+ * - then any live node there,
+ * - then a configured endpoint, which may lead to a node whose advertised address is unreachable.
+ *
+ * `start` rotates the choice to spread load. An operation waits for a connection only if there is
+ * no candidate.
  */
 export function firstRoute(
   place: RoutedKey,
@@ -48,8 +59,9 @@ export function firstRoute(
 }
 
 /**
- * Every connection worth trying, best first: those that work before the others. Of each living nodes, first the replicas, then the others, in the
- * data centre of the client before those elsewhere; then the endpoints that were given; then dead nodes. At a local level none that leads elsewhere.
+ * Returns all candidate connections, best first. Working connections precede the rest. Within each
+ * group, live nodes come first (local data centre before remote, replicas before other nodes), then
+ * configured endpoints, then dead nodes. Local levels exclude other data centres.
  */
 export function allRoutes(place: RoutedKey, sources: RouteSources): readonly ClientConnection[] {
   const routes = routesAnywhere(place, sources);
@@ -75,7 +87,10 @@ function routesAnywhere(
   return workingFirst([...living, ...given, ...dead], sources);
 }
 
-/** The next of the nodes that is near, alive, connected and answers; those before it that were never tried are dialled in the background. */
+/**
+ * Picks the next local, live, connected and responsive node in round-robin order. Dials skipped
+ * idle nodes in the background.
+ */
 function nodeInTurn(
   nodes: readonly RoutedNode[],
   { connections, dc }: RouteSources,
@@ -92,7 +107,7 @@ function nodeInTurn(
   return undefined;
 }
 
-/** The next of the endpoints given that is connected and answers. */
+/** Picks the next connected and responsive configured endpoint in round-robin order. */
 function givenInTurn(
   { level }: RoutedKey,
   { connections, endpoints, isNear }: RouteSources,
@@ -108,7 +123,9 @@ function endpointsOf(nodes: readonly RoutedNode[]): readonly Endpoint[] {
   return nodes.map((node) => node.endpoint);
 }
 
-/** Each once: connected ones, then those that may still be, then those that are broken or silent. */
+/**
+ * Deduplicates and orders connections: ready, then not yet connected, then broken or unresponsive.
+ */
 function workingFirst(
   endpoints: readonly Endpoint[],
   { connections }: RouteSources,

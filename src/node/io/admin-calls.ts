@@ -12,7 +12,9 @@ export interface AdminFacadeParts {
   readonly clock: Clock;
 }
 
-/** The administrative part of the client port; every call is refused with `starting` until there is a node. */
+/**
+ * Builds the admin API of the client port. All calls fail with `starting` until the node exists.
+ */
 export function adminFacade({
   node,
   starting,
@@ -28,7 +30,7 @@ export function adminFacade({
     tick: async (afterEvent) => {
       const { admin, events } = running();
       const lastEvent = events.sequence();
-      // A number above the newest one is from before a restart: the node has counted anew since.
+      // A sequence number beyond the latest predates a restart, which reset the counter.
       const seen = afterEvent !== undefined && afterEvent > lastEvent ? 0 : afterEvent;
       const tick = await admin.tick(seen ?? lastEvent);
       return { tick, lastEvent: tick.events.at(-1)?.sequence ?? lastEvent };
@@ -66,7 +68,10 @@ interface Watching {
   readonly signal: AbortSignal;
 }
 
-/** Whole pictures, one per interval, with the events between them; a reader that is slow gets fewer, and all events. */
+/**
+ * Yields one full snapshot per interval, with the events since the last. A slow reader gets fewer
+ * snapshots but every event.
+ */
 async function* ticks(watching: Watching, intervalMs: number): AsyncIterable<WatchTick> {
   const { node, clock, signal } = watching;
   let seen = node().events.sequence();

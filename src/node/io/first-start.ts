@@ -3,32 +3,37 @@ import { Backoff } from '../../stdx/backoff.js';
 import { formatAddress, type HostPort } from './config/host-port.js';
 import { askSeeds, clusterIn, type FoundCluster, type SeedAnswer, type SeedEnv } from './seeds.js';
 
-/** Nodes that start for the first time may wait for machines that are still being made. */
+/** On first start, a node may have to wait for machines that are still being provisioned. */
 const WAIT_MS = 10 * 60_000;
 
-/** What a node with an empty directory does when every node is started with the same `--init --join a,b,c`. */
+/**
+ * The next step for a node with an empty data directory, when all nodes start with the same `--init
+ * --join a,b,c`.
+ */
 export type FirstStep =
   | { readonly kind: 'begin' }
   | { readonly kind: 'join'; readonly cluster: FoundCluster }
   | { readonly kind: 'wait'; readonly why: string };
 
 export interface FirstStart {
-  /** The client address of this node, as others reach it. */
+  /** This node's advertised client address. */
   readonly own: string;
-  /** All nodes that the cluster begins with, each once, in an order that is the same everywhere. */
+  /** The cluster's initial nodes, deduplicated and in the same order on every node. */
   readonly founders: readonly string[];
 }
 
-/** A list of founders as every node reads it, however its operator ordered it. */
+/** Normalises the founder list, so that its order on the command line does not matter. */
 export function foundersOf(join: readonly HostPort[]): readonly string[] {
   return [...new Set(join.map(formatAddress))].sort();
 }
 
 /**
- * Decides by what all the others answered. One cluster at most is begun: only the first founder begins it, and only when every other one has
- * said that it is in no cluster and waits with the same list. So a node that has lost its directory finds the cluster that it was in, or
- * waits for it, and never begins a second one.
- * @throws KvError KV_CLUSTER_MISMATCH when the others belong to several clusters
+ * Decides from the other nodes' replies whether to create a cluster, join one or wait.
+ *
+ * At most one cluster is created. Only the first founder creates it, and only after every other
+ * founder reports that it has no cluster and is waiting with the same list. A node that lost its
+ * data directory therefore finds or waits for its old cluster, and never creates a second one.
+ * @throws KvError KV_CLUSTER_MISMATCH if the other nodes belong to different clusters
  */
 export function firstStep(
   { own, founders }: FirstStart,
@@ -41,27 +46,27 @@ export function firstStep(
     const waiting = error === undefined ? undefined : waitingFounders(error);
     if (waiting === undefined) return [reasonOf(address, error)];
     const isSame = waiting.join() === founders.join();
-    return isSame ? [] : [`${address}: it was started with another --join, ${waiting.join()}`];
+    return isSame ? [] : [`${address}: started with a different --join, ${waiting.join()}`];
   });
   const [first = own] = founders;
-  if (missing.length > 0) return { kind: 'wait', why: `waits for ${missing.join('; ')}` };
+  if (missing.length > 0) return { kind: 'wait', why: `waiting for ${missing.join('; ')}` };
   if (first === own) return { kind: 'begin' };
   if (founders.includes(own))
-    return { kind: 'wait', why: `waits for ${first} to begin the cluster` };
-  const why = `waits for a cluster: this node is ${own}, which is not in --join, so it cannot begin one`;
+    return { kind: 'wait', why: `waiting for ${first} to create the cluster` };
+  const why = `waiting for a cluster: cannot create one, because this node's address ${own} is not in --join`;
   return { kind: 'wait', why };
 }
 
-/** What a node answers while it waits: by this the others know that it has no cluster. */
+/** The error that a waiting node returns, which shows other founders that it has no cluster. */
 export function waitsToBegin({ founders }: FirstStart): KvError {
-  return new KvError('KV_NOT_READY', 'the node waits to begin or to join a cluster', {
+  return new KvError('KV_NOT_READY', 'the node is waiting to create or join a cluster', {
     replicas: founders.map((node) => ({ node, state: FOUNDER })),
   });
 }
 
 const FOUNDER = 'founder';
 
-/** Most errors of a connection begin with its address. */
+/** Prefixes the message with the address, which most connection errors already start with. */
 function reasonOf(address: string, error: KvError | undefined): string {
   const message = error?.message ?? '';
   return message.startsWith(address) ? message : `${address}: ${message}`;
@@ -76,8 +81,8 @@ function waitingFounders({ code, replicas }: KvError): readonly string[] | undef
 }
 
 /**
- * Finds the cluster to join, or finds that this node is to begin it (undefined).
- * @throws KvError KV_UNREACHABLE when neither is known after ten minutes, KV_CLUSTER_MISMATCH
+ * Returns the cluster to join, or undefined if this node must create it.
+ * @throws KvError KV_UNREACHABLE if still undecided after ten minutes; KV_CLUSTER_MISMATCH
  */
 export async function beginOrJoin(
   start: FirstStart,
@@ -98,7 +103,7 @@ export async function beginOrJoin(
     if (clock.monotonicMs() + delayMs > deadlineMs)
       throw new KvError(
         'KV_UNREACHABLE',
-        `no cluster was begun or found in 10 minutes: this node ${step.why}. A cluster begins when all nodes that --join names are there; to begin it with one node, start that one with --init alone`,
+        `no cluster was created or found in 10 minutes: still ${step.why}. A cluster is created once all nodes in --join are running; to create it with one node, start that node with --init and no --join`,
       );
     await new Promise<void>((resolve) => {
       clock.after(delayMs, resolve);

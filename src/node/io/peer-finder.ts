@@ -9,16 +9,17 @@ import { formatAddress, type HostPort } from './config/host-port.js';
 export interface PeerFinderParts {
   readonly env: Pick<NodeEnv, 'clock' | 'random' | 'log'>;
   readonly node: Pick<KvNode, 'nodeId' | 'clusterId' | 'peers'>;
-  /** Client addresses, as --join gives them. */
+  /** Client addresses from --join. */
   readonly join: readonly HostPort[];
 }
 
-/** Before each round of questions. */
+/** Delay before each round of queries. */
 const ASK_AGAIN_MS = 2_000;
 
 /**
- * Finds the others where all nodes have come back at other addresses than they left: asks the addresses of --join who is there, as long as
- * nobody has been heard. One that is found is enough; gossip tells where the rest are, and tells them where this node is.
+ * Rediscovers peers when all nodes restart at new addresses. It polls the --join addresses until
+ * this node hears from a peer. One peer is enough, because gossip then spreads all addresses,
+ * including this node's.
  */
 export class PeerFinder {
   readonly #parts: PeerFinderParts;
@@ -29,12 +30,12 @@ export class PeerFinder {
     this.#parts = parts;
   }
 
-  /** Asks from now on, until somebody is heard or it is stopped. */
+  /** Polls until a peer is heard from or `stop` is called. */
   start(): void {
     this.#running ??= this.#run();
   }
 
-  /** Resolves when nothing is asked any more. */
+  /** Stops polling and waits for in-flight queries. */
   async stop(): Promise<void> {
     this.#abort.abort();
     await this.#running;
@@ -45,7 +46,8 @@ export class PeerFinder {
     const { signal } = this.#abort;
     if (join.length === 0) return;
     for (;;) {
-      // Whoever starts among others has heard of them by then, and asks nobody.
+      // Wait first: a node whose peers are reachable hears from them in this time and sends no
+      // query.
       await pause(env.clock, ASK_AGAIN_MS, signal);
       if (signal.aborted || !node.peers.isAlone()) return;
       await Promise.all(join.map((endpoint) => this.#ask(endpoint)));
@@ -56,18 +58,18 @@ export class PeerFinder {
     const { env, node } = this.#parts;
     try {
       const view = await describeAt(endpoint, env.clock, LIMITS.requestMs);
-      // What it says of itself is true now; where it takes the others to be may be long ago.
+      // Trust only the responder's own address. Its addresses for other nodes may be stale.
       const there = view.nodes.find(({ nodeId }) => nodeId === view.nodeId);
       if (there === undefined || view.clusterId !== node.clusterId()) return;
       if (there.nodeId === node.nodeId || this.#abort.signal.aborted) return;
       const address = { host: there.addressHost, port: there.peerPort };
       env.log.info(
-        `${there.name} is at ${formatAddress(address)}, says ${formatAddress(endpoint)}`,
+        `${there.name} is at ${formatAddress(address)}, according to ${formatAddress(endpoint)}`,
       );
       node.peers.tellAddress(there.nodeId, address);
     } catch (error) {
       if (!(error instanceof KvError)) throw error;
-      env.log.debug('an address of --join does not answer', {
+      env.log.debug('a --join address is not responding', {
         address: formatAddress(endpoint),
         code: error.code,
       });

@@ -7,7 +7,7 @@ import { formatAddress, type HostPort } from './config/host-port.js';
 import type { NodeConfig } from './config/node-config.js';
 import { asKvError } from './process/as-kv-error.js';
 
-/** What is written to the ready file: where the node listens, and who it is. */
+/** The contents of the ready file: the node's identity and bound addresses. */
 export interface ReadyFacts {
   readonly name: string;
   readonly nodeId: string;
@@ -19,7 +19,7 @@ export interface ReadyFacts {
   readonly dataDir: string;
 }
 
-/** The facts of a node that serves in this process. */
+/** Collects the ready file's contents for the node in this process. */
 export function readyFacts(config: NodeConfig, addresses: NodeAddresses, node: KvNode): ReadyFacts {
   const at = (listen: HostPort, port: number): string => formatAddress({ host: listen.host, port });
   return {
@@ -35,9 +35,10 @@ export function readyFacts(config: NodeConfig, addresses: NodeAddresses, node: K
 }
 
 /**
- * Deletes the ready file of an earlier run: this node is not ready yet. That it can be written is found out here too, as a cluster
- * must not be begun by a command that fails. Only once the ports are taken, or a second start by mistake would delete the file of
- * the node that runs. @throws KvError KV_CONFIG_INVALID
+ * Deletes a stale ready file and checks that a new one can be written, so that the command cannot
+ * fail on it after creating a cluster. Call it only after binding the ports, or an accidental
+ * second start would delete the running node's file.
+ * @throws KvError KV_CONFIG_INVALID
  */
 export function clearReadyFile(file: string | undefined): void {
   if (file === undefined) return;
@@ -56,7 +57,10 @@ function unwritable(file: string, cause: unknown): KvError {
   });
 }
 
-/** Whole or not at all: whoever waits for the file reads it at once. @throws KvError KV_CONFIG_INVALID */
+/**
+ * Writes the ready file atomically, because watchers read it as soon as it appears.
+ * @throws KvError KV_CONFIG_INVALID
+ */
 export function writeReadyFile(file: string, ready: ReadyFacts): void {
   const temporary = `${file}.${ready.pid}`;
   try {

@@ -13,20 +13,24 @@ import { startNode, type RunningNode } from './start-node.js';
 import type { WaitingHow } from './waiting-node.js';
 
 export interface RunOptions {
-  /** Reads the settings, now and again at SIGHUP. @throws KvError KV_CONFIG_INVALID */
+  /** Reads the settings, at startup and on SIGHUP. @throws KvError KV_CONFIG_INVALID */
   readonly settings: () => RawSettings;
   readonly release: string;
-  /** The command that starts this node again as it was started. */
+  /** Returns the command that restarts this node with the same settings. */
   readonly startAgain: (settings: RawSettings, dataDir: string) => string;
-  /** What is said and done when the node waits to join a cluster that holds data. */
+  /** Controls the output and behaviour while the node waits to join a cluster that holds data. */
   readonly waiting: WaitingHow;
-  /** Asks whether the node in a directory may go on without what it lost; when absent, one that lost something is not started. @throws KvError KV_NOT_CONFIRMED */
+  /**
+   * Asks for confirmation to start despite data loss. If absent, a node that lost data does not
+   * start.
+   * @throws KvError KV_NOT_CONFIRMED
+   */
   readonly confirmLoss?: ((name: string, dataDir: string) => Promise<void>) | undefined;
 }
 
 /**
- * Runs a node until a signal or a failure ends it.
- * @throws KvError when it cannot start
+ * Runs a node until a signal or failure stops it.
+ * @throws KvError if the node cannot start
  */
 export async function runNode(options: RunOptions): Promise<DaemonEnd> {
   letHeapGrow();
@@ -35,13 +39,16 @@ export async function runNode(options: RunOptions): Promise<DaemonEnd> {
   const known = await readIdentity(new LevelDisk(config.dataDir));
   const { confirmLoss } = options;
   if (confirmLoss !== undefined && known === undefined)
-    throw new KvError('KV_USAGE', `there is no node in ${config.dataDir}: it has nothing to lose`);
+    throw new KvError(
+      'KV_USAGE',
+      `there is no node in ${config.dataDir}, so there is no data loss to accept`,
+    );
   if (known !== undefined) await confirmLoss?.(known.name, config.dataDir);
   const name = config.name ?? known?.name ?? config.defaultName;
   const log = PinoLogger.create(logStream(config), config.logLevel, name);
   if (namedTilde(settings) !== undefined)
     log.warn(
-      `the data of this node is in ${config.dataDir}, and ~ is the home directory now: stop the node, and move the data to ${settings['data-dir']?.value ?? ''}`,
+      `this node's data is in ${config.dataDir}, but ~ now means the home directory: stop the node and move the data to ${settings['data-dir']?.value ?? ''}`,
     );
   reloadAtHangup(log, () => {
     const level = options.settings()['log-level']?.value ?? 'info';
@@ -60,21 +67,22 @@ export async function runNode(options: RunOptions): Promise<DaemonEnd> {
     running = await startNode(config, context);
   } catch (error) {
     if (known === undefined || config.join.length === 0 || !wasDiscarded(error)) throw error;
-    // Only now it has heard that: with what it knows by now it asks anew, as --join says.
-    log.info('its joining was discarded while it was down: it asks anew');
+    // The node has only now learned that its join was discarded. Start again, so that it sends a
+    // new request through --join.
+    log.info('the pending join was discarded while this node was down: requesting to join again');
     running = await startNode(config, context);
   }
   const { drain, failed, tellWaiting } = running;
   void tellWaiting(options.waiting).catch((error: unknown) => {
-    log.warn('whether this node waits to join is not known', { error });
+    log.warn('could not determine whether this node is waiting to join', { error });
   });
   stopListening?.();
   return await runDaemon({ log, drain, failed });
 }
 
 /**
- * Ends the process at a signal, until the returned function is called. The first process of a container ignores signals that it does not
- * handle, and a node that starts may wait for others for minutes.
+ * Exits on SIGTERM or SIGINT until the returned function is called. PID 1 in a container ignores
+ * unhandled signals, and a starting node may wait minutes for its peers.
  */
 function endAtSignals(): () => void {
   const onTerminate = (): never => process.exit(143);
@@ -87,7 +95,7 @@ function endAtSignals(): () => void {
   };
 }
 
-/** A node that waited to join was discarded while it was down. */
+/** Whether the node's pending join was discarded while it was down. */
 function wasDiscarded(error: unknown): error is KvError {
   return error instanceof KvError && error.code === 'KV_JOIN_REFUSED';
 }

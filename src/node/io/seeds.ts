@@ -7,26 +7,26 @@ import { describeAt } from '../../rpc/grpc-admin-calls.js';
 import { Backoff } from '../../stdx/backoff.js';
 import { formatAddress, type HostPort } from './config/host-port.js';
 
-/** A cluster as the addresses given by --join describe it. */
+/** A cluster discovered through the --join addresses. */
 export interface FoundCluster {
   readonly clusterId: string;
-  /** Peer addresses of its living members, the ones asked first. */
+  /** Peer addresses of its live members, starting with the node that replied. */
   readonly seeds: readonly PeerAddress[];
 }
 
-/** What one address of --join said: its view of its cluster, or why there is none. */
+/** The reply from one --join address: a cluster view or an error. */
 export type SeedAnswer =
   | { readonly address: string; readonly view: DescribeView }
   | { readonly address: string; readonly error: KvError };
 
 export type SeedEnv = Pick<NodeEnv, 'clock' | 'random' | 'log'>;
 
-/** Seeds may be starting themselves: they are asked again for this long. */
+/** How long to retry seeds, which may still be starting. */
 const FIND_MS = 30_000;
-/** A node that is a member already waits no longer than this for them. */
+/** How long an existing member waits for seeds. */
 const CHECK_MS = 1_000;
 
-/** Asks every address once, all at the same time. */
+/** Queries every address once, concurrently. */
 export async function askSeeds(
   join: readonly HostPort[],
   env: SeedEnv,
@@ -46,8 +46,9 @@ export async function askSeeds(
 }
 
 /**
- * Asks the client addresses of --join which cluster they belong to, until one answers or 30 s have passed.
- * @throws KvError KV_UNREACHABLE, KV_NOT_A_KV_NODE, naming every address; KV_CLUSTER_MISMATCH when they belong to several
+ * Polls the --join client addresses for their cluster until one replies, for up to 30 s.
+ * @throws KvError KV_UNREACHABLE or KV_NOT_A_KV_NODE, listing every address; KV_CLUSTER_MISMATCH if
+ * they belong to different clusters
  */
 export async function findCluster(join: readonly HostPort[], env: SeedEnv): Promise<FoundCluster> {
   const { clock, random, log } = env;
@@ -61,7 +62,7 @@ export async function findCluster(join: readonly HostPort[], env: SeedEnv): Prom
     const delayMs = backoff.nextMs();
     const hopeless = failures.every((error) => !error.row.retryable);
     if (hopeless || clock.monotonicMs() + delayMs > deadlineMs) throw noSeed(join, failures);
-    log.info('no address of --join answers yet', { addresses: join.map(formatAddress) });
+    log.info('no --join address has responded yet', { addresses: join.map(formatAddress) });
     await new Promise<void>((resolve) => {
       clock.after(delayMs, resolve);
     });
@@ -69,8 +70,9 @@ export async function findCluster(join: readonly HostPort[], env: SeedEnv): Prom
 }
 
 /**
- * Checks --join for a node that is a member already: its directory decides, and --join must not contradict it. Gives where members are.
- * @throws KvError KV_CLUSTER_MISMATCH when all addresses answer, and none of them belongs to the cluster of the node
+ * Checks --join against the cluster id in an existing member's data directory, and returns the
+ * members found. If every address replies from another cluster, returns that cluster, so that
+ * startup fails with KV_CLUSTER_MISMATCH.
  */
 export async function checkJoin(
   join: readonly HostPort[],
@@ -85,15 +87,18 @@ export async function checkJoin(
   if (stranger !== undefined && strangers.length === join.length) return foundIn(stranger);
   for (const answer of answers)
     if (!('view' in answer))
-      env.log.info(`${answer.address} of --join does not answer yet: ${answer.error.message}`);
+      env.log.info(`${answer.address} in --join is not responding yet: ${answer.error.message}`);
     else if (answer.view.clusterId !== clusterId)
       env.log.warn(
-        `${answer.address} of --join belongs to another cluster, ${answer.view.clusterId}; this node belongs to ${clusterId}`,
+        `${answer.address} in --join belongs to another cluster, ${answer.view.clusterId}; this node belongs to ${clusterId}`,
       );
   return own === undefined ? { clusterId, seeds: [] } : foundIn(own);
 }
 
-/** The cluster of all who answered; undefined when nobody did. @throws KvError KV_CLUSTER_MISMATCH when there are several */
+/**
+ * Returns the cluster of the seeds that replied, or undefined if none did.
+ * @throws KvError KV_CLUSTER_MISMATCH if they disagree
+ */
 export function clusterIn(answers: readonly SeedAnswer[]): FoundCluster | undefined {
   const [first, ...others] = viewsIn(answers);
   if (first === undefined) return undefined;
@@ -111,7 +116,7 @@ export function clusterIn(answers: readonly SeedAnswer[]): FoundCluster | undefi
   );
   throw new KvError(
     'KV_CLUSTER_MISMATCH',
-    `the addresses of --join belong to different clusters: ${clustersText(clusters)}; name only nodes of the cluster to join`,
+    `the --join addresses belong to different clusters: ${clustersText(clusters)}; list only nodes of the cluster to join`,
   );
 }
 
@@ -123,7 +128,7 @@ function foundIn(view: DescribeView): FoundCluster {
   const members = view.nodes.filter(
     (node) => node.membership !== 'removed' && node.liveness !== 'down',
   );
-  // The node that answered has the newest word; it may also be the only one that is reachable from here.
+  // Put the responder first: its entry is the most recent, and it may be the only reachable node.
   const own = members.filter((node) => node.nodeId === view.nodeId);
   const others = members.filter((node) => node.nodeId !== view.nodeId);
   return {

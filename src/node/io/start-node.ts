@@ -28,13 +28,16 @@ import { SystemClock } from './system-clock.js';
 import { SystemRandom } from './system-random.js';
 import { tellWaiting, type WaitingHow } from './waiting-node.js';
 
-/** A node that serves in this process. */
+/** A node running in this process. */
 export interface RunningNode {
   readonly facts: ReadyFacts;
   readonly drain: () => Promise<void>;
-  /** Settles when the node must not go on. */
+  /** Resolves on a fatal error. */
   readonly failed: Promise<KvError>;
-  /** Says that the node waits to join, if it does; it may have the plan begun that lets it in. @throws KvError */
+  /**
+   * Reports a pending join, if there is one, and optionally starts the join plan.
+   * @throws KvError
+   */
   readonly tellWaiting: (how: WaitingHow) => Promise<void>;
 }
 
@@ -42,7 +45,7 @@ export interface StartContext {
   readonly log: PinoLogger;
   readonly release: string;
   readonly acceptLoss: boolean;
-  /** The command that starts this node again as it was started. */
+  /** The command that restarts this node with the same settings. */
   readonly startAgain: string;
 }
 
@@ -57,8 +60,10 @@ const LOOPBACK = new Set(['127.0.0.1', '::1', 'localhost']);
 const CLIENT_DRAIN_MS = 10_000;
 
 /**
- * Starts a storage node of this process: the one place that knows every implementation.
- * @throws KvError every refusal of the addresses, the directory, the store and the cluster; nothing is left open
+ * Starts a storage node in this process. This is the only place that wires all the real adapters
+ * together.
+ * @throws KvError if the addresses, data directory, store or cluster prevent startup; nothing is
+ * left open
  */
 export async function startNode(config: NodeConfig, context: StartContext): Promise<RunningNode> {
   const metrics = new PrometheusMetrics();
@@ -148,7 +153,7 @@ function serve(parts: {
   const name = node.metadata.current()?.metadata.clusterName;
   if (config.clusterName !== undefined && config.clusterName !== name)
     log.warn(
-      `--cluster-name ${config.clusterName} changes nothing: the node belongs to cluster ${name ?? ''}`,
+      `--cluster-name ${config.clusterName} is ignored: the node belongs to cluster ${name ?? ''}`,
     );
   log.info(`serving clients on ${ready.listen}, peers on ${ready.peer}, http on ${ready.http}`, {
     ...ready,
@@ -163,7 +168,7 @@ function serve(parts: {
     drain: async () => {
       draining.abort();
       await filled;
-      // Clients hear that they must go elsewhere, and have their answers, before their sessions end.
+      // Redirect clients and deliver their pending replies before closing their sessions.
       await Promise.all([node.leave(), finder.stop(), listeners.client.drain(CLIENT_DRAIN_MS)]);
       await node.drain();
       await closeListeners(listeners);
@@ -178,7 +183,7 @@ async function openListeners(
     readonly base: Pick<NodeEnv, 'clock' | 'random' | 'log' | 'metrics'>;
     readonly metrics: PrometheusMetrics;
     readonly node: () => KvNode | undefined;
-    /** What clients are answered while there is no node yet. */
+    /** The error that clients get until the node exists. */
     readonly starting: () => KvError;
   },
 ): Promise<Listeners> {
@@ -228,7 +233,10 @@ async function closeListeners({ client, peers, http }: Listeners): Promise<void>
   await http.close();
 }
 
-/** What the flags and the directory together ask for. @throws KvError as `findCluster`, `checkJoin` and `beginOrJoin` */
+/**
+ * Decides from the flags and data directory whether to create, join or restart.
+ * @throws KvError from `findCluster`, `checkJoin` or `beginOrJoin`
+ */
 async function intentOf(
   { init, join, clusterName }: NodeConfig,
   found: {
@@ -236,7 +244,7 @@ async function intentOf(
     readonly known: Identity | undefined;
     /** The client address of this node. */
     readonly own: HostPort;
-    /** Says what clients are answered from now on, until the node is there. */
+    /** Sets the error that clients get until the node exists. */
     readonly tellStarting: (answer: KvError) => void;
   },
 ): Promise<NodeIntent> {
@@ -261,11 +269,14 @@ function warnOfOpenPorts(config: NodeConfig, log: PinoLogger): void {
   if (open.length === 0) return;
   const addresses = open.map(formatAddress).join(', ');
   log.warn(
-    `anybody who reaches ${addresses} may read and change everything: keep it behind a firewall`,
+    `anyone who can reach ${addresses} can read and change everything: keep the node behind a firewall`,
   );
 }
 
-/** A damaged store is told with the flag that goes on without what is lost, and the command that keeps the addresses of the node. */
+/**
+ * Adds advice to a store damage error: the restart command that keeps the node's addresses, and
+ * --accept-loss.
+ */
 function withAdvice(error: unknown, startAgain: string): unknown {
   if (!(error instanceof KvError && error.cause instanceof StoreDamage)) return error;
   const hints = ['kv status', startAgain, '--accept-loss'];

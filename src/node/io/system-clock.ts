@@ -1,6 +1,6 @@
 import type { Clock, Timer } from '../../env/clock.js';
 
-/** The clock of this machine. */
+/** The real system clock. */
 export class SystemClock implements Clock {
   wallMs(): number {
     return Date.now();

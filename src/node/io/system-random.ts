@@ -1,10 +1,12 @@
 import { randomBytes } from 'node:crypto';
 import type { Random } from '../../env/random.js';
 
-/** Bytes drawn from the operating system at once: one call costs as much as a hundred small draws. */
+/**
+ * Bytes fetched per operating system call. One call costs as much as a hundred draws from the pool.
+ */
 const POOL_BYTES = 4096;
 
-/** Chance of cryptographic quality from the operating system. */
+/** Cryptographically secure randomness from the operating system. */
 export class SystemRandom implements Random {
   #pool = Buffer.alloc(0);
   #used = 0;
@@ -14,7 +16,7 @@ export class SystemRandom implements Random {
   }
 
   nextFloat(): number {
-    // 53 bits, as many as a double in [0, 1) holds.
+    // 53 bits, the precision of a double.
     return (this.nextU32() * 0x20_0000 + (this.nextU32() >>> 11)) / 0x20_0000_0000_0000;
   }
 

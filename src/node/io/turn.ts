@@ -1,16 +1,18 @@
 import { setImmediate as nextImmediate } from 'node:timers/promises';
 
-/** Resolves in the next turn of the event loop: after all microtasks, and after I/O that is ready. */
+/** Resolves in the next event-loop turn, after all microtasks and ready I/O. */
 export function nextTurn(): Promise<void> {
   return nextImmediate();
 }
 
-/** Callbacks of one turn of the event loop: most of the price of a turn is its poll for I/O, which they share. */
+/**
+ * Callbacks per event-loop turn. Batching amortises the I/O poll, which is most of a turn's cost.
+ */
 const CALLS_PER_TURN = 128;
 
 /**
- * Calls `run` again and again until it returns false, each time after all microtasks of the time before.
- * Rejects with what `run` throws.
+ * Calls `run` until it returns false, draining all microtasks between calls. Rejects if `run`
+ * throws.
  */
 export function eachTurn(run: () => boolean): Promise<void> {
   return new Promise((resolve, reject) => {
@@ -26,7 +28,7 @@ export function eachTurn(run: () => boolean): Promise<void> {
         reject(error instanceof Error ? error : new Error(String(error)));
       }
     };
-    // Node.js drains the microtasks between two immediates of one turn.
+    // Node.js drains microtasks between the immediates of a single turn.
     const turn = (): void => {
       call();
       if (ended) return;

@@ -5,53 +5,59 @@ import { jobOf } from '../../core/topology/topology-plan.js';
 import type { PlannedChangeView } from '../../core/views/topology-views.js';
 import type { KvNode } from '../node.js';
 
-/** What is done for a node that waits to join a cluster that holds data. */
+/** Options for a node that is waiting to join a cluster that holds data. */
 export interface WaitingHow {
-  /** The plan that lets it in is begun at once, when nothing else is staged. */
+  /** Start the join plan immediately if only joins are staged. */
   readonly commit: boolean;
   readonly say: (text: string) => void;
 }
 
 type WaitingNode = Pick<KvNode, 'name' | 'admin' | 'readiness'>;
 
-/** The newcomer does not know yet who is up, right after its start: a refusal may be of this moment. */
+/**
+ * A node that has just started does not yet know which peers are up, so a rejection may be
+ * transient.
+ */
 const TRIES = 10;
 const RETRY_MS = 1_000;
 
-/** Says that a node waits for a plan that lets it in, and what to type; says nothing of one that does not wait. */
+/** If the node is waiting for a join plan, reports that and prints the commands to run next. */
 export async function tellWaiting(
   node: WaitingNode,
   listen: string,
   { commit, say }: WaitingHow,
 ): Promise<void> {
-  // Any address of this machine reaches a node that listens on all of them.
+  // A node bound to all interfaces is reachable on loopback.
   const at = `-e ${listen.replace(/^(?:0\.0\.0\.0|\[::\]):/, '127.0.0.1:')}`;
   const view = await node.admin.topology.view();
   if (!view.staged.some((change) => isJoinOf(change, node.name))) return;
   const begun = (job: string): void => {
-    say(`the plan that lets ${node.name} in has begun\ntry: kv job watch ${job} ${at}`);
+    say(`the plan to add ${node.name} has started\ntry: kv job watch ${job} ${at}`);
   };
   const refusal = commit ? await begin(node, begun) : '';
   if (refusal === undefined) return;
-  const why = refusal === '' ? '' : `; no plan was begun: ${refusal}`;
+  const why = refusal === '' ? '' : `; no plan was started: ${refusal}`;
   say(
-    `${node.name} waits to join ${view.cluster}: it owns nothing until a plan lets it in${why}\ntry: kv cluster plan ${at}\n     kv cluster commit ${at}`,
+    `${node.name} is waiting to join ${view.cluster}: it owns no data until a plan adds it${why}\ntry: kv cluster plan ${at}\n     kv cluster commit ${at}`,
   );
 }
 
-/** Begins the plan, with others that wait to join as well; gives why not, or undefined when this node is in a plan. */
+/**
+ * Starts a plan for all staged joins. Returns the reason on failure, or undefined once a plan
+ * includes this node.
+ */
 async function begin(node: WaitingNode, begun: (job: string) => void): Promise<string | undefined> {
   const { name, admin, readiness } = node;
   for (let tries = 1; ; tries++) {
     const { plan, staged } = await admin.topology.view();
-    // Another one that has just joined may have begun a plan for both.
+    // Another joining node may have started a plan that covers both.
     if (plan?.changes.some((change) => isJoinOf(change, name)) === true) {
       begun(jobOf(plan));
       return undefined;
     }
-    // It has ended already.
+    // The plan has already finished.
     if (!staged.some((change) => isJoinOf(change, name))) return undefined;
-    if (staged.some(({ kind }) => kind !== 'join')) return 'something else is staged too';
+    if (staged.some(({ kind }) => kind !== 'join')) return 'other changes are also staged';
     const order = { change: { action: 'commit' }, checks: 'strict', commit: true } as const;
     try {
       await admin.topology.change({ ...order, dryRun: false }, LIMITS.clientTotalMs);
@@ -59,7 +65,8 @@ async function begin(node: WaitingNode, begun: (job: string) => void): Promise<s
     } catch (error) {
       if (!(error instanceof KvError)) throw error;
       if (readiness.notReady() !== undefined) return error.message;
-      // A plan that runs has its own end; what else is in the way may be of this moment.
+      // Wait for a running plan without limit, because it will finish. Other obstacles may be
+      // transient and get a few retries.
       if (plan !== undefined) tries = 0;
       if (tries >= TRIES) return error.message;
       await sleep(RETRY_MS);

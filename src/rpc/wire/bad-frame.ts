@@ -1,4 +1,4 @@
-/** Bytes that are not what the `.proto` says: whoever reads them ends the connection that they came by. */
+/** Thrown for bytes that violate the `.proto` definition. The receiver closes the connection. */
 export class BadFrame extends Error {
   override readonly name = 'BadFrame';
 }

@@ -3,7 +3,7 @@ import { BadFrame } from './bad-frame.js';
 import type { ProtoReader } from './proto-reader.js';
 import { ProtoWriter } from './proto-writer.js';
 
-/** A part of the bytes of a frame that is larger than one message may be. */
+/** A piece of a frame that exceeds the message size limit. */
 export interface Chunk {
   readonly id: number;
   readonly index: number;
@@ -11,10 +11,10 @@ export interface Chunk {
   readonly part: Uint8Array;
 }
 
-/** The largest frame that chunks may carry: the largest value, its key and what surrounds them. */
+/** Maximum size of a chunked frame: the largest value plus its key and overhead. */
 const CHUNKED_BYTES = LIMITS.valueBytesHard + 64 * 1024;
 
-/** Bytes of a chunk frame around its part. */
+/** Overhead per chunk. */
 const AROUND_BYTES = 64;
 
 /** Reads the fields of a Chunk that the reader has entered. */
@@ -32,7 +32,7 @@ export function readChunk(reader: ProtoReader): Chunk {
   return { id, index, last, part };
 }
 
-/** Cuts the bytes of one frame into frames of at most `messageBytes`, each with a Chunk in `chunkField`. */
+/** Splits a frame into frames of at most `messageBytes`, each with a Chunk in `chunkField`. */
 export function cutIntoChunks(
   frame: Uint8Array,
   id: number,
@@ -54,16 +54,20 @@ export function cutIntoChunks(
   return frames;
 }
 
-/** Puts the chunks of one stream together again, one frame at a time, never keeping more than CHUNKED_BYTES. */
+/** Reassembles a stream's chunks, one frame at a time, buffering at most CHUNKED_BYTES. */
 export class ChunkAssembly {
   #id = 0;
   #parts: Uint8Array[] = [];
   #bytes = 0;
 
-  /** The whole frame after its last chunk, else undefined. @throws BadFrame when the chunk is not the one that comes next. */
+  /**
+   * Returns the whole frame after its last chunk, otherwise undefined.
+   * @throws BadFrame if the chunk is out of sequence, empty or over the limit
+   */
   add(chunk: Chunk): Uint8Array | undefined {
     if (chunk.index !== this.#parts.length) throw new BadFrame('a chunk out of order');
-    if (chunk.index > 0 && chunk.id !== this.#id) throw new BadFrame('chunks of two frames mixed');
+    if (chunk.index > 0 && chunk.id !== this.#id)
+      throw new BadFrame('interleaved chunks from two frames');
     if (chunk.part.length === 0) throw new BadFrame('an empty chunk');
     this.#id = chunk.id;
     this.#bytes += chunk.part.length;

@@ -6,28 +6,28 @@ import { readChunk, type Chunk } from './chunk.js';
 import { ProtoReader } from './proto-reader.js';
 import type { ProtoWriter } from './proto-writer.js';
 
-/** One operation as it travels in a session. */
+/** An operation in a session frame. */
 export interface ClientOp {
   readonly id: number;
   readonly remainingMs: number;
   readonly request: ClientRequest;
 }
 
-/** What one message of a client carries. */
+/** A decoded client message. */
 export interface ClientFrame {
   readonly ops: readonly ClientOp[];
   readonly chunk: Chunk | undefined;
 }
 
-/** Field of ClientFrame and of ServerFrame that holds a Chunk. */
+/** The field number for a Chunk in ClientFrame and ServerFrame. */
 export const SESSION_CHUNK_FIELD = 2;
 
 const KINDS = ['unspecified', 'get', 'exists', 'put', 'delete'] as const;
 const EMPTY = new Uint8Array(0);
-/** What the fixed fields of an Op take at most. */
+/** Maximum size of an Op's fixed fields. */
 const FIXED_BYTES = 128;
 
-/** An upper bound of what `writeClientOp` appends. */
+/** Returns an upper bound on the bytes that `writeClientOp` appends. */
 export function clientOpBytes(request: ClientRequest): number {
   const value = request.kind === 'put' ? request.value.length : 0;
   const words = 3 * (request.namespace.length + request.level.length);
@@ -55,7 +55,7 @@ export function writeClientOp(writer: ProtoWriter, op: ClientOp): void {
   writer.end(start);
 }
 
-/** Reads one ClientFrame. @throws BadFrame when the bytes are not one. */
+/** Decodes a ClientFrame. @throws BadFrame if it is malformed */
 export function decodeClientFrame(bytes: Uint8Array): ClientFrame {
   const reader = new ProtoReader(bytes);
   const ops: ClientOp[] = [];
@@ -73,7 +73,7 @@ export function decodeClientFrame(bytes: Uint8Array): ClientFrame {
   return { ops, chunk };
 }
 
-/** The fields of an Op before its kind says which of them count. */
+/** The raw fields of an Op. Its kind determines which apply. */
 interface OpFields {
   id: number;
   kind: number;
@@ -156,7 +156,7 @@ function requestOf(fields: OpFields): ClientRequest {
       return { kind, namespace, key, level, trace, version };
     case 'unspecified':
     case undefined:
-      throw new BadFrame(`operation of kind ${fields.kind}`);
+      throw new BadFrame(`an operation of unknown kind ${fields.kind}`);
     default:
       return unreachable(kind);
   }

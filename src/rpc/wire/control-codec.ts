@@ -10,7 +10,7 @@ import { BadFrame } from './bad-frame.js';
 import { errorFromMessage, errorToMessage } from './error-message.js';
 import { generated, type PeerCodec } from './peer-frame.js';
 
-/** The frames of the control stream, by the generated code: few and small. */
+/** The control stream codec. Its frames are small and infrequent, so it uses generated code. */
 export const controlCodec: PeerCodec<ControlRequest, ControlReply | KvError> = {
   requestBytes: (request) => (request.kind.startsWith('gossip') ? GOSSIP_LIMITS.messageBytes : 64),
   writeRequest: (writer, { id, remainingMs, request }) => {

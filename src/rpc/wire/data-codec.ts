@@ -3,7 +3,10 @@ import { dataReplyBytes, readDataReply, writeDataReply } from './data-reply.js';
 import { dataRequestBytes, readDataRequest, writeDataRequest } from './data-request.js';
 import type { PeerCodec } from './peer-frame.js';
 
-/** The frames of the data stream, by hand: they are most of what a cluster says. */
+/**
+ * The data stream codec. It bypasses generated code, because these frames are most of a cluster's
+ * traffic.
+ */
 export const dataCodec: PeerCodec<DataRequest, DataReply> = {
   requestBytes: dataRequestBytes,
   writeRequest: writeDataRequest,

@@ -18,16 +18,16 @@ const KINDS = [
   'failed',
 ] as const;
 
-/** What the fixed fields of a DataReply take at most. */
+/** Maximum size of a DataReply's fixed fields. */
 const FIXED_BYTES = 96;
 
-/** An upper bound of what `writeDataReply` appends. */
+/** Returns an upper bound on the bytes that `writeDataReply` appends. */
 export function dataReplyBytes(reply: DataReply): number {
   if (reply.kind === 'value') return FIXED_BYTES + (reply.record?.length ?? 0);
   return reply.kind === 'failed' ? FIXED_BYTES + 3 * reply.message.length : FIXED_BYTES;
 }
 
-/** Appends the answer to a DataFrame. */
+/** Appends the reply to a DataFrame. */
 export function writeDataReply(writer: ProtoWriter, { id, reply }: NumberedReply<DataReply>): void {
   const start = writer.begin(4);
   writer.uint(1, id);
@@ -67,7 +67,7 @@ function writeDigest(writer: ProtoWriter, digest: RecordDigest): void {
   if (digest.expiresAtMs !== undefined) writer.uintAlways(12, digest.expiresAtMs);
 }
 
-/** Reads the fields of a DataReply that the reader has entered. @throws BadFrame when they are not one */
+/** Reads the DataReply that the reader has entered. @throws BadFrame if it is malformed */
 export function readDataReply(reader: ProtoReader): NumberedReply<DataReply> {
   const fields: ReplyFields = {
     id: 0,
@@ -164,7 +164,7 @@ function replyOf(fields: ReplyFields): DataReply {
       return failureOf(fields);
     case 'unspecified':
     case undefined:
-      throw new BadFrame(`a reply of kind ${fields.kind}`);
+      throw new BadFrame(`a reply of unknown kind ${fields.kind}`);
     default:
       return unreachable(kind);
   }
@@ -183,7 +183,7 @@ function failureOf(fields: ReplyFields): DataReply {
 }
 
 function stampOf(fields: ReplyFields): Stamp {
-  if (fields.stamp === undefined) throw new BadFrame('a reply without a stamp');
+  if (fields.stamp === undefined) throw new BadFrame('a reply without a timestamp');
   return fields.stamp;
 }
 

@@ -13,10 +13,10 @@ const READ_DIGEST = 4;
 const HINT = 5;
 
 const EMPTY = new Uint8Array(0);
-/** What the fixed fields of a DataOp take at most. */
+/** Maximum size of a DataOp's fixed fields. */
 const FIXED_BYTES = 96;
 
-/** An upper bound of what `writeDataRequest` appends. */
+/** Returns an upper bound on the bytes that `writeDataRequest` appends. */
 export function dataRequestBytes(request: DataRequest): number {
   const record = request.kind === 'write' ? request.record.length : 0;
   return FIXED_BYTES + request.key.length + record;
@@ -39,7 +39,7 @@ export function writeDataRequest(
   writer.end(start);
 }
 
-/** Reads the fields of a DataOp that the reader has entered. @throws BadFrame when they are not one */
+/** Reads the DataOp that the reader has entered. @throws BadFrame if it is malformed */
 export function readDataRequest(reader: ProtoReader): NumberedRequest<DataRequest> {
   const fields: OpFields = {
     id: 0,
@@ -56,7 +56,8 @@ export function readDataRequest(reader: ProtoReader): NumberedRequest<DataReques
 }
 
 function kindOf(request: DataRequest): number {
-  // A repair without a record, which nodes that do not know it refuse; a kind that they do not know would cost the connection.
+  // Encode a discard as a repair without a record. Older nodes reject that, whereas an unknown kind
+  // would close the connection.
   if (request.kind === 'discard') return REPAIR;
   if (request.kind === 'write') {
     if (request.repair) return REPAIR;
@@ -111,15 +112,16 @@ function requestOf(fields: OpFields): DataRequest {
   const { kind, epoch, namespace, key, record, stamp } = fields;
   if (kind === REPAIR && record.length === 0) return { kind: 'discard', epoch, namespace, key };
   const isWrite = kind === WRITE || kind === REPAIR || kind === HINT;
-  // Who serves the request reads the version of the record before anything else verifies it.
+  // The handler reads the record's version before the record is verified.
   if (isWrite && record.length < RECORD_OVERHEAD.plain)
     throw new BadFrame(`a record of ${record.length} bytes`);
   if (kind === WRITE || kind === REPAIR)
     return { kind: 'write', epoch, namespace, key, record, repair: kind === REPAIR };
   if (kind === HINT)
     return { kind: 'write', epoch, namespace, key, record, repair: false, background: true };
-  if (kind !== READ_VALUE && kind !== READ_DIGEST) throw new BadFrame(`a request of kind ${kind}`);
-  if (stamp === undefined) throw new BadFrame('a read without a stamp');
+  if (kind !== READ_VALUE && kind !== READ_DIGEST)
+    throw new BadFrame(`a request of unknown kind ${kind}`);
+  if (stamp === undefined) throw new BadFrame('a read without a timestamp');
   const mode = kind === READ_VALUE ? 'value' : 'digest';
   return { kind: 'read', epoch, namespace, key, mode, stamp };
 }

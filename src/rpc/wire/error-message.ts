@@ -8,10 +8,10 @@ const TO_WIRE = {
   unknown: WireOutcome.OUTCOME_UNKNOWN,
 } as const satisfies Record<Outcome, WireOutcome>;
 
-/** The trailer of a failed unary call that carries the Error message. */
+/** The trailer that carries the Error message of a failed unary call. */
 export const ERROR_TRAILER = 'kv-error-bin';
 
-/** The message that carries an error to another process; its cause and its stack stay here. */
+/** Converts an error to its wire message, without its cause or stack. */
 export function errorToMessage(error: KvError): ErrorMessage {
   return {
     code: error.code,
@@ -24,7 +24,10 @@ export function errorToMessage(error: KvError): ErrorMessage {
   };
 }
 
-/** The error that a message carries; a code that this version does not know becomes KV_INTERNAL and is named. */
+/**
+ * Converts a wire message to an error. An unknown code becomes KV_INTERNAL, with the original code
+ * in the text.
+ */
 export function errorFromMessage(message: ErrorMessage): KvError {
   const options = {
     outcome: outcomeOf(message.outcome),
@@ -36,12 +39,12 @@ export function errorFromMessage(message: ErrorMessage): KvError {
   return new KvError('KV_INTERNAL', `${message.code}: ${message.message}`, options);
 }
 
-/** The bytes of the Error message. */
+/** Encodes an Error message. */
 export function encodeError(error: KvError): Buffer {
   return Buffer.from(ErrorMessage.encode(errorToMessage(error)).finish());
 }
 
-/** The error in the bytes of an Error message. @throws when they are not one. */
+/** Decodes an Error message. @throws if it is malformed */
 export function decodeError(bytes: Uint8Array): KvError {
   return errorFromMessage(ErrorMessage.decode(bytes));
 }
@@ -55,7 +58,7 @@ function outcomeOf(outcome: WireOutcome): Outcome {
     case WireOutcome.OUTCOME_UNKNOWN:
     case WireOutcome.OUTCOME_UNSPECIFIED:
     case WireOutcome.UNRECOGNIZED:
-      // Whoever does not say that nothing happened must not be read as if it did.
+      // Never assume `not_applied` unless the sender states it.
       return 'unknown';
     default:
       return 'unknown';

@@ -7,7 +7,7 @@ import { required } from './required.js';
 import { ringFromMessage } from './ring-message.js';
 import { eventFromMessage, statusFromMessage } from './status-message.js';
 
-/** The message of a gossip view: a map that may be absent needs a message around it. */
+/** Converts a gossip view to its message. Protobuf needs a wrapper around an optional map. */
 export function gossipToMessage(view: GossipView): GossipResponse {
   return {
     ...view,
@@ -18,7 +18,7 @@ export function gossipToMessage(view: GossipView): GossipResponse {
   };
 }
 
-/** The answer of `Gossip`. @throws BadFrame when it is not one */
+/** Parses a `Gossip` response. @throws BadFrame if it is invalid */
 export function gossipFromMessage(message: GossipResponse): GossipView {
   return {
     ...message,
@@ -37,12 +37,12 @@ export function gossipFromMessage(message: GossipResponse): GossipView {
   };
 }
 
-/** The message of one tick of the live view. */
+/** Converts a watch tick to its message. */
 export function tickToMessage(tick: WatchTick): TickMessage {
   return { ...tick, gossip: gossipToMessage(tick.gossip) };
 }
 
-/** One tick of the live view. @throws BadFrame when it is not one */
+/** Parses a watch tick. @throws BadFrame if it is invalid */
 export function tickFromMessage(message: TickMessage): WatchTick {
   return {
     status: statusFromMessage(required(message.status)),

@@ -19,7 +19,7 @@ import { BadFrame } from './bad-frame.js';
 import { reportFromMessage } from './report-message.js';
 import { required } from './required.js';
 
-/** The body of a MetaRequest. */
+/** Builds the body of a MetaRequest. */
 export function metaRequestBody(request: MetaRequest): NonNullable<RequestMessage['body']> {
   switch (request.kind) {
     case 'prepare':
@@ -48,7 +48,7 @@ export function metaRequestBody(request: MetaRequest): NonNullable<RequestMessag
   }
 }
 
-/** What a request says of the log of its sender, as far as it does. */
+/** Picks the optional fields that describe the sender's metadata log. */
 function aboutLog({ recovery, history }: AboutLog): AboutLog {
   return {
     ...(recovery === undefined ? {} : { recovery }),
@@ -61,7 +61,10 @@ interface AboutLog {
   readonly history?: LogHistory | undefined;
 }
 
-/** The request that a body carries. @throws BadFrame, or KvError KV_FORMAT_UNKNOWN for an entry of a newer format */
+/**
+ * Parses the body of a MetaRequest.
+ * @throws BadFrame, or KvError KV_FORMAT_UNKNOWN for an entry in a newer format
+ */
 export function metaRequestOf(body: RequestMessage['body']): MetaRequest {
   switch (body?.$case) {
     case 'prepare':
@@ -100,7 +103,7 @@ export function metaRequestOf(body: RequestMessage['body']): MetaRequest {
   }
 }
 
-/** The body of a MetaResponse. */
+/** Builds the body of a MetaResponse. */
 export function metaReplyBody(reply: MetaReply): NonNullable<ResponseMessage['body']> {
   switch (reply.kind) {
     case 'promised':
@@ -130,10 +133,10 @@ export function metaReplyBody(reply: MetaReply): NonNullable<ResponseMessage['bo
   }
 }
 
-/** What a MetaResponse answers when it does not refuse. */
+/** Any MetaResponse body other than a refusal. */
 export type MetaReplyBody = Exclude<ResponseMessage['body'], { readonly $case: 'refused' }>;
 
-/** The reply that a body carries. @throws as `metaRequestOf` */
+/** Parses the body of a MetaResponse. @throws the same errors as `metaRequestOf` */
 export function metaReplyOf(body: MetaReplyBody): MetaReply {
   switch (body?.$case) {
     case 'promised':

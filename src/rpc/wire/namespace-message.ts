@@ -16,12 +16,12 @@ import { wordOf } from './words.js';
 
 const modeOf = wordOf('lww');
 
-/** The answer of `Namespaces`. @throws BadFrame when it is not one */
+/** Parses a `Namespaces` response. @throws BadFrame if it is invalid */
 export function namespacesFromMessage(message: NamespacesResponse): NamespacesView {
   return { ...message, namespaces: message.namespaces.map(namespaceFromMessage) };
 }
 
-/** The answer of `ChangeNamespace`. @throws BadFrame when it is not one */
+/** Parses a `ChangeNamespace` response. @throws BadFrame if it is invalid */
 export function namespaceChangedFromMessage(message: ChangeNamespaceResponse): NamespaceChanged {
   return { ...message, namespace: namespaceFromMessage(required(message.namespace)) };
 }
@@ -37,7 +37,7 @@ function namespaceFromMessage(message: Namespace): NamespaceView {
   };
 }
 
-/** What a node is asked to change. */
+/** Builds a `ChangeNamespace` request. */
 export function changeToMessage(change: NamespaceChange): ChangeNamespaceRequest {
   const { action } = change;
   switch (action) {
@@ -61,7 +61,7 @@ export function changeToMessage(change: NamespaceChange): ChangeNamespaceRequest
   }
 }
 
-/** What a client wants to change. @throws KvError KV_USAGE for an action that nobody knows */
+/** Parses a `ChangeNamespace` request. @throws KvError KV_USAGE for an unknown action */
 export function changeFromMessage(message: ChangeNamespaceRequest): NamespaceChange {
   const { action, name, replication, defaultTtlMs, defaultLevel } = message;
   switch (action) {
@@ -88,7 +88,7 @@ export function changeFromMessage(message: ChangeNamespaceRequest): NamespaceCha
     default:
       throw new KvError(
         'KV_USAGE',
-        `no change of a namespace is called ${JSON.stringify(action)}: use create, alter, drop`,
+        `unknown namespace action ${JSON.stringify(action)}: use create, alter, drop`,
       );
   }
 }

@@ -7,20 +7,20 @@ import { decodeError, encodeError } from './error-message.js';
 import { ProtoReader } from './proto-reader.js';
 import { ProtoWriter } from './proto-writer.js';
 
-/** A request as it travels; the id is the asker's. */
+/** A request on the wire, with an id chosen by the sender. */
 export interface NumberedRequest<Q> {
   readonly id: number;
   readonly remainingMs: number;
   readonly request: Q;
 }
 
-/** The answer to the request with the same id. */
+/** The reply to the request with the same id. */
 export interface NumberedReply<R> {
   readonly id: number;
   readonly reply: R;
 }
 
-/** What one message of a stream between peers carries; DataFrame and ControlFrame have the same shape. */
+/** A decoded peer stream message. DataFrame and ControlFrame share this shape. */
 export interface PeerFrame<Q, R> {
   readonly hello: Hello | undefined;
   readonly refused: KvError | undefined;
@@ -29,13 +29,13 @@ export interface PeerFrame<Q, R> {
   readonly chunk: Chunk | undefined;
 }
 
-/** How the requests and replies of one kind of stream are written and read. */
+/** Encodes and decodes the requests and replies of one kind of stream. */
 export interface PeerCodec<Q, R> {
-  /** What `writeRequest` appends, roughly, never less than the payload. */
+  /** Estimates the encoded request size, which is never below the payload size. */
   requestBytes(request: Q): number;
   /** Appends field 3 of a frame. */
   writeRequest(writer: ProtoWriter, request: NumberedRequest<Q>): void;
-  /** What `writeReply` appends, roughly, never less than the payload. */
+  /** Estimates the encoded reply size, which is never below the payload size. */
   replyBytes(reply: R): number;
   /** Appends field 4 of a frame. */
   writeReply(writer: ProtoWriter, reply: NumberedReply<R>): void;
@@ -44,17 +44,17 @@ export interface PeerCodec<Q, R> {
   readReply(reader: ProtoReader): NumberedReply<R>;
 }
 
-/** Field of the frames that holds a Chunk. */
+/** The field number for a Chunk in peer frames. */
 export const PEER_CHUNK_FIELD = 5;
 
-/** The first frame of each side. */
+/** Encodes the hello that each side sends first. */
 export function encodeHello(hello: Hello): Buffer {
   const writer = new ProtoWriter(256);
   writer.bytesAlways(1, HelloMessage.encode(hello).finish());
   return writer.finish();
 }
 
-/** The frame that refuses the hello of the other side; it says who refuses as well. */
+/** Encodes a rejection of the peer's hello, together with this node's hello. */
 export function encodeRefusal(error: KvError, hello: Hello): Buffer {
   const writer = new ProtoWriter(256);
   writer.bytesAlways(1, HelloMessage.encode(hello).finish());
@@ -62,7 +62,7 @@ export function encodeRefusal(error: KvError, hello: Hello): Buffer {
   return writer.finish();
 }
 
-/** Reads one frame. @throws BadFrame when the bytes are not one. */
+/** Decodes a peer frame. @throws BadFrame if it is malformed */
 export function decodePeerFrame<Q, R>(bytes: Uint8Array, codec: PeerCodec<Q, R>): PeerFrame<Q, R> {
   const reader = new ProtoReader(bytes);
   const requests: NumberedRequest<Q>[] = [];
@@ -88,12 +88,12 @@ export function decodePeerFrame<Q, R>(bytes: Uint8Array, codec: PeerCodec<Q, R>)
   return { hello, refused, requests, replies, chunk };
 }
 
-/** Reads a rare message with the generated code, whose errors are of another kind. @throws BadFrame */
+/** Decodes an infrequent message with generated code and converts its errors. @throws BadFrame */
 export function generated<T>(bytes: Uint8Array, decode: (bytes: Uint8Array) => T): T {
   try {
     return decode(bytes);
   } catch (error) {
     if (error instanceof BadFrame) throw error;
-    throw new BadFrame('a nested message that does not parse', { cause: error });
+    throw new BadFrame('a malformed nested message', { cause: error });
   }
 }

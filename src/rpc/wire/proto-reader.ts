@@ -4,12 +4,15 @@ import { utf8Decode } from '../../stdx/bytes.js';
 import { BadFrame } from './bad-frame.js';
 
 const U32 = 0x1_0000_0000;
-/** Multiples of a byte's place beyond 28 bits, where shifts would overflow. */
+/** Multipliers for varint bytes beyond 28 bits, where shifts would overflow. */
 const PLACES = [0x1000_0000, 0x8_0000_0000, 0x400_0000_0000, 0x2_0000_0000_0000];
 
 const INTERNED_LENGTH = 32;
 const INTERNED_SLOTS = 256;
-/** The few names and words that come again and again: levels, namespaces, nodes. One slot per hash; a newcomer takes it over. */
+/**
+ * A cache of recurring short strings: levels, namespaces and node names. A hash collision replaces
+ * the entry.
+ */
 const interned: (string | undefined)[] = Array.from({ length: INTERNED_SLOTS }, () => undefined);
 
 /** Up to this size a copy costs no more than a view, and does not keep the frame alive. */
@@ -18,8 +21,8 @@ const COPIED_BYTES = 64;
 const scratch = new DataView(new ArrayBuffer(8));
 
 /**
- * Reads protobuf fields out of one message. Whatever is not there, or does not fit, throws BadFrame.
- * Byte fields longer than 64 bytes are views of the message: copy what is kept for long.
+ * Reads protobuf fields from one message, and throws BadFrame on truncated or invalid input. Byte
+ * fields over 64 bytes are views into the message, so copy any that you retain.
  */
 export class ProtoReader {
   readonly #bytes: Uint8Array;
@@ -28,28 +31,33 @@ export class ProtoReader {
   #frameFields = 0;
 
   constructor(bytes: Uint8Array) {
-    // A plain array, not a Buffer: its `subarray` is faster, and what is read out is a plain array too.
+    // Use a plain Uint8Array: its `subarray` is faster than Buffer's and returns plain arrays too.
     this.#bytes = new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.length);
     this.#limit = bytes.length;
   }
 
-  /** The tag of the next field of the current message (number times 8, plus wire type), or 0 at its end. */
+  /**
+   * Returns the next field's tag (number * 8 + wire type), or 0 at the end of the current message.
+   */
   tag(): number {
     if (this.#position === this.#limit) return 0;
     const tag = this.#varint();
-    if (tag < 8 || tag >= U32) throw new BadFrame(`field tag ${tag}`);
+    if (tag < 8 || tag >= U32) throw new BadFrame(`invalid field tag ${tag}`);
     return tag;
   }
 
-  /** The same for the fields of a whole frame: a few bytes become a request, so that the size of a frame does not bound its work. */
+  /**
+   * Like `tag`, but limits the number of top-level fields. A request can be only a few bytes, so
+   * frame size alone does not bound the work.
+   */
   frameTag(): number {
     const tag = this.tag();
     if (tag !== 0 && ++this.#frameFields > LIMITS.frameFields)
-      throw new BadFrame(`a frame of more than ${LIMITS.frameFields} fields`);
+      throw new BadFrame(`a frame with more than ${LIMITS.frameFields} fields`);
     return tag;
   }
 
-  /** Narrows the reader to the nested message that begins here; what it returns goes to `leave`. */
+  /** Enters the nested message at the current position. Pass the result to `leave`. */
   enter(): number {
     const outer = this.#limit;
     const length = this.#length();
@@ -57,13 +65,13 @@ export class ProtoReader {
     return outer;
   }
 
-  /** Widens the reader again, after the nested message was read to its end. */
+  /** Returns to the enclosing message. */
   leave(outer: number): void {
     this.#position = this.#limit;
     this.#limit = outer;
   }
 
-  /** A number of at most 53 bits. */
+  /** Reads an unsigned integer of up to 53 bits. */
   uint(): number {
     return this.#varint();
   }
@@ -94,7 +102,7 @@ export class ProtoReader {
       : this.#bytes.slice(at, at + length);
   }
 
-  /** What is left of the current message, for another reader. */
+  /** Consumes the rest of the current message and returns it for another decoder. */
   rest(): Uint8Array {
     const at = this.#position;
     this.#position = this.#limit;
@@ -117,13 +125,13 @@ export class ProtoReader {
 
   stamp(): Stamp {
     const length = this.#length();
-    if (length !== 8) throw new BadFrame(`a stamp of ${length} bytes`);
+    if (length !== 8) throw new BadFrame(`a timestamp of ${length} bytes`);
     const at = this.#take(8);
     const low = this.#u32be(at + 4);
     return { ms: this.#u32be(at) * 0x1_0000 + (low >>> 16), logical: low & 0xffff };
   }
 
-  /** A version, or undefined for empty bytes. */
+  /** Reads a version, or returns undefined if the field is empty. */
   version(): Version | undefined {
     const length = this.#length();
     if (length === 0) return undefined;
@@ -138,7 +146,7 @@ export class ProtoReader {
     };
   }
 
-  /** Passes over a field that this code does not know. */
+  /** Skips an unknown field. */
   skip(tag: number): void {
     switch (tag & 7) {
       case 0:
@@ -154,7 +162,7 @@ export class ProtoReader {
         this.#take(4);
         return;
       default:
-        throw new BadFrame(`wire type ${tag & 7}`);
+        throw new BadFrame(`unsupported wire type ${tag & 7}`);
     }
   }
 
@@ -188,7 +196,7 @@ export class ProtoReader {
     );
   }
 
-  /** Any of the ten-byte numbers that protobuf has, of which `uint` takes those below 2^53. */
+  /** Skips any varint of up to ten bytes, whereas `uint` accepts only values below 2^53. */
   #skipVarint(): void {
     for (let i = 0; i < 10; i++) if (this.#bytes[this.#take(1)]! < 0x80) return;
     throw new BadFrame('a number of more than 64 bits');
@@ -200,7 +208,7 @@ export class ProtoReader {
     const limit = this.#limit;
     let value = 0;
     for (let shift = 0; shift < 28; shift += 7) {
-      if (position >= limit) throw new BadFrame('a number without an end');
+      if (position >= limit) throw new BadFrame('a truncated varint');
       const byte = bytes[position++]!;
       value |= (byte & 0x7f) << shift;
       if (byte < 0x80) {
@@ -209,7 +217,7 @@ export class ProtoReader {
       }
     }
     for (const place of PLACES) {
-      if (position >= limit) throw new BadFrame('a number without an end');
+      if (position >= limit) throw new BadFrame('a truncated varint');
       const byte = bytes[position++]!;
       value += (byte & 0x7f) * place;
       if (byte < 0x80) {

@@ -10,19 +10,24 @@ const FIXED32 = 5;
 const U31 = 0x8000_0000;
 const U32 = 0x1_0000_0000;
 
-/** Bytes kept for the length of a nested message: enough for 256 MiB. A longer form than needed is a valid varint. */
+/**
+ * Bytes reserved for a nested message's length, enough for 256 MiB. A padded varint is still valid.
+ */
 const NESTED_LENGTH_BYTES = 4;
-/** The most that a tag and a number take. */
+/** Maximum size of a tag plus a number. */
 const FIELD_BYTES = 16;
 
 const scratch = new DataView(new ArrayBuffer(8));
 
-/** Appends protobuf fields to one growing buffer, at the speed of stores into an array; fields below 2048 only. */
+/**
+ * Appends protobuf fields to a growing buffer using direct array stores. Field numbers must be
+ * below 2048.
+ */
 export class ProtoWriter {
   #bytes: Buffer;
   #length = 0;
 
-  /** `sizeHint` bytes are reserved at once: with a good upper bound nothing is copied again. */
+  /** Preallocates `sizeHint` bytes. A good upper bound avoids reallocation. */
   constructor(sizeHint: number) {
     this.#bytes = takeSlab(Math.max(64, sizeHint));
   }
@@ -31,18 +36,18 @@ export class ProtoWriter {
     return this.#length;
   }
 
-  /** What was written; the writer must not be used afterwards. */
+  /** Returns the encoded bytes. Do not use the writer afterwards. */
   finish(): Buffer {
     return this.#bytes.subarray(0, this.#length);
   }
 
-  /** A number of at most 53 bits; nothing for zero, which is the default. */
+  /** Writes an unsigned integer of up to 53 bits. Omits zero, the default. */
   uint(field: number, value: number): void {
     if (value === 0) return;
     this.uintAlways(field, value);
   }
 
-  /** A number of at most 53 bits, zero too: for `optional` fields. */
+  /** Like `uint`, but also writes zero, for `optional` fields. */
   uintAlways(field: number, value: number): void {
     this.#reserve(FIELD_BYTES);
     this.#tag(field, VARINT);
@@ -68,24 +73,24 @@ export class ProtoWriter {
     for (let shift = 0; shift < 32; shift += 8) this.#bytes[this.#length++] = value >>> shift;
   }
 
-  /** Bytes; nothing when they are empty. */
+  /** Writes bytes, unless they are empty. */
   bytes(field: number, value: Uint8Array): void {
     if (value.length !== 0) this.bytesAlways(field, value);
   }
 
-  /** Bytes, empty ones too: for `optional` and `repeated` fields. */
+  /** Writes bytes even if empty, for `optional` and `repeated` fields. */
   bytesAlways(field: number, value: Uint8Array): void {
     const length = value.length;
     this.#reserve(FIELD_BYTES + length);
     this.#tag(field, LENGTH);
     this.#varint(length);
-    // Below this size a loop is faster than the call behind `set`.
+    // For short values, a loop is faster than calling `set`.
     if (length > 48) this.#bytes.set(value, this.#length);
     else for (let i = 0; i < length; i++) this.#bytes[this.#length + i] = value[i]!;
     this.#length += length;
   }
 
-  /** A stamp: 8 bytes, big-endian as on disk. */
+  /** Writes a timestamp as 8 big-endian bytes, the on-disk format. */
   stamp(field: number, stamp: Stamp): void {
     this.#reserve(FIELD_BYTES);
     this.#tag(field, LENGTH);
@@ -93,7 +98,7 @@ export class ProtoWriter {
     this.#stamp(stamp);
   }
 
-  /** A version: 16 bytes, big-endian as on disk. */
+  /** Writes a version as 16 big-endian bytes, the on-disk format. */
   version(field: number, version: Version): void {
     this.#reserve(FIELD_BYTES + 8);
     this.#tag(field, LENGTH);
@@ -103,18 +108,18 @@ export class ProtoWriter {
     this.#u32be(version.writerLo);
   }
 
-  /** Text; nothing when it is empty. */
+  /** Writes a string, unless it is empty. */
   string(field: number, text: string): void {
     if (text.length !== 0) this.stringAlways(field, text);
   }
 
-  /** Text, empty too: for `optional` and `repeated` fields. */
+  /** Writes a string even if empty, for `optional` and `repeated` fields. */
   stringAlways(field: number, text: string): void {
     if (text.length > 64 || !this.#shortAscii(field, text))
       this.bytesAlways(field, utf8Encode(text));
   }
 
-  /** Begins a nested message; what it returns goes to `end`. */
+  /** Starts a nested message. Pass the result to `end`. */
   begin(field: number): number {
     this.#reserve(FIELD_BYTES);
     this.#tag(field, LENGTH);
@@ -122,7 +127,7 @@ export class ProtoWriter {
     return this.#length;
   }
 
-  /** Ends the nested message that `begin` began. */
+  /** Finishes a nested message by filling in its length. */
   end(start: number): void {
     const length = this.#length - start;
     const at = start - NESTED_LENGTH_BYTES;

@@ -14,12 +14,12 @@ import { wordOf } from './words.js';
 
 const stateOf = wordOf(...REPAIR_JOB_STATES);
 
-/** What is asked, as a message. */
+/** Builds an admin `Repair` request. */
 export function repairCallToMessage(call: RepairCall): RequestMessage {
   return 'scope' in call ? { action: call.action, ...call.scope } : call;
 }
 
-/** What a message asks. @throws KvError KV_USAGE */
+/** Parses an admin `Repair` request. @throws KvError KV_USAGE */
 export function repairCallFromMessage(message: RequestMessage): RepairCall {
   const { action, job } = message;
   switch (action) {
@@ -29,17 +29,18 @@ export function repairCallFromMessage(message: RequestMessage): RepairCall {
     case 'jobs':
       return { action, job };
     case 'cancel':
-      if (job === undefined) throw new KvError('KV_USAGE', 'a cancel needs the name of a repair');
+      if (job === undefined)
+        throw new KvError('KV_USAGE', 'cancel requires the name of a repair job');
       return { action, job };
     default:
       throw new KvError(
         'KV_USAGE',
-        `no action on repairs is called ${JSON.stringify(action)}: use plan, start, jobs, cancel`,
+        `unknown repair action ${JSON.stringify(action)}: use plan, start, jobs, cancel`,
       );
   }
 }
 
-/** An answer, as a message. */
+/** Builds an admin `Repair` response. */
 export function repairAnswerToMessage({ node, plan, jobs }: RepairAnswer): ResponseMessage {
   return {
     node,
@@ -48,7 +49,7 @@ export function repairAnswerToMessage({ node, plan, jobs }: RepairAnswer): Respo
   };
 }
 
-/** What a node answered. @throws BadFrame for a state that is not known */
+/** Parses an admin `Repair` response. @throws BadFrame for an unknown job state */
 export function repairAnswerFromMessage({ node, plan, jobs }: ResponseMessage): RepairAnswer {
   return { node, plan, jobs: jobs.map(jobFromMessage) };
 }

@@ -29,10 +29,10 @@ import { versionFromBytes, versionToBytes } from './version-bytes.js';
 
 const HASH_BYTES = 8;
 const NO_BYTES = new Uint8Array(0);
-/** Prefix, namespace and token of a data key. */
+/** Minimum size of a data key: prefix, namespace and token. */
 const DATA_KEY_LEAST = 10;
 
-/** The body of a RepairRequest. */
+/** Builds the body of a RepairRequest. */
 export function repairRequestBody(question: RepairQuestion): NonNullable<RequestMessage['body']> {
   switch (question.kind) {
     case 'begin':
@@ -47,7 +47,8 @@ export function repairRequestBody(question: RepairQuestion): NonNullable<Request
     case 'sums': {
       const runs = question.slots.map((slot) => ({ from: slot, to: slot + 1 }));
       const sumSeed = hashBytes(Uint32Array.of(question.seed.hi, question.seed.lo));
-      // To who passes over the seed it is a question after hashes, whose answer tells.
+      // An older node ignores the seed and replies with hashes, which shows that it does not
+      // support sums.
       return { $case: 'hashes', value: { runs, pieces: runs.length, sumSeed } };
     }
     case 'list':
@@ -80,7 +81,7 @@ export function repairRequestBody(question: RepairQuestion): NonNullable<Request
   }
 }
 
-/** The question that a body carries. @throws BadFrame */
+/** Parses the body of a RepairRequest. @throws BadFrame */
 export function repairQuestionOf(body: RequestMessage['body']): RepairQuestion {
   switch (body?.$case) {
     case 'begin':
@@ -98,7 +99,7 @@ export function repairQuestionOf(body: RequestMessage['body']): RepairQuestion {
     }
     case 'list': {
       const { slot, after, parts } = body.value;
-      if (slot >= SLOT_COUNT) throw new BadFrame('a slot beyond the ring');
+      if (slot >= SLOT_COUNT) throw new BadFrame('a slot out of range');
       return { kind: 'list', slot, after, parts: parts.map(partsOf) };
     }
     case 'fetch':
@@ -125,13 +126,13 @@ export function repairQuestionOf(body: RequestMessage['body']): RepairQuestion {
     case 'mend':
       return { kind: 'mend', runs: body.value.runs.map(runOf), since: sinceOf(body.value) };
     case undefined:
-      throw new BadFrame('a question of repair of an unknown kind');
+      throw new BadFrame('a repair request of an unknown kind');
     default:
       return unreachable(body);
   }
 }
 
-/** The body of a RepairResponse. */
+/** Builds the body of a RepairResponse. */
 export function repairReplyBody(reply: RepairReply): NonNullable<ResponseMessage['body']> {
   switch (reply.kind) {
     case 'begun':
@@ -168,7 +169,7 @@ export function repairReplyBody(reply: RepairReply): NonNullable<ResponseMessage
   }
 }
 
-/** The answer that a body carries. @throws BadFrame */
+/** Parses the body of a RepairResponse. @throws BadFrame */
 export function repairReplyOf(body: ResponseMessage['body']): RepairReply {
   switch (body?.$case) {
     case 'begun': {
@@ -205,7 +206,7 @@ export function repairReplyOf(body: ResponseMessage['body']): RepairReply {
       return { kind: 'mended', ...body.value };
     case 'refused':
     case undefined:
-      throw new BadFrame('an answer of repair of an unknown kind');
+      throw new BadFrame('a repair reply of an unknown kind');
     default:
       return unreachable(body);
   }
@@ -216,23 +217,23 @@ function sinceOf({ sinceBoot: boot, sinceMs: nowMs }: RepairMend): MendTime | un
 }
 
 function runOf({ from, to }: Slots): SlotRun {
-  if (from >= to || to > SLOT_COUNT) throw new BadFrame('slots beyond the ring');
+  if (from >= to || to > SLOT_COUNT) throw new BadFrame('an invalid slot range');
   return { from, to };
 }
 
 function slotOf(run: Slots): number {
   const { from, to } = runOf(run);
-  if (to !== from + 1) throw new BadFrame('several slots where one belongs');
+  if (to !== from + 1) throw new BadFrame('several slots where one was expected');
   return from;
 }
 
 function partsOf({ from, to }: SlotParts): PartRun {
-  if (from >= to || to > SLOT_PARTS) throw new BadFrame('parts beyond a slot');
+  if (from >= to || to > SLOT_PARTS) throw new BadFrame('an invalid range of slot parts');
   return { from, to };
 }
 
 function seedOf(bytes: Uint8Array): Hash64 {
-  if (bytes.length !== HASH_BYTES) throw new BadFrame('a seed that has not eight bytes');
+  if (bytes.length !== HASH_BYTES) throw new BadFrame('a seed that is not 8 bytes long');
   return hashAt(hashesOf(bytes), 0);
 }
 
@@ -243,7 +244,7 @@ function sumsMessage(sums: LeafHashes | undefined): SlotSums {
 function sumsOf({ sums: bytes }: SlotSums): LeafHashes | undefined {
   if (bytes === undefined) return undefined;
   const sums = hashesOf(bytes);
-  if (!areSums(sums)) throw new BadFrame('sums of no equal parts');
+  if (!areSums(sums)) throw new BadFrame('sums that do not divide a slot evenly');
   return sums;
 }
 
@@ -287,7 +288,7 @@ function hashBytes(hashes: LeafHashes): Uint8Array {
 }
 
 function hashesOf(bytes: Uint8Array): LeafHashes {
-  if (bytes.length % HASH_BYTES !== 0) throw new BadFrame('hashes that are cut off');
+  if (bytes.length % HASH_BYTES !== 0) throw new BadFrame('a truncated hash list');
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
   const hashes = emptyLeaves(bytes.length / HASH_BYTES);
   for (let i = 0; i < hashes.length; i++) hashes[i] = view.getUint32(4 * i);
@@ -300,7 +301,10 @@ const clientsMessage = {
   late: ClientLoadMessage.CLIENT_LOAD_LATE,
 } as const satisfies Record<ClientLoad, ClientLoadMessage>;
 
-/** A word of a later release stands for something that asks for more care than none. */
+/**
+ * Parses a client load. An unknown value from a newer release is treated as `late`, the cautious
+ * choice.
+ */
 function clientsOf(load: ClientLoadMessage): ClientLoad {
   if (load === ClientLoadMessage.CLIENT_LOAD_NONE) return 'none';
   return load === ClientLoadMessage.CLIENT_LOAD_SERVED ? 'served' : 'late';

@@ -16,8 +16,8 @@ import type {
 } from '../../generated/kv/v1/admin.js';
 import { wordOf } from './words.js';
 
-// Views go out as they are: the generated types have the same fields. What comes in is checked: words that are not known, and
-// messages that are missing, throw BadFrame.
+// Outgoing views need no conversion, because the generated types have the same fields. Incoming
+// messages are validated: unknown enum strings and missing nested messages throw BadFrame.
 
 export const livenessOf = wordOf('up', 'suspect', 'down');
 export const membershipOf = wordOf('joining', 'normal', 'leaving', 'removed');
@@ -29,18 +29,18 @@ const NO_OPERATIONS: OperationView = { perSecond: 0, p50Ms: undefined, p99Ms: un
 
 const NO_DAMAGE: DamageReport = { rotten: 0, unhealed: 0, unreadable: 0 };
 
-/** Rates and latencies; nothing was measured when the message is missing. */
+/** Parses rates and latencies. A missing message means that nothing was measured. */
 export function operationsFromMessage(message: OperationRate | undefined): OperationView {
   if (message === undefined) return NO_OPERATIONS;
   return { perSecond: message.perSecond, p50Ms: message.p50Ms, p99Ms: message.p99Ms };
 }
 
-/** What a log says of itself; undefined for a node that has none, or does not say it. */
+/** Parses record log statistics. Returns undefined if the node has no log or does not report it. */
 export function logFromMessage(message: ValueLog | undefined): LogFigures | undefined {
   return message && { ...message, migration: message.migration, rebuilt: message.rebuilt };
 }
 
-/** What one node sees of another. @throws BadFrame for an unknown state */
+/** Parses one node's liveness view of a peer. @throws BadFrame for an unknown state */
 export function sightingFromMessage(message: Sighting | GossipNode): SightingView {
   return {
     nodeId: message.nodeId,
@@ -58,7 +58,7 @@ export function sightingFromMessage(message: Sighting | GossipNode): SightingVie
   };
 }
 
-/** What a node says of itself. @throws BadFrame for an unknown state */
+/** Parses a node's own report. @throws BadFrame for an unknown state */
 export function reportFromMessage(message: ReportMessage): NodeReport {
   return {
     ...message,
@@ -77,7 +77,7 @@ export function reportFromMessage(message: ReportMessage): NodeReport {
   };
 }
 
-/** One row of the table of nodes. @throws BadFrame for an unknown state */
+/** Parses a row of the node table. @throws BadFrame for an unknown state */
 export function nodeFromMessage(message: NodeRow): NodeView {
   const { report } = message;
   return {

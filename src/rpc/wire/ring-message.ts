@@ -12,7 +12,7 @@ import { wordOf } from './words.js';
 const roleOf = wordOf('primary', 'replica');
 const copyOf = wordOf('present', 'tombstone', 'missing', 'corrupt', 'unknown');
 
-/** The answer of `Describe`. @throws BadFrame when it is not one */
+/** Parses a `Describe` response. @throws BadFrame if it is invalid */
 export function describeFromMessage(message: DescribeResponse): DescribeView {
   return {
     ...message,
@@ -24,7 +24,7 @@ export function describeFromMessage(message: DescribeResponse): DescribeView {
   };
 }
 
-/** The answer of `Ring`. @throws BadFrame when it is not one */
+/** Parses a `Ring` response. @throws BadFrame if it is invalid */
 export function ringFromMessage(message: RingResponse): RingView {
   return {
     ...message,
@@ -34,7 +34,7 @@ export function ringFromMessage(message: RingResponse): RingView {
   };
 }
 
-/** The answer of `Owners`. @throws BadFrame when it is not one */
+/** Parses an `Owners` response. @throws BadFrame if it is invalid */
 export function ownersFromMessage(message: OwnersResponse): OwnersView {
   return {
     ...message,

@@ -10,13 +10,13 @@ import { ProtoReader } from './proto-reader.js';
 import type { ProtoWriter } from './proto-writer.js';
 import { wordOf } from './words.js';
 
-/** The answer to one operation of a session. */
+/** The result of one session operation. */
 export interface OpResult {
   readonly id: number;
   readonly result: ClientResult | KvError;
 }
 
-/** What one message of a server carries. */
+/** A decoded server message. */
 export interface ServerFrame {
   readonly results: readonly OpResult[];
   readonly chunk: Chunk | undefined;
@@ -26,19 +26,21 @@ const READ = 1;
 const WRITTEN = 2;
 const FAILED = 3;
 
-/** What the fixed fields take at most, with a few replica names. */
+/** Maximum size of the fixed fields plus a few replica names. */
 const FIXED_BYTES = 256;
-/** A guess for what is rare and long: an error with its replicas, a trace. The writer grows when it is exceeded. */
+/**
+ * Size estimate for an error or trace, which are rare and long. The writer grows if it is too low.
+ */
 const RARE_BYTES = 4096;
 
-/** Roughly what `writeOpResult` appends. */
+/** Estimates the bytes that `writeOpResult` appends. */
 export function opResultBytes(result: ClientResult | KvError): number {
   if (result instanceof KvError) return RARE_BYTES;
   const rare = result.trace === undefined ? 0 : RARE_BYTES;
   return FIXED_BYTES + rare + (result.kind === 'read' ? (result.value?.length ?? 0) : 0);
 }
 
-/** Appends the answer to a ServerFrame. */
+/** Appends the result to a ServerFrame. */
 export function writeOpResult(writer: ProtoWriter, { id, result }: OpResult): void {
   const start = writer.begin(1);
   writer.uint(1, id);
@@ -69,7 +71,7 @@ function writeResult(writer: ProtoWriter, result: ClientResult): void {
   if (result.trace !== undefined) writer.bytesAlways(11, Trace.encode(result.trace).finish());
 }
 
-/** Reads one ServerFrame. @throws BadFrame when the bytes are not one. */
+/** Decodes a ServerFrame. @throws BadFrame if it is malformed */
 export function decodeServerFrame(bytes: Uint8Array): ServerFrame {
   const reader = new ProtoReader(bytes);
   const results: OpResult[] = [];
@@ -87,7 +89,7 @@ export function decodeServerFrame(bytes: Uint8Array): ServerFrame {
   return { results, chunk };
 }
 
-/** The fields of an OpResult before its kind says which of them count. */
+/** The raw fields of an OpResult. Its kind determines which apply. */
 interface ResultFields {
   id: number;
   kind: number;
@@ -175,32 +177,32 @@ function resultOf(fields: ResultFields): ClientResult | KvError {
     }
     case WRITTEN: {
       const { acks, warnings } = fields;
-      if (version === undefined) throw new BadFrame('a written result without a version');
+      if (version === undefined) throw new BadFrame('a write result without a version');
       return { kind: 'written', version, acks, coordinator, tookMs, warnings, trace };
     }
     case FAILED:
       if (fields.error === undefined) throw new BadFrame('a failed result without an error');
       return parsed(fields.error, decodeError);
     default:
-      throw new BadFrame(`a result of kind ${fields.kind}`);
+      throw new BadFrame(`a result of unknown kind ${fields.kind}`);
   }
 }
 
 const decodeTrace = (bytes: Uint8Array) => traceFromMessage(Trace.decode(bytes));
 
-/** Reads a rare nested message with the generated code, whose errors are of another kind. */
+/** Decodes an infrequent nested message with generated code and converts its errors to BadFrame. */
 function parsed<T>(bytes: Uint8Array, decode: (bytes: Uint8Array) => T): T {
   try {
     return decode(bytes);
   } catch (error) {
     if (error instanceof BadFrame) throw error;
-    throw new BadFrame('a nested message that does not parse', { cause: error });
+    throw new BadFrame('a malformed nested message', { cause: error });
   }
 }
 
 const outcome = wordOf('ok', 'applied', 'not_applied', 'unknown');
 
-/** The trace that a message carries; in the other direction the two are alike. @throws BadFrame for an unknown outcome. */
+/** Parses a trace. Encoding needs no conversion. @throws BadFrame for an unknown outcome */
 function traceFromMessage(message: Trace): TraceView {
   return {
     ...message,

@@ -21,7 +21,7 @@ const eventKindOf = wordOf(
   'repair',
 );
 
-/** The answer of `Status`. @throws BadFrame when it is not one */
+/** Parses a `Status` response. @throws BadFrame if it is invalid */
 export function statusFromMessage(message: StatusResponse): StatusView {
   return {
     ...message,
@@ -41,7 +41,7 @@ export function statusFromMessage(message: StatusResponse): StatusView {
   };
 }
 
-/** The answer of `Node`. @throws BadFrame when it is not one */
+/** Parses a `Node` response. @throws BadFrame if it is invalid */
 export function nodeDetailFromMessage(message: NodeResponse): NodeDetailView {
   return {
     ...message,
@@ -55,7 +55,7 @@ export function nodeDetailFromMessage(message: NodeResponse): NodeDetailView {
   };
 }
 
-/** One event. @throws BadFrame for an unknown kind or severity */
+/** Parses an event. @throws BadFrame for an unknown kind or severity */
 export function eventFromMessage(message: Event): EventView {
   return {
     ...message,

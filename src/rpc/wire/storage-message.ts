@@ -16,7 +16,7 @@ const kindOf = wordOf('flush', 'compact', 'verify');
 const stateOf = wordOf('none', 'running', 'done', 'stopped', 'failed');
 const heldByOf = wordOf('owner-away', 'not-repaired', 'grace');
 
-/** The answer of `Storage`. @throws BadFrame when it is not one */
+/** Parses a `Storage` response. @throws BadFrame if it is invalid */
 export function storageFromMessage(message: StorageResponse): StorageView {
   return {
     ...message,
@@ -38,7 +38,7 @@ export function storageFromMessage(message: StorageResponse): StorageView {
   };
 }
 
-/** The answer of `Tombstones`. @throws BadFrame when it is not one */
+/** Parses a `Tombstones` response. @throws BadFrame if it is invalid */
 export function tombstonesFromMessage(message: TombstonesResponse): TombstonesView {
   return {
     ...message,
@@ -55,7 +55,7 @@ export function tombstonesFromMessage(message: TombstonesResponse): TombstonesVi
   };
 }
 
-/** The answer of `StorageJob`. @throws BadFrame when it is not one */
+/** Parses a `StorageJob` response. @throws BadFrame if it is invalid */
 export function storageJobFromMessage(message: StorageJobResponse): StorageJobView {
   const { kind, state, range, verdict } = message;
   return { ...message, kind: kindOf(kind), state: stateOf(state), range, verdict };

@@ -23,7 +23,7 @@ const checkOf = wordOf(
   ...(['copies', 'nodes', 'disk', 'release'] as const),
 );
 
-/** The answer of `Topology` and `ChangeTopology`, as it goes out. */
+/** Builds a `Topology` or `ChangeTopology` response. */
 export function topologyToMessage(view: TopologyView): TopologyResponse {
   const { plan, preview } = view;
   return {
@@ -35,7 +35,7 @@ export function topologyToMessage(view: TopologyView): TopologyResponse {
   };
 }
 
-/** The answer of `Topology` and `ChangeTopology`. @throws BadFrame when it is not one */
+/** Parses a `Topology` or `ChangeTopology` response. @throws BadFrame if it is invalid */
 export function topologyFromMessage(message: TopologyResponse): TopologyView {
   const { preview } = message;
   return {
@@ -46,7 +46,10 @@ export function topologyFromMessage(message: TopologyResponse): TopologyView {
   };
 }
 
-/** What is staged and what runs, of any answer that tells both. @throws BadFrame for an unknown word */
+/**
+ * Parses the staged changes and running plan in a response.
+ * @throws BadFrame for an unknown kind or step
+ */
 export function plannedFromMessage({
   staged,
   plan,
@@ -91,7 +94,7 @@ const NOTHING: Omit<ChangeTopologyRequest, 'action' | 'checks' | 'commit' | 'dry
   isMinorityMeant: false,
 };
 
-/** What a node is asked to change. */
+/** Builds a `ChangeTopology` request. */
 export function orderToMessage({ change, ...how }: TopologyOrder): ChangeTopologyRequest {
   const { node = '', ...rest } = { node: '', ...change };
   return { ...NOTHING, ...rest, node, ...how, expected: [...(how.expected ?? [])] };
@@ -99,12 +102,15 @@ export function orderToMessage({ change, ...how }: TopologyOrder): ChangeTopolog
 
 const CHECKS = ['strict', 'enabled', 'skip'] as const;
 
-/** What a client wants to change. @throws KvError KV_USAGE for words that nobody knows */
+/**
+ * Parses a `ChangeTopology` request.
+ * @throws KvError KV_USAGE for an unknown action or check mode
+ */
 export function orderFromMessage(message: ChangeTopologyRequest): TopologyOrder {
   const { commit, dryRun, expected } = message;
   const checks = CHECKS.find((one) => one === (message.checks === '' ? 'strict' : message.checks));
   if (checks === undefined)
-    throw new KvError('KV_USAGE', `checks are strict, enabled or skip, not ${message.checks}`);
+    throw new KvError('KV_USAGE', `checks must be strict, enabled or skip, not ${message.checks}`);
   const order = { change: changeOf(message), checks, commit, dryRun };
   return expected.length === 0 ? order : { ...order, expected };
 }
@@ -140,7 +146,7 @@ function changeOf(message: ChangeTopologyRequest): TopologyChange {
     default:
       throw new KvError(
         'KV_USAGE',
-        `no change of the ring is called ${JSON.stringify(action)}: use leave, remove, forget, replace, replicate, rebalance, discard, commit, pause, resume, cancel, limit, maintain, serve, recover`,
+        `unknown topology action ${JSON.stringify(action)}: use leave, remove, forget, replace, replicate, rebalance, discard, commit, pause, resume, cancel, limit, maintain, serve, recover`,
       );
   }
 }

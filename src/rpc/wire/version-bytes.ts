@@ -10,7 +10,7 @@ import {
 
 const VERSION_BYTES = 16;
 
-/** The 16 bytes of a version, as a message carries it; none for undefined. */
+/** Encodes a version as 16 bytes, or undefined as no bytes. */
 export function versionToBytes(version: Version | undefined): Uint8Array {
   if (version === undefined) return new Uint8Array(0);
   const bytes = new Uint8Array(VERSION_BYTES);
@@ -21,7 +21,7 @@ export function versionToBytes(version: Version | undefined): Uint8Array {
   return bytes;
 }
 
-/** The version in these bytes, or undefined when there are not 16. */
+/** Decodes a version, or returns undefined unless the input is 16 bytes. */
 export function versionFromBytes(bytes: Uint8Array): Version | undefined {
   if (bytes.length !== VERSION_BYTES) return undefined;
   return {

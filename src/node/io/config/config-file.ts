@@ -4,36 +4,35 @@ import { KvError } from '../../../core/errors.js';
 import { decodeText, type DecodedText } from '../../../stdx/decode-text.js';
 import { keyPlaces, parsed, type KeyPlace, type Place } from './toml-places.js';
 
-/** A key of a settings file, and where it stands. */
+/** A key in a settings file, with its value and position. */
 export interface FileEntry {
   readonly key: string;
   readonly value: unknown;
-  /** The value as it is written, when it is a number: `1.10` is not 1.1 to everybody. */
+  /** The source text of a numeric value, so that `1.10` does not become 1.1. */
   readonly written: string;
   readonly place: KeyPlace;
 }
 
-/** What is wrong with a line, with the line itself and a mark below the place. */
+/** An error message with its source line and a caret under the position. */
 interface PlacedProblem {
   readonly line: number;
   readonly text: string;
 }
 
-/** More than any file of settings has. */
+/** Maximum size of a settings file. */
 const FILE_BYTES = 1024 * 1024;
-/** Errors of the syntax that are told at once. */
+/** Maximum number of syntax errors to report. */
 const ERRORS_MOST = 10;
-/** Columns of a line that are shown with an error. */
+/** Maximum width of the source line shown with an error. */
 const SHOWN_COLUMNS = 100;
 
-const NOT_UTF8 =
-  'the file is not UTF-8 but ANSI (Windows-1252) or another old encoding: save it as UTF-8';
+const NOT_UTF8 = 'the file uses ANSI (Windows-1252) or another legacy encoding: save it as UTF-8';
 
-/** A TOML file of settings: what its keys say, what is wrong with its syntax, and how an error is told with its place. */
+/** A parsed TOML settings file, with its entries, syntax errors and source positions. */
 export class ConfigFile {
   readonly path: string;
   readonly entries: readonly FileEntry[];
-  /** What is wrong with the syntax; the entries are those of the other lines. */
+  /** Syntax errors. `entries` covers the remaining lines. */
   readonly problems: readonly PlacedProblem[];
   readonly #lines: readonly string[];
   readonly #isUtf8: boolean;
@@ -48,7 +47,7 @@ export class ConfigFile {
     this.entries = this.#entriesOf(valid);
   }
 
-  /** @throws KvError KV_CONFIG_INVALID when it cannot be read, or is no text */
+  /** @throws KvError KV_CONFIG_INVALID if the file is unreadable, too large or not text */
   static read(path: string): ConfigFile {
     let bytes: Uint8Array;
     try {
@@ -60,7 +59,7 @@ export class ConfigFile {
     if (bytes.length > FILE_BYTES)
       throw new KvError(
         'KV_CONFIG_INVALID',
-        `${path} is not a settings file: it has more than 1 MiB`,
+        `${path} is not a settings file: it is larger than 1 MiB`,
       );
     const decoded = decodeText(bytes);
     if (decoded.text.includes('\0'))
@@ -68,10 +67,10 @@ export class ConfigFile {
     return new ConfigFile(path, decoded);
   }
 
-  /** One problem with its place, the line it is in, and a mark below it. */
+  /** Formats a problem with its position, source line and caret. */
   problem({ line, column }: Place, message: string): PlacedProblem {
     const source = (this.#lines[line - 1] ?? '').replaceAll('\t', ' ');
-    // Of a long line the part around the place is shown.
+    // For a long line, show only the part around the position.
     const from = Math.max(0, column - 1 - SHOWN_COLUMNS / 2);
     const shown = source.slice(from, from + SHOWN_COLUMNS).trimEnd();
     const head = `  ${line} | `;
@@ -80,7 +79,7 @@ export class ConfigFile {
     return { line, text };
   }
 
-  /** What is wrong with text of which the characters were lost; undefined when they are all there. */
+  /** Returns an error message if decoding lost characters of the value. */
   encodingProblem(value: unknown): string | undefined {
     const isLossy = !this.#isUtf8 && JSON.stringify(value).includes('\uFFFD');
     return isLossy ? NOT_UTF8 : undefined;
@@ -106,7 +105,7 @@ export class ConfigFile {
   }
 }
 
-/** Reads a file to its end, or until it has more bytes than it may. */
+/** Reads up to `most` bytes of a file. */
 function readAtMost(path: string, most: number): Uint8Array {
   const file = openSync(path, 'r');
   try {
@@ -123,7 +122,10 @@ function readAtMost(path: string, most: number): Uint8Array {
   }
 }
 
-/** Every line that is wrong by itself, and the text without these lines; an error over several lines ends the search. */
+/**
+ * Returns the single-line syntax errors and the text without those lines. Stops at the first
+ * multi-line error.
+ */
 function checkSyntax(text: string): {
   readonly errors: readonly TomlError[];
   readonly valid: string;
@@ -153,16 +155,16 @@ function syntaxError(text: string): TomlError | undefined {
   }
 }
 
-/** What people who write TOML now and then get wrong, by the parser's reason and what stands there. */
+/** Returns advice for common TOML mistakes, based on the parser's reason and the source text. */
 function adviceFor(reason: string, line: string, rest: string): string | undefined {
-  if (/redefine/.test(reason)) return 'this key is in the file twice';
-  if (rest.startsWith('\u00A0')) return 'replace the no-break space by a plain one';
+  if (/redefine/.test(reason)) return 'duplicate key';
+  if (rest.startsWith('\u00A0')) return 'replace the no-break space with a regular space';
   if (/^\s*```/.test(line)) return 'remove the line with ```';
-  if (/escape sequence/.test(reason)) return `write a path with backslashes in single quotes ('')`;
-  if (/[\u2018-\u201F]/.test(line)) return 'write straight quotes (")';
-  if (/^(?:true|false|yes|no|on|off)\b/i.test(rest)) return 'write true or false';
+  if (/escape sequence/.test(reason)) return `put a path with backslashes in single quotes ('')`;
+  if (/[\u2018-\u201F]/.test(line)) return 'use straight quotes (")';
+  if (/^(?:true|false|yes|no|on|off)\b/i.test(rest)) return 'use true or false';
   if (/invalid value/.test(reason) && rest !== '') return `put text in quotes ("${wordOf(rest)}")`;
-  return /^\s*[\w-]+\s*:/.test(line) ? 'write KEY = VALUE' : undefined;
+  return /^\s*[\w-]+\s*:/.test(line) ? 'use KEY = VALUE' : undefined;
 }
 
 function wordOf(text: string): string {

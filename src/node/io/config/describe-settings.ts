@@ -7,16 +7,16 @@ import { formatAddress } from './host-port.js';
 import { nodeConfig } from './node-config.js';
 import { NODE_SETTINGS, type NodeSettingName } from './node-settings.js';
 
-/** A setting as a node would use it. */
+/** A setting's effective value and source. */
 interface DescribedSetting {
   readonly name: NodeSettingName;
-  /** Empty when there is none. */
+  /** Empty if the setting has no value. */
   readonly value: string;
   /** `--listen`, `KV_NODE_LISTEN`, `kv.toml:3`, `default`, or `data directory`. */
   readonly from: string;
 }
 
-/** Every setting with its value, and where that comes from. @throws KvError KV_CONFIG_INVALID */
+/** Returns the effective value and source of every setting. @throws KvError KV_CONFIG_INVALID */
 export async function describeSettings(raw: RawSettings): Promise<readonly DescribedSetting[]> {
   const config = nodeConfig(raw);
   const known = await readIdentity(new LevelDisk(config.dataDir));

@@ -13,29 +13,29 @@ import {
 } from './node-settings.js';
 import { isWrong, parseSetting, type SettingValue, type Wrong } from './setting-values.js';
 
-/** A setting as it was given, and by what: `--listen`, `KV_NODE_LISTEN`, `kv.toml:3`. */
+/** An explicit setting and its source, such as `--listen`, `KV_NODE_LISTEN` or `kv.toml:3`. */
 interface GivenSetting<T = unknown> {
   readonly text: string;
   readonly origin: string;
   readonly value: T;
 }
 
-/** The settings that were given, checked. */
+/** The explicit settings, validated but without defaults. */
 export type RawSettings = {
   readonly [N in NodeSettingName]?: GivenSetting<SettingValue<N>>;
 };
 
-/** Something that is wrong, and the line of the file where it stands. */
+/** A configuration error and, if it is in the file, its line. */
 interface Problem {
   readonly line?: number | undefined;
   readonly text: string;
 }
 
-/** A setting that is not checked yet. */
+/** A setting before validation. */
 interface Candidate {
   readonly text: string;
   readonly origin: string;
-  /** A problem of its value, told with its place. */
+  /** Builds an error that points at the value's source. */
   readonly problem: (wanted: string) => Problem;
 }
 
@@ -44,7 +44,7 @@ interface Found {
   readonly problems: readonly Problem[];
 }
 
-/** Words of other programs for a setting that has another name here. */
+/** Maps names that other programs use to the equivalent kv setting. */
 const OTHER_WORDS: Readonly<Record<string, NodeSettingName>> = {
   address: 'listen',
   bind: 'listen',
@@ -59,8 +59,8 @@ const OTHER_WORDS: Readonly<Record<string, NodeSettingName>> = {
 };
 
 /**
- * Settings from all three places: a flag wins over a variable, a variable over the file.
- * @throws KvError KV_CONFIG_INVALID with everything that is wrong, each with its place
+ * Merges settings from all sources. Flags override environment variables, which override the file.
+ * @throws KvError KV_CONFIG_INVALID listing every error and its location
  */
 export function gatherSettings(sources: {
   readonly flags: Readonly<Partial<Record<NodeSettingName, string>>>;
@@ -85,17 +85,17 @@ export function gatherSettings(sources: {
       problems.push(given.problem(`${shown(text)} is not valid: ${value.wanted}`));
     else settings[name] = { text, origin, value };
   }
-  // Each value is that of its own parser, which TypeScript cannot follow through the loop.
+  // Each value came from its setting's parser, but TypeScript cannot track that through the loop.
   if (problems.length === 0) return settings as RawSettings;
   problems.sort((a, b) => (a.line ?? PLACELESS) - (b.line ?? PLACELESS));
   throw new KvError('KV_CONFIG_INVALID', problems.map(({ text }) => text).join('\n'));
 }
 
-/** Problems of variables and flags are told after those of the file. */
+/** Sorts errors in variables and flags after errors in the file. */
 const PLACELESS = Number.MAX_SAFE_INTEGER;
 
 function shown(text: string): string {
-  return text === '' ? 'an empty text' : JSON.stringify(text);
+  return text === '' ? 'an empty string' : JSON.stringify(text);
 }
 
 function fromFlags(flags: Readonly<Record<string, string | undefined>>): Found {
@@ -142,14 +142,17 @@ function fromFile(file: ConfigFile): Found {
   return { settings, problems };
 }
 
-/** Says how to save a file of which a value has lost characters; a directory that was made under such a name must not be lost with it. */
+/**
+ * Returns advice if decoding lost characters of a value. Also points to any data directory created
+ * under the garbled name, so that its data is not lost.
+ */
 function lostText(file: ConfigFile, key: string, text: string): string | undefined {
   const wrong = file.encodingProblem(text);
   if (wrong === undefined || key !== 'data-dir' || !existsSync(text)) return wrong;
-  return `${wrong}; the data of this node is in ${JSON.stringify(text)}: rename that directory to the name that is meant`;
+  return `${wrong}; this node's data is in ${JSON.stringify(text)}: rename that directory to the intended name`;
 }
 
-/** The text of a value, as a flag would have it. */
+/** Converts a TOML value to the equivalent flag text. */
 function textOf({ value, written }: FileEntry, isList: boolean): string | Wrong {
   if (typeof value === 'string') return value;
   if (typeof value === 'boolean') return String(value);
@@ -160,7 +163,7 @@ function textOf({ value, written }: FileEntry, isList: boolean): string | Wrong 
   if (!isList && value.length !== 1) return { wanted: 'use one value, not a list' };
   return value.every((item) => typeof item === 'string')
     ? value.join(',')
-    : { wanted: 'put each value of the list in quotes' };
+    : { wanted: 'put each list item in quotes' };
 }
 
 function unknownKey({ key, value }: FileEntry): string {
@@ -168,12 +171,12 @@ function unknownKey({ key, value }: FileEntry): string {
     typeof value === 'object' &&
     value !== null &&
     Object.keys(value).some((name) => isSetting(name));
-  if (isGroup) return `settings stand in no table: remove [${key}]`;
+  if (isGroup) return `settings belong at the top level: remove [${key}]`;
   return `unknown setting: key ${key}: ${adviceFor(key, (name) => name)}`;
 }
 
 function adviceFor(name: string, show: (near: string) => string): string {
   const names = NODE_SETTINGS.map((setting) => setting.name);
   const near = nearest(name, names) ?? OTHER_WORDS[name];
-  return near === undefined ? 'no setting has a name like it' : `did you mean ${show(near)}?`;
+  return near === undefined ? 'no setting has a similar name' : `did you mean ${show(near)}?`;
 }

@@ -6,36 +6,39 @@ export interface HostPort {
 
 const WILDCARDS = new Set(['0.0.0.0', '[::]', '[::ffff:0:0]']);
 
-/** `HOST:PORT` or `[IPv6]:PORT`, or what is wrong with the text. */
+/** Parses `HOST:PORT` or `[IPv6]:PORT`, or returns advice if the text is invalid. */
 export function parseAddress(text: string): HostPort | { readonly wanted: string } {
   const match = /^(?:\[([0-9a-fA-F:.%]+)\]|([^\s:/[\]]+)):(\d+)$/.exec(text);
   const port = parsePort(match?.[3] ?? '');
   const host = match?.[1] ?? match?.[2];
   if (host === undefined || port === undefined)
-    return { wanted: 'use HOST:PORT with a port from 0 to 65535, as 127.0.0.1:7400' };
+    return { wanted: 'use HOST:PORT with a port from 0 to 65535, such as 127.0.0.1:7400' };
   return { host, port };
 }
 
-/** The parts of a list with commas or white space between them; an empty text is an empty list. */
+/** Splits on commas and whitespace. An empty string gives an empty list. */
 export function splitList(text: string): readonly string[] {
   return text.split(/[\s,]+/).filter((part) => part !== '');
 }
 
-/** A port number, or undefined when the text is none. */
+/** Parses a port number, or returns undefined if it is invalid. */
 export function parsePort(text: string): number | undefined {
   const port = Number(text);
   return /^\d{1,5}$/.test(text) && port <= 65_535 ? port : undefined;
 }
 
-/** The text form; an IPv6 host is put in brackets. */
+/** Formats an address, with brackets around an IPv6 host. */
 export function formatAddress(address: HostPort): string {
   const host = address.host.includes(':') ? `[${address.host}]` : address.host;
   return `${host}:${address.port}`;
 }
 
-/** True when a host stands for every interface, however it is spelled: a node can listen there, but nobody can reach it there. */
+/**
+ * Whether a host is the wildcard address, in any spelling. A node can listen on it but cannot be
+ * reached at it.
+ */
 export function isWildcard(host: string): boolean {
   const url = `http://${formatAddress({ host, port: 0 })}`;
-  // A URL has one spelling for each address.
+  // URL parsing normalises the address.
   return URL.canParse(url) && WILDCARDS.has(new URL(url).hostname);
 }

@@ -2,8 +2,9 @@ const ENDING = /_(?:SERVICE_HOST|SERVICE_PORT(?:_\w+)?|PORT_\d+_(?:TCP|UDP|SCTP)
 const ADDRESS = /^(?:tcp|udp|sctp):\/\//;
 
 /**
- * Whether Kubernetes has set a variable for a service: every container gets `KV_NODE_SERVICE_HOST`, `KV_NODE_PORT` and more when
- * a service is called `kv-node`. Of a misspelt setting `..._PORT` it is told apart by its value.
+ * Whether Kubernetes injected this variable for a Service. A Service named `kv-node` gives every
+ * container `KV_NODE_SERVICE_HOST`, `KV_NODE_PORT` and others. For `..._PORT`, the value
+ * distinguishes it from a misspelt setting.
  */
 export function isOfService(variable: string, text: string): boolean {
   return ENDING.test(variable) || (variable.endsWith('_PORT') && ADDRESS.test(text));

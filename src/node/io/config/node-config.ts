@@ -9,21 +9,23 @@ import { isWildcard, parsePort, type HostPort } from './host-port.js';
 import type { NodeSettingName } from './node-settings.js';
 import { isName, type LogLevel } from './setting-values.js';
 
-/** Everything that `kv node start` needs to know, checked. */
+/** The validated configuration of `kv node start`. */
 export interface NodeConfig {
   readonly init: boolean;
   readonly join: readonly HostPort[];
-  /** Undefined takes the name that the data directory has. */
+  /** If undefined, the name stored in the data directory is used. */
   readonly name: string | undefined;
-  /** For a new node that was given no name. */
+  /** Used for a new node without an explicit name. */
   readonly defaultName: string;
-  /** Undefined where nobody named it: the usual one for a new cluster, any for one that is there. */
+  /**
+   * If undefined, a new cluster gets the default name and an existing cluster may have any name.
+   */
   readonly clusterName: string | undefined;
   readonly dataDir: string;
   readonly listen: HostPort;
   readonly peerListen: HostPort;
   readonly httpListen: HostPort;
-  /** Host under which the others reach this node. */
+  /** The host that peers and clients use to reach this node. */
   readonly advertise: string;
   readonly host: string;
   readonly rack: string;
@@ -39,8 +41,8 @@ const PEER_OFFSET = 1000;
 const HTTP_OFFSET = 2000;
 
 /**
- * Fills in the defaults, which depend on other settings.
- * @throws KvError KV_CONFIG_INVALID when settings do not go together
+ * Fills in defaults, some of which depend on other settings.
+ * @throws KvError KV_CONFIG_INVALID if settings conflict
  */
 export function nodeConfig(raw: RawSettings): NodeConfig {
   const name = raw.name?.value;
@@ -69,8 +71,8 @@ export function nodeConfig(raw: RawSettings): NodeConfig {
 }
 
 /**
- * The directory `./~/..` when the data of this node is in it: release 0.1.0 took the `~` of a setting for a name. Undefined when the
- * home directory is meant.
+ * Returns the literal `./~/..` directory if it holds this node's data, because release 0.1.0 did
+ * not expand `~`. Returns undefined if `~` means the home directory.
  */
 export function namedTilde(raw: RawSettings): string | undefined {
   const given = raw['data-dir'];
@@ -80,13 +82,16 @@ export function namedTilde(raw: RawSettings): string | undefined {
   return !hasNode(given.value) && hasNode(named) ? named : undefined;
 }
 
-/** The port of the sibling listener; all three are free ones when the first is. */
+/**
+ * Derives another listener's address from the client address. Port 0 gives all three listeners free
+ * ports.
+ */
 function offset(listen: HostPort, by: number, name: NodeSettingName): HostPort {
   if (listen.port === 0) return listen;
   const port = parsePort(String(listen.port + by));
   if (port === undefined)
     throw invalid(
-      `--listen ${listen.port} leaves no port for --${name} (+${by}): give --${name} too`,
+      `--listen ${listen.port} leaves no port for --${name} (+${by}): set --${name} too`,
     );
   return { host: listen.host, port };
 }
@@ -99,7 +104,7 @@ function hostLabel(): string {
 function defaultAdvertise(listen: HostPort): string {
   if (!isWildcard(listen.host)) return listen.host;
   throw invalid(
-    `--listen ${listen.host} accepts on every interface: give --advertise HOST, the address that others use`,
+    `--listen ${listen.host} binds all interfaces: set --advertise HOST to an address that others can reach`,
   );
 }
 

@@ -1,61 +1,61 @@
-/** One setting of a node: a flag `--NAME`, a variable `KV_NODE_NAME`, and a key of the TOML file. */
+/** A node setting, available as the flag `--NAME`, the variable `KV_NODE_NAME` and a TOML key. */
 interface NodeSetting {
   readonly name: string;
   readonly help: string;
-  /** What `--help` shows as the default. */
+  /** The default shown in `--help`. */
   readonly fallback?: string;
   readonly value: 'text' | 'boolean' | 'list';
-  /** What `--help` has in the place of the value. */
+  /** The value placeholder shown in `--help`. */
   readonly helpValue?: string;
 }
 
-/** The one list of settings: flags, variables, file keys and their help come from it. */
+/** The single source for node flags, environment variables, file keys and their help. */
 export const NODE_SETTINGS = [
   {
     name: 'init',
     value: 'boolean',
-    help: 'begin a cluster, unless the data directory belongs to one',
+    help: 'create a cluster, unless the node already belongs to one',
   },
   {
     name: 'join',
     value: 'list',
     helpValue: 'HOST:PORT,..',
-    help: 'enter the cluster of these client addresses',
+    help: 'join the cluster at these client addresses',
   },
   {
     name: 'name',
     value: 'text',
     helpValue: 'NAME',
     fallback: 'the host name',
-    help: 'name of the node, unique in the cluster',
+    help: 'node name, unique in the cluster',
   },
   {
     name: 'cluster-name',
     value: 'text',
     helpValue: 'NAME',
     fallback: 'kv',
-    help: 'name of the cluster, with --init',
+    help: 'cluster name, for --init',
   },
   {
     name: 'data-dir',
     value: 'text',
     helpValue: 'DIR',
     fallback: './kv-data/NAME',
-    help: 'directory of the data of this node alone',
+    help: 'data directory, one per node',
   },
   {
     name: 'listen',
     value: 'text',
     helpValue: 'HOST:PORT',
     fallback: '127.0.0.1:7400',
-    help: 'where clients connect; port 0 takes free ports',
+    help: 'client address; port 0 picks free ports',
   },
   {
     name: 'peer-listen',
     value: 'text',
     helpValue: 'HOST:PORT',
     fallback: 'port + 1000',
-    help: 'where other nodes connect',
+    help: 'address for peer traffic',
   },
   {
     name: 'http-listen',
@@ -69,62 +69,62 @@ export const NODE_SETTINGS = [
     value: 'text',
     helpValue: 'HOST',
     fallback: 'the host of --listen',
-    help: 'host under which others reach this node',
+    help: 'host that others use to reach this node',
   },
   {
     name: 'host',
     value: 'text',
     helpValue: 'NAME',
     fallback: 'the host name',
-    help: 'machine of the node: copies go to distinct ones',
+    help: 'machine name; replicas spread across machines',
   },
   {
     name: 'rack',
     value: 'text',
     helpValue: 'NAME',
     fallback: 'rack1',
-    help: 'rack of the node: copies go to distinct ones',
+    help: 'rack name; replicas spread across racks',
   },
   {
     name: 'dc',
     value: 'text',
     helpValue: 'NAME',
     fallback: 'dc1',
-    help: 'data centre of the node',
+    help: 'data centre name',
   },
   {
     name: 'vnodes',
     value: 'text',
     helpValue: 'N',
     fallback: '128',
-    help: 'tokens that the node takes when it joins, 1 to 256',
+    help: 'number of tokens to take when joining, 1 to 256',
   },
   {
     name: 'disk-reserve',
     value: 'text',
     helpValue: 'SIZE',
     fallback: '512MiB',
-    help: 'free space of the disk below which no record is written; 0 for none',
+    help: 'reject writes when free disk space falls below this; 0 disables',
   },
   {
     name: 'ready-file',
     value: 'text',
     helpValue: 'FILE',
-    help: 'write the bound addresses there, as JSON, once the node serves',
+    help: 'write the bound addresses to this JSON file once ready',
   },
   {
     name: 'log-level',
     value: 'text',
     helpValue: 'LEVEL',
     fallback: 'info',
-    help: 'debug, info, warn or error; SIGHUP reads it again',
+    help: 'debug, info, warn or error; reloaded on SIGHUP',
   },
   {
     name: 'log-format',
     value: 'text',
     helpValue: 'FORMAT',
     fallback: 'auto',
-    help: 'json, pretty, or auto: pretty on a terminal',
+    help: 'json, pretty or auto (pretty on a terminal)',
   },
 ] as const satisfies readonly NodeSetting[];
 
@@ -136,12 +136,12 @@ export function isSetting(name: string): name is NodeSettingName {
   return NODE_SETTINGS.some((setting) => setting.name === name);
 }
 
-/** The environment variable of a setting. */
+/** Returns the environment variable for a setting. */
 export function variableOf(name: string): string {
   return `${ENV_PREFIX}${name.toUpperCase().replaceAll('-', '_')}`;
 }
 
-/** The setting that a variable would be for, or undefined when it is none of a node. */
+/** Returns the setting name for a variable, or undefined if it lacks the `KV_NODE_` prefix. */
 export function settingOfVariable(variable: string): string | undefined {
   if (!variable.startsWith(ENV_PREFIX)) return undefined;
   return variable.slice(ENV_PREFIX.length).toLowerCase().replaceAll('_', '-');

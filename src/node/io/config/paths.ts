@@ -1,23 +1,25 @@
 import { homedir } from 'node:os';
 import { isAbsolute, join } from 'node:path';
 
-/** Stands for bytes that were no UTF-8 when they were decoded. */
+/** The character that replaces invalid UTF-8 during decoding. */
 const REPLACEMENT = '\uFFFD';
 
 /**
- * A path as a person wrote it in a flag, a variable or a file, with `~` for the home directory as in a shell, or what is wrong
- * with it. A shell expands `--dir ~/kv` itself, but neither `--dir=~/kv` nor what is in quotes or in a file.
+ * Parses a user-supplied path and expands `~`, or returns advice if the path is invalid. A shell
+ * expands `--dir ~/kv`, but not `--dir=~/kv`, quoted paths or paths in files.
  */
 export function parsePath(text: string, home = homedir()): string | { readonly wanted: string } {
-  if (text === '') return { wanted: 'give a path' };
-  if (text.includes('\0')) return { wanted: 'a path has no zero byte' };
+  if (text === '') return { wanted: 'specify a path' };
+  if (text.includes('\0')) return { wanted: 'a path cannot contain a NUL byte' };
   if (text.includes(REPLACEMENT))
-    return { wanted: 'some of its characters were lost: write the path in UTF-8' };
+    return { wanted: 'some characters could not be decoded: write the path in UTF-8' };
   const [, name, rest] = /^~([^/]*)(.*)$/s.exec(text) ?? [];
   if (name === undefined || rest === undefined) return text;
   if (name !== '')
-    return { wanted: `write the home directory of ${name} in full, or ./${text} for that name` };
+    return {
+      wanted: `use the full path of ${name}'s home directory, or ./${text} for the literal name`,
+    };
   if (!isAbsolute(home))
-    return { wanted: 'the home directory is not known (HOME): write the path in full' };
+    return { wanted: 'the home directory (HOME) is unknown: use the full path' };
   return join(home, rest);
 }

@@ -7,7 +7,7 @@ import { parsePath } from './paths.js';
 const LOG_LEVELS = ['debug', 'info', 'warn', 'error'] as const;
 export type LogLevel = (typeof LOG_LEVELS)[number];
 
-/** What a value should have been, in one clause. */
+/** A parse failure, with one clause of advice. */
 export interface Wrong {
   readonly wanted: string;
 }
@@ -16,16 +16,16 @@ export function isWrong(value: unknown): value is Wrong {
   return typeof value === 'object' && value !== null && 'wanted' in value;
 }
 
-/** Parses the text of a setting, or says what it should have been. */
+/** Parses a setting's text, or returns advice if it is invalid. */
 type Parse<T> = (text: string) => T | Wrong;
 
 const NAME = /^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$/;
 const ON: ReadonlySet<string> = new Set(['true', '1', 'yes', 'on']);
 const OFF: ReadonlySet<string> = new Set(['false', '0', 'no', 'off']);
-/** A plain number from here on can only be meant as bytes: as MiB it would be a TiB. */
+/** A unitless number this large must mean bytes: as MiB it would be at least 1 TiB. */
 const PLAIN_BYTES_MIN = 1024 * 1024;
 
-/** True for what can be the name of a node, a host, a rack. */
+/** Whether the text is a valid node, host or rack name. */
 export function isName(text: string): boolean {
   return NAME.test(text);
 }
@@ -33,13 +33,16 @@ export function isName(text: string): boolean {
 const parseName: Parse<string> = (text) =>
   isName(text)
     ? text
-    : { wanted: `use 1 to ${LIMITS.nodeNameLength} of A-Z a-z 0-9 . _ -, a letter or digit first` };
+    : {
+        wanted: `use 1 to ${LIMITS.nodeNameLength} characters from A-Z a-z 0-9 . _ -, starting with a letter or digit`,
+      };
 
 const parseHost: Parse<string> = (text) => {
   if (/[:/\s]/.test(text) && !/^[0-9a-fA-F:]+$/.test(text))
-    return { wanted: 'give a host only, without a port' };
-  if (isWildcard(text)) return { wanted: 'it means every interface: give the one that others use' };
-  return text === '' ? { wanted: 'give a host' } : text;
+    return { wanted: 'specify a host without a port' };
+  if (isWildcard(text))
+    return { wanted: 'it is a wildcard address: use one that others can reach' };
+  return text === '' ? { wanted: 'specify a host' } : text;
 };
 
 const parseBoolean: Parse<boolean> = (text) => {
@@ -60,7 +63,7 @@ const parseBytes: Parse<number> = (text) => {
   const bytes = parseSize(text) ?? -1;
   const isPlain = /^[\d.]+$/.test(text);
   if (bytes === 0 || bytes >= (isPlain ? PLAIN_BYTES_MIN : 0)) return bytes;
-  const form = isPlain ? 'add a unit, as in' : 'use a size such as';
+  const form = isPlain ? 'add a unit, such as' : 'use a size such as';
   return { wanted: `${form} 512MiB, 2GiB or 0` };
 };
 
@@ -82,7 +85,7 @@ function oneOf<const T extends readonly string[]>(values: T): Parse<T[number]> {
     };
 }
 
-/** How the text of each setting is read. */
+/** The parser for each setting. */
 const PARSERS = {
   init: parseBoolean,
   join: parseAddresses,
@@ -108,12 +111,12 @@ export type SettingValue<N extends NodeSettingName> = Exclude<
   Wrong
 >;
 
-/** The value of a setting, or what its text should have been. */
+/** Parses a setting's text, or returns advice if it is invalid. */
 export function parseSetting<N extends NodeSettingName>(
   name: N,
   text: string,
 ): SettingValue<N> | Wrong {
-  // Each row of the table has the type of its own parser; TypeScript sees the union of all rows.
+  // TypeScript infers the union of all parsers, not the one for this setting.
   const parse = PARSERS[name] as Parse<SettingValue<N>>;
   return parse(text);
 }

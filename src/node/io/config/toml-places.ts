@@ -1,27 +1,28 @@
 import { parse } from 'smol-toml';
 
-/** Where something begins in a text; both count from 1. */
+/** A source position. Line and column start at 1. */
 export interface Place {
   readonly line: number;
   readonly column: number;
 }
 
-/** Where a top-level key of a TOML document stands. */
+/** The position of a top-level TOML key and its value. */
 export interface KeyPlace {
   readonly key: Place;
   /** The same as `key` for a table. */
   readonly value: Place;
 }
 
-/** More lines than the value of any setting has. */
+/** Upper bound on the lines of one statement. */
 const STATEMENT_LINES = 1000;
 const PART = /(?:"(?:[^"\\]|\\.)*"|'[^']*'|[\w-]+)/.source;
-/** A key with its dots and quotes, up to its value. */
+/** Matches a key, possibly dotted or quoted, up to its value. */
 const KEY = new RegExp(`^\\s*${PART}(?:\\s*\\.\\s*${PART})*\\s*=\\s*`);
 
 /**
- * Where each top-level key of a valid document stands; its lines end with `\n`. The parser does not say, so it is given one statement after the other:
- * the lines that make a document of their own. That is right for quoted and dotted keys, and for values of several lines.
+ * Locates each top-level key in a valid document with `\n` line endings. The parser reports no
+ * positions, so this parses one statement at a time: the shortest run of lines that is a valid
+ * document. That handles quoted keys, dotted keys and multi-line values.
  */
 export function keyPlaces(text: string): ReadonlyMap<string, KeyPlace> {
   const places = new Map<string, KeyPlace>();
@@ -44,7 +45,7 @@ export function keyPlaces(text: string): ReadonlyMap<string, KeyPlace> {
   return places;
 }
 
-/** The shortest run of lines from `from` on that can be parsed alone. */
+/** Finds the shortest run of lines starting at `from` that parses on its own. */
 function statementAt(
   lines: readonly string[],
   from: number,
@@ -56,12 +57,12 @@ function statementAt(
   return undefined;
 }
 
-/** The document of a text, or undefined when it is none. */
+/** Parses TOML, or returns undefined if it is invalid. */
 export function parsed(text: string): Readonly<Record<string, unknown>> | undefined {
   try {
     return parse(text);
   } catch {
-    // Whoever asks tries another text, or has the error already.
+    // Callers either try another text or already have the error.
     return undefined;
   }
 }

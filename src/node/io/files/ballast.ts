@@ -7,15 +7,18 @@ import type { Disk } from '../../../env/storage.js';
 
 const MIB = 1024 * 1024;
 const BALLAST_BYTES = 64 * MIB;
-/** A disk with less free space gets no ballast. */
+/** Minimum free space required to create the ballast. */
 const LEAST_FREE_BYTES = 2048 * MIB;
-/** The file is written late and in small steps, so it delays neither the start nor the syncs of the log. */
+/** The file is written late and in small steps, so that it delays neither startup nor log syncs. */
 const DELAY_MS = 60_000;
 const STEP = { bytes: 256 * 1024, pauseMs: 100 };
 
 type BallastEnv = Pick<NodeEnv, 'clock' | 'log'> & { readonly disk: Pick<Disk, 'freeBytes'> };
 
-/** A file that only holds space. When another program has filled the disk, deleting it lets the node start and collect its garbage. */
+/**
+ * A file that reserves disk space. If another program fills the disk, deleting it lets the node
+ * start and collect garbage.
+ */
 export class Ballast {
   readonly #env: BallastEnv;
   readonly #path: string;
@@ -25,7 +28,7 @@ export class Ballast {
     this.#path = join(dataDir, 'ballast');
   }
 
-  /** Deletes the file if the disk is full. Call before the first write of a start. */
+  /** Deletes the file if the disk is full. Call it at startup, before the first write. */
   async releaseIfFull(): Promise<void> {
     const { disk, log } = this.#env;
     if (((await disk.freeBytes()) ?? Infinity) >= BALLAST_BYTES) return;
@@ -34,7 +37,7 @@ export class Ballast {
     });
   }
 
-  /** Writes what is missing of the file. A failure is logged, not thrown. */
+  /** Extends the file to its full size. Write failures are logged, not thrown. */
   async fill(signal: AbortSignal): Promise<void> {
     const { clock, disk, log } = this.#env;
     await pause(clock, DELAY_MS, signal);
@@ -49,7 +52,7 @@ export class Ballast {
     try {
       const { size } = await file.stat();
       for (let at = size; at < BALLAST_BYTES && !signal.aborted; at += STEP.bytes) {
-        // Random bytes: a compressing file system would store zeros in no space.
+        // Use random bytes, because zeros take no space on a compressing file system.
         await file.appendFile(randomBytes(STEP.bytes));
         await file.datasync();
         await pause(this.#env.clock, STEP.pauseMs, signal);

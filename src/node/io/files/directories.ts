@@ -2,8 +2,9 @@ import { mkdir, open, stat } from 'node:fs/promises';
 import { dirname } from 'node:path';
 
 /**
- * Makes a directory and all above it, each synced into the one that names it: what is synced in it later must not vanish.
- * Node's own recursive mkdir never ends where the file system lets nothing be made, as in /proc.
+ * Creates a directory and its ancestors durably. Syncs each parent, so that files later synced in
+ * the directory survive a crash. Avoids Node's recursive mkdir, which loops forever on file systems
+ * such as /proc.
  */
 export async function makeDirectory(path: string): Promise<void> {
   const parent = dirname(path);
@@ -19,7 +20,7 @@ export async function makeDirectory(path: string): Promise<void> {
   await syncDirectory(parent);
 }
 
-/** Makes the names in a directory durable. */
+/** Makes a directory's entries durable. */
 export async function syncDirectory(path: string): Promise<void> {
   const directory = await open(path, 'r');
   try {

@@ -10,7 +10,10 @@ import { makeDirectory, syncDirectory } from './directories.js';
 import { fullDiskAdvice } from './full-disk.js';
 import { OpenFiles, WRITES_ARE_SYNCED } from './open-files.js';
 
-/** Files kept open for reading, and two for writing; 1,024 segments of 256 MiB hold 256 GiB. */
+/**
+ * Maximum files open for reading; two more are open for writing. 1,024 segments of 256 MiB hold 256
+ * GiB.
+ */
 const READ_FILES = 1022;
 
 const syncData = promisify(fdatasync);
@@ -21,10 +24,13 @@ export class FileLogFolder implements LogFolder {
   readonly #closed: () => void;
   readonly #files: OpenFiles;
   readonly #removed = new SpaceRelease();
-  /** After a failed sync nobody knows what of it is on the disk: no later change may rest on it. */
+  /**
+   * The first failure. After a failed sync the state on disk is unknown, so all later changes are
+   * rejected.
+   */
   #failed: KvError | undefined;
   #open = true;
-  /** Settles with the last change of each file that was asked for. */
+  /** The last requested change to each file. */
   readonly #changing = new Map<string, Promise<void>>();
 
   private constructor(path: string, closed: () => void) {
@@ -34,13 +40,14 @@ export class FileLogFolder implements LogFolder {
   }
 
   /**
-   * Opens a folder, making it when it does not exist; `closed` is called when it is open no longer.
+   * Opens a folder, creating it if necessary. Calls `closed` when the folder closes or fails to
+   * open.
    * @throws KvError KV_STORE_FAILED
    */
   static async open(path: string, closed: () => void): Promise<FileLogFolder> {
     try {
       await makeDirectory(path);
-      // An earlier process may have been killed before it synced the names that are there.
+      // A previous process may have been killed before it synced the directory entries.
       await syncDirectory(path);
       await syncDirectory(dirname(path));
     } catch (error) {
@@ -91,7 +98,7 @@ export class FileLogFolder implements LogFolder {
 
   async read(name: string, position: number, length: number): Promise<Uint8Array> {
     this.#check();
-    // Not taken from a pool, so that the bytes of a value do not keep those of others in memory; nor filled with zeros.
+    // Unpooled, so that one value does not pin the memory of others. Also skips zero-filling.
     const content = new Uint8Array(Buffer.allocUnsafeSlow(length).buffer);
     try {
       return await this.#files.use(name, 'read', async (descriptor) => {
@@ -126,7 +133,7 @@ export class FileLogFolder implements LogFolder {
     return this.#change('remove', name, async () => {
       const path = join(this.#path, name);
       const file = await open(path, 'r+');
-      // A read that began before must have the file open when its name goes.
+      // Let reads that have already started open the file before it is unlinked.
       await this.#files.opened(name);
       await unlink(path).finally(() => {
         void this.#removed.add(file, this.#files.forget(name));
@@ -144,11 +151,11 @@ export class FileLogFolder implements LogFolder {
     this.#closed();
   }
 
-  /** Changes of one file come one after the other, and none after one that failed. */
+  /** Serialises changes to each file, and rejects all changes after a failure. */
   async #change(what: string, name: string, change: () => Promise<void>): Promise<void> {
     this.#check();
     const changed = this.#changeAfter(this.#changing.get(name), change);
-    // Whoever asked is told below; the next one begins all the same.
+    // The caller gets the error below. The chain itself must not reject.
     const settled = changed.catch(() => undefined);
     this.#changing.set(name, settled);
     try {
@@ -176,7 +183,7 @@ export class FileLogFolder implements LogFolder {
   }
 }
 
-/** Writes from a position on, and gives how many bytes it were: the system may take fewer. */
+/** Writes at a position and returns the byte count, which may be short. */
 function writeSome(descriptor: number, content: Uint8Array, position: number): Promise<number> {
   return new Promise((resolve, reject) => {
     write(descriptor, content, 0, content.length, position, (error, bytes) => {
@@ -186,7 +193,7 @@ function writeSome(descriptor: number, content: Uint8Array, position: number): P
   });
 }
 
-/** Reads from a position on, and gives how many bytes it were: the system may give fewer, and gives none at the end. */
+/** Reads at a position and returns the byte count, which may be short and is 0 at end of file. */
 function readSome(descriptor: number, content: Uint8Array, position: number): Promise<number> {
   return new Promise((resolve, reject) => {
     read(descriptor, content, 0, content.length, position, (error, bytes) => {
@@ -196,7 +203,10 @@ function readSome(descriptor: number, content: Uint8Array, position: number): Pr
   });
 }
 
-/** A file that is gone, or a block that cannot be read: not a lack of descriptors or of rights. */
+/**
+ * True for a missing file or an unreadable block, but not for descriptor limits or permission
+ * errors.
+ */
 function isDamage(error: unknown): boolean {
   const code = error instanceof Error && 'code' in error ? error.code : undefined;
   return code === 'ENOENT' || code === 'EIO';
@@ -212,27 +222,33 @@ function textOf(error: unknown): string {
   return error instanceof Error ? error.message : String(error);
 }
 
-/** While a file of 256 MiB is freed at once, syncs of other files wait for 140 ms; with these steps they do not notice. */
+/**
+ * Freeing a 256 MiB file in one call stalls other syncs for 140 ms. Steps of this size cause no
+ * noticeable delay.
+ */
 const STEP_BYTES = 16 * 1024 * 1024;
 const PAUSE_MS = 20;
 
-/** Frees the space of files whose names are gone, one after the other and little by little. */
+/** Frees the space of unlinked files gradually, one file at a time. */
 export class SpaceRelease {
   #last: Promise<void> = Promise.resolve();
   #closing = false;
 
-  /** Takes a file over, whose readers have ended when `unread` resolves; resolves when it is freed and closed. */
+  /**
+   * Takes ownership of a file and resolves once it is freed and closed. `unread` resolves when its
+   * readers have finished.
+   */
   add(file: FileHandle, unread: Promise<void>): Promise<void> {
     this.#last = Promise.all([this.#last, unread])
       .then(() => this.#shorten(file))
-      // What is left is freed when the file is closed, or the process ends.
+      // Closing the file, or process exit, frees the rest.
       .catch(() => undefined)
       .then(() => file.close())
       .catch(() => undefined);
     return this.#last;
   }
 
-  /** Frees what is left at once. */
+  /** Frees all remaining space immediately. */
   async close(): Promise<void> {
     this.#closing = true;
     await this.#last;
@@ -240,7 +256,7 @@ export class SpaceRelease {
 
   async #shorten(file: FileHandle): Promise<void> {
     const { nlink, size } = await file.stat();
-    // A backup may have the same file under another name.
+    // A backup may hold a hard link to the file.
     if (nlink > 0) return;
     for (let left = size - STEP_BYTES; left > 0 && !this.#closing; left -= STEP_BYTES) {
       await file.truncate(left);

@@ -5,30 +5,32 @@ import { promisify } from 'node:util';
 const openFile = promisify(open);
 const closeFile = promisify(close);
 
-/** On Linux a write then returns when it is durable, which takes one call where a write and a sync take two. */
+/** On Linux, O_DSYNC makes a write durable in one call, without a separate sync. */
 export const WRITES_ARE_SYNCED = process.platform === 'linux';
 
-/** Files are read through descriptors of their own: a file system that lets nothing be written any more is still read. */
+/** Reads use separate descriptors, so they still work if the file system becomes read-only. */
 const FLAGS = {
   read: constants.O_RDONLY,
-  // In append mode the system ignores positions.
+  // No O_APPEND: append mode ignores write positions.
   write: constants.O_RDWR | (WRITES_ARE_SYNCED ? constants.O_DSYNC : 0),
 };
 
 type Use = keyof typeof FLAGS;
 
-/** Descriptors kept for writing: a log is written at its end, and its next file is there before that one is full. */
+/**
+ * Maximum files open for writing: the log's current file and the next, which is created in advance.
+ */
 const WRITTEN = 2;
 
 interface OpenFile {
   readonly name: string;
   readonly descriptor: Promise<number>;
   users: number;
-  /** Set when it is kept no longer: it closes with its last user, and then this is called. */
+  /** Set on eviction. Called after the last user has finished and the file is closed. */
   closed: (() => void) | undefined;
 }
 
-/** Descriptors of the files of a folder, kept open for the next one that needs them; the least recently used go first. */
+/** An LRU cache of file descriptors for one folder. */
 export class OpenFiles {
   readonly #folder: string;
   readonly #most: Readonly<Record<Use, number>>;
@@ -44,7 +46,7 @@ export class OpenFiles {
     this.#most = { read, write: WRITTEN };
   }
 
-  /** Gives a descriptor of the file, which stays open until `work` has ended. */
+  /** Runs `work` with a descriptor that stays open until it finishes. */
   async use<T>(name: string, use: Use, work: (descriptor: number) => Promise<T>): Promise<T> {
     const kept = this.#kept[use];
     const file = kept.get(name) ?? this.#open(name, use);
@@ -60,17 +62,17 @@ export class OpenFiles {
     }
   }
 
-  /** Resolves when all who asked for the file so far have its descriptor. */
+  /** Resolves once all current readers of the file have its descriptor. */
   async opened(name: string): Promise<void> {
     await this.#kept.read.get(name)?.descriptor.catch(() => undefined);
   }
 
-  /** Keeps the file open no longer; resolves when its last user has ended. */
+  /** Evicts the file and resolves when its last user has finished. */
   async forget(name: string): Promise<void> {
     await Promise.all(Object.values(this.#kept).map((kept) => retire(kept, kept.get(name))));
   }
 
-  /** Closes all files; resolves when their last users have ended. */
+  /** Closes all files and resolves when their last users have finished. */
   async close(): Promise<void> {
     const all = Object.values(this.#kept).flatMap((kept) =>
       [...kept.values()].map((file) => retire(kept, file)),
@@ -81,7 +83,7 @@ export class OpenFiles {
   #open(name: string, use: Use): OpenFile {
     const descriptor = openFile(join(this.#folder, name), FLAGS[use]);
     const file = { name, descriptor, users: 0, closed: undefined };
-    // Whoever uses it is told; the next one tries again.
+    // Current users get the error. The next user retries the open.
     descriptor.catch(() => {
       if (this.#kept[use].get(name) === file) this.#kept[use].delete(name);
     });
@@ -110,7 +112,7 @@ function retire(kept: Map<string, OpenFile>, file: OpenFile | undefined): Promis
 
 function closeUnused(file: OpenFile): void {
   if (file.users > 0) return;
-  // A descriptor that was never there, or fails to close, holds nothing that is not durable already.
+  // Ignore open and close errors: all writes are already durable.
   void file.descriptor
     .then(closeFile)
     .catch(() => undefined)

@@ -36,21 +36,21 @@ import type { ClientServiceEnv } from './client-env.js';
 import type { ClientFacade } from './client-facade.js';
 import { failure, toKvError } from './failure.js';
 
-/** A unary method of kv.v1.Admin: clients call it directly, or through another node. */
+/** A unary kv.v1.Admin method, which clients call directly or through another node. */
 export interface AdminMethod {
-  /** What its caller must be allowed to do. */
+  /** The permission that the caller needs. */
   readonly action: Action;
   readonly handler: (env: Pick<ClientServiceEnv, 'clock' | 'identify'>) => UntypedHandleCall;
-  /** Answers a call that another node has passed on. @throws KvError as the handler */
+  /** Handles a forwarded call. @throws KvError the same errors as `handler` */
   readonly answer: (request: Uint8Array, remainingMs: number) => Promise<Uint8Array>;
 }
 
 type MethodName = Exclude<keyof typeof AdminService, 'watch' | 'forward'>;
 
-/** The unary methods that this node answers by itself. */
+/** The unary methods that this node handles locally. */
 export type AdminMethods = Readonly<Record<MethodName, AdminMethod>>;
 
-/** The methods as the node behind the facade answers them. */
+/** Binds the admin methods to a facade. */
 export function adminMethods({ admin, tick }: ClientFacade): AdminMethods {
   return {
     describe: view(AdminService.describe, (_, ms) => admin.describe(ms)),
@@ -97,13 +97,16 @@ export function adminMethods({ admin, tick }: ClientFacade): AdminMethods {
   };
 }
 
-/** The method that a forwarded call names: `Storage`. Undefined for one that this release does not know, or that is never forwarded. */
+/**
+ * Looks up a forwarded call's method by name, such as `Storage`. Returns undefined if it is unknown
+ * or cannot be forwarded.
+ */
 export function methodCalled(methods: AdminMethods, name: string): AdminMethod | undefined {
   const key = `${name.charAt(0).toLowerCase()}${name.slice(1)}`;
   return isMethodName(methods, key) ? methods[key] : undefined;
 }
 
-/** Answers a call that a client sent to another node. @throws KvError what the client would get from a direct call */
+/** Handles a call forwarded by another node. @throws KvError the same errors as a direct call */
 export async function answerCall(
   methods: AdminMethods,
   { method, request }: AdminCall,
@@ -111,7 +114,7 @@ export async function answerCall(
 ): Promise<Uint8Array> {
   const found = methodCalled(methods, method);
   if (found === undefined)
-    throw new KvError('KV_USAGE', `this node answers no forwarded call of ${method}`);
+    throw new KvError('KV_USAGE', `this node does not accept forwarded ${method} calls`);
   return await found.answer(request, remainingMs);
 }
 
@@ -124,11 +127,14 @@ const HINTS_ACTIONS = ['pause', 'resume', 'replay', 'purge'] as const;
 function hintsActionOf(text: string): HintsAction {
   const action = HINTS_ACTIONS.find((one) => one === text);
   if (action !== undefined) return action;
-  const message = `no action on hints is called ${JSON.stringify(text)}: use ${HINTS_ACTIONS.join(', ')}`;
+  const message = `unknown hints action ${JSON.stringify(text)}: use ${HINTS_ACTIONS.join(', ')}`;
   throw new KvError('KV_USAGE', message);
 }
 
-/** What a question may take of the time that its caller waits: the answer needs a moment as well. */
+/**
+ * Fraction of the caller's timeout that a handler may use. The rest is reserved for delivering the
+ * response.
+ */
 const ANSWER_SHARE = 0.9;
 
 type Answer<Q, R> = (request: Q, remainingMs: number) => Promise<R>;
@@ -160,7 +166,10 @@ function unaryMethod<Q, R>(
   };
 }
 
-/** Answers when `answer` resolves; a rejection is told with its code. */
+/**
+ * Wraps `answer` as a unary gRPC handler that authorises the caller and reports rejections as coded
+ * errors.
+ */
 export function unary<Q, R>(
   env: Pick<ClientServiceEnv, 'clock' | 'identify'>,
   answer: Answer<Q, R>,
@@ -203,11 +212,11 @@ function namespaceToMessage({ replication = {}, copies, ...rest }: NamespaceView
 const KINDS = ['flush', 'compact', 'verify'] as const;
 const ACTIONS = ['start', 'status', 'stop'] as const;
 
-/** What a client asks for. @throws KvError KV_USAGE for words that nobody knows */
+/** Parses a storage job request. @throws KvError KV_USAGE for an unknown kind or action */
 function storageJobOf({ kind, action, range }: Message): StorageJobRequest {
   return {
-    kind: wordOf('work on the store', KINDS, kind),
-    action: wordOf('thing to do with it', ACTIONS, action),
+    kind: wordOf('storage job', KINDS, kind),
+    action: wordOf('storage job action', ACTIONS, action),
     range,
   };
 }
@@ -222,6 +231,6 @@ function tombstonesToMessage(view: TombstonesView): TombstonesResponse {
 function wordOf<W extends string>(what: string, words: readonly W[], text: string): W {
   const word = words.find((one) => one === text);
   if (word !== undefined) return word;
-  const message = `no ${what} is called ${JSON.stringify(text)}: use ${words.join(', ')}`;
+  const message = `unknown ${what} ${JSON.stringify(text)}: use ${words.join(', ')}`;
   throw new KvError('KV_USAGE', message);
 }

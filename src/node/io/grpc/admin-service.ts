@@ -17,7 +17,7 @@ import type { ClientServiceEnv } from './client-env.js';
 import { failure } from './failure.js';
 import { WatchServing } from './watch-serving.js';
 
-/** The watches that a node serves now. */
+/** A node's open watch streams. */
 export interface Watches {
   readonly size: number;
   end(): void;
@@ -36,7 +36,7 @@ export function addAdminService(env: ClientServiceEnv, methods: AdminMethods): W
       async ({ node, ...call }: ForwardRequest, ms): Promise<ForwardResponse> => ({
         body: bodyOf(await env.facade.forward(node, call, ms)),
       }),
-      // What a method does that only the other node knows is not known here.
+      // Assume that an unknown method, which the target may still support, changes the cluster.
       ({ method }) => methodCalled(methods, method)?.action ?? 'change-cluster',
     ),
     watch: watchOf(env, watches),
@@ -72,7 +72,7 @@ function watchOf(
     const refusal =
       authorize(env.identify(call), 'view-cluster') ??
       (watches.size >= LIMITS.watchStreams
-        ? new KvError('KV_OVERLOADED', 'the node serves no more watches')
+        ? new KvError('KV_OVERLOADED', 'the node has too many open watches')
         : undefined);
     if (refusal !== undefined) {
       call.emit('error', failure(refusal));

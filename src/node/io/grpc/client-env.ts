@@ -3,16 +3,16 @@ import type { Clock } from '../../../env/clock.js';
 import type { ClientFacade } from './client-facade.js';
 import type { Call, GrpcListener } from './grpc-listener.js';
 
-/** What the services of the client port work with. */
+/** Dependencies of the services on the client port. */
 export interface ClientServiceEnv {
   readonly listener: GrpcListener;
   readonly clock: Clock;
   readonly facade: ClientFacade;
-  /** Who is behind a call. */
+  /** Identifies the caller. */
   readonly identify: (call: Call) => Caller;
 }
 
-/** Everybody who can connect, with all roles: a node knows callers by their address only. */
+/** Grants all roles to any caller that can connect. Callers are identified only by address. */
 export function anonymous(call: Call): Caller {
   return { kind: 'client', id: call.getPeer(), roles: ANONYMOUS_ROLES };
 }

@@ -6,13 +6,13 @@ import type { ClientRequest, ClientResult } from '../../../core/operations.js';
 import type { WatchTick } from '../../../core/views/event-views.js';
 import type { Forwarded } from '../../admin/admin-forwarder.js';
 
-/** Who asks, and how long it waits. */
+/** The caller and its remaining timeout. */
 export interface CallContext {
   readonly caller: Caller;
   readonly remainingMs: number;
 }
 
-/** The node as its client port sees it: the coordinator, and what it tells of the cluster. */
+/** The node's interface to its client port: the coordinator and the admin API. */
 export interface ClientFacade {
   /** `done` is called exactly once, possibly before this returns. */
   execute(
@@ -20,17 +20,20 @@ export interface ClientFacade {
     context: CallContext,
     done: (result: ClientResult | KvError) => void,
   ): void;
-  /** The id of the cluster that this node belongs to; empty while it is in none. */
+  /** This node's cluster id; empty until it belongs to a cluster. */
   readonly clusterId: () => string;
-  /** The same questions that the client library asks; here they are answered. */
+  /** The server side of the client library's admin calls. */
   readonly admin: AdminCalls;
-  /** One picture with the events after a number; without one there are none yet. */
+  /**
+   * Returns a snapshot with the events after `afterEvent`, or with no past events if it is
+   * undefined.
+   */
   readonly tick: (afterEvent: number | undefined, remainingMs: number) => Promise<TickAnswer>;
-  /** Has the node with this name or id answer. @throws KvError when nothing was sent to it */
+  /** Forwards a call to the node with this name or id. @throws KvError if the call was not sent */
   readonly forward: (node: string, call: AdminCall, remainingMs: number) => Promise<Forwarded>;
 }
 
-/** One picture, and the number of the newest event in it or before it. */
+/** A snapshot and the sequence number of the latest event up to it. */
 interface TickAnswer {
   readonly tick: WatchTick;
   readonly lastEvent: number;

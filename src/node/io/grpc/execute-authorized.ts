@@ -3,7 +3,7 @@ import type { KvError } from '../../../core/errors.js';
 import type { ClientRequest, ClientResult } from '../../../core/operations.js';
 import type { CallContext, ClientFacade } from './client-facade.js';
 
-/** Executes an operation if its caller may do it; an empty namespace is `default`. */
+/** Executes an operation if the caller is authorised. An empty namespace means `default`. */
 export function executeAuthorized(
   facade: ClientFacade,
   { request, context }: { readonly request: ClientRequest; readonly context: CallContext },

@@ -13,10 +13,10 @@ import type { ClientFacade } from './client-facade.js';
 import { GrpcListener, type ListenAddress, type ListenerEnv } from './grpc-listener.js';
 import { addKvService, type Sessions } from './kv-service.js';
 
-/** How often a drain looks whether it is done. */
+/** Polling interval while draining. */
 const DRAIN_STEP_MS = 10;
 
-/** What the client port of a node needs of it; `identify` replaces the caller that everybody is. */
+/** Dependencies of the client server. `identify` overrides the default anonymous caller. */
 export interface ClientServerEnv extends ListenerEnv {
   readonly clock: Clock;
   readonly facade: ClientFacade;
@@ -29,9 +29,9 @@ export class GrpcClientServer {
   readonly #listener: GrpcListener;
   readonly #sessions: Sessions;
   readonly #watches: Watches;
-  /** Answers what a client sent to another node, which passed it on. */
+  /** Handles an admin call forwarded by another node. */
   readonly answerAdmin: AnswerAdminCall;
-  /** What health checks are told: the readiness of the node. Not serving at first. */
+  /** Sets the readiness reported to health checks. Initially not serving. */
   readonly setServing: (serving: boolean) => void;
 
   constructor(env: ClientServerEnv) {
@@ -46,7 +46,7 @@ export class GrpcClientServer {
     this.setServing = addHealth(listener);
     addReflection(listener);
     env.metrics.gaugeFrom(
-      { name: 'kv_client_sessions', help: 'Sessions of clients that are open.' },
+      { name: 'kv_client_sessions', help: 'Open client sessions.' },
       () => this.#sessions.size,
     );
   }
@@ -56,17 +56,23 @@ export class GrpcClientServer {
     return this.#listener.listen(address);
   }
 
-  /** Sessions and watches that are open. */
+  /** Returns the number of open sessions and watches. */
   streams(): number {
     return this.#sessions.size + this.#watches.size;
   }
 
-  /** The node is in a cluster: whoever connected before is told of it. */
+  /**
+   * Call once the node is in a cluster. Closes earlier sessions, so that their clients reconnect
+   * and learn the cluster id.
+   */
   entered(): void {
     this.#sessions.endEarly();
   }
 
-  /** Takes no new connections, and resolves when every operation of a session is answered and the answer is taken, or after `graceMs`. */
+  /**
+   * Stops accepting connections. Resolves once all session operations have finished and their
+   * replies are sent, or after `graceMs`.
+   */
   async drain(graceMs: number): Promise<void> {
     this.#listener.stopAccepting();
     this.#watches.end();
@@ -79,7 +85,7 @@ export class GrpcClientServer {
     this.#sessions.end();
   }
 
-  /** Ends all connections. */
+  /** Closes all connections. */
   close(): void {
     this.#listener.close();
   }
@@ -88,7 +94,7 @@ export class GrpcClientServer {
 const PROTO_DIRECTORY = fileURLToPath(new URL('../../../../proto', import.meta.url));
 const SERVICES = ['kv.v1.Kv', 'kv.v1.Admin'];
 
-/** Adds server reflection of the client services, from the `.proto` files that are shipped with the program. */
+/** Adds server reflection for the client services, using the bundled `.proto` files. */
 function addReflection(listener: GrpcListener): void {
   assert(existsSync(PROTO_DIRECTORY), 'the program is shipped with its proto directory');
   const definition = loadSync(['kv/v1/kv.proto', 'kv/v1/admin.proto'], {
@@ -98,7 +104,7 @@ function addReflection(listener: GrpcListener): void {
   new ReflectionService(definition, { services: SERVICES }).addToServer(listener.server);
 }
 
-/** Adds grpc.health.v1: not serving until the returned function says so, and again whenever it does. */
+/** Adds grpc.health.v1, initially NOT_SERVING, and returns a function that sets the status. */
 function addHealth(listener: GrpcListener): (serving: boolean) => void {
   const names = ['', ...SERVICES];
   const health = new HealthImplementation(

@@ -7,37 +7,38 @@ import type { Logger } from '../../../env/log.js';
 import type { Counter, Metrics } from '../../../env/metrics.js';
 import { COMMON_OPTIONS } from '../../../rpc/channel-options.js';
 
-/** What a listener tells to and through. */
+/** A listener's log and metrics. */
 export interface ListenerEnv {
   readonly log: Logger;
   readonly metrics: Metrics;
 }
 
-/** Where to listen; port 0 takes a free one. */
+/** A bind address. Port 0 picks a free port. */
 export interface ListenAddress {
   readonly host: string;
   readonly port: number;
 }
 
-/** How large a message may be, and how much may be under way unread: what Node.js allows when it is left out. */
+/** Maximum message size and flow-control window. The window defaults to the Node.js value. */
 export interface ListenerBounds {
   readonly receiveBytes?: number | undefined;
   readonly windowBytes?: number | undefined;
 }
 
-/** Anything that knows on which connection it runs. */
+/** A call that can identify its connection. */
 export interface Call {
   getPeer(): string;
 }
 
 /**
- * A gRPC server on a socket of its own: a taken port is a coded error, and whoever sends what is not gRPC is cut off and counted.
- * Services are added to `server` before `listen`.
+ * A gRPC server that manages its own socket. This lets it report a port conflict as a coded error,
+ * and drop and count connections that do not speak gRPC. Add services to `server` before calling
+ * `listen`.
  */
 export class GrpcListener {
   readonly server: Server;
   readonly #log: Logger;
-  /** Connections ended because of what came over them. */
+  /** Counts connections closed because of an invalid frame. */
   readonly badFrames: Counter;
   readonly #sockets = new Map<string, Socket>();
   readonly #injector: ReturnType<Server['createConnectionInjector']>;
@@ -58,13 +59,13 @@ export class GrpcListener {
     this.#log = env.log.child(`grpc-${name}`);
     this.badFrames = env.metrics.counter({
       name: 'kv_transport_bad_frames_total',
-      help: 'Connections ended because what came over them was not a valid frame.',
+      help: 'Connections closed because of an invalid frame.',
       labels: { listener: name },
     });
     env.metrics.gaugeFrom(
       {
         name: 'kv_transport_connections',
-        help: 'Connections accepted and open.',
+        help: 'Open inbound connections.',
         labels: { listener: name },
       },
       () => this.#sockets.size,
@@ -84,25 +85,25 @@ export class GrpcListener {
       listening.listen(address.port, address.host, () => {
         const bound = listening.address();
         if (bound === null || typeof bound === 'string')
-          reject(new KvError('KV_INTERNAL', 'a TCP server without a port'));
+          reject(new KvError('KV_INTERNAL', 'the TCP server has no port'));
         else resolve(bound.port);
       });
     });
   }
 
-  /** Counts what a call sent as no valid frame, and ends its connection with everything on it. */
+  /** Counts an invalid frame and closes the call's connection, including its other calls. */
   disconnect(call: Call, why: string): void {
     const peer = call.getPeer();
     this.#countBadFrame(peer, why);
     this.#sockets.get(peer)?.destroy();
   }
 
-  /** Takes no new connections from now on. */
+  /** Stops accepting new connections. */
   stopAccepting(): void {
     this.#listening?.close();
   }
 
-  /** Ends all connections. */
+  /** Closes all connections. */
   close(): void {
     this.stopAccepting();
     this.server.forceShutdown();
@@ -113,7 +114,8 @@ export class GrpcListener {
     const peer = `${socket.remoteAddress ?? '?'}:${socket.remotePort ?? 0}`;
     this.#sockets.set(peer, socket);
     socket.on('error', (error: NodeJS.ErrnoException) => {
-      // HTTP/2 reports here what it cannot parse: another preface, a broken frame. The rest are resets, of no interest.
+      // HTTP/2 parse errors, such as a wrong preface or a malformed frame, arrive here. Other
+      // errors are harmless resets.
       if (error.code?.startsWith('ERR_HTTP2') === true) this.#countBadFrame(peer, error.message);
     });
     socket.once('close', () => {
@@ -124,7 +126,7 @@ export class GrpcListener {
 
   #countBadFrame(peer: string, why: string): void {
     this.badFrames.inc();
-    this.#log.warn('a connection sent what is not a valid frame; it was ended', { peer, why });
+    this.#log.warn('closed a connection that sent an invalid frame', { peer, why });
   }
 }
 
@@ -138,9 +140,12 @@ function listenError({ host, port }: ListenAddress, error: NodeJS.ErrnoException
 }
 
 /**
- * Lets each stream, and each connection, of a server have so many bytes under way unread; Node.js allows 64 KiB, less than a fast line holds.
- * gRPC heeds its option for the window in clients only, and nothing public leads to its HTTP/2 servers. A version of the library that hides
- * them elsewhere leaves the window as it is: slower, nothing worse.
+ * Sets a server's stream and connection flow-control windows. The Node.js default of 64 KiB cannot
+ * fill a fast link.
+ *
+ * gRPC applies its window option only to clients and does not expose its HTTP/2 servers, so this
+ * reads a private field. If a library update moves that field, the default window applies, which
+ * only costs throughput.
  */
 function widenWindow(server: Server, windowBytes: number): void {
   const servers: unknown = Reflect.get(server, 'http2Servers');

@@ -22,7 +22,10 @@ import { repairReplyOf, repairRequestBody } from '../../../rpc/wire/repair-messa
 import { required } from '../../../rpc/wire/required.js';
 import { PeerStream, type PeerStreamEnv, type Settle } from './peer-stream.js';
 
-/** The client side of the connections to one peer: one each for data, for control and metadata, for repair, and for forwarded admin calls. */
+/**
+ * The outbound connections to one peer: one each for data, control and metadata, repair, and
+ * forwarded admin calls.
+ */
 export class GrpcPeerLink implements PeerLink {
   readonly address: PeerAddress;
   readonly #env: PeerStreamEnv;
@@ -80,7 +83,8 @@ export class GrpcPeerLink implements PeerLink {
             resolve(reply);
             return;
           }
-          // Admitted by its hello, and found out since: the connection lives on, so this is how the node learns of it.
+          // The peer accepted this node's hello but has since rejected its identity. The connection
+          // stays open, so only this reply reveals it.
           if (refusesIdentity(reply.code)) this.#env.refused(reply);
           reject(reply);
         },
@@ -118,7 +122,10 @@ export class GrpcPeerLink implements PeerLink {
     this.#closed();
   }
 
-  /** What every unary request says: who asks, and what is left, in whole milliseconds, for the field takes no fractions. */
+  /**
+   * Fields common to all unary requests: the sender's hello and the remaining time, rounded down
+   * for the integer field.
+   */
   #about(remainingMs: number): { readonly hello: Hello; readonly remainingMs: number } {
     return { hello: this.#env.hello(), remainingMs: Math.max(1, Math.floor(remainingMs)) };
   }
@@ -135,7 +142,7 @@ export class GrpcPeerLink implements PeerLink {
     }
   }
 
-  /** The body of a unary answer, after both sides have admitted each other. */
+  /** Returns the body of a unary response, after checking that each side admits the other. */
   #bodyOf<B extends { readonly $case: string }>({
     hello,
     body,
@@ -147,7 +154,7 @@ export class GrpcPeerLink implements PeerLink {
     }
     const refusal = this.#env.admit(required(hello));
     if (refusal !== undefined) throw refusal;
-    // Whatever is left of the union.
+    // The refusal case was excluded above.
     return body as Exclude<B, Refused> | undefined;
   }
 }
@@ -163,7 +170,7 @@ function isRefused(body: { readonly $case: string } | undefined): body is Refuse
   return body?.$case === 'refused';
 }
 
-/** Tells the outcome of a data request as its reply. */
+/** Delivers both the success and the failure of a data request as a DataReply. */
 class DataSettle implements Settle<DataReply> {
   readonly #done: (reply: DataReply) => void;
 

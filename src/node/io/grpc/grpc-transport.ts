@@ -13,7 +13,7 @@ import { GrpcPeerLink } from './grpc-peer-link.js';
 import { addPeerService } from './peer-server.js';
 import type { PeerNode } from './peer-serving.js';
 
-/** What the transport of a node needs of it. */
+/** Dependencies of the peer transport. */
 export interface GrpcTransportEnv {
   readonly clock: Clock;
   readonly random: Random;
@@ -21,7 +21,7 @@ export interface GrpcTransportEnv {
   readonly metrics: Metrics;
 }
 
-/** The network between nodes over gRPC: one listener, and a link per peer. */
+/** The gRPC transport between nodes: one listener, and one link per peer. */
 export class GrpcTransport implements Transport {
   readonly #env: GrpcTransportEnv;
   readonly #listener: GrpcListener;
@@ -39,7 +39,10 @@ export class GrpcTransport implements Transport {
     );
   }
 
-  /** Opens the peer port and resolves to its number. Peers are answered KV_NOT_READY until `start`. @throws KvError KV_ADDRESS_IN_USE, KV_CONFIG_INVALID */
+  /**
+   * Opens the peer port and resolves to its number. Peers get KV_NOT_READY until `start`.
+   * @throws KvError KV_ADDRESS_IN_USE, KV_CONFIG_INVALID
+   */
   listen(address: PeerAddress): Promise<number> {
     return this.#listener.listen(address);
   }
@@ -51,7 +54,7 @@ export class GrpcTransport implements Transport {
 
   link(address: PeerAddress): PeerLink {
     const node = this.#node;
-    assert(node !== undefined, 'a transport links after it was started');
+    assert(node !== undefined, 'a transport is started before it creates links');
     const env = {
       clock: this.#env.clock,
       random: this.#env.random,

@@ -21,13 +21,16 @@ import { rawMethod } from './raw-method.js';
 import type { FrameServerCall } from './serving-stream.js';
 import { SessionServing } from './session-serving.js';
 
-/** The sessions that a node serves now. */
+/** A node's open client sessions. */
 export interface Sessions {
   readonly size: number;
-  /** Whether operations are in work in any of them, or answers are not taken yet. */
+  /** Whether any session has operations in progress or unsent replies. */
   isBusy(): boolean;
   end(): void;
-  /** Ends those that were opened before the node was in a cluster: their clients connect again, and hear which one it is. */
+  /**
+   * Closes sessions opened before the node was in a cluster, so that their clients reconnect and
+   * learn the cluster id.
+   */
   endEarly(): void;
 }
 
@@ -36,7 +39,10 @@ export function addKvService(env: ClientServiceEnv): Sessions {
   const sessions = new Set<SessionServing>();
   const session = (call: FrameServerCall): void => {
     if (sessions.size >= LIMITS.clientStreams) {
-      call.emit('error', failure(new KvError('KV_OVERLOADED', 'the node serves no more sessions')));
+      call.emit(
+        'error',
+        failure(new KvError('KV_OVERLOADED', 'the node has too many open sessions')),
+      );
       return;
     }
     const serving: SessionServing = new SessionServing(call, env, () => sessions.delete(serving));
@@ -96,7 +102,7 @@ function deleteRequest({ version, ...message }: DeleteRequest): ClientRequest {
 }
 
 function readResponse(result: ClientResult): ReadResponse {
-  assert(result.kind === 'read', 'a read is answered by a read');
+  assert(result.kind === 'read', 'a read returns a read result');
   const { found, value, version, expiresAtMs, coordinator, tookMs, trace } = result;
   return {
     found,
@@ -110,7 +116,7 @@ function readResponse(result: ClientResult): ReadResponse {
 }
 
 function writeResponse(result: ClientResult): WriteResponse {
-  assert(result.kind === 'written', 'a write is answered by a write');
+  assert(result.kind === 'written', 'a write returns a write result');
   const { version, acks, coordinator, tookMs, warnings, trace } = result;
   return { version: versionToBytes(version), acks, coordinator, tookMs, warnings, trace };
 }
@@ -118,6 +124,6 @@ function writeResponse(result: ClientResult): WriteResponse {
 function versionOf(bytes: Uint8Array): Version | undefined {
   const version = versionFromBytes(bytes);
   if (version === undefined && bytes.length > 0)
-    throw new KvError('KV_USAGE', `a version has 16 bytes, not ${bytes.length}`);
+    throw new KvError('KV_USAGE', `a version must be 16 bytes, not ${bytes.length}`);
   return version;
 }

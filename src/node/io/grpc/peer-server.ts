@@ -25,7 +25,10 @@ import { PeerServing, type PeerNode, type PeerProtocol } from './peer-serving.js
 import { rawMethod } from './raw-method.js';
 import type { FrameServerCall, ServingEnv } from './serving-stream.js';
 
-/** Serves kv.peer.v1 on the listener. Before there is a node, and to whom it does not admit, every call is refused. */
+/**
+ * Serves kv.peer.v1 on the listener. Rejects calls until the node exists, and calls from peers that
+ * it does not admit.
+ */
 export function addPeerService(env: ServingEnv, node: () => PeerNode | undefined): void {
   const stream =
     <Q, R>(protocol: (node: PeerNode) => PeerProtocol<Q, R>) =>

@@ -30,13 +30,13 @@ export interface PeerNode {
   readonly hello: () => Hello;
 }
 
-/** One kind of stream between peers: its codec, and who answers its requests. */
+/** One kind of peer stream: its codec and request handler. */
 export interface PeerProtocol<Q, R> {
   readonly codec: PeerCodec<Q, R>;
   serve(from: Hello, request: NumberedRequest<Q>, done: (reply: R) => void): void;
 }
 
-/** One stream that a peer opened: hello first, then requests, each answered once. */
+/** Serves an inbound peer stream: a hello, then requests that get one reply each. */
 export class PeerServing<Q, R> implements StreamService<NumberedRequest<Q>, NumberedReply<R>> {
   readonly format: FrameFormat<NumberedReply<R>>;
   readonly limitBytes = LIMITS.peerQueueBytes;
@@ -65,7 +65,10 @@ export class PeerServing<Q, R> implements StreamService<NumberedRequest<Q>, Numb
     };
     this.#stream = new ServingStream(env.call, this, env);
     this.#helloTimer = env.clock.after(LIMITS.dialMs, () => {
-      env.call.emit('error', failure(new KvError('KV_USAGE', 'no hello came on the stream')));
+      env.call.emit(
+        'error',
+        failure(new KvError('KV_USAGE', 'timed out waiting for a hello on the stream')),
+      );
     });
   }
 

@@ -20,34 +20,34 @@ import {
 } from '../../../rpc/wire/peer-frame.js';
 import type { ProtoWriter } from '../../../rpc/wire/proto-writer.js';
 
-/** Who waits for the answer: exactly one of the two is called, once. */
+/** Callbacks for a request. Exactly one is called, once. */
 export interface Settle<R> {
   answer(reply: R): void;
   fail(code: ErrorCode | 'timeout', message: string): void;
 }
 
-/** What the streams of one link share. */
+/** Dependencies shared by the streams of a link. */
 export interface PeerStreamEnv {
   readonly clock: Clock;
   readonly random: Random;
   readonly badFrames: Counter;
   hello(): Hello;
-  /** An error keeps the peer out. */
+  /** Returns an error to reject the peer. */
   admit(remote: Hello): KvError | undefined;
-  /** The peer keeps this node out; `by`: its hello, if it said one. */
+  /** Called when the peer rejects this node. `by` is the peer's hello, if it sent one. */
   refused(error: KvError, by?: Hello): void;
 }
 
-/** One kind of stream: the path of its method, and its codec. */
+/** One kind of stream: its method path and codec. */
 export interface PeerStreamKind<Q, R> {
   readonly path: string;
   readonly codec: PeerCodec<Q, R>;
 }
 
-/** A request that waits for its answer. A class, because millions of them are made: no closures. */
+/** A request awaiting its reply. A class avoids allocating closures on this hot path. */
 class Asked<Q, R> implements Awaited {
   id = 0;
-  /** Undefined once nobody waits for the answer: it is not sent then. */
+  /** Cleared on timeout, so that an expired request is not sent. */
   request: Q | undefined;
   readonly settle: Settle<R>;
   readonly bytes: number;
@@ -62,11 +62,14 @@ class Asked<Q, R> implements Awaited {
 
   expire(): void {
     this.request = undefined;
-    this.settle.fail('timeout', 'no answer in time');
+    this.settle.fail('timeout', 'timed out waiting for a response');
   }
 }
 
-/** The asking side of one stream to a peer: hello first, requests of a turn together, answers by id, failures at once. */
+/**
+ * An outbound peer stream. It sends a hello, batches the requests of each event-loop turn, matches
+ * replies by id, and fails fast when broken.
+ */
 export class PeerStream<Q, R> {
   readonly #kind: PeerStreamKind<Q, R>;
   readonly #env: PeerStreamEnv;
@@ -103,7 +106,7 @@ export class PeerStream<Q, R> {
     return this.#sender.queuedBytes();
   }
 
-  /** Sends a request, dialling if that was not done yet; `settle` may be called before this returns. */
+  /** Sends a request, dialling if necessary. `settle` may be called before this returns. */
   ask(request: Q, remainingMs: number, settle: Settle<R>): void {
     if (this.#link.state() === 'broken') {
       const { code, message } = this.#link.lastError();
@@ -112,7 +115,7 @@ export class PeerStream<Q, R> {
     }
     const bytes = this.#kind.codec.requestBytes(request);
     const queued = this.#sender.queuedBytes();
-    // One request may be larger than the bound by itself: it goes when it is alone.
+    // A single request may exceed the limit if the queue is otherwise empty.
     if (queued > 0 && queued + bytes > LIMITS.peerQueueBytes) {
       settle.fail('KV_OVERLOADED', 'the queue to the peer is full');
       return;
@@ -121,7 +124,7 @@ export class PeerStream<Q, R> {
     const asked = new Asked(request, settle, { bytes, deadlineMs });
     const id = this.#pending.add(asked);
     if (id === undefined) {
-      settle.fail('KV_OVERLOADED', 'too many requests wait for the peer');
+      settle.fail('KV_OVERLOADED', 'too many pending requests to the peer');
       return;
     }
     asked.id = id;

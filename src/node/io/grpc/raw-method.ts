@@ -2,7 +2,10 @@ import type { MethodDefinition } from '@grpc/grpc-js';
 
 const asIs = (bytes: Buffer): Buffer => bytes;
 
-/** The method with its messages left as bytes: they are encoded and decoded by hand, where a bad one can be counted. */
+/**
+ * Makes a method pass raw bytes, so that custom codecs can handle its messages and count invalid
+ * ones.
+ */
 export function rawMethod<Q, R>(method: MethodDefinition<Q, R>): MethodDefinition<Buffer, Buffer> {
   return {
     ...method,

@@ -9,39 +9,47 @@ import type { GrpcListener } from './grpc-listener.js';
 /** A stream of frames that are encoded and decoded elsewhere. */
 export type FrameServerCall = ServerDuplexStream<Buffer, Buffer>;
 
-/** What one request of a stream asks for, whatever it is. */
+/** Fields common to all stream requests. */
 export interface Served {
   readonly remainingMs: number;
 }
 
-/** What is special to one kind of stream that a node serves. */
+/** The protocol-specific part of a server stream. */
 export interface StreamService<Request extends Served, Answer> {
   readonly format: FrameFormat<Answer>;
-  /** Bytes of requests in work and of their answers that the stream may hold before it stops reading. */
+  /** The stream stops reading when in-progress requests and their replies reach this size. */
   readonly limitBytes: number;
-  /** The requests of one message. @throws BadFrame to end the connection */
+  /** Decodes the requests in a message. @throws BadFrame to close the connection */
   requestsIn(bytes: Buffer): readonly Request[];
   requestBytes(request: Request): number;
   /** `done` is called exactly once, possibly before this returns. */
   serve(request: Request, remainingMs: number, done: (answer: Answer) => void): void;
-  /** The answer to a request whose time has passed while it waited; without it there is none. */
+  /**
+   * Builds the reply for a request that expired in the queue. If absent, such requests get no
+   * reply.
+   */
   expired?(request: Request): Answer;
-  /** The stream is gone; called once. */
+  /** Called once, when the stream closes. */
   ended(): void;
 }
 
-/** What a served stream works with. */
+/** Dependencies of a server stream. */
 export interface ServingEnv {
   readonly listener: GrpcListener;
   readonly clock: Clock;
 }
 
-/** How slowly the guess of the size of an answer follows smaller ones; larger ones it follows at once. */
+/**
+ * Rate at which the reply size estimate decays towards smaller replies. A larger reply raises it
+ * immediately.
+ */
 const GUESS_DECAY = 1 / 64;
 
 /**
- * The serving side of a stream: answers of one turn travel together. While requests in work, their answers, and answers that the
- * other side does not take fill its bound, requests wait and nothing more is read; what expires while it waits is not begun.
+ * The server side of a stream, which batches the replies of each event-loop turn and applies
+ * backpressure. When in-progress requests, their expected replies and unsent replies reach the
+ * limit, it queues new requests and stops reading. A request that expires in the queue is never
+ * started.
  */
 export class ServingStream<Request extends Served, Answer> {
   readonly #call: FrameServerCall;
@@ -67,17 +75,17 @@ export class ServingStream<Request extends Served, Answer> {
     this.#sender.open(call);
   }
 
-  /** Requests in work or waiting for it. */
+  /** Returns the number of in-progress and queued requests. */
   working(): number {
     return this.#working + this.#waiting.size;
   }
 
-  /** Whether the other side waits for anything: requests in work, or answers that it has not taken yet. */
+  /** Whether any request is unfinished or any reply is unsent. */
   isBusy(): boolean {
     return this.working() > 0 || this.#sender.queuedBytes() > 0;
   }
 
-  /** Begins to read. */
+  /** Starts reading. */
   start(): void {
     const call = this.#call;
     call.on('data', (bytes: Buffer) => {
@@ -87,26 +95,26 @@ export class ServingStream<Request extends Served, Answer> {
       this.#halfClosed = true;
       this.#relieve();
     });
-    // The reason is in what the other side sees; here it only means that the stream is over.
+    // The remote side sees the reason. Here the error only means that the stream has closed.
     call.on('error', () => {
       this.#finish();
     });
     call.on('cancelled', () => {
       if (!this.#ended && !this.#ending && endedByReceiver(call))
-        this.#env.listener.disconnect(call, 'a message over the limit of gRPC');
+        this.#env.listener.disconnect(call, 'a message over the gRPC size limit');
       this.#finish();
     });
   }
 
-  /** Sends a frame past the queue. */
+  /** Sends a frame immediately, bypassing the queue. */
   greet(frame: Buffer): void {
     if (!this.#ending) this.#call.write(frame);
   }
 
-  /** Ends the stream after what was written; other answers are not sent any more. */
+  /** Closes the stream after the frames already written. Remaining replies are dropped. */
   end(): void {
     this.#ending = true;
-    // A frame written after the end would take with it those that are on their way, and the end itself.
+    // A write after `end` would discard the in-flight frames and the end-of-stream marker.
     this.#sender.reset();
     this.#call.end();
   }
@@ -158,8 +166,9 @@ export class ServingStream<Request extends Served, Answer> {
   }
 
   /**
-   * Takes up what waits as far as there is room, and reads on when nothing waits. What is answered before its `serve` returns leaves the
-   * next one to the running loop: thousands may wait, and none may add to the stack.
+   * Starts queued requests while there is room, and resumes reading once the queue is empty.
+   * Re-entrant calls from synchronous replies return early, so that thousands of queued requests
+   * cannot overflow the stack.
    */
   #relieve(): void {
     if (this.#ended || this.#relieving) return;
@@ -197,12 +206,14 @@ export class ServingStream<Request extends Served, Answer> {
 }
 
 /**
- * True when gRPC itself ended this cancelled call because of a message: over the receive limit, or not to be decompressed. It tells
- * the handler only that the call was cancelled; that this side has ended the stream, unasked and without a reset, is seen on the
- * HTTP/2 stream alone. A version of the library that hides that stream makes this false: a count less, nothing worse.
+ * Whether gRPC itself cancelled this call because a message was too large or failed to decompress.
+ *
+ * The handler sees only a cancellation. The evidence is on the private HTTP/2 stream: this side
+ * ended it without a reset. If a library update hides that stream, this returns false and the bad
+ * frame merely goes uncounted.
  */
 function endedByReceiver(call: { getDeadline(): Date | number }): boolean {
-  // A call with a deadline of its own is ended in the same way when that passes.
+  // An expired deadline ends a call in the same way.
   if (call.getDeadline() !== Infinity) return false;
   let holder: unknown = call;
   for (let depth = 0; depth < 4 && isRecord(holder); depth++) {

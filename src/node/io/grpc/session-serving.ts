@@ -19,7 +19,10 @@ import { ServingStream, type FrameServerCall, type StreamService } from './servi
 
 const EMPTY_FRAME = Buffer.alloc(0);
 
-/** One session of a client: operations as they come, answers as they are ready. */
+/**
+ * Serves one client session. Operations start as they arrive, and replies are sent as they
+ * complete.
+ */
 export class SessionServing implements StreamService<ClientOp, OpResult> {
   readonly format: FrameFormat<OpResult> = {
     chunkField: SESSION_CHUNK_FIELD,
@@ -33,16 +36,16 @@ export class SessionServing implements StreamService<ClientOp, OpResult> {
   readonly #caller: Caller;
   readonly #stream: ServingStream<ClientOp, OpResult>;
   readonly #chunks = new ChunkAssembly();
-  /** As the client was told. */
+  /** The cluster id sent to the client. */
   readonly #clusterId: string;
 
-  /** `ended` is called once, when the stream is gone. */
+  /** `ended` is called once, when the stream closes. */
   constructor(call: FrameServerCall, env: ClientServiceEnv, ended: () => void) {
     this.#env = env;
     this.ended = ended;
     this.#caller = env.identify(call);
     this.#stream = new ServingStream(call, this, env);
-    // The headers at once: they tell the client that it has reached a node.
+    // Send the headers immediately, so the client knows that it has reached a node.
     const headers = new Metadata();
     this.#clusterId = env.facade.clusterId();
     headers.set(CLUSTER_HEADER, this.#clusterId);
@@ -50,17 +53,20 @@ export class SessionServing implements StreamService<ClientOp, OpResult> {
     this.#stream.start();
   }
 
-  /** Whether operations are in work, or answers are not taken yet. */
+  /** Whether any operation is in progress or any reply is unsent. */
   isBusy(): boolean {
     return this.#stream.isBusy();
   }
 
-  /** Whether the client was told that the node is in no cluster: it may have come to look for another one than the node is in now. */
+  /**
+   * Whether the session opened before the node had a cluster. Its client may expect a different
+   * cluster.
+   */
   isBeforeCluster(): boolean {
     return this.#clusterId === '';
   }
 
-  /** Ends the session after the answers that are written. */
+  /** Closes the session after the replies already written. */
   end(): void {
     this.#stream.end();
   }
@@ -68,7 +74,7 @@ export class SessionServing implements StreamService<ClientOp, OpResult> {
   requestsIn(bytes: Buffer): readonly ClientOp[] {
     const frame = decodeClientFrame(bytes);
     const whole = frame.chunk === undefined ? undefined : this.#chunks.add(frame.chunk);
-    // The client sees that its value gets through, however long that takes.
+    // Acknowledge each chunk, so that the client sees progress during a slow upload.
     if (frame.chunk !== undefined && whole === undefined) this.#stream.greet(EMPTY_FRAME);
     const chunked = whole === undefined ? [] : decodeClientFrame(whole).ops;
     return [...frame.ops, ...chunked].map((op) => ({
@@ -84,7 +90,7 @@ export class SessionServing implements StreamService<ClientOp, OpResult> {
   expired({ id }: ClientOp): OpResult {
     return {
       id,
-      result: new KvError('KV_OVERLOADED', 'the node could not begin the operation in time'),
+      result: new KvError('KV_OVERLOADED', 'the node could not start the operation in time'),
     };
   }
 

@@ -6,12 +6,15 @@ import { failure, toKvError } from './failure.js';
 
 const DEFAULT_INTERVAL_MS = 1_000;
 const LEAST_INTERVAL_MS = 100;
-/** A timer fires at once when it is set to more than 2^31 - 1 ms. */
+/** Keeps the interval well below 2^31 - 1 ms, above which a timer fires immediately. */
 const MOST_INTERVAL_MS = 3_600_000;
 
 type WatchCall = ServerWritableStream<WatchRequest, WatchTick>;
 
-/** One live view of the cluster: a tick is made when the reader has taken the one before, so a slow reader gets fewer. */
+/**
+ * Serves one watch stream. Each tick is produced only after the previous one is consumed, so a slow
+ * reader gets fewer.
+ */
 export class WatchServing {
   readonly #call: WatchCall;
   readonly #admin: AdminCalls;
@@ -19,7 +22,7 @@ export class WatchServing {
   readonly #abort = new AbortController();
   #wake: (() => void) | undefined;
 
-  /** `ended` is called once, when the stream is gone. */
+  /** `ended` is called once, when the stream closes. */
   constructor(call: WatchCall, admin: AdminCalls, ended: () => void) {
     this.#call = call;
     this.#admin = admin;
@@ -49,7 +52,7 @@ export class WatchServing {
     );
   }
 
-  /** Ends the stream after the tick that is written. */
+  /** Closes the stream after the current tick. */
   end(): void {
     this.#abort.abort();
     this.#wake?.();
@@ -65,7 +68,10 @@ export class WatchServing {
     }
   }
 
-  /** Ends with the next `drain`, or with the stream, which the keepalive of the connection bounds. */
+  /**
+   * Resolves on the next `drain` or when the stream closes. The connection's keepalive bounds the
+   * wait.
+   */
   #drained(): Promise<void> {
     return new Promise((resolve) => {
       this.#wake = resolve;

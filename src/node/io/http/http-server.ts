@@ -2,11 +2,11 @@ import { createServer, type IncomingMessage, type Server, type ServerResponse } 
 import type { AddressInfo } from 'node:net';
 import { KvError } from '../../../core/errors.js';
 
-/** What the HTTP listener tells; it never changes anything. */
+/** The read-only data that the HTTP listener serves. */
 export interface HttpFacade {
-  /** The text format of Prometheus. */
+  /** Returns the metrics in Prometheus text format. */
   metrics(): Promise<{ readonly contentType: string; readonly body: string }>;
-  /** Undefined when the node serves; else why not, one line. */
+  /** Returns a one-line reason why the node is not ready, or undefined if it is. */
   notReady(): string | undefined;
 }
 
@@ -54,13 +54,13 @@ function bind(server: Server, address: { host: string; port: number }): Promise<
       reject(bindError(error, address));
     });
     server.listen(address.port, address.host, () => {
-      // A TCP server that listens has an AddressInfo, never a pipe name.
+      // A listening TCP server has an AddressInfo, never a pipe name.
       resolve((server.address() as AddressInfo).port);
     });
   });
 }
 
-/** The coded error for a listener that could not be bound. */
+/** Converts a bind failure to a coded error. */
 function bindError(
   error: NodeJS.ErrnoException,
   address: { readonly host: string; readonly port: number },
@@ -81,7 +81,7 @@ async function answer(
   response: ServerResponse,
 ): Promise<void> {
   if (request.method !== 'GET' && request.method !== 'HEAD') {
-    reply(response, 405, 'only GET is served here\n');
+    reply(response, 405, 'method not allowed: use GET or HEAD\n');
     return;
   }
   switch (pathOf(request)) {
@@ -100,7 +100,7 @@ async function answer(
       return;
     }
     default:
-      reply(response, 404, 'here are /metrics, /livez and /readyz\n');
+      reply(response, 404, 'not found: use /metrics, /livez or /readyz\n');
   }
 }
 
@@ -111,7 +111,10 @@ function reply(response: ServerResponse, status: number, body: string): void {
   response.end(body);
 }
 
-/** Only compared with the known paths, so it need not be a valid URL. */
+/**
+ * Strips the query string. The result is only compared with known paths, so the URL need not be
+ * valid.
+ */
 function pathOf({ url = '/' }: IncomingMessage): string {
   const query = url.indexOf('?');
   return query < 0 ? url : url.slice(0, query);

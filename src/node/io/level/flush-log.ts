@@ -3,44 +3,57 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { KvError } from '../../../core/errors.js';
 
 export interface FlushSteps {
-  /** `CompactRange` of an empty range: LevelDB begins a new log, and writes the memory of the old one to a table. */
+  /**
+   * Runs `CompactRange` on an empty range, which makes LevelDB start a new log and flush the
+   * memtable to a table.
+   */
   readonly switchLog: () => Promise<void>;
-  /** Runs a step while no write is under way, and lets no write begin before it has ended. */
+  /** Runs a step with no write in progress, and blocks new writes until it finishes. */
   readonly betweenWrites: (step: () => Promise<void>) => Promise<void>;
 }
 
 const LOG_FILE = /^\d+\.log$/;
-/** A log that is still there after so many tries stays. */
+/** Maximum flush attempts. */
 const TRIES = 4;
-/** How often it is looked for a flush that is under way, and how many times in all. */
+/** Poll interval and maximum poll count while waiting for a flush in progress. */
 const FLUSH_LOOK_MS = 20;
 const FLUSH_LOOKS = 100;
-/** The same for the new log: writes wait for so long at most. */
+/**
+ * Poll interval and maximum poll count while waiting for the new log. These bound how long writes
+ * are blocked.
+ */
 const SWITCH_LOOK_MS = 1;
 const SWITCH_LOOKS = 20;
 
 /**
- * Resolves when all that was in the log of an open LevelDB at the call is in synced tables. `CompactRange` returns no error, and does nothing when it
- * cannot create the new log. The proof is that the old logs are gone: LevelDB deletes a log only after it has synced the table with its content, and the
- * MANIFEST that names this table.
- * @throws KvError KV_STORE_FAILED when an old log is still there after the last try
+ * Flushes an open LevelDB, and resolves once everything in its log at the time of the call is in
+ * synced tables.
+ *
+ * `CompactRange` silently does nothing if it cannot create the new log, so this verifies that the
+ * old logs are gone. LevelDB deletes a log only after syncing both the table that holds its
+ * contents and the MANIFEST that lists that table.
+ * @throws KvError KV_STORE_FAILED if an old log remains after the last attempt
  */
 export async function flushLog(path: string, steps: FlushSteps): Promise<void> {
   const before = await logsIn(path);
-  // An open LevelDB always has a log: when somebody else has removed it, its absence proves nothing.
+  // An open LevelDB always has a log. If another process removed it, its absence proves nothing.
   if (before.length === 0) throw unproven(path, 'its log is missing');
   let looks = FLUSH_LOOKS;
   for (let tries = 0; tries < TRIES; tries++) {
-    // While LevelDB flushes by itself it has two logs, and a switch would hold up all writes until that is done.
+    // Two logs mean that a background flush is running. Switching now would block all writes until
+    // it finishes.
     while ((await logsIn(path)).length > 1 && looks-- > 0) await sleep(FLUSH_LOOK_MS);
     await switchBetweenWrites(path, steps);
     const left = await logsIn(path);
     if (!before.some((name) => left.includes(name))) return;
   }
-  throw unproven(path, `${before.join(', ')} is still needed`);
+  throw unproven(path, `${before.join(', ')} is still in use`);
 }
 
-/** LevelDB takes a switch that waits behind a write for a part of this write, and forgets it. So the next write begins after the switch. */
+/**
+ * Switches logs while writes are blocked. LevelDB would merge a switch queued behind a write into
+ * that write's batch and lose it.
+ */
 async function switchBetweenWrites(path: string, steps: FlushSteps): Promise<void> {
   let flushed = Promise.resolve();
   await steps.betweenWrites(async () => {
@@ -67,6 +80,6 @@ async function logsIn(path: string): Promise<readonly string[]> {
 }
 
 function unproven(path: string, why: string, cause?: unknown): KvError {
-  const message = `The store in ${path} cannot write what is in memory to tables: ${why}`;
+  const message = `The store in ${path} cannot flush its memtable: ${why}`;
   return new KvError('KV_STORE_FAILED', message, { cause });
 }

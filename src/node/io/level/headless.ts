@@ -4,8 +4,8 @@ const FIRST_MANIFEST = 'MANIFEST-000001';
 const STORE_FILE = /^(?:\d+\.(?:log|ldb|sst)|MANIFEST-\d+)$/;
 
 /**
- * Whether a store lacks the file that names its current state: LevelDB would take it for a new one, and delete its tables. `mustExist` says that there is
- * a store, whatever its folder holds.
+ * Whether a store has lost its CURRENT file. LevelDB would treat it as new and delete its tables.
+ * Set `mustExist` if the store is known to exist, whatever the folder contains.
  */
 export async function isHeadless(path: string, mustExist = false): Promise<boolean> {
   const names = await readdir(path).catch((error: unknown): string[] => {
@@ -14,6 +14,7 @@ export async function isHeadless(path: string, mustExist = false): Promise<boole
   });
   if (names.includes('CURRENT')) return false;
   const files = names.filter((name) => STORE_FILE.test(name));
-  // A first start that was killed may leave this much, before anything was written.
+  // A process killed during its first start can leave just the first MANIFEST, with no data
+  // written.
   return mustExist || files.some((name) => name !== FIRST_MANIFEST);
 }

@@ -11,7 +11,7 @@ import { isHeadless } from './headless.js';
 import { LevelStorage } from './level-storage.js';
 import { checkTables, mendTables } from './tables/check-tables.js';
 
-/** The lock is an empty LevelDB of its own in this folder. */
+/** The folder of a separate, empty LevelDB that serves as the lock. */
 const LOCK = 'LOCK';
 const LOCK_HOLDER = 'holder';
 const LOCK_OPTIONS: StorageOptions = {
@@ -21,14 +21,16 @@ const LOCK_OPTIONS: StorageOptions = {
 };
 
 /**
- * A data directory on the file system, for one process at a time.
- * The lock is the operating system's own, taken by LevelDB on `LOCK/LOCK`: the kernel gives it back when the process ends,
- * however it ends, so no stale lock is left and no process id is ever guessed at. `LOCK/holder` only names the holder.
+ * A data directory on the file system, used by one process at a time.
+ *
+ * LevelDB takes an operating system lock on `LOCK/LOCK`. The kernel releases it however the process
+ * exits, so there are no stale locks and no process id checks. `LOCK/holder` only identifies the
+ * holder for error messages.
  */
 export class LevelDisk implements Disk {
   readonly #path: string;
   #lock: LevelStorage | undefined;
-  /** Log folders that are open. */
+  /** Open log folders. */
   readonly #logs = new Set<string>();
   #replaced: Promise<void> = Promise.resolve();
 
@@ -64,9 +66,9 @@ export class LevelDisk implements Disk {
 
   async replaceFile(name: string, content: Uint8Array): Promise<void> {
     const path = join(this.#path, name);
-    // One after the other: two replacements of one file would share the temporary one.
+    // Serialise replacements, because two for the same file would share a temporary file.
     const replaced = this.#replaced.then(() => replace(path, content));
-    // Whoever asked is told below; the next one begins all the same.
+    // The caller gets the error below. The next replacement still runs.
     this.#replaced = replaced.catch(() => undefined);
     try {
       await replaced;
@@ -80,9 +82,9 @@ export class LevelDisk implements Disk {
   async openStorage(folder: string, options: StorageOptions): Promise<Storage> {
     const path = join(this.#path, folder);
     if (await isHeadless(path, options.mustExist))
-      throw new StoreDamage(`The store in ${path} cannot be opened: its file CURRENT is missing`);
+      throw new StoreDamage(`The store in ${path} cannot be opened: its CURRENT file is missing`);
     const storage = await LevelStorage.open(path, options);
-    // That it is there must be durable before anything rests on it.
+    // Make the store's existence durable before anything depends on it.
     await syncDirectory(path);
     await syncDirectory(this.#path);
     return storage;
@@ -91,7 +93,7 @@ export class LevelDisk implements Disk {
   async salvageStorage(folder: string): Promise<void> {
     const path = join(this.#path, folder);
     try {
-      // LevelDB's repair reads damaged blocks like any other, which may end the process.
+      // LevelDB's repair reads damaged blocks unchecked, which can abort the process.
       await mendTables(path);
       await ClassicLevel.repair(path);
     } catch (cause) {
@@ -106,7 +108,7 @@ export class LevelDisk implements Disk {
 
   async openLog(folder: string): Promise<LogFolder> {
     if (this.#logs.has(folder))
-      throw new KvError('KV_DATA_DIR_LOCKED', `${join(this.#path, folder)} is open already.`);
+      throw new KvError('KV_DATA_DIR_LOCKED', `${join(this.#path, folder)} is already open`);
     this.#logs.add(folder);
     const closed = (): void => void this.#logs.delete(folder);
     return await FileLogFolder.open(join(this.#path, folder), closed);
@@ -128,7 +130,7 @@ export class LevelDisk implements Disk {
       const { bavail, bsize } = await statfs(this.#path);
       return bavail * bsize;
     } catch {
-      // Not every file system says; the caller shows that it is not known.
+      // Some file systems do not report free space. The caller shows it as unknown.
       return undefined;
     }
   }
@@ -136,11 +138,11 @@ export class LevelDisk implements Disk {
   async #lockError(error: unknown): Promise<KvError> {
     if (!(error instanceof KvError) || error.code !== 'KV_DATA_DIR_LOCKED')
       return unusable(`The data directory ${this.#path} cannot be used`, error);
-    // The name of the holder is an extra: that it is locked is what is told, also when the file cannot be read.
+    // The holder is optional detail. Report the lock even if this file is unreadable.
     const holder = await this.readFile(join(LOCK, LOCK_HOLDER)).catch(() => undefined);
     const pid = holder === undefined ? '' : new TextDecoder().decode(holder).trim();
     const who = /^\d+$/.test(pid) ? `process ${pid}` : 'another process';
-    const message = `The data directory ${this.#path} is used by ${who}: stop it, or give this node a directory of its own with --data-dir.`;
+    const message = `The data directory ${this.#path} is in use by ${who}: stop it, or give this node its own --data-dir.`;
     return new KvError('KV_DATA_DIR_LOCKED', message, { cause: error.cause });
   }
 }
@@ -154,13 +156,13 @@ async function replace(path: string, content: Uint8Array): Promise<void> {
     await file.close();
   }
   await rename(`${path}.new`, path);
-  // The new name is in the directory, and survives a power cut only when that is synced too.
+  // The rename survives a power failure only once the directory is synced.
   await syncDirectory(dirname(path));
 }
 
 function unusable(what: string, error: unknown): KvError {
   const cause = error instanceof KvError ? (error.cause ?? error) : error;
-  const advice = fullDiskAdvice(cause) ?? 'Give a writable directory with --data-dir.';
+  const advice = fullDiskAdvice(cause) ?? 'Set --data-dir to a writable directory.';
   const message = `${what}: ${textOf(cause)}. ${advice}`;
   return new KvError('KV_DATA_DIR_UNUSABLE', message, { cause });
 }

@@ -19,19 +19,22 @@ import { flushLog } from './flush-log.js';
 
 type Level = ClassicLevel<Uint8Array, Uint8Array>;
 
-/** Entries and bytes of one page of an iteration, whichever is reached first. */
+/** An iterator page ends at whichever of these limits it reaches first. */
 const PAGE_ENTRIES = 1000;
 const PAGE_BYTES = 256 * 1024;
-/** Table files that LevelDB keeps open; more than any data size that this was tested with has. */
+/** Maximum open table files. This exceeds the table count at every tested data size. */
 const OPEN_FILES = 4096;
 
 const PROPERTIES = ['leveldb.stats', 'leveldb.approximate-memory-usage'];
 const LEVELS = 7;
 
-/** A range before all keys: to compact it writes the memory to tables, and no table anew. */
+/**
+ * Bounds a range below all keys. Compacting that range flushes the memtable without rewriting any
+ * table.
+ */
 const NOTHING = new Uint8Array(0);
 
-/** The storage contract over LevelDB. */
+/** Implements Storage on LevelDB. */
 export class LevelStorage implements Storage {
   readonly #path: string;
   readonly #level: Level;
@@ -39,7 +42,7 @@ export class LevelStorage implements Storage {
     const iterator = this.#level.iterator({ gte, lte, limit, highWaterMarkBytes: PAGE_BYTES });
     const found: [Uint8Array, Uint8Array][] = [];
     try {
-      // One call ends at so many bytes; only an empty page is the end.
+      // The byte limit can cut a page short, so only an empty page marks the end.
       while (found.length < limit) {
         const page = await iterator.nextv(limit - found.length);
         if (page.length === 0) break;
@@ -50,9 +53,12 @@ export class LevelStorage implements Storage {
       await iterator.close();
     }
   });
-  /** LevelDB remembers a failed sync, but not every other failure: a later write could land behind a hole. */
+  /**
+   * The first write failure. LevelDB remembers a failed sync but not every failure, so a later
+   * write could land after a gap.
+   */
   #failed: KvError | undefined;
-  /** Settles with the last write that was asked for. */
+  /** Settles when the last requested write finishes. */
   #writing: Promise<void> = Promise.resolve();
 
   private constructor(path: string, level: Level) {
@@ -85,7 +91,7 @@ export class LevelStorage implements Storage {
     try {
       const few = await this.#sparse.find(keys);
       if (few !== undefined) return few.map(plain);
-      // The signature lacks a readonly; the array is not changed.
+      // The signature omits `readonly`, but the array is not modified.
       const values = await this.#level.getMany(keys as Uint8Array[]);
       for (let i = 0; i < values.length; i++) values[i] = plain(values[i]);
       return values;
@@ -98,14 +104,16 @@ export class LevelStorage implements Storage {
     return (await this.getMany(keys)).map(wholeHead);
   }
 
-  /** One after the other: two that are under way at once are two threads, and LevelDB takes whichever comes first. */
+  /**
+   * Serialises writes. Concurrent writes run on separate threads, so LevelDB could reorder them.
+   */
   write(operations: readonly BatchOperation[], options: { readonly sync: boolean }): Promise<void> {
     return this.#inTurn(() => this.#write(operations, options));
   }
 
   #inTurn(step: () => Promise<void>): Promise<void> {
     const done = this.#writing.then(step);
-    // Whoever asked is told by `done`; the next one begins all the same.
+    // The caller gets the error from `done`. The next step still runs.
     this.#writing = done.catch(() => undefined);
     return done;
   }
@@ -116,8 +124,8 @@ export class LevelStorage implements Storage {
   ): Promise<void> {
     if (this.#failed !== undefined) throw this.#failed;
     try {
-      // A chained batch hands each operation to LevelDB as it is; an array of operations is cloned and looked up by
-      // property names first, and takes five times as long.
+      // A chained batch passes operations straight to LevelDB. An array batch clones them and looks
+      // up their properties by name, which takes five times as long.
       const batch = this.#level.batch();
       for (const operation of operations) {
         if (operation.type === 'put') batch.put(operation.key, operation.value);
@@ -133,7 +141,7 @@ export class LevelStorage implements Storage {
   iterate({ gte, lt, reverse = false, limit = -1 }: KeyRange): AsyncIterable<StorageEntry> {
     const options = { gte, lt, reverse, limit, highWaterMarkBytes: PAGE_BYTES };
     try {
-      // The snapshot is taken here, not when the first entry is asked for.
+      // The snapshot is taken here, not on the first read.
       return pages(this.#level.iterator(options));
     } catch (error) {
       throw failed('iterate', error);
@@ -158,7 +166,7 @@ export class LevelStorage implements Storage {
     try {
       return Object.fromEntries(names.map((name) => [name, this.#level.getProperty(name)]));
     } catch (error) {
-      throw failed('read its figures', error);
+      throw failed('read its statistics', error);
     }
   }
 
@@ -169,7 +177,7 @@ export class LevelStorage implements Storage {
       const memoryBytes = Number(this.#level.getProperty('leveldb.approximate-memory-usage'));
       return { levels: readLevels(stats, tables), memoryBytes };
     } catch (error) {
-      throw failed('read its figures', error);
+      throw failed('read its statistics', error);
     }
   }
 
@@ -220,7 +228,9 @@ async function* pages(
   }
 }
 
-/** The same bytes as a plain Uint8Array: a Buffer's `slice` shares memory where that of a Uint8Array copies. */
+/**
+ * Views a Buffer as a plain Uint8Array, because Buffer's `slice` shares memory instead of copying.
+ */
 function plain<T extends Uint8Array | undefined>(bytes: T): T | Uint8Array {
   return bytes === undefined
     ? bytes
@@ -230,7 +240,7 @@ function plain<T extends Uint8Array | undefined>(bytes: T): T | Uint8Array {
 function openError(path: string, error: unknown): KvError {
   const cause = error instanceof Error && error.cause !== undefined ? error.cause : error;
   if (codeOf(cause) === 'LEVEL_LOCKED') {
-    const message = `${path} is in use by another process; stop it, or give this node a directory of its own.`;
+    const message = `${path} is in use by another process: stop it, or give this node its own directory`;
     return new KvError('KV_DATA_DIR_LOCKED', message, { cause });
   }
   const reason = textOf(cause)
@@ -248,11 +258,11 @@ function failed(what: string, cause: unknown): KvError {
   return new KvError('KV_STORE_FAILED', message, { cause });
 }
 
-/** A file that is gone, too short or not what it was: not one that may not be opened, nor a disk that is full. */
+/** True for a missing, truncated or corrupt file, but not for permission errors or a full disk. */
 function isDamage(cause: unknown): boolean {
   const code = codeOf(cause);
   if (code === 'LEVEL_CORRUPTION' || code === 'LEVEL_NOT_FOUND') return true;
-  // LevelDB calls it an invalid argument when a table is shorter than it should be.
+  // LevelDB reports a truncated table as an invalid argument.
   return (
     code === 'LEVEL_IO_ERROR' &&
     /: (?:No such file or directory|Invalid argument|Input\/output error)$/.test(textOf(cause))
@@ -271,10 +281,13 @@ const MIB = 1024 * 1024;
 /** `  1        5        5         0        5         6`: level, files, MiB, seconds, MiB read, MiB written. */
 const STATS_LINE = /^ *(\d+) +\d+ +\d+ +\d+ +(\d+) +(\d+)$/;
 const LEVEL_LINE = /^--- level (\d+) ---$/;
-/** ` 17:123['a' .. 'd']`: number and bytes of a file, and its keys, which are escaped. */
+/** ` 17:123['a' .. 'd']`: file number, size in bytes and escaped key range. */
 const TABLE_LINE = /^ \d+:(\d+)\[/;
 
-/** The levels of a LevelDB, from its properties `leveldb.stats` and `leveldb.sstables`; levels without files or traffic are left out. */
+/**
+ * Parses per-level statistics from `leveldb.stats` and `leveldb.sstables`. Omits levels with no
+ * files and no I/O.
+ */
 function readLevels(stats: string, tables: string): readonly LevelFigures[] {
   const levels = new Map<number, { -readonly [K in keyof LevelFigures]: LevelFigures[K] }>();
   const at = (level: number): { -readonly [K in keyof LevelFigures]: LevelFigures[K] } => {
@@ -302,23 +315,23 @@ function readLevels(stats: string, tables: string): readonly LevelFigures[] {
   return [...levels.values()].sort((a, b) => a.level - b.level);
 }
 
-/** Entries between two keys, both included, in order: as many as there are, or as are asked for. */
+/** Returns up to `limit` entries from `first` to `last` inclusive, in order. */
 type EntriesBetween = (
   first: Uint8Array,
   last: Uint8Array,
   limit: number,
 ) => Promise<readonly (readonly [Uint8Array, Uint8Array])[]>;
 
-/** Fewer keys are as quickly looked up one by one. */
+/** Below this many keys, point lookups are just as fast. */
 const LEAST_KEYS = 64;
-/** So many keys are asked for at least for each entry that may lie between them. */
+/** Minimum ratio of requested keys to entries in their range for a scan to be used. */
 const KEYS_PER_ENTRY = 8;
-/** After a range that was full, so many others are taken for full as well. */
+/** Number of lookups that skip the scan after one range proves dense. */
 const PASSED_OVER = 64;
 
 /**
- * Finds the values of many ascending keys by one walk from the first to the last. Where a store is being filled, hardly anything lies between them, and to
- * find that out at once costs a tenth of asking for each.
+ * Looks up many ascending keys with one range scan. While a store is being loaded the range is
+ * nearly empty, and a scan costs a tenth as much as point lookups.
  */
 export class SparseLookup {
   readonly #between: EntriesBetween;
@@ -328,7 +341,7 @@ export class SparseLookup {
     this.#between = between;
   }
 
-  /** Undefined where too much lies between the keys, or they are not in order. */
+  /** Returns undefined if the range is dense, or the keys are too few or not ascending. */
   async find(
     keys: readonly Uint8Array[],
   ): Promise<readonly (Uint8Array | undefined)[] | undefined> {

@@ -1,7 +1,10 @@
 import { Counter, Gauge, Histogram, Registry } from 'prom-client';
 import type { GaugesSpec, Metrics, MetricSpec } from '../../../env/metrics.js';
 
-/** Buckets for durations of requests, in seconds: fine where a local store answers, coarse up to the request deadline. */
+/**
+ * Request duration buckets in seconds: fine at local-store latencies, coarse up to the request
+ * deadline.
+ */
 const DURATION_BUCKETS = [
   0.0005, 0.001, 0.002, 0.003, 0.005, 0.0075, 0.01, 0.02, 0.05, 0.1, 0.25, 0.5, 1, 2, 5,
 ];
@@ -11,7 +14,7 @@ interface GaugeFamily {
   readonly readers: (() => void)[];
 }
 
-/** Metrics of one node in the text format of Prometheus. */
+/** A node's metrics, exported in Prometheus text format. */
 export class PrometheusMetrics implements Metrics {
   readonly registry = new Registry();
   readonly #counters = new Map<string, Counter>();
@@ -22,7 +25,7 @@ export class PrometheusMetrics implements Metrics {
   counter(spec: MetricSpec): { inc(amount?: number): void } {
     const make = (): Counter => new Counter(this.#base(spec));
     const child = memoize(this.#counters, spec.name, make).labels(spec.labels ?? {});
-    // A counter that was never hit is told as 0, so that a rate over it is no gap.
+    // Export unused counters as 0, so that rate queries have no gaps.
     child.inc(0);
     return child;
   }

@@ -1,6 +1,6 @@
 import { KvError } from '../../../core/errors.js';
 
-/** What was thrown, as a KvError: KV_INTERNAL for what is none. */
+/** Returns a KvError unchanged, and wraps any other thrown value as KV_INTERNAL. */
 export function asKvError(error: unknown): KvError {
   if (error instanceof KvError) return error;
   const message = error instanceof Error ? error.message : String(error);

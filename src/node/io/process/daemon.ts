@@ -3,29 +3,32 @@ import { LeftCluster } from '../../../core/left-cluster.js';
 import type { Logger } from '../../../env/log.js';
 import { asKvError } from './as-kv-error.js';
 
-/** What a process that runs a node must be able to do with it. */
+/** A running node as its host process controls it. */
 export interface Daemon {
   readonly log: Logger;
-  /** Refuses new work, finishes what runs, tells the peers, closes the store. */
+  /** Rejects new work, finishes in-flight work, notifies peers and closes the store. */
   drain(): Promise<void>;
-  /** Settles when the node has failed for good and stopped. */
+  /** Resolves when the node has stopped after a fatal error. */
   readonly failed: Promise<KvError>;
 }
 
-/** How a daemon ended: the exit code that says so. */
+/** Why a daemon stopped, which determines its exit code. */
 export type DaemonEnd =
   | { readonly kind: 'drained' }
-  /** Drained too: the node has left its cluster, as it was to. */
+  /** The node drained after a planned departure from its cluster. */
   | { readonly kind: 'left'; readonly error: LeftCluster }
   | { readonly kind: 'forced'; readonly signal: 'SIGINT' | 'SIGTERM' }
   | { readonly kind: 'failed'; readonly error: KvError };
 
-/** A terminal's Ctrl-C may reach a process twice, from the terminal and from npm: signals this close count as one. */
+/**
+ * Signals this close together count as one, because Ctrl-C can arrive from both the terminal and
+ * npm.
+ */
 const SAME_SIGNAL_MS = 500;
 
 /**
- * Keeps a node running until a signal, the loss of the parent's pipe, or its own failure ends it.
- * TERM and INT drain, a second one stops at once.
+ * Runs a node until it receives a signal, loses the pipe to its parent, or fails. SIGTERM and
+ * SIGINT drain the node. A second signal stops it immediately.
  */
 export async function runDaemon(daemon: Daemon): Promise<DaemonEnd> {
   const { log } = daemon;
@@ -54,31 +57,31 @@ export async function runDaemon(daemon: Daemon): Promise<DaemonEnd> {
     };
     process.on('SIGTERM', onSignal);
     process.on('SIGINT', onSignal);
-    // Started with a pipe by a supervisor: when that is gone, nobody would ever stop this node.
+    // Stop when the supervisor's pipe closes, or the node would run on as an orphan.
     const onDisconnect = (): void => {
-      if (drainingSinceMs === undefined) begin('the supervisor is gone');
+      if (drainingSinceMs === undefined) begin('the supervisor exited');
     };
     process.once('disconnect', onDisconnect);
-    // It may have gone while the node started. Without a pipe there is no such property.
+    // The supervisor may have exited during startup. `connected` exists only if there is a pipe.
     if ('connected' in process && !process.connected) onDisconnect();
     process.channel?.unref();
     void daemon.failed.then((error) => {
       if (!(error instanceof LeftCluster)) resolve({ kind: 'failed', error });
-      else if (drainingSinceMs === undefined) begin('out of the cluster', { kind: 'left', error });
+      else if (drainingSinceMs === undefined) begin('left the cluster', { kind: 'left', error });
     });
   });
 }
 
 /**
- * Reads the settings again at each HUP, from now on: a node that still starts must not die of one.
- * `reload` throws KvError KV_CONFIG_INVALID, and keeps the old ones.
+ * Reloads the settings on each SIGHUP. Call it early, so that SIGHUP does not kill a starting node.
+ * On invalid settings, `reload` throws KvError KV_CONFIG_INVALID and keeps the old ones.
  */
 export function reloadAtHangup(log: Logger, reload: () => void): void {
   process.on('SIGHUP', () => {
     try {
       reload();
     } catch (error) {
-      log.error(`SIGHUP: nothing was changed: ${asKvError(error).message}`);
+      log.error(`SIGHUP: settings not reloaded: ${asKvError(error).message}`);
     }
   });
 }

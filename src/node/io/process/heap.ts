@@ -1,11 +1,15 @@
 import v8 from 'node:v8';
 
-/** Between two full collections of garbage, in percent of what is alive; V8 itself chooses up to so much. */
+/**
+ * Heap growth between full garbage collections, as a percentage of live data. This is the most that
+ * V8 would choose itself.
+ */
 const GROWING_PERCENT = 300;
 
 /**
- * Lets the heap of this process grow before all of it is collected (docs/adr/0015). What a node keeps is small, so by itself V8
- * collects all of it several times a second under load, and each time nobody is answered for tens of milliseconds.
+ * Lets the heap grow further between full garbage collections (docs/adr/0015). A node's live heap
+ * is small, so under load V8 would otherwise run several per second, each stalling all requests for
+ * tens of milliseconds.
  */
 export function letHeapGrow(): void {
   v8.setFlagsFromString(`--heap-growing-percent=${GROWING_PERCENT}`);

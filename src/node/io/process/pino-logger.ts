@@ -3,7 +3,7 @@ import { KvError } from '../../../core/errors.js';
 import type { LogFields, Logger } from '../../../env/log.js';
 import type { LogLevel } from '../config/setting-values.js';
 
-/** JSON lines on a stream; the level may change while it runs (SIGHUP). */
+/** Logs JSON lines to a stream. The level can change at run time (SIGHUP). */
 export class PinoLogger implements Logger {
   readonly #root: Pino;
   readonly #pino: Pino;
@@ -15,7 +15,7 @@ export class PinoLogger implements Logger {
     this.#children = children;
   }
 
-  /** A root logger that stamps every line with the node's name. */
+  /** Creates a root logger that adds the node name to every line. */
   static create(stream: DestinationStream, level: LogLevel, node: string): PinoLogger {
     const root = pino(
       {
@@ -56,14 +56,16 @@ export class PinoLogger implements Logger {
     return this.#root.level;
   }
 
-  /** Sets the level of this logger and of all that came from it. */
+  /** Sets the level of the root logger and all its children. */
   setLevel(level: LogLevel): void {
     this.#root.level = level;
     for (const child of this.#children) child.level = level;
   }
 }
 
-/** An error as a log line keeps it: what happened and what caused it; the stack only of what nobody foresaw. */
+/**
+ * Serialises an error and its causes for the log. Includes the stack only for unexpected errors.
+ */
 function logError(error: unknown): unknown {
   if (!(error instanceof Error)) return error;
   const { message, cause } = error;

@@ -1,7 +1,10 @@
 import type { DestinationStream } from 'pino';
 import { prettyFactory } from 'pino-pretty';
 
-/** Log lines for people: time, level, node and message, in colour on a terminal unless NO_COLOR is set. */
+/**
+ * Formats log lines for humans: time, level, node and message. Uses colour on a terminal unless
+ * NO_COLOR is set.
+ */
 export function pretty(lines: DestinationStream, terminal: boolean): DestinationStream {
   const format = prettyFactory({
     colorize: terminal && !process.env['NO_COLOR'],

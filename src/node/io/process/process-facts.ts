@@ -3,10 +3,10 @@ import type { ProcessFacts } from '../../../env/process-facts.js';
 
 const WINDOW_MS = 60_000;
 const NANOSECONDS_PER_MS = 1e6;
-/** How often the event loop is looked at. */
+/** Event loop sampling interval. */
 const LOOK_MS = 10;
 
-/** Facts of the running Node.js process. */
+/** Runtime statistics of the Node.js process. */
 export class NodeProcessFacts implements ProcessFacts {
   readonly pid = process.pid;
   readonly nodeVersion = process.versions.node;
@@ -34,7 +34,7 @@ export class NodeProcessFacts implements ProcessFacts {
       this.#windowStartMs = performance.now();
       this.#delay.reset();
     }
-    // Before the first sample of a window nothing is known; the last figure is truer.
+    // Keep the previous value until the new window has a sample.
     if (p99Ms !== undefined) this.#lastP99Ms = p99Ms;
     return this.#lastP99Ms;
   }
@@ -57,7 +57,10 @@ function delayOfLoop(): IntervalHistogram {
   return delay;
 }
 
-/** How late so many percent of the looks were at most, in ms: the histogram has the time between two of them. */
+/**
+ * Returns a percentile of event loop delay in ms. The histogram records the time between samples,
+ * so this subtracts the interval.
+ */
 function lateBy(delay: IntervalHistogram, percent: number): number | undefined {
   if (delay.count === 0) return undefined;
   return Math.max(0, delay.percentile(percent) / NANOSECONDS_PER_MS - LOOK_MS);

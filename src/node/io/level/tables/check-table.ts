@@ -16,27 +16,30 @@ import { uncompressed } from './snappy.js';
 const FOOTER_BYTES = 48;
 const HANDLES_BYTES = 40;
 const MAGIC = [0x8b80fb57, 0xdb477524] as const;
-/** Behind each block: its type, and the checksum of both. */
+/** Each block is followed by its type and a checksum of the block and type. */
 export const TRAILER_BYTES = 5;
-/** More than any table of LevelDB has bytes, so no damaged length takes the memory. */
+/** Larger than any LevelDB table. Stops a corrupt length from exhausting memory. */
 const INDEX_BYTES_MAX = 128 * 1024 * 1024;
-/** Entries of an index that are read before others get a turn. */
+/** Index entries to read before yielding to the event loop. */
 const ENTRIES_AT_ONCE = 1_024;
 
 /** A block of a table. */
 export interface TableBlock extends FilePart {
-  /** Which bytes in its place say nothing to LevelDB. */
+  /** The fill byte that makes LevelDB ignore this block. */
   readonly blank: number;
-  /** Where its entry begins in the index. */
+  /** Offset of the block's entry in the index. */
   readonly entryAt: number;
 }
 
-/** A data block or an index of zeros has no entries. */
+/** An all-zero data or index block has no entries. */
 const NO_ENTRIES = 0;
-/** A filter of these bytes excludes no key; one of zeros would exclude all. */
+/** A filter filled with this byte excludes no key. An all-zero filter would exclude every key. */
 const NO_FILTER = 0xff;
 
-/** Checks a whole table file. @throws FileDamage which is readable when only values have changed */
+/**
+ * Checks a whole table file.
+ * @throws FileDamage, with `isReadable` set if only values are corrupt
+ */
 export function* checkTable(bytes: number): FileCheck<void> {
   let changed: TableBlock | undefined;
   yield* findDamage(bytes, (block, isReadable) => {
@@ -44,18 +47,19 @@ export function* checkTable(bytes: number): FileCheck<void> {
     changed ??= block;
   });
   if (changed !== undefined)
-    throw new FileDamage(`has changed values in the block at byte ${changed.offset}`, true);
+    throw new FileDamage(`has corrupt values in the block at byte ${changed.offset}`, true);
 }
 
-/** Called with a damaged block, and whether LevelDB reads its entries as usual. */
+/** Receives a damaged block and whether LevelDB can still read its entries. */
 type OnDamage = (block: TableBlock, isReadable: boolean) => void;
 
 /**
- * Looks for damage in a table file (LevelDB's doc/table_format.md): every byte belongs to a block whose checksum is right, or to the footer. The content
- * of a right block is not looked at. @throws FileDamage when a part is damaged without which nothing can be read
+ * Finds damage in a table file (see LevelDB's doc/table_format.md). Every byte must belong to the
+ * footer or to a block with a valid checksum. Valid data blocks are not parsed.
+ * @throws FileDamage if the damage makes the whole table unreadable
  */
 export function* findDamage(bytes: number, onDamage: OnDamage): FileCheck<void> {
-  if (bytes < FOOTER_BYTES) throw new FileDamage('is too short for a table');
+  if (bytes < FOOTER_BYTES) throw new FileDamage('is too short to be a table');
   const footerAt = bytes - FOOTER_BYTES;
   const footer = yield { offset: footerAt, length: FOOTER_BYTES };
   const [metaindex, index] = handlesOfFooter(footer);
@@ -70,7 +74,7 @@ export function* findDamage(bytes: number, onDamage: OnDamage): FileCheck<void> 
     refuseGap(end, block.offset);
     end = endOf(block);
   }
-  // Without a filter in the index, nobody reads what may be there.
+  // If the metaindex lists no filter, LevelDB never reads this region.
   if (filters.length > 0) refuseGap(end, metaindex.offset);
   const damaged = yield* damagedOf(blocks);
   for (const i of damaged) {
@@ -81,7 +85,10 @@ export function* findDamage(bytes: number, onDamage: OnDamage): FileCheck<void> 
   }
 }
 
-/** The key in the index: those of the block come before it, or are equal to it, and those of the next block come after it. */
+/**
+ * Returns a block's index key, which is at least every key in the block and below every key in the
+ * next.
+ */
 function keyOf({ entryAt }: TableBlock, index: Uint8Array): Uint8Array {
   const fields = new FieldReader(index, entryAt);
   fields.varint();
@@ -110,7 +117,7 @@ function refuse({ offset }: FilePart): never {
 
 function handlesOfFooter(footer: Uint8Array): readonly [FilePart, FilePart] {
   const isTable = MAGIC.every((word, i) => readU32le(footer, HANDLES_BYTES + 4 * i) === word);
-  if (!isTable) throw new FileDamage('does not end like a table');
+  if (!isTable) throw new FileDamage('has no table footer');
   const fields = new FieldReader(footer, 0, HANDLES_BYTES);
   const handles = [handleOf(fields), handleOf(fields)] as const;
   if (footer.subarray(fields.position, HANDLES_BYTES).some((byte) => byte !== 0))
@@ -126,12 +133,18 @@ function endOf({ offset, length }: FilePart): number {
   return offset + length + TRAILER_BYTES;
 }
 
-/** LevelDB writes the blocks of a table without gaps. So this also proves that each block lies within the file. */
+/**
+ * Checks that blocks are contiguous, as LevelDB writes them. This also proves that each lies within
+ * the file.
+ */
 function refuseGap(end: number, next: number): void {
-  if (end !== next) throw new FileDamage(`has no block that begins at byte ${end}`);
+  if (end !== next) throw new FileDamage(`has no block starting at byte ${end}`);
 }
 
-/** LevelDB reads a table without its filters as well. */
+/**
+ * Lists the filter blocks. Damage here is not fatal, because LevelDB can read a table without
+ * filters.
+ */
 function* filtersIn(metaindex: FilePart, onDamage: OnDamage): FileCheck<TableBlock[]> {
   try {
     return yield* blocksIn(yield* readWhole(metaindex), NO_FILTER);
@@ -142,14 +155,14 @@ function* filtersIn(metaindex: FilePart, onDamage: OnDamage): FileCheck<TableBlo
   }
 }
 
-/** The content of a block whose checksum is right. @throws FileDamage */
+/** Reads a block and verifies its checksum. @throws FileDamage */
 function* readWhole(block: FilePart): FileCheck<Uint8Array> {
   const { content, isWhole } = yield* readBlock(block);
   if (!isWhole) refuse(block);
   return content;
 }
 
-/** @throws FileDamage when it has no content */
+/** @throws FileDamage if the block cannot be decoded */
 function* readBlock(
   block: FilePart,
 ): FileCheck<{ readonly content: Uint8Array; readonly isWhole: boolean }> {
@@ -163,10 +176,10 @@ function* readBlock(
   throw new FileDamage(`has a block of unknown type at byte ${block.offset}`);
 }
 
-/** The blocks that an index names. */
+/** Returns the blocks that an index lists. */
 function* blocksIn(index: Uint8Array, blank: number): FileCheck<TableBlock[]> {
   const blocks: TableBlock[] = [];
-  if (index.length < 4) throw new FileDamage('has an index that is cut off');
+  if (index.length < 4) throw new FileDamage('has a truncated index');
   const restarts = readU32le(index, index.length - 4);
   const end = index.length - 4 - 4 * restarts;
   const fields = new FieldReader(index, 0, end);
@@ -179,15 +192,15 @@ function* blocksIn(index: Uint8Array, blank: number): FileCheck<TableBlock[]> {
     fields.skip(keyBytes);
     const handleEnd = fields.position + handleBytes;
     const { offset, length } = handleOf(fields);
-    // An index has whole keys.
+    // Index keys are not prefix-compressed.
     if (shared > 0 || keyBytes < KEY_SUFFIX_BYTES || fields.position !== handleEnd)
-      throw new FileDamage('has an index with a damaged entry');
+      throw new FileDamage('has a damaged index entry');
     blocks.push({ offset, length, blank, entryAt });
   }
   return blocks;
 }
 
-/** Which blocks have a wrong checksum. They are small, so many of them are read at once. */
+/** Returns the indexes of blocks with a bad checksum. Reads small blocks in batches. */
 function* damagedOf(blocks: readonly TableBlock[]): FileCheck<readonly number[]> {
   const damaged: number[] = [];
   let next = 0;
@@ -211,12 +224,15 @@ function* damagedOf(blocks: readonly TableBlock[]): FileCheck<readonly number[]>
 
 function isWholeIn(part: Uint8Array, partAt: number, block: FilePart): boolean {
   const start = block.offset - partAt;
-  // The type is summed, too.
+  // The checksum also covers the type byte.
   const end = start + block.length + 1;
   return crc32c(part.subarray(start, end)) === unmasked(part, end);
 }
 
-/** Sums a block of any size, part by part, and copies it with its type to `content`. */
+/**
+ * Verifies the checksum of a block of any size in parts, and copies the block and its type to
+ * `content`.
+ */
 function* isLargeWhole(block: FilePart, content?: Uint8Array): FileCheck<boolean> {
   const summed = block.length + 1;
   let sum = 0;
@@ -230,13 +246,17 @@ function* isLargeWhole(block: FilePart, content?: Uint8Array): FileCheck<boolean
   return sum === unmasked(stored, 0);
 }
 
-/** What LevelDB puts behind each key: a sequence number and a type. It aborts the process when a key is shorter. */
+/**
+ * LevelDB appends a sequence number and type to each key, and aborts the process if a key is
+ * shorter than this.
+ */
 const KEY_SUFFIX_BYTES = 8;
 const [DELETION, VALUE] = [0, 1];
 
 /**
- * Whether LevelDB reads the content of a data block as usual: its entries can be told apart, and their keys are in order, after `before` and up to `last`.
- * If its checksum is wrong all the same, then values have changed, or single keys.
+ * Whether LevelDB can still read a data block: its entries parse, and their keys ascend from above
+ * `before` up to `last`. A bad checksum on such a block means that only values or individual keys
+ * are corrupt.
  */
 function hasKeysInOrder(
   content: Uint8Array,
@@ -259,7 +279,7 @@ function readKeys(content: Uint8Array, before: Uint8Array | undefined, last: Uin
   let previous: Uint8Array = new Uint8Array(0);
   let restart = 0;
   while (!fields.isAtEnd) {
-    // LevelDB jumps to some entries, which must have their whole keys.
+    // LevelDB seeks to restart points, so those entries must hold full keys.
     const isRestart = readU32le(content, end + 4 * restart) === fields.position;
     const [shared, unshared, valueBytes] = [fields.varint(), fields.varint(), fields.varint()];
     if (shared > (isRestart ? 0 : previous.length)) return false;
@@ -276,7 +296,7 @@ function readKeys(content: Uint8Array, before: Uint8Array | undefined, last: Uin
   return restart === restarts && compareKeys(previous, last) <= 0;
 }
 
-/** Of two entries with one key, the newer comes first. */
+/** Orders by user key, then newest first. */
 function compareKeys(a: Uint8Array, b: Uint8Array): number {
   const [endA, endB] = [a.length - KEY_SUFFIX_BYTES, b.length - KEY_SUFFIX_BYTES];
   const byKey = compareBytes(a.subarray(0, endA), b.subarray(0, endB));

@@ -10,13 +10,14 @@ import { checkTable, findDamage, TRAILER_BYTES, type TableBlock } from './check-
 import { FileDamage, masked, PART_BYTES, type FileCheck } from './file-check.js';
 import { Manifest } from './manifest.js';
 
-/** CURRENT holds one name. */
+/** CURRENT holds a single file name. */
 const CURRENT_BYTES_MAX = 64;
 
 /**
- * Checks what LevelDB does not check when it reads: the files that name the tables of a store, then the tables, by their numbers from the one behind
- * `after` on. LevelDB may have the store open: a table that it deletes meanwhile is left out.
- * @throws KvError KV_STORE_FAILED when a file cannot be read for a reason that may pass
+ * Checks the files that LevelDB does not verify on read: CURRENT, the MANIFEST, then the tables by
+ * number, starting after `after`. The store may be open; tables that LevelDB deletes during the
+ * check are skipped.
+ * @throws KvError KV_STORE_FAILED on a read error that may be transient
  */
 export async function* checkTables(
   path: string,
@@ -42,7 +43,7 @@ export async function* checkTables(
   if (first.damage !== undefined) return;
   for (const number of inTurn([...manifest.tables.keys()], after)) {
     const listedBytes = manifest.tables.get(number);
-    // It was deleted since.
+    // The table was deleted during the check.
     if (listedBytes === undefined) continue;
     const name = `${String(number).padStart(6, '0')}.ldb`;
     const found = await check(name, (bytes) => checkListed(bytes, listedBytes));
@@ -59,17 +60,16 @@ export async function* checkTables(
 function* readCurrent(bytes: number): FileCheck<string> {
   const content = yield { offset: 0, length: Math.min(bytes, CURRENT_BYTES_MAX) };
   const [, name] = /^(MANIFEST-\d+)\n$/.exec(new TextDecoder().decode(content)) ?? [];
-  if (name === undefined) throw new FileDamage('names no MANIFEST');
+  if (name === undefined) throw new FileDamage('does not point to a MANIFEST');
   return name;
 }
 
 function* checkListed(bytes: number, listedBytes: number): FileCheck<void> {
-  if (bytes !== listedBytes)
-    throw new FileDamage(`has ${bytes} bytes and should have ${listedBytes}`);
+  if (bytes !== listedBytes) throw new FileDamage(`has ${bytes} bytes instead of ${listedBytes}`);
   yield* checkTable(bytes);
 }
 
-/** In ascending order, those behind the one of that name first. */
+/** Orders table numbers ascending, starting after the table named `after` and wrapping around. */
 function inTurn(numbers: readonly number[], after = ''): readonly number[] {
   const last = Number.parseInt(after, 10);
   const sorted = [...numbers].sort((a, b) => a - b);
@@ -83,12 +83,13 @@ function missing(name: string): TableCheck {
   return { name, bytes: 0, damage: 'is missing', isReadable: false };
 }
 
-/** Where LevelDB's own repair puts what it cannot use. */
+/** The folder where LevelDB's repair moves unusable files. */
 const LOST = 'lost';
 
 /**
- * Makes the tables in a folder such that LevelDB reads them without ending the process: a block that is damaged is replaced by one that says nothing, and a
- * table that has no index any more is set aside. @throws Error when the disk fails
+ * Repairs the tables in a folder so that LevelDB can read them without aborting. Blanks unreadable
+ * blocks, and moves tables with no usable index aside.
+ * @throws Error on an I/O failure
  */
 export async function mendTables(path: string): Promise<void> {
   const buffer = new Uint8Array(PART_BYTES);
@@ -124,7 +125,10 @@ async function blankOut(path: string, blocks: readonly TableBlock[]): Promise<vo
   }
 }
 
-/** Runs a check over a file, with a buffer for its parts; undefined when there is no such file. @throws KvError KV_STORE_FAILED */
+/**
+ * Runs a check on a file, reading into `buffer`. Returns undefined if the file does not exist.
+ * @throws KvError KV_STORE_FAILED
+ */
 async function checkFile(
   path: string,
   buffer: Uint8Array,
@@ -153,7 +157,9 @@ async function checkFile(
   }
 }
 
-/** @throws KvError KV_STORE_FAILED, since the reason may pass */
+/**
+ * @throws KvError KV_STORE_FAILED rather than reporting damage, because the cause may be transient
+ */
 function refuseFile(path: string, cause: unknown): never {
   const why = cause instanceof Error ? cause.message : String(cause);
   throw new KvError('KV_STORE_FAILED', `${path} cannot be checked: ${why}`, { cause });
@@ -172,7 +178,7 @@ async function run(check: FileCheck<void>, file: FileHandle, buffer: Uint8Array)
 async function readWhole(file: FileHandle, part: Uint8Array, offset: number): Promise<void> {
   for (let at = 0; at < part.length;) {
     const { bytesRead } = await file.read(part, at, part.length - at, offset + at);
-    if (bytesRead === 0) throw new FileDamage('was cut off');
+    if (bytesRead === 0) throw new FileDamage('is truncated');
     at += bytesRead;
   }
 }

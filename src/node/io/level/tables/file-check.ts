@@ -1,23 +1,24 @@
-/** A part of a file is read and summed at once, so it is at most so long. */
+/** Maximum bytes read and checksummed in one step. */
 export const PART_BYTES = 256 * 1024;
 
-/** A part of a file. */
+/** A byte range of a file. */
 export interface FilePart {
   readonly offset: number;
   readonly length: number;
 }
 
 /**
- * A check of a file that does no I/O: it yields the part that it needs next and is given its bytes, which it may use until it needs others. Between two
- * parts it works for a millisecond or so; `PAUSE` only lets others have a turn.
+ * A file check that does no I/O itself. It yields the range it needs next and receives those bytes,
+ * which stay valid until it requests more. Each step takes about a millisecond. `PAUSE` yields to
+ * the event loop without reading.
  */
 export type FileCheck<T> = Generator<FilePart, T, Uint8Array>;
 
 export const PAUSE: FilePart = { offset: 0, length: 0 };
 
-/** Bytes are not what LevelDB has written. The message says what is wrong, to go behind the name of the file. */
+/** A file differs from what LevelDB wrote. The message is worded to follow the file name. */
 export class FileDamage extends Error {
-  /** Whether LevelDB reads the file as usual all the same. */
+  /** Whether LevelDB can still read the file. */
   readonly isReadable: boolean;
 
   constructor(message: string, isReadable = false) {
@@ -26,7 +27,10 @@ export class FileDamage extends Error {
   }
 }
 
-/** Reads the fields of LevelDB's formats one after the other. @throws FileDamage where a field goes beyond the end */
+/**
+ * Reads the fields of LevelDB's formats sequentially.
+ * @throws FileDamage if a field runs past the end
+ */
 export class FieldReader {
   readonly #bytes: Uint8Array;
   readonly #end: number;
@@ -46,40 +50,43 @@ export class FieldReader {
     return this.#at >= this.#end;
   }
 
-  /** A varint32 or varint64; numbers are at most 2^53. */
+  /** Reads a varint32 or varint64 below 2^53. */
   varint(): number {
     let value = 0;
     for (let factor = 1; factor <= 2 ** 49; factor *= 128) {
       if (this.isAtEnd) break;
       const byte = this.#bytes[this.#at++]!;
       value += (byte & 0x7f) * factor;
-      // LevelDB writes no more bytes than a number needs.
+      // LevelDB always uses the shortest encoding.
       if (byte === 0 && factor > 1) break;
       if (byte < 128 && value <= Number.MAX_SAFE_INTEGER) return value;
     }
-    throw new FileDamage('has a damaged number');
+    throw new FileDamage('has an invalid varint');
   }
 
   skip(length: number): void {
-    if (length > this.#end - this.#at) throw new FileDamage('has a field that is cut off');
+    if (length > this.#end - this.#at) throw new FileDamage('has a truncated field');
     this.#at += length;
   }
 
-  /** Bytes that share their memory with the file. */
+  /** Returns a view of the next bytes, without copying. */
   take(length: number): Uint8Array {
     this.skip(length);
     return this.#bytes.subarray(this.#at - length, this.#at);
   }
 }
 
-/** LevelDB stores checksums rotated and shifted, since it also sums bytes that hold checksums. */
+/**
+ * LevelDB masks stored checksums by rotating them and adding this constant, because it also
+ * checksums data that contains checksums.
+ */
 const MASK = 0xa282ead8;
 
 export function masked(sum: number): number {
   return (((sum >>> 15) | (sum << 17)) + MASK) >>> 0;
 }
 
-/** The checksum that is stored at a place. */
+/** Reads and unmasks the checksum at an offset. */
 export function unmasked(bytes: Uint8Array, at: number): number {
   const rotated = (readU32le(bytes, at) - MASK) >>> 0;
   return ((rotated >>> 17) | (rotated << 15)) >>> 0;

@@ -9,14 +9,17 @@ import {
   type FileCheck,
 } from './file-check.js';
 
-/** The format of LevelDB's logs (its doc/log_format.md): blocks of this size with parts of records, each behind a header. */
+/**
+ * A LevelDB log consists of blocks of this size that hold record fragments, each with a header (see
+ * its doc/log_format.md).
+ */
 const BLOCK_BYTES = 32 * 1024;
 const HEADER_BYTES = 7;
-/** Bytes that are summed in the search for a record before others get a turn. */
+/** Bytes to checksum while searching for a record before yielding to the event loop. */
 const SUMMED_AT_ONCE = 512 * 1024;
 const [FULL, FIRST, MIDDLE, LAST] = [1, 2, 3, 4];
 
-/** What a record of the MANIFEST may say; only tables matter here. */
+/** Field tags of a MANIFEST record. Only the table tags matter here. */
 const TAG = {
   comparator: 1,
   logNumber: 2,
@@ -28,14 +31,17 @@ const TAG = {
   previousLog: 9,
 } as const;
 
-/** The tables of which an ordered map consists, as its MANIFEST says; LevelDB appends to this file with each new table. */
+/**
+ * The live tables of a LevelDB according to its MANIFEST, which LevelDB appends to for each new
+ * table.
+ */
 export class Manifest {
-  /** Size in bytes by the number of the table. */
+  /** Size in bytes by table number. */
   readonly tables = new Map<number, number>();
-  /** Where the first record begins that was not read yet. */
+  /** Offset of the first unread record. */
   #position = 0;
 
-  /** Reads the records that were added since the last time. @throws FileDamage */
+  /** Reads the records appended since the last call. @throws FileDamage */
   *readOn(bytes: number): FileCheck<void> {
     let parts: Uint8Array[] = [];
     let at = this.#position;
@@ -52,11 +58,11 @@ export class Manifest {
           throw new FileDamage(`has a damaged record at byte ${at + inBlock}`);
         }
         inBlock += HEADER_BYTES + part.content.length;
-        // The bytes of a block are only lent.
+        // Copy, because the read buffer is reused.
         parts.push(part.content.slice());
         const isFirst = part.type === FULL || part.type === FIRST;
         if (isFirst !== (parts.length === 1))
-          throw new FileDamage(`has a record without its beginning before byte ${at + inBlock}`);
+          throw new FileDamage(`has a record fragment out of sequence before byte ${at + inBlock}`);
         if (part.type === FIRST || part.type === MIDDLE) continue;
         this.#apply(concatBytes(...parts));
         parts = [];
@@ -95,7 +101,7 @@ export class Manifest {
           fields.skip(fields.varint());
           break;
         default:
-          throw new FileDamage(`has a record with the unknown tag ${tag}`);
+          throw new FileDamage(`has a record with unknown tag ${tag}`);
       }
     }
   }
@@ -112,15 +118,16 @@ function partAt(block: Uint8Array, at: number): RecordPart | 'cut off' | 'empty'
   const end = at + HEADER_BYTES + length;
   if (end > block.length) return 'cut off';
   if (type === 0 && length === 0 && readU32le(block, at) === 0) return 'empty';
-  // The type is summed, too.
+  // The checksum also covers the type byte.
   if (type < FULL || type > LAST) return 'damaged';
   if (crc32c(block.subarray(at + HEADER_BYTES - 1, end)) !== unmasked(block, at)) return 'damaged';
   return { type, content: block.subarray(at + HEADER_BYTES, end) };
 }
 
 /**
- * A record that is cut off by the end of the file was under way in a crash. If another one follows, it is the length that is damaged; LevelDB does not
- * notice, and goes on with an older state.
+ * Whether a valid record follows one that appears truncated. A truncated final record is a torn
+ * write from a crash. If another record follows, the length is corrupt instead, and LevelDB would
+ * silently continue from an older state.
  */
 function* hasRecordAfter(block: Uint8Array, start: number): FileCheck<boolean> {
   let summed = 0;
@@ -135,7 +142,10 @@ function* hasRecordAfter(block: Uint8Array, start: number): FileCheck<boolean> {
   return false;
 }
 
-/** A power cut may leave zeros where the last record was to be; nothing has rested on it. */
+/**
+ * Whether the rest of the file is zeros. A power failure can leave zeros in place of the last
+ * record, on which nothing depends yet.
+ */
 function* isEmptyFrom(start: number, end: number): FileCheck<boolean> {
   for (let at = start; at < end; at += BLOCK_BYTES) {
     const part = yield { offset: at, length: Math.min(BLOCK_BYTES, end - at) };

@@ -1,11 +1,11 @@
 import { FieldReader, FileDamage, PAUSE, type FileCheck } from './file-check.js';
 
-/** No element of Snappy makes more than 64 bytes out of 3. */
+/** Maximum expansion ratio: a 3-byte Snappy element produces at most 64 bytes. */
 const MOST_PER_BYTE = 22;
-/** So many elements are done before others get a turn. */
+/** Elements to decode before yielding to the event loop. */
 const ELEMENTS_AT_ONCE = 16_384;
 
-/** The content of a block that LevelDB has compressed with Snappy. @throws FileDamage */
+/** Decompresses a Snappy-compressed LevelDB block. @throws FileDamage */
 export function* uncompressed(input: Uint8Array): FileCheck<Uint8Array> {
   const fields = new FieldReader(input);
   const length = fields.varint();
@@ -18,7 +18,7 @@ export function* uncompressed(input: Uint8Array): FileCheck<Uint8Array> {
     if (++elements % ELEMENTS_AT_ONCE === 0) yield PAUSE;
     const tag = input[from++]!;
     const kind = tag & 3;
-    // What follows the tag: the length of a long literal, or how far back a copy begins.
+    // The bytes after the tag hold a long literal's length or a copy's offset.
     const extra = kind === 0 ? Math.max(0, (tag >>> 2) - 59) : EXTRA_BYTES[kind]!;
     if (from + extra > input.length) throw broken();
     let number = 0;
@@ -35,16 +35,16 @@ export function* uncompressed(input: Uint8Array): FileCheck<Uint8Array> {
     const size = kind === 1 ? ((tag >>> 2) & 7) + 4 : (tag >>> 2) + 1;
     const back = kind === 1 ? (tag >>> 5) * 256 + number : number;
     if (back === 0 || back > to || to + size > length) throw broken();
-    // A copy may overlap what it makes: then it repeats it.
+    // A copy may overlap its own output, which repeats the pattern.
     for (const end = to + size; to < end; to++) output[to] = output[to - back]!;
   }
   if (to !== length) throw broken();
   return output;
 }
 
-/** By the kind of a copy: how many bytes say how far back it begins. */
+/** Number of offset bytes for each kind of copy. */
 const EXTRA_BYTES = [0, 1, 2, 4];
 
 function broken(): FileDamage {
-  return new FileDamage('has a compressed block that cannot be read');
+  return new FileDamage('has a block that cannot be decompressed');
 }
