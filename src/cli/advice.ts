@@ -1,15 +1,17 @@
 import { shellQuote, shellWords } from '../stdx/shell-words.js';
 
-/** A command of this program, as far as advice needs to know it. */
+/** The parts of a command definition needed to build advice. */
 export interface KnownCommand {
   readonly id: string;
   readonly flags: Readonly<Record<string, unknown>>;
 }
 
-/** Completes a command for the user to paste; undefined when it is not to be shown. */
+/** Completes a suggested command for pasting, or returns undefined to hide it. */
 export type Advise = (command: string) => string | undefined;
 
-/** Commands that delete or stop something: advice is pasted, so it shows only their help. */
+/**
+ * Commands that delete or stop something. Users paste advice, so it may only point to their help.
+ */
 const HARMFUL: ReadonlySet<string> = new Set([
   'cluster discard',
   'cluster recover',
@@ -31,10 +33,10 @@ const HARMFUL: ReadonlySet<string> = new Set([
   'repair cancel',
 ]);
 
-/** Flags that give data up, or answer a question before it is asked. */
+/** Flags that discard data or skip a confirmation. */
 const HARMFUL_FLAGS = ['--accept-loss', '--confirm', '--force', '--forget', '--fresh', '--yes'];
 
-/** Whether a command only shows, starts or continues something. */
+/** Whether a command only shows, starts or resumes something. */
 export function isHarmless(command: string): boolean {
   const typed = (shellWords(command) ?? []).slice(command.startsWith('npx ') ? 2 : 1);
   const end = typed.indexOf('--');
@@ -47,8 +49,8 @@ export function isHarmless(command: string): boolean {
 }
 
 /**
- * Advice of a command that was told where the cluster is: each command gets the same `-e`, or it would ask another cluster.
- * What is no command of this program, such as a flag to add, stays as it is.
+ * Adds the user's `-e` to each suggested command so that it targets the same cluster. Other advice,
+ * such as a flag to add, is unchanged.
  */
 export function adviseWith(
   commands: readonly KnownCommand[],
@@ -74,7 +76,7 @@ function takesEndpoint(words: readonly string[], commands: readonly KnownCommand
   return command !== undefined && 'endpoint' in command.flags;
 }
 
-/** Hints as they are printed, those that are not to be shown left out. */
+/** Completes hints for printing and drops the hidden ones. */
 export function advised(hints: readonly string[], advise: Advise): readonly string[] {
   return hints.flatMap((hint) => advise(hint) ?? []);
 }

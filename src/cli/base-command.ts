@@ -21,11 +21,11 @@ import { cleanText } from './show-key.js';
 import { usageError } from './usage-error.js';
 import { trimVariables, variableNotes } from './variables.js';
 
-/** What a command found out, and how it is put in words. */
+/** A command's result and its text rendering. */
 export interface Answer extends Facts {
-  /** The same facts as `result`, for people; bytes are written as they are. */
+  /** Renders the same facts as `result` for people. Bytes are written unchanged. */
   readonly text: (look: Look) => string | Uint8Array;
-  /** What a command over several keys says of each key alone: the lines of `-o ndjson`. */
+  /** Per-key results of a multi-key command: the lines of `-o ndjson`. */
   readonly each?: readonly Facts[] | undefined;
   /** The exit code, when it is not 0. */
   readonly exit?: number | undefined;
@@ -42,15 +42,21 @@ interface OutputChoice {
 type ParsedOutputFlags = Partial<Interfaces.InferredFlags<typeof OUTPUT_FLAGS>>;
 
 /**
- * The one place that knows how a command ends: text or JSON on standard output, everything else on standard error, errors as a
- * coded line with what to do next, and the exit code of their code. oclif's own JSON and error printing are not used.
+ * Handles output, errors and exit codes for every command.
+ *
+ * Text or JSON goes to standard output and everything else to standard error. An error prints its
+ * code and next steps, and the code determines the exit code. oclif's JSON and error printing are
+ * not used.
  */
 export abstract class BaseCommand extends Command {
   static override baseFlags = OUTPUT_FLAGS;
 
-  /** True for commands that change data: their errors say whether they took effect. */
+  /** True for commands that change data. Their errors report whether the change took effect. */
   protected readonly writes: boolean = false;
-  /** The exit code when the reader of standard output is gone; `EXIT.unread` where 0 stands for an outcome. */
+  /**
+   * Exit code when the reader closes standard output. Use `EXIT.unread` if 0 would imply an
+   * outcome.
+   */
   protected unreadExit: number = EXIT.done;
   protected readonly output = new Output(process.stdout, process.stderr);
   #choice: OutputChoice = {
@@ -62,7 +68,7 @@ export abstract class BaseCommand extends Command {
   #advise: Advise = adviseWith([], undefined);
   #endpoint: string | undefined;
 
-  /** True when the answer is a document for programs. */
+  /** True if the output format is JSON or NDJSON. */
   protected get wantsJson(): boolean {
     return this.#choice.format === 'json' || this.#choice.format === 'ndjson';
   }
@@ -79,17 +85,17 @@ export abstract class BaseCommand extends Command {
     return this.#choice.verbose;
   }
 
-  /** What -e was given on the command line; undefined when other commands find the cluster as this one does. */
+  /** The value of -e on the command line. If undefined, suggested commands need no -e either. */
   protected get givenEndpoint(): string | undefined {
     return this.#endpoint;
   }
 
-  /** The name as it is typed: `ring owners`. */
+  /** The command name as typed, such as `ring owners`. */
   protected get commandName(): string {
     return (this.id ?? '').replaceAll(':', ' ');
   }
 
-  /** How text on standard output is to look. */
+  /** Rendering options for standard output. */
   protected get look(): Look {
     const { stdout } = process;
     const wide = this.#choice.format === 'wide';
@@ -104,7 +110,7 @@ export abstract class BaseCommand extends Command {
     };
   }
 
-  /** How text on standard error is to look. */
+  /** Rendering options for standard error. */
   protected get noteLook(): Look {
     const { stderr } = process;
     return {
@@ -131,9 +137,9 @@ export abstract class BaseCommand extends Command {
     const given = (name: string): string | undefined =>
       parsed.raw.find((token) => token.type === 'flag' && token.flag === name)?.input;
     this.#endpoint = given('endpoint');
-    // A node that is refused knows the cluster by --join alone.
+    // For a node whose join is rejected, --join is the only known address of the cluster.
     this.#advise = adviseWith(this.config.commands, this.#endpoint ?? given('join'));
-    // Every command has the base flags; the type of `options` cannot say so.
+    // Every command has the base flags, but the type of `options` cannot express that.
     const flags = parsed.flags as ParsedOutputFlags & { readonly endpoint?: string | undefined };
     this.#choice = {
       format: flags.json === true ? 'json' : (flags.output ?? 'table'),
@@ -147,7 +153,7 @@ export abstract class BaseCommand extends Command {
     return parsed;
   }
 
-  /** Prints the answer in the format asked for, its warnings, and settles the exit code. */
+  /** Prints the result and its warnings in the requested format and sets the exit code. */
   protected async print(answer: Answer): Promise<void> {
     if (answer.exit !== undefined) process.exitCode = answer.exit;
     if (this.wantsJson) {
@@ -161,12 +167,12 @@ export abstract class BaseCommand extends Command {
     await this.output.data(answer.text(this.look));
   }
 
-  /** A line on standard error; not with -q. */
+  /** Prints a line to standard error unless -q is set. */
   protected async note(text: string): Promise<void> {
     if (!this.#choice.quiet) await this.output.note(`${text}\n`);
   }
 
-  /** What is to be said and which exit code follows, for anything that was thrown. */
+  /** Maps any thrown value to an error and an exit code. */
   protected failureOf(thrown: unknown): Failure {
     const accepts = {
       command: this.commandName,
@@ -180,7 +186,7 @@ export abstract class BaseCommand extends Command {
     return { ...failure, error: new KvError('KV_USAGE', error.message, { hints, cause: error }) };
   }
 
-  /** Prints an error: one line and its details on standard error, for programs also a document on standard output. */
+  /** Prints an error to standard error and, in JSON mode, an error document to standard output. */
   protected async printFailure({ error: thrown, exit }: Failure): Promise<void> {
     const failure = { error: this.#withAdvice(thrown), exit };
     if (this.wantsJson) {
@@ -203,7 +209,7 @@ export abstract class BaseCommand extends Command {
   }
 
   protected override async catch(thrown: Error): Promise<void> {
-    // `this.exit(n)` is no error; oclif sets the code.
+    // `this.exit(n)` is not an error; oclif sets the exit code.
     if (thrown instanceof Errors.ExitError) throw thrown;
     process.exitCode = await this.#end(thrown);
   }
@@ -234,7 +240,7 @@ export abstract class BaseCommand extends Command {
   }
 }
 
-/** Nobody wants the femtoseconds that subtracting two times leaves behind. */
+/** Rounds away the floating-point noise left by subtracting two times. */
 function shortNumbers(_name: string, value: unknown): unknown {
   return typeof value === 'number' && !Number.isInteger(value) ? Number(value.toFixed(6)) : value;
 }

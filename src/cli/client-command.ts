@@ -12,15 +12,20 @@ import { unreachableError } from './unreachable-error.js';
 
 export type ConnectionFlags = Interfaces.InferredFlags<typeof CONNECTION_FLAGS>;
 
-/** A command that asks a running cluster: finds its nodes, and always hangs up. */
+/** A command that connects to a running cluster and always closes the connection. */
 export abstract class ClientCommand extends BaseCommand {
   static override baseFlags = { ...BaseCommand.baseFlags, ...CONNECTION_FLAGS };
 
-  /** True for commands that show what happens until they are stopped: they end when nobody reads any more. */
+  /**
+   * True for commands that stream until stopped. They exit when the reader closes standard output.
+   */
   protected readonly follows: boolean = false;
   #endpointsNamed = true;
 
-  /** Lends a client to `use`; Ctrl-C aborts `signal` and ends the command. @throws KvError, Interrupted */
+  /**
+   * Runs `use` with a client. Ctrl-C aborts `signal` and stops the command.
+   * @throws KvError, Interrupted
+   */
   protected async withClient<T>(
     flags: ConnectionFlags,
     use: (client: KvClient, signal: AbortSignal) => Promise<T>,
@@ -34,14 +39,17 @@ export abstract class ClientCommand extends BaseCommand {
     }
   }
 
-  /** Nodes to begin with. @throws KvError KV_USAGE */
+  /** Returns the initial endpoints. @throws KvError KV_USAGE */
   protected endpoints(flags: ConnectionFlags): readonly Endpoint[] {
     const choice = chooseEndpoints(flags.endpoint, process.env);
     this.#endpointsNamed = choice.named;
     return choice.endpoints;
   }
 
-  /** A client that the caller closes; gRPC is loaded here, so that commands that fail before need not wait for it. */
+  /**
+   * Creates a client that the caller must close. Loads gRPC lazily so that earlier failures are
+   * fast.
+   */
   protected async connect(
     flags: ConnectionFlags,
     endpoints: readonly Endpoint[],
@@ -61,7 +69,7 @@ export abstract class ClientCommand extends BaseCommand {
   }
 }
 
-/** What may end a command before its time: calls back with the reason, and returns how to stop listening. */
+/** Subscribes to an event that aborts a command, and returns an unsubscribe function. */
 type Ending = (end: (reason: Error) => void) => () => void;
 
 const ctrlC: Ending = (end) => {
@@ -77,12 +85,16 @@ const readerGone: Ending = (end) =>
     end(new ReaderGone());
   });
 
-/** Runs `use` until it ends or the user presses Ctrl-C; a second Ctrl-C ends the process as the system does. */
+/** Runs `use` until it finishes or the user presses Ctrl-C. A second Ctrl-C kills the process. */
 export async function untilInterrupted<T>(use: (signal: AbortSignal) => Promise<T>): Promise<T> {
   return await unlessEnded(use, [ctrlC]);
 }
 
-/** The same, but also ends when the reader of standard output is gone: `kv events -f | head -n 1`. @throws ReaderGone, Interrupted */
+/**
+ * Like `untilInterrupted`, but also stops when the reader closes standard output, as in `kv events
+ * -f | head -n 1`.
+ * @throws ReaderGone, Interrupted
+ */
 export async function whileRead<T>(use: (signal: AbortSignal) => Promise<T>): Promise<T> {
   return await unlessEnded(use, [ctrlC, readerGone]);
 }
@@ -107,9 +119,9 @@ async function unlessEnded<T>(
   }
 }
 
-/** The part of the handle of a socket in Node.js that is used here. */
+/** The subset of Node.js's internal socket handle used here. */
 interface Handle {
-  /** 0, or a negative error number. */
+  /** Returns 0 or a negative error number. */
   open(fd: number): number;
   close(): void;
 }
@@ -120,11 +132,13 @@ interface TcpBinding {
 }
 
 /**
- * Calls `gone` when the pipe that a descriptor writes to has no reader left, without writing to it; returns how to stop.
+ * Calls `gone` when a pipe loses its last reader, without writing to the pipe. Returns an
+ * unsubscribe function.
  *
- * The system reports an error on such a pipe at once, but Node.js polls a pipe for errors only while it reads from it, which it
- * refuses at the writing end. The handle of a TCP socket does not refuse: nothing ever comes, and the read that follows the error
- * fails. Where this is not possible (another kind of file, a later Node.js), the next write fails as it always did.
+ * The kernel reports an error on such a pipe immediately. However, Node.js polls a pipe for errors
+ * only while reading, and it refuses to read from the write end. A TCP socket handle has no such
+ * check: no data ever arrives, and the read after the error fails. Where this does not work
+ * (another file type, a later Node.js), the next write fails as usual.
  */
 function onReaderGone(descriptor: number, gone: () => void): () => void {
   const socket = errorsOf(descriptor);
@@ -139,13 +153,13 @@ function onReaderGone(descriptor: number, gone: () => void): () => void {
   };
 }
 
-/** A socket that fails when the pipe has no reader; undefined where there is none to be had. */
+/** Returns a socket that fails when the pipe has no reader, or undefined if unsupported. */
 function errorsOf(descriptor: number): Socket | undefined {
   const { binding } = process as { readonly binding?: (name: string) => unknown };
   if (binding === undefined || !fstatSync(descriptor).isFIFO()) return undefined;
   let own: number | undefined;
   try {
-    // A descriptor of its own: Node.js polls each for one handle only.
+    // Open a separate descriptor: Node.js allows only one handle to poll each descriptor.
     own = openSync(`/dev/fd/${descriptor}`, constants.O_WRONLY | constants.O_NONBLOCK);
     const { TCP, constants: types } = binding('tcp_wrap') as TcpBinding;
     const handle = new TCP(types.SOCKET);
@@ -155,7 +169,7 @@ function errorsOf(descriptor: number): Socket | undefined {
     }
     handle.close();
   } catch {
-    // Not here: the next write will tell.
+    // Unsupported here. The next write will detect the closed pipe.
   }
   if (own !== undefined) closeSync(own);
   return undefined;

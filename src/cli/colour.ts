@@ -1,9 +1,12 @@
 import { isSwitchedOn, type Variables } from '../stdx/variables.js';
 
-/** What a piece of text means; each is also said by a word or a mark, for those who see no colour. */
+/**
+ * The semantic style of a piece of text. A word or symbol always conveys the same meaning without
+ * colour.
+ */
 export type Role = 'ok' | 'warn' | 'bad' | 'info' | 'dim' | 'bold';
 
-/** Dresses text for its role, or leaves it as it is. */
+/** Styles text for its role. */
 export type Paint = (role: Role, text: string) => string;
 
 const CODES: Readonly<Record<Role, readonly [open: string, close: string]>> = {
@@ -15,10 +18,10 @@ const CODES: Readonly<Record<Role, readonly [open: string, close: string]>> = {
   bold: ['1', '22'],
 };
 
-/** Leaves every text as it is. */
+/** Returns text unchanged. */
 export const plainPaint: Paint = (_role, text) => text;
 
-/** Colours from the 16 that every terminal's theme defines. */
+/** Uses only the 16 colours that every terminal theme defines. */
 export const colourPaint: Paint = (role, text) => {
   const [open, close] = CODES[role];
   return text === '' ? '' : `\x1b[${open}m${text}\x1b[${close}m`;
@@ -26,7 +29,9 @@ export const colourPaint: Paint = (role, text) => {
 
 export type ColourChoice = 'auto' | 'always' | 'never';
 
-/** Whether a stream gets colour: what was asked for, else what the environment says, else whether it is a terminal. */
+/**
+ * Whether to colour a stream. Checks the flag, then the environment, then whether it is a terminal.
+ */
 export function wantsColour(
   choice: ColourChoice,
   stream: { readonly isTTY?: boolean | undefined },
@@ -39,7 +44,7 @@ export function wantsColour(
   return stream.isTTY === true && env['TERM'] !== 'dumb';
 }
 
-/** Whether line drawing beyond ASCII can be shown there. */
+/** Whether the stream can display Unicode line-drawing characters. */
 export function showsUnicode(
   stream: { readonly isTTY?: boolean | undefined },
   env: Variables,

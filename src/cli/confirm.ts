@@ -4,30 +4,36 @@ import { KvError } from '../core/errors.js';
 import { Interrupted } from './exit-codes.js';
 import { terminalText } from './terminal-text.js';
 
-/** Whether somebody sits at the terminal; asked without opening standard input, which others may be reading. */
+/**
+ * Whether the command is interactive. Avoids opening standard input, which another process may be
+ * reading.
+ */
 export function hasUser(): boolean {
   return isatty(0) && isatty(2);
 }
 
-/** What must be typed, and how. */
+/** A confirmation that requires typing a name. */
 export interface Confirmation {
-  /** `n4`. */
+  /** The name to type, such as `n4`. */
   readonly name: string;
-  /** What happens, as a sentence. */
+  /** A sentence describing the action. */
   readonly what: string;
-  /** What `--confirm` was given, if it was. */
+  /** The value of `--confirm`, if given. */
   readonly given: string | undefined;
-  /** Whether somebody may be asked. */
+  /** Whether prompting is allowed. */
   readonly interactive: boolean;
 }
 
-/** Where a question is asked, and answered. */
+/** The streams used for a prompt. */
 export interface Terminal {
   readonly input: NodeJS.ReadableStream;
   readonly output: NodeJS.WritableStream & Parameters<typeof terminalText>[1];
 }
 
-/** Resolves when the name was given or is typed now. @throws KvError KV_NOT_CONFIRMED; Interrupted after Ctrl-C */
+/**
+ * Resolves once the name is confirmed by flag or at the prompt.
+ * @throws KvError KV_NOT_CONFIRMED; Interrupted after Ctrl-C
+ */
 export async function confirmByName(
   { name, what, given, interactive }: Confirmation,
   ask: (question: string) => Promise<string | undefined> = askOnTerminal,
@@ -35,23 +41,26 @@ export async function confirmByName(
   const typed =
     given ?? (interactive ? await ask(`${what} To proceed, type ${name}: `) : undefined);
   if (typed?.trim() === name) return;
-  const nothing = interactive ? 'nothing was typed' : 'nobody can be asked here';
+  const nothing = interactive ? 'nothing was typed' : 'cannot prompt here';
   const why = typed === undefined ? nothing : `${JSON.stringify(typed)} is not ${name}`;
   throw new KvError('KV_NOT_CONFIRMED', `${what} Not confirmed: ${why}; nothing was done`, {
     hints: [`--confirm ${name}`],
   });
 }
 
-/** What is to be agreed to, and how. */
+/** A yes/no confirmation. */
 export interface Agreement {
-  /** What is asked, without its question mark: `Begin this plan`. */
+  /** The prompt without its question mark, such as `Start this plan`. */
   readonly what: string;
   /** `--yes` was given. */
   readonly given: boolean;
   readonly interactive: boolean;
 }
 
-/** Resolves when --yes was given or `y` is typed now. @throws KvError KV_NOT_CONFIRMED; Interrupted after Ctrl-C */
+/**
+ * Resolves if --yes was given or the user types `y`.
+ * @throws KvError KV_NOT_CONFIRMED; Interrupted after Ctrl-C
+ */
 export async function confirmYes(
   { what, given, interactive }: Agreement,
   ask: (question: string) => Promise<string | undefined> = askOnTerminal,
@@ -59,13 +68,16 @@ export async function confirmYes(
   if (given) return;
   const typed = interactive ? await ask(`${what}? [y/N] `) : undefined;
   if (typed !== undefined && /^y(es)?$/i.test(typed.trim())) return;
-  const why = interactive ? 'it was not answered with y' : 'nobody can be asked here';
+  const why = interactive ? 'the answer was not y' : 'cannot prompt here';
   throw new KvError('KV_NOT_CONFIRMED', `${what}? Not confirmed: ${why}; nothing was done`, {
     hints: ['--yes'],
   });
 }
 
-/** What is typed; undefined when the input ends first, as with Ctrl-D. @throws Interrupted after Ctrl-C */
+/**
+ * Prompts for a line. Returns undefined at end of input (Ctrl-D).
+ * @throws Interrupted after Ctrl-C
+ */
 export async function askOnTerminal(
   question: string,
   { input, output }: Terminal = { input: process.stdin, output: process.stderr },
@@ -73,7 +85,7 @@ export async function askOnTerminal(
   const terminal = createInterface({ input, output });
   try {
     return await new Promise<string | undefined>((resolve, reject) => {
-      // What comes next is to be on a line of its own.
+      // Start any further output on a new line.
       terminal.once('SIGINT', () => {
         output.write('\n');
         reject(new Interrupted('nothing was done'));

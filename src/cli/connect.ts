@@ -3,7 +3,10 @@ import { GrpcClientTransport } from '../client/grpc/grpc-client-transport.js';
 import { systemEnv } from '../client/grpc/system-env.js';
 import type { Endpoint } from '../client/transport.js';
 
-/** A client over gRPC for one command: it asks the endpoints it is given, and keeps no copy of the ring. */
+/**
+ * Creates a gRPC client for one command. It uses only the given endpoints and does not cache the
+ * ring.
+ */
 export function connect(options: {
   readonly endpoints: readonly Endpoint[];
   readonly dialTimeoutMs: number | undefined;

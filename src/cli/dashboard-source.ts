@@ -11,15 +11,18 @@ import type { TopologyView } from '../core/views/topology-views.js';
 import { parseAddress } from '../node/io/config/host-port.js';
 import type { PlanChange, SourceNode, TickOptions, TickSource } from '../tui/source.js';
 
-/** Feeds a dashboard over gRPC. A question for a certain node may go through another one, but no other answers in its place. */
+/**
+ * Feeds the dashboard over gRPC. A request for a specific node may be forwarded, but only that node
+ * answers it.
+ */
 export class DashboardSource implements TickSource {
   readonly #endpoints: readonly Endpoint[];
   readonly #connect: (endpoints: readonly Endpoint[]) => KvClient;
   #opened: KvClient | undefined;
-  /** Place of the endpoint that the next round begins with. */
+  /** Index of the first endpoint of the next round. */
   #first = 0;
 
-  /** `endpoints` are asked in turn while no node is wanted by name. */
+  /** Tries `endpoints` in order unless a specific node is requested. */
   constructor(
     endpoints: readonly Endpoint[],
     connect: (endpoints: readonly Endpoint[]) => KvClient,
@@ -44,7 +47,7 @@ export class DashboardSource implements TickSource {
         }
         return;
       } catch (error) {
-        // A stream that has begun and breaks is the dashboard's to replace, by a node of its choice.
+        // If an established stream breaks, the dashboard chooses the replacement node.
         if (!(error instanceof KvError) || ticked) throw error;
         errors.push(error);
       }
@@ -88,31 +91,35 @@ export class DashboardSource implements TickSource {
     this.#opened = undefined;
   }
 
-  /** Every endpoint once. A round that is given up goes on with the next one, so that those behind silent ones get their time too. */
+  /**
+   * Yields each endpoint once. The next round continues an abandoned one, so unresponsive endpoints
+   * cannot starve later ones.
+   */
   *#round(): Iterable<Endpoint> {
     const first = this.#first;
     const round = [...this.#endpoints.slice(first), ...this.#endpoints.slice(0, first)];
     for (const [i, endpoint] of round.entries()) {
-      // Whoever is asked when it is given up is asked again, for it may have had but a moment; not so the first.
+      // Retry the endpoint that was interrupted, since it may have had little time, unless it was
+      // first in the round.
       this.#first = (first + Math.max(1, i)) % round.length;
       yield endpoint;
     }
   }
 
-  /** @throws KvError KV_UNREACHABLE when another node answers at that address by now */
+  /** @throws KvError KV_UNREACHABLE if a different node now has that address */
   async #repair(node: SourceNode, call: RepairCall): Promise<RepairAnswer> {
     const answer = await this.#ask(node, (one, ms) => one.repair(call, ms));
     if (answer.node === node.name) return answer;
-    throw new KvError('KV_UNREACHABLE', `${answer.node} answers at ${node.address}`);
+    throw new KvError('KV_UNREACHABLE', `${answer.node} now has the address ${node.address}`);
   }
 
-  /** Asks one node, which is the first endpoint while none is wanted by name. @throws KvError */
+  /** Queries the given node, or the first endpoint by default. @throws KvError */
   async #ask<T>(
     node: SourceNode | undefined,
     question: (node: AdminCalls, timeoutMs: number) => Promise<T>,
   ): Promise<T> {
     const endpoint = node === undefined ? this.#endpoints[0] : endpointOf(node);
-    if (endpoint === undefined) throw new KvError('KV_UNREACHABLE', 'no endpoint is known');
+    if (endpoint === undefined) throw new KvError('KV_UNREACHABLE', 'no known endpoint');
     return await this.#client().askNode(endpoint, question);
   }
 
@@ -125,6 +132,6 @@ export class DashboardSource implements TickSource {
 function endpointOf({ name, address }: SourceNode): NodeEndpoint {
   const endpoint = parseAddress(address);
   if ('wanted' in endpoint)
-    throw new KvError('KV_UNREACHABLE', `${name} has no address to connect to: ${address}`);
+    throw new KvError('KV_UNREACHABLE', `${name} has no usable address: ${address}`);
   return { ...endpoint, node: name };
 }

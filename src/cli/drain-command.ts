@@ -13,12 +13,12 @@ import { cleanText } from './show-key.js';
 
 const POLL_MS = 100;
 
-/** The node whose clients are meant. */
+/** The node to drain or resume. */
 export const DRAIN_ARGS = {
-  node: Args.string({ description: 'name or id of the node', ignoreStdin: true, required: true }),
+  node: Args.string({ description: 'node name or id', ignoreStdin: true, required: true }),
 };
 
-/** A command that sends the clients of one node elsewhere, or has it take them again. */
+/** A command that drains a node's clients or lets the node accept clients again. */
 export abstract class DrainCommand extends ClientCommand {
   protected override readonly writes: boolean = true;
 
@@ -41,7 +41,7 @@ export abstract class DrainCommand extends ClientCommand {
   }
 }
 
-/** Has the node do it; when it drains, waits until it has answered what it took on before, as long as an operation may take. */
+/** Drains or resumes the node. A drain waits up to the request timeout for in-flight requests. */
 async function drainedOf(
   client: KvClient,
   { endpoint }: AskedNode,
@@ -55,12 +55,14 @@ async function drainedOf(
   }
 }
 
-/** @throws KvError KV_USAGE for a node that is unknown, KV_PLAN_REFUSED when no other node would take the clients */
+/**
+ * @throws KvError KV_USAGE for an unknown node, KV_PLAN_REFUSED if no other node accepts clients
+ */
 function checkOthers({ nodes }: StatusView, name: string): void {
   const [own] = nodesNamed(nodes, name);
   const others = nodes.filter((node) => node.name !== own?.name);
   if (others.some(({ report }) => report?.ready === true && !report.drained)) return;
-  const what = others.length === 0 ? 'it is the only node' : 'no other node takes clients';
+  const what = others.length === 0 ? 'it is the only node' : 'no other node accepts clients';
   throw new KvError('KV_PLAN_REFUSED', `${name} was not drained: ${what}`, {
     hints: ['kv status'],
   });
@@ -68,11 +70,11 @@ function checkOthers({ nodes }: StatusView, name: string): void {
 
 function textOf({ node, drained, queuedBytes }: DrainView, look: Look): string {
   const name = cleanText(node);
-  if (!drained) return `${name} takes clients.\n`;
-  const rest = queuedBytes === 0 ? '' : ' It still answers what it took on before.';
+  if (!drained) return `${name} is accepting clients.\n`;
+  const rest = queuedBytes === 0 ? '' : ' Some requests are still in flight.';
   return document([
-    `${name} is drained: it takes no clients, and goes on as a replica.${rest}`,
-    'It can be stopped now; resume it to have it take clients again.',
+    `${name} is drained: it accepts no clients but remains a replica.${rest}`,
+    'You can stop it now, or resume it to accept clients again.',
     ...adviceLines([`kv node resume ${name}`], look),
   ]);
 }

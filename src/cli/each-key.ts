@@ -1,12 +1,15 @@
-/** Operations of one command line under way at once. */
+/** Maximum number of concurrent operations per command. */
 const AT_ONCE = 32;
 
-/** How one of several operations went. */
+/** The outcome of the operation on one key. */
 export type Settled<T> =
   | { readonly kind: 'done'; readonly key: Uint8Array; readonly result: T }
   | { readonly kind: 'failed'; readonly key: Uint8Array; readonly error: unknown };
 
-/** Runs an operation for every key, a bounded number at a time, and keeps the order; a failure does not stop the others. */
+/**
+ * Runs an operation on every key with bounded concurrency. Results keep their order, and a failure
+ * does not stop the rest.
+ */
 export async function eachKey<T>(
   keys: readonly Uint8Array[],
   run: (key: Uint8Array) => Promise<T>,

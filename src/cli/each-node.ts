@@ -7,22 +7,23 @@ import type { StatusView } from '../core/views/status-views.js';
 import { parseAddress } from '../node/io/config/host-port.js';
 import type { MissingPart } from './envelope.js';
 
-/** What each of the nodes said that were asked, and those that did not answer. */
+/** The responses of the queried nodes, and the nodes that did not respond. */
 export interface NodeAnswers<T> {
   readonly status: StatusView;
   readonly answers: readonly T[];
   readonly missing: readonly MissingPart[];
 }
 
-/** A node that may be asked. */
+/** A node to query. */
 export interface AskedNode {
   readonly name: string;
   readonly endpoint: NodeEndpoint;
 }
 
 /**
- * Asks every node, or the one that is named, one after the other.
- * @throws KvError KV_USAGE when no node has the name, and what the one that is named, or all of them, failed with
+ * Queries all nodes in sequence, or only the named node.
+ * @throws KvError KV_USAGE for an unknown name; also the named node's error, or any error not
+ * specific to one node
  */
 export async function askNodes<T>(
   client: KvClient,
@@ -33,7 +34,7 @@ export async function askNodes<T>(
   return { status, ...(await askEach({ among: status.nodes, name }, ask)) };
 }
 
-/** The same of nodes that are known already. @throws as `askNodes` */
+/** Like `askNodes`, for an already known list of nodes. @throws as `askNodes` */
 export async function askEach<T>(
   { among, name }: { readonly among: StatusView['nodes']; readonly name: string | undefined },
   ask: (node: AskedNode) => Promise<T>,
@@ -58,22 +59,24 @@ export async function askEach<T>(
   return { answers, missing };
 }
 
-/** Others may do what this node did not, or of which nobody knows whether it did. */
+/** Whether the error is specific to one node, so that the others may still succeed. */
 function concernsOne({ code, row }: KvError): boolean {
   return row.retryable || code === 'KV_ANSWER_LOST';
 }
 
-/** The exit code of an order that some nodes did not carry out, as far as is known; undefined when all did. */
+/** Returns the exit code for a request that some nodes did not confirm, or undefined if all did. */
 export function missingExit(missing: readonly MissingPart[]): number | undefined {
   if (missing.length === 0) return undefined;
   const isLost = missing.some(({ error }) => error.code === 'KV_ANSWER_LOST');
   return ERRORS[isLost ? 'KV_ANSWER_LOST' : 'KV_UNAVAILABLE'].exit;
 }
 
-/** Others have answered: not the addresses are wrong, but this node is away. */
+/**
+ * Builds the error for one unreachable node. Other nodes responded, so the endpoints are correct.
+ */
 function silent({ name, state }: NodeView, cause: KvError): KvError {
-  const what = state === 'down' ? 'is down' : 'did not answer';
-  // A node that was to pass the question on has named it already.
+  const what = state === 'down' ? 'is down' : 'did not respond';
+  // An error from a forwarding node already names the target.
   const isNamed = cause.message.startsWith(`${name} `);
   const message = isNamed ? cause.message : `${name} ${what} (${cause.message})`;
   return new KvError('KV_UNREACHABLE', message, {
@@ -82,7 +85,10 @@ function silent({ name, state }: NodeView, cause: KvError): KvError {
   });
 }
 
-/** The node that has a name or an id, or all of them. @throws KvError KV_USAGE */
+/**
+ * Returns the node with this name or id, or all nodes if no name is given.
+ * @throws KvError KV_USAGE
+ */
 export function nodesNamed(
   nodes: StatusView['nodes'],
   name: string | undefined,

@@ -1,13 +1,13 @@
 import type { ColourChoice } from './colour.js';
 import { OUTPUT_FORMATS, type OutputFormat } from './flags.js';
 
-/** What has to be known before the command line is parsed, because parsing it may fail. */
+/** Flags that are needed before parsing, to report a parse error. */
 export interface EarlyFlags {
   readonly format: OutputFormat;
   readonly colour: ColourChoice;
 }
 
-/** Looks for the output flags alone, wherever they stand before `--`; what is wrong with them is for the parser to say. */
+/** Scans for output flags anywhere before `--`. Validation is left to the parser. */
 export function earlyFlags(argv: readonly string[]): EarlyFlags {
   const end = argv.indexOf('--');
   const words = end === -1 ? argv : argv.slice(0, end);

@@ -6,16 +6,19 @@ import { isAlive, readDevState } from './dev/dev-state.js';
 
 const DEFAULT_ENDPOINT: Endpoint = { host: '127.0.0.1', port: 7400 };
 
-/** Nodes to ask, and whether the user named them. */
+/** The nodes to contact, and whether the user specified them. */
 export interface EndpointChoice {
   readonly endpoints: readonly Endpoint[];
   readonly named: boolean;
 }
 
 /**
- * The endpoints given, in their order; without any, the default one and then the nodes of a live `kv dev` cluster.
- * An empty text is refused: most likely a variable in a script was not set, and the default would be another cluster than was meant.
- * @throws KvError KV_USAGE naming the address that is none
+ * Returns the given endpoints in order, or else the default endpoint followed by the nodes of a
+ * running `kv dev` cluster.
+ *
+ * An empty string is rejected: it usually comes from an unset script variable, and the default
+ * could be the wrong cluster.
+ * @throws KvError KV_USAGE naming the invalid address
  */
 export function chooseEndpoints(
   given: string | undefined,
@@ -26,7 +29,7 @@ export function chooseEndpoints(
   return { endpoints: parseEndpoints(given), named: true };
 }
 
-/** Client addresses of the local cluster whose supervisor still runs; none when there is no such cluster. */
+/** Returns the client addresses of the local cluster, if its supervisor is running. */
 function devEndpoints(env: Readonly<Record<string, string | undefined>>): readonly Endpoint[] {
   const state = readDevState(devPaths(devDir(undefined, env)).stateFile);
   if (state === undefined || !isAlive(state.pid)) return [];

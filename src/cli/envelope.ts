@@ -1,7 +1,7 @@
 import type { KvError } from '../core/errors.js';
 import type { Failure } from './exit-codes.js';
 
-/** Version of the JSON that commands print; grows when a field changes its meaning or goes away. */
+/** Version of the JSON output. Increment it when a field is removed or changes meaning. */
 const SCHEMA_VERSION = 1;
 
 export interface Warning {
@@ -9,13 +9,13 @@ export interface Warning {
   readonly message: string;
 }
 
-/** A node that could not say its part. */
+/** A node that is missing from a result because of an error. */
 export interface MissingPart {
   readonly node: string;
   readonly error: { readonly code: string; readonly message: string };
 }
 
-/** A warning for each node that could not say its part. */
+/** Returns a warning for each node missing from the result. */
 export function missingWarnings(missing: readonly MissingPart[]): readonly Warning[] {
   return missing.map(({ node, error }) => ({
     code: error.code,
@@ -23,19 +23,19 @@ export function missingWarnings(missing: readonly MissingPart[]): readonly Warni
   }));
 }
 
-/** What a command found out, before it is text or JSON. */
+/** A command's result, before rendering as text or JSON. */
 export interface Facts {
   readonly result: object;
   readonly cluster?: string | undefined;
-  /** Name of the node whose view it is. */
+  /** Name of the node that provided this view. */
   readonly viewedFrom?: string | undefined;
-  /** When it held, in ms since 1970; now, if absent. */
+  /** Time of the result, in Unix ms. Defaults to now. */
   readonly atMs?: number | undefined;
   readonly warnings?: readonly Warning[] | undefined;
   readonly partial?: readonly MissingPart[] | undefined;
 }
 
-/** The document of a command that answered. */
+/** Builds the JSON document for a successful command. */
 export function successEnvelope(command: string, facts: Facts, nowMs: number): object {
   return {
     schemaVersion: SCHEMA_VERSION,
@@ -49,7 +49,7 @@ export function successEnvelope(command: string, facts: Facts, nowMs: number): o
   };
 }
 
-/** The document of a command that failed. */
+/** Builds the JSON document for a failed command. */
 export function errorEnvelope(command: string, { error, exit }: Failure, nowMs: number): object {
   return {
     schemaVersion: SCHEMA_VERSION,

@@ -11,16 +11,16 @@ const LABEL = 9;
 interface ErrorLook {
   readonly width: number;
   readonly paint: Paint;
-  /** The command writes: whether it took effect is worth a line. */
+  /** True for writes, whose errors include an outcome line. */
   readonly writes: boolean;
   readonly debug: boolean;
-  /** Completes the commands; without it they stay as they are. */
+  /** Completes suggested commands. By default they are unchanged. */
   readonly advise?: Advise;
 }
 
 /**
- * An error as it is read: what happened to what, what each replica did, whether it took effect, its code, what to do next.
- * Everything but the first line is indented; nothing of it is a stack trace unless `debug` is set.
+ * Formats an error: message, replica states, outcome, code and next steps. All lines but the first
+ * are indented. The stack trace appears only with `debug`.
  */
 export function errorText(error: KvError, look: ErrorLook): string {
   const { paint } = look;
@@ -62,20 +62,20 @@ function roleOf(state: string): Role {
   return state === 'suspect' || state === 'not asked' ? 'warn' : 'bad';
 }
 
-/** A refused command line has no outcome worth a line. */
+/** Returns the outcome line. Usage errors have none. */
 function outcomeLine(error: KvError, writes: boolean): readonly string[] {
   if (error.outcome === 'unknown') {
     const isWrite = error.code === 'KV_WRITE_TIMEOUT';
     const meaning = isWrite
-      ? ' to your level: it may be read; a retry is safe'
-      : ': all or some of it may be done';
+      ? ' at this level: it may be visible; a retry is safe'
+      : ': it may be partly or fully applied';
     return [label('outcome', `unknown${meaning}`)];
   }
   if (!writes || error.row.exit === 2) return [];
   return [label('outcome', `not applied${error.row.retryable ? '; a retry is safe' : ''}`)];
 }
 
-/** Commands to run, each on a line of its own so that it can be pasted; then flags that the same command lacks. */
+/** Lists commands to try, one per line for pasting, then flags to add to the failed command. */
 function nextLines(
   { code, hints, row }: KvError,
   { width, advise = (command) => command }: ErrorLook,
@@ -83,7 +83,7 @@ function nextLines(
   const isFlag = (hint: string): boolean => hint.startsWith('-');
   const flags = hints.filter(isFlag);
   const own = hints.length > 0 ? hints : nextCommands(code);
-  // What is wrong with a command line, its message says.
+  // A usage error needs no explanation beyond its message.
   const explain = row.exit === 2 ? [] : [`kv explain ${code}`];
   const commands = advised([...own.filter((hint) => !isFlag(hint)), ...explain], advise);
   const prose = hints.length > 0 ? [] : wrapText(row.next, width - LABEL - INDENT.length);

@@ -8,7 +8,9 @@ import { failureOf, type Failure } from './exit-codes.js';
 import { terminalText } from './terminal-text.js';
 import { usageError } from './usage-error.js';
 
-/** Prints what no command caught, such as the errors of plugins, in the look of all errors, and says the exit code. */
+/**
+ * Prints an uncaught error, such as a plugin's, in the standard format and returns the exit code.
+ */
 export function reportEscaped(thrown: unknown, argv: readonly string[]): number {
   if (thrown instanceof Errors.ExitError) return thrown.oclif.exit ?? 0;
   const known = usageError(thrown, { command: '', argv: [], flags: {} }) ?? cacheError(thrown);
@@ -20,9 +22,12 @@ export function reportEscaped(thrown: unknown, argv: readonly string[]): number 
   return failure.exit;
 }
 
-/** The files that plugins write lie in the user's cache directory; undefined for any other error. */
+/**
+ * Attributes a file system error to the cache directory, where plugins write. Returns undefined for
+ * other errors.
+ */
 function cacheError(thrown: unknown): KvError | undefined {
   if (!(thrown instanceof Error && 'syscall' in thrown && 'path' in thrown)) return undefined;
-  const message = `cannot use the cache directory: ${thrown.message}; XDG_CACHE_HOME names another`;
+  const message = `cannot use the cache directory: ${thrown.message}; set XDG_CACHE_HOME to use another`;
   return new KvError('KV_IO_FAILED', message, { cause: thrown });
 }

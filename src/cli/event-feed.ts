@@ -1,24 +1,27 @@
 import type { EventView } from '../core/views/event-views.js';
 
-/** What a look at the events of one node has brought. */
+/** The new events from one poll of a node. */
 export interface FreshEvents {
   readonly events: readonly EventView[];
-  /** Events that came and went between two looks. */
+  /** Number of events that the node evicted between two polls. */
   readonly missed: number;
 }
 
-/** Tells which events of each node were not seen before, also after a restart, with which a node begins to count anew. */
+/** Finds each node's unseen events, even after a restart resets its sequence numbers. */
 export class EventFeed {
-  /** The newest event of each node that was heard; undefined when it had none. */
+  /** The latest event of each node that has responded; undefined if it had none. */
   readonly #last = new Map<string, EventView | undefined>();
   readonly #sinceMs: number;
 
-  /** @param sinceMs when the first look began, in ms since 1970: what is older is no news of a node that is heard later */
+  /**
+   * @param sinceMs start of the first poll, in Unix ms; older events in a node's first response are
+   * skipped
+   */
   constructor(sinceMs: number) {
     this.#sinceMs = sinceMs;
   }
 
-  /** @param events the newest ones of the node, oldest first */
+  /** @param events the node's latest events, oldest first */
   take(node: string, events: readonly EventView[]): FreshEvents {
     const isHeard = this.#last.has(node);
     const last = this.#last.get(node);
@@ -40,16 +43,15 @@ function isAnotherRun(last: EventView, events: readonly EventView[]): boolean {
 
 const SEVERITIES = ['info', 'warn', 'bad'] as const satisfies readonly EventView['severity'][];
 
-/** Which events are wanted. */
 export interface EventFilter {
-  /** That severe, or more. */
+  /** Minimum severity. */
   readonly severity: EventView['severity'];
   readonly kind: EventView['kind'] | undefined;
-  /** Not older than that, in ms since 1970. */
+  /** Earliest event time, in Unix ms. */
   readonly sinceMs: number;
 }
 
-/** The events of several nodes that are wanted, in the order in which they happened. */
+/** Filters the events of several nodes and sorts them by time. */
 export function chosenEvents(
   events: readonly EventView[],
   { severity, kind, sinceMs }: EventFilter,

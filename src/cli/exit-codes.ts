@@ -1,32 +1,32 @@
 import { Errors } from '@oclif/core';
 import { KvError } from '../core/errors.js';
 
-/** Exit codes that no error code stands for; those of errors are in their table. */
+/** Exit codes that have no error code. The error table defines the rest. */
 export const EXIT = {
   done: 0,
-  /** A plan that was followed, or had ended before, was cancelled. */
+  /** The watched plan was cancelled, either during or before the watch. */
   cancelled: 1,
-  /** `sim run`: a rule was broken. */
+  /** `sim run`: a rule was violated. */
   ruleBroken: 1,
-  /** `get` and `exists`: a key is not there. */
+  /** `get` and `exists`: a key was not found. */
   notFound: 3,
-  /** `status --fail-on`: the health is at or below what was named. */
+  /** `status --fail-on`: health is at or below the given state. */
   belowHealth: 5,
-  /** `storage verify`: something differs from its records, or cannot be read. */
+  /** `storage verify`: data is inconsistent with the records, or unreadable. */
   unsound: 5,
-  /** `storage verify`: not all that was asked for was compared. */
+  /** `storage verify`: some of the requested data was not checked. */
   unverified: 75,
-  /** `status --until`: the time was up first. */
+  /** `status --until`: the wait timed out. */
   deadline: 124,
   /** SIGINT, as a shell reports it. */
   interrupted: 130,
-  /** SIGPIPE, as a shell reports it: nobody reads any more, and the outcome that 0 stands for has not come yet. */
+  /** SIGPIPE, as a shell reports it: the reader closed the pipe before the outcome was known. */
   unread: 141,
 } as const;
 
-/** The user has pressed Ctrl-C: nothing more is to be said than what came of it, where that is known. */
+/** Thrown when the user presses Ctrl-C. Only the outcome, if known, is printed. */
 export class Interrupted extends Error {
-  /** `nothing was done` */
+  /** For example, `nothing was done`. */
   readonly outcome: string | undefined;
 
   constructor(outcome?: string) {
@@ -36,7 +36,7 @@ export class Interrupted extends Error {
   }
 }
 
-/** A coded error that ends with another exit code than its own. */
+/** Overrides the exit code of a coded error. */
 export class ExitWith extends Error {
   readonly exit: number;
   override readonly cause: KvError;
@@ -49,18 +49,21 @@ export class ExitWith extends Error {
   }
 }
 
-/** What a thrown value means for the one who typed the command. */
+/** The error to show the user, and the exit code. */
 export interface Failure {
   readonly error: KvError;
   readonly exit: number;
 }
 
-/** Every thrown value as a coded error with its exit code; what nobody foresaw is KV_INTERNAL. */
+/**
+ * Converts any thrown value to a coded error and an exit code. Unexpected errors become
+ * KV_INTERNAL.
+ */
 export function failureOf(thrown: unknown): Failure {
   if (thrown instanceof ExitWith) return { error: thrown.cause, exit: thrown.exit };
   if (thrown instanceof KvError) return { error: thrown, exit: thrown.row.exit };
   const message = thrown instanceof Error ? thrown.message : String(thrown);
-  // What oclif itself throws is about the command line.
+  // Errors from oclif are usage errors.
   const code = thrown instanceof Errors.CLIError ? 'KV_USAGE' : 'KV_INTERNAL';
   const error = new KvError(code, message, { cause: thrown });
   return { error, exit: error.row.exit };

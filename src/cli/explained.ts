@@ -3,13 +3,13 @@ import { ERRORS, isErrorCode, KvError, type ErrorCode, type ErrorRow } from '../
 import { nearest } from '../stdx/nearest.js';
 import { nextCommands } from './next-commands.js';
 
-/** A code with what is known of it. */
+/** An error or alert code with its documentation. */
 export type Explained =
   | ({ readonly kind: 'error'; readonly code: ErrorCode } & Helped & ErrorRow)
   | ({ readonly kind: 'alert'; readonly code: AlertCode } & Helped & AlertRow);
 
 interface Helped {
-  /** Commands that help with it. */
+  /** Suggested commands. */
   readonly commands: readonly string[];
 }
 
@@ -18,7 +18,7 @@ export function allCodes(): readonly Explained[] {
   return [...Object.keys(ERRORS), ...Object.keys(ALERTS)].flatMap((code) => lookUp(code) ?? []);
 }
 
-/** What is known of a code, with or without `KV_`. @throws KvError KV_USAGE naming the nearest code */
+/** Looks up a code, with or without `KV_`. @throws KvError KV_USAGE suggesting the closest code */
 export function explained(text: string): Explained {
   const upper = text.toUpperCase().replaceAll('-', '_');
   const name = upper.startsWith('KV_') ? upper : `KV_${upper}`;
@@ -29,7 +29,7 @@ export function explained(text: string): Explained {
     allCodes().map(({ code }) => code),
   );
   const advice = near === undefined ? '' : ` (did you mean ${near}?)`;
-  throw new KvError('KV_USAGE', `${text} is no code of an error or an alert${advice}`, {
+  throw new KvError('KV_USAGE', `${text} is not an error or alert code${advice}`, {
     hints: [near === undefined ? 'kv explain' : `kv explain ${near}`],
   });
 }

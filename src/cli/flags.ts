@@ -10,29 +10,33 @@ export type OutputFormat = (typeof OUTPUT_FORMATS)[number];
 
 const COLOUR_CHOICES = ['auto', 'always', 'never'] as const;
 
-/** What every command says about its own output. */
+/** Output flags shared by all commands. */
 export const OUTPUT_FLAGS = {
   output: Flags.option({
     char: 'o',
     helpGroup: 'OUTPUT',
-    summary: 'how to print the answer; ndjson is one line for each document or key',
+    summary: 'output format; ndjson prints one line per document or key',
     default: 'table',
     options: OUTPUT_FORMATS,
   })(),
-  json: Flags.boolean({ helpGroup: 'OUTPUT', summary: 'the same as -o json' }),
-  'no-header': Flags.boolean({ helpGroup: 'OUTPUT', summary: 'tables without column names' }),
+  json: Flags.boolean({ helpGroup: 'OUTPUT', summary: 'same as -o json' }),
+  'no-header': Flags.boolean({ helpGroup: 'OUTPUT', summary: 'omit table headers' }),
   color: Flags.option({
     helpGroup: 'OUTPUT',
-    summary: 'when to colour; auto: on a terminal, unless NO_COLOR is set',
+    summary: 'when to use colour; auto: on a terminal, unless NO_COLOR is set',
     default: 'auto',
     options: COLOUR_CHOICES,
   })(),
-  'no-color': Flags.boolean({ helpGroup: 'OUTPUT', summary: 'the same as --color never' }),
-  quiet: Flags.boolean({ char: 'q', helpGroup: 'OUTPUT', summary: 'no notes and no warnings' }),
-  verbose: Flags.boolean({ char: 'v', helpGroup: 'OUTPUT', summary: 'more notes on stderr' }),
+  'no-color': Flags.boolean({ helpGroup: 'OUTPUT', summary: 'same as --color never' }),
+  quiet: Flags.boolean({ char: 'q', helpGroup: 'OUTPUT', summary: 'suppress notes and warnings' }),
+  verbose: Flags.boolean({
+    char: 'v',
+    helpGroup: 'OUTPUT',
+    summary: 'print more detail to stderr',
+  }),
 };
 
-/** A file or a directory; `~` is the home directory, as in a shell. */
+/** A file or directory path. Expands `~` to the home directory. */
 export const pathFlag = Flags.custom({
   helpValue: 'FILE',
   parse: async (text, _context, { name }) => {
@@ -42,7 +46,7 @@ export const pathFlag = Flags.custom({
   },
 });
 
-/** A length of time as people write it, in ms. */
+/** A human-readable duration, parsed to ms. */
 export const durationFlag = Flags.custom<number>({
   helpValue: 'TIME',
   parse: async (text, _context, { name, env }) => {
@@ -51,47 +55,47 @@ export const durationFlag = Flags.custom<number>({
     const variable = env === undefined ? '' : ` (or ${env})`;
     throw new KvError(
       'KV_USAGE',
-      `--${name}${variable}: ${JSON.stringify(text)} is not a duration above 0: use 500ms, 2s or 1h30m`,
+      `--${name}${variable}: ${JSON.stringify(text)} is not a positive duration: use 500ms, 2s or 1h30m`,
     );
   },
 });
 
-/** Where the cluster is, and how long to wait for it. */
+/** Cluster endpoints and timeouts. */
 export const CONNECTION_FLAGS = {
   endpoint: Flags.string({
     char: 'e',
     helpGroup: 'CONNECTION',
     helpValue: 'HOST:PORT,..',
-    summary: 'nodes to ask, in this order; without it 127.0.0.1:7400, then the cluster of `kv dev`',
+    summary: 'nodes to try, in order [default: 127.0.0.1:7400, then the `kv dev` cluster]',
     env: 'KV_ENDPOINTS',
   }),
   'dial-timeout': durationFlag({
     helpGroup: 'CONNECTION',
-    summary: 'how long to wait for a connection (2s)',
+    summary: 'connection timeout [default: 2s]',
     env: 'KV_DIAL_TIMEOUT',
   }),
   timeout: durationFlag({
     helpGroup: 'CONNECTION',
-    summary: 'how long to wait for the answer, retries included (5s)',
+    summary: 'request timeout, including retries [default: 5s]',
     env: 'KV_TIMEOUT',
   }),
 };
 
-/** How a key on the command line is written. */
+/** The encoding of keys on the command line. */
 export const KEY_FLAGS = {
   'key-encoding': Flags.option({
-    summary: 'how the keys are written here and in the answer',
+    summary: 'encoding of keys in arguments and output',
     default: 'utf8',
     options: KEY_ENCODINGS,
   })(),
 };
 
-/** How many replicas have to take part. */
+/** Consistency level and tracing. */
 export const LEVEL_FLAGS = {
   consistency: Flags.custom({
     char: 'c',
     helpValue: 'LEVEL',
-    summary: `how many replicas must agree; without it as the namespace says (quorum): ${CONSISTENCY_LEVELS.slice(0, 5).join(', ')}, any (writes only), local-one, local-quorum, each-quorum`,
+    summary: `consistency level: ${CONSISTENCY_LEVELS.slice(0, 5).join(', ')}, any (writes only), local-one, local-quorum, each-quorum [default: the namespace's level, normally quorum]`,
     env: 'KV_CONSISTENCY',
     parse: async (text) => {
       const level = parseLevel(text);
@@ -99,5 +103,5 @@ export const LEVEL_FLAGS = {
       return level;
     },
   })(),
-  trace: Flags.boolean({ summary: 'show on stderr what each replica did' }),
+  trace: Flags.boolean({ summary: 'print a per-replica trace to stderr' }),
 };

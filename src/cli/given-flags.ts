@@ -1,6 +1,6 @@
 import { shellQuote } from '../stdx/shell-words.js';
 
-/** Flags without which the same command would be about other data, or write other data. */
+/** Flags that a suggested command must repeat to act on the same data. */
 const TELLING: Readonly<Record<string, string>> = {
   namespace: '-n ',
   endpoint: '-e ',
@@ -8,18 +8,18 @@ const TELLING: Readonly<Record<string, string>> = {
   timeout: '--timeout ',
   ttl: '--ttl ',
   file: '--file ',
-  // The text may look like a flag.
+  // The value may look like a flag.
   value: '--value=',
 };
 
-/** A word of a command line as the parser has read it. */
+/** A parsed command-line token. */
 interface Token {
   readonly type: 'arg' | 'flag';
   readonly flag?: string | undefined;
   readonly input: string;
 }
 
-/** The flags that say which data is meant, as they were given, ready to paste: `-n orders`, `--ttl 1h`. */
+/** Returns the given flags that identify the data, quoted for pasting: `-n orders`, `--ttl 1h`. */
 export function givenFlags(tokens: readonly Token[]): readonly string[] {
   return tokens.flatMap(({ flag, input }) => {
     const name = flag === undefined ? undefined : TELLING[flag];

@@ -10,32 +10,32 @@ import { missingWarnings, type Warning } from './envelope.js';
 const WORDS: Readonly<Record<HintsAction, string>> = {
   pause: 'paused',
   resume: 'resumed',
-  replay: 'to be replayed now',
+  replay: 'scheduled for replay',
   purge: 'purged',
 };
 
-/** What is said where there are none. */
+/** Messages for actions that affected no hints. */
 const NOTHING: Partial<Record<HintsAction, string>> = {
-  pause: 'nothing is kept yet; what is from now on is paused until it is resumed',
-  replay: 'nothing is sent now',
+  pause: 'no hints are stored yet; replay of new hints is paused until you resume it',
+  replay: 'no hints can be replayed now',
 };
 
-/** The node whose hints are meant. */
+/** Selects hints by target node. */
 export const TARGET_ARG = {
   node: Args.string({
-    description: 'name or id of the node that missed writes; all of them, if absent',
+    description: 'name or id of the node that missed writes [default: all nodes]',
     ignoreStdin: true,
   }),
 };
 
-/** Whose hints are meant, when not those of all. */
+/** Selects hints by the node that stores them. */
 export const HOLDER_FLAG = {
-  holder: Flags.string({ helpValue: 'NODE', summary: 'only the hints that this node keeps' }),
+  holder: Flags.string({ helpValue: 'NODE', summary: 'only hints stored on this node' }),
 };
 
-/** A command that has every holder do something with its hints. */
+/** A command that applies an action to the hints on every holder. */
 export abstract class HintsCommand extends ClientCommand {
-  /** Asks the holders one after the other, and prints what they did. */
+  /** Sends the action to each holder in sequence and prints the results. */
   protected async act(
     action: HintsAction,
     {
@@ -81,7 +81,10 @@ export abstract class HintsCommand extends ClientCommand {
     });
   }
 
-  /** How much is kept for a node, by all or by one holder. @throws KvError KV_USAGE when no node has one of the names */
+  /**
+   * Totals the hints for a node on one holder or all.
+   * @throws KvError KV_USAGE for an unknown node name
+   */
   protected async hintsFor(
     client: KvClient,
     name: string,
@@ -97,30 +100,33 @@ export abstract class HintsCommand extends ClientCommand {
   }
 }
 
-/** The nodes that may keep hints: those that answered, or the one that is named. */
+/** Returns the named holder, or else all nodes that responded. */
 function holdersOf({ nodes }: StatusView, holder: string | undefined): StatusView['nodes'] {
   const named = nodesNamed(nodes, holder);
   return holder === undefined ? named.filter(({ report }) => report !== undefined) : named;
 }
 
-/** What is kept for a node. @throws KvError KV_USAGE when no node has that name */
+/** Returns the hints stored for a node. @throws KvError KV_USAGE for an unknown node name */
 function hintsOf(view: StatusView, name: string): TargetHints | undefined {
   const found = hintsByTarget(view).find((one) => one.target === name || one.nodeId === name);
-  // Of a node that was removed there is no row, but there may be hints.
+  // A removed node has no status row but may still have hints.
   if (found === undefined) nodesNamed(view.nodes, name);
   return found;
 }
 
 const NOTHING_HELD: HeldHints = { on: new Map(), warnings: [] };
 
-/** Hints that a replay leaves where they are, and why. */
+/** Hints that a replay skips, with the reasons. */
 interface HeldHints {
-  /** How many, by the name of the node that keeps them. */
+  /** Hint count by holder name. */
   readonly on: ReadonlyMap<string, number>;
   readonly warnings: readonly Warning[];
 }
 
-/** What a replay for a node, or for all with '', does not send now: hints that are paused, and those for a node that is not up. */
+/**
+ * Finds the hints that a replay skips because they are paused or their target is not up. An empty
+ * `target` means all nodes.
+ */
 export function heldHints(
   view: Pick<StatusView, 'nodes'>,
   target: string,
@@ -141,15 +147,18 @@ export function heldHints(
     const paused = held.flatMap(({ node, state }) => (state === 'paused' ? [node] : []));
     const say = (message: string): unknown => warnings.push({ code: 'KV_HINTS_HELD', message });
     if (held.length > paused.length)
-      say(`${hints.target} is ${away}: its hints are sent when it is back`);
+      say(`${hints.target} is ${away}: its hints will be replayed when it is back`);
     const where = paused.length === hints.holders.length ? '' : ` on ${paused.join(' ')}`;
     if (paused.length > 0)
-      say(`the hints for ${hints.target} are paused${where}, until they are resumed`);
+      say(`hints for ${hints.target} are paused${where} until you resume them`);
   }
   return { on, warnings };
 }
 
-/** `down` or `suspect`; empty for a node that is up, and for one that has no place any more: its successors are sent its hints. */
+/**
+ * Returns `down` or `suspect`. Empty if the node is up, or if it has left the ring and its hints go
+ * to its successors.
+ */
 function awayState({ nodes }: Pick<StatusView, 'nodes'>, { nodeId }: TargetHints): string {
   const liveness = nodes.find((node) => node.nodeId === nodeId)?.liveness ?? 'up';
   return liveness === 'up' ? '' : liveness;

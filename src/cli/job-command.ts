@@ -8,18 +8,18 @@ import { endedOfJob, endedText, planOfJob } from './plan-job.js';
 import { adviceLines, document } from './render/lines.js';
 import { TopologyCommand, topologyResult } from './topology-command.js';
 
-/** The job that a command is about. */
+/** The job to act on. */
 export const JOB_ARG = {
   job: Args.string({
-    description: 'name of the plan, as kv job list shows it',
+    description: 'plan id, as shown by kv job list',
     ignoreStdin: true,
     required: true,
   }),
 };
 
-/** A command about the plan that runs. */
+/** A command that acts on the running plan. */
 export abstract class JobCommand extends TopologyCommand {
-  /** What is known of the plan of that name. @throws KvError KV_USAGE when it does not run */
+  /** Fetches the named plan. @throws KvError KV_USAGE if it is not running */
   protected async running(
     client: KvClient,
     job: string,
@@ -28,7 +28,10 @@ export abstract class JobCommand extends TopologyCommand {
     return { view, plan: planOfJob(view, job) };
   }
 
-  /** Prints how the plan of that name has ended, if it has; the exit code says it, if that is wished. */
+  /**
+   * Prints the outcome of the named plan if it has finished. With `exits`, the exit code reflects
+   * the outcome.
+   */
   protected async printedEnded(view: TopologyView, job: string, exits: boolean): Promise<boolean> {
     const ended = endedOfJob(view, job);
     if (ended === undefined) return false;
@@ -44,7 +47,7 @@ export abstract class JobCommand extends TopologyCommand {
     return true;
   }
 
-  /** Pauses or resumes the plan of that name, and says so. */
+  /** Pauses or resumes the named plan and prints the result. */
   protected async turn(
     client: KvClient,
     job: string,
@@ -64,7 +67,7 @@ export abstract class JobCommand extends TopologyCommand {
 function turnedText(job: string, action: 'pause' | 'resume', look: Look): string {
   const [text, next] =
     action === 'pause'
-      ? [`Paused ${job}: nothing is moved until it is resumed. Reads and writes go on.`, 'resume']
+      ? [`Paused ${job}: no data moves until you resume it. Reads and writes continue.`, 'resume']
       : [`Resumed ${job}.`, 'watch'];
   return document([text, ...adviceLines([`kv job ${next} ${job}`], look)]);
 }

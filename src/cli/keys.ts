@@ -5,12 +5,13 @@ import { fromHex, toHex, utf8DecodeStrict, utf8Encode } from '../stdx/bytes.js';
 export const KEY_ENCODINGS = ['utf8', 'hex', 'base64'] as const;
 export type KeyEncoding = (typeof KEY_ENCODINGS)[number];
 
-/** Stands for bytes that were no UTF-8 when Node.js decoded the command line. */
+/** Node.js substitutes this character for invalid UTF-8 in the command line. */
 const REPLACEMENT = '\uFFFD';
 
 /**
- * The bytes that a word of the command line stands for.
- * @throws KvError KV_KEY_INVALID when they cannot be a key, KV_USAGE when the word is not in that encoding
+ * Decodes a command-line argument into key bytes.
+ * @throws KvError KV_KEY_INVALID for an invalid key, KV_USAGE if the text is not in the given
+ * encoding
  */
 export function parseKey(text: string, encoding: KeyEncoding): Uint8Array {
   const key = decode(text, encoding);
@@ -24,7 +25,10 @@ export function parseKey(text: string, encoding: KeyEncoding): Uint8Array {
   return key;
 }
 
-/** A key as JSON and the framing of several keys show it: in the encoding asked for, in base64 when that cannot. */
+/**
+ * Encodes a key for JSON or multi-key output. Falls back to base64 if the requested encoding cannot
+ * represent it.
+ */
 export function encodeKey(
   key: Uint8Array,
   wanted: KeyEncoding,
@@ -35,7 +39,7 @@ export function encodeKey(
   return { text: toBase64(key), encoding: 'base64' };
 }
 
-/** Bytes as JSON shows them: as text when they are UTF-8, else in base64. */
+/** Encodes a value for JSON: as text if it is valid UTF-8, or else as base64. */
 export function encodeValue(value: Uint8Array): {
   readonly value: string;
   readonly valueEncoding: 'utf8' | 'base64';
@@ -47,26 +51,28 @@ export function encodeValue(value: Uint8Array): {
 }
 
 /**
- * The bytes of a text of the command line, where Node.js has lost what was not UTF-8.
- * @throws KvError KV_USAGE when something was lost
+ * Returns the bytes of a command-line argument.
+ * @throws KvError KV_USAGE if Node.js replaced invalid UTF-8 in it
  */
 export function argumentBytes(text: string, advice: string): Uint8Array {
   if (!text.includes(REPLACEMENT)) return utf8Encode(text);
-  throw new KvError('KV_USAGE', `not every byte of an argument is UTF-8: ${advice}`);
+  throw new KvError('KV_USAGE', `an argument is not valid UTF-8: ${advice}`);
 }
 
 function decode(text: string, encoding: KeyEncoding): Uint8Array {
-  if (encoding === 'utf8') return argumentBytes(text, 'give the key with --key-encoding hex');
+  if (encoding === 'utf8') return argumentBytes(text, 'pass the key with --key-encoding hex');
   const bytes = encoding === 'hex' ? fromHex(text) : fromBase64(text);
   if (bytes !== undefined) return bytes;
-  throw new KvError('KV_USAGE', `the key ${JSON.stringify(text)} is not ${encoding}`);
+  throw new KvError('KV_USAGE', `the key ${JSON.stringify(text)} is not valid ${encoding}`);
 }
 
 function toBase64(bytes: Uint8Array): string {
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString('base64');
 }
 
-/** Buffer ignores what is not base64; a key must not lose a byte that way. */
+/**
+ * Decodes base64 strictly. Buffer skips invalid characters, which would silently change the key.
+ */
 function fromBase64(text: string): Uint8Array | undefined {
   const bytes = Buffer.from(text, 'base64');
   const unpadded = (one: string): string =>

@@ -1,7 +1,10 @@
 import { Errors, Help, type Interfaces } from '@oclif/core';
 import { reportUnknown } from './unknown-command.js';
 
-/** oclif's help, with usage lines that name the arguments alone, and of an unknown command what running it says. */
+/**
+ * oclif's help with two changes: usage lines list only arguments, and an unknown command gives the
+ * same error as running it.
+ */
 export class KvHelp extends Help {
   constructor(config: Interfaces.Config, options: Partial<Interfaces.HelpOptions> = {}) {
     super(config, { ...options, docopts: false });

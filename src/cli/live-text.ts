@@ -5,7 +5,10 @@ interface Screen {
   readonly rows?: number | undefined;
 }
 
-/** Some lines that are painted over again and again, below what a terminal shows already; nothing elsewhere. */
+/**
+ * A block of lines redrawn in place below the existing terminal output. Prints nothing without a
+ * terminal.
+ */
 export class LiveText {
   readonly #screen: Screen;
   readonly #write: (text: string) => Promise<void>;
@@ -16,15 +19,15 @@ export class LiveText {
     this.#write = write;
   }
 
-  /** Whether there is a terminal to paint on. */
+  /** Whether the output is a terminal. */
   get paints(): boolean {
     return this.#screen.isTTY === true;
   }
 
-  /** Puts these lines in the place of those before. */
+  /** Replaces the previous lines. */
   async show(text: string): Promise<void> {
     if (!this.paints) return;
-    // A line more than the terminal has rows for would scroll, and could not be reached again.
+    // Lines that scroll off the screen cannot be redrawn.
     const lines = text
       .trimEnd()
       .split('\n')
@@ -35,7 +38,7 @@ export class LiveText {
     await this.#write(`${before}${frame}`);
   }
 
-  /** Takes the lines away. */
+  /** Erases the lines. */
   async end(): Promise<void> {
     if (this.#lines === 0) return;
     const before = this.#back();

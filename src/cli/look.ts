@@ -1,24 +1,27 @@
 import type { Advise } from './advice.js';
 import { plainPaint, type Paint } from './colour.js';
 
-/** How an answer is to look: everything a renderer may know of where it will be read. */
+/** Rendering options: everything a renderer knows about its destination. */
 export interface Look {
-  /** Cells of a line, at which sentences are broken. */
+  /** Line width in cells, for wrapping. */
   readonly width: number;
-  /** Whether tables keep to the width too: they drop columns, then cut texts. False in a pipe or a file, where nothing is cut. */
+  /**
+   * Whether tables fit the width by dropping columns, then truncating text. False for pipes and
+   * files.
+   */
   readonly bounded: boolean;
-  /** `-o wide`: every column, whatever the width. */
+  /** `-o wide`: show every column regardless of width. */
   readonly wide: boolean;
-  /** Whether tables begin with the names of their columns. */
+  /** Whether tables have a header row. */
   readonly header: boolean;
-  /** Whether characters beyond ASCII may draw. */
+  /** Whether non-ASCII drawing characters are allowed. */
   readonly unicode: boolean;
   readonly paint: Paint;
-  /** Completes the commands that are worth trying next. */
+  /** Completes suggested commands. */
   readonly advise: Advise;
 }
 
-/** A terminal of 80 columns, without colour, ASCII only. */
+/** An 80-column ASCII terminal without colour. */
 export const PLAIN_LOOK: Look = {
   width: 80,
   bounded: true,
@@ -29,7 +32,7 @@ export const PLAIN_LOOK: Look = {
   advise: (command) => command,
 };
 
-/** Cells that a table may take. */
+/** Maximum table width in cells. */
 export function tableWidth({ width, wide, bounded }: Look): number {
   return wide || !bounded ? Number.POSITIVE_INFINITY : width;
 }

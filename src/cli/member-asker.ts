@@ -5,14 +5,20 @@ import type { AdminCalls } from '../core/admin-calls.js';
 import { KvError } from '../core/errors.js';
 import type { DescribedNode, DescribeView } from '../core/views/describe-views.js';
 
-/** The client port of the node that a description came from. @throws KvError KV_NOT_READY when it is no member yet */
+/**
+ * Returns the client endpoint of the node that sent the description.
+ * @throws KvError KV_NOT_READY if it is not a member yet
+ */
 export function describedEndpoint({ nodeId, nodes }: DescribeView): NodeEndpoint {
   const own = nodes.find((node) => node.nodeId === nodeId);
   if (own !== undefined) return endpointOf(own);
-  throw new KvError('KV_NOT_READY', 'the node that answered is no member of its cluster yet');
+  throw new KvError('KV_NOT_READY', 'the node that responded is not a cluster member yet');
 }
 
-/** Asks members of a cluster, whichever answers: the one that answered last first, for it knows what it has said. */
+/**
+ * Queries any reachable cluster member. Prefers the last one that responded, so that successive
+ * replies are consistent.
+ */
 export class MemberAsker {
   readonly #client: KvClient;
   #endpoints: readonly NodeEndpoint[];
@@ -26,7 +32,7 @@ export class MemberAsker {
     this.#endpoints = [own, ...others];
   }
 
-  /** @throws KvError when none answers, or one refuses */
+  /** @throws KvError if no member responds or one rejects the request */
   async ask<T>(question: (node: AdminCalls, timeoutMs: number) => Promise<T>): Promise<T> {
     const errors: KvError[] = [];
     for (const endpoint of this.#endpoints) {

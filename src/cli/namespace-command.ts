@@ -8,7 +8,10 @@ import { TopologyCommand } from './topology-command.js';
 
 /** A command that changes the namespaces of a cluster. */
 export abstract class NamespaceCommand extends TopologyCommand {
-  /** Has one node make the change; no other is asked when it does not answer, since it may have been made. */
+  /**
+   * Sends the change to one node. Does not fail over, because an unanswered change may have been
+   * applied.
+   */
   protected async changeNamespace(
     client: KvClient,
     change: (described: DescribeView) => NamespaceChange,
@@ -20,7 +23,7 @@ export abstract class NamespaceCommand extends TopologyCommand {
     );
   }
 
-  /** Prints what became of it; nodes that do not know it yet are a warning. */
+  /** Prints the result, with a warning about nodes that have not confirmed the change. */
   protected async printChanged(
     changed: NamespaceChanged,
     done: keyof typeof UNTIL_THEN,
@@ -36,11 +39,11 @@ export abstract class NamespaceCommand extends TopologyCommand {
   }
 }
 
-/** What a node does that does not know the change. */
+/** How a node behaves until it learns of the change. */
 const UNTIL_THEN = {
-  created: 'may refuse the namespace until then',
+  created: 'may reject the namespace until then',
   altered: 'may use the old defaults until then',
-  dropped: 'may serve it until then',
+  dropped: 'may serve the namespace until then',
 } as const;
 
 function warningsOf(behind: readonly string[], done: keyof typeof UNTIL_THEN): readonly Warning[] {

@@ -7,25 +7,25 @@ import { isName } from '../core/metadata/member-rules.js';
 import type { DescribeView } from '../core/views/describe-views.js';
 import { parseDuration } from '../stdx/duration.js';
 
-/** Which namespace the keys of a command are in. */
+/** Selects the namespace of a command's keys. */
 export const NAMESPACE_FLAG = {
   namespace: Flags.string({
     char: 'n',
     helpValue: 'NAME',
-    summary: 'the namespace of the keys (default)',
+    summary: 'namespace to use [default: default]',
     env: 'KV_NAMESPACE',
     parse: async (name) => {
       if (name !== '') return name;
-      throw new KvError('KV_USAGE', '--namespace: the name of a namespace is not empty');
+      throw new KvError('KV_USAGE', '--namespace: the name must not be empty');
     },
   }),
 };
 
-/** The level of operations that name none. */
+/** A namespace's default consistency level. */
 export const DEFAULT_LEVEL_FLAG = {
   'default-consistency': Flags.custom({
     helpValue: 'LEVEL',
-    summary: 'the level of operations that name none',
+    summary: 'consistency level for requests that do not set one',
     parse: async (text) => {
       const level = parseLevel(text);
       if (level instanceof KvError) throw level;
@@ -34,7 +34,7 @@ export const DEFAULT_LEVEL_FLAG = {
   })(),
 };
 
-/** Values live so long that are put without a life of their own. */
+/** The TTL of values written without one. */
 export const defaultTtlFlag = Flags.custom<number>({
   helpValue: 'TIME',
   parse: async (text, _context, { name }) => {
@@ -42,7 +42,7 @@ export const defaultTtlFlag = Flags.custom<number>({
     if (ms !== undefined && ms > 0 && ms <= LIMITS.defaultTtlMaxMs) return ms;
     throw new KvError(
       'KV_USAGE',
-      `--${name}: ${JSON.stringify(text)} is no life of a value: use 30s, 1h30m or 365d, a hundred years at most`,
+      `--${name}: ${JSON.stringify(text)} is not a valid TTL: use 30s, 1h30m or 365d, up to 100 years`,
     );
   },
 });
@@ -55,7 +55,7 @@ export const replicationFlag = Flags.custom<ReplicationChoice>({
   parse: async (text) => parseReplication(text),
 });
 
-/** Copies in each data centre, of all that there are when one number was given. */
+/** Returns replica counts per data centre. A single number applies to every data centre. */
 export function replicationIn(
   choice: ReplicationChoice,
   { nodes }: DescribeView,
@@ -65,7 +65,10 @@ export function replicationIn(
   return Object.fromEntries([...new Set(dcs)].sort().map((dc) => [dc, choice]));
 }
 
-/** Copies that a namespace is to have now in each data centre; as many as the cluster says where it says nothing itself. */
+/**
+ * Returns a namespace's current replica counts per data centre, defaulting to the cluster's
+ * replication factor.
+ */
 export function replicationNow(
   { replication }: Pick<NamespaceSpec, 'replication'>,
   described: DescribeView,
@@ -98,6 +101,6 @@ function copiesOf(text: string): number | undefined {
 function malformed(text: string): KvError {
   return new KvError(
     'KV_USAGE',
-    `--replication: ${JSON.stringify(text)} is no number of copies: use 1 to ${LIMITS.replicationMax}, or one for each data centre, as dc1=3,dc2=2`,
+    `--replication: ${JSON.stringify(text)} is not a valid replica count: use 1 to ${LIMITS.replicationMax}, or a count per data centre, such as dc1=3,dc2=2`,
   );
 }

@@ -28,7 +28,7 @@ const COMMANDS: Partial<Record<ErrorCode | AlertCode, readonly string[]>> = {
   KV_HINTS_HELD: ['kv hints list', 'kv help hints resume'],
 };
 
-/** Commands that help with what a code means: each complete, so that it can be pasted. */
+/** Returns the suggested commands for a code, ready to paste. */
 export function nextCommands(code: ErrorCode | AlertCode): readonly string[] {
   return COMMANDS[code] ?? [];
 }

@@ -7,7 +7,7 @@ import type { NODE_CHANGE_FLAGS } from './topology-flags.js';
 
 type NodeChangeFlags = ConnectionFlags & Interfaces.InferredFlags<typeof NODE_CHANGE_FLAGS>;
 
-/** A command that takes a node out of the ring: it asks for the name of that node. */
+/** A command that takes a node out of the ring after the user confirms its name. */
 export abstract class NodeChangeCommand extends TopologyCommand {
   protected async changeNode(
     flags: NodeChangeFlags,
@@ -17,7 +17,7 @@ export abstract class NodeChangeCommand extends TopologyCommand {
       what,
     }: {
       readonly change: TopologyChange;
-      /** What is to be typed; undefined for the name of the cluster. */
+      /** The name to confirm; undefined means the cluster name. */
       readonly node: string | undefined;
       readonly what: string;
     },

@@ -3,7 +3,7 @@ import { gatherSettings, type RawSettings } from '../node/io/config/gather-setti
 import { NODE_SETTINGS, variableOf } from '../node/io/config/node-settings.js';
 import { pathFlag } from './flags.js';
 
-/** The file of settings. */
+/** The configuration file. */
 export const CONFIG_FLAG = {
   config: pathFlag({
     helpGroup: 'NODE',
@@ -12,12 +12,12 @@ export const CONFIG_FLAG = {
   }),
 };
 
-/** A flag for every setting of a node, with its variable and default in the help. */
+/** Builds a flag for each node setting. The help shows its environment variable and default. */
 export function nodeFlags(): Interfaces.FlagInput {
   const flags: Interfaces.FlagInput = {};
   for (const setting of NODE_SETTINGS) {
     const fallback = 'fallback' in setting ? ` [default: ${setting.fallback}]` : '';
-    // The variable is read with the file, so that one place knows which of the three wins.
+    // `gatherSettings` reads the variable, so that precedence is decided in one place.
     const summary = `${setting.help}${fallback} [env: ${variableOf(setting.name)}]`;
     flags[setting.name] =
       setting.value === 'boolean'
@@ -27,7 +27,10 @@ export function nodeFlags(): Interfaces.FlagInput {
   return flags;
 }
 
-/** The settings of a node from parsed flags, the environment and the file. @throws KvError KV_CONFIG_INVALID */
+/**
+ * Merges node settings from flags, the environment and the file.
+ * @throws KvError KV_CONFIG_INVALID
+ */
 export function settingsOf(
   flags: Readonly<Record<string, unknown>>,
   env: Readonly<Record<string, string | undefined>>,

@@ -8,7 +8,7 @@ interface Tui {
   readonly runDashboard: typeof runDashboard;
 }
 
-/** @throws KvError KV_NO_TERMINAL when nothing can be drawn here; loads nothing of the dashboard */
+/** Checks the terminal without loading the dashboard. @throws KvError KV_NO_TERMINAL */
 export async function requireTerminal(): Promise<void> {
   const problem = await terminalProblemHere();
   if (problem === undefined) return;
@@ -17,12 +17,12 @@ export async function requireTerminal(): Promise<void> {
   });
 }
 
-/** True when a dashboard could be drawn here. */
+/** Whether this terminal can show the dashboard. */
 export async function hasTerminal(): Promise<boolean> {
   return (await terminalProblemHere()) === undefined;
 }
 
-/** Shows the dashboard on this terminal until the reader quits or `signal` aborts. @throws KvError KV_NO_TERMINAL */
+/** Shows the dashboard until the user quits or `signal` aborts. @throws KvError KV_NO_TERMINAL */
 export async function openDashboard(
   source: TickSource,
   options: Omit<DashboardOptions, 'stdin' | 'stdout' | 'stderr' | 'env'>,
@@ -35,15 +35,15 @@ export async function openDashboard(
 
 async function terminalProblemHere(): Promise<string | undefined> {
   const { terminalProblem } = await import('../tui/terminal-check.js');
-  // Asked without opening standard input, which others may be reading.
+  // Avoid opening standard input, which another process may be reading.
   const stdin = { isTTY: isatty(0) };
   return terminalProblem({ stdin, stdout: process.stdout }, process.env);
 }
 
-/** The bundle that the build makes, which loads three times faster; the sources where there is none. */
+/** Loads the built bundle, which is three times faster, or falls back to the unbundled modules. */
 async function loadTui(): Promise<Tui> {
   const bundle = new URL('../tui/main.mjs', import.meta.url);
   if (!existsSync(bundle)) return await import('../tui/main.js');
-  // The bundle is made from that very module.
+  // The bundle is built from that module, so the types match.
   return (await import(bundle.href)) as Tui;
 }

@@ -6,23 +6,26 @@ import { eachKey, type Settled } from './each-key.js';
 import { DONE, operationError, type Operation } from './operation-error.js';
 import { showKey } from './show-key.js';
 
-/** One key and what became of it. */
+/** A key and its result. */
 export interface Finished<T> {
   readonly key: Uint8Array;
   readonly result: T;
 }
 
-/** A command that reads or writes keys: runs them all, shows their traces, and names the key in its errors. */
+/** A command that reads or writes keys, prints their traces and names the key in errors. */
 export abstract class OperationCommand extends ClientCommand {
   protected abstract readonly kind: Operation['kind'];
   /** --trace was given. */
   protected traces = false;
-  /** Flags that say which data is meant, as they were given. */
+  /** The given flags that identify the data. */
   protected given: readonly string[] = [];
-  /** What stands after the key to do the same again; undefined when it cannot be typed. */
+  /** Arguments after the key that repeat the operation; undefined if they cannot be typed. */
   protected operands: readonly string[] | undefined = [];
 
-  /** Runs `run` for every key. @throws KvError that says which keys were done when some were not */
+  /**
+   * Calls `run` for every key.
+   * @throws KvError if any key fails, listing the keys that succeeded
+   */
   protected async runAll<T extends ReadResult | WriteResult>(
     keys: readonly Uint8Array[],
     level: string | undefined,
@@ -36,7 +39,10 @@ export abstract class OperationCommand extends ClientCommand {
     throw settledError(settled, { kind, level, given, operands });
   }
 
-  /** The whole trace with --trace, its first line with -v; in JSON it is part of the result. */
+  /**
+   * Prints the full trace with --trace, or its first line with -v. JSON output includes it in the
+   * result.
+   */
   async #showTrace(key: Uint8Array, trace: TraceView | undefined): Promise<void> {
     if (trace === undefined || this.wantsJson) return;
     const { renderTrace, summariseTrace } = await import('./render/trace.js');
@@ -45,14 +51,14 @@ export abstract class OperationCommand extends ClientCommand {
   }
 }
 
-/** Keys that are named of those that went the same way. */
+/** Maximum number of keys listed per outcome. */
 const NAMED = 8;
 
 type Failed = Extract<Settled<unknown>, { kind: 'failed' }>;
 
 /**
- * The error of operations of which some failed: that of a key of which nobody knows whether it was written, else of the first that
- * failed. Of several keys it says which were done, which may be, and which not.
+ * Builds one error for a set of operations with failures. Uses the first unknown outcome, or else
+ * the first failure. With several keys, lists them by outcome.
  */
 export function settledError(
   settled: readonly Settled<unknown>[],
@@ -86,7 +92,7 @@ function isUnknown({ error }: Failed): boolean {
   return error instanceof KvError && error.outcome === 'unknown';
 }
 
-/** `deleted: a b c`, or nothing when there are none. */
+/** Formats a line such as `deleted: a b c`, unless there are no keys. */
 function keysLine(what: string, those: readonly Pick<Failed, 'key'>[]): readonly string[] {
   if (those.length === 0) return [];
   const names = those.slice(0, NAMED).map(({ key }) => showKey(key));

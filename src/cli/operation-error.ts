@@ -6,25 +6,31 @@ export interface Operation {
   readonly key: Uint8Array;
   /** The level given, or undefined for the default, quorum. */
   readonly level: string | undefined;
-  /** Flags that say which data is meant, for the command that is to be tried: `-n orders`. */
+  /** Flags to repeat in a suggested command, such as `-n orders`. */
   readonly given: readonly string[];
-  /** What stands after the key to do the same again; undefined when it cannot be typed, such as a value from standard input. */
+  /**
+   * Arguments after the key that repeat the operation; undefined if they cannot be typed, as with a
+   * value from standard input.
+   */
   readonly operands: readonly string[] | undefined;
 }
 
-/** What a key is when its operation has succeeded. */
+/** The past participle of each operation. */
 export const DONE = { get: 'read', exists: 'read', put: 'written', delete: 'deleted' } as const;
 
-/** Levels that may ask for more replicas than quorum does. */
+/** Levels that may need more replicas than quorum. */
 const STRICT: ReadonlySet<string> = new Set(['all', 'three', 'two', 'each-quorum']);
 
-/** What coordinators put around the reason: their title, the replicas and the outcome, which have lines of their own here. */
+/**
+ * The title and outcome that coordinators put around the reason. The CLI prints them, and the
+ * replicas, separately.
+ */
 const TITLE = /^[a-z ]{1,20}: /;
 const TAILS = ['; it may still apply; a retry is safe', '; it was not applied'];
 
-/** The error of one operation, headed by what did not happen to which key. */
+/** Prefixes an operation's error with the key and what failed. */
 export function operationError(error: KvError, operation: Operation): KvError {
-  // The command line or the request was wrong: the key has no part in it.
+  // A usage error is not specific to the key.
   if (error.row.exit === 2) return error;
   const verb = error.outcome === 'unknown' ? 'may not be' : 'was not';
   const headline = `${showKey(operation.key)} ${verb} ${DONE[operation.kind]}: ${shortReason(error)}`;
@@ -36,7 +42,7 @@ export function operationError(error: KvError, operation: Operation): KvError {
   });
 }
 
-/** The reason alone: `all needs 3 of 3 replicas, 2 are alive`. */
+/** Extracts the reason, such as `all needs 3 of 3 replicas, 2 are alive`. */
 function shortReason({ message, replicas }: KvError): string {
   const [first] = replicas;
   if (first === undefined) return message;
@@ -52,7 +58,7 @@ function hintsFor(error: KvError, operation: Operation): readonly string[] {
   const tooFew =
     error.code === 'KV_UNAVAILABLE' || error.code.endsWith('_TIMEOUT') || fewDisksFull(error);
   if (!tooFew || level === undefined || !STRICT.has(level)) return error.hints;
-  // Printed commands are pasted, and must not delete anything.
+  // Users paste suggested commands, so never suggest a delete.
   if (operands === undefined || kind === 'delete') return error.hints;
   return [
     keyCommand(`kv ${kind}`, key, { operands, flags: [...given, '-c quorum'] }),
@@ -60,7 +66,7 @@ function hintsFor(error: KvError, operation: Operation): readonly string[] {
   ];
 }
 
-/** Whether most replicas have room, so that quorum can be met without the others. */
+/** Whether a majority of replicas has disk space, so that quorum can succeed. */
 function fewDisksFull({ code, replicas }: KvError): boolean {
   const full = replicas.filter(({ state }) => state === 'disk full').length;
   return code === 'KV_DISK_FULL' && 2 * full < replicas.length;

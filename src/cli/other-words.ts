@@ -1,4 +1,4 @@
-/** What users of other stores type, by its words: the command of this program that does it. */
+/** Maps the commands of other stores to their `kv` equivalents. */
 const COMMANDS: Readonly<Record<string, string>> = {
   // redis-cli
   set: 'put',
@@ -105,7 +105,10 @@ const COMMANDS: Readonly<Record<string, string>> = {
   jobs: 'job list',
 };
 
-/** Their arguments mean something else here: `expire KEY SECONDS` as `put` would overwrite the value. */
+/**
+ * Commands whose arguments do not carry over: `expire KEY SECONDS` as `put` would overwrite the
+ * value.
+ */
 const OTHER_ARGUMENTS: ReadonlySet<string> = new Set([
   'add',
   'expire',
@@ -116,7 +119,7 @@ const OTHER_ARGUMENTS: ReadonlySet<string> = new Set([
   'update',
 ]);
 
-/** Commands that list keys elsewhere. */
+/** Commands that list keys in other tools. */
 const LISTS: ReadonlySet<string> = new Set(['ls', 'list', 'keys', 'scan', 'range']);
 
 const FLAGS: Readonly<Record<string, string>> = {
@@ -134,12 +137,12 @@ const FLAGS: Readonly<Record<string, string>> = {
   '--in': 'file',
 };
 
-/** What the words of another tool stand for. */
+/** The `kv` equivalent of another tool's command. */
 export interface OtherCommand {
   readonly id: string;
-  /** How many of the words name it. */
+  /** Number of words in the other tool's command name. */
   readonly count: number;
-  /** Whether the arguments behind them mean the same here. */
+  /** Whether the remaining arguments mean the same in `kv`. */
   readonly keepsArguments: boolean;
 }
 
@@ -157,7 +160,7 @@ export function listsKeys(word: string): boolean {
   return LISTS.has(word.toLowerCase());
 }
 
-/** The flag that is called so in other tools. */
+/** Returns the `kv` equivalent of another tool's flag. */
 export function flagOfOthers(flag: string): string | undefined {
   return Object.hasOwn(FLAGS, flag) ? FLAGS[flag] : undefined;
 }

@@ -1,7 +1,7 @@
 import { KvError } from '../core/errors.js';
 import { terminalText } from './terminal-text.js';
 
-/** What is used of a stream that is written to. */
+/** The subset of a writable stream used here. */
 export interface Sink {
   readonly isTTY?: boolean | undefined;
   readonly columns?: number | undefined;
@@ -9,15 +9,18 @@ export interface Sink {
   write(chunk: string | Uint8Array, done: (error?: Error | null) => void): boolean;
 }
 
-/** The reader of standard output has gone away: it has all it wanted. */
+/** Thrown when the reader closes standard output, as `head` does. */
 export class ReaderGone extends Error {
   constructor() {
-    super('the reader is gone');
+    super('the reader closed the pipe');
     this.name = 'ReaderGone';
   }
 }
 
-/** Data goes to standard output, everything else to standard error; both wait until the stream has taken it. */
+/**
+ * Writes data to standard output and everything else to standard error. Each write waits until the
+ * stream accepts it.
+ */
 export class Output {
   readonly #data: Sink;
   readonly #notes: Sink;
@@ -32,13 +35,13 @@ export class Output {
     if (chunk.length > 0) await write(this.#data, 'standard output', chunk);
   }
 
-  /** Progress, warnings, errors; on a terminal long lines are broken between words. @throws as `data` */
+  /** Writes progress, warnings or errors, word-wrapped on a terminal. @throws as `data` */
   async note(text: string): Promise<void> {
     if (text !== '') await write(this.#notes, 'standard error', terminalText(text, this.#notes));
   }
 }
 
-/** The second one: an earlier write has found it out. */
+/** ERR_STREAM_DESTROYED means that an earlier write already hit EPIPE. */
 const GONE: ReadonlySet<unknown> = new Set(['EPIPE', 'ERR_STREAM_DESTROYED']);
 
 function write(sink: Sink, name: string, chunk: string | Uint8Array): Promise<void> {

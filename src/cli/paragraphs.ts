@@ -1,4 +1,7 @@
-/** Joins the lines of each paragraph, so that whoever prints the text can break them anew; an empty line parts paragraphs. */
+/**
+ * Joins the lines of each paragraph so that the text can be rewrapped. Blank lines separate
+ * paragraphs.
+ */
 export function paragraphs(text: string): string {
   return text.replace(/(?<!\n)\n(?!\n)/g, ' ');
 }

@@ -5,13 +5,16 @@ import { unreachable } from '../stdx/unreachable.js';
 
 export type PlanEnd = 'done' | 'cancelled';
 
-/** What is there once a plan runs no more. */
+/** The cluster state after a plan has finished. */
 export interface AfterPlan {
   readonly nodes: readonly Pick<DescribedNode, 'name' | 'membership'>[];
   readonly namespaces: readonly Pick<NamespaceView, 'name' | 'replication'>[];
 }
 
-/** How a plan has ended that nobody remembers: it is done when all that it was to change is so. */
+/**
+ * Infers the outcome of a plan that is not in the history. It is done if all its changes are in
+ * effect.
+ */
 export function planEnd(changes: readonly PlannedChangeView[], after: AfterPlan): PlanEnd {
   return changes.every((change) => isMade(change, after)) ? 'done' : 'cancelled';
 }
@@ -26,10 +29,10 @@ function isMade(change: PlannedChangeView, { nodes, namespaces }: AfterPlan): bo
       return states.includes('normal');
     case 'leave':
     case 'remove':
-      // The name may be taken by a new node by now, which waits to join.
+      // A new node that is waiting to join may have reused the name.
       return !states.includes('normal') && !states.includes('leaving');
     case 'rebalance':
-      // Nodes that know of such plans remember how they ended.
+      // Nodes that support rebalance plans also record their outcomes.
       return true;
     case 'replication': {
       const found = namespaces.find(({ name }) => name === change.namespace);
@@ -40,7 +43,7 @@ function isMade(change: PlannedChangeView, { nodes, namespaces }: AfterPlan): bo
   }
 }
 
-/** Whether as many copies are asked for in each data centre. */
+/** Whether the replica counts match in every data centre. */
 export function sameCopies(
   a: Readonly<Record<string, number>>,
   b: Readonly<Record<string, number>>,

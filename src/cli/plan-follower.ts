@@ -6,30 +6,30 @@ import type { MemberAsker } from './member-asker.js';
 import { planEnd, type PlanEnd } from './plan-end.js';
 
 const POLL_MS = 500;
-/** A cluster of which no node answers for so long is given up by whoever watches. */
+/** Stop watching if no node responds for this long. */
 const LOST_MS = 60_000;
 
-/** Where what is seen of a plan goes. */
+/** Receives a plan's progress. */
 export interface PlanSpectator {
   readonly seen: (view: TopologyView & { readonly plan: PlanView }) => Promise<void>;
-  /** No node answers; they are asked again. */
+  /** Called when no node responds. Polling continues. */
   readonly lost: (error: KvError) => Promise<void>;
 }
 
-/** A plan that has ended. */
+/** The outcome of a finished plan. */
 export interface EndedPlan {
   readonly job: string;
   readonly end: PlanEnd;
   readonly changes: readonly PlannedChangeView[];
-  /** Where it was asked for last. */
+  /** The source of the last response. */
   readonly cluster: string;
   readonly viewedFrom: string;
   readonly epoch: number;
 }
 
 /**
- * Looks at a plan until it runs no more, and finds out how it has ended. Once `signal` has come nothing more is told.
- * @throws KvError when no node answers for a minute; the reason of `signal`, or an AbortError, when that comes
+ * Polls a plan until it finishes and returns its outcome. Reports nothing after `signal` aborts.
+ * @throws KvError if no node responds for a minute; on abort, the signal's reason or an AbortError
  */
 export async function followPlan(
   members: Pick<MemberAsker, 'ask'>,
@@ -39,7 +39,7 @@ export async function followPlan(
   const asker: typeof members = {
     ask: async (question) => {
       const answer = await members.ask(question);
-      // What was asked before may be answered after it: painted now, it would take away what was said since.
+      // A reply can arrive after the abort. Drawing it would erase the output printed since.
       signal.throwIfAborted();
       return answer;
     },
@@ -52,7 +52,7 @@ export async function followPlan(
       heardMs = performance.now();
       told = false;
       if (isRunning(view, plan)) await seen(view);
-      // A node that lags behind does not know of the plan yet.
+      // A lagging node has not seen the plan yet.
       else if (view.epoch >= plan.id) {
         const end = await ended(asker, plan, view);
         if (end !== undefined) return end;
@@ -68,10 +68,10 @@ export async function followPlan(
   }
 }
 
-/** Whoever watches has to stop; the plan needs nobody who does. */
+/** Builds the error for a failed watch. The plan continues without a watcher. */
 function unwatched(error: KvError, plan: PlanView): KvError {
   const job = jobOf(plan);
-  return new KvError(error.code, `${error.message}; plan ${job} goes on`, {
+  return new KvError(error.code, `${error.message}; plan ${job} continues`, {
     outcome: 'unknown',
     hints: [`kv job watch ${job}`, 'kv status'],
     cause: error,
@@ -94,10 +94,10 @@ async function ended(
   const found = { job: jobOf(plan), changes, cluster, viewedFrom, epoch };
   const known = remembered.find(({ id }) => id === plan.id);
   if (known !== undefined) return { ...found, end: known.end };
-  // Older nodes remember none, and others only the last few.
+  // Nodes record only the last few plans, and older releases record none.
   const described = await asker.ask((node, ms) => node.describe(ms));
   const named = await asker.ask((node, ms) => node.namespaces(ms));
-  // Another node may have answered, which has not heard of the end.
+  // These replies may come from another node that has not seen the plan finish.
   if (Math.min(described.epoch, named.epoch) < epoch) return undefined;
   const end = planEnd(changes, { nodes: described.nodes, namespaces: named.namespaces });
   return { ...found, end };

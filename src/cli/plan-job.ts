@@ -6,7 +6,7 @@ import { cleanText } from './show-key.js';
 
 const JOB = /^p-(\d{1,15})$/;
 
-/** The plan that runs, which must have this name. @throws KvError KV_USAGE */
+/** Returns the running plan, which must have this id. @throws KvError KV_USAGE */
 export function planOfJob(view: Pick<TopologyView, 'plan' | 'ended'>, job: string): PlanView {
   const { plan } = view;
   if (plan !== undefined && jobOf(plan) === job) return plan;
@@ -14,12 +14,12 @@ export function planOfJob(view: Pick<TopologyView, 'plan' | 'ended'>, job: strin
   if (ended === undefined) throw unknownJob(job);
   const how = ended.end === 'done' ? 'it is done' : 'it was cancelled';
   const changes = ended.changes.map(cleanText).join(', ');
-  throw new KvError('KV_USAGE', `${job} does not run: ${how} (${changes})`, {
+  throw new KvError('KV_USAGE', `${job} is not running: ${how} (${changes})`, {
     hints: ['kv job list'],
   });
 }
 
-/** The plan of this name that has ended; undefined when it runs, or nobody remembers it. */
+/** Returns the finished plan with this id, or undefined if it is running or not in the history. */
 export function endedOfJob(
   { ended }: Pick<TopologyView, 'ended'>,
   job: string,
@@ -27,20 +27,20 @@ export function endedOfJob(
   return ended.find((one) => jobOf(one) === job);
 }
 
-/** How a plan has ended, in a line. */
+/** Formats a plan's outcome as one line. */
 export function endedText(plan: EndedPlan): string {
   return `${jobOf(plan)} ${plan.end}: ${plan.changes.map(cleanText).join(', ')}`;
 }
 
 function unknownJob(job: string): KvError {
   if (job.startsWith('r-'))
-    return new KvError('KV_USAGE', `${job} is a repair: it has commands of its own`, {
+    return new KvError('KV_USAGE', `${job} is a repair: use the repair commands`, {
       hints: [`kv repair status ${job}`],
     });
   const isPlan = JOB.test(job);
   const message = isPlan
-    ? `plan ${job} does not run: it has ended, or there never was one`
-    : `no job is called ${job}`;
+    ? `plan ${job} is not running: it has ended or never existed`
+    : `job ${job} not found`;
   return new KvError('KV_USAGE', message, {
     hints: ['kv job list', ...(isPlan ? ['kv events --kind metadata'] : [])],
   });

@@ -9,20 +9,20 @@ import { progressOf } from './render/plan.js';
 
 type Running = TopologyView & { readonly plan: PlanView };
 
-/** Where nothing can be painted over, a plan that does not come on for so long says why, and says so again later. */
+/** Without a terminal, how often to print why a plan is making no progress. */
 const SILENT_MS = 10_000;
 
 export interface PlanProgressPrinterParts {
   readonly format: OutputFormat;
   readonly quiet: boolean;
-  /** How text on standard error is to look. */
+  /** Rendering options for standard error. */
   readonly look: () => Look;
   readonly output: Output;
 }
 
 /**
- * Says how far a plan is: on a terminal by painting over what it said before, elsewhere in a line for each twentieth that is done; for programs a
- * document each time.
+ * Prints a plan's progress. Redraws in place on a terminal, and otherwise prints a line every 5%.
+ * NDJSON gets a document per update.
  */
 export class PlanProgressPrinter {
   readonly #parts: PlanProgressPrinterParts;
@@ -45,7 +45,7 @@ export class PlanProgressPrinter {
     else await this.#lineOf(view);
   }
 
-  /** Takes away what was painted. */
+  /** Erases the progress display. */
   async end(): Promise<void> {
     await this.#live.end();
   }

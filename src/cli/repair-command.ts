@@ -17,22 +17,27 @@ import { repairsOfAll, type FoundRepairs } from './repairs-of-all.js';
 import { Progress } from './sim/progress.js';
 
 const POLL_MS = 250;
-/** Whoever waits is told of a node that is silent for so long; it is asked more seldom then, and given up later. */
+/**
+ * Report an unresponsive node after this long. It is polled less often, and abandoned after
+ * `LOST_MS`.
+ */
 const SILENT_MS = 3_000;
 const SILENT_POLL_MS = 1_000;
 const LOST_MS = 60_000;
 
-/** A command about repairs, each of which one node drives. */
+/** A command that acts on repair jobs. One node drives each job. */
 export abstract class RepairCommand extends ClientCommand {
-  /** Asks every node for its repairs, for all or for one; newest first. */
+  /** Fetches one repair or all repairs from every node, newest first. */
   protected async repairs(client: KvClient, id: string | undefined): Promise<FoundRepairs> {
     return await repairsOfAll(client, id);
   }
 
   /**
-   * Follows a repair to its end, with progress on standard error; Ctrl-C leaves it to itself. It outlasts the node that drives it,
-   * so that one is waited for, at another address, too.
-   * @throws KvError KV_UNREACHABLE when that node stays away; Interrupted
+   * Watches a repair until it finishes, printing progress to standard error. Ctrl-C detaches.
+   *
+   * A repair survives a restart of its node, so this waits for the node to return, even at a new
+   * address.
+   * @throws KvError KV_UNREACHABLE if the node does not return; Interrupted
    */
   protected async follow(
     client: KvClient,
@@ -56,13 +61,13 @@ export abstract class RepairCommand extends ClientCommand {
     } finally {
       await progress.end();
       if (signal.aborted && !isUnread(signal))
-        await this.note(this.#withWatch('Detached; the repair goes on.', found.job.id));
+        await this.note(this.#withWatch('Detached; the repair continues.', found.job.id));
     }
   }
 
   /**
-   * Prints what a repair has done; one that did not come to its end well ends with the code of what is not available now, unless there
-   * is something else to say of it.
+   * Prints a repair's result. A failed or interrupted repair exits like KV_UNAVAILABLE, unless the
+   * caller passes its own warning.
    */
   protected async printJob(
     job: RepairJobView,
@@ -95,7 +100,7 @@ export abstract class RepairCommand extends ClientCommand {
     else if (!this.quiet) await progress.say(() => repairProgress(job));
   }
 
-  /** Asks a node that is silent until it answers, for so long that it may start again. @throws KvError KV_UNREACHABLE */
+  /** Polls an unresponsive node long enough for it to restart. @throws KvError KV_UNREACHABLE */
   async #await(
     client: KvClient,
     last: FoundRepair,
@@ -108,7 +113,7 @@ export abstract class RepairCommand extends ClientCommand {
       await sleep(SILENT_POLL_MS, undefined, { signal });
       const next = (await this.#ask(client, last)) ?? (await this.#askAll(client, last));
       const silentMs = performance.now() - sinceMs;
-      if (next !== undefined && isTold) await this.note(`${node} answers again.`);
+      if (next !== undefined && isTold) await this.note(`${node} is responding again.`);
       if (next !== undefined) return next;
       if (silentMs > LOST_MS) throw lost(last.job);
       if (isTold || silentMs < SILENT_MS) continue;
@@ -116,35 +121,38 @@ export abstract class RepairCommand extends ClientCommand {
       await progress.end();
       await this.note(
         this.#withWatch(
-          `${node} does not answer. Repair ${id} goes on with it, also after a restart; it is waited for.`,
+          `${node} is not responding. Waiting for it: repair ${id} will continue, even after a restart.`,
           id,
         ),
       );
     }
   }
 
-  /** A note on a repair that is left to itself, and the command that follows it. */
+  /** Appends the command that reattaches to the repair. */
   #withWatch(text: string, id: string): string {
     return [text, ...adviceLines([`kv repair watch ${id}`], this.noteLook)].join('\n');
   }
 
-  /** Undefined when its node does not answer now. @throws KvError KV_UNAVAILABLE when that knows nothing of it any more */
+  /**
+   * Polls the repair. Returns undefined if its node does not respond.
+   * @throws KvError KV_UNAVAILABLE if the node no longer has the job
+   */
   async #ask(client: KvClient, { endpoint, job }: FoundRepair): Promise<FoundRepair | undefined> {
     try {
       const { node, jobs } = await client.repair(endpoint, { action: 'jobs', job: job.id });
-      // Another node may have its address by now.
+      // Another node may have taken over the address.
       if (node !== job.node) return undefined;
       if (jobs[0] !== undefined) return { endpoint, job: jobs[0] };
     } catch (error) {
       if (error instanceof KvError && error.row.retryable) return undefined;
       throw error;
     }
-    throw new KvError('KV_UNAVAILABLE', `${job.node} knows nothing of repair ${job.id} any more`, {
+    throw new KvError('KV_UNAVAILABLE', `${job.node} no longer has a record of repair ${job.id}`, {
       hints: ['kv repair list', 'kv repair'],
     });
   }
 
-  /** Asks the other nodes where it is now. */
+  /** Finds the repair through the cluster, in case its node has a new address. */
   async #askAll(client: KvClient, { job }: FoundRepair): Promise<FoundRepair | undefined> {
     try {
       const { found } = await this.repairs(client, job.id);
@@ -156,16 +164,16 @@ export abstract class RepairCommand extends ClientCommand {
   }
 }
 
-/** True when the signal aborted because the reader of the output has gone. */
+/** Whether the signal aborted because the reader closed standard output. */
 function isUnread({ reason }: AbortSignal): boolean {
   return reason instanceof ReaderGone;
 }
 
-/** As KV_UNAVAILABLE: a retry may do. */
+/** Same as KV_UNAVAILABLE: a retry may succeed. */
 const FAILED_EXIT = 75;
 const UNDONE: ReadonlySet<RepairJobView['state']> = new Set(['failed', 'interrupted']);
 
-/** The client port of a node. @throws KvError KV_UNREACHABLE */
+/** Returns a node's client endpoint. @throws KvError KV_UNREACHABLE */
 export function endpointOf({
   nodeId,
   name,
@@ -173,7 +181,7 @@ export function endpointOf({
 }: Pick<NodeView, 'nodeId' | 'name' | 'address'>): NodeEndpoint {
   const endpoint = parseAddress(address);
   if ('wanted' in endpoint)
-    throw new KvError('KV_UNREACHABLE', `${name} has no address: ${address}`);
+    throw new KvError('KV_UNREACHABLE', `${name} has no usable address: ${address}`);
   return { ...endpoint, node: nodeId };
 }
 
@@ -198,7 +206,7 @@ function jobWarnings({ state, partial, failed, away, problem }: RepairJobView): 
 function lost({ id, node }: RepairJobView): KvError {
   return new KvError(
     'KV_UNREACHABLE',
-    `${node}, which drives repair ${id}, has not answered for ${LOST_MS / 1000} s; the repair goes on when it is back`,
+    `${node}, which drives repair ${id}, has not responded for ${LOST_MS / 1000} s; the repair will resume when it is back`,
     { hints: [`kv repair watch ${id}`, 'kv status'] },
   );
 }

@@ -3,12 +3,12 @@ import type { StatusView } from '../core/views/status-views.js';
 import { askNodes } from './each-node.js';
 import type { FoundRepair, KnownRepairs } from './known-repairs.js';
 
-/** What all nodes that answered say of their repairs. */
+/** The repairs reported by all reachable nodes. */
 export interface FoundRepairs extends KnownRepairs {
   readonly status: StatusView;
 }
 
-/** Asks every node for its repairs, for all or for one; newest first. */
+/** Fetches one repair or all repairs from every node, newest first. */
 export async function repairsOfAll(
   client: KvClient,
   id: string | undefined,

@@ -12,7 +12,7 @@ import { encodeKey, encodeValue, type KeyEncoding } from './keys.js';
 import { streamRows } from './render/streams.js';
 import type { PlannedRingView } from './ring/show-view.js';
 
-/** One key of `get` and `exists`; `value` is left out when it is not wanted. */
+/** Builds the JSON for one key of `get` or `exists`. Includes `value` only on request. */
 export function readItem(
   key: Uint8Array,
   encoding: KeyEncoding,
@@ -34,7 +34,7 @@ export function readItem(
   };
 }
 
-/** One key of `put` and `delete`. */
+/** Builds the JSON for one key of `put` or `delete`. */
 export function writtenItem(key: Uint8Array, encoding: KeyEncoding, result: WriteResult): object {
   const named = encodeKey(key, encoding);
   return {
@@ -48,7 +48,7 @@ export function writtenItem(key: Uint8Array, encoding: KeyEncoding, result: Writ
   };
 }
 
-/** What a write warns of, once each. */
+/** Returns the distinct warnings of a set of writes. */
 export function writeWarnings(results: readonly WriteResult[]): readonly Warning[] {
   const messages = new Set(results.flatMap(({ warnings }) => warnings));
   return [...messages].map((message) => ({
@@ -71,7 +71,7 @@ export function statusFacts(view: StatusView): Facts {
   };
 }
 
-/** Warns when some of the endpoints belong to other clusters than the one whose status is shown. */
+/** Warns if any endpoint belongs to a cluster other than the one shown. */
 export function otherClusters(
   { clusterId, viewedFrom }: StatusView,
   clusters: readonly EndpointCluster[],
@@ -128,17 +128,19 @@ export function gossipMatrixFacts(view: GossipView): Facts {
   return {
     viewedFrom: view.viewedFrom,
     result: {
-      // Said aloud: a program must not take a node that did not answer for one that sees nobody.
+      // An explicit null distinguishes a node that did not reply from one that sees no peers.
       observers: view.observers.map(({ node, sees }) => ({ node, sees: sees ?? null })),
     },
     partial: view.observers.flatMap(({ node, sees }) =>
-      sees === undefined ? [{ node, error: { code: 'KV_UNREACHABLE', message: 'no answer' } }] : [],
+      sees === undefined
+        ? [{ node, error: { code: 'KV_UNREACHABLE', message: 'no response' } }]
+        : [],
     ),
   };
 }
 
 export function hintsFacts(view: StatusView): Facts {
-  // What they keep is not counted.
+  // Hints stored on unreachable nodes are not counted.
   const missing = silentParts(view);
   return {
     ...statusFacts(view),
@@ -148,7 +150,7 @@ export function hintsFacts(view: StatusView): Facts {
   };
 }
 
-/** What is moved while the ring changes, and how fast that may go. */
+/** Returns the active streams and their rate limit. */
 export function streamsFacts(view: StatusView): Facts {
   const missing = silentParts(view);
   const { plan } = view;
@@ -164,9 +166,9 @@ export function streamsFacts(view: StatusView): Facts {
   };
 }
 
-const NO_ANSWER = { code: 'KV_UNREACHABLE', message: 'no answer' };
+const NO_ANSWER = { code: 'KV_UNREACHABLE', message: 'no response' };
 
-/** Those that have said nothing of themselves. */
+/** Returns the nodes that sent no report. */
 function silentParts({ nodes }: StatusView): readonly MissingPart[] {
   return nodes.flatMap(({ name, report, error }) =>
     report === undefined ? [{ node: name, error: error ?? NO_ANSWER }] : [],

@@ -3,7 +3,7 @@ import { ClientCommand, type ConnectionFlags } from './client-command.js';
 import { askRing } from './ring/ask-ring.js';
 import { ringPicture, type RingPicture } from './ring/ring-picture.js';
 
-/** A command that computes what it says of the ring from what any node knows of the cluster. */
+/** A command that computes its result locally from one node's view of the ring. */
 export abstract class RingCommand extends ClientCommand {
   /** @throws KvError */
   protected async picture(flags: ConnectionFlags): Promise<RingPicture> {

@@ -7,7 +7,7 @@ import { assert } from '../stdx/assert.js';
 
 type Connect = (endpoints: readonly Endpoint[]) => Promise<KvClient>;
 
-/** Asks for the status of a cluster again and again, and goes to another node that it has learned of when the one it asked is lost. */
+/** Polls cluster status, and fails over to a discovered node when the current one is lost. */
 export class RoamingClient {
   readonly #connect: Connect;
   #endpoints: readonly Endpoint[];
@@ -19,7 +19,7 @@ export class RoamingClient {
     this.#connect = connect;
   }
 
-  /** @throws KvError; the next call asks elsewhere */
+  /** @throws KvError; the next call tries other nodes */
   async status(): Promise<StatusView> {
     this.#client ??= await this.#connect(this.#endpoints);
     try {
@@ -35,11 +35,11 @@ export class RoamingClient {
     }
   }
 
-  /** Asks more of the node that told the status, or of others by its client. @throws KvError */
+  /** Fetches the status, then runs a further query with the same client. @throws KvError */
   async ask<T>(question: (client: KvClient, status: StatusView) => Promise<T>): Promise<T> {
     const status = await this.status();
     const client = this.#client;
-    assert(client !== undefined, 'the status came by it');
+    assert(client !== undefined, 'a successful status call leaves a client');
     return await question(client, status);
   }
 
@@ -48,7 +48,9 @@ export class RoamingClient {
     this.#client = undefined;
   }
 
-  /** The nodes that were alive go first; those that were given stay, for nobody else may be known. */
+  /**
+   * Puts recently live nodes first. Keeps the given endpoints, which may be the only ones known.
+   */
   #moveOn(): void {
     this.close();
     const all = [...this.#learned, ...this.#endpoints];

@@ -2,18 +2,21 @@ import { toHex, utf8DecodeStrict } from '../stdx/bytes.js';
 import { shellQuote } from '../stdx/shell-words.js';
 import { clipText } from './text-width.js';
 
-/** Cells of a key in a line on a terminal; its whole text is in the JSON. */
+/** Maximum key width on a terminal. JSON output has the full key. */
 const KEY_CELLS = 60;
 
-/** What may be printed as it is: no controls, nothing invisible, nothing that reorders text. */
+/** Matches text with no control, invisible or reordering characters. */
 const PRINTABLE = /^[^\p{Cc}\p{Cf}\p{Co}\p{Cn}\p{Zl}\p{Zp}]+$/u;
 
-/** Whether a text can be printed in a line as it is, and be copied from there. */
+/** Whether text can be printed on one line and copied back unchanged. */
 export function isPrintable(text: string): boolean {
   return PRINTABLE.test(text);
 }
 
-/** A key as one line may show it: its text when that is printable, else `0x` and its bytes in hex; whole where lines are not bounded. */
+/**
+ * Formats a key as text if it is printable, or else as `0x` and hex. Truncates it only if
+ * `bounded`.
+ */
 export function showKey(
   key: Uint8Array,
   { bounded }: { readonly bounded: boolean } = { bounded: true },
@@ -24,7 +27,10 @@ export function showKey(
   return bounded ? clipText(shown, KEY_CELLS) : shown;
 }
 
-/** A command about a key, ready to paste: `kv put cart:9 '{"n":1}' -c quorum`. Where a text looks like a flag, the flags go before it. */
+/**
+ * Builds a pasteable command for a key: `kv put cart:9 '{"n":1}' -c quorum`. If an argument looks
+ * like a flag, the flags and `--` come first.
+ */
 export function keyCommand(
   command: string,
   key: Uint8Array,
@@ -43,7 +49,10 @@ export function keyCommand(
     : [command, ...words, ...allFlags].join(' ');
 }
 
-/** Text from elsewhere with whatever could move the cursor or hide text replaced by `?`; line breaks stay. */
+/**
+ * Replaces characters in untrusted text that could move the cursor or hide text with `?`. Keeps
+ * line breaks.
+ */
 export function cleanText(text: string): string {
   return text.replaceAll(/[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/gu, (character) =>
     character === '\n' ? character : '?',

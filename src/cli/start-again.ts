@@ -1,10 +1,13 @@
 import type { RawSettings } from '../node/io/config/gather-settings.js';
 import { shellQuote } from '../stdx/shell-words.js';
 
-/** They are for the first start of a node alone: its directory knows the cluster afterwards. */
+/** Settings for the first start only. After that, the data directory identifies the cluster. */
 const FIRST_ONLY: ReadonlySet<string> = new Set(['init', 'join', 'cluster-name']);
 
-/** The command that starts a node again as it was started, ready to paste; what was in a variable is a flag in it. */
+/**
+ * Builds the command that restarts a node with the same settings. Environment variables become
+ * flags.
+ */
 export function startAgain(
   settings: RawSettings,
   { dataDir, file }: { readonly dataDir: string; readonly file: string | undefined },
@@ -13,7 +16,7 @@ export function startAgain(
   const flags = given.filter(([, { origin }]) => isFlag(origin) || origin.startsWith('KV_NODE_'));
   const words = [
     ...(file === undefined ? [] : ['--config', file]),
-    // The directory comes from the name, or from the folder of the shell: the one that is meant is told.
+    // The default directory depends on the node name and working directory, so make it explicit.
     ...(given.some(([name]) => name === 'data-dir') ? [] : ['--data-dir', dataDir]),
     ...flags.flatMap(([name, { text }]) => [`--${name}`, text]),
   ];

@@ -6,12 +6,12 @@ const RANK: Readonly<Record<Health, number>> = { UNKNOWN: 0, CRITICAL: 1, DEGRAD
 
 export type HealthName = 'healthy' | 'degraded' | 'critical';
 
-/** Whether a cluster is that well, or better. */
+/** Whether health is at or above the named state. */
 export function isAtLeast(health: Health, name: HealthName): boolean {
   return RANK[health] >= rankOf(name);
 }
 
-/** Whether a cluster is that bad, or worse. */
+/** Whether health is at or below the named state. */
 export function isAtMost(health: Health, name: HealthName): boolean {
   return RANK[health] <= rankOf(name);
 }
@@ -23,7 +23,7 @@ function rankOf(name: HealthName): number {
 export interface StatusWatch {
   readonly ask: () => Promise<StatusView>;
   readonly intervalMs: number;
-  /** Ends the watch when the cluster is that well; undefined watches on. */
+  /** Stop when health reaches this state. Undefined watches indefinitely. */
   readonly until: HealthName | undefined;
   /** How long to wait for `until`. */
   readonly timeoutMs: number;
@@ -31,14 +31,14 @@ export interface StatusWatch {
   readonly lost: (error: KvError) => Promise<void>;
 }
 
-/** Why a watch came to its end: the state that was waited for, or the time. */
+/** Why a watch stopped: it reached the state or timed out. */
 export type WatchEnd =
   | { readonly kind: 'reached'; readonly view: StatusView }
   | { readonly kind: 'timeout'; readonly last: StatusView | KvError | undefined };
 
 /**
- * Asks at an interval until the cluster is as well as it should be, or the time is up.
- * @throws KvError when even the first question fails and nothing is waited for, and whatever cannot get better
+ * Polls until the cluster reaches the requested health or the timeout expires.
+ * @throws KvError if an error is not retryable, or if the first poll fails and `until` is not set
  */
 export async function watchStatus(watch: StatusWatch, signal: AbortSignal): Promise<WatchEnd> {
   const { until, intervalMs } = watch;
@@ -57,7 +57,7 @@ export async function watchStatus(watch: StatusWatch, signal: AbortSignal): Prom
         return { kind: 'reached', view: last };
     }
     if (performance.now() >= deadlineMs) return { kind: 'timeout', last };
-    // The last look is when the time is up, however long the interval.
+    // Poll one last time at the deadline, regardless of the interval.
     const nextMs = Math.min(startedMs + intervalMs, deadlineMs);
     await sleep(Math.max(0, nextMs - performance.now()), undefined, { signal });
   }

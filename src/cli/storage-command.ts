@@ -10,16 +10,16 @@ import { progressOf } from './render/storage-jobs.js';
 import { Progress } from './sim/progress.js';
 import { tokenRangeFlag } from './token-range.js';
 
-/** Which node is meant, when not all of them. */
+/** Limits a command to one node. */
 export const NODE_FLAG = {
-  node: Flags.string({ helpValue: 'NODE', summary: 'only this node, by its name or id' }),
+  node: Flags.string({ helpValue: 'NODE', summary: 'only this node (name or id)' }),
 };
 
-/** Which records are meant, when not all of them. */
+/** Limits a command to a token range. */
 export const RANGE_FLAG = {
   range: tokenRangeFlag({
     summary:
-      'only the records of these tokens: 0x6b210000..0x6b44a000, the last one excluded; 5..3 goes over the end of the ring',
+      'only this token range, such as 0x6b210000..0x6b44a000; the end is exclusive, and 5..3 wraps around the ring',
   }),
 };
 
@@ -27,9 +27,9 @@ interface JobFlags extends ConnectionFlags {
   readonly node?: string | undefined;
 }
 
-/** A command about the stores of nodes, each of which answers for itself. */
+/** A command that contacts each node about its own storage. */
 export abstract class StorageCommand extends ClientCommand {
-  /** Does a job on every node, or the one that is named, one after the other, and shows how far it is. */
+  /** Runs a job on each node in sequence, or only on the named node, and prints progress. */
   protected async work(
     flags: JobFlags,
     request: Pick<StorageJobRequest, 'kind' | 'range'>,
@@ -54,7 +54,7 @@ export abstract class StorageCommand extends ClientCommand {
       );
     } catch (error) {
       await progress.end();
-      // Before a node was asked there is nothing that could go on.
+      // No job can be running before the first node is contacted.
       if (error instanceof Interrupted && at !== '') await this.note(onInterrupt(at));
       throw error;
     } finally {
@@ -62,7 +62,7 @@ export abstract class StorageCommand extends ClientCommand {
     }
   }
 
-  /** Asks every node, or the one that is named, something that it answers at once. */
+  /** Sends a quick request to every node, or only to the named node. */
   protected async askEach<T>(
     flags: JobFlags,
     ask: (node: AskedNode, client: Parameters<typeof askNodes>[0]) => Promise<T>,
@@ -72,7 +72,7 @@ export abstract class StorageCommand extends ClientCommand {
     );
   }
 
-  /** What is the same in all answers of such commands. */
+  /** Builds the result fields shared by storage commands. */
   protected factsOf(
     { status, missing }: Omit<NodeAnswers<unknown>, 'answers'>,
     result: object,
@@ -89,12 +89,16 @@ export abstract class StorageCommand extends ClientCommand {
 
 const ASK_MS = 300;
 
-/** How a node is asked for a job, and for which records. */
+/** A job's token range and the function that sends its requests. */
 interface FollowedJob extends Pick<StorageJobRequest, 'range'> {
   readonly ask: (action: StorageJobRequest['action']) => Promise<StorageJobView>;
 }
 
-/** Starts a job and asks how it is until it has ended. @throws KvError, KV_NOT_READY when the node does it for other records, Interrupted when the signal comes first */
+/**
+ * Starts a job and polls until it finishes.
+ * @throws KvError, KV_NOT_READY if the node is running the job on another range, Interrupted on
+ * abort
+ */
 export async function followJob(
   { range, ask }: FollowedJob,
   signal: AbortSignal,
@@ -110,11 +114,17 @@ export async function followJob(
   }
 }
 
-/** Older nodes give the job that runs, whatever its range, and another may have begun since ours has ended. */
+/**
+ * Rejects a job for a different range. Older nodes return any running job, and another job may have
+ * started after ours finished.
+ */
 function refuseOther(
   { node, kind, state, range: at }: StorageJobView,
   range: StorageJobRequest['range'],
 ): void {
   if (state === 'none' || (at?.start === range?.start && at?.end === range?.end)) return;
-  throw new KvError('KV_NOT_READY', `${node} is at a ${kind} of other records: try again later`);
+  throw new KvError(
+    'KV_NOT_READY',
+    `${node} is running a ${kind} job on another range: try again later`,
+  );
 }

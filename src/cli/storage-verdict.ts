@@ -5,12 +5,12 @@ import { formatDuration } from '../stdx/duration.js';
 import type { NodeAnswers } from './each-node.js';
 import { EXIT } from './exit-codes.js';
 
-/** The exit code of work that failed on a node; undefined when it did on none. */
+/** Returns the exit code if the job failed on any node. */
 export function failedExit(jobs: readonly StorageJobView[]): number | undefined {
   return jobs.some(({ state }) => state === 'failed') ? ERRORS.KV_STORE_FAILED.exit : undefined;
 }
 
-/** The same for a verification, which also fails when something is not as it should be, or was not looked at. */
+/** Like `failedExit`, but also fails if verification found damage or was incomplete. */
 export function verdictExit({
   answers: jobs,
   missing,
@@ -26,7 +26,10 @@ function isComplete({ state, verdict }: StorageJobView): boolean {
   return state === 'done' && (verdict?.unknown ?? 0) === 0;
 }
 
-/** What a verification has found, and what to do next; a line, and more when it is not well. */
+/**
+ * Formats a verification result: one line if the store is intact, or else the problems and next
+ * steps.
+ */
 export function verdictLines(job: StorageJobView): readonly string[] {
   const { node, state, reason, verdict, tookMs } = job;
   if (state !== 'done' || verdict === undefined)
@@ -38,16 +41,16 @@ export function verdictLines(job: StorageJobView): readonly string[] {
     const named = slots.slice(0, 5).map((slot) => `0x${hex32(slot * 4096)}`);
     const more = differing > named.length ? ' ..' : '';
     lines.push(
-      `${node} DIFFERS: the hashes of ${differing} slots are not those of their records (${named.join(' ')}${more}); ${compared}`,
+      `${node} DIFFERS: the hashes of ${differing} slots do not match their records (${named.join(' ')}${more}); ${compared}`,
       '  check the disk, restart, and verify the node again; replace it if it still differs',
     );
   }
   if (unreadable > 0)
     lines.push(
-      `${node} cannot read records of ${unreadable} slots; ${compared}`,
-      '  the scrub heals what it meets: verify the node again later',
+      `${node} cannot read records in ${unreadable} slots; ${compared}`,
+      '  the scrub repairs corrupt records it finds: verify the node again later',
     );
   if (unknown > 0)
-    lines.push(`${node} has not computed ${unknown} pages yet: verify again when it has`);
-  return lines.length > 0 ? lines : [`${node} whole: ${compared}`];
+    lines.push(`${node} has not computed ${unknown} pages yet: verify it again later`);
+  return lines.length > 0 ? lines : [`${node} intact: ${compared}`];
 }

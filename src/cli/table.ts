@@ -4,12 +4,15 @@ import { tableWidth, type Look } from './look.js';
 import { cleanText } from './show-key.js';
 import { clipText, textWidth } from './text-width.js';
 
-/** One column of a table of text. */
+/** One column of a text table. */
 export interface Column<Row> {
   readonly title: string;
-  /** Numbers stand at the right. */
+  /** Use `right` for numbers. */
   readonly align?: 'left' | 'right' | undefined;
-  /** Columns with the greatest number go first when there is no room; without one the column stays. */
+  /**
+   * When space runs out, the highest number is dropped first. A column without one is never
+   * dropped.
+   */
   readonly drop?: number | undefined;
   /** Shown by `-o wide` only. */
   readonly wide?: boolean | undefined;
@@ -17,7 +20,7 @@ export interface Column<Row> {
   readonly role?: ((row: Row) => Role | undefined) | undefined;
 }
 
-/** A column that is shown, with all its text. */
+/** A visible column with its rendered cells. */
 interface Fitted {
   readonly align: 'left' | 'right';
   readonly drop: number;
@@ -32,11 +35,11 @@ const NO_LINES = {
   ...{ left: '', 'left-mid': '', mid: '', 'mid-mid': '' },
   ...{ right: '', 'right-mid': '', middle: '' },
 };
-/** A character of one cell that nobody prints. */
+/** A one-cell private-use character that serves as a placeholder. */
 const STAND_IN = '\ue000';
 const STAND_INS = /\ue000+/g;
 
-/** Rows under the names of their columns, aligned, without borders; on a terminal no line exceeds its width, unless `-o wide` was asked for. */
+/** Renders an aligned, borderless table. On a terminal it fits the width, except with `-o wide`. */
 export function renderTable<Row>(
   columns: readonly Column<Row>[],
   rows: readonly Row[],
@@ -53,12 +56,13 @@ export function renderTable<Row>(
     colWidths: fitted.map(({ width: cells }, i) => cells + (i === 0 ? 0 : gap)),
   });
   const texts: string[] = [];
-  // The library counts the cells of rare characters in its own way: it lays out stand-ins of the widths that we count.
+  // The library measures rare characters differently, so give it placeholders of the width we
+  // computed.
   const standIn = (text: string, column: Fitted, role: Role | undefined): string => {
     const clipped = clipText(text, column.width);
     const cells = textWidth(clipped);
     if (cells > 0) texts.push(role === undefined ? clipped : look.paint(role, clipped));
-    // The gap stands at the left of a cell, where a right-aligned one is padded anyway.
+    // The gap goes on the left, where a right-aligned cell is already padded.
     const lead = column === fitted[0] || column.align === 'right' ? '' : ' '.repeat(gap);
     return lead + STAND_IN.repeat(cells);
   };
@@ -94,7 +98,7 @@ function measured<Row>(column: Column<Row>, rows: readonly Row[], header: boolea
   };
 }
 
-/** Drops columns, then halves the gaps, then cuts the widest text columns, until the line fits. */
+/** Drops columns, then halves the gaps, then truncates the widest columns until the line fits. */
 function fit(
   columns: readonly Fitted[],
   width: number,

@@ -1,12 +1,12 @@
 import { stripVTControlCharacters } from 'node:util';
 
 const PLAIN = /^[\x20-\x7e]*$/;
-// Combining marks and invisible characters take no cell.
+// Combining marks and invisible characters have zero width.
 const NO_CELL = /^[\p{Mn}\p{Me}\p{Cf}\p{Cc}]$/u;
 const TWO_CELLS =
   /^[\u1100-\u115f\u2e80-\u303e\u3041-\ua4cf\ua960-\ua97f\uac00-\ud7a3\uf900-\ufaff\ufe30-\ufe6f\uff01-\uff60\uffe0-\uffe6\u{20000}-\u{3fffd}\p{Emoji_Presentation}]$/u;
 
-/** Cells that a text takes on a terminal; colour takes none. */
+/** Returns the width of text in terminal cells, ignoring colour codes. */
 export function textWidth(text: string): number {
   const shown = text.includes('\x1b') ? stripVTControlCharacters(text) : text;
   if (PLAIN.test(shown)) return shown.length;
@@ -15,7 +15,7 @@ export function textWidth(text: string): number {
   return cells;
 }
 
-/** The text cut to at most `width` cells, an ellipsis standing for what is lost; the text has no colour in it. */
+/** Truncates uncoloured text to `width` cells, ending with an ellipsis. */
 export function clipText(text: string, width: number): string {
   if (textWidth(text) <= width) return text;
   let kept = '';
@@ -28,13 +28,13 @@ export function clipText(text: string, width: number): string {
   return width > 0 ? `${kept}…` : '';
 }
 
-/** The text with blanks up to `width` cells; a longer one stays as it is. */
+/** Pads text with spaces to `width` cells. Longer text is unchanged. */
 export function padText(text: string, width: number, align: 'left' | 'right' = 'left'): string {
   const blanks = ' '.repeat(Math.max(0, width - textWidth(text)));
   return align === 'left' ? text + blanks : blanks + text;
 }
 
-/** Text broken between words into lines of at most `width` cells; a longer word stands alone. */
+/** Word-wraps text to `width` cells. A longer word gets its own line. */
 export function wrapText(text: string, width: number): readonly string[] {
   const lines: string[] = [];
   let line = '';

@@ -2,24 +2,24 @@ import { Flags } from '@oclif/core';
 import { KvError } from '../core/errors.js';
 import { RING_SIZE } from '../core/ring/token.js';
 
-/** Tokens from `start` to below `end`; it wraps when `end` is not above `start`. */
+/** The token range [start, end). It wraps if `end <= start`. */
 export interface TokenRangeValue {
   readonly start: number;
   readonly end: number;
 }
 
-/** A range of tokens as people write it: `0x10000000..0x20000000`, or decimal. */
+/** Parses a token range in hex (`0x10000000..0x20000000`) or decimal. */
 export function parseTokenRange(text: string): TokenRangeValue | undefined {
   const parts = /^([^.]+)\.\.([^.]+)$/.exec(text);
   const start = tokenOf(parts?.[1]);
   const end = tokenOf(parts?.[2]);
-  // The end of the ring is its beginning.
+  // The end of the ring wraps to token 0.
   return start === undefined || start === RING_SIZE || end === undefined || start === end
     ? undefined
     : { start, end: end % RING_SIZE };
 }
 
-/** A range of tokens on the command line. */
+/** A flag that takes a token range. */
 export const tokenRangeFlag = Flags.custom<TokenRangeValue>({
   helpValue: 'A..B',
   parse: async (text, _context, { name }) => {
@@ -27,7 +27,7 @@ export const tokenRangeFlag = Flags.custom<TokenRangeValue>({
     if (range !== undefined) return range;
     throw new KvError(
       'KV_USAGE',
-      `--${name}: ${JSON.stringify(text)} is no range of tokens: use 0x10000000..0x20000000`,
+      `--${name}: ${JSON.stringify(text)} is not a token range: use the form 0x10000000..0x20000000`,
     );
   },
 });

@@ -21,31 +21,37 @@ import { adviceLines, document } from './render/lines.js';
 import { changesText, waitingText } from './render/plan-words.js';
 import { renderPlan } from './render/plan.js';
 
-/** A cluster that was asked who it is: orders go to the node that answered. */
+/** A client and a cluster description. Changes go to the node that supplied the description. */
 export interface Described {
   readonly client: KvClient;
   readonly described: DescribeView;
 }
 
-/** A change that is to become a plan. */
+/** A requested ring change and its options. */
 export interface PlanWish {
   readonly change: TopologyChange;
   readonly checks: PlanChecks;
-  /** Stage it and no more. */
+  /** Stage the change without starting it. */
   readonly stage: boolean;
   readonly dryRun: boolean;
   readonly detach: boolean;
-  /** Asks whether what is shown may begin. @throws KvError KV_NOT_CONFIRMED */
+  /** Asks the user to confirm the previewed plan. @throws KvError KV_NOT_CONFIRMED */
   readonly confirm: () => Promise<void>;
 }
 
-/** A command that changes the ring: shows what would move, has one node change it, and follows the plan to its end. */
+/**
+ * A command that previews a ring change, submits it to one node and watches the plan until it
+ * finishes.
+ */
 export abstract class TopologyCommand extends ClientCommand {
   protected override readonly writes: boolean = true;
-  /** The plan that goes on without whoever watches it. */
+  /** Id of the watched plan, which continues if the user detaches. */
   #followed: string | undefined;
 
-  /** Lends a client as every command does; Ctrl-C while a plan is followed says that it goes on. @throws KvError, Interrupted */
+  /**
+   * Adds a note that the plan continues when Ctrl-C interrupts a watch.
+   * @throws KvError, Interrupted
+   */
   protected override async withClient<T>(
     flags: ConnectionFlags,
     use: (client: KvClient, signal: AbortSignal) => Promise<T>,
@@ -56,12 +62,12 @@ export abstract class TopologyCommand extends ClientCommand {
       const isDetached = error instanceof Interrupted && error.outcome === undefined;
       if (!isDetached || this.#followed === undefined) throw error;
       const next = adviceLines([`kv job watch ${this.#followed}`], this.noteLook);
-      await this.note(['Detached; the plan goes on.', ...next].join('\n'));
+      await this.note(['Detached; the plan continues.', ...next].join('\n'));
       throw new Interrupted('');
     }
   }
 
-  /** Whether somebody may be asked. */
+  /** Whether prompting is allowed. */
   protected interactive(flags: { readonly 'no-input': boolean }): boolean {
     return hasUser() && !flags['no-input'] && !this.wantsJson;
   }
@@ -70,7 +76,10 @@ export abstract class TopologyCommand extends ClientCommand {
     return { client, described: await client.describe() };
   }
 
-  /** Has one node make a change; no other is asked when it does not answer, since it may have been made. */
+  /**
+   * Sends the change to one node. Does not fail over, because an unanswered change may have been
+   * applied.
+   */
   protected async change(
     { client, described }: Described,
     change: TopologyChange,
@@ -87,7 +96,9 @@ export abstract class TopologyCommand extends ClientCommand {
     );
   }
 
-  /** Shows what would move, asks, begins it and follows it; or as much of this as is wished. */
+  /**
+   * Previews, confirms, starts and watches a change. `dryRun`, `stage` and `detach` stop earlier.
+   */
   protected async carryOut(asked: Described, wish: PlanWish, signal: AbortSignal): Promise<void> {
     const { change, checks, stage, dryRun } = wish;
     const how = { checks, commit: !stage };
@@ -112,7 +123,10 @@ export abstract class TopologyCommand extends ClientCommand {
     else await this.#attach(asked, view, signal);
   }
 
-  /** Follows a plan to its end, with progress on standard error; Ctrl-C leaves it to itself. @throws KvError, Interrupted */
+  /**
+   * Watches a plan until it finishes, printing progress to standard error. Ctrl-C detaches.
+   * @throws KvError, Interrupted
+   */
   protected async follow(asked: Described, plan: PlanView, signal: AbortSignal): Promise<void> {
     const asker = new MemberAsker(asked.client, asked.described);
     const teller = new PlanProgressPrinter({
@@ -124,22 +138,22 @@ export abstract class TopologyCommand extends ClientCommand {
       const end = await followPlan(asker, plan, {
         seen: (view) => teller.tell(view),
         lost: async (error) => {
-          // What is said now would be painted over.
+          // Clear the progress first, or the next redraw would erase this note.
           await teller.end();
-          await this.note(`${error.message}; asking again, the plan goes on`);
+          await this.note(`${error.message}; retrying while the plan continues`);
         },
         signal,
       });
       await teller.end();
       await this.printEnd(end);
     } catch (error) {
-      // Who detaches keeps what was seen last.
+      // Leave the last frame on screen after a detach.
       if (!signal.aborted) await teller.end();
       throw error;
     }
   }
 
-  /** Prints how a plan has ended; one that was cancelled ends with 1, unless that was asked for. */
+  /** Prints a plan's outcome. A cancelled plan exits with 1 unless this command cancelled it. */
   protected async printEnd(
     { end, job, changes, cluster, ...at }: EndedPlan,
     cancelledExit: number = EXIT.cancelled,
@@ -154,8 +168,8 @@ export abstract class TopologyCommand extends ClientCommand {
       text: ({ paint }) => {
         if (end === 'done') return `${paint('ok', 'Done')} ${job}: ${changesText(changes)}\n`;
         const again =
-          names === '' ? '' : `  to try again, start ${names} with --join and an empty directory\n`;
-        return `${paint('warn', 'Cancelled')} ${job}: the ring is as it was before\n${again}`;
+          names === '' ? '' : `  to retry, start ${names} with --join and an empty directory\n`;
+        return `${paint('warn', 'Cancelled')} ${job}: the ring is unchanged\n${again}`;
       },
     });
   }
@@ -174,7 +188,7 @@ export abstract class TopologyCommand extends ClientCommand {
   ): Promise<void> {
     const next = isBlocked ? waysRound(laxer) : [];
     const verdict = isBlocked
-      ? 'Not ready: it would be refused (exit 6).'
+      ? 'Not ready: the plan would be refused (exit 6).'
       : 'Ready: nothing was changed.';
     await this.print({
       cluster: view.cluster,
@@ -206,9 +220,9 @@ export abstract class TopologyCommand extends ClientCommand {
       viewedFrom: view.viewedFrom,
       result: { dryRun: false, ...topologyResult(view) },
       text: (look) => {
-        if (plan === undefined) return 'The plan has begun, and ended.\n';
+        if (plan === undefined) return 'The plan started and has already ended.\n';
         return document([
-          `Plan ${jobOf(plan)} has begun: ${changesText(plan.changes)}.`,
+          `Plan ${jobOf(plan)} started: ${changesText(plan.changes)}.`,
           ...adviceLines([`kv job watch ${jobOf(plan)}`], look),
         ]);
       },
@@ -217,32 +231,32 @@ export abstract class TopologyCommand extends ClientCommand {
 
   async #attach(asked: Described, { plan }: TopologyView, signal: AbortSignal): Promise<void> {
     if (plan === undefined)
-      throw new KvError('KV_NOT_A_KV_NODE', 'the node began no plan', {
+      throw new KvError('KV_NOT_A_KV_NODE', 'the node did not start a plan', {
         hints: ['kv cluster plan', 'kv job list'],
       });
-    await this.note(`Plan ${jobOf(plan)} has begun. Ctrl-C detaches; the plan goes on.`);
+    await this.note(`Plan ${jobOf(plan)} started. Ctrl-C detaches; the plan continues.`);
     await this.follow(asked, plan, signal);
   }
 }
 
-/** As KV_PLAN_REFUSED. */
+/** Same as KV_PLAN_REFUSED. */
 const REFUSED_EXIT = 6;
 
-/** The document of what is staged or runs; a plan is named as the job that it is. */
+/** Builds the JSON result for staged and running changes, adding the plan's job id. */
 export function topologyResult({ epoch, staged, plan, preview, ended }: TopologyView): object {
   return { epoch, staged, plan: plan && { job: jobOf(plan), ...plan }, preview, ended };
 }
 
-/** The document of what would run: it has no number yet, and no step. */
+/** Builds the JSON result for a dry run, which has no plan id or step. */
 function triedResult(view: TopologyView): object {
   const { epoch, staged, plan, preview, ended } = view;
   return { epoch, staged: plan?.changes ?? staged, plan: undefined, preview, ended };
 }
 
-/** `laxer` is a strictness at which nothing would be in the way; some reasons hold at any. */
+/** Builds the error for a refused plan. `laxer` is a strictness that would allow it, if any. */
 function refusal(blockers: readonly PlanCheck[], laxer: PlanChecks | undefined): KvError {
   const reasons = blockers.map(({ message }) => message).join('; ');
-  return new KvError('KV_PLAN_REFUSED', `the plan was not begun: ${reasons}`, {
+  return new KvError('KV_PLAN_REFUSED', `the plan was not started: ${reasons}`, {
     hints: waysRound(laxer),
   });
 }

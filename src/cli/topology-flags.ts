@@ -4,9 +4,9 @@ import type { PlanChecks } from '../core/views/topology-views.js';
 const STRICTNESS = ['strict', 'enabled', 'skip'] as const satisfies readonly PlanChecks[];
 
 const CHECKS_SUMMARY =
-  'what must hold: strict is all, enabled what keeps the data (quorums, disks), skip nothing but the death of the dead';
+  'safety checks to enforce; strict: all; enabled: those that protect data (quorums, disk space); skip: only that no plan is running and that dead nodes are down';
 
-/** How strictly it is looked whether a plan may begin. */
+/** Strictness of the safety checks before a plan starts. */
 export const CHECKS_FLAG = {
   checks: Flags.option({
     helpGroup: 'SAFETY',
@@ -16,44 +16,44 @@ export const CHECKS_FLAG = {
   })(),
 };
 
-/** Nobody is asked. */
+/** Disables prompts. */
 export const NO_INPUT_FLAG = {
-  'no-input': Flags.boolean({ helpGroup: 'SAFETY', summary: 'ask nothing' }),
+  'no-input': Flags.boolean({ helpGroup: 'SAFETY', summary: 'never prompt' }),
 };
 
-/** What is done of a plan, and what is shown of it; `dependsOn` are flags without which these mean nothing. */
+/** Flags that control how a plan runs. `dependsOn` lists the flags they require. */
 export const planFlags = (dependsOn: string[] = []) => ({
   ...CHECKS_FLAG,
   ...NO_INPUT_FLAG,
   'dry-run': Flags.boolean({
     helpGroup: 'SAFETY',
-    summary: 'show what would move, and do nothing; exit with 6 if a check refuses it',
+    summary: 'show what would move without changing anything; exit 6 if a check fails',
     dependsOn,
   }),
-  detach: Flags.boolean({ summary: 'begin it, and do not wait for its end', dependsOn }),
+  detach: Flags.boolean({ summary: 'start the plan without waiting for it to finish', dependsOn }),
 });
 
-/** What is asked is agreed to already. */
+/** Confirms in advance. */
 export const YES_FLAG = {
-  yes: Flags.boolean({ char: 'y', helpGroup: 'SAFETY', summary: 'do not ask' }),
+  yes: Flags.boolean({ char: 'y', helpGroup: 'SAFETY', summary: 'skip the confirmation prompt' }),
 };
 
-/** Several changes are made as one plan. */
+/** Allows several changes to be combined into one plan. */
 export const stageFlag = (dependsOn: string[] = []) => ({
   stage: Flags.boolean({
-    summary: 'stage the change without starting it; `kv cluster commit` starts all that is staged',
+    summary: 'stage the change without starting it; `kv cluster commit` starts all staged changes',
     exclusive: ['detach'],
     dependsOn,
   }),
 });
 
-/** The same for commands about one node, which is to be named. */
+/** Plan flags for commands that require confirmation by name. */
 export const NODE_CHANGE_FLAGS = {
   ...planFlags(),
   ...stageFlag(),
   confirm: Flags.string({
     helpGroup: 'SAFETY',
     helpValue: 'NAME',
-    summary: 'the name that would have to be typed: of the node, or of the cluster',
+    summary: 'confirm without a prompt by giving the node or cluster name it asks for',
   }),
 };

@@ -10,7 +10,7 @@ import { errorText } from './error-text.js';
 import { commandOfOthers, listsKeys } from './other-words.js';
 import { terminalText } from './terminal-text.js';
 
-/** Commands that are named when several are equally likely. */
+/** Maximum number of equally likely commands to suggest. */
 const SUGGESTIONS = 3;
 
 type Commands = readonly Pick<Command.Loadable, 'id' | 'hidden' | 'args'>[];
@@ -19,28 +19,28 @@ type Commands = readonly Pick<Command.Loadable, 'id' | 'hidden' | 'args'>[];
 export interface TypedLine {
   /** Words before the first flag. */
   readonly words: readonly string[];
-  /** The first flag and what follows it. */
+  /** The first flag and everything after it. */
   readonly rest: readonly string[];
-  /** The user asked for help with it. */
+  /** Whether the user asked for help. */
   readonly asksHelp: boolean;
 }
 
-/** A command that was most likely meant, and how many of the words name it. */
+/** A likely intended command, and the number of typed words that it replaces. */
 interface Meant {
   readonly id: string;
   readonly count: number;
-  /** Whether the arguments can be kept as they were typed. */
+  /** Whether the typed arguments can be reused. */
   readonly keepsArguments: boolean;
 }
 
-/** Says on standard error which command was most likely meant, and ends with 2. */
+/** Suggests the closest command on standard error and exits with 2. */
 export const commandNotFound: Hook.CommandNotFound = async function ({ id, argv, config }) {
   const words = id.startsWith('-') ? [] : id.split(':');
   const rest = id.startsWith('-') ? [id, ...(argv ?? [])] : (argv ?? []);
   reportUnknown({ words, rest, asksHelp: false }, config.commands);
 };
 
-/** Prints the error of an unknown command as every command prints its errors, and settles the exit code. */
+/** Prints an unknown-command error in the standard format and sets the exit code. */
 export function reportUnknown(line: TypedLine, commands: Commands): void {
   const error = unknownCommand(line, commands);
   const { exit } = error.row;
@@ -58,7 +58,7 @@ export function reportUnknown(line: TypedLine, commands: Commands): void {
   process.exitCode = exit;
 }
 
-/** What is wrong with the line, and the line that was most likely meant. */
+/** Builds the usage error for an unknown command, with suggested corrections. */
 export function unknownCommand(line: TypedLine, commands: Commands): KvError {
   const { words, rest } = line;
   const [first] = words;
@@ -93,7 +93,7 @@ function usage(message: string, hints: readonly string[]): KvError {
   return new KvError('KV_USAGE', message, { hints });
 }
 
-/** `kv -e HOST:PORT get x`: flags belong to a command, and stand behind its name. */
+/** Reports flags placed before the command name, as in `kv -e HOST:PORT get x`. */
 function flagsFirst(rest: readonly string[], commands: Commands): KvError {
   const [flag = ''] = rest;
   if (rest.length === 1 && (flag === '-v' || flag === '--verbose'))
@@ -102,12 +102,14 @@ function flagsFirst(rest: readonly string[], commands: Commands): KvError {
     commands.some(({ id }) => id === word || id.startsWith(`${word}:`)),
   );
   const line = `kv ${[...rest.slice(at), ...rest.slice(0, at)].map(shellQuote).join(' ')}`;
-  return usage(`${flag} stands before the command: flags go after it`, [
+  return usage(`${flag} is in the wrong place: flags go after the command`, [
     at > 0 && isHarmless(line) ? line : 'kv help',
   ]);
 }
 
-/** The line with the right command: what the user typed behind the wrong one stays, unless the right one takes no arguments. */
+/**
+ * Rewrites the line with the suggested command. Keeps the arguments unless that command takes none.
+ */
 function corrected({ words, rest, asksHelp }: TypedLine, meant: Meant, commands: Commands): string {
   const name = meant.id.replaceAll(':', ' ');
   const places = Object.values(commands.find(({ id }) => id === meant.id)?.args ?? {});
@@ -127,7 +129,10 @@ function longestCommand(words: readonly string[], commands: Commands): string | 
   return undefined;
 }
 
-/** The commands most like what was typed: what other tools call so, else those that differ least from it. */
+/**
+ * Finds likely commands: the equivalent of another tool's command, or else the closest by edit
+ * distance.
+ */
 function meantBy(words: readonly string[], commands: Commands): readonly Meant[] {
   const known = commandOfOthers(words);
   if (known !== undefined) return [{ ...known, id: known.id.replaceAll(' ', ':') }];
@@ -141,8 +146,9 @@ function meantBy(words: readonly string[], commands: Commands): readonly Meant[]
 }
 
 /**
- * How many slips lie between the words and a command; infinite when it is too far off. `owners` means `ring owners`, too. Where the
- * first word is right, the second one counts alone.
+ * Returns the edit distance between the words and a command, or Infinity if they are too different.
+ * `owners` also matches `ring owners`. If the first word is a valid topic, only the second is
+ * compared.
  */
 function distanceOf(
   words: readonly string[],

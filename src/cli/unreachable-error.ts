@@ -1,12 +1,12 @@
 import { KvError } from '../core/errors.js';
 
-/** What begins with an address says why that address did not answer, and not yet what that means. */
+/** Matches a per-address failure, which needs a summary in front of it. */
 const ADDRESS = /^\S+:\d+: /;
 
-/** The error of a cluster that did not answer; where no endpoint was named, most likely none runs yet. */
+/** Builds the error for an unreachable cluster. If no endpoint was given, suggests starting one. */
 export function unreachableError(error: KvError, endpointsNamed: boolean): KvError {
   const message = ADDRESS.test(error.message)
-    ? `no node answered: ${error.message}`
+    ? `no node responded: ${error.message}`
     : error.message;
   return new KvError(error.code, message, {
     outcome: error.outcome,

@@ -5,23 +5,26 @@ import { shellQuote } from '../stdx/shell-words.js';
 import { isHarmless } from './advice.js';
 import { flagOfOthers } from './other-words.js';
 
-/** What a command accepts, to name the nearest of it. */
+/** The command line and accepted flags, used to suggest corrections. */
 export interface Accepts {
-  /** `ring owners`. */
+  /** For example, `ring owners`. */
   readonly command: string;
-  /** What was typed after it. */
+  /** The arguments after the command name. */
   readonly argv: readonly string[];
   readonly flags: Readonly<Record<string, { readonly char?: string | undefined }>>;
 }
 
-/** The fields by which oclif's parse errors are told apart; their classes are not exported. */
+/** The fields that distinguish oclif's parse errors, whose classes are not exported. */
 interface ParseErrorFields {
   readonly message: string;
   readonly flags?: readonly string[];
   readonly args?: readonly { readonly name?: string }[] | readonly string[];
 }
 
-/** What oclif threw while it read the command line, as KV_USAGE that names what was meant; undefined for anything else. */
+/**
+ * Converts an oclif parse error to KV_USAGE with a suggested correction. Returns undefined for
+ * other errors.
+ */
 export function usageError(thrown: unknown, accepts: Accepts): KvError | undefined {
   if (thrown instanceof KvError) return unwrapped(thrown);
   if (!(thrown instanceof Errors.CLIError) || thrown instanceof Errors.ExitError) return undefined;
@@ -29,7 +32,7 @@ export function usageError(thrown: unknown, accepts: Accepts): KvError | undefin
   return new KvError('KV_USAGE', messageOf(thrown, accepts), { hints, cause: thrown });
 }
 
-/** A coded error of a flag's own parser, without the words that oclif puts around it. */
+/** Strips oclif's wrapper text from an error thrown by a flag parser. */
 function unwrapped(thrown: KvError): KvError | undefined {
   const own = /^Parsing --\S+ \n\t([^]*)\nSee more help with --help$/.exec(thrown.message)?.[1];
   return own === undefined ? undefined : new KvError(thrown.code, own, { cause: thrown });
@@ -51,7 +54,7 @@ function messageOf(thrown: ParseErrorFields, accepts: Accepts): string {
   const excluded = /(--[\w-]+)\S* cannot also be provided when using (--[\w-]+)/.exec(
     thrown.message,
   );
-  if (excluded !== null) return `${excluded[1]!} and ${excluded[2]!} exclude each other`;
+  if (excluded !== null) return `${excluded[1]!} and ${excluded[2]!} cannot be used together`;
   const needed = /All of the following must be provided when using (--[\w-]+): (--[\w-]+)/.exec(
     thrown.message,
   );
@@ -63,14 +66,14 @@ function unknownFlag(word: string, { flags }: Accepts): string {
   const name = word.replace(/=.*$/, '');
   if (!name.startsWith('--')) {
     const isWord = /^-[^-]{2,}/.test(name);
-    return `unknown flag ${name}${isWord ? ': what begins with - stands after --' : ''}`;
+    return `unknown flag ${name}${isWord ? ': put arguments that start with - after --' : ''}`;
   }
   const others = flagOfOthers(name);
   const meant = nearest(name.slice(2), Object.keys(flags)) ?? (others && flags[others] && others);
   return `unknown flag ${name}${meant === undefined ? '' : ` (did you mean --${meant}?)`}`;
 }
 
-/** The same command line with the flag that was mistyped as it is called; undefined when more than that is wrong. */
+/** Returns the command line with one mistyped flag corrected, or undefined if more is wrong. */
 function corrected({ flags: unknown }: ParseErrorFields, accepts: Accepts): string | undefined {
   const [word = ''] = unknown ?? [];
   if (unknown?.length !== 1 || !word.startsWith('--')) return undefined;
@@ -86,7 +89,7 @@ function corrected({ flags: unknown }: ParseErrorFields, accepts: Accepts): stri
   return isHarmless(line) ? line : undefined;
 }
 
-/** `Expected --output=xml to be one of: table, wide` without the advice to see the help, which is in the hints. */
+/** Joins oclif's message into one line and drops its pointer to --help, which the hints replace. */
 function firstParagraph(message: string): string {
   return message
     .replace(/\n*See more help with --help$/, '')

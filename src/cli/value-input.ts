@@ -5,34 +5,36 @@ import { LIMITS } from '../core/limits.js';
 import { formatSize } from '../stdx/size.js';
 import { argumentBytes } from './keys.js';
 
-/** Where `put` is told to find its value; at most one of them. */
+/** The possible sources of a `put` value. At most one may be set. */
 export interface ValueSource {
   readonly argument: string | undefined;
-  /** `--value`: stored as it is, even when it is `-`. */
+  /** `--value`: stored literally, even if it is `-`. */
   readonly literal?: string | undefined;
   readonly file: string | undefined;
 }
 
-/** Standard input, as far as it matters here. */
+/** The subset of standard input used here. */
 export interface Input {
-  /** Descriptor, to tell a pipe or a file from a terminal or /dev/null. */
+  /** Used to distinguish a pipe or file from a terminal or /dev/null. */
   readonly fd: number;
-  /** Called only to read: an open pipe is non-blocking for every process that shares it. */
+  /** Call only to read: opening a pipe makes it non-blocking for every process that shares it. */
   readonly open: () => AsyncIterable<Uint8Array>;
 }
 
-/** Receives a line for the user. */
+/** Prints a note for the user. */
 type Tell = (line: string) => Promise<void>;
 
-/** After this time without input, a note says that the command reads standard input. */
+/** Delay before printing a note that the command is waiting for standard input. */
 const PATIENCE_MS = 1000;
 const HINTS = ['kv help put'];
 const LITERAL = 'to store a literal -, use --value=-';
 
 /**
- * The bytes to be written, exactly as they are in the argument, the file or standard input. What comes from standard input is
- * announced with its length: in a shell loop it is the rest of the list that the loop reads.
- * @throws KvError KV_USAGE when there is no value, KV_VALUE_TOO_LARGE, KV_IO_FAILED
+ * Reads the exact bytes of the value from the argument, a file or standard input.
+ *
+ * Reports the size of a value from standard input, because in a shell loop it may be the rest of
+ * the loop's input.
+ * @throws KvError KV_USAGE if there is no value, KV_VALUE_TOO_LARGE, KV_IO_FAILED
  */
 export async function readValue(
   source: ValueSource,
@@ -42,50 +44,50 @@ export async function readValue(
   const { argument, file } = source;
   const given = [argument, source.literal, file].filter((one) => one !== undefined);
   if (given.length > 1)
-    throw new KvError('KV_USAGE', 'give only one of VALUE, --value and --file', { hints: HINTS });
+    throw new KvError('KV_USAGE', 'use only one of VALUE, --value and --file', { hints: HINTS });
   if (file !== undefined) return await readAll(createReadStream(file), `the file ${file}`);
   const text = source.literal ?? (argument === '-' ? undefined : argument);
   if (text !== undefined) {
-    const value = argumentBytes(text, 'give the value with --file or on standard input');
+    const value = argumentBytes(text, 'pass the value with --file or on standard input');
     return checkSize(value, 'VALUE');
   }
   return argument === '-' ? await readAsked(input, tell) : await readUnasked(input, tell);
 }
 
-/** `-` was given: standard input is read, whatever it is. */
+/** Handles `-` by reading standard input, whatever its type. */
 async function readAsked(input: Input, tell: Tell): Promise<Uint8Array> {
-  if (isatty(input.fd)) await tell('type the value, then Ctrl-D on a line of its own');
+  if (isatty(input.fd)) await tell('type the value, then press Ctrl-D on a new line');
   const isRest = wasReadBefore(input.fd);
   const value = await readPatiently(input, tell);
   const size = sizeText(value);
   await tell(
     isRest
-      ? `value: the last ${size} of standard input, which was read before, as in a shell loop; ${LITERAL}`
+      ? `value: the last ${size} of standard input, which was already partly read, as in a shell loop; ${LITERAL}`
       : `value: ${size} from standard input; ${LITERAL}`,
   );
   return value;
 }
 
-/** No VALUE was given: only a pipe, or a file from its beginning, can be meant. */
+/** Handles a missing VALUE. Accepts only a pipe or an unread file. */
 async function readUnasked(input: Input, tell: Tell): Promise<Uint8Array> {
   const stat = statOf(input.fd);
-  // Sockets are how some programs connect the standard input of their children.
+  // Some programs connect a child's standard input through a socket.
   if (stat === undefined || !(stat.isFIFO() || stat.isFile() || stat.isSocket())) {
-    const what = isatty(input.fd) ? 'a terminal' : 'no pipe and no file';
+    const what = isatty(input.fd) ? 'a terminal' : 'not a pipe or a file';
     throw missing(`standard input is ${what}`);
   }
   if (wasReadBefore(input.fd)) throw sharedWithLoop();
   const value = await readPatiently(input, tell);
-  // Where the system does not tell the position in a file, its size does.
+  // If the system does not report the file offset, a short read reveals it.
   if (stat.isFile() && value.length < stat.size) throw sharedWithLoop();
   const size = sizeText(value);
-  await tell(`value: ${size} from standard input, as no VALUE was given`);
+  await tell(`value: ${size} from standard input, because no VALUE was given`);
   return value;
 }
 
 function sharedWithLoop(): KvError {
   return missing(
-    'standard input was read before, as in a shell loop; use --value="$VALUE" for a variable that may be empty, or - for the rest of the input',
+    'standard input was already partly read, as in a shell loop; use --value="$VALUE" for a variable that may be empty, or - for the rest of the input',
   );
 }
 
@@ -94,7 +96,7 @@ function sizeText({ length }: Uint8Array): string {
 }
 
 function missing(why: string): KvError {
-  return new KvError('KV_USAGE', `no VALUE is given, and ${why}`, { hints: HINTS });
+  return new KvError('KV_USAGE', `no VALUE was given, and ${why}`, { hints: HINTS });
 }
 
 function statOf(fd: number): Stats | undefined {
@@ -106,7 +108,7 @@ function statOf(fd: number): Stats | undefined {
   }
 }
 
-/** Whether somebody has read a part of this file; only Linux tells the position of a descriptor. */
+/** Whether part of the file has already been read. Only Linux reports a descriptor's offset. */
 function wasReadBefore(fd: number): boolean {
   if (statOf(fd)?.isFile() !== true) return false;
   try {
@@ -117,13 +119,15 @@ function wasReadBefore(fd: number): boolean {
   }
 }
 
-/** All of standard input; a user who did not mean it learns why the command waits. */
+/** Reads all of standard input, and explains the wait if it takes long. */
 async function readPatiently(input: Input, tell: Tell): Promise<Uint8Array> {
   const notice = isatty(input.fd)
     ? undefined
     : setTimeout(() => {
-        // An error of standard error ends the program where it is written to.
-        tell('reading the value from standard input, until it ends').catch(() => undefined);
+        // Failures of standard error are handled by the other writes to it.
+        tell('reading the value from standard input; waiting for end of input').catch(
+          () => undefined,
+        );
       }, PATIENCE_MS);
   try {
     return await readAll(input.open(), 'standard input');
@@ -151,14 +155,18 @@ function checkSize(value: Uint8Array, what: string): Uint8Array {
   if (value.length <= LIMITS.valueBytesHard) return value;
   throw new KvError(
     'KV_VALUE_TOO_LARGE',
-    `${what} has more than ${formatSize(LIMITS.valueBytesHard)}, the most that any cluster takes`,
+    `${what} is larger than ${formatSize(LIMITS.valueBytesHard)}, the maximum for any cluster`,
   );
 }
 
 function unreadable(what: string, error: unknown): KvError {
   const code = error instanceof Error && 'code' in error ? error.code : undefined;
   if (code === 'ENOENT' || code === 'EISDIR' || code === 'EACCES') {
-    const why = { ENOENT: 'there is none', EISDIR: 'it is a directory', EACCES: 'not permitted' };
+    const why = {
+      ENOENT: 'no such file',
+      EISDIR: 'it is a directory',
+      EACCES: 'permission denied',
+    };
     return new KvError('KV_USAGE', `cannot read ${what}: ${why[code]}`, { cause: error });
   }
   const message = error instanceof Error ? error.message : String(error);

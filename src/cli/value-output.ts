@@ -10,7 +10,7 @@ export interface ValueForm {
   readonly raw: boolean;
   readonly hex: boolean;
   readonly onTerminal: boolean;
-  /** Flags that say which data is meant, for the commands that are to be tried: `-n orders`. */
+  /** Flags to repeat in a suggested command, such as `-n orders`. */
   readonly given: readonly string[];
 }
 
@@ -20,17 +20,23 @@ interface Read {
 }
 
 const NEWLINE = utf8Encode('\n');
-/** Controls that a terminal obeys, other than tabs and line ends. */
+/** Control characters other than tabs and line endings. */
 const CONTROL = /[^\P{Cc}\t\n\r]/u;
 
-/** The bytes of one value, with a newline where a person reads them. @throws KvError KV_USAGE for binary on a terminal */
+/**
+ * Returns a value's bytes, plus a newline on a terminal.
+ * @throws KvError KV_USAGE for binary on a terminal
+ */
 export function printableValue({ key, result }: Read, form: ValueForm): Uint8Array {
   if (!result.found || result.value === undefined) return new Uint8Array(0);
   const bytes = formed(key, result.value, form);
   return form.onTerminal && !form.raw ? concatBytes(bytes, NEWLINE) : bytes;
 }
 
-/** Several values, each as `KEY<TAB>LENGTH`, its bytes, and a newline; what is not there is left out. @throws as `printableValue` */
+/**
+ * Frames each value as a `KEY<TAB>LENGTH` line, its bytes and a newline. Omits missing keys.
+ * @throws as `printableValue`
+ */
 export function frameValues(
   reads: readonly Read[],
   form: ValueForm & { readonly encoding: KeyEncoding },

@@ -12,7 +12,10 @@ interface Screen {
   readonly rows?: number | undefined;
 }
 
-/** Turns snapshots into what is written one after the other: a repaint in place on a terminal, blank lines between them elsewhere. */
+/**
+ * Formats successive snapshots: redrawn in place on a terminal, and separated by blank lines
+ * elsewhere.
+ */
 export class WatchText {
   readonly #screen: Screen;
   #first = true;
@@ -31,11 +34,14 @@ export class WatchText {
   }
 }
 
-/** As many lines as a terminal has rows for, the last one saying how many more there are; a long line takes several rows. */
+/**
+ * Fits lines to the terminal height, allowing for wrapping. The last line counts any that were
+ * omitted.
+ */
 function fitted(lines: readonly string[], screen: Screen): readonly string[] {
-  // A terminal that does not know its size says 0.
+  // A terminal of unknown size reports 0.
   const columns = screen.columns || 80;
-  // Below the last row the terminal would scroll, and the next repaint would be one row off.
+  // Writing past the last row would scroll the terminal and offset the next redraw.
   const rows = Math.max(1, (screen.rows || 24) - 1);
   let taken = 0;
   const ends = lines.map((line) => (taken += Math.max(1, Math.ceil(textWidth(line) / columns))));

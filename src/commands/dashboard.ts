@@ -6,12 +6,12 @@ import { openDashboard, requireTerminal } from '../cli/open-dashboard.js';
 
 const INTERVAL_MS = 1000;
 
-/** The live view of the cluster. */
+/** Opens the live cluster dashboard. */
 export default class Dashboard extends ClientCommand {
-  static override readonly summary = 'watch the cluster live on this terminal';
+  static override readonly summary = 'open the live cluster dashboard';
 
   static override readonly description =
-    'Needs a terminal; where there is none, use `kv status -w`. The keys are listed under ?.';
+    'Requires a terminal; without one, use `kv status -w`. Press ? to list the key bindings.';
 
   static override readonly examples = [
     '<%= config.bin %> <%= command.id %>',
@@ -21,11 +21,11 @@ export default class Dashboard extends ClientCommand {
 
   static override readonly flags = {
     view: Flags.option({
-      summary: 'what to begin with',
+      summary: 'initial view',
       default: 'overview' as const,
       options: ['overview', 'ring', 'gossip', 'node', 'hints', 'jobs', 'events'] as const,
     })(),
-    interval: durationFlag({ summary: 'refresh interval (1s)' }),
+    interval: durationFlag({ summary: 'refresh interval [default: 1s]' }),
     ascii: Flags.boolean({ summary: 'draw with ASCII characters only' }),
   };
 

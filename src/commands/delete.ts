@@ -7,9 +7,9 @@ import { OperationCommand } from '../cli/operation-command.js';
 import { renderWritten } from '../cli/render/written.js';
 import { writeWarnings, writtenItem } from '../cli/results.js';
 
-/** Deletes keys, whether or not they are there. */
+/** Deletes keys. A missing key is not an error. */
 export default class Delete extends OperationCommand {
-  static override readonly summary = 'delete one key, or several, whether or not they are there';
+  static override readonly summary = 'delete one or more keys; a missing key is not an error';
 
   static override readonly usage = '<%= command.id %> KEY..';
 
@@ -48,7 +48,7 @@ export default class Delete extends OperationCommand {
     );
     const each = items.map(({ key, result }) => {
       const item = writtenItem(key, encoding, result);
-      // One key has its fields at the top, as put has.
+      // A single key also has its fields at the top level, as in `put`.
       return { result: { ...item, items: [item] }, warnings: writeWarnings([result]) };
     });
     await this.print({

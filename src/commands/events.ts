@@ -22,7 +22,7 @@ import type { StatusView } from '../core/views/status-views.js';
 
 const INTERVAL_MS = 2_000;
 const SHOWN = 100;
-/** Events of a node between two looks that are not counted as missed. */
+/** Maximum events fetched per node and poll. Any more are counted as missed. */
 const AT_ONCE = 500;
 
 /** The events of one node. */
@@ -31,13 +31,13 @@ interface NodeEvents {
   readonly events: readonly EventView[];
 }
 
-/** What has happened to the nodes. */
+/** Shows the nodes' event logs. */
 export default class Events extends ClientCommand {
-  static override readonly summary = 'show what has happened, on all nodes, the newest last';
+  static override readonly summary = 'show recent events from all nodes, oldest first';
 
-  static override readonly description = `Each node keeps its last ${LIMITS.events} events since its start: who was seen to go and to come back, changes of the cluster, faults of disks
-and clocks, hints and repairs. Several nodes may tell of the same thing, each as it saw it. Marks: ! warning, x bad.
-With --follow the new ones come as they happen, until Ctrl-C; what came and went between two looks is counted.`;
+  static override readonly description = `Each node keeps its last ${LIMITS.events} events since startup: peers going down and coming back, cluster changes, disk and clock faults, hints and repairs. Several nodes may report the same event from their own point of view. Markers: ! warn, x bad.
+
+--follow prints new events until Ctrl-C, and reports how many it missed between polls.`;
 
   static override readonly examples = [
     '<%= config.bin %> <%= command.id %>',
@@ -47,16 +47,16 @@ With --follow the new ones come as they happen, until Ctrl-C; what came and went
   ];
 
   static override readonly flags = {
-    follow: Flags.boolean({ char: 'f', summary: 'go on with what happens from now on' }),
-    node: Flags.string({ helpValue: 'NODE', summary: 'only what this node tells' }),
-    since: durationFlag({ summary: 'only what is not older than that' }),
+    follow: Flags.boolean({ char: 'f', summary: 'keep printing new events' }),
+    node: Flags.string({ helpValue: 'NODE', summary: 'only events reported by this node' }),
+    since: durationFlag({ summary: 'only events newer than this duration' }),
     severity: Flags.option({
       summary: 'minimum severity',
       default: 'info',
       options: ['info', 'warn', 'bad'] as const,
     })(),
     kind: Flags.option({
-      summary: 'only of this kind',
+      summary: 'only events of this kind',
       options: [
         'gossip',
         'metadata',
@@ -70,12 +70,12 @@ With --follow the new ones come as they happen, until Ctrl-C; what came and went
     })(),
     limit: Flags.integer({
       helpValue: 'N',
-      summary: `the newest N of them (${SHOWN}); 0 is all`,
+      summary: 'show the latest N events; 0 shows all',
       default: SHOWN,
       min: 0,
       max: 100_000,
     }),
-    interval: durationFlag({ summary: 'time between two looks, with --follow (2s)' }),
+    interval: durationFlag({ summary: 'polling interval for --follow [default: 2s]' }),
   };
 
   async run(): Promise<void> {
@@ -84,7 +84,7 @@ With --follow the new ones come as they happen, until Ctrl-C; what came and went
     const nowMs = Date.now();
     const filter = { severity, kind, sinceMs: since === undefined ? 0 : nowMs - since };
     if (flags.follow && this.format === 'json')
-      throw new KvError('KV_USAGE', '--follow gives a document for each event: use -o ndjson', {
+      throw new KvError('KV_USAGE', '--follow prints one document per event: use -o ndjson', {
         hints: ['-o ndjson'],
       });
     const client = new RoamingClient(this.endpoints(flags), (endpoints) =>
@@ -150,12 +150,12 @@ With --follow the new ones come as they happen, until Ctrl-C; what came and went
             ...on.feed.take(node, events),
           }));
           for (const { node, missed } of fresh)
-            if (missed > 0) await this.note(`${missed} events of ${node} came and went unseen`);
+            if (missed > 0) await this.note(`missed ${missed} events from ${node}`);
           const events = fresh.flatMap((one) => one.events);
           await this.#tell(chosenEvents(events, on.filter), on.lines);
         } catch (error) {
           if (!(error instanceof KvError) || !error.row.retryable) throw error;
-          if (lost !== error.message) await this.note(`${error.message}; asking again`);
+          if (lost !== error.message) await this.note(`${error.message}; retrying`);
           lost = error.message;
         }
       }
@@ -169,7 +169,7 @@ With --follow the new ones come as they happen, until Ctrl-C; what came and went
   }
 }
 
-/** The newest events of all nodes, or of one. @throws KvError as `askNodes` */
+/** Fetches the latest events from one node or all. @throws KvError as `askNodes` */
 async function look(
   roaming: RoamingClient,
   name: string | undefined,

@@ -7,17 +7,17 @@ import { NAMESPACE_FLAG } from '../cli/namespace-flags.js';
 import { OperationCommand } from '../cli/operation-command.js';
 import { readItem } from '../cli/results.js';
 
-/** Says whether a key is there, without reading its value. */
+/** Checks whether a key exists without reading its value. */
 export default class Exists extends OperationCommand {
-  static override readonly summary = 'say whether a key is there: exit code 0, or 3';
+  static override readonly summary = 'check whether a key exists (exit 0 if so, 3 if not)';
 
   static override readonly examples = [
     '<%= config.bin %> <%= command.id %> user:1042',
-    '<%= config.bin %> <%= command.id %> user:1042 -q && echo there',
+    '<%= config.bin %> <%= command.id %> user:1042 -q && echo found',
   ];
 
   static override readonly args = {
-    key: Args.string({ description: 'key to look for', ignoreStdin: true, required: true }),
+    key: Args.string({ description: 'key to check', ignoreStdin: true, required: true }),
   };
 
   static override readonly flags = { ...LEVEL_FLAGS, ...NAMESPACE_FLAG, ...KEY_FLAGS };

@@ -3,10 +3,9 @@ import { BaseCommand } from '../cli/base-command.js';
 import { allCodes, explained } from '../cli/explained.js';
 import { renderAlertRow, renderCodes, renderErrorRow } from '../cli/render/error-row.js';
 
-/** What a code means and what to do about it. */
+/** Explains an error or alert code. */
 export default class Explain extends BaseCommand {
-  static override readonly summary =
-    'say what the code of an error or an alert means, and what to do next';
+  static override readonly summary = 'explain an error or alert code and what to do next';
 
   static override readonly examples = [
     '<%= config.bin %> <%= command.id %> KV_UNAVAILABLE',
@@ -16,7 +15,7 @@ export default class Explain extends BaseCommand {
 
   static override readonly args = {
     code: Args.string({
-      description: 'the code, with or without KV_; without it all codes are listed',
+      description: 'code, with or without KV_; omit it to list all codes',
       ignoreStdin: true,
     }),
   };

@@ -12,13 +12,15 @@ import { frameValues, printableValue, type ValueForm } from '../cli/value-output
 import type { ReadResult } from '../client/client.js';
 import { KvError } from '../core/errors.js';
 
-/** Reads keys; the bytes of a value are written as they are. */
+/** Reads keys and prints their values byte for byte. */
 export default class Get extends OperationCommand {
-  static override readonly summary = 'read the value of one key, or of several';
+  static override readonly summary = 'read one or more keys';
 
-  static override readonly description = `The bytes of the value go to standard output as they are; a newline follows on a terminal only.
-Of several keys each is KEY, a tab, the number of bytes, a newline, the bytes, a newline.
-Exit code 3 says that a key was not found. Binary values are not written to a terminal unless --raw or --hex is given.`;
+  static override readonly description = `Writes the exact bytes of the value to standard output, adding a newline only on a terminal. Printing a binary value to a terminal requires --raw or --hex.
+
+With several keys, each result is the key, a tab, the length in bytes, a newline, the value and another newline.
+
+Exits with 3 if any key is not found.`;
 
   static override readonly usage = '<%= command.id %> KEY..';
 
@@ -43,8 +45,14 @@ Exit code 3 says that a key was not found. Binary values are not written to a te
     ...NAMESPACE_FLAG,
     ...KEY_FLAGS,
     out: pathFlag({ summary: 'write the value to this file' }),
-    raw: Flags.boolean({ summary: 'the bytes alone, even on a terminal', exclusive: ['hex'] }),
-    hex: Flags.boolean({ summary: 'two hex digits per byte, also with --out', exclusive: ['raw'] }),
+    raw: Flags.boolean({
+      summary: 'print the exact bytes, even on a terminal',
+      exclusive: ['hex'],
+    }),
+    hex: Flags.boolean({
+      summary: 'print the value as hex; also applies to --out',
+      exclusive: ['raw'],
+    }),
   };
 
   protected readonly kind = 'get';
@@ -54,7 +62,7 @@ Exit code 3 says that a key was not found. Binary values are not written to a te
     const encoding = flags['key-encoding'];
     const keys = args.key.map((text) => parseKey(text, encoding));
     if (flags.out !== undefined && (keys.length > 1 || this.wantsJson))
-      throw new KvError('KV_USAGE', '--out takes one key, and no JSON');
+      throw new KvError('KV_USAGE', '--out takes one key and cannot be used with JSON output');
     this.traces = flags.trace;
     this.given = givenFlags(raw);
     const options = {

@@ -14,9 +14,11 @@ import { ttlRefusal } from '../core/version/time-to-live.js';
 export default class Put extends OperationCommand {
   static override readonly summary = 'write the value of a key';
 
-  static override readonly description = `The value is VALUE, the text of --value, the bytes of --file, or with - those of standard input.
-Without any of them, a pipe or a file on standard input is read, unless somebody has read a part of the file before, as a shell loop does.
-In scripts use --value="$v": it stores what the variable holds, also when that is empty, - or begins with -.`;
+  static override readonly description = `The value comes from VALUE, --value or --file. A VALUE of - reads standard input.
+
+If you give no value, the command reads a pipe or file on standard input. It rejects a file that has already been partly read, as in a shell loop.
+
+In scripts, use --value="$v". It stores the variable literally, even if it is empty, is - or starts with -.`;
 
   static override readonly examples = [
     `<%= config.bin %> <%= command.id %> cart:9 '{"n":1}'`,
@@ -28,7 +30,10 @@ In scripts use --value="$v": it stores what the variable holds, also when that i
 
   static override readonly args = {
     key: Args.string({ description: 'key to write', ignoreStdin: true, required: true }),
-    value: Args.string({ description: 'its value; - reads standard input', ignoreStdin: true }),
+    value: Args.string({
+      description: 'value to write; - reads standard input',
+      ignoreStdin: true,
+    }),
   };
 
   static override readonly flags = {
@@ -37,11 +42,11 @@ In scripts use --value="$v": it stores what the variable holds, also when that i
     ...KEY_FLAGS,
     value: Flags.string({
       helpValue: 'TEXT',
-      summary: 'the value, taken literally: also when it is - or empty',
+      summary: 'literal value, even if it is - or empty',
     }),
     file: pathFlag({ summary: 'read the value from this file' }),
     ttl: durationFlag({
-      summary: "time to live; default: the namespace's setting",
+      summary: "time to live [default: the namespace's setting]",
     }),
   };
 
@@ -53,7 +58,7 @@ In scripts use --value="$v": it stores what the variable holds, also when that i
     const encoding = flags['key-encoding'];
     const key = parseKey(args.key, encoding);
     const ttlMs = flags.ttl;
-    // Before the value is read, which may wait for standard input.
+    // Validate first, because reading the value may block on standard input.
     const refusal = ttlMs === undefined ? undefined : ttlRefusal(ttlMs, Date.now());
     if (refusal !== undefined) throw refusal;
     const value = await readValue(
@@ -84,10 +89,13 @@ In scripts use --value="$v": it stores what the variable holds, also when that i
   }
 }
 
-/** Characters of a value that a suggested command repeats. */
+/** Maximum length of a value repeated in a suggested command. */
 const REPEATED = 200;
 
-/** The value as the line has it after the key: nothing when a flag has it, undefined when it is elsewhere or too long to repeat. */
+/**
+ * Returns the value argument for a suggested command: empty if a flag carries it, undefined if it
+ * cannot be repeated.
+ */
 function typedValue(
   argument: string | undefined,
   flag: string | undefined,

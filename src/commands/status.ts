@@ -18,23 +18,25 @@ import type { EndpointCluster } from '../core/views/describe-views.js';
 import type { StatusView } from '../core/views/status-views.js';
 
 const INTERVAL_MS = 2000;
-/** How long `--until` waits when nothing is said. */
+/** Default timeout for `--until`. */
 const UNTIL_MS = 10 * 60_000;
 
 interface ShowOptions {
   readonly exit?: number | undefined;
-  /** The cluster of each endpoint that was given. */
+  /** The cluster that each given endpoint belongs to. */
   readonly clusters?: readonly EndpointCluster[];
   readonly place?: (text: string) => string;
 }
 
-/** The state of the cluster at one glance. */
+/** Shows an overview of the cluster. */
 export default class Status extends ClientCommand {
   static override readonly summary = 'show cluster health, nodes and next steps';
 
-  static override readonly description = `Marks before a node: * the one that was asked, x down, ? suspect, + joining, - leaving, ! up but not serving.
-Exit code 0 says that the status could be asked for, not that the cluster is well: for that there is --fail-on, with exit code 5.
-With --until the time of --timeout (10m) is how long to wait, and 124 says that it was not enough.`;
+  static override readonly description = `Node markers: * queried node, x down, ? suspect, + joining, - leaving, ~ in maintenance, ! up but not serving.
+
+Exit code 0 means that the status was retrieved, not that the cluster is healthy. Use --fail-on to exit with 5 if it is unhealthy.
+
+With --until, --timeout sets how long to wait (default: 10m). The command exits with 124 if that time expires.`;
 
   static override readonly examples = [
     '<%= config.bin %> <%= command.id %>',
@@ -44,14 +46,14 @@ With --until the time of --timeout (10m) is how long to wait, and 124 says that 
   ];
 
   static override readonly flags = {
-    watch: Flags.boolean({ char: 'w', summary: 'show it again and again' }),
-    interval: durationFlag({ summary: 'time between two looks, with --watch or --until (2s)' }),
+    watch: Flags.boolean({ char: 'w', summary: 'refresh continuously' }),
+    interval: durationFlag({ summary: 'polling interval for --watch and --until [default: 2s]' }),
     until: Flags.option({
       summary: 'wait for this health state',
       options: ['healthy', 'degraded'] as const,
     })(),
     'fail-on': Flags.option({
-      summary: 'exit with 5 if the cluster is that bad, or worse',
+      summary: 'exit with 5 if health is at this state or worse',
       options: ['degraded', 'critical'] as const,
       exclusive: ['watch'],
     })(),
@@ -86,7 +88,7 @@ With --until the time of --timeout (10m) is how long to wait, and 124 says that 
   ): Promise<WatchEnd> {
     const { until } = flags;
     const timeoutMs = flags.timeout ?? UNTIL_MS;
-    // With --until the timeout is for the wait; each question has the usual time.
+    // With --until, the timeout covers the whole wait. Each request keeps the default timeout.
     const connection = {
       ...flags,
       timeout: until === undefined ? flags.timeout : Math.min(timeoutMs, LIMITS.clientTotalMs),
@@ -108,7 +110,7 @@ With --until the time of --timeout (10m) is how long to wait, and 124 says that 
             until,
             timeoutMs,
             seen: flags.watch ? seen : async () => undefined,
-            lost: (error) => this.note(`${error.message}; asking again`),
+            lost: (error) => this.note(`${error.message}; retrying`),
           },
           signal,
         ),
@@ -123,7 +125,7 @@ With --until the time of --timeout (10m) is how long to wait, and 124 says that 
     { exit, clusters = [], place = (text): string => text }: ShowOptions,
   ): Promise<void> {
     const facts = statusFacts(view);
-    // The text has the alerts below its table.
+    // Text output already lists the alerts below the table.
     const alerts = this.wantsJson ? (facts.warnings ?? []) : [];
     await this.print({
       ...facts,
@@ -133,7 +135,7 @@ With --until the time of --timeout (10m) is how long to wait, and 124 says that 
     });
   }
 
-  /** The time was up: what is known is shown, and 124 says that it is not what was waited for. */
+  /** Handles a timeout: prints the last known status and exits with 124. */
   async #timedOut(
     { last }: Extract<WatchEnd, { kind: 'timeout' }>,
     watched: boolean,
@@ -141,11 +143,11 @@ With --until the time of --timeout (10m) is how long to wait, and 124 says that 
     if (last === undefined || last instanceof KvError)
       throw new ExitWith(
         EXIT.deadline,
-        last ?? new KvError('KV_UNREACHABLE', 'no node answered in time'),
+        last ?? new KvError('KV_UNREACHABLE', 'no node responded in time'),
       );
     if (!watched) await this.#show(last, { exit: EXIT.deadline });
     process.exitCode = EXIT.deadline;
-    await this.note(`still ${last.health}: the time was up`);
+    await this.note(`timed out: the cluster is still ${last.health}`);
   }
 }
 

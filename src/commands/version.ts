@@ -1,8 +1,8 @@
 import { BaseCommand } from '../cli/base-command.js';
 
-/** Prints the version of this program and of what it runs on; asks no node. */
+/** Prints the kv, Node.js and platform versions without contacting a node. */
 export default class Version extends BaseCommand {
-  static override readonly summary = 'show the version of this program';
+  static override readonly summary = 'show the kv version';
 
   static override readonly examples = [
     '<%= config.bin %> <%= command.id %>',

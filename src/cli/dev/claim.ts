@@ -8,13 +8,13 @@ import { nodePaths, type DevPaths } from './dev-dir.js';
 import { devHint } from './dev-hint.js';
 import { isAlive, readDevState, type DevNode, type DevState } from './dev-state.js';
 
-/** The directory of a local cluster while this process has it, and answers there. */
+/** Exclusive ownership of a local cluster's directory and control socket. */
 export interface Claim {
   readonly release: () => Promise<void>;
 }
 
 /**
- * Takes the directory of a local cluster for this process alone, and waits for the end of what an earlier one has left.
+ * Locks a local cluster's directory and waits for the nodes of a previous run to exit.
  * @throws KvError KV_DATA_DIR_LOCKED, KV_DATA_DIR_UNUSABLE
  */
 export async function claim(
@@ -27,7 +27,7 @@ export async function claim(
   const { dir, socket, stateFile, lockDir } = paths;
   const running = await askControl(socket, { op: 'status' });
   if (running !== undefined)
-    throw taken(dir, `a local cluster runs in ${dir} already (process ${running.pid})`);
+    throw taken(dir, `a local cluster is already running in ${dir} (process ${running.pid})`);
   const disk = new LevelDisk(lockDir);
   try {
     mkdirSync(dir, { recursive: true });
@@ -50,25 +50,25 @@ export async function claim(
   }
 }
 
-/** Of two that start at once neither finds the socket of the other: the lock lets one go on. */
+/** Lets only one supervisor proceed. Two that start concurrently do not see each other's socket. */
 async function lock(dir: string, disk: LevelDisk): Promise<void> {
   try {
     await disk.lock();
   } catch (error) {
     if (!(error instanceof KvError)) throw error;
     if (error.code === 'KV_DATA_DIR_LOCKED')
-      throw taken(dir, `a local cluster is being started or stopped in ${dir}`);
+      throw taken(dir, `a local cluster is starting or stopping in ${dir}`);
     throw unusable(dir, error.cause);
   }
 }
 
-/** A directory with other people's files in it is not ours to use. @throws KvError KV_DATA_DIR_UNUSABLE */
+/** Rejects a directory that contains unrelated files. @throws KvError KV_DATA_DIR_UNUSABLE */
 function refuseForeign({ dir, stateFile, socket, lockDir }: DevPaths): void {
   const others = readdirSync(dir).filter((name) => ![socket, lockDir].includes(join(dir, name)));
   if (existsSync(stateFile) || others.length === 0) return;
   throw new KvError(
     'KV_DATA_DIR_UNUSABLE',
-    `${dir} has files in it and is no local cluster: give an empty or new directory with --dir`,
+    `${dir} is not empty and is not a local cluster: pass an empty or new directory to --dir`,
   );
 }
 
@@ -86,8 +86,8 @@ const END_MS = 12_000;
 const LOOK_MS = 50;
 
 /**
- * Waits for the end of the nodes that a killed supervisor has left. They notice by themselves that it is gone, but those that
- * are paused must be let go on first.
+ * Waits for the orphaned nodes of a killed supervisor to exit. They exit on their own, but paused
+ * nodes must be resumed first.
  */
 async function endLeftovers(nodes: readonly DevNode[]): Promise<void> {
   const pids = nodes.flatMap(({ pid }) => (pid !== undefined && letGoOn(pid) ? pid : []));
@@ -95,7 +95,10 @@ async function endLeftovers(nodes: readonly DevNode[]): Promise<void> {
   while (pids.some(isAlive) && performance.now() < deadlineMs) await sleep(LOOK_MS);
 }
 
-/** Deletes what earlier runs made here, and nothing else. @throws KvError KV_DATA_DIR_LOCKED when a node of them still runs */
+/**
+ * Deletes only the files of previous runs.
+ * @throws KvError KV_DATA_DIR_LOCKED if one of their nodes is still running
+ */
 async function deleteOld({ dir, stateFile }: DevPaths): Promise<void> {
   const old = readDevState(stateFile)?.nodes ?? [];
   for (const { name } of old) await refuseInUse(nodePaths(dir, name).dataDir);
@@ -103,7 +106,7 @@ async function deleteOld({ dir, stateFile }: DevPaths): Promise<void> {
   rmSync(stateFile, { force: true });
 }
 
-/** Asks the lock and not the recorded process id, which another process may have by now. */
+/** Checks the lock rather than the recorded process id, which may have been reused. */
 async function refuseInUse(dataDir: string): Promise<void> {
   if (!existsSync(dataDir)) return;
   const disk = new LevelDisk(dataDir);
@@ -111,7 +114,10 @@ async function refuseInUse(dataDir: string): Promise<void> {
   await disk.unlock();
 }
 
-/** False when there is no such process of this user. To one that has the number by chance it does nothing. */
+/**
+ * Sends SIGCONT, which is harmless if the id was reused. Returns false if this user has no such
+ * process.
+ */
 function letGoOn(pid: number): boolean {
   try {
     return process.kill(pid, 'SIGCONT');

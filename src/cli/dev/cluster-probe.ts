@@ -8,7 +8,7 @@ import type { ClusterProbe } from './supervisor.js';
 const ASK_MS = 2_000;
 const PAUSE_MS = 100;
 
-/** Asks nodes over gRPC. */
+/** Queries nodes over gRPC. */
 export const clusterProbe: ClusterProbe = {
   status: async (endpoints) => {
     const client = clientOf(endpoints);
@@ -49,7 +49,7 @@ function clientOf(endpoints: readonly string[]): ReturnType<typeof connect> {
   return connect({ endpoints: addresses, dialTimeoutMs: ASK_MS, timeoutMs: ASK_MS });
 }
 
-/** A node that does not answer yet is why we wait; anything else is a defect. */
+/** Tolerates errors from a node that is still starting. Any other error is a bug. */
 function onlyKvError(error: unknown): KvError {
   if (error instanceof KvError) return error;
   throw error;
@@ -62,7 +62,7 @@ function notAgreed(
   const { agreed = 0, asked = 0 } = last?.ring ?? {};
   return new KvError(
     'KV_NOT_READY',
-    `the nodes did not agree on the ring within ${timeoutMs / 1000} s: ${agreed} of ${asked} do`,
+    `the nodes did not agree on the ring within ${timeoutMs / 1000} s: ${agreed} of ${asked} agree`,
     { hints },
   );
 }

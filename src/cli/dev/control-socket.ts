@@ -3,7 +3,7 @@ import { createConnection, createServer, type Server, type Socket } from 'node:n
 import { isErrorCode, KvError } from '../../core/errors.js';
 import type { DevState } from './dev-state.js';
 
-/** What `kv dev ...` asks of the supervisor that runs. */
+/** A request from `kv dev ...` to the running supervisor. */
 export type ControlRequest =
   | { readonly op: 'status' | 'down' }
   | { readonly op: 'grow'; readonly nodes: number }
@@ -20,10 +20,10 @@ type ControlReply =
 
 const REQUEST_MAX = 4096;
 const REPLY_MS = 60_000;
-/** Who joins gets its data first. */
+/** Allows time for joining nodes to stream their data. */
 const GROW_MS = 15 * 60_000;
 
-/** Answers one JSON line per connection on a Unix socket that only this user can reach. */
+/** Serves one JSON line per connection on a Unix socket that only this user can access. */
 export function serveControl(
   path: string,
   handle: (request: ControlRequest) => Promise<DevState>,
@@ -46,7 +46,10 @@ export function serveControl(
   });
 }
 
-/** Asks the supervisor; undefined when none runs, or when the signal aborts first. @throws KvError what it refused with */
+/**
+ * Sends a request to the supervisor. Returns undefined if none is running or the signal aborts.
+ * @throws KvError if the request is rejected
+ */
 export function askControl(
   path: string,
   request: ControlRequest,
@@ -56,14 +59,14 @@ export function askControl(
     const socket = createConnection({ path, signal });
     socket.setTimeout(request.op === 'grow' ? GROW_MS : REPLY_MS, () => {
       socket.destroy();
-      reject(new KvError('KV_UNREACHABLE', `the supervisor at ${path} does not answer`));
+      reject(new KvError('KV_UNREACHABLE', `the supervisor at ${path} is not responding`));
     });
     socket.once('error', () => {
-      // No socket, or nobody behind it: no supervisor runs. Or nobody waits for the answer any more.
+      // No supervisor is listening, or the caller aborted.
       resolve(undefined);
     });
     socket.once('close', () => {
-      // After an answer this changes nothing; without one, the supervisor has ended meanwhile.
+      // A no-op after a reply. Without a reply, the supervisor has exited.
       resolve(undefined);
     });
     socket.once('connect', () => socket.write(`${JSON.stringify(request)}\n`));
@@ -121,15 +124,15 @@ function parseRequest(line: string): ControlRequest {
     )
       return { op, node };
   }
-  throw new KvError('KV_USAGE', 'the supervisor does not know this request');
+  throw new KvError('KV_USAGE', 'unknown supervisor request');
 }
 
 function parseReply(line: string): ControlReply {
   const value: unknown = JSON.parse(line);
   if (typeof value === 'object' && value !== null && 'ok' in value) {
-    // Both ends are this program, of one version: the shape was made by `answer` above.
+    // Both ends run the same version, so `answer` above produced this shape.
     return value as ControlReply;
   }
-  const message = 'the supervisor answered with nonsense';
+  const message = 'the supervisor sent an invalid reply';
   return { ok: false, code: 'KV_INTERNAL', message, hints: [] };
 }

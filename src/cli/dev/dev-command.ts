@@ -10,7 +10,7 @@ import { devDir, devPaths } from './dev-dir.js';
 import { devHint, nodesHint } from './dev-hint.js';
 import { readDevState, type DevNode, type DevState } from './dev-state.js';
 
-/** Where the local cluster is. */
+/** Selects the local cluster's directory. */
 export const DIR_FLAG = {
   dir: pathFlag({
     helpValue: 'DIR',
@@ -18,7 +18,7 @@ export const DIR_FLAG = {
   }),
 };
 
-/** How a local cluster is begun. */
+/** Flags for starting a local cluster. */
 export const UP_FLAGS = {
   ...DIR_FLAG,
   nodes: Flags.integer({
@@ -26,9 +26,9 @@ export const UP_FLAGS = {
     min: 1,
     max: 50,
     helpValue: 'N',
-    summary: 'how many nodes; without it as many as there were, or 3',
+    summary: 'number of nodes [default: same as the last run, or 3]',
   }),
-  fresh: Flags.boolean({ summary: 'delete the data of an earlier run first' }),
+  fresh: Flags.boolean({ summary: 'delete data from the previous run first' }),
 };
 
 const COLUMNS: readonly Column<DevNode>[] = [
@@ -45,19 +45,19 @@ function roleOf({ state }: DevNode): 'ok' | 'warn' | 'bad' {
   return state === 'killed' || state === 'exited' ? 'bad' : 'warn';
 }
 
-/** A command about the local cluster of a directory. */
+/** A command that acts on the local cluster in a directory. */
 export abstract class DevCommand extends BaseCommand {
-  /** Asks the supervisor that runs. @throws KvError KV_UNREACHABLE when none does */
+  /** Sends a request to the supervisor. @throws KvError KV_UNREACHABLE if none is running */
   protected async ask(dirFlag: string | undefined, request: ControlRequest): Promise<DevState> {
     const { dir, socket } = devPaths(devDir(dirFlag, process.env));
     const state = await askControl(socket, request);
     if (state !== undefined) return state;
-    throw new KvError('KV_UNREACHABLE', `no local cluster runs in ${dir}`, {
+    throw new KvError('KV_UNREACHABLE', `no local cluster is running in ${dir}`, {
       hints: [devHint(dir, 'kv dev up')],
     });
   }
 
-  /** The state of a cluster that may not run: its nodes are then stopped. */
+  /** Returns the recorded state of a cluster that is not running, with all nodes stopped. */
   protected recorded(dirFlag: string | undefined): DevState {
     const { dir, stateFile } = devPaths(devDir(dirFlag, process.env));
     const nodes = readDevState(stateFile)?.nodes ?? [];
@@ -79,7 +79,7 @@ export abstract class DevCommand extends BaseCommand {
   }
 }
 
-/** A node without a process has `"pid": null`, so that the key is always there. */
+/** Sets `"pid": null` for a node without a process, so that the key is always present. */
 function withPid(node: DevNode): object {
   return { ...node, pid: node.pid ?? null };
 }

@@ -6,10 +6,10 @@ import { KvError } from '../../core/errors.js';
 import { parsePath } from '../../node/io/config/paths.js';
 import { readVariable } from '../../stdx/variables.js';
 
-/** A Unix socket's path may have 107 bytes; longer ones are cut silently by some systems. */
+/** Unix socket paths are limited to 107 bytes, and some systems silently truncate longer ones. */
 const SOCKET_PATH_MAX = 100;
 
-/** Where the local cluster keeps its data and its state: `--dir`, else below the XDG state directory. */
+/** Returns the local cluster's directory: `--dir`, or a path under the XDG state directory. */
 export function devDir(
   flag: string | undefined,
   env: Readonly<Record<string, string | undefined>>,
@@ -26,7 +26,7 @@ export interface DevPaths {
   readonly stateFile: string;
   readonly socket: string;
   readonly supervisorLog: string;
-  /** Whoever supervises has the lock in it. */
+  /** Contains the lock that the supervisor holds. */
   readonly lockDir: string;
 }
 
@@ -43,7 +43,7 @@ export function devPaths(dir: string): DevPaths {
   };
 }
 
-/** Files of one node of it. */
+/** Files of one node in a local cluster. */
 export interface NodePaths {
   readonly dataDir: string;
   readonly readyFile: string;
@@ -58,17 +58,17 @@ export function nodePaths(dir: string, name: string): NodePaths {
   };
 }
 
-/** True when the directory of a node already belongs to a cluster. */
+/** Whether a node's directory already belongs to a cluster. */
 export function hasIdentity(dir: string, name: string): boolean {
   return existsSync(join(nodePaths(dir, name).dataDir, 'identity.json'));
 }
 
-/** What the nodes of a local cluster are called: n1, n2 ... */
+/** Returns the name of a local node: n1, n2, ... */
 export function nodeName(number: number): string {
   return `n${number}`;
 }
 
-/** The number in the name that `nodeName` has given. */
+/** The inverse of `nodeName`. */
 export function nodeNumber(name: string): number {
   return Number(name.slice(1));
 }

@@ -5,7 +5,7 @@ export type DevNodeState = 'starting' | 'running' | 'paused' | 'stopped' | 'kill
 /** One node process of the local cluster. */
 export interface DevNode {
   readonly name: string;
-  /** Undefined when no process runs. */
+  /** Undefined if the node is not running. */
   readonly pid: number | undefined;
   readonly state: DevNodeState;
   readonly listen: string;
@@ -13,17 +13,17 @@ export interface DevNode {
   readonly http: string;
 }
 
-/** What the supervisor tells others, in `state.json` and over its socket. */
+/** The state that the supervisor publishes in `state.json` and over its socket. */
 export interface DevState {
   readonly version: 1;
   readonly dir: string;
-  /** Process that supervises. */
+  /** The supervisor's process id. */
   readonly pid: number;
   readonly mode: 'foreground' | 'background';
   readonly nodes: readonly DevNode[];
 }
 
-/** The recorded state, or undefined when there is none that makes sense. */
+/** Returns the recorded state, or undefined if it is missing or invalid. */
 export function readDevState(file: string): DevState | undefined {
   let text: string;
   try {
@@ -36,7 +36,7 @@ export function readDevState(file: string): DevState | undefined {
     const state: unknown = JSON.parse(text);
     return isDevState(state) ? state : undefined;
   } catch {
-    // A torn file: the next supervisor writes it anew.
+    // The file is torn. The next supervisor rewrites it.
     return undefined;
   }
 }
@@ -47,7 +47,7 @@ export function writeDevState(file: string, state: DevState): void {
   renameSync(temporary, file);
 }
 
-/** True while a process with this id exists, whoever owns it. */
+/** Whether a process with this id exists, regardless of its owner. */
 export function isAlive(pid: number): boolean {
   try {
     process.kill(pid, 0);

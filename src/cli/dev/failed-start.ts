@@ -2,17 +2,17 @@ import { existsSync, readFileSync, statSync } from 'node:fs';
 import { isErrorCode, KvError } from '../../core/errors.js';
 import { shellQuote } from '../../stdx/shell-words.js';
 
-/** Lines that are told of a process that has not said why it ended. */
+/** Number of log lines to show for a process that exited without reporting an error. */
 const LOG_LINES = 5;
 
-/** Where the log of a node ends now: what a start says comes after it. */
+/** Returns the log offset at which the output of the next start will appear. */
 export function endOfLog(file: string): number {
   return existsSync(file) ? statSync(file).size : 0;
 }
 
 /**
- * The error with which a node has ended, as it told it, with its own code and advice; or, where it told none, the last lines
- * of its log. Lines before `from` are of another start.
+ * Builds the error for a node that failed to start. Uses the code and advice that the node
+ * reported, or else the last lines of its log. Output before `from` belongs to an earlier start.
  */
 export function failedStart(start: {
   readonly name: string;
@@ -41,7 +41,7 @@ export function failedStart(start: {
 
 interface LogLine {
   readonly line: string;
-  /** Undefined when it is no JSON: not every line of a crashing process is an entry. */
+  /** Undefined if the line is not JSON, as in the output of a crash. */
   readonly entry: unknown;
 }
 
@@ -53,7 +53,9 @@ function parsed(line: string): LogLine {
   }
 }
 
-/** The error of the document that a command prints when it fails; undefined for an entry of the log. */
+/**
+ * Extracts the error from a command's error document. Returns undefined for an ordinary log entry.
+ */
 function errorIn(entry: unknown): KvError | undefined {
   if (typeof entry !== 'object' || entry === null || !('error' in entry)) return undefined;
   const { error } = entry;

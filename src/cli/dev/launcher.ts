@@ -1,4 +1,4 @@
 import { fileURLToPath } from 'node:url';
 
-/** The launcher of this program, to start it again: `bin/run.js` beside `dist/` and `src/` alike. */
+/** Path of `bin/run.js`, for spawning `kv`. Resolves from both `dist/` and `src/`. */
 export const LAUNCHER = fileURLToPath(new URL('../../../bin/run.js', import.meta.url));

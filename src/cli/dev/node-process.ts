@@ -16,11 +16,14 @@ export interface NodeProcessOptions {
   readonly ports: NodePorts;
   /** The launcher that starts `kv`. */
   readonly binary: string;
-  /** Called at every change of state. */
+  /** Called on every state change. */
   readonly changed: () => void;
 }
 
-/** One `kv node start` of the local cluster, in a process group of its own: a terminal's Ctrl-C reaches only the supervisor. */
+/**
+ * One `kv node start` process of the local cluster. It has its own process group, so Ctrl-C reaches
+ * only the supervisor.
+ */
 export class NodeProcess {
   readonly name: string;
   readonly #options: NodeProcessOptions;
@@ -51,24 +54,24 @@ export class NodeProcess {
     return this.#child !== undefined;
   }
 
-  /** @throws KvError KV_USAGE when no process runs */
+  /** @throws KvError KV_USAGE if the node is not running */
   mustRun(): void {
     if (this.#child !== undefined) return;
-    throw new KvError('KV_USAGE', `${this.name} does not run`, {
+    throw new KvError('KV_USAGE', `${this.name} is not running`, {
       hints: [this.#hint(`kv dev start ${this.name}`)],
     });
   }
 
-  /** @throws KvError KV_USAGE when a process runs already */
+  /** @throws KvError KV_USAGE if the node is already running */
   mustNotRun(): void {
     if (this.#child === undefined) return;
     const paused = this.#state === 'paused';
-    throw new KvError('KV_USAGE', `${this.name} ${paused ? 'is paused' : 'runs already'}`, {
+    throw new KvError('KV_USAGE', `${this.name} ${paused ? 'is paused' : 'is already running'}`, {
       hints: [this.#hint(paused ? `kv dev resume ${this.name}` : 'kv dev status')],
     });
   }
 
-  /** Starts it and waits until it serves. @throws KvError the one that it ended with */
+  /** Starts the node and waits until it is ready. @throws KvError the node's startup error */
   async start(extra: readonly string[]): Promise<void> {
     if (this.#child !== undefined) return;
     mkdirSync(dirname(this.#paths.logFile), { recursive: true });
@@ -79,11 +82,11 @@ export class NodeProcess {
     this.#enter('running');
   }
 
-  /** Asks it to drain; kills it when that takes longer than `graceMs`. */
+  /** Drains the node, and kills it after `graceMs`. */
   async stop(graceMs: number): Promise<void> {
     const child = this.#child;
     if (child === undefined) return;
-    // A stopped process handles no signal until it goes on.
+    // A paused process handles no signals until it resumes.
     if (this.#state === 'paused') child.kill('SIGCONT');
     this.#state = 'stopped';
     child.kill('SIGTERM');
@@ -92,7 +95,7 @@ export class NodeProcess {
     clearTimeout(timer);
   }
 
-  /** As a crash: no drain. */
+  /** Kills the node without draining, like a crash. */
   async kill(): Promise<void> {
     if (this.#child === undefined) return;
     this.#state = 'killed';
@@ -123,11 +126,11 @@ export class NodeProcess {
         ...['node', 'start', '--name', name, '--data-dir', this.#paths.dataDir],
         ...['--listen', at(ports.client), '--peer-listen', at(ports.peer)],
         ...['--http-listen', at(ports.http), '--ready-file', this.#paths.readyFile],
-        // Each node is its own machine here: otherwise all copies would sit on one.
+        // Treat each node as a separate host, or all replicas would share one.
         ...['--host', name, '--log-format', 'json', ...extra],
-        // Nobody has to be asked before a cluster grows that is there to be tried out.
+        // A development cluster can grow without operator approval.
         '--commit',
-        // An error at the start is one line of the log, to be read from there.
+        // Write a startup error as one log line that the supervisor can parse.
         ...['--output', 'ndjson'],
       ],
       { detached: true, stdio: ['ignore', log, log, 'ipc'], env: nodeEnvironment(process.env) },
@@ -146,7 +149,10 @@ export class NodeProcess {
     });
   }
 
-  /** Waits for the ready file, or for the end of the process, whose log of this start begins at `from`. */
+  /**
+   * Waits until the ready file appears or the process exits. `from` is the log offset of this
+   * start.
+   */
   async #ready(from: number): Promise<void> {
     const { readyFile } = this.#paths;
     const abort = new AbortController();
@@ -163,7 +169,7 @@ export class NodeProcess {
     ]);
     abort.abort();
     if (first === 'ready') return;
-    const why = first === 'exited' ? 'ended' : `does not serve after ${READY_MS / 1000} s`;
+    const why = first === 'exited' ? 'exited' : `is not ready after ${READY_MS / 1000} s`;
     throw failedStart({ name: this.name, why, logFile: this.#paths.logFile, from });
   }
 
@@ -177,19 +183,19 @@ export class NodeProcess {
   }
 }
 
-/** Settings of a node in the supervisor's environment would reach all nodes alike: they get none. */
+/** Removes node settings from the environment, because every node would inherit the same values. */
 function nodeEnvironment(env: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
   return Object.fromEntries(Object.entries(env).filter(([name]) => !name.startsWith('KV_NODE_')));
 }
 
-/** Resolves once the file exists; a rename into the directory wakes it. */
+/** Resolves once the file exists, including when it is renamed into place. */
 function fileAppears(file: string, signal: AbortSignal): Promise<'ready'> {
   return new Promise((resolve) => {
     const watcher = watch(dirname(file), { signal }, (_event, name) => {
       if (name === basename(file) && existsSync(file)) resolve('ready');
     });
     watcher.on('error', () => {
-      // Ends with the signal; the race then has another winner.
+      // Ignore: the exit or the timeout settles the race, and the signal closes the watcher.
     });
     if (existsSync(file)) resolve('ready');
   });

@@ -1,43 +1,46 @@
 import { createServer } from 'node:net';
 import { KvError } from '../../core/errors.js';
 
-/** The three ports of one node on loopback. */
+/** A node's three loopback ports. */
 export interface NodePorts {
   readonly client: number;
   readonly peer: number;
   readonly http: number;
 }
 
-/** The usual ports of the n-th node, counted from 1: 7401, 8401, 9401 and up. */
+/** Returns the default ports of the n-th node, starting at 7401, 8401 and 9401 for node 1. */
 export function usualPorts(number: number): NodePorts {
   return { client: 7400 + number, peer: 8400 + number, http: 9400 + number };
 }
 
-/** The wanted ports when all three are free, else three that are. */
+/** Returns the requested ports if all are free, or else any three free ports. */
 export async function freePorts(wanted: NodePorts): Promise<NodePorts> {
   if ((await busyPorts(wanted)).length === 0) return wanted;
   const [client, peer, http] = await anyPorts(3);
   return { client: client ?? 0, peer: peer ?? 0, http: http ?? 0 };
 }
 
-/** Those of the ports that somebody listens on. */
+/** Returns the ports that are in use. */
 export async function busyPorts({ client, peer, http }: NodePorts): Promise<readonly number[]> {
   const ports = [client, peer, http];
   const free = await Promise.all(ports.map(isFree));
   return ports.filter((_, i) => free[i] === false);
 }
 
-/** The others know a member by its ports: it comes back on the same ones. @throws KvError KV_ADDRESS_IN_USE */
+/**
+ * Checks that a member can restart on its previous ports, where peers expect it.
+ * @throws KvError KV_ADDRESS_IN_USE
+ */
 export async function samePorts(name: string, ports: NodePorts): Promise<NodePorts> {
   const busy = await busyPorts(ports);
   if (busy.length === 0) return ports;
   throw new KvError(
     'KV_ADDRESS_IN_USE',
-    `${name} needs its port ${busy.join(', ')} of before, and something else listens there: stop that first`,
+    `${name} needs its previous port ${busy.join(', ')}, but another process is listening there: stop that process first`,
   );
 }
 
-/** The ports that a node had. */
+/** Returns a node's previous ports. */
 export function recordedPorts(node: { listen: string; peer: string; http: string }): NodePorts {
   const port = (address: string): number => Number(address.slice(address.lastIndexOf(':') + 1));
   return { client: port(node.listen), peer: port(node.peer), http: port(node.http) };
@@ -48,12 +51,12 @@ async function isFree(port: number): Promise<boolean> {
     await hold(port, () => Promise.resolve());
     return true;
   } catch {
-    // The only failure of binding loopback that matters here: somebody has the port.
+    // The only bind failure that matters here is a port in use.
     return false;
   }
 }
 
-/** Ports that the system gave out together, so that they differ from each other. */
+/** Allocates ephemeral ports, holding them all together so that they are distinct. */
 async function anyPorts(count: number): Promise<readonly number[]> {
   if (count === 0) return [];
   return await hold(0, async (port) => [port, ...(await anyPorts(count - 1))]);

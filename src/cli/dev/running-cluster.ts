@@ -4,12 +4,12 @@ import type { DevPaths } from './dev-dir.js';
 import type { DevState } from './dev-state.js';
 
 const LOOK_MS = 100;
-/** Longer than a start or a stop takes. */
+/** Longer than any startup or shutdown. */
 const SETTLE_MS = 60_000;
 
 /**
- * The local cluster that another process runs in this directory; undefined when there is none.
- * Waits while it starts, and while it stops.
+ * Returns the local cluster that another process runs in this directory, if any. Waits for a
+ * startup or shutdown in progress.
  */
 export async function runningCluster(
   { socket }: DevPaths,
@@ -24,7 +24,10 @@ export async function runningCluster(
   }
 }
 
-/** A node is `stopped` only while its supervisor stops all of them; one that failed has exited or was killed. */
+/**
+ * Whether the cluster is starting or stopping. A node is `stopped` only during shutdown; a failed
+ * node is `exited` or `killed`.
+ */
 function isChanging({ nodes }: DevState): boolean {
   return nodes.every(({ state }) => state === 'starting' || state === 'stopped');
 }

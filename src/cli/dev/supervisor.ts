@@ -15,20 +15,23 @@ const STOP_MS = 12_000;
 const AGREE_MS = 30_000;
 const MOVING_MS = 600_000;
 
-/** Questions to the cluster that the supervisor needs answered; given by the command, which has a client. */
+/** The cluster queries that the supervisor needs. Supplied by the command, which has a client. */
 export interface ClusterProbe {
-  /** The view of any node that answers. @throws KvError when none does */
+  /** Returns the status from any reachable node. @throws KvError if none responds */
   status(endpoints: readonly string[]): Promise<StatusView>;
-  /** Waits until `accept` likes the status. @throws KvError KV_NOT_READY after `timeoutMs` without a plan, or when aborted */
+  /**
+   * Waits until `accept` returns true.
+   * @throws KvError KV_NOT_READY after `timeoutMs` without a plan, or when aborted
+   */
   until(
     endpoints: readonly string[],
     accept: (status: StatusView) => boolean,
     limit: {
       readonly timeoutMs: number;
-      /** So long at most while a plan moves data. */
+      /** Maximum wait while a plan is moving data. */
       readonly movingMs: number;
       readonly signal: AbortSignal;
-      /** What to try when they do not agree. */
+      /** Advice to show if the nodes do not agree. */
       readonly hints: readonly string[];
     },
   ): Promise<StatusView>;
@@ -36,24 +39,24 @@ export interface ClusterProbe {
 
 export interface SupervisorOptions {
   readonly dir: string;
-  /** Undefined: as many as there were, or three. */
+  /** Defaults to the previous number of nodes, or three. */
   readonly nodes: number | undefined;
   readonly fresh: boolean;
   readonly mode: DevState['mode'];
   readonly binary: string;
   readonly probe: ClusterProbe;
-  /** Called once, when somebody asked over the socket to stop everything. */
+  /** Called once when a shutdown request arrives on the socket. */
   readonly onDown: () => void;
 }
 
-/** Starts, watches and stops the node processes of the local cluster of one directory. */
+/** Starts, monitors and stops the node processes of one local cluster. */
 export class Supervisor {
   readonly #options: SupervisorOptions;
   readonly #paths: DevPaths;
   #nodes: readonly NodeProcess[] = [];
   #claim: Claim | undefined;
   readonly #abort = new AbortController();
-  /** Until it is up, and while nodes are added. */
+  /** True during startup and while nodes are being added. */
   #isGrowing = true;
   #stopping = false;
 
@@ -62,7 +65,10 @@ export class Supervisor {
     this.#paths = devPaths(options.dir);
   }
 
-  /** Brings the cluster up; after a failure, or a `stop` meanwhile, nothing is left running. @throws KvError */
+  /**
+   * Starts the cluster. Leaves nothing running after a failure or a concurrent `stop`.
+   * @throws KvError
+   */
   async start(): Promise<void> {
     this.#claim = await claim(this.#paths, {
       fresh: this.#options.fresh,
@@ -87,20 +93,20 @@ export class Supervisor {
     return { version: 1, dir, pid: process.pid, mode, nodes };
   }
 
-  /** Drains and ends all nodes, at the latest after 12 s; harmless when called again. */
+  /** Drains and stops all nodes within 12 s. Idempotent. */
   async stop(): Promise<void> {
     this.#stopping = true;
     this.#abort.abort();
     await Promise.all(this.#nodes.map((node) => node.stop(STOP_MS)));
     const claimed = this.#claim;
-    // Without it the directory, and what is recorded there, may be of another supervisor.
+    // Without the claim, the directory and its state may belong to another supervisor.
     if (claimed === undefined) return;
     this.#claim = undefined;
     if (this.#nodes.length > 0) this.#record();
     await claimed.release();
   }
 
-  /** Ends all nodes at once, without a drain. */
+  /** Kills all nodes immediately, without draining. */
   async killAll(): Promise<void> {
     await Promise.all(this.#nodes.map((node) => node.kill()));
   }
@@ -109,7 +115,7 @@ export class Supervisor {
     const { dir, nodes: wanted = 0 } = this.#options;
     const old = readDevState(this.#paths.stateFile)?.nodes ?? [];
     const known = old.filter((node) => hasIdentity(dir, node.name));
-    // One that ended by itself may have left the cluster: that is found out when it starts.
+    // A node that exited on its own may have left the cluster. Restarting it reveals that.
     this.#refuseFewer(wanted, known.filter(({ state }) => state !== 'exited').length);
     await this.#make(known.map(({ name }) => name));
     const left = await this.#startMembers();
@@ -121,10 +127,13 @@ export class Supervisor {
     await this.#agreed();
   }
 
-  /** Adds nodes to the cluster that runs, until there are so many; the plan that lets them in has ended then. @throws KvError */
+  /**
+   * Grows the running cluster to `wanted` nodes and waits for the join plan to finish.
+   * @throws KvError
+   */
   async #grow(wanted: number): Promise<void> {
     if (this.#isGrowing)
-      throw new KvError('KV_NOT_READY', 'nodes are being added to this local cluster already');
+      throw new KvError('KV_NOT_READY', 'nodes are already being added to this local cluster');
     const members = this.#nodes.length;
     this.#refuseFewer(wanted, members);
     this.#isGrowing = true;
@@ -134,7 +143,7 @@ export class Supervisor {
       await this.#add(newcomers);
       await this.#agreed();
     } catch (error) {
-      // Who did not start is no node of it; who waits to join, or joins, goes on.
+      // Drop nodes that failed to start. Nodes that are joining or waiting to join keep running.
       this.#nodes = this.#nodes.filter((node) => !newcomers.includes(node) || node.running());
       throw error;
     } finally {
@@ -142,7 +151,10 @@ export class Supervisor {
     }
   }
 
-  /** @throws KvError KV_USAGE when there are more members than nodes are wanted: they do not leave by themselves */
+  /**
+   * @throws KvError KV_USAGE if there are more than `wanted` members, because the supervisor never
+   * removes any
+   */
   #refuseFewer(wanted: number, members: number): void {
     const { dir } = this.#options;
     if (wanted === 0 || wanted >= members) return;
@@ -153,7 +165,9 @@ export class Supervisor {
     );
   }
 
-  /** Names that no node has, or had: the directory of one that has left is not ours to delete. */
+  /**
+   * Returns names that were never used, so that the directory of a departed node is left intact.
+   */
   #freeNames(count: number): readonly string[] {
     const names: string[] = [];
     for (let number = 1; names.length < count; number++) {
@@ -163,7 +177,7 @@ export class Supervisor {
     return names;
   }
 
-  /** Adds nodes to those that are watched. */
+  /** Adds nodes to the supervised set. */
   async #make(names: readonly string[]): Promise<readonly NodeProcess[]> {
     const old = readDevState(this.#paths.stateFile)?.nodes ?? [];
     const nodes: NodeProcess[] = [];
@@ -184,7 +198,10 @@ export class Supervisor {
     return nodes;
   }
 
-  /** Starts those that were there before; who has left the cluster is watched no more. Gives how many these are. */
+  /**
+   * Restarts the previous members, drops those that have left the cluster, and returns the number
+   * dropped.
+   */
   async #startMembers(): Promise<number> {
     const refusals = new Map<NodeProcess, KvError>();
     await Promise.all(
@@ -203,7 +220,7 @@ export class Supervisor {
     return refusals.size;
   }
 
-  /** The first newcomer of an empty cluster begins it; the others enter through it, all at once. */
+  /** Joins new nodes concurrently. In an empty cluster, the first node initialises it. */
   async #add(newcomers: readonly NodeProcess[]): Promise<void> {
     const [first, ...rest] = newcomers;
     if (first === undefined) return;
@@ -214,13 +231,16 @@ export class Supervisor {
     await Promise.all(rest.map((node) => this.#start(node, ['--join', seeds])));
   }
 
-  /** Nobody would stop a node that starts after the others were. @throws KvError KV_NOT_READY then */
+  /**
+   * Starts a node.
+   * @throws KvError KV_NOT_READY during shutdown, when nothing would stop the node again
+   */
   async #start(node: NodeProcess, extra: readonly string[]): Promise<void> {
     if (this.#stopping) throw new KvError('KV_NOT_READY', 'this local cluster is stopping');
     await node.start(extra);
   }
 
-  /** Waits until all that run serve; others may belong to the cluster too, and be down. */
+  /** Waits until all running nodes are serving. Other members may be down. */
   async #agreed(): Promise<void> {
     const names = this.#nodes.filter((node) => node.running()).map(({ name }) => name);
     const serves = ({ nodes }: StatusView, name: string): boolean =>
@@ -231,7 +251,7 @@ export class Supervisor {
           node.liveness === 'up' &&
           node.report?.ready === true,
       );
-    // Whoever reads it finds no node running any more.
+    // The nodes will have stopped by the time the user reads this hint.
     const hints = [`tail ${shellQuote(this.#options.dir)}/*/node.log`];
     await this.#options.probe.until(
       this.endpoints(),

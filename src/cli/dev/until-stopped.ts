@@ -1,19 +1,19 @@
-/** A terminal's Ctrl-C reaches a process from the terminal and again from npm: signals this close count as one. */
+/** Signals this close together count as one, because both the terminal and npm deliver Ctrl-C. */
 const SAME_SIGNAL_MS = 500;
 const PARENT_MS = 250;
 
 export interface StopHandlers {
-  /** The first signal: end everything in order. */
+  /** Shuts down gracefully. Called on the first signal. */
   readonly stop: () => void;
-  /** The second, or the first one if the end has begun without a signal: end everything at once. */
+  /** Stops immediately. Called on a signal that arrives during shutdown. */
   readonly force: () => void;
-  /** True once the end has begun without a signal. */
+  /** Whether shutdown has started without a signal. */
   readonly isStopping?: (() => boolean) | undefined;
-  /** Stops too when npm, having started this process, is gone: killed, it cannot pass a signal on. */
+  /** Also stop when the parent npm process is gone, because a killed npm cannot forward signals. */
   readonly withParent: boolean;
 }
 
-/** Calls `stop` at the first signal and `force` at the next one. */
+/** Calls `stop` on the first signal and `force` on the next. */
 export function onStopSignals({ stop, force, isStopping, withParent }: StopHandlers): void {
   let stoppedAtMs: number | undefined;
   const hasBegun = (): boolean => stoppedAtMs !== undefined || isStopping?.() === true;

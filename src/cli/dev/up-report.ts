@@ -1,7 +1,7 @@
 import type { ErrorCode } from '../../core/errors.js';
 import type { DevState } from './dev-state.js';
 
-/** What the process behind `kv dev up` tells the one that started it. */
+/** The startup result that the background supervisor sends to `kv dev up`. */
 export type UpReport =
   | { readonly ok: true; readonly state: DevState }
   | {

@@ -8,7 +8,9 @@ import { planChangeCommands, planChangeLines } from './plan-change.js';
 
 const LABEL = 10;
 
-/** What a cluster is, a line for each of its properties; so many copies has a namespace that says nothing itself. */
+/**
+ * Renders a cluster's properties, one per line. `usualCopies` is the default replication factor.
+ */
 export function renderCluster(view: StatusView, usualCopies: number, look: Look): string {
   const { clusterId, ring, nodes, voters, opened } = view;
   const line = (label: string, text: string): readonly string[] =>
@@ -20,7 +22,7 @@ export function renderCluster(view: StatusView, usualCopies: number, look: Look)
     look.paint('bold', cleanText(view.cluster)),
     ...line('id', clusterId),
     ...line('epoch', `${ring.epoch}, ring ${ring.hash.slice(0, 8)}, view of ${view.viewedFrom}`),
-    ...line('copies', `${usualCopies} unless a namespace says otherwise`),
+    ...line('replicas', `${usualCopies} unless a namespace overrides it`),
     ...line('data', opened ? 'yes' : 'none yet'),
     ...line('members', countStates(nodes, look.paint)),
     ...line('voters', `${cleanText(names.join(' '))}: ${voters.alive} of ${voters.total} alive`),

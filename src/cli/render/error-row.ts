@@ -10,7 +10,7 @@ const LABEL = 9;
 
 /** One row of the error table. */
 export function renderErrorRow(code: ErrorCode, row: ErrorRow, look: Look): string {
-  const retry = row.retryable ? 'may be sent again as it is' : 'is not to be sent again as it is';
+  const retry = row.retryable ? 'safe to retry unchanged' : 'do not retry unchanged';
   return document([
     ...meaning(code, row, look),
     ...labelled('retry', retry, look.width),
@@ -21,7 +21,7 @@ export function renderErrorRow(code: ErrorCode, row: ErrorRow, look: Look): stri
 
 /** One row of the table of alerts and warnings. */
 export function renderAlertRow(code: AlertCode, row: AlertRow, look: Look): string {
-  const kind = 'alert or warning: no request failed with it';
+  const kind = 'alert or warning, not a request failure';
   return document([
     ...meaning(code, row, look),
     ...labelled('kind', kind, look.width),
@@ -29,7 +29,7 @@ export function renderAlertRow(code: AlertCode, row: AlertRow, look: Look): stri
   ]);
 }
 
-/** All codes with what they mean, a line each. */
+/** Renders every code and its meaning, one per line. */
 export function renderCodes(
   rows: readonly (AlertRow & { readonly code: string })[],
   look: Look,

@@ -7,8 +7,8 @@ const MARKS: Readonly<Record<EventView['severity'], string>> = { info: ' ', warn
 const KIND_WIDTH = 9;
 
 /**
- * Puts events into lines. On a terminal the day stands above its first event, and a long message goes on below its beginning; in a pipe each
- * event is one line with date and time.
+ * Formats events as lines. On a terminal, each day has a heading and long messages wrap. In a pipe,
+ * each event is one line with date and time.
  */
 export class EventLines {
   readonly #look: Look;

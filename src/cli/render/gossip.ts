@@ -9,12 +9,12 @@ import { document, flow } from './lines.js';
 import { sightMark, stateMark, stateRole, stateText } from './node-state.js';
 
 const BAR = 8;
-/** A bar is full at this many times the phi of suspicion. */
+/** A full bar represents this multiple of the suspicion threshold. */
 const FULL = 4;
-/** A clock that is off by less is not worth a line. */
+/** Smaller clock offsets are not reported. */
 const CLOCK_NOTE_MS = 100;
 
-/** What one node knows of the others by gossip, and how many of the others agree. */
+/** Renders one node's gossip state and how many peers agree with it. */
 export function renderGossip(view: GossipView, look: Look): string {
   return document([
     ...headLines(view, look),
@@ -29,7 +29,7 @@ function headLines(view: GossipView, { width, paint }: Look): readonly string[] 
   return flow(
     [
       `view of ${view.viewedFrom}`,
-      `round ${view.round} each ${formatAge(view.intervalMs)}, fanout ${view.fanout}`,
+      `round ${view.round} every ${formatAge(view.intervalMs)}, fanout ${view.fanout}`,
       agreed < asked ? paint('warn', agreement) : agreement,
     ],
     width,
@@ -74,7 +74,7 @@ function columns({ suspectPhi }: GossipView): readonly Column<GossipNodeView>[] 
   ];
 }
 
-/** `0.31 [#.......]`, with `!` from the threshold on. */
+/** `0.31 [#.......]`, with `!` at or above the threshold. */
 function phiText(phi: number, suspectPhi: number): string {
   const share = Math.min(1, phi / (FULL * suspectPhi));
   const filled = Math.ceil(share * BAR);
@@ -96,7 +96,7 @@ function noteLines({ nodes }: GossipView, { width, paint }: Look): readonly stri
     ...releaseNotes(nodes),
     ...nodes.flatMap(({ name, clockOffsetMs }) =>
       clockOffsetMs !== undefined && Math.abs(clockOffsetMs) >= CLOCK_NOTE_MS
-        ? [`clock of ${name} is ${signed(clockOffsetMs)}`]
+        ? [`${name} clock offset ${signed(clockOffsetMs)}`]
         : [],
     ),
   ];
@@ -107,7 +107,7 @@ function noteLines({ nodes }: GossipView, { width, paint }: Look): readonly stri
   );
 }
 
-/** Names the nodes that do not run what most of them run. */
+/** Lists the nodes that do not run the most common release. */
 function releaseNotes(nodes: readonly GossipNodeView[]): readonly string[] {
   const counts = new Map<string, number>();
   for (const { release } of nodes) counts.set(release, (counts.get(release) ?? 0) + 1);
@@ -119,10 +119,10 @@ function releaseNotes(nodes: readonly GossipNodeView[]): readonly string[] {
 }
 
 const CORNER = 'from\\sees';
-/** Cells of a name on a terminal. */
+/** Maximum name width on a terminal. */
 const NAME = 16;
 
-/** Who sees whom: a row for each node that looks, a column for each node that is looked at. */
+/** Renders the liveness matrix: a row per observer and a column per observed node. */
 export function renderGossipMatrix(view: GossipView, look: Look): string {
   const names = view.nodes.map(({ name }) => cleanText(name));
   const most = tableWidth(look) === Infinity ? Infinity : NAME;
@@ -130,7 +130,7 @@ export function renderGossipMatrix(view: GossipView, look: Look): string {
   const first = Math.max(CORNER.length, ...rowNames.map(textWidth)) + 2;
   const cell = Math.max(2, ...names.map((name) => Math.min(most, textWidth(name)))) + 1;
   const room = Math.min(names.length, Math.max(1, Math.floor((tableWidth(look) - first) / cell)));
-  const lines = [`view of ${view.viewedFrom}   . up   x down   ? suspect   blank: no answer`];
+  const lines = [`view of ${view.viewedFrom}   . up   x down   ? suspect   blank: no reply`];
   for (let from = 0; from < names.length; from += room)
     lines.push(...block(view, { from, to: from + room, first, cell }, look));
   return document(lines.map((line) => line.trimEnd()));

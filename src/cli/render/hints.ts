@@ -8,7 +8,7 @@ import { renderTable, type Column } from '../table.js';
 import { wrapText } from '../text-width.js';
 import { document } from './lines.js';
 
-/** What is kept for nodes that missed writes, a row for each of them. */
+/** Renders stored hints, one row per target node. */
 export function renderHints(view: StatusView, look: Look): string {
   const targets = hintsByTarget(view);
   const marks = repairMarks(view);
@@ -18,14 +18,14 @@ export function renderHints(view: StatusView, look: Look): string {
 
 function markLines(marks: number, { width, paint }: Look): readonly string[] {
   const slots = marks === 1 ? '1 slot' : `${marks} slots`;
-  const text = `${slots} of the ring marked for repair: hints for them could not be kept, or were purged.`;
+  const text = `${slots} of the ring marked for repair: hints could not be stored or were purged.`;
   const [first, ...rest] = wrapText(text, width - 2);
   return [`${paint('warn', '!')} ${first ?? ''}`, ...rest.map((line) => `  ${line}`)];
 }
 
 const COLUMNS: readonly Column<TargetHints>[] = [
   { title: 'FOR', cell: ({ target }) => target },
-  { title: 'IS', cell: ({ targetState }) => targetState, drop: 2 },
+  { title: 'STATE', cell: ({ targetState }) => targetState, drop: 2 },
   { title: 'HINTS', align: 'right', cell: ({ count }) => String(count) },
   { title: 'SIZE', align: 'right', cell: ({ bytes }) => formatSize(bytes) },
   {

@@ -3,7 +3,7 @@ import type { Look } from '../look.js';
 import { cleanText } from '../show-key.js';
 import { textWidth } from '../text-width.js';
 
-/** Parts of one sentence, spread over as many lines as the width asks for; a part is never broken. */
+/** Wraps parts to the given width without splitting any part. */
 export function flow(parts: readonly string[], width: number, gap = '   '): readonly string[] {
   const lines: string[] = [];
   let line = '';
@@ -20,12 +20,12 @@ export function flow(parts: readonly string[], width: number, gap = '   '): read
   return line === '' ? lines : [...lines, line];
 }
 
-/** Lines as the text of an answer. */
+/** Joins lines into newline-terminated output. */
 export function document(lines: readonly string[]): string {
   return lines.map((line) => `${line}\n`).join('');
 }
 
-/** Commands worth trying next: each complete, and on a line of its own so that it can be pasted. */
+/** Lists suggested commands, one per line for pasting. */
 export function adviceLines(
   commands: readonly string[],
   { advise }: Pick<Look, 'advise'>,

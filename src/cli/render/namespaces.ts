@@ -9,7 +9,7 @@ import { cleanText } from '../show-key.js';
 import { renderTable, type Column } from '../table.js';
 import { document } from './lines.js';
 
-/** All namespaces, a row each. */
+/** Renders one row per namespace. */
 export function renderNamespaces({ namespaces }: NamespacesView, look: Look): string {
   return document(renderTable(COLUMNS, namespaces, look));
 }
@@ -17,20 +17,20 @@ export function renderNamespaces({ namespaces }: NamespacesView, look: Look): st
 const COLUMNS: readonly Column<NamespaceView>[] = [
   { title: 'NAME', cell: ({ name }) => name },
   { title: 'REPLICATION', cell: replicationText },
-  { title: 'COPIES', cell: ({ copies }) => countsText(copies) },
+  { title: 'REPLICAS', cell: ({ copies }) => countsText(copies) },
   { title: 'TTL', align: 'right', cell: lifeText },
   { title: 'CONSISTENCY', cell: ({ defaultLevel }) => defaultLevel },
   { title: 'MODE', cell: ({ mode }) => mode, drop: 1 },
   { title: 'ID', align: 'right', cell: ({ id }) => String(id), drop: 2 },
 ];
 
-/** One namespace, a line for each of its properties. */
+/** Renders a namespace's properties, one per line. */
 export function renderNamespace(namespace: NamespaceView, look: Look): string {
   const { name, copies, defaultLevel, mode, id } = namespace;
   return document([
     look.paint('bold', cleanText(name)),
     `  replication  ${replicationText(namespace)}`,
-    `  copies       ${countsText(copies)}`,
+    `  replicas     ${countsText(copies)}`,
     `  ttl          ${lifeText(namespace)}`,
     `  consistency  ${defaultLevel}`,
     `  mode         ${mode}`,
@@ -38,7 +38,7 @@ export function renderNamespace(namespace: NamespaceView, look: Look): string {
   ]);
 }
 
-/** What became of a change, with what there is now. */
+/** Renders a namespace change and the resulting settings. */
 export function renderNamespaceChanged(
   { namespace, epoch }: NamespaceChanged,
   done: 'created' | 'altered' | 'dropped',

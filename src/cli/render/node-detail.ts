@@ -15,7 +15,7 @@ import { nodeRole, nodeStateText, stateRole } from './node-state.js';
 
 const LABEL = 10;
 
-/** One node: where it is, what it owns, how its process does, how the others see it. */
+/** Renders a node's location, ownership, process statistics and liveness as seen by its peers. */
 export function renderNodeDetail(view: NodeDetailView, look: Look): string {
   const { node } = view;
   const state = nodeStateText(node);
@@ -23,7 +23,7 @@ export function renderNodeDetail(view: NodeDetailView, look: Look): string {
   const sections: readonly (readonly [string, readonly string[]])[] = [
     ['state', stateParts(node)],
     ['address', [node.address, `peer ${node.peerAddress}`, `http ${node.httpAddress}`]],
-    ['place', [`host ${node.host}`, `rack ${node.rack}`, `dc ${node.dc}`]],
+    ['location', [`host ${node.host}`, `rack ${node.rack}`, `dc ${node.dc}`]],
     ['ring', ringParts(node)],
     ...reportSections(node.report),
     ['seen by', seenParts(view, look)],
@@ -35,7 +35,7 @@ export function renderNodeDetail(view: NodeDetailView, look: Look): string {
   ]);
 }
 
-/** What the storage engine says of itself: figures that are not 0, then its tables as it draws them. */
+/** Renders storage engine statistics: non-zero values, then the engine's preformatted tables. */
 function storageLines({ storage }: NodeDetailView, look: Look): readonly string[] {
   const figures = storage.filter(({ value }) => value !== '0' && !value.includes('\n'));
   const tables = storage.filter(({ value }) => value.includes('\n'));
@@ -60,7 +60,7 @@ function section(name: string, parts: readonly string[], look: Look): readonly s
   return lines.map((line, i) => look.paint('dim', (i === 0 ? name : '').padEnd(LABEL)) + line);
 }
 
-/** Parts that carry colour are made of words of ours. */
+/** Sanitises a part. Coloured parts contain only trusted text and are left unchanged. */
 function cleanParts(part: string): string {
   return part.includes('\x1b') ? part : cleanText(part);
 }
@@ -68,27 +68,27 @@ function cleanParts(part: string): string {
 function stateParts(node: NodeView): readonly string[] {
   return [
     `member ${node.membership}`,
-    node.viewing ? 'it answers itself' : `${node.liveness} for ${formatDuration(node.forMs)}`,
+    node.viewing ? 'serving this view' : `${node.liveness} for ${formatDuration(node.forMs)}`,
     node.reason,
     node.report?.ready === false ? `not ready: ${node.report.notReadyReason}` : '',
     drainedText(node),
-    node.report?.writesRefused ? `takes no writes: ${node.report.writesRefused}` : '',
+    node.report?.writesRefused ? `rejects writes: ${node.report.writesRefused}` : '',
     node.error === undefined ? '' : `${node.error.code}: ${node.error.message}`,
     `id ${node.nodeId}`,
   ];
 }
 
 function drainedText({ maintenance, report }: NodeView): string {
-  if (maintenance) return 'in maintenance: takes no clients, and its being down is no alarm';
-  return report?.drained === true ? 'drained: takes no clients' : '';
+  if (maintenance) return 'in maintenance: accepts no clients; downtime raises no alarm';
+  return report?.drained === true ? 'drained: accepts no clients' : '';
 }
 
 function ringParts(node: NodeView): readonly string[] {
   return [
     `${node.vnodes} vnodes`,
-    `first copy of ${formatShare(node.primary)}`,
+    `primary for ${formatShare(node.primary)}`,
     `holds ${formatShare(node.holds)}`,
-    node.voter ? 'votes on metadata' : 'does not vote',
+    node.voter ? 'metadata voter' : 'not a voter',
   ];
 }
 
@@ -137,13 +137,13 @@ function operation(name: string, { perSecond, p50Ms, p99Ms }: OperationView): st
 }
 
 function clockText(offsetMs: number | undefined): string {
-  if (offsetMs === undefined) return 'offset not known';
-  return `${offsetMs < 0 ? '' : '+'}${formatDuration(offsetMs)} off the median of its peers`;
+  if (offsetMs === undefined) return 'offset unknown';
+  return `${offsetMs < 0 ? '' : '+'}${formatDuration(offsetMs)} from the peer median`;
 }
 
 function seenParts({ seenBy }: NodeDetailView, { paint }: Look): readonly string[] {
   return seenBy.map(({ node, liveness, phi, heartbeatAgeMs }) => {
-    if (liveness === undefined) return `${node} ${paint('dim', 'no answer')}`;
+    if (liveness === undefined) return `${node} ${paint('dim', 'no reply')}`;
     const role = stateRole(liveness) ?? 'info';
     const age = heartbeatAgeMs === undefined ? '' : ` ${formatAge(heartbeatAgeMs)} ago`;
     const suspicion = phi === undefined ? '' : ` phi ${phi.toFixed(2)}`;

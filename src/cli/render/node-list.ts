@@ -7,7 +7,7 @@ import { renderTable, type Column } from '../table.js';
 import { document } from './lines.js';
 import { nodeMark, nodeRole, nodeStateText } from './node-state.js';
 
-/** The members of a cluster: what they are rather than how they do. */
+/** Renders the cluster members, focusing on configuration rather than health. */
 export function renderNodeList(view: StatusView, look: Look): string {
   return document(renderTable(columns(view.nodes), view.nodes, look));
 }

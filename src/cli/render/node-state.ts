@@ -4,10 +4,10 @@ import { formatLasting } from '../../stdx/figures.js';
 import { unreachable } from '../../stdx/unreachable.js';
 import type { Paint, Role } from '../colour.js';
 
-/** The order in which states are counted up. */
+/** The order in which state counts are listed. */
 const ORDER: readonly ShownState[] = ['up', 'suspect', 'down', 'joining', 'leaving', 'removed'];
 
-/** The one character that says a state without colour; up needs none. */
+/** Returns a one-character marker that shows the state without colour. Blank for `up`. */
 export function stateMark(state: ShownState): string {
   switch (state) {
     case 'up':
@@ -26,7 +26,10 @@ export function stateMark(state: ShownState): string {
   }
 }
 
-/** How one node sees another, in one character; blank when it did not answer. */
+/**
+ * Returns a one-character marker for an observer's view of a peer. Blank if the observer did not
+ * reply.
+ */
 export function sightMark(liveness: LivenessState | undefined): string {
   if (liveness === undefined) return ' ';
   return liveness === 'up' ? '.' : stateMark(liveness);
@@ -48,12 +51,15 @@ export function stateRole(state: ShownState): Role | undefined {
   }
 }
 
-/** The state, and since when if that matters: `up`, `down 3m12s`. */
+/** Formats a state, with its duration where relevant: `up`, `down 3m12s`. */
 export function stateText(state: ShownState, forMs: number): string {
   return state === 'down' || state === 'suspect' ? `${state} ${formatLasting(forMs)}` : state;
 }
 
-/** `!` for a node that is up but does not serve or did not answer, `*` for the one whose view it is. */
+/**
+ * Returns a node's marker: `!` if it is up but not ready or not responding, `*` if it provided the
+ * view.
+ */
 export function nodeMark(node: NodeView): string {
   if (node.maintenance && node.membership === 'normal') return '~';
   if (node.state !== 'up') return stateMark(node.state);
@@ -61,7 +67,7 @@ export function nodeMark(node: NodeView): string {
   return node.viewing ? '*' : ' ';
 }
 
-/** What a row says of a node's state. */
+/** Returns the text of a node's STATE cell. */
 export function nodeStateText(node: NodeView): string {
   if (node.state === 'up' && node.report?.ready === false) return 'not ready';
   if (node.state === 'up' && node.maintenance) return 'maintenance';

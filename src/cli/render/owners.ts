@@ -14,7 +14,7 @@ import { stateRole, stateText } from './node-state.js';
 
 const RING_SIZE = 0x1_0000_0000;
 
-/** Which nodes hold a key, what each has of it, and whether a quorum of them can serve. */
+/** Renders a key's replicas, the record on each, and whether a quorum is reachable. */
 export function renderOwners(
   view: OwnersView,
   options: { readonly offline: boolean },
@@ -41,7 +41,7 @@ function headLines(view: OwnersView, look: Look): readonly string[] {
       [
         `key    ${clipText(showKey(key, look), tableWidth(look) - 24)} (${key.length} B ${encoding})`,
         ...(namespace === 'default' ? [] : [`namespace ${cleanText(namespace)}`]),
-        `token 0x${hex32(token)} (${((100 * token) / RING_SIZE).toFixed(1)}% round the ring)`,
+        `token 0x${hex32(token)} (at ${((100 * token) / RING_SIZE).toFixed(1)}% of the ring)`,
       ],
       width,
       '    ',
@@ -94,7 +94,7 @@ function copyText(owner: OwnerView, atMs: number): string {
   return copy === 'present' && sizeBytes !== undefined ? formatSize(sizeBytes) : copy;
 }
 
-/** How long a copy still lives, or since when it does not. */
+/** Formats the time until or since a record's expiry. */
 function expiryText({ expiresAtMs }: OwnerView, atMs: number): string {
   if (expiresAtMs === undefined) return UNKNOWN;
   const leftMs = expiresAtMs - atMs;
@@ -106,7 +106,7 @@ function copyRole({ copy }: OwnerView): 'bad' | 'warn' | undefined {
   return copy === 'unknown' ? 'warn' : undefined;
 }
 
-/** Texts of versions sort as the versions do. */
+/** Version strings sort in version order. */
 function newestVersion(replicas: readonly OwnerView[]): string | undefined {
   return replicas
     .flatMap(({ version }) => version ?? [])
@@ -114,7 +114,7 @@ function newestVersion(replicas: readonly OwnerView[]): string | undefined {
     .at(-1);
 }
 
-/** Versions are long; what matters is whether the copies are the same. */
+/** Shows only whether a replica is current, because full versions are long. */
 function versionText({ version }: OwnerView, newest: string | undefined): string {
   if (version === undefined) return UNKNOWN;
   return version === newest ? 'newest' : 'older';

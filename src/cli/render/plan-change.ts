@@ -6,7 +6,7 @@ import { wrapText } from '../text-width.js';
 import { flow } from './lines.js';
 import { planParts, waitingText } from './plan-words.js';
 
-/** The command that shows what `planChangeLines` tells of. */
+/** Returns the commands that show the details behind `planChangeLines`. */
 export function planChangeCommands({ staged, plan }: StatusView): readonly string[] {
   return [
     ...(staged.length > 0 ? ['kv cluster plan'] : []),
@@ -14,7 +14,7 @@ export function planChangeCommands({ staged, plan }: StatusView): readonly strin
   ];
 }
 
-/** What waits to change the ring, or changes it, in a line of the status; nothing when nothing does. */
+/** Renders status lines for staged and running ring changes, if any. */
 export function planChangeLines(
   { staged, plan, nodes }: StatusView,
   { paint, width }: Look,

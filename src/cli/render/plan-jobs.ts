@@ -11,7 +11,7 @@ import { document } from './lines.js';
 import { changesText } from './plan-words.js';
 import { progressOf } from './plan.js';
 
-/** One row of the list of what runs. */
+/** One row of the job list. */
 export interface JobRow {
   readonly job: string;
   readonly kind: 'plan' | 'repair';
@@ -19,13 +19,13 @@ export interface JobRow {
   readonly step: string;
   readonly ranges: number;
   readonly rangesDone: number;
-  /** What it does: `n4 joins`, `every range`. */
+  /** A short description, such as `n4 joins` or `every range`. */
   readonly about: string;
-  /** The node that drives it; empty for a plan that none can drive now. */
+  /** The node that drives the job; empty if no node can drive the plan now. */
   readonly node: string;
 }
 
-/** What runs now: the plan that changes the ring, then the repairs. */
+/** Lists running jobs: the plan first, then repairs. */
 export function jobRows(
   { plan, preview }: Pick<TopologyView, 'plan' | 'preview'>,
   repairs: readonly RepairJobView[],
@@ -52,7 +52,7 @@ function repairRow({ id, step, ranges, done, scope, node, restarts }: RepairJobV
   return { job: id, kind: 'repair', state, step, ranges, rangesDone: done, about: scope, node };
 }
 
-/** A row for each job; when there is none, says whether that is known. */
+/** Renders one row per job. If there are none, also names the nodes that did not respond. */
 export function renderJobRows(
   rows: readonly JobRow[],
   missing: KnownRepairs['missing'],
@@ -60,7 +60,7 @@ export function renderJobRows(
 ): string {
   if (rows.length > 0) return document(renderTable(COLUMNS, rows, look));
   const unknown = missing.length === 0 ? '' : `; ${cleanText(silentText(missing))}`;
-  return document([`nothing runs${unknown}`]);
+  return document([`no running jobs${unknown}`]);
 }
 
 const COLUMNS: readonly Column<JobRow>[] = [

@@ -12,7 +12,10 @@ import { nodeColumns, planHead, progressOf } from './plan.js';
 
 type Running = TopologyView & { readonly plan: PlanView };
 
-/** A plan that runs, as a terminal shows it again and again: how far it is, a row per node that moves something, why it waits. */
+/**
+ * Renders a live frame of a running plan: its progress, a row per streaming node, and what it is
+ * waiting for.
+ */
 export function planFrame({ plan, preview }: Running, look: Look): string {
   const nodes = (preview?.nodes ?? []).filter((node) => isBusy(node, plan));
   return document([
@@ -26,12 +29,12 @@ function isBusy({ gains, report }: PlanNodeView, { id }: PlanView): boolean {
   return gains > 0 || (report?.plan === id && report.ranges > 0);
 }
 
-/** Why a plan does not come on: what its driver says, else what nodes say. */
+/** Returns the reasons a plan is waiting, as reported by its driver or else by the nodes. */
 export function planWaits({ plan, preview }: Pick<Running, 'plan' | 'preview'>): readonly string[] {
   return waitsOf(plan, preview?.nodes ?? []).map(cleanText);
 }
 
-/** The same in one line, where nothing can be painted over. */
+/** Renders a plan's progress as one line, for output that is not a terminal. */
 export function planLine({ plan, preview }: Pick<Running, 'plan' | 'preview'>): string {
   const { share, ranges, rangesDone, movedBytes } = progressOf(plan, preview);
   return [

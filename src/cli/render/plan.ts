@@ -22,21 +22,23 @@ import { adviceLines, document, flow } from './lines.js';
 import { stateMark, stateRole } from './node-state.js';
 import { countOf } from './repair.js';
 
-/** What is said of a change beside its figures. */
+/** Context for rendering a plan. */
 export interface PlanFrame {
-  /** How strictly the checks are taken. */
+  /** Strictness of the safety checks. */
   readonly checks: PlanChecks;
-  /** Commands to type next. */
+  /** Suggested next commands. */
   readonly next: readonly string[];
-  /** It is what would be, and nothing of it is staged yet. */
+  /** True for a preview that has not been staged. */
   readonly isTried?: boolean;
 }
 
-/** What is staged, or what runs: its changes, what moves, a row per node, the checks, what to type next. */
+/**
+ * Renders a staged or running plan: changes, data movement, a row per node, checks and next steps.
+ */
 export function renderPlan(view: TopologyView, frame: PlanFrame, look: Look): string {
   const { plan, staged, preview } = view;
   if (plan === undefined && staged.length === 0)
-    return document(['nothing is staged, no plan runs', ...nextLines(frame.next, look)]);
+    return document(['no staged changes, no running plan', ...nextLines(frame.next, look)]);
   const changes = plan?.changes ?? staged;
   const isStaged = plan === undefined && frame.isTried !== true;
   return document([
@@ -56,7 +58,7 @@ function planLines(
   preview: PlanPreview | undefined,
   look: Look,
 ): readonly string[] {
-  // One that would be begun has no number yet.
+  // A previewed plan has no id yet.
   if (preview !== undefined && preview.checks.length > 0) return [];
   return [
     ...planHead(plan, preview, look),
@@ -64,7 +66,7 @@ function planLines(
   ];
 }
 
-/** Which plan it is, and how far: `plan  p-12  write-both  62% of ranges  1.2 GiB moved`. */
+/** Renders a plan's id and progress: `plan  p-12  write-both  62% of ranges  1.2 GiB moved`. */
 export function planHead(
   plan: PlanView,
   preview: PlanPreview | undefined,
@@ -107,17 +109,17 @@ function previewLines(
 
 function movesText(preview: PlanPreview, bytesPerSecond: number): string {
   const { ranges, movingRanges, movedBytes, movedMs } = preview;
-  if (movingRanges === 0) return `nothing: all ${countOf(ranges, 'range')} stay where they are`;
+  if (movingRanges === 0) return `nothing: all ${countOf(ranges, 'range')} keep their owners`;
   const moving = `${movingRanges} of ${countOf(ranges, 'range')}, ${copiedText(preview)}`;
   if (movedBytes === 0) return moving;
-  return `${moving}: ${formatDuration(Math.max(1000, movedMs))} or more at ${formatSize(bytesPerSecond)}/s`;
+  return `${moving}: at least ${formatDuration(Math.max(1000, movedMs))} at ${formatSize(bytesPerSecond)}/s`;
 }
 
 function stateOf({ membership, liveness }: PlanNodeView): ShownState {
   return shownStateOf(membership, liveness);
 }
 
-/** What nodes hold and get; while a plan runs also how far they are with it. */
+/** Columns for each node's current and gained share, plus its progress while a plan runs. */
 export function nodeColumns(plan: PlanView | undefined): readonly Column<PlanNodeView>[] {
   return [
     {
@@ -164,7 +166,9 @@ function sizeOf(bytes: number | undefined): string {
   return bytes === undefined ? UNKNOWN : formatSize(bytes);
 }
 
-/** Each check with what it found; what fails and is not asked for at this strictness only warns. */
+/**
+ * Renders each check's result. A failed check that this strictness does not require is a warning.
+ */
 function checkLines(
   checks: readonly PlanCheck[],
   strictness: PlanChecks,
@@ -181,7 +185,7 @@ function checkLines(
 
 const LABEL = 9;
 
-/** Lines under each other, the first one behind a label. */
+/** Wraps text with a hanging indent after a label. */
 function labelled(label: string, texts: readonly string[], { width }: Look): readonly string[] {
   const lines = texts.flatMap((text) => wrapText(text, width - LABEL));
   return hanging(label.padEnd(LABEL), LABEL, lines);

@@ -17,15 +17,15 @@ import { renderTable, type Column } from '../table.js';
 import { wrapText } from '../text-width.js';
 import { document, flow } from './lines.js';
 
-/** A plan, with the owners that are alive and take no part all the same, and why. */
+/** A repair plan, plus the live owners that cannot take part and why. */
 export interface ShownRepairPlan extends RepairPlanView {
   readonly idle?: readonly { readonly node: string; readonly why: string }[];
 }
 
-/** What a repair would go over, and what keeps ranges from being whole. */
+/** Renders the scope of a repair and anything that prevents a full repair. */
 export function renderRepairPlan(plan: ShownRepairPlan, scope: string, look: Look): string {
   const { ranges, slots, owners, bytesPerSecond } = plan;
-  if (ranges === 0) return document([`Plan  ${scope}: no range, nothing to repair`]);
+  if (ranges === 0) return document([`Plan  ${scope}: no ranges, nothing to repair`]);
   return document([
     ...flow(
       [
@@ -42,7 +42,7 @@ export function renderRepairPlan(plan: ShownRepairPlan, scope: string, look: Loo
   ]);
 }
 
-/** What keeps ranges of a plan from being repaired between all of their owners. */
+/** Lists the reasons that some ranges cannot be repaired across all their owners. */
 export function blockers({
   owners,
   partial,
@@ -50,23 +50,21 @@ export function blockers({
   idle = [],
 }: ShownRepairPlan): readonly string[] {
   const away = owners.filter(({ alive }) => !alive).map(({ node }) => cleanText(node));
-  const names = `${away.join(' ')} ${away.length === 1 ? 'is' : 'are'} away`;
+  const names = `${away.join(' ')} ${away.length === 1 ? 'is' : 'are'} unavailable`;
   const rest = partial - blocked;
   return [
-    ...(rest > 0
-      ? [`${names}: ${countOf(rest, 'range')} compared between the owners that are there`]
-      : []),
+    ...(rest > 0 ? [`${names}: ${countOf(rest, 'range')} compared between live owners only`] : []),
     ...(blocked > 0
-      ? [`${names}: ${countOf(blocked, 'range')} cannot be compared: too few owners are alive`]
+      ? [`${names}: ${countOf(blocked, 'range')} cannot be compared: too few live owners`]
       : []),
     ...idle.map(
       ({ node, why }) =>
-        `${cleanText(node)} takes no part (${cleanText(why)}): its ranges are compared between the others`,
+        `${cleanText(node)} is excluded (${cleanText(why)}): its ranges are compared between the other owners`,
     ),
   ];
 }
 
-/** All that one repair has done, and what keeps it. */
+/** Renders a repair's progress and anything blocking it. */
 export function renderRepairJob(job: RepairJobView, look: Look): string {
   const { paint, width } = look;
   const { ranges, done, repaired, partial, failed } = job;
@@ -77,10 +75,10 @@ export function renderRepairJob(job: RepairJobView, look: Look): string {
       width,
     ),
     ...wrapText(
-      `of ${cleanText(job.scope)}: ${done - repaired - failed} same, ${repaired} repaired, ${failed} failed; ${partial} partial${awayText(job)}`,
+      `${cleanText(job.scope)}: ${done - repaired - failed} in sync, ${repaired} repaired, ${failed} failed; ${partial} partial${awayText(job)}`,
       width - 2,
     ).map((line) => `  ${line}`),
-    `  moved ${countOf(job.sent, 'record')}, ${formatSize(job.sentBytes)}; removed ${countOf(job.dropped, 'dead copy', 'dead copies')}`,
+    `  moved ${countOf(job.sent, 'record')}, ${formatSize(job.sentBytes)}; removed ${countOf(job.dropped, 'dead record', 'dead records')}`,
     ...(job.state === 'running' && job.step !== '' ? [`  now ${cleanText(repairStep(job))}`] : []),
     ...slowTexts(job),
     ...restartTexts(job),
@@ -88,17 +86,20 @@ export function renderRepairJob(job: RepairJobView, look: Look): string {
   ]);
 }
 
-/** A row for each repair, the newest first; when there is none, says whether that is known. */
+/**
+ * Renders one row per repair, newest first. If there are none, also names the nodes that did not
+ * respond.
+ */
 export function renderRepairJobs({ found, missing }: KnownRepairs, look: Look): string {
   const jobs = found.map(({ job }) => job);
   if (jobs.length === 0 && missing.length > 0)
-    return document([cleanText(`no repair is known; ${silentText(missing)}`)]);
+    return document([cleanText(`no repair found; ${silentText(missing)}`)]);
   if (jobs.length === 0)
-    return document(['no repairs were asked for (the nodes repair by themselves)']);
+    return document(['no repairs requested (nodes repair automatically in the background)']);
   return document([...renderTable(COLUMNS, jobs, look)]);
 }
 
-/** How far a repair is, in one line. */
+/** Formats a repair's progress as one line. */
 export function repairProgress(job: RepairJobView): string {
   const { done, ranges, differing, sent, sentBytes, step } = job;
   const share = ranges === 0 ? 100 : Math.floor((100 * done) / ranges);
@@ -110,10 +111,10 @@ export function repairProgress(job: RepairJobView): string {
   return `${[head, bar, tail].filter((part) => part !== '').join(' ')}${why === undefined ? '' : `  ! ${why}`}`;
 }
 
-/** The last column of a terminal stays free. */
+/** Leaves the terminal's last column empty. */
 const LINE_WIDTH = 79;
 
-/** A bar where there is room for one. */
+/** Draws a progress bar if it fits. */
 function barOf(share: number, room: number): string {
   const length = Math.min(10, room - 2);
   if (length < 3) return '';
@@ -121,12 +122,12 @@ function barOf(share: number, room: number): string {
   return `[${'#'.repeat(filled)}${'.'.repeat(length - filled)}]`;
 }
 
-/** Why a repair does not come on, or what went wrong. */
+/** Explains why a repair is stalled or has failed. */
 function stuckTexts(job: RepairJobView): readonly string[] {
   return cleaned(repairProblem(job));
 }
 
-/** Why it moves less than it might. */
+/** Explains why a repair is running slowly. */
 function slowTexts(job: RepairJobView): readonly string[] {
   return cleaned(repairSlowness(job)).map((text) => `  ${text}`);
 }
@@ -156,7 +157,7 @@ const COLUMNS: readonly Column<RepairJobView>[] = [
   { title: 'REPAIR', cell: ({ id }) => id },
   { title: 'STATE', cell: repairState, role: ({ state }) => ROLES[state] },
   { title: 'ON', cell: ({ node }) => node },
-  // It is cut where there is no room, and does not go: without it nobody knows one from another.
+  // Truncated but never dropped, because the scope distinguishes repairs.
   { title: 'SCOPE', cell: ({ scope }) => cleanText(scope) },
   { title: 'RANGES', align: 'right', cell: ({ done, ranges }) => `${done}/${ranges}` },
   { title: 'DIFFERED', align: 'right', cell: ({ repaired }) => String(repaired), drop: 4 },
@@ -174,7 +175,7 @@ function awayText({ away, partial }: RepairJobView): string {
   const names = away.map((node) => cleanText(node)).join(' ');
   return partial > 0
     ? ` (without ${names})`
-    : `; ${names} ${away.length === 1 ? 'was' : 'were'} away`;
+    : `; ${names} ${away.length === 1 ? 'was' : 'were'} unavailable`;
 }
 
 function marked(text: string, { paint, width }: Look): readonly string[] {

@@ -8,7 +8,9 @@ import { adviceLines, document } from './lines.js';
 import { stateMark, stateRole } from './node-state.js';
 import { frameLines, namespaceArgument } from './ring-frame.js';
 
-/** How evenly the keys lie on the nodes, and on each rack; while something is planned also how they will. */
+/**
+ * Renders how evenly keys are distributed across nodes and racks, now and after any pending change.
+ */
 export function renderBalance(view: Balance & { readonly frame: RingFrame }, look: Look): string {
   const { frame } = view;
   const of = namespaceArgument(frame);
@@ -83,13 +85,13 @@ function groupColumns(dcs: boolean, isPlanned: boolean): readonly Column<Balance
         : `${now.nodes}>${next.nodes}`,
     ),
     right('MEAN', ({ now }) => formatShare(now.mean)),
-    right('MOST', ({ now }) => formatShare(now.most)),
-    right('MOST/MEAN', ({ now }) => unevenness(now)),
+    right('MAX', ({ now }) => formatShare(now.most)),
+    right('MAX/MEAN', ({ now }) => unevenness(now)),
     ...(isPlanned
       ? [
           right<BalanceGroup>('MEAN AFTER', ({ next }) => formatShare(next?.mean ?? 0)),
-          right<BalanceGroup>('MOST AFTER', ({ next }) => formatShare(next?.most ?? 0)),
-          right<BalanceGroup>('MOST/MEAN AFTER', ({ next }) => unevenness(next)),
+          right<BalanceGroup>('MAX AFTER', ({ next }) => formatShare(next?.most ?? 0)),
+          right<BalanceGroup>('MAX/MEAN AFTER', ({ next }) => unevenness(next)),
         ]
       : []),
   ];

@@ -10,7 +10,7 @@ import { adviceLines, document, flow } from './lines.js';
 import { countOf } from './repair.js';
 import { copiesChange, frameLines, namespaceArgument, nothingPlanned } from './ring-frame.js';
 
-/** What a plan, or what is staged, makes of who owns what, by who loses and who gains. */
+/** Renders the ownership changes of a staged or running plan, grouped by source and destination. */
 export function renderDiff({ frame, moves, otherNamespaces }: DiffView, look: Look): string {
   const { pending } = frame;
   if (pending === undefined || moves === undefined) return document(nothingPlanned(frame, look));
@@ -29,7 +29,7 @@ export function renderDiff({ frame, moves, otherNamespaces }: DiffView, look: Lo
     ),
     ...movesLines(moves, look),
     ...movementLines(moves, look),
-    ...otherNamespaces.map((name) => `changes too: namespace ${cleanText(name)}`),
+    ...otherNamespaces.map((name) => `also changes namespace ${cleanText(name)}`),
     ...adviceLines(
       [
         ...(moves.movingRanges === 0 ? [] : [`kv ring ranges --moving${of}`]),
@@ -41,14 +41,14 @@ export function renderDiff({ frame, moves, otherNamespaces }: DiffView, look: Lo
   ]);
 }
 
-/** How much moves: `384 of 512 ranges change owners: 75.0% of the keys, 25.0% of all copies`. */
+/** Summarises data movement: `384 of 512 ranges change owners: 75.0% of the keys, ...`. */
 export function movesLines(moves: Moves, { width }: Look): readonly string[] {
   const { ranges, movingRanges, movingShare, copiedShare, bytes, ms, bytesPerSecond } = moves;
   if (movingRanges === 0) return [`all ${countOf(ranges, 'range')} keep their owners`];
   const made =
     copiedShare === 0
-      ? 'no copies are made'
-      : `${formatShare(copiedShare)} of all copies are made anew`;
+      ? 'no data is streamed'
+      : `${formatShare(copiedShare)} of all replicas are streamed`;
   const isTold = bytes !== undefined && ms !== undefined && bytes > 0;
   return flow(
     [
@@ -64,7 +64,7 @@ export function movesLines(moves: Moves, { width }: Look): readonly string[] {
 }
 
 function timeText(ms: number, bytesPerSecond: number): string {
-  return `${formatDuration(Math.max(1000, ms))} or more at ${formatSize(bytesPerSecond)}/s`;
+  return `at least ${formatDuration(Math.max(1000, ms))} at ${formatSize(bytesPerSecond)}/s`;
 }
 
 /** A line for each group of nodes that lose and gain the same ranges. */

@@ -6,7 +6,10 @@ import { adviceLines, flow } from './lines.js';
 import { changesText, waitingText } from './plan-words.js';
 import { countOf } from './repair.js';
 
-/** Which ring it is, and what is planned of it: `ring 9f3c21aa  epoch 42  5 nodes, 640 vnodes  3 copies  view of n1`. */
+/**
+ * Renders the ring header and any pending change: `ring 9f3c21aa  epoch 42  5 nodes, 640 vnodes  3
+ * replicas  view of n1`.
+ */
 export function frameLines(frame: RingFrame, look: Look): readonly string[] {
   const { hash, epoch, nodes, vnodes, copies, pending } = frame;
   return [
@@ -26,7 +29,7 @@ export function frameLines(frame: RingFrame, look: Look): readonly string[] {
   ];
 }
 
-/** What is planned: `plan p-43: n4 joins  write-both  paused`. */
+/** Renders the pending change: `plan p-43: n4 joins; write-both (paused)`. */
 export function pendingLines(
   { job, step, paused, changes }: PendingFrame,
   { width, paint }: Look,
@@ -36,31 +39,31 @@ export function pendingLines(
   return flow(parts, width, ' ').map((line) => paint('warn', line));
 }
 
-/** `3 copies`, or in several data centres `copies dc1=3 dc2=2`. */
+/** `3 replicas`, or `replicas dc1=3 dc2=2` with several data centres. */
 function copiesText(copies: Copies): string {
   const entries = Object.entries(copies).sort(([a], [b]) => (a < b ? -1 : 1));
   const [first] = entries;
   if (entries.length === 1 && first !== undefined)
-    return `${first[1]} ${first[1] === 1 ? 'copy' : 'copies'}`;
-  return `copies ${entries.map(([dc, count]) => `${cleanText(dc)}=${count}`).join(' ')}`;
+    return `${first[1]} ${first[1] === 1 ? 'replica' : 'replicas'}`;
+  return `replicas ${entries.map(([dc, count]) => `${cleanText(dc)}=${count}`).join(' ')}`;
 }
 
-/** `2 copies instead of 3`; undefined when they stay as many. */
+/** `2 replicas instead of 3`, or undefined if the count is unchanged. */
 export function copiesChange(before: Copies, after: Copies): string | undefined {
   const [from, to] = [copiesText(before), copiesText(after)];
-  return from === to ? undefined : `${to} instead of ${from.replace(/ ?cop(y|ies) ?/, '')}`;
+  return from === to ? undefined : `${to} instead of ${from.replace(/ ?replicas? ?/, '')}`;
 }
 
-/** What to type for the same namespace: ` -n orders`, or nothing. */
+/** Returns the flag that selects this namespace, such as ` -n orders`. Empty for the default. */
 export function namespaceArgument({ namespace }: Pick<RingFrame, 'namespace'>): string {
   return namespace === DEFAULT_NAMESPACE.name ? '' : ` -n ${cleanText(namespace)}`;
 }
 
-/** The lines of a ring that nobody plans to change. */
+/** Renders a ring with no pending change. */
 export function nothingPlanned(frame: RingFrame, look: Look): readonly string[] {
   return [
     ...frameLines(frame, look),
-    'nothing is staged, no plan runs: the ring stays as it is',
+    'no staged changes, no running plan: the ring is unchanged',
     ...adviceLines(['kv ring simulate --add 1', 'kv cluster plan'], look),
   ];
 }

@@ -8,7 +8,10 @@ import { document, flow } from './lines.js';
 import { countOf } from './repair.js';
 import { frameLines, namespaceArgument, nothingPlanned } from './ring-frame.js';
 
-/** The ranges of a node, or all, a line each; `moving` says that only those were asked for that change owners. */
+/**
+ * Renders one line per range, for one node or all. `moving` means that only ranges changing owners
+ * were requested.
+ */
 export function renderRanges(
   view: RangesView,
   { moving }: { readonly moving: boolean },
@@ -32,7 +35,7 @@ function summaryLines(view: RangesView, look: Look): readonly string[] {
     const name = cleanText(node);
     if (held.share > 0) lines.push(...flow(heldParts(`${name} holds`, held), look.width, ' '));
     if (heldNext !== undefined && heldNext.share > 0)
-      lines.push(...flow(heldParts(`then ${name} holds`, heldNext), look.width, ' '));
+      lines.push(...flow(heldParts(`${name} will hold`, heldNext), look.width, ' '));
   }
   if (frame.pending !== undefined) lines.push(...movingLines(view, look));
   return lines;
@@ -40,8 +43,8 @@ function summaryLines(view: RangesView, look: Look): readonly string[] {
 
 function movingLines({ frame, total, moving }: RangesView, { width }: Look): readonly string[] {
   const change = moving === 1 ? 'changes' : 'change';
-  // New tokens cut the ranges that there are: what is counted are the parts.
-  const cut = total > frame.vnodes ? ', cut at the tokens of both rings' : '';
+  // New tokens split existing ranges, so the count is of the resulting pieces.
+  const cut = total > frame.vnodes ? ', split at the tokens of both rings' : '';
   return flow([`${moving} of ${countOf(total, 'range')} ${change} owners${cut}`], width);
 }
 
@@ -60,7 +63,7 @@ function emptyLine({ frame, node }: RangesView, moving: boolean): string {
   const whose = node === undefined ? 'no range' : `no range of ${cleanText(node)}`;
   const of = namespaceArgument(frame) === '' ? '' : ` in namespace ${cleanText(frame.namespace)}`;
   if (moving) return `${whose} changes owners${of}`;
-  return `${cleanText(node ?? 'nobody')} holds no range${of}`;
+  return `${cleanText(node ?? 'the cluster')} holds no ranges${of}`;
 }
 
 function rangeColumns({ frame, node }: RangesView): readonly Column<RangeRow>[] {
@@ -85,7 +88,7 @@ function rangeColumns({ frame, node }: RangesView): readonly Column<RangeRow>[] 
   ];
 }
 
-/** Where a range is, and how much of the keys it has. */
+/** Columns for a range's bounds and its share of the keys. */
 export function boundColumns<Row extends { readonly start: number; readonly end: number }>(
   shareOf: (row: Row) => number,
 ): readonly Column<Row>[] {
@@ -101,13 +104,13 @@ export function boundColumns<Row extends { readonly start: number; readonly end:
   ];
 }
 
-/** What becomes of a range. */
+/** Columns for a range's pending change. */
 export const NEXT_COLUMNS: readonly Column<RangeRow>[] = [
   { title: 'CHANGE', cell: changeText, role: ({ next }) => (isMoving(next) ? 'warn' : undefined) },
   { title: 'NEXT OWNERS', cell: ({ next }) => namesText(next?.replicas ?? []), wide: true },
 ];
 
-/** `-n3 +n4`: who loses a range, and who gains it. */
+/** Formats the nodes that lose and gain a range: `-n3 +n4`. */
 function changeText({ next }: Pick<RangeRow, 'next'>): string {
   if (next === undefined || !isMoving(next)) return UNKNOWN;
   const lost = next.lost.map((name) => `-${name}`);

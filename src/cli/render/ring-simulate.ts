@@ -7,14 +7,14 @@ import { balanceTables } from './ring-balance.js';
 import { movesLines } from './ring-diff.js';
 import { copiesChange, frameLines } from './ring-frame.js';
 
-/** What would become of the ring: who would be there, what would move, and how even it would be. */
+/** Renders a simulated ring change: members, data movement and resulting balance. */
 export function renderSimulation(view: SimulateView, look: Look): string {
   const { frame, moves } = view;
   return document([
     ...frameLines(frame, look),
     ...(frame.pending === undefined
       ? []
-      : ['what follows begins with the ring as it is once that is done']),
+      : ['the simulation starts from the ring after that change']),
     ...trialLines(view, look),
     ...movesLines(moves, look),
     '',
@@ -37,14 +37,14 @@ function trialLines(
       ? []
       : flow(
           [
-            `${countOf(add.length, 'node')} more,`,
+            `adding ${countOf(add.length, 'node')}`,
             `with ${countOf(first.vnodes, 'vnode')}${add.length > 1 ? ' each' : ''}:`,
             ...names,
           ],
           width,
           ' ',
         )),
-    ...(remove.length === 0 ? [] : flow(['without', ...remove.map(cleanText)], width, ' ')),
+    ...(remove.length === 0 ? [] : flow(['removing', ...remove.map(cleanText)], width, ' ')),
     ...(copies === undefined ? [] : [paint('warn', `the keys would have ${copies}`)]),
   ];
 }

@@ -18,17 +18,20 @@ import { boundColumns, NEXT_COLUMNS } from './ring-ranges.js';
 
 const ASCII_LEVELS = [' ', '.', ':', '|', '#'];
 const UNICODE_LEVELS = [' ', '▁', '▂', '▃', '▄', '▅', '▆', '▇', '█'];
-/** Width of the strip where there is room; it is also the number of parts that the ring is divided into. */
+/** Full width of the strip, and the number of buckets that the ring is divided into. */
 const STRIP = 40;
-/** The bars round the strip, and the two shares after it. */
+/** Width of the strip's borders and the two share columns. */
 const FIXED = 3 + 9 + 8;
-/** Cells that names are not to fall below. */
+/** Minimum name width. */
 const LEAST_NAME = 8;
-/** The share that a node is to have. */
+/** Width of the AFTER column. */
 const AFTER = 7;
 const RING_SIZE = 0x1_0000_0000;
 
-/** Who owns which part of the token space, how evenly, and over how many racks and hosts the copies are spread; and what is planned of it. */
+/**
+ * Renders token ownership, balance, replica placement across racks and hosts, and any pending
+ * change.
+ */
 export function renderRing(view: RingView, look: Look, planned?: PlannedRingView): string {
   const ranges =
     planned === undefined ? rangeLines(view.ranges, look) : plannedRanges(planned, look);
@@ -128,7 +131,7 @@ function stripText(
   }).join('');
 }
 
-/** Anything above nothing shows. */
+/** Any non-zero share gets a visible level. */
 function levelOf(share: number, greatest: number, levels: readonly string[]): string {
   if (share <= 0 || greatest <= 0) return levels[0]!;
   const at = Math.min(levels.length - 1, Math.ceil((share / greatest) * (levels.length - 1)));
@@ -143,10 +146,12 @@ function balanceLines({ balance }: RingView, { width }: Look): readonly string[]
     return dcs ? `all of ${dc}` : 'all';
   };
   const parts = balance.map((one) => `${cleanText(nameOf(one))} ${one.maxOverMean.toFixed(2)}`);
-  return flow(['balance (most over mean):', ...parts], width, '  ');
+  return flow(['balance (max/mean):', ...parts], width, '  ');
 }
 
-/** How many ranges have all their copies apart; on one rack there is nothing to say of racks. */
+/**
+ * Counts the ranges with replicas on distinct racks and hosts. Omits racks if there is only one.
+ */
 function spreadLines(
   { nodes, replicaSets, replicationFactor }: RingView,
   look: Look,

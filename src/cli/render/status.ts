@@ -15,7 +15,7 @@ import { adviceLines, document, flow } from './lines.js';
 import { countStates, nodeMark, nodeRole, nodeStateText } from './node-state.js';
 import { planChangeCommands, planChangeLines } from './plan-change.js';
 
-/** The verdict on a cluster, a row per node, and what to do about what is wrong. */
+/** Renders cluster health, a row per node, alerts and next steps. */
 export function renderStatus(view: StatusView, look: Look): string {
   const alerts = alertLines(view.alerts, look);
   const commands = [...alertCommands(view.alerts, look), ...planChangeCommands(view)];
@@ -77,7 +77,7 @@ function repairTexts({ nodes }: StatusView, paint: Look['paint']): readonly stri
   const oldest = oldestRepair(nodes);
   if (oldest === undefined) return [];
   const { node, ageMs, cycleMs } = oldest;
-  const text = `oldest range ${formatDuration(ageMs)} ago on ${cleanText(node)}, each within ${formatDuration(cycleMs)}`;
+  const text = `oldest range ${formatDuration(ageMs)} ago on ${cleanText(node)}, cycle ${formatDuration(cycleMs)}`;
   return [`repair: ${isLate(oldest) ? paint('warn', text) : text}`];
 }
 
@@ -92,17 +92,17 @@ function rangesText({ ranges }: StatusView, paint: Look['paint']): string {
     readOnly > 0 && noQuorum === 0
       ? paint('bad', `${readOnly} refuse writes`)
       : `${noQuorum} without quorum`;
-  return `ranges ${total}: ${full} full, ${degraded} missing a copy, ${unserved}`;
+  return `ranges ${total}: ${full} full, ${degraded} degraded, ${unserved}`;
 }
 
 function quorumText({ ranges }: StatusView, paint: Look['paint']): string {
   const { noQuorum, noQuorumIn, total } = ranges;
   if (noQuorum === 0) return paint('ok', ranges.readOnly === 0 ? 'reads OK writes OK' : 'reads OK');
-  const where = noQuorum === total ? 'no quorum anywhere' : 'no quorum in part';
+  const where = noQuorum === total ? 'no quorum in any range' : 'no quorum in some ranges';
   return paint('bad', noQuorumIn.length === 0 ? where : `${where} of ${namesText(noQuorumIn)}`);
 }
 
-/** Names that are told before the others are only counted. */
+/** Number of names to list before `and N more`. */
 const NAMES_TOLD = 3;
 
 function namesText(names: readonly string[]): string {
@@ -115,7 +115,7 @@ function operationText(name: string, { perSecond, p99Ms }: OperationView): strin
   return `${name} ${formatRate(perSecond)}/s${latency}`;
 }
 
-/** Columns of places are shown when there is more than one place. */
+/** Shows the DC and RACK columns only if the nodes differ in them. */
 function nodeColumns({ nodes }: StatusView): readonly Column<NodeView>[] {
   const kept = new Map(hintsByTarget({ nodes }).map((one) => [one.nodeId, one]));
   return [
@@ -188,7 +188,7 @@ function upOf(node: NodeView): string {
   return node.report === undefined ? UNKNOWN : formatDuration(node.report.uptimeMs);
 }
 
-/** What is wrong, worst first. */
+/** Renders alerts, most severe first. */
 function alertLines(alerts: readonly AlertView[], look: Look): readonly string[] {
   return alerts.flatMap((alert) => oneAlert(alert, look));
 }
@@ -204,10 +204,12 @@ function oneAlert(alert: AlertView, { width, paint }: Look): readonly string[] {
   ];
 }
 
-/** Most commands to suggest for all alerts together, so that a status fits the screen. */
+/**
+ * Maximum number of suggested commands across all alerts, so that the status fits on one screen.
+ */
 const COMMANDS = 3;
 
-/** The commands most worth trying: the first of each alert, worst first. */
+/** Picks the first suggested command of each alert, most severe first. */
 function alertCommands(
   alerts: readonly AlertView[],
   { advise }: Pick<Look, 'advise'>,

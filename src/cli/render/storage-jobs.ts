@@ -11,10 +11,12 @@ import { document } from './lines.js';
 
 const BAR = 24;
 
-/** How far a job is, in one line: `n1 compact [#####.....]  1.2 GiB of 4.0 GiB  30%  eta 2m`. */
+/**
+ * Formats a job's progress as one line: `n1 compact [#####.....]  1.2 GiB of 4.0 GiB  30%  eta 2m`.
+ */
 export function progressOf(job: StorageJobView): string {
   const { node, kind, totalBytes, doneBytes, parts, doneParts } = job;
-  if (parts === 0) return `${node} ${kind} begins`;
+  if (parts === 0) return `${node} ${kind} starting`;
   const share = shareOf(job);
   const full = Math.floor(share * BAR);
   const bar = '#'.repeat(full) + '.'.repeat(BAR - full);
@@ -34,7 +36,7 @@ function shareOf({ totalBytes, doneBytes, parts, doneParts }: StorageJobView): n
   return parts === 0 ? 0 : doneParts / parts;
 }
 
-/** Jobs of one kind, a row for each node. */
+/** Renders jobs of one kind, one row per node. */
 export function renderJobs(jobs: readonly StorageJobView[], look: Look): string {
   const failures = jobs.flatMap(({ node, reason }) => (reason === '' ? [] : `${node}: ${reason}`));
   return document([

@@ -17,13 +17,15 @@ import { wrapText } from '../text-width.js';
 import { document, flow } from './lines.js';
 import { progressOf } from './storage-jobs.js';
 
-/** One store, of those that each node has. */
+/** One of a node's stores. */
 interface Row extends ShardView {
   readonly view: StorageView;
   readonly nowMs: number;
 }
 
-/** The stores of nodes: a row for each; of a single node its levels too, and whatever is not as it should be. */
+/**
+ * Renders one row per store, followed by any problems. For a single node, also shows the levels.
+ */
 export function renderStorage(views: readonly StorageView[], look: Look, nowMs: number): string {
   const rows = views.flatMap((view) => view.shards.map((shard) => ({ ...shard, view, nowMs })));
   const levels = views.length === 1 || look.wide ? rows : [];
@@ -97,7 +99,7 @@ function amplificationOf({ writeAmplification }: Row): string {
 }
 
 function scrubOf({ progress, endedAtMs }: ScrubView, nowMs: number): string {
-  const last = endedAtMs === undefined ? '' : `, all ${formatDuration(nowMs - endedAtMs)} ago`;
+  const last = endedAtMs === undefined ? '' : `, last ${formatDuration(nowMs - endedAtMs)} ago`;
   return progress === 1 ? `read${last}` : `${formatShare(progress)} read${last}`;
 }
 
@@ -128,14 +130,14 @@ function levelLines(
         ...(log === undefined ? [] : logFacts(log)),
         `batch ${sequence}`,
         `scrub: ${scrubOf(scrub, nowMs)}`,
-        `scrubbed since the start: ${formatCount(scrub.records)} records, ${formatCount(scrub.rotten)} rotten`,
+        `scrubbed since startup: ${formatCount(scrub.records)} records, ${formatCount(scrub.rotten)} corrupt`,
       ],
       look.width,
     ),
   ];
 }
 
-/** Values go to the log, and where they lie to the levels. */
+/** The record log holds the values; the levels hold their locations. */
 function logRow({ segments, bytes, movedBytes, writtenBytes }: LogFigures): LevelRow {
   return { level: 'log', files: segments, bytes, readBytes: movedBytes, writtenBytes };
 }
@@ -147,9 +149,9 @@ function logFacts({
   freedSegments,
 }: LogFigures): readonly string[] {
   return [
-    `log: ${formatSize(neededBytes)} needed`,
-    `freed since the start: ${formatSize(freedBytes)} in ${formatCount(freedSegments)} segments`,
-    `moved for that: ${formatSize(movedBytes)}`,
+    `log: ${formatSize(neededBytes)} live`,
+    `freed since startup: ${formatSize(freedBytes)} in ${formatCount(freedSegments)} segments`,
+    `relocated: ${formatSize(movedBytes)}`,
   ];
 }
 
@@ -168,7 +170,7 @@ function troubleLines(
   const { node, writesRefused, recovery } = view;
   const lines: (readonly ['bad' | 'warn', string])[] = [];
   if (writesRefused !== '')
-    lines.push(['bad', `${node} takes no writes: ${cleanText(writesRefused)}`]);
+    lines.push(['bad', `${node} rejects writes: ${cleanText(writesRefused)}`]);
   if (recovery !== undefined) lines.push(['bad', `${node} ${recoveryText(recovery)}`]);
   const forGood = recovery === undefined ? '' : lostForGoodText(recovery);
   if (forGood !== '') lines.push(['bad', `${node} ${cleanText(forGood)}`]);
@@ -179,7 +181,7 @@ function troubleLines(
   if (!gridComplete)
     lines.push([
       'warn',
-      `${node} still computes its hash grid: its ranges are repaired after that`,
+      `${node} is still building its hash tree: repair starts when it is complete`,
     ]);
   return lines.flatMap(([role, text]) => {
     const [first, ...rest] = wrapText(text, width - 2);

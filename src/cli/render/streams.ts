@@ -11,17 +11,17 @@ import { renderTable, type Column } from '../table.js';
 import { wrapText } from '../text-width.js';
 import { document } from './lines.js';
 
-/** Ranges that are being moved together, and who moves them. */
+/** A group of ranges that is streamed together. */
 export interface StreamRow extends PlanStream {
-  /** The node that moves them. */
+  /** The node that runs the stream. */
   readonly node: string;
-  /** Since they began to move; undefined before anything was moved. */
+  /** Average rate since the stream started; undefined until data has moved. */
   readonly bytesPerSecond: number | undefined;
-  /** Who takes less than might be moved, and why, or empty. */
+  /** The node that is throttling the stream and why, or empty. */
   readonly slowedBy: string;
 }
 
-/** What is being moved now, as the nodes say that answered; those of the same node together. */
+/** Lists the active streams reported by reachable nodes, grouped by node. */
 export function streamRows({ plan, nodes }: StatusView): readonly StreamRow[] {
   return nodes.flatMap(({ name, report }) => {
     const told = report?.planReport;
@@ -35,7 +35,7 @@ export function streamRows({ plan, nodes }: StatusView): readonly StreamRow[] {
   });
 }
 
-/** A row for each group of ranges that is being moved, and how fast that may go. */
+/** Renders one row per stream, and the rate limit. */
 export function renderStreams(status: StatusView, look: Look): string {
   const rows = streamRows(status);
   const lines = rows.length === 0 ? idleLines(status) : renderTable(COLUMNS, rows, look);
@@ -46,23 +46,21 @@ export function renderStreams(status: StatusView, look: Look): string {
   ]);
 }
 
-/** `n6 gets less than it might: n1 keeps clients waiting` */
+/** Explains each throttled stream: `n6 is throttled: ...`. */
 function slowLines(rows: readonly StreamRow[]): readonly string[] {
   const slow = rows.filter(({ slowedBy }) => slowedBy !== '');
-  return [
-    ...new Set(slow.map(({ node, slowedBy }) => `${node} gets less than it might: ${slowedBy}`)),
-  ];
+  return [...new Set(slow.map(({ node, slowedBy }) => `${node} is throttled: ${slowedBy}`))];
 }
 
-/** `at most 64 MiB/s to each node that gains ranges` */
+/** `at most 64 MiB/s per receiving node` */
 export function limitText({ streamBytesPerSecond }: StatusView): string {
-  return `at most ${formatSize(streamBytesPerSecond)}/s to each node that gains ranges`;
+  return `at most ${formatSize(streamBytesPerSecond)}/s per receiving node`;
 }
 
 function idleLines({ plan, nodes }: StatusView): readonly string[] {
-  if (plan === undefined) return ['nothing is moved: no plan runs'];
+  if (plan === undefined) return ['no active streams: no plan is running'];
   const told = nodes.map(({ name, report }) => ({ node: name, report: report?.planReport }));
-  const head = `nothing is moved now: plan ${jobOf(plan)} (${changesText(plan.changes)}), ${plan.step}`;
+  const head = `no active streams: plan ${jobOf(plan)} (${changesText(plan.changes)}), ${plan.step}`;
   return [head, ...planWaits(plan, told)].map(cleanText);
 }
 
@@ -79,5 +77,5 @@ const COLUMNS: readonly Column<StreamRow>[] = [
     cell: ({ bytesPerSecond }) =>
       bytesPerSecond === undefined ? UNKNOWN : `${formatSize(bytesPerSecond)}/s`,
   },
-  { title: 'FOR', align: 'right', cell: ({ forMs }) => formatDuration(forMs), drop: 1 },
+  { title: 'AGE', align: 'right', cell: ({ forMs }) => formatDuration(forMs), drop: 1 },
 ];

@@ -13,10 +13,13 @@ import { document } from './lines.js';
 type Row = NamespaceTombstones & Pick<TombstonesView, 'node' | 'atMs' | 'graceMs'>;
 type RangeRow = HeldRange & Pick<TombstonesView, 'atMs' | 'graceMs'>;
 
-/** Ranges that are shown. */
+/** Number of ranges to show. */
 const RANGES = 5;
 
-/** The deletes that nodes keep, a row for each node and namespace; of a single node the ranges whose floors are lowest too. */
+/**
+ * Renders tombstone counts per node and namespace. For a single node, also shows the ranges with
+ * the lowest purge watermarks.
+ */
 export function renderTombstones(views: readonly TombstonesView[], look: Look): string {
   const all = views.map(({ node, atMs, graceMs, namespaces }) =>
     namespaces.map((one) => ({ ...one, node, atMs, graceMs })),
@@ -30,7 +33,9 @@ export function renderTombstones(views: readonly TombstonesView[], look: Look): 
   ]);
 }
 
-/** The namespaces that somebody may ask about; the first one for a node without any deletes, so that no node is missing. */
+/**
+ * Keeps the namespaces that may have tombstones, and at least one row so that every node appears.
+ */
 function withDeletes(rows: readonly Row[]): readonly Row[] {
   const kept = rows.filter(({ tombstones, isCounted }) => tombstones > 0 || !isCounted);
   return kept.length === 0 ? rows.slice(0, 1) : kept;
@@ -39,14 +44,14 @@ function withDeletes(rows: readonly Row[]): readonly Row[] {
 function leftOut(count: number, { paint }: Look): readonly string[] {
   if (count === 0) return [];
   const rows = count === 1 ? '1 row' : `${count} rows`;
-  return [paint('dim', `${rows} without deletes not shown: -o wide`)];
+  return [paint('dim', `${rows} without tombstones hidden: use -o wide`)];
 }
 
 const COLUMNS: readonly Column<Row>[] = [
   { title: 'NODE', cell: ({ node }) => node },
   { title: 'NAMESPACE', cell: ({ namespace }) => namespace },
   {
-    title: 'DELETES',
+    title: 'TOMBSTONES',
     align: 'right',
     cell: ({ tombstones, isCounted }) => `${isCounted ? '' : '>='}${formatCount(tombstones)}`,
   },
@@ -57,9 +62,9 @@ const COLUMNS: readonly Column<Row>[] = [
       oldestMs === undefined ? UNKNOWN : formatDuration(Math.max(0, atMs - oldestMs)),
     drop: 2,
   },
-  { title: 'FLOOR AGE', align: 'right', cell: floorAge, drop: 1 },
+  { title: 'WATERMARK AGE', align: 'right', cell: floorAge, drop: 1 },
   {
-    title: 'NO FLOOR',
+    title: 'UNSET',
     align: 'right',
     cell: ({ slots, slotsAtZero }) =>
       slots === 0 ? UNKNOWN : `${Math.round((slotsAtZero / slots) * 100)}%`,
@@ -68,7 +73,10 @@ const COLUMNS: readonly Column<Row>[] = [
   { title: 'HELD BACK BY', cell: heldBack },
 ];
 
-/** The floor of a range says that all owners have everything up to it: what was deleted before it is gone. */
+/**
+ * Formats a purge watermark's age. All owners have every write up to the watermark, so older
+ * tombstones are purged.
+ */
 function floorAge({ floorMs, atMs }: { readonly floorMs: number; readonly atMs: number }): string {
   return floorMs === 0 ? 'none' : formatDuration(Math.max(0, atMs - floorMs));
 }
@@ -81,11 +89,11 @@ function heldBack({ ranges, graceMs, atMs }: Row): string {
 function reasonOf({ heldBy, away, graceMs }: RangeRow): string {
   switch (heldBy) {
     case 'owner-away':
-      return `${away.join(' ')} away`;
+      return `${away.join(' ')} unavailable`;
     case 'not-repaired':
       return 'not repaired yet';
     case 'grace':
-      return `grace of ${formatDuration(graceMs)}`;
+      return `grace period ${formatDuration(graceMs)}`;
   }
 }
 
@@ -99,12 +107,12 @@ function rangeLines({ ranges, atMs, graceMs }: Row, look: Look): readonly string
 }
 
 const RANGE_COLUMNS: readonly Column<RangeRow>[] = [
-  { title: 'LOWEST FLOORS', cell: ({ start, end }) => `0x${hex32(start)}..0x${hex32(end)}` },
+  { title: 'LOWEST WATERMARKS', cell: ({ start, end }) => `0x${hex32(start)}..0x${hex32(end)}` },
   { title: 'RANGES', align: 'right', cell: ({ ranges }) => String(ranges), drop: 2 },
   { title: 'OWNERS', cell: ({ owners }) => owners.join(' ') },
-  { title: 'FLOOR AGE', align: 'right', cell: floorAge },
+  { title: 'AGE', align: 'right', cell: floorAge },
   {
-    title: 'EQUAL',
+    title: 'REPAIRED',
     align: 'right',
     cell: ({ repairedAtMs, atMs }) =>
       repairedAtMs === undefined ? UNKNOWN : formatDuration(Math.max(0, atMs - repairedAtMs)),

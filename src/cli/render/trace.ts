@@ -7,21 +7,21 @@ import { clipText, padText, textWidth } from '../text-width.js';
 import { document, flow } from './lines.js';
 
 const BAR = 24;
-/** On a narrow terminal the notes need the room. */
+/** Leaves room for the notes on a narrow terminal. */
 const SHORT_BAR = 12;
 const NARROW = 72;
 const LABEL = 20;
 const TOOK = 8;
 const VERSION = /[0-9a-f]{16}-[0-9a-f]{16}/g;
 
-/** What the lines of all steps have in common: the time and the cells of a whole bar, and the cells before it. */
+/** The layout shared by all steps: total duration, label width and bar width. */
 interface Frame {
   readonly tookMs: number;
   readonly label: number;
   readonly bar: number;
 }
 
-/** How one operation went: a bar per step, in the time since the coordinator received it. */
+/** Renders a trace with one bar per step, timed from when the coordinator received the request. */
 export function renderTrace(trace: TraceView, key: Uint8Array, look: Look): string {
   const frame: Frame = {
     tookMs: trace.tookMs,
@@ -38,7 +38,7 @@ export function renderTrace(trace: TraceView, key: Uint8Array, look: Look): stri
   ]);
 }
 
-/** The head of a trace alone: all that `-v` shows. */
+/** Renders only the trace header, for `-v`. */
 export function summariseTrace(trace: TraceView, key: Uint8Array, look: Look): string {
   return document(headLines(trace, key, look));
 }
@@ -57,7 +57,7 @@ function headLines(trace: TraceView, key: Uint8Array, look: Look): readonly stri
   );
 }
 
-/** On a terminal long names are cut, elsewhere the column is as wide as they need. */
+/** Truncates long labels on a terminal. Elsewhere the column grows to fit. */
 function labelWidth({ steps }: TraceView, look: Look): number {
   if (tableWidth(look) < Infinity) return LABEL;
   return Math.max(LABEL, ...steps.map((step) => textWidth(labelOf(step)) + 1));
@@ -90,7 +90,10 @@ function noteOf({ note, tookMs }: TraceStep): string {
   });
 }
 
-/** Dots until the step begins, then `#` while it runs; `?` to the end for one that never ended, nothing for one that never began. */
+/**
+ * Draws dots before a step and `#` while it runs. An unfinished step ends in `?`, and an unsent one
+ * is blank.
+ */
 function barOf({ startMs, tookMs, note }: TraceStep, { tookMs: totalMs, bar }: Frame): string {
   if (note.startsWith('not sent')) return ' '.repeat(bar);
   const scale = totalMs > 0 ? bar / totalMs : 0;

@@ -13,7 +13,7 @@ export function renderWritten(
 ): string {
   return document(
     items.map(({ key, result }) => {
-      const by = result.acks.length === 0 ? 'as a hint alone' : `by ${result.acks.join(' ')}`;
+      const by = result.acks.length === 0 ? 'only as a hint' : `by ${result.acks.join(' ')}`;
       const took = formatDuration(result.tookMs);
       return `${showKey(key, look)} ${verb} ${by} in ${took}, version ${formatVersion(result.version)}`;
     }),

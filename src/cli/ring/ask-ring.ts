@@ -4,15 +4,18 @@ import { KvError } from '../../core/errors.js';
 import type { RingView } from '../../core/views/ring-views.js';
 import type { RingAnswers } from './ring-picture.js';
 
-/** How often answers are asked for until all are of one epoch. */
+/** Maximum number of attempts to get responses from a single epoch. */
 const TRIES = 4;
 
-/** What any node knows of the ring, all of it of one epoch. @throws KvError; KV_EPOCH_CHANGED while it keeps changing */
+/**
+ * Fetches ring data for a single epoch from any node.
+ * @throws KvError; KV_EPOCH_CHANGED if the ring keeps changing
+ */
 export async function askRing(client: Pick<KvClient, 'askAny'>): Promise<RingAnswers> {
   return await sameEpoch(client, answersOf, epochsOf);
 }
 
-/** The same with what the node says of the ring itself. @throws KvError as `askRing` */
+/** Like `askRing`, but also fetches the node's ring view. @throws KvError as `askRing` */
 export async function askRingView(
   client: Pick<KvClient, 'askAny'>,
   options: { readonly all: boolean },
@@ -53,6 +56,6 @@ async function sameEpoch<T>(
       const answers = await ask(node, timeoutMs);
       if (new Set(epochs(answers)).size === 1) return answers;
     }
-    throw new KvError('KV_EPOCH_CHANGED', 'the ring kept changing while it was asked for');
+    throw new KvError('KV_EPOCH_CHANGED', 'the ring kept changing while it was being read');
   });
 }

@@ -10,29 +10,29 @@ import { becomingOf, type Becoming } from './becoming.js';
 import { namespaceRing, type RingFrame } from './ring-frame.js';
 import type { RingPicture } from './ring-picture.js';
 
-/** What a node owns of all keys, 0..1, and that over the mean of the nodes that it is compared with. */
+/** A node's share of all keys (0..1), and its ratio to the mean of its group. */
 interface Owned {
   readonly vnodes: number;
   readonly primary: number;
   readonly holds: number;
-  /** Undefined when it owns no ranges: it is not compared. */
+  /** Undefined if the node owns no ranges. */
   readonly overMean: number | undefined;
 }
 
 export interface BalanceNode extends Owned {
   readonly node: string;
   readonly state: ShownState;
-  /** What is to become of it; undefined when it stays. */
+  /** The node's pending transition, if any. */
   readonly becomes: Becoming | undefined;
   readonly dc: string;
   readonly rack: string;
-  /** Bytes that it keeps; undefined when it did not say. */
+  /** Bytes stored; undefined if not reported. */
   readonly loadBytes: number | undefined;
-  /** Undefined when no other ring is asked about. */
+  /** Undefined if there is no next ring to compare with. */
   readonly next: (Owned & { readonly gains: number; readonly loses: number }) | undefined;
 }
 
-/** How even some nodes are; shares are replicated. */
+/** The balance of a group of nodes. Shares include replicas. */
 export interface Evenness {
   readonly nodes: number;
   readonly mean: number;
@@ -40,7 +40,7 @@ export interface Evenness {
   readonly maxOverMean: number;
 }
 
-/** A data centre, or a rack of one when it has several: only inside a rack can shares be even. */
+/** A data centre, or one of its racks if it has several. Shares can be even only within a rack. */
 export interface BalanceGroup {
   readonly dc: string;
   readonly rack: string | undefined;
@@ -53,7 +53,10 @@ export interface Balance {
   readonly groups: readonly BalanceGroup[];
 }
 
-/** How evenly the keys of a namespace lie on the nodes, now and as it is planned. @throws KvError KV_NAMESPACE_UNKNOWN */
+/**
+ * Computes a namespace's balance, now and after the pending change.
+ * @throws KvError KV_NAMESPACE_UNKNOWN
+ */
 export function balanceView(
   picture: RingPicture,
   namespace: string | undefined,
@@ -67,18 +70,18 @@ export function balanceView(
   };
 }
 
-/** Two rings, and what is known of their nodes. */
+/** The current and next rings, with the state of their nodes. */
 export interface BalanceParts {
   readonly pieces: readonly OwnerPiece[];
   readonly now: RingLayout;
   readonly next: RingLayout | undefined;
   readonly stateOf: (nodeId: NodeId) => ShownState;
-  /** By its name. */
+  /** Looks up a pending transition by node name. */
   readonly becomes: (name: string) => Becoming | undefined;
   readonly loadOf: (nodeId: NodeId) => number | undefined;
 }
 
-/** How evenly the keys lie on the nodes, now and on the next ring. */
+/** Computes the balance of the current and next rings. */
 export function balanceOf(parts: BalanceParts): Balance {
   const { now, next } = parts;
   const members = [...now.members, ...(next?.members ?? [])].filter(
@@ -115,7 +118,7 @@ function overMean(holds: number, mean: number | undefined): number | undefined {
   return mean === undefined || mean === 0 ? undefined : holds / mean;
 }
 
-/** The nodes of one ring, and what they hold. */
+/** The nodes of one ring and their shares. */
 interface Side {
   readonly members: readonly LayoutMember[];
   readonly holds: (nodeId: NodeId) => number;
@@ -158,7 +161,7 @@ function evennessOf({ members, holds }: Side, isIn: (member: LayoutMember) => bo
   };
 }
 
-/** The mean of the rack, where there are several, else of the data centre. */
+/** Returns the rack's mean, or the data centre's if it has only one rack. */
 function meansFor(
   { dc, rack }: Pick<LayoutMember, 'dc' | 'rack'>,
   groups: readonly BalanceGroup[],

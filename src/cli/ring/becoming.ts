@@ -1,9 +1,9 @@
 import type { PlannedChangeView } from '../../core/views/topology-views.js';
 
-/** What a node is to become: it takes ranges on, or gives all of them up. */
+/** A node's pending transition: gaining ranges or giving up all of them. */
 export type Becoming = 'joining' | 'leaving';
 
-/** What becomes of the node of this name; undefined when it stays as it is. */
+/** Returns the pending transition of the named node, if any. */
 export function becomingOf(
   changes: readonly PlannedChangeView[],
   name: string,

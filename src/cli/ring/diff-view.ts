@@ -7,31 +7,31 @@ import { changesOwners, type OwnerPiece } from '../../core/ring/owner-pieces.js'
 import { namespaceRing, type RingFrame } from './ring-frame.js';
 import type { RingPicture } from './ring-picture.js';
 
-/** What moves between the same nodes. */
+/** The ranges that move between the same source and destination nodes. */
 export interface Movement {
-  /** Names; empty where copies are only added. */
+  /** Node names; empty if replicas are only added. */
   readonly from: readonly string[];
-  /** Names; empty where copies are only given up. */
+  /** Node names; empty if replicas are only dropped. */
   readonly to: readonly string[];
   readonly ranges: number;
-  /** Of all keys, 0..1. */
+  /** Fraction of all keys, 0..1. */
   readonly share: number;
-  /** About; undefined when it cannot be told. */
+  /** An estimate; undefined if unknown. */
   readonly bytes: number | undefined;
 }
 
-/** What it takes to come from one ring to another. */
+/** The data movement between two rings. */
 export interface Moves {
-  /** Pieces that the ring is cut into by the tokens of both. */
+  /** Number of ranges after splitting at the tokens of both rings. */
   readonly ranges: number;
   readonly movingRanges: number;
-  /** Of all keys, 0..1: those with other owners. */
+  /** Fraction of all keys that change owners, 0..1. */
   readonly movingShare: number;
-  /** Copies that are made, over all copies that there are then, 0..1. */
+  /** New replicas as a fraction of all replicas on the next ring, 0..1. */
   readonly copiedShare: number;
-  /** About; undefined when it cannot be told. */
+  /** An estimate; undefined if unknown. */
   readonly bytes: number | undefined;
-  /** At the highest rate; those that are given data are given it at the same time. */
+  /** Duration at the rate limit, with all receivers streaming concurrently. */
   readonly ms: number | undefined;
   readonly bytesPerSecond: number;
   readonly movements: readonly Movement[];
@@ -41,11 +41,14 @@ export interface DiffView {
   readonly frame: RingFrame;
   /** Undefined when nothing is planned. */
   readonly moves: Moves | undefined;
-  /** Other namespaces with keys that change owners too. */
+  /** Other namespaces whose keys also change owners. */
   readonly otherNamespaces: readonly string[];
 }
 
-/** What a plan, or what is staged, makes of who owns what. @throws KvError KV_NAMESPACE_UNKNOWN */
+/**
+ * Computes the ownership changes of the staged or running plan.
+ * @throws KvError KV_NAMESPACE_UNKNOWN
+ */
 export function diffView(picture: RingPicture, namespace: string | undefined): DiffView {
   const ring = namespaceRing(picture, namespace);
   const { frame } = ring;
@@ -63,7 +66,9 @@ export function diffView(picture: RingPicture, namespace: string | undefined): D
   };
 }
 
-/** About how many bytes one copy of everything has; only the keys of `default` are told by what nodes keep. */
+/**
+ * Estimates the unreplicated data size from node loads. Available only for the `default` namespace.
+ */
 export function bytesIn(
   picture: RingPicture,
   { frame, pieces }: { readonly frame: RingFrame; readonly pieces: readonly OwnerPiece[] },
@@ -77,7 +82,7 @@ export function bytesIn(
   );
 }
 
-/** What moves, in figures; `bytes` are those of one copy of everything. */
+/** Computes the data movement. `bytes` is the unreplicated data size. */
 export function movesOf(
   pieces: readonly OwnerPiece[],
   {
@@ -87,7 +92,7 @@ export function movesOf(
   }: {
     readonly nameOf: (nodeId: NodeId) => string;
     readonly bytes: number | undefined;
-    /** Of what one node is given. */
+    /** Rate limit per receiving node. */
     readonly bytesPerSecond: number;
   },
 ): Moves {

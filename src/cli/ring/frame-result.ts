@@ -1,6 +1,6 @@
 import type { RingFrame } from './ring-frame.js';
 
-/** What every document about the ring begins with. */
+/** The fields shared by all JSON results about the ring. */
 export function frameResult({ viewedFrom: _, ...frame }: RingFrame): object {
   return { ...frame, pending: frame.pending ?? null };
 }

@@ -4,19 +4,19 @@ import { ringMembers } from '../../core/metadata/replication.js';
 import type { RingLayout } from '../../core/ring/ring-layout.js';
 import type { Place } from '../../core/ring/topology.js';
 
-/** Where nodes that nobody has started yet are to stand. */
+/** The requested placement of hypothetical nodes. */
 export interface PlacesWanted {
   readonly count: number;
-  /** Undefined where there is one data centre only. */
+  /** May be undefined if there is only one data centre. */
   readonly dc: string | undefined;
-  /** One after the other, again from the first; empty: each goes to the rack that has the fewest nodes then. */
+  /** Assigned round-robin. If empty, each node goes to the rack with the fewest nodes. */
   readonly racks: readonly string[];
 }
 
 /**
- * Places for new nodes beside those that there are, with names that no member has: on the host of these where they share one, else each on a host
- * of its own.
- * @throws KvError KV_USAGE for a data centre that is not there, or not said
+ * Places new nodes and gives them unused names. If all members share a host, so do the new nodes;
+ * otherwise each gets its own.
+ * @throws KvError KV_USAGE if the data centre is unknown or ambiguous
  */
 export function newPlaces(
   layout: Pick<RingLayout, 'members'>,
@@ -30,7 +30,7 @@ export function newPlaces(
   const nodesIn = new Map<string, number>();
   for (const member of ringMembers(layout)) {
     if (member.dc !== dc) continue;
-    // A rack that all of its nodes leave is still a rack.
+    // A rack remains a candidate even if all its nodes leave.
     const one = leaving.includes(member.nodeId) ? 0 : 1;
     nodesIn.set(member.rack, (nodesIn.get(member.rack) ?? 0) + one);
   }
@@ -52,11 +52,11 @@ function dataCentre(layout: Pick<RingLayout, 'members'>, wanted: string | undefi
   const [first] = there;
   if (wanted === undefined && there.length === 1 && first !== undefined) return first;
   if (wanted !== undefined && there.includes(wanted)) return wanted;
-  const refused = wanted === undefined ? 'say which data centre' : `no node is in ${wanted}`;
-  throw new KvError('KV_USAGE', `--dc: ${refused}: there are ${there.join(', ')}`);
+  const refused = wanted === undefined ? 'a data centre is required' : `${wanted} has no nodes`;
+  throw new KvError('KV_USAGE', `--dc: ${refused}: choose from ${there.join(', ')}`);
 }
 
-/** The rack with the fewest nodes, the first one by name of several. */
+/** Returns the rack with the fewest nodes, breaking ties by name. */
 function emptiest(nodesIn: ReadonlyMap<string, number>): string {
   const racks = [...nodesIn].sort(([a, x], [b, y]) => x - y || (a < b ? -1 : 1));
   return racks[0]?.[0] ?? 'rack1';

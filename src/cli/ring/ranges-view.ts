@@ -9,21 +9,21 @@ import {
 import { namespaceRing, type RingFrame } from './ring-frame.js';
 import type { RingPicture } from './ring-picture.js';
 
-/** What a node is to a range. */
+/** A node's role for a range. */
 export type RangeKind = 'primary' | 'replica' | 'none';
 
-/** A range, or the part of one that keeps together in what is planned. */
+/** A range, or a piece of one if the pending change splits it. */
 export interface RangeRow {
   readonly start: number;
   /** Exclusive; less than or equal to `start` when the range wraps. */
   readonly end: number;
-  /** Of all keys, 0..1. */
+  /** Fraction of all keys, 0..1. */
   readonly share: number;
-  /** Names, in preference order: the first one is the primary. */
+  /** Node names in preference order, primary first. */
   readonly replicas: readonly string[];
-  /** Of the node that was asked about. */
+  /** The role of the requested node. */
   readonly kind: RangeKind | undefined;
-  /** What becomes of it; undefined while nothing is planned. */
+  /** Ownership after the pending change, if any. */
   readonly next:
     | {
         readonly replicas: readonly string[];
@@ -34,7 +34,7 @@ export interface RangeRow {
     | undefined;
 }
 
-/** How many ranges a node is the primary or a replica of, and what share of the keys they have. */
+/** A node's primary and replica range counts, and their share of the keys. */
 export interface HeldRanges {
   readonly primary: number;
   readonly replica: number;
@@ -44,26 +44,28 @@ export interface HeldRanges {
 
 export interface RangesView {
   readonly frame: RingFrame;
-  /** The node that was asked about; undefined for all. */
+  /** The requested node; undefined for all nodes. */
   readonly node: string | undefined;
   readonly held: HeldRanges | undefined;
   readonly heldNext: HeldRanges | undefined;
-  /** Of all ranges of the ring. */
+  /** Number of ranges in the whole ring. */
   readonly total: number;
-  /** Ranges that change owners, of all of the ring. */
+  /** Number of ranges in the whole ring that change owners. */
   readonly moving: number;
   readonly ranges: readonly RangeRow[];
 }
 
-/** Which ranges are wanted. */
 export interface RangesQuery {
   readonly node: string | undefined;
   readonly namespace: string | undefined;
-  /** Only those that change owners. */
+  /** Include only ranges that change owners. */
   readonly moving: boolean;
 }
 
-/** The ranges of a node, or all, with who holds them now and next. @throws KvError KV_USAGE for an unknown node, KV_NAMESPACE_UNKNOWN */
+/**
+ * Lists the ranges of one node or all, with current and next owners.
+ * @throws KvError KV_USAGE for an unknown node, KV_NAMESPACE_UNKNOWN
+ */
 export function rangesView(picture: RingPicture, query: RangesQuery): RangesView {
   const { frame, pieces, nameOf } = namespaceRing(picture, query.namespace);
   const nodeId = query.node === undefined ? undefined : presentId(picture, query.node);
@@ -99,7 +101,7 @@ export function rangesView(picture: RingPicture, query: RangesQuery): RangesView
   };
 }
 
-/** The id of a member by its name or id. @throws KvError KV_USAGE */
+/** Resolves a member's name or id to its id. @throws KvError KV_USAGE */
 export function presentId({ now }: Pick<RingPicture, 'now'>, name: string): NodeId {
   const present = now.members.filter(({ state }) => state !== 'removed');
   const found = present.find((one) => one.name === name || one.nodeId === name);

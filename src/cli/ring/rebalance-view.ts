@@ -4,15 +4,18 @@ import { ringOf } from '../../core/ring/ring-layout.js';
 import { nameIn } from './ring-frame.js';
 import type { RingPicture } from './ring-picture.js';
 
-/** What it takes to make a ring even. */
+/** The moves that balance a ring. */
 export interface Rebalance {
-  /** Tokens, and the names of the nodes that are to own them. */
+  /** Tokens and the names of their new owners. */
   readonly moves: readonly { readonly token: number; readonly to: string }[];
-  /** What the most loaded node holds now, over the mean of its rack. */
+  /** The current share of the most loaded node, relative to its rack's mean. */
   readonly imbalance: number;
 }
 
-/** Vnodes to hand on, so that no node holds more than `target` times the mean of its rack; by the default replication. */
+/**
+ * Chooses vnodes to move so that no node holds more than `target` times its rack's mean. Assumes
+ * the default replication.
+ */
 export function rebalanceOf({ now }: Pick<RingPicture, 'now'>, target: number): Rebalance {
   const ring = ringOf(now);
   const nameOf = nameIn(now);

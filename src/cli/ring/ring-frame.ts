@@ -12,23 +12,23 @@ import { jobOf } from '../../core/topology/topology-plan.js';
 import type { PlannedChangeView, PlanView } from '../../core/views/topology-views.js';
 import type { RingPicture } from './ring-picture.js';
 
-/** Copies of each key in each data centre. */
+/** Replica count per data centre. */
 export type Copies = Readonly<Record<string, number>>;
 
-/** What is staged or runs, as it is told beside every answer about the ring. */
+/** The staged or running change, included in every ring result. */
 export interface PendingFrame {
-  /** Of the plan that runs; undefined while it is only staged. */
+  /** Id of the running plan; undefined if the change is only staged. */
   readonly job: string | undefined;
   readonly step: PlanView['step'] | undefined;
   readonly paused: boolean;
   readonly changes: readonly PlannedChangeView[];
-  /** Of the ring once it is done. */
+  /** Hash of the resulting ring. */
   readonly hash: string;
   readonly vnodes: number;
   readonly copies: Copies;
 }
 
-/** Which ring it is, and of what keys. */
+/** Identifies a ring and a namespace. */
 export interface RingFrame {
   readonly viewedFrom: string;
   readonly epoch: number;
@@ -40,7 +40,7 @@ export interface RingFrame {
   readonly pending: PendingFrame | undefined;
 }
 
-/** The ring of one namespace, now and once what is planned is done. */
+/** A namespace's ring, now and after the pending change. */
 export interface NamespaceRing {
   readonly frame: RingFrame;
   readonly pieces: readonly OwnerPiece[];
@@ -61,13 +61,13 @@ export function namespaceRing(picture: RingPicture, name = 'default'): Namespace
   };
 }
 
-/** How the members are called; a node that nobody knows by its id. */
+/** Returns a lookup from node id to name. An unknown node keeps its id. */
 export function nameIn({ members }: Pick<RingLayout, 'members'>): (nodeId: NodeId) => string {
   const names = new Map(members.map(({ nodeId, name }) => [nodeId, name]));
   return (nodeId) => names.get(nodeId) ?? nodeId;
 }
 
-/** A namespace as another layout has it: its replication may be another one. */
+/** Finds the namespace in another layout, where its replication may differ. */
 export function namespaceIn(
   { namespaces }: Pick<RingLayout, 'namespaces'>,
   namespace: LayoutNamespace,

@@ -9,22 +9,22 @@ import type { StatusView } from '../../core/views/status-views.js';
 import type { PlannedChangeView, PlanView } from '../../core/views/topology-views.js';
 import type { Warning } from '../envelope.js';
 
-/** What one node answered, at one epoch. */
+/** One node's responses at a single epoch. */
 export interface RingAnswers {
   readonly described: DescribeView;
   readonly namespaces: NamespacesView;
   readonly status: StatusView;
 }
 
-/** What is staged, or the plan that runs, and who owns what once it is done. */
+/** The staged or running change, and the resulting layout. */
 interface PendingRing {
-  /** Undefined while it is only staged. */
+  /** Undefined if the change is only staged. */
   readonly plan: PlanView | undefined;
   readonly changes: readonly PlannedChangeView[];
   readonly layout: RingLayout;
 }
 
-/** Who owns what, and is going to: enough to compute every question about the ring without asking again. */
+/** A snapshot of current and pending ownership, sufficient to answer any ring query locally. */
 export interface RingPicture {
   readonly cluster: string;
   readonly viewedFrom: string;
@@ -32,16 +32,16 @@ export interface RingPicture {
   readonly epoch: number;
   readonly now: RingLayout;
   readonly pending: PendingRing | undefined;
-  /** Of a member that was not removed: what it is to become counts for more than whether it is up. */
+  /** The state of a current member. Joining or leaving takes precedence over liveness. */
   readonly stateOf: (nodeId: NodeId) => ShownState;
-  /** Undefined when it did not say. */
+  /** Undefined if the node did not report its load. */
   readonly loadOf: (nodeId: NodeId) => number | undefined;
   readonly warnings: readonly Warning[];
-  /** So fast is a node that gains ranges given records, at most. */
+  /** Streaming rate limit per receiving node. */
   readonly streamBytesPerSecond: number;
 }
 
-/** The picture that answers of one epoch make. */
+/** Builds a snapshot from the responses of one epoch. */
 export function ringPicture({ described, namespaces, status }: RingAnswers): RingPicture {
   const now: RingLayout = {
     members: described.nodes.map(memberOf),
@@ -80,7 +80,10 @@ function memberOf({
   return { nodeId, name, state: membership, tokens, host, rack, dc };
 }
 
-/** The change as the metadata have it; those that are told name nodes and namespaces that are there. */
+/**
+ * Converts a reported change to its metadata form. Reported changes name only existing nodes and
+ * namespaces.
+ */
 function plannedChange(
   change: PlannedChangeView,
   { nodes }: DescribeView,
@@ -117,6 +120,6 @@ function plannedChange(
 function untold(node: string): Warning {
   return {
     code: 'KV_MIXED_RELEASES',
-    message: `${node} runs a release that does not tell the tokens of nodes that join: what is planned is not shown`,
+    message: `${node} runs a release that does not report the tokens of joining nodes: pending changes are not shown`,
   };
 }

@@ -5,24 +5,24 @@ import { rangesView, type RangeRow } from './ranges-view.js';
 import { namespaceRing, type PendingFrame } from './ring-frame.js';
 import type { RingPicture } from './ring-picture.js';
 
-/** What becomes of a node by what is planned. */
+/** A node's ownership after the pending change. */
 interface PlannedNode {
   readonly node: string;
-  /** Undefined when it stays. */
+  /** Undefined if the node neither joins nor leaves. */
   readonly becomes: Becoming | undefined;
-  /** Of all keys, 0..1. */
+  /** Fraction of all keys, 0..1. */
   readonly primary: number;
   readonly holds: number;
 }
 
-/** What is planned of the ring, beside the ring as it is. */
+/** The pending change, shown next to the current ring. */
 export interface PlannedRingView extends PendingFrame {
   readonly nodes: readonly PlannedNode[];
-  /** Every range with its old and next owners, when all ranges are asked for; empty otherwise. */
+  /** Every range with its current and next owners. Empty unless all ranges were requested. */
   readonly ranges: readonly RangeRow[];
 }
 
-/** What is planned of a ring that a node has told; undefined when nothing is. */
+/** Computes the pending change for a node's ring view, if there is one. */
 export function plannedRing(
   picture: RingPicture,
   { nodes, ranges }: Pick<RingView, 'nodes' | 'ranges'>,

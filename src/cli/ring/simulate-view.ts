@@ -12,12 +12,12 @@ import { presentId } from './ranges-view.js';
 import { nameIn, namespaceIn, namespaceRing, type Copies, type RingFrame } from './ring-frame.js';
 import type { RingPicture } from './ring-picture.js';
 
-/** What is to be tried. */
+/** The change to simulate. */
 export interface Trial {
   readonly add: PlacesWanted;
-  /** Names. */
+  /** Node names. */
   readonly remove: readonly string[];
-  /** Tokens of each node that is added; undefined: as many as most nodes have. */
+  /** Tokens per added node. Defaults to the most common count. */
   readonly vnodes: number | undefined;
   readonly namespace: string | undefined;
 }
@@ -31,7 +31,7 @@ interface NewNode {
 }
 
 export interface SimulateView extends Balance {
-  /** The ring that it begins with: the one that there is, or will be once what is planned is done. */
+  /** The starting ring: the current one, with any pending change applied. */
   readonly frame: RingFrame;
   readonly add: readonly NewNode[];
   readonly remove: readonly string[];
@@ -40,8 +40,8 @@ export interface SimulateView extends Balance {
 }
 
 /**
- * What would become of the ring, computed here: nothing is changed. The same again gives the same answer.
- * @throws KvError KV_USAGE, KV_NAMESPACE_UNKNOWN, KV_PLAN_REFUSED when nobody would be left
+ * Simulates a ring change locally and deterministically, without changing the cluster.
+ * @throws KvError KV_USAGE, KV_NAMESPACE_UNKNOWN, KV_PLAN_REFUSED if no node would remain
  */
 export function simulateView(picture: RingPicture, trial: Trial): SimulateView {
   const ring = namespaceRing(picture, trial.namespace);
@@ -81,7 +81,7 @@ function nextLayout(
   const remove = trial.remove.map((name) => presentId({ now: base }, name));
   const left = base.members.filter(({ nodeId }) => !remove.includes(nodeId));
   if (trial.add.count === 0 && ringMembers({ members: left }).length === 0)
-    throw new KvError('KV_PLAN_REFUSED', 'no node would be left: nobody would keep the data');
+    throw new KvError('KV_PLAN_REFUSED', 'no node would be left to store the data');
   const vnodes = trial.vnodes ?? usualVnodes(base);
   const places = trial.add.count === 0 ? [] : newPlaces(base, remove, trial.add);
   const seed = Prng.named(`simulate ${ringOf(base).hash}`);
@@ -89,7 +89,7 @@ function nextLayout(
   return { next, add: places.map(({ name, dc, rack }) => ({ node: name, dc, rack, vnodes })) };
 }
 
-/** As many tokens as most nodes have. */
+/** Returns the most common token count. */
 function usualVnodes(layout: RingLayout): number {
   const counts = new Map<number, number>();
   for (const { tokens } of ringMembers(layout))

@@ -5,9 +5,9 @@ import { seedRange } from './sim-flags.js';
 import { wholeWithin, within } from './within.js';
 
 const NODES = [2, 10_000] as const;
-/** Of whole nodes, each pair takes 2 to 3 KB of memory. */
+/** Full membership instances need 2 to 3 KB of memory per pair of nodes. */
 const WHOLE_NODES = [2, 1_000] as const;
-/** Up to so many nodes they are whole unless the flags say otherwise. */
+/** Clusters up to this size run the full membership code by default. */
 const WHOLE_BY_DEFAULT = 100;
 const LOSS_PERCENT = [0, 90] as const;
 const LOSSES_MOST = 8;
@@ -17,26 +17,26 @@ const MINUTE_MS = 60_000;
 export const GOSSIP_FLAGS = {
   nodes: Flags.string({
     char: 'n',
-    summary: `nodes of the cluster, ${NODES[0]} to ${NODES[1]}`,
+    summary: `cluster size, ${NODES[0]} to ${NODES[1]}`,
     default: String(WHOLE_BY_DEFAULT),
   }),
   loss: Flags.string({
-    summary: 'shares of messages that are lost, in percent, a row for each',
+    summary: 'message loss rates in percent, one row each',
     helpValue: 'PERCENT,..',
     default: '0,1,5,20',
   }),
   minutes: Flags.string({
     summary:
-      'virtual minutes in which suspicions and deaths are counted (0.5 for whole nodes, else 1 up to 300 nodes, 0.2 beyond)',
+      'virtual minutes over which to count suspicions and deaths [default: 0.5 with --whole; otherwise 1 up to 300 nodes, 0.2 above]',
     exclusive: ['hours'],
   }),
-  hours: Flags.string({ summary: 'the same in hours' }),
+  hours: Flags.string({ summary: 'like --minutes, in hours' }),
   whole: Flags.boolean({
-    summary: `run the whole membership of every node (without a flag up to ${WHOLE_BY_DEFAULT} nodes)`,
+    summary: `run the full membership code on every node (default up to ${WHOLE_BY_DEFAULT} nodes)`,
     exclusive: ['model'],
   }),
-  model: Flags.boolean({ summary: 'run a model that keeps what nodes know as columns of numbers' }),
-  seed: Flags.string({ summary: 'what every chance is drawn from', default: '1' }),
+  model: Flags.boolean({ summary: 'run a compact numeric model of each node instead' }),
+  seed: Flags.string({ summary: 'random seed', default: '1' }),
 };
 
 interface Given {
@@ -49,7 +49,7 @@ interface Given {
   readonly seed: string;
 }
 
-/** What is to be measured. @throws KvError KV_USAGE */
+/** Builds the measurement plan from the flags. @throws KvError KV_USAGE */
 export function gossipPlan(flags: Given): GossipPlan {
   const nodes = wholeWithin('--nodes', flags.nodes, NODES);
   const whole = flags.whole || (!flags.model && nodes <= WHOLE_BY_DEFAULT);
@@ -78,7 +78,7 @@ function lengthOf({ minutes, hours }: Given): number | undefined {
   return within('--minutes', minutes, MINUTES) * MINUTE_MS;
 }
 
-/** As much as takes some seconds of real time. */
+/** Chooses a virtual duration that takes a few seconds of real time. */
 function defaultLengthMs(nodes: number, engine: GossipEngine): number {
   if (engine === 'whole') return 0.5 * MINUTE_MS;
   return (nodes <= 300 ? 1 : 0.2) * MINUTE_MS;

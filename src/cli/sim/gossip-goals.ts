@@ -2,29 +2,31 @@ import { GOSSIP_LIMITS } from '../../core/gossip-limits.js';
 import { formatDuration } from '../../stdx/duration.js';
 import type { GossipReport, GossipRow } from './measure-gossip.js';
 
-/** Something that gossip must reach, and whether it did in what was measured. */
+/** A gossip goal and whether the measurement met it. */
 export interface GossipGoal {
   readonly goal: string;
   readonly met: boolean;
 }
 
-/** The loss that the goals are stated for; what is lost beyond it is shown, not judged. */
+/** The goals apply up to this loss rate. Higher rates are reported but not checked. */
 const JUDGED_PERCENT = 5;
-/** Rounds in which an update must reach all, by the size of the cluster. */
+/** Maximum rounds for an update to reach all nodes, by cluster size. */
 const ROUNDS = [
   { nodes: 300, rounds: 6 },
   { nodes: 1_000, rounds: 7 },
   { nodes: 10_000, rounds: 9 },
 ] as const;
 const MINUTE_MS = 60_000;
-/** Virtual time without a false death, by the size of the cluster. */
+/** Required virtual time without a false death, by cluster size. */
 const PEACE = [
   { nodes: 100, lengthMs: 24 * 60 * MINUTE_MS },
   { nodes: 1_000, lengthMs: 60 * MINUTE_MS },
   { nodes: 10_000, lengthMs: 5 * MINUTE_MS },
 ] as const;
 
-/** What gossip must reach at up to 5 % loss, judged by the worst that was measured; nothing when no such loss was. */
+/**
+ * Checks the goals against the worst result at up to 5% loss. Empty if no such rate was measured.
+ */
 export function gossipGoals(report: GossipReport): readonly GossipGoal[] {
   const { nodes, rows } = report;
   const judged = rows.filter((row) => row.lossPercent <= JUDGED_PERCENT);
@@ -36,7 +38,7 @@ export function gossipGoals(report: GossipReport): readonly GossipGoal[] {
       ? []
       : [
           {
-            goal: `an update reaches all within ${limit.rounds} rounds`,
+            goal: `an update reaches all nodes within ${limit.rounds} rounds`,
             met: all((row) => (row.rounds.at(-1) ?? Infinity) <= limit.rounds),
           },
         ];
@@ -53,7 +55,7 @@ export function gossipGoals(report: GossipReport): readonly GossipGoal[] {
   ];
 }
 
-/** A run that is shorter than the goal says so: it has shown less. */
+/** Formats the run's duration, noting when it is shorter than the goal requires. */
 function peaceText({ nodes, lengthMs }: GossipReport): string {
   const counted = formatDuration(lengthMs);
   const stated = PEACE.find((one) => nodes <= one.nodes)?.lengthMs ?? lengthMs;

@@ -18,21 +18,21 @@ export type GossipEngine = 'whole' | 'model';
 
 export interface GossipPlan {
   readonly nodes: number;
-  /** Chances that one message is lost, in [0, 1). */
+  /** Message loss probabilities, in [0, 1). */
   readonly losses: readonly number[];
   readonly seed: number;
   readonly engine: GossipEngine;
-  /** Virtual time in which suspicions and deaths are counted. */
+  /** Virtual time over which suspicions and deaths are counted. */
   readonly lengthMs: number;
 }
 
-/** What one loss makes of gossip and of what nodes believe of each other. */
+/** Gossip and failure detection results at one loss rate. */
 export interface GossipRow {
   readonly lossPercent: number;
-  /** Rounds until an update has reached all, of each seed, in ascending order. */
+  /** Rounds for an update to reach all nodes, one entry per seed, ascending. */
   readonly rounds: readonly number[];
   readonly bytesPerNodeSecond: number;
-  /** What all nodes send in the median of the rounds. */
+  /** Bytes sent by all nodes over the median number of rounds. */
   readonly bytesToReachAll: number;
   readonly cpuMsToReachAll: number;
   readonly largestMessageBytes: number;
@@ -45,15 +45,15 @@ export interface GossipReport extends GossipPlan {
   readonly rows: readonly GossipRow[];
 }
 
-/** Seeds of the spread of an update. */
+/** Number of seeds used to measure propagation. */
 const SPREADS = 5;
-/** Passes before anything is counted, until each node has its usual knowledge of the others. */
+/** Warm-up time before counting, to let gossip reach a steady state. */
 const SETTLE_MS: Readonly<Record<GossipEngine, number>> = { whole: 10_000, model: 20_000 };
 const STEPS = 200;
 
-/** Measures how gossip spreads, what it costs, and what it makes nodes believe, at every loss of the plan. */
+/** Measures gossip's propagation time, cost and false positives at each loss rate. */
 export async function measureGossip(plan: GossipPlan, tell: Tell): Promise<GossipReport> {
-  await tell(() => `an exchange of ${plan.nodes} nodes`);
+  await tell(() => `timing an exchange with ${plan.nodes} nodes`);
   const cpuMsPerExchange = exchangeCpuMs(plan.nodes);
   const rows: GossipRow[] = [];
   for (const loss of plan.losses) {
@@ -88,7 +88,9 @@ function rowOf(plan: GossipPlan, { loss, rounds, figures, cpuMsPerExchange }: Me
   };
 }
 
-/** Processor time that both sides of one exchange take, with full tables: the median, after the code has warmed up. */
+/**
+ * Returns the median CPU time for both sides of one exchange with full tables, after JIT warm-up.
+ */
 function exchangeCpuMs(nodes: number): number {
   const exchange = new FullExchange(nodes);
   const count = Math.min(300, Math.max(7, Math.ceil(60_000 / nodes)));
@@ -109,7 +111,7 @@ async function spreads(
 ): Promise<readonly number[]> {
   const rounds: number[] = [];
   for (let i = 0; i < SPREADS; i++) {
-    await tell(() => `${percent(loss)} loss: update ${i + 1} of ${SPREADS} spreads`);
+    await tell(() => `${percent(loss)} loss: propagating update ${i + 1} of ${SPREADS}`);
     rounds.push(roundsToReachAll({ nodes, loss, seed: seed + i }));
   }
   return rounds.sort((a, b) => a - b);
@@ -117,9 +119,11 @@ async function spreads(
 
 async function liveness(plan: GossipPlan, loss: number, tell: Tell): Promise<LivenessFigures> {
   const { nodes, seed, engine, lengthMs } = plan;
-  await tell(() => `${percent(loss)} loss: ${nodes} nodes meet`);
+  await tell(() => `${percent(loss)} loss: starting ${nodes} nodes`);
   const run = await runOf(engine, { nodes, loss, seed });
-  await pass(run, SETTLE_MS[engine], () => tell(() => `${percent(loss)} loss: gossip settles`));
+  await pass(run, SETTLE_MS[engine], () =>
+    tell(() => `${percent(loss)} loss: waiting for gossip to settle`),
+  );
   const before = run.figures();
   let passedMs = 0;
   await pass(run, lengthMs, (stepMs) => {
@@ -137,7 +141,7 @@ async function runOf(engine: GossipEngine, scene: LivenessScene): Promise<Livene
   return engine === 'whole' ? WholeRun.of(scene, new Scheduler(eachTurn)) : new ModelRun(scene);
 }
 
-/** Lets time pass in steps, so that something can be said in between. */
+/** Advances time in steps so that progress can be reported. */
 async function pass(
   run: LivenessRun,
   durationMs: number,

@@ -7,13 +7,16 @@ export interface RingPlan extends Omit<RingLayout, 'tokens'> {
   readonly seeds: readonly number[];
 }
 
-/** The same ring with tokens as a real cluster chooses them, and with random ones; medians where there are several seeds. */
+/**
+ * Compares a ring using the real token allocator with one using random tokens. Results are medians
+ * across seeds.
+ */
 export interface RingReport extends RingPlan {
   readonly allocated: RingStudy;
   readonly random: RingStudy;
 }
 
-/** Grows and studies both rings for every seed. */
+/** Grows and measures both rings for every seed. */
 export async function measureRing(plan: RingPlan, tell: Tell): Promise<RingReport> {
   const allocated = await studyAll(plan, 'allocated', tell);
   return { ...plan, allocated, random: await studyAll(plan, 'random', tell) };

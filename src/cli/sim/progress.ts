@@ -8,8 +8,8 @@ export interface ProgressSink {
 }
 
 /**
- * How far long work is, on standard error: on a terminal one line that is written over, twice a second at most; elsewhere a line
- * every ten seconds.
+ * Prints progress to standard error. On a terminal it rewrites one line at most twice a second;
+ * elsewhere it prints a line every ten seconds.
  */
 export class Progress {
   readonly #sink: ProgressSink;
@@ -25,13 +25,13 @@ export class Progress {
     this.#shownMs = nowMs();
   }
 
-  /** Says how far it is, if it is time. */
+  /** Prints the text if an update is due. */
   async say(text: () => string): Promise<void> {
     const terminal = this.#sink.isTTY === true;
     if (this.#nowMs() - this.#shownMs < (terminal ? EVERY_MS : LINE_MS)) return;
     this.#shownMs = this.#nowMs();
     this.#open = terminal;
-    // A terminal that does not know its size says 0.
+    // A terminal of unknown size reports 0.
     const columns = this.#sink.columns ?? 0;
     const width = (columns > 0 ? columns : 80) - 1;
     await this.#write(terminal ? `${CLEAR_LINE}${text().slice(0, width)}` : `${text()}\n`);

@@ -6,18 +6,18 @@ import { document, flow } from '../render/lines.js';
 import { cleanText } from '../show-key.js';
 import type { Campaign, FoundSeed } from './run-seeds.js';
 
-/** What a campaign was, and how it is run again. */
+/** Describes a campaign and how to replay it. */
 export interface Replay {
-  /** Its size and its faults, in words. */
+  /** A summary of its size and faults. */
   readonly of: string;
-  /** What the scenario says of itself, or nothing. */
+  /** The scenario's description, or empty. */
   readonly about: string;
   readonly command: (seed: number) => string;
-  /** The command for a scenario that stands in a file of that name. */
+  /** Returns the replay command for a scenario file. */
   readonly commandFor: (seed: number, file: string) => string;
 }
 
-/** What a campaign did, and found: counters, then each broken rule with its story and the command that replays it. */
+/** Renders a campaign's counters, then each violation with its timeline and replay command. */
 export function renderCampaign(campaign: Campaign, replay: Replay, look: Look): string {
   const { totals, lines, found } = campaign;
   const single = lines.length === 1 ? lines[0] : undefined;
@@ -40,14 +40,17 @@ export function renderCampaign(campaign: Campaign, replay: Replay, look: Look): 
   ]);
 }
 
-/** What broke, in a few words: the rules of one seed, or how many of many seeds broke any. */
+/** Summarises the failures: the violated rules for one seed, or the number of failing seeds. */
 function brokenText({ totals: { seeds, found: broke }, found }: Campaign): string {
   if (seeds > 1) return `rules broken by ${broke} of ${seeds} seeds, ${seeds - broke} clean`;
   const rules = new Set(found.flatMap(({ violations }) => violations.map(({ rule }) => rule)));
   return `broken: ${[...rules].join(', ')}`;
 }
 
-/** `8 of 50 seeds  17.2%  0 found  63 a minute  x64  40s left`; `more` seeds are done beside those that were told. */
+/**
+ * `8 of 50 seeds  17.2%  0 found  63 a minute  x64  40s left`. `more` is the progress, in seeds, of
+ * runs not yet reported.
+ */
 export function renderProgress(campaign: Campaign, count: number, more = 0): string {
   const { totals, realMs } = campaign;
   const percent = ((totals.seeds + more) * 100) / count;
@@ -59,7 +62,7 @@ export function renderProgress(campaign: Campaign, count: number, more = 0): str
   return `${done}  ${rate} a minute  x${ratio}  ${formatDuration(leftMs)} left`;
 }
 
-/** `26 virtual hours in 41 s: 23 seeds a minute, 2283 times as fast as real time`. */
+/** Formats the simulation speed, in seeds per minute and relative to real time. */
 function renderPace({ totals, realMs }: Campaign): string {
   const minutes = Math.max(realMs, 1) / 60_000;
   const ratio = totals.virtualMs / Math.max(realMs, 1);
@@ -88,14 +91,14 @@ function countLines(campaign: Campaign, look: Look): readonly string[] {
       [
         `messages ${formatCount(totals.messages)}`,
         `restarts ${formatCount(totals.restarts)}`,
-        `unlikely branches ${formatCount(branches)}`,
+        `buggify branches ${formatCount(branches)}`,
         `linearized ${formatCount(linearized.operations)} on ${formatCount(linearized.keys)} keys`,
         `tombstones purged ${formatCount(forgotten.purged)}`,
         linearized.undecided === 0 ? '' : look.paint('warn', `undecided ${linearized.undecided}`),
       ],
       look.width,
     ),
-    ...(changes.length === 0 ? [] : flow(['the ring', ...changes], look.width)),
+    ...(changes.length === 0 ? [] : flow(['ring changes', ...changes], look.width)),
     ...flow(
       [
         'faults',
@@ -120,8 +123,8 @@ function foundLines(
     ]),
     '',
     found.story.length === 0
-      ? 'there is no story: nothing is known of the time around it'
-      : `story${found.violations.length > 1 ? ' of the first' : ''}${keyOf(found)}`,
+      ? 'no timeline: no events were recorded around that time'
+      : `timeline${found.violations.length > 1 ? ' of the first violation' : ''}${keyOf(found)}`,
     ...found.story.map(storyLine),
     ...(found.minimized === undefined
       ? []
@@ -130,20 +133,20 @@ function foundLines(
     `replay: ${command(found.seed)}`,
     ...(found.minimized === undefined
       ? []
-      : [`smaller: save the scenario as FILE, and ${commandFor(found.seed, 'FILE')}`]),
+      : [`smaller: save the scenario as FILE, then run ${commandFor(found.seed, 'FILE')}`]),
   ];
 }
 
 function keyOf({ violations }: FoundSeed): string {
   const key = violations[0]?.key;
-  return key === undefined ? '' : `: what happened to ${cleanText(key)}`;
+  return key === undefined ? '' : ` for key ${cleanText(key)}`;
 }
 
 function storyLine({ atMs, who, what }: StoryLine): string {
   return `  ${clock(atMs)}  ${cleanText(who).padEnd(8)} ${cleanText(what)}`;
 }
 
-/** Virtual time as seconds, aligned for the first quarter of an hour. */
+/** Formats virtual time in seconds, aligned up to 999 s. */
 function clock(ms: number): string {
   return `${(ms / 1000).toFixed(3).padStart(7)}s`;
 }

@@ -36,11 +36,11 @@ const COLUMNS: readonly Column<GossipRow>[] = [
 ];
 
 const ENGINE = {
-  whole: 'the whole membership of every node',
-  model: 'a model of what nodes know',
+  whole: 'the full membership code',
+  model: 'a model of each node',
 } as const;
 
-/** How gossip spreads, what it costs, and how often it errs, a row for each loss; then the goals. */
+/** Renders gossip's propagation time, cost and false positives per loss rate, then the goals. */
 export function renderGossipReport(report: GossipReport, look: Look): string {
   const { nodes, seed, engine, lengthMs, cpuMsPerExchange, rows } = report;
   const [first] = rows;
@@ -52,21 +52,21 @@ export function renderGossipReport(report: GossipReport, look: Look): string {
     ...flow(
       [
         `${nodes} nodes`,
-        `fanout ${GOSSIP_LIMITS.fanout}, a round each ${formatDuration(GOSSIP_LIMITS.intervalMs)}`,
+        `fanout ${GOSSIP_LIMITS.fanout}, a round every ${formatDuration(GOSSIP_LIMITS.intervalMs)}`,
         `seed ${seed}`,
-        `one exchange ${formatDuration(cpuMsPerExchange)} of a core`,
+        `${formatDuration(cpuMsPerExchange)} CPU per exchange`,
       ],
       width,
     ),
     ...flow(
-      [`suspicions and deaths (all false) in ${formatDuration(lengthMs)} by ${ENGINE[engine]}`],
+      [`suspicions and deaths (all false) in ${formatDuration(lengthMs)}, using ${ENGINE[engine]}`],
       width,
     ),
     ...renderTable(COLUMNS, rows, look),
     ...flow(
       [
         `ROUNDS (median/worst of ${first?.rounds.length ?? 0}), BYTES and CPU:`,
-        'until an update has reached all, of all nodes',
+        'cluster totals until an update reaches all nodes',
       ],
       width,
       ' ',
@@ -75,7 +75,7 @@ export function renderGossipReport(report: GossipReport, look: Look): string {
   ]);
 }
 
-/** `5/6`, or `5` when the worst is the median. */
+/** `5/6`, or `5` if the worst equals the median. */
 function roundsText(rounds: readonly number[]): string {
   const worst = rounds.at(-1) ?? 0;
   const median = medianOf(rounds);

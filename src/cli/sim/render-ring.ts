@@ -12,15 +12,15 @@ interface Figure {
 }
 
 const FIGURES: readonly Figure[] = [
-  { name: 'copies held, most over mean', of: ({ replicated }) => replicated.toFixed(4) },
-  { name: 'primary ranges, most over mean', of: ({ primary }) => primary.toFixed(4) },
+  { name: 'replicas held, max/mean', of: ({ replicated }) => replicated.toFixed(4) },
+  { name: 'primary ranges, max/mean', of: ({ primary }) => primary.toFixed(4) },
   ...moveFigures('one node added', ({ added }) => added),
   ...moveFigures('one node removed', ({ removed }) => removed),
   { name: 'distinct replica sets', of: ({ replicaSets }) => String(replicaSets) },
-  { name: 'pairs that cost a range its quorum', of: ({ fatalPairs }) => percent(fatalPairs) },
+  { name: 'node pairs that break a quorum', of: ({ fatalPairs }) => percent(fatalPairs) },
 ];
 
-/** A ring with allocated tokens beside the same with random ones. */
+/** Renders allocated and random tokens side by side. */
 export function renderRingReport(report: RingReport, look: Look): string {
   const { nodes, vnodes, replicationFactor, racks, seeds } = report;
   const [first, last] = [seeds[0] ?? 0, seeds.at(-1) ?? 0];
@@ -34,7 +34,7 @@ export function renderRingReport(report: RingReport, look: Look): string {
       [
         `${nodes} nodes x ${vnodes} vnodes`,
         `rf ${replicationFactor}`,
-        racks === 1 ? '1 rack' : `${racks} racks (copies: worst inside any rack)`,
+        racks === 1 ? '1 rack' : `${racks} racks (replicas: worst rack)`,
         seeds.length === 1 ? `seed ${first}` : `medians of seeds ${first}..${last}`,
       ],
       look.width,
@@ -55,9 +55,9 @@ function moveFigures(
     },
   });
   return [
-    figure(`${change}: copies that move`, ({ moved }) => percent(moved)),
-    figure('  in fair shares of one node', ({ fairShares }) => fairShares.toFixed(3)),
-    figure('  copies held then, most over mean', ({ replicated }) => replicated.toFixed(4)),
+    figure(`${change}: replicas moved`, ({ moved }) => percent(moved)),
+    figure("  relative to one node's fair share", ({ fairShares }) => fairShares.toFixed(3)),
+    figure('  replicas held after, max/mean', ({ replicated }) => replicated.toFixed(4)),
   ];
 }
 

@@ -8,12 +8,12 @@ const NODES = [1, 1_000] as const;
 const SEEDS_MOST = 100;
 
 export const RING_FLAGS = {
-  nodes: Flags.string({ char: 'n', summary: 'nodes of the ring, 1 to 1000', default: '300' }),
-  vnodes: Flags.string({ summary: 'tokens of each node, 1 to 256', default: '128' }),
-  rf: Flags.string({ summary: 'copies of everything, at most one per node (3)' }),
-  racks: Flags.string({ summary: 'racks over which the nodes are spread evenly', default: '1' }),
-  seed: Flags.string({ summary: 'what every chance is drawn from (1)', exclusive: ['seeds'] }),
-  seeds: Flags.string({ summary: 'a range of seeds, A..B: figures are medians' }),
+  nodes: Flags.string({ char: 'n', summary: 'number of nodes, 1 to 1000', default: '300' }),
+  vnodes: Flags.string({ summary: 'tokens per node, 1 to 256', default: '128' }),
+  rf: Flags.string({ summary: 'replication factor, at most the number of nodes [default: 3]' }),
+  racks: Flags.string({ summary: 'number of racks; nodes are distributed evenly', default: '1' }),
+  seed: Flags.string({ summary: 'random seed [default: 1]', exclusive: ['seeds'] }),
+  seeds: Flags.string({ summary: 'range of seeds, A..B; reports medians' }),
 };
 
 interface Given {
@@ -25,7 +25,7 @@ interface Given {
   readonly seeds: string | undefined;
 }
 
-/** What is to be studied. @throws KvError KV_USAGE */
+/** Builds the measurement plan from the flags. @throws KvError KV_USAGE */
 export function ringPlan(flags: Given): RingPlan {
   const nodes = wholeWithin('--nodes', flags.nodes, NODES);
   const range = seedRange(flags.seed, flags.seeds) ?? { from: 1, to: 1 };

@@ -9,29 +9,29 @@ import type { Violation } from '../../sim/workload/history.js';
 import type { SeedRange } from './sim-flags.js';
 import type { SimRunner } from './sim-runner.js';
 
-/** One seed, as it is told. */
+/** The summary of one seed. */
 interface SeedLine {
   readonly seed: number;
   readonly traceHash: string;
   readonly violations: number;
 }
 
-/** A seed that broke a rule. */
+/** A seed that violated a rule. */
 export interface FoundSeed {
   readonly seed: number;
   readonly violations: readonly Violation[];
-  /** What happened around the first violation. */
+  /** The timeline around the first violation. */
   readonly story: readonly StoryLine[];
-  /** The smallest scenario that still breaks the rule, as a file; undefined when it was not asked for. */
+  /** The smallest failing scenario, in scenario-file syntax. Undefined if it was not minimised. */
   readonly minimized: string | undefined;
 }
 
 export interface Campaign {
   readonly totals: Totals;
   readonly lines: readonly SeedLine[];
-  /** The first ones that were found. */
+  /** The first few failing seeds. */
   readonly found: readonly FoundSeed[];
-  /** Real time of the runs, without what followed up on those that broke a rule. */
+  /** Real time spent on runs, excluding replays and minimisation. */
   readonly realMs: number;
 }
 
@@ -46,19 +46,19 @@ export interface CampaignPlan {
 export interface CampaignWatch {
   readonly nowMs: () => number;
   readonly ran: (campaign: Campaign) => Promise<void>;
-  /** Told at once: the campaign may last for hours. */
+  /** Called immediately, because a campaign may run for hours. */
   readonly broke: (seed: number, violation: Violation) => Promise<void>;
   readonly minimizing: (seed: number, tried: number) => Promise<void>;
-  /** Within seeds: how many more have passed, by the shares of their virtual time. */
+  /** Reports progress within runs. `more` sums their elapsed fractions of virtual time. */
   readonly working: (campaign: Campaign, more: number) => Promise<void>;
 }
 
-/** Stories told in one campaign: more of them say the same. */
+/** Maximum timelines per campaign. More would be repetitive. */
 const STORIES = 3;
-/** Runs that minimizing one seed may take. */
+/** Maximum runs spent minimising one seed. */
 const MINIMIZE_RUNS = 80;
 
-/** Runs seed after seed, as many at once as the runner does, and follows up on the first that break a rule. */
+/** Runs the seeds at the runner's concurrency and investigates the first few failures. */
 export async function runSeeds(
   plan: CampaignPlan,
   watch: CampaignWatch,
@@ -79,7 +79,7 @@ export async function runSeeds(
     const { seed, traceHash, violations } = report;
     if (violations[0] !== undefined) await watch.broke(seed, violations[0]);
     const follows = violations.length > 0 && campaign.found.length < STORIES;
-    // One small scenario is enough to begin with, and each takes as long as a hundred seeds.
+    // Minimise only the first failure, because it costs as much as a hundred seeds.
     const follow = { ...plan, minimize: plan.minimize && campaign.found.length === 0 };
     const found = follows ? [await followUp(follow, report, { watch, runner })] : [];
     lines.push({ seed, traceHash, violations: violations.length });
@@ -96,7 +96,7 @@ export async function runSeeds(
   return campaign;
 }
 
-/** Starts some of the runs ahead, and gives what each ends with in the order of the seeds. */
+/** Keeps up to `ahead` runs in flight and yields their reports in seed order. */
 async function* inOrder(
   { from, to }: SeedRange,
   ahead: number,
@@ -106,7 +106,7 @@ async function* inOrder(
   for (let next = from; ;) {
     while (next <= to && started.length < ahead) {
       const run = start(next++);
-      // It may fail before its turn; then it is told.
+      // A run may fail before it is awaited. The error surfaces when it is.
       run.catch(() => undefined);
       started.push(run);
     }
@@ -116,7 +116,7 @@ async function* inOrder(
   }
 }
 
-/** Runs a seed again with its key followed, for the story, and makes it smaller if that is wanted. */
+/** Replays a seed with its key traced to build the timeline, and minimises it on request. */
 async function followUp(
   plan: CampaignPlan,
   report: SimReport,
@@ -137,7 +137,7 @@ async function followUp(
 interface FollowUp {
   readonly watch: CampaignWatch;
   readonly runner: SimRunner;
-  /** As in the run that is made smaller: what is ordered about the ring follows from the seed alone. */
+  /** Must match the original run. The ring changes themselves depend only on the seed. */
   readonly ringChanges: boolean | undefined;
 }
 
@@ -145,7 +145,7 @@ async function smallest(
   { seed, nodes, clients, minutes, graceMs, schedule, violations }: SimReport,
   { watch, runner, ringChanges }: FollowUp,
 ): Promise<Scenario> {
-  // The story is that of the first one: a smaller run that breaks another rule would not be of it.
+  // The timeline covers the first violation, so the smaller run must violate the same rule.
   const broken = violations[0]?.rule;
   const start: Scenario = {
     name: `seed-${seed}`,

@@ -17,7 +17,7 @@ import { decodeText } from '../../stdx/decode-text.js';
 import { nearest } from '../../stdx/nearest.js';
 import { wholeWithin, within } from './within.js';
 
-/** Seeds from the first to the last, both run. */
+/** An inclusive range of seeds. */
 export interface SeedRange {
   readonly from: number;
   readonly to: number;
@@ -25,10 +25,10 @@ export interface SeedRange {
 
 const SEED_MAX = 0xffff_ffff;
 const INTENSITIES: readonly string[] = ['none', 'light', 'heavy'] satisfies readonly Intensity[];
-/** Fewer nodes could not keep three copies. */
+/** Three replicas need three nodes. */
 const NODES_MIN = 3;
 
-/** What `--seed` and `--seeds` say. @throws KvError KV_USAGE */
+/** Parses `--seed` and `--seeds`. @throws KvError KV_USAGE */
 export function seedRange(
   seed: string | undefined,
   seeds: string | undefined,
@@ -46,7 +46,7 @@ export function seedRange(
     );
   const range = { from: seedOf(first, '--seeds', '1..100'), to: seedOf(last, '--seeds', '1..100') };
   if (range.to < range.from)
-    throw new KvError('KV_USAGE', `--seeds ends before it begins: ${seeds}`);
+    throw new KvError('KV_USAGE', `--seeds ends before it starts: ${seeds}`);
   return range;
 }
 
@@ -60,7 +60,10 @@ function seedOf(text: string, flag: string, example: string): number {
   return seed;
 }
 
-/** What goes wrong: an intensity by name, or the scenario in a file. @throws KvError KV_USAGE, KV_IO_FAILED */
+/**
+ * Parses `--faults`: a named intensity or a scenario file.
+ * @throws KvError KV_USAGE, KV_IO_FAILED
+ */
 export async function faultsOf(word: string): Promise<Intensity | Scenario> {
   if (INTENSITIES.includes(word)) return word as Intensity;
   const text = await textOf(word);
@@ -95,7 +98,7 @@ function whyNot(word: string, cause: unknown): string {
   if (code === 'EISDIR') return `${shown} is a directory`;
   if (code !== 'ENOENT') return `${shown} cannot be read: ${String(cause)}`;
   const meant = nearest(word.toLowerCase(), INTENSITIES);
-  return meant === undefined ? `there is no file ${shown}` : `did you mean ${meant}?`;
+  return meant === undefined ? `file ${shown} not found` : `did you mean ${meant}?`;
 }
 
 export interface SizeFlags {
@@ -104,7 +107,7 @@ export interface SizeFlags {
   readonly minutes: string | undefined;
 }
 
-/** A scenario, and the file that it is from. */
+/** A scenario and its source file. */
 export interface ScenarioFile {
   readonly file: string;
   readonly scenario: Scenario;
@@ -112,7 +115,7 @@ export interface ScenarioFile {
 
 type Size = Pick<Scenario, 'nodes' | 'clients' | 'minutes'>;
 
-/** The size of a run: what the flags say, else what the scenario says. @throws KvError KV_USAGE */
+/** Returns the size of a run. Flags override the scenario. @throws KvError KV_USAGE */
 export function sizeOf(flags: SizeFlags, from: ScenarioFile | undefined): Size {
   const scenario = from?.scenario ?? SCENARIO_DEFAULTS;
   const value = (name: keyof Size, read: typeof within, bounds: readonly [number, number]) =>
@@ -128,7 +131,7 @@ export function sizeOf(flags: SizeFlags, from: ScenarioFile | undefined): Size {
   return size;
 }
 
-/** A smaller run than the scenario was written for must still have its machines, and its time. */
+/** Rejects a run that is too small or too short for the scenario's faults. */
 function refuseUnfit({ file, scenario }: ScenarioFile, size: Size): void {
   for (const scheduled of scenario.faults) {
     const line = formatFault(scheduled.fault);
@@ -136,13 +139,10 @@ function refuseUnfit({ file, scenario }: ScenarioFile, size: Size): void {
     if (missing !== undefined)
       throw new KvError(
         'KV_USAGE',
-        `${file}: "${line}" needs ${missing}, and there are ${size.nodes} nodes and ${size.clients} clients`,
+        `${file}: "${line}" needs ${missing}, but the run has ${size.nodes} nodes and ${size.clients} clients`,
       );
     if (endOf(scheduled) > durationOf(size))
-      throw new KvError(
-        'KV_USAGE',
-        `${file}: "${line}" ends after the ${size.minutes} minutes of the run`,
-      );
+      throw new KvError('KV_USAGE', `${file}: "${line}" ends after the ${size.minutes}-minute run`);
   }
 }
 
@@ -151,11 +151,14 @@ function isThere(name: string, { nodes, clients }: Size): boolean {
   return number <= (name.startsWith('n') ? nodes : clients);
 }
 
-/** What a simulation of ten minutes may take of memory, with room to spare. */
+/** Memory budget for a ten-minute simulation, with headroom. */
 const BYTES_PER_JOB = 1024 ** 3;
 const JOBS_MAX = 256;
 
-/** How many seeds run at once: what `--jobs` says, else one for each processor that has the memory for it. @throws KvError KV_USAGE */
+/**
+ * Returns the number of concurrent seeds: `--jobs`, or one per CPU as memory allows.
+ * @throws KvError KV_USAGE
+ */
 export function jobsOf(jobs: string | undefined, { from, to }: SeedRange): number {
   const fit = Math.floor(process.availableMemory() / BYTES_PER_JOB);
   const wanted =
@@ -167,12 +170,12 @@ export function jobsOf(jobs: string | undefined, { from, to }: SeedRange): numbe
 
 export const SIM_SIZE_FLAGS = {
   nodes: Flags.string({
-    summary: `nodes of the cluster, ${NODES_MIN} to ${SCENARIO_LIMITS.nodes} (5, or what the scenario says)`,
+    summary: `number of nodes, ${NODES_MIN} to ${SCENARIO_LIMITS.nodes} [default: from the scenario, or 5]`,
   }),
   clients: Flags.string({
-    summary: `clients that work on it, 1 to ${SCENARIO_LIMITS.clients} (6, or what the scenario says)`,
+    summary: `number of clients, 1 to ${SCENARIO_LIMITS.clients} [default: from the scenario, or 6]`,
   }),
   minutes: Flags.string({
-    summary: `virtual minutes of work, 0.1 to ${SCENARIO_LIMITS.minutes} (10, or what the scenario says)`,
+    summary: `virtual minutes to run, 0.1 to ${SCENARIO_LIMITS.minutes} [default: from the scenario, or 10]`,
   }),
 };

@@ -3,8 +3,9 @@ import type { SimHost } from '../../sim/run/sim-options.js';
 import { Interrupted } from '../exit-codes.js';
 
 /**
- * Runs work with what a simulation needs of this process: its turns, and the rejections that nobody handles.
- * @throws Interrupted after Ctrl-C, between two events of the simulation
+ * Runs `work` with a simulation host that supplies event-loop turns and collects unhandled
+ * rejections.
+ * @throws Interrupted after Ctrl-C, between two simulation events
  */
 export async function withSimHost<T>(work: (host: SimHost) => Promise<T>): Promise<T> {
   const defects: unknown[] = [];

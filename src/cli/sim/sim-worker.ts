@@ -4,7 +4,7 @@ import type { SimOptions } from '../../sim/run/sim-options.js';
 import { withSimHost } from './sim-host.js';
 import { inThisThread } from './sim-runner.js';
 
-/** What a thread that simulates says to the one that asked for it. */
+/** A message from a worker thread to its parent. */
 export type WorkerWord =
   | { readonly kind: 'passed'; readonly passedMs: number; readonly ofMs: number }
   | { readonly kind: 'ran'; readonly report: SimReport };
@@ -22,6 +22,6 @@ async function run(options: SimOptions): Promise<void> {
   say({ kind: 'ran', report });
 }
 
-// The next one comes only after this thread has told of the last. Nobody handles what fails: it ends the thread, and is
-// told to the one that started it.
+// The parent sends the next run only after the previous report. A failure is deliberately
+// unhandled: it stops the thread and reaches the parent.
 parentPort?.on('message', (options: SimOptions) => void run(options));

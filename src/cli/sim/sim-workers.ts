@@ -5,7 +5,7 @@ import { Interrupted } from '../exit-codes.js';
 import type { SimRunner, TellPassed } from './sim-runner.js';
 import type { WorkerWord } from './sim-worker.js';
 
-/** A run that somebody waits for. */
+/** A queued or active run. */
 interface Job {
   readonly options: SimOptions;
   readonly tell: TellPassed | undefined;
@@ -14,8 +14,8 @@ interface Job {
 }
 
 /**
- * Runs work with so many simulations at once, each in a thread of its own.
- * @throws Interrupted at Ctrl-C
+ * Runs `work` with a pool of simulation threads.
+ * @throws Interrupted on Ctrl-C
  */
 export async function withSimWorkers<T>(
   threads: number,
@@ -34,9 +34,9 @@ export async function withSimWorkers<T>(
   }
 }
 
-/** Threads that take the next run as soon as they are free. */
+/** A pool of threads, each of which takes the next run when idle. */
 class SimWorkers implements SimRunner {
-  /** Twice as many as run at once: who has ended need not wait for a slow one before it. */
+  /** Twice the thread count, so that a free thread need not wait for an earlier slow run. */
   readonly ahead: number;
   readonly #idle: Worker[];
   readonly #all: readonly Worker[];
@@ -58,7 +58,7 @@ class SimWorkers implements SimRunner {
     });
   }
 
-  /** Nothing that was asked for, or will be, is run. */
+  /** Rejects all current and future runs. */
   fail(error: Error): void {
     this.#failure ??= error;
     for (const { reject } of [...this.#running.values(), ...this.#waiting.splice(0)]) reject(error);
@@ -74,7 +74,7 @@ class SimWorkers implements SimRunner {
     worker.on('message', (word: WorkerWord) => {
       this.#hear(worker, word);
     });
-    // As when its memory is used up: this process would have ended too, had it run there.
+    // A worker error, such as running out of memory, would also have been fatal in the main thread.
     worker.on('error', (error) => {
       this.fail(error instanceof Error ? error : new Error(String(error)));
     });

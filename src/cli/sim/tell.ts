@@ -1,2 +1,2 @@
-/** Says what long work is at; called often, and asks for the words only when they are shown. */
+/** Reports progress. Called often, so the text is built only when it is shown. */
 export type Tell = (text: () => string) => Promise<void>;

@@ -1,6 +1,6 @@
 import { KvError } from '../../core/errors.js';
 
-/** The number that a flag says, if it is in range. @throws KvError KV_USAGE naming what was given */
+/** Parses a flag as a number within bounds. @throws KvError KV_USAGE quoting the value */
 export function within(
   flag: string,
   given: number | string,
@@ -12,7 +12,7 @@ export function within(
   throw new KvError('KV_USAGE', `${flag} takes a number from ${least} to ${most}, not ${shown}`);
 }
 
-/** The same for what there is no half of. @throws KvError KV_USAGE naming what was given */
+/** Like `within`, for integers. @throws KvError KV_USAGE quoting the value */
 export function wholeWithin(
   flag: string,
   given: number | string,

@@ -2,12 +2,12 @@ import { confirmYes } from '../../cli/confirm.js';
 import { TopologyCommand } from '../../cli/topology-command.js';
 import { planFlags, YES_FLAG } from '../../cli/topology-flags.js';
 
-/** Begins what is staged. */
+/** Starts the staged changes. */
 export default class ClusterCommit extends TopologyCommand {
-  static override readonly summary = 'make one plan of all that is staged, and begin it';
+  static override readonly summary = 'start all staged changes as one plan';
 
   static override readonly description =
-    'Data is moved while the cluster serves. The plan belongs to the cluster: Ctrl-C detaches, and it goes on; `kv job` watches, pauses and cancels it.';
+    'The cluster keeps serving requests while data moves. The plan runs on the cluster, so Ctrl-C only detaches. Use `kv job` to watch, pause or cancel it.';
 
   static override readonly examples = [
     '<%= config.bin %> <%= command.id %>',
@@ -26,7 +26,7 @@ export default class ClusterCommit extends TopologyCommand {
         ...{ dryRun: flags['dry-run'], detach: flags.detach },
         confirm: () =>
           confirmYes({
-            what: 'Begin this plan',
+            what: 'Start this plan',
             given: flags.yes,
             interactive: this.interactive(flags),
           }),

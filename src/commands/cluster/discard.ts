@@ -6,12 +6,12 @@ import { NO_INPUT_FLAG, YES_FLAG } from '../../cli/topology-flags.js';
 import { KvError } from '../../core/errors.js';
 import type { PlannedChangeView, TopologyView } from '../../core/views/topology-views.js';
 
-/** Takes back what is staged. */
+/** Discards staged changes. */
 export default class ClusterDiscard extends TopologyCommand {
-  static override readonly summary = 'take back what is staged';
+  static override readonly summary = 'discard staged changes';
 
   static override readonly description =
-    'A node that waited to join is no member any more, and its process ends: to try again, start it with --join; the same directory will do. A plan that runs is cancelled with `kv job cancel`.';
+    'A node that was waiting to join is removed from the cluster and exits. To retry, start it again with --join; you can reuse its data directory. To cancel a running plan, use `kv job cancel`.';
 
   static override readonly examples = [
     '<%= config.bin %> <%= command.id %>',
@@ -19,7 +19,7 @@ export default class ClusterDiscard extends TopologyCommand {
   ];
 
   static override readonly flags = {
-    node: Flags.string({ helpValue: 'NODE', summary: 'only what is staged of this node' }),
+    node: Flags.string({ helpValue: 'NODE', summary: 'only the changes staged for this node' }),
     ...NO_INPUT_FLAG,
     ...YES_FLAG,
   };
@@ -31,7 +31,7 @@ export default class ClusterDiscard extends TopologyCommand {
       const asked = await this.describe(client);
       const dropped = droppedOf(await client.askAny((one, ms) => one.topology(ms)), node);
       await confirmYes({
-        what: `Discard what is staged (${changesText(dropped)})`,
+        what: `Discard staged changes (${changesText(dropped)})`,
         given: flags.yes,
         interactive: this.interactive(flags),
       });
@@ -47,15 +47,15 @@ export default class ClusterDiscard extends TopologyCommand {
   }
 }
 
-/** What would go. @throws KvError KV_PLAN_REFUSED when that is nothing */
+/** Returns the changes to discard. @throws KvError KV_PLAN_REFUSED if there are none */
 function droppedOf(
   { staged, plan }: TopologyView,
   node: string | undefined,
 ): readonly PlannedChangeView[] {
   const dropped = staged.filter((change) => node === undefined || change.node === node);
   if (dropped.length > 0) return dropped;
-  const what = node === undefined ? 'nothing is staged' : `nothing is staged of ${node}`;
-  const why = plan === undefined ? '' : '; a plan that runs is cancelled as a job';
+  const what = node === undefined ? 'nothing is staged' : `nothing is staged for ${node}`;
+  const why = plan === undefined ? '' : '; to stop the running plan, cancel its job';
   throw new KvError('KV_PLAN_REFUSED', `${what}${why}`, {
     hints: ['kv cluster plan', 'kv job list'],
   });

@@ -6,12 +6,13 @@ import { blockersOf } from '../../core/topology/plan-blockers.js';
 import { planCommands, stagedCommands } from '../../core/views/plan-words.js';
 import type { PlanChecks, TopologyView } from '../../core/views/topology-views.js';
 
-/** What is to change of the ring, or changes. */
+/** Shows staged or running ring changes. */
 export default class ClusterPlan extends ClientCommand {
-  static override readonly summary = 'show what is staged, or the plan that runs: what moves where';
+  static override readonly summary = 'show the staged or running plan and the data it moves';
 
-  static override readonly description = `A node that is started with --join, and a change that is asked for with --stage, wait until \`kv cluster commit\` makes one plan of all that is staged.
-HOLDS is the share of the keys that a node has a copy of, AFTER the same after the plan, GETS and BYTES what it is given. What the checks say is of this moment.`;
+  static override readonly description = `Nodes started with --join and changes made with --stage wait until \`kv cluster commit\` starts them as one plan.
+
+HOLDS is the share of keys that a node stores now, and AFTER is its share after the plan. GETS and BYTES show how much it receives. The checks reflect the current state of the cluster.`;
 
   static override readonly examples = [
     '<%= config.bin %> <%= command.id %>',
@@ -36,7 +37,7 @@ HOLDS is the share of the keys that a node has a copy of, AFTER the same after t
   }
 }
 
-/** Whether a commit would begin what is staged; undefined when nothing waits for one. */
+/** Whether the staged changes pass the checks. Undefined if there is nothing to commit. */
 function isReady({ plan, staged, preview }: TopologyView, checks: PlanChecks): boolean | undefined {
   if (plan !== undefined || staged.length === 0) return undefined;
   return blockersOf(preview?.checks ?? [], checks).length === 0;

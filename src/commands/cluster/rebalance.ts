@@ -8,16 +8,17 @@ import { planFlags, stageFlag, YES_FLAG } from '../../cli/topology-flags.js';
 import { KvError } from '../../core/errors.js';
 import { formatShare } from '../../stdx/figures.js';
 
-/** In percent over the mean of a rack. */
+/** Default tolerance, in percent above the rack mean. */
 const USUAL = 5;
 const MOST = 100;
 
-/** Makes what nodes hold even again. */
+/** Evens out ownership by moving vnodes. */
 export default class ClusterRebalance extends TopologyCommand {
-  static override readonly summary = 'make what nodes hold even again, by a plan';
+  static override readonly summary = 'move vnodes to even out ownership';
 
-  static override readonly description = `Nodes that came and went can leave a ring in which some nodes hold more than others (see \`kv ring balance\`). Vnodes are handed from the most loaded nodes to the least loaded ones of their racks, as few as will do, where they are: little is moved. Racks of different size hold different shares, which this does not change.
-It is a plan as any other: shown, asked for, begun and followed; Ctrl-C detaches.`;
+  static override readonly description = `Adding and removing nodes can leave the ring uneven (see \`kv ring balance\`). This command reassigns as few vnodes as needed from the most loaded to the least loaded nodes in each rack. Tokens keep their positions, so little data moves. It does not even out racks of different sizes.
+
+The command shows the plan, asks for confirmation, then starts and watches it. Ctrl-C detaches.`;
 
   static override readonly examples = [
     '<%= config.bin %> <%= command.id %> --dry-run',
@@ -28,7 +29,7 @@ It is a plan as any other: shown, asked for, begun and followed; Ctrl-C detaches
   static override readonly flags = {
     within: Flags.string({
       helpValue: 'PERCENT',
-      summary: `how far over the mean of its rack a node may be, 1 to ${MOST}`,
+      summary: `how far a node may exceed its rack's mean, 1 to ${MOST}`,
       default: String(USUAL),
     }),
     ...planFlags(),
@@ -44,7 +45,7 @@ It is a plan as any other: shown, asked for, begun and followed; Ctrl-C detaches
       if (picture.pending !== undefined)
         throw new KvError(
           'KV_PLAN_REFUSED',
-          'a change of the ring is staged, or under way: rebalance when it is done',
+          'a ring change is staged or running: rebalance after it finishes',
           { hints: ['kv cluster plan', 'kv job list'] },
         );
       const { moves, imbalance } = rebalanceOf(picture, 1 + within / 100);
@@ -62,7 +63,7 @@ It is a plan as any other: shown, asked for, begun and followed; Ctrl-C detaches
         ...{ stage: flags.stage, dryRun: flags['dry-run'], detach: flags.detach },
         confirm: () =>
           confirmYes({
-            what: 'Begin this plan',
+            what: 'Start this plan',
             given: flags.yes,
             interactive: this.interactive(flags),
           }),
@@ -76,14 +77,14 @@ It is a plan as any other: shown, asked for, begun and followed; Ctrl-C detaches
 function percentOf(text: string): number {
   const percent = Number(text);
   if (text.trim() !== '' && percent >= 1 && percent <= MOST) return percent;
-  throw new KvError('KV_USAGE', `--within is a percentage from 1 to ${MOST}, not ${text}`, {
+  throw new KvError('KV_USAGE', `--within takes a percentage from 1 to ${MOST}, not ${text}`, {
     hints: [`--within ${USUAL}`],
   });
 }
 
 function unmovedText(imbalance: number, within: number): string {
-  const over = `${formatShare(imbalance - 1)} over the mean of its rack`;
+  const over = `${formatShare(imbalance - 1)} above its rack's mean`;
   return imbalance <= 1 + within / 100
-    ? `Even enough: no node holds more than ${over}.\n`
-    : `No vnode can be handed on to make it more even: a node holds ${over}.\n`;
+    ? `Already balanced: no node is more than ${over}.\n`
+    : `No vnode move improves the balance: a node is ${over}.\n`;
 }

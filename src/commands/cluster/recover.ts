@@ -7,14 +7,15 @@ import { TopologyCommand } from '../../cli/topology-command.js';
 import { NO_INPUT_FLAG } from '../../cli/topology-flags.js';
 import type { StatusView } from '../../core/views/status-views.js';
 
-/** Gives the cluster other voters when a majority of them is lost for good. */
+/** Replaces the voters after a majority of them is permanently lost. */
 export default class ClusterRecover extends TopologyCommand {
-  static override readonly summary =
-    'choose new voters when a majority of the voters is lost for good';
+  static override readonly summary = 'choose new voters after permanently losing a majority';
 
-  static override readonly description = `Without a majority of its voters a cluster serves data, and can change nothing: no plan, no namespace. When the lost ones can be started again, start them, and do not use this.
-All nodes that are up have to agree to new voters, chosen among them. What the lost voters decided last, and nobody else has heard of, is given up; if they come back with that, they are refused, and have to be started with an empty directory. Those that are not that far come back as ever. Afterwards remove, replace or forget the nodes that are lost.
-It is refused (exit 6) while a majority of the voters may be alive, and when no more than half of all nodes are up, which --minority overrides: only when the others are gone, not when they cannot be reached.`;
+  static override readonly description = `Without a voter majority, a cluster still serves data but cannot run plans or change namespaces. If you can restart the lost voters, do that instead.
+
+All live nodes must agree on the new voters, which are chosen from among them. Metadata changes known only to the lost voters are discarded. A lost voter that returns with such changes is rejected and must start with an empty directory; other nodes rejoin normally. After recovery, remove, replace or forget the lost nodes.
+
+Recovery is refused (exit 6) if a voter majority may still be alive. It is also refused unless more than half of all nodes are up. --minority overrides this second check: use it only if the other nodes are gone, never if they are just unreachable.`;
 
   static override readonly examples = [
     '<%= config.bin %> <%= command.id %> --dry-run',
@@ -25,16 +26,16 @@ It is refused (exit 6) while a majority of the voters may be alive, and when no 
     ...NO_INPUT_FLAG,
     'dry-run': Flags.boolean({
       helpGroup: 'SAFETY',
-      summary: 'say whether it would be done; exit with 6 if not',
+      summary: 'only check whether recovery is allowed; exit 6 if not',
     }),
     minority: Flags.boolean({
       helpGroup: 'SAFETY',
-      summary: 'also when half of the nodes or more are lost',
+      summary: 'recover even if half or more of the nodes are lost',
     }),
     confirm: Flags.string({
       helpGroup: 'SAFETY',
       helpValue: 'NAME',
-      summary: 'the name of the cluster, instead of typing it',
+      summary: 'confirm without a prompt by giving the cluster name',
     }),
   };
 
@@ -50,7 +51,7 @@ It is refused (exit 6) while a majority of the voters may be alive, and when no 
       if (!dryRun) {
         await confirmByName({
           name: asked.described.cluster,
-          what: `The voters ${lost.join(' ')} are given up: what only they have decided is lost for good.`,
+          what: `This abandons the voters ${lost.join(' ')}: metadata changes known only to them will be permanently lost.`,
           given: flags.confirm,
           interactive: this.interactive(flags),
         });
@@ -92,19 +93,19 @@ function textOf({
   readonly look: Look;
 }): string {
   const gone = cleanText(lost.join(' '));
-  if (dryRun) return `Ready: the voters ${gone} would be given up. Nothing was changed.\n`;
+  if (dryRun) return `Ready: the voters ${gone} would be abandoned. Nothing was changed.\n`;
   const done = `Recovered: the voters are ${cleanText(voters.join(' '))}.`;
   const down = lost[0] ?? 'NODE';
   if (after.ranges.noQuorum === 0)
     return document([
       done,
-      `Replace or remove each of ${gone} next.`,
+      `Next, replace or remove each of ${gone}.`,
       ...adviceLines([`kv node remove ${down} --dry-run`, 'kv help node replace'], look),
     ]);
   return document([
     done,
-    `Too few owners are left of ${after.ranges.noQuorum} ranges to copy them from a quorum. What only lost nodes had is lost:`,
-    '  1. start new nodes with --join, if there are to be as many copies as before',
+    `${after.ranges.noQuorum} ranges have too few owners left to stream from a quorum. Data stored only on lost nodes is gone. Next:`,
+    '  1. start new nodes with --join if you want to keep the replica count',
     `  2. remove each of ${cleanText(downNodes(after).join(' '))} with --forget --stage`,
     '  3. commit the plan',
     ...adviceLines([`kv node remove ${down} --forget --dry-run`, 'kv help cluster commit'], look),

@@ -1,9 +1,9 @@
 import { ClientCommand } from '../../cli/client-command.js';
 import { renderCluster } from '../../cli/render/cluster.js';
 
-/** The cluster itself. */
+/** Shows the cluster's metadata. */
 export default class ClusterShow extends ClientCommand {
-  static override readonly summary = 'show the cluster: its id, epoch, members, voters, plan';
+  static override readonly summary = 'show the cluster id, epoch, members, voters and plan';
 
   static override readonly examples = [
     '<%= config.bin %> <%= command.id %>',

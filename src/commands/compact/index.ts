@@ -5,12 +5,13 @@ import { renderJobs } from '../../cli/render/storage-jobs.js';
 import { NODE_FLAG, RANGE_FLAG, StorageCommand } from '../../cli/storage-command.js';
 import { failedExit } from '../../cli/storage-verdict.js';
 
-/** Has tables written anew. */
+/** Runs a manual compaction. */
 export default class Compact extends StorageCommand {
   static override readonly summary = 'compact tables, dropping obsolete records';
 
-  static override readonly description = `Nodes free space by themselves as data is written; this frees it now, for example after many deletes. It collects the
-garbage of the record log and compacts the index; with --range, only the index. Nodes take turns. Ctrl-C detaches; the current node continues.`;
+  static override readonly description = `Nodes reclaim space automatically as data is written. Use this command to reclaim it now, for example after many deletes. It garbage-collects the record log and compacts the index; with --range, it only compacts the index.
+
+Nodes compact one at a time. Ctrl-C detaches; only the current node continues.`;
 
   static override readonly examples = [
     '<%= config.bin %> <%= command.id %> --node n2',
@@ -22,7 +23,7 @@ garbage of the record log and compacts the index; with --range, only the index. 
     ...NODE_FLAG,
     ...RANGE_FLAG,
     detach: Flags.boolean({
-      summary: 'start it on all of these nodes at once, and do not wait',
+      summary: 'start on all selected nodes in parallel and do not wait',
       default: false,
     }),
   };
@@ -37,9 +38,10 @@ garbage of the record log and compacts the index; with --range, only the index. 
           ),
         )
       : await this.work(flags, request, (node) =>
-          [`Detached; ${node} goes on.`, ...adviceLines(['kv compact status'], this.noteLook)].join(
-            '\n',
-          ),
+          [
+            `Detached; ${node} continues.`,
+            ...adviceLines(['kv compact status'], this.noteLook),
+          ].join('\n'),
         );
     await this.print({
       ...this.factsOf(found, { detached: flags.detach, jobs: found.answers }),

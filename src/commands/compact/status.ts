@@ -1,10 +1,9 @@
 import { renderJobs } from '../../cli/render/storage-jobs.js';
 import { NODE_FLAG, StorageCommand } from '../../cli/storage-command.js';
 
-/** How far compactions are. */
+/** Shows compaction progress. */
 export default class CompactStatus extends StorageCommand {
-  static override readonly summary =
-    'show how far the last compaction of each node is, or how it ended';
+  static override readonly summary = "show the status of each node's latest compaction";
 
   static override readonly examples = [
     '<%= config.bin %> <%= command.id %>',
@@ -24,7 +23,7 @@ export default class CompactStatus extends StorageCommand {
       ...this.factsOf(found, { jobs: found.answers }),
       text: (look) =>
         isNone
-          ? 'no compaction was asked for since these nodes started\n'
+          ? 'no compaction has been requested since these nodes started\n'
           : renderJobs(found.answers, look),
     });
   }

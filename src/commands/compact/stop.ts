@@ -2,10 +2,10 @@ import { missingExit } from '../../cli/each-node.js';
 import { NODE_FLAG, StorageCommand } from '../../cli/storage-command.js';
 import type { StorageJobView } from '../../core/views/storage-views.js';
 
-/** Ends compactions. */
+/** Stops running compactions. */
 export default class CompactStop extends StorageCommand {
   static override readonly summary =
-    'end compactions after the part that is under way; what is done stays done';
+    'stop compactions after the current part, keeping finished work';
 
   static override readonly examples = [
     '<%= config.bin %> <%= command.id %>',
@@ -31,9 +31,11 @@ export default class CompactStop extends StorageCommand {
       exit: missingExit(found.missing),
       text: () =>
         stopping.length === 0
-          ? 'no compaction is under way\n'
+          ? 'no compaction is running\n'
           : stopping
-              .map((job) => `${job.node} stops, ${job.doneParts} of ${job.parts} parts are done\n`)
+              .map(
+                (job) => `${job.node} is stopping: ${job.doneParts} of ${job.parts} parts done\n`,
+              )
               .join(''),
     });
   }

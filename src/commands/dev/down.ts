@@ -6,9 +6,9 @@ import { KvError } from '../../core/errors.js';
 const DOWN_MS = 20_000;
 const LOOK_MS = 50;
 
-/** Stops the local cluster, however it was started. */
+/** Stops the local cluster, whether it runs in the foreground or background. */
 export default class DevDown extends DevCommand {
-  static override readonly summary = 'stop the local cluster; its data stays';
+  static override readonly summary = 'stop the local cluster and keep its data';
 
   static override readonly examples = ['<%= config.bin %> <%= command.id %>'];
 
@@ -20,10 +20,7 @@ export default class DevDown extends DevCommand {
     const deadlineMs = performance.now() + DOWN_MS;
     while (isAlive(pid)) {
       if (performance.now() > deadlineMs)
-        throw new KvError(
-          'KV_NOT_READY',
-          `process ${pid} has not stopped after ${DOWN_MS / 1000} s`,
-        );
+        throw new KvError('KV_NOT_READY', `process ${pid} did not stop within ${DOWN_MS / 1000} s`);
       await sleep(LOOK_MS);
     }
     await this.printState(this.recorded(flags.dir));

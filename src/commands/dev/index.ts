@@ -24,16 +24,15 @@ interface Wanted {
   readonly dashboard: boolean;
 }
 
-/** A local cluster in the foreground: with the dashboard on a terminal, else with its status. */
+/**
+ * Runs a local cluster in the foreground. Shows the dashboard on a terminal, or else the status.
+ */
 export default class Dev extends DevCommand {
-  static override readonly summary = 'run a local cluster of three nodes until Ctrl-C';
+  static override readonly summary = 'run a local three-node cluster until Ctrl-C';
 
-  static override readonly description = `Starts node processes on loopback, waits until all agree on the ring, and opens the dashboard. Without a terminal it
-prints the status and serves until a signal. The data stays for the next run. Meanwhile, use \`kv dev kill n2\`,
-\`kv dev start n2\`, \`kv status\`, \`kv put\` and so on in other terminals.
+  static override readonly description = `Starts node processes on loopback, waits until they agree on the ring, and opens the dashboard. Without a terminal, it prints the status and runs until it receives a signal. Data is kept for the next run. In another terminal, try \`kv status\`, \`kv put\`, \`kv dev kill n2\` and \`kv dev start n2\`.
 
-If the local cluster already runs, this command opens the dashboard on it, and the cluster goes on when you quit.
-Without a terminal it prints the status and exits.`;
+If the local cluster is already running, this command opens its dashboard and leaves it running when you quit. Without a terminal, it prints the status and exits.`;
 
   static override readonly examples = [
     '<%= config.bin %> <%= command.id %>',
@@ -46,11 +45,11 @@ Without a terminal it prints the status and exits.`;
     dashboard: Flags.boolean({
       allowNo: true,
       default: true,
-      summary: 'open the dashboard when there is a terminal',
+      summary: 'open the dashboard when run in a terminal',
     }),
   };
 
-  /** Undefined while no cluster is run by this process. */
+  /** Undefined unless this process runs the cluster. */
   #supervisor: Supervisor | undefined;
 
   async run(): Promise<void> {
@@ -66,7 +65,7 @@ Without a terminal it prints the status and exits.`;
     const force = (): void => void this.#supervisor?.killAll();
     const isStopping = (): boolean => closing.signal.aborted;
     onStopSignals({ stop, force, isStopping, withParent: true });
-    // To delete the data of a cluster that runs is refused by the supervisor.
+    // The supervisor rejects --fresh if a cluster is running.
     const running = fresh ? undefined : await runningCluster(devPaths(wanted.dir), closing.signal);
     if (running !== undefined) await this.#attach(running, wanted, closing.signal);
     if (running !== undefined || closing.signal.aborted) return;
@@ -80,35 +79,35 @@ Without a terminal it prints the status and exits.`;
     await this.#serve(this.#supervisor, wanted, closing.signal);
     stop();
     await stopped;
-    await this.note('the local cluster has stopped; its data stays');
+    await this.note('the local cluster has stopped; its data is kept');
   }
 
-  /** Runs the cluster until the reader quits, or something aborts the signal. */
+  /** Runs the cluster until the user quits or the signal aborts. */
   async #serve(supervisor: Supervisor, wanted: Wanted, signal: AbortSignal): Promise<void> {
     await this.note(`starting a local cluster in ${wanted.dir}`);
     try {
       await supervisor.start();
       if (!signal.aborted) await this.#show(supervisor, wanted.dashboard, signal);
     } catch (error) {
-      // Ctrl-C while it starts makes the start fail: that is what was asked for.
+      // Ctrl-C during startup is expected to make the start fail.
       if (!signal.aborted) throw error;
     }
   }
 
-  /** Shows the cluster that another process runs, with as many nodes as are wanted; it goes on afterwards. */
+  /** Attaches to another process's cluster, grows it if requested, and leaves it running. */
   async #attach(running: DevState, wanted: Wanted, signal: AbortSignal): Promise<void> {
     const { dir, nodes: count = running.nodes.length } = wanted;
-    await this.note(`a local cluster runs in ${dir} already (process ${running.pid})`);
+    await this.note(`a local cluster is already running in ${dir} (process ${running.pid})`);
     let state: DevState | undefined = running;
     if (count !== running.nodes.length) {
-      await this.note('the new nodes join it, and get their data first');
+      await this.note('adding nodes and streaming their data');
       state = await askControl(devPaths(dir).socket, { op: 'grow', nodes: count }, signal);
     }
     if (state === undefined || signal.aborted) return;
     const endpoints = state.nodes.map(({ listen }) => listen);
     if (await this.#wantsDashboard(wanted.dashboard)) {
       await this.#dashboard(endpoints, { signal, stopsCluster: false });
-      await this.note('the local cluster goes on');
+      await this.note('the local cluster is still running');
       await this.#adviseStop(dir);
       return;
     }
@@ -116,7 +115,7 @@ Without a terminal it prints the status and exits.`;
     await this.#adviseStop(dir);
   }
 
-  /** Shows how to stop it, but not as a command that stops it when it is pasted. */
+  /** Points to the help for stopping the cluster, so that pasting the advice is harmless. */
   async #adviseStop(dir: string): Promise<void> {
     const commands = [devHint(dir, 'npx kv dev status'), 'npx kv help dev down'];
     await this.note(adviceLines(commands, this.noteLook).join('\n'));
@@ -132,16 +131,16 @@ Without a terminal it prints the status and exits.`;
     return status;
   }
 
-  /** Until the reader quits, or something aborts the signal. */
+  /** Shows the cluster until the user quits or the signal aborts. */
   async #show(supervisor: Supervisor, dashboard: boolean, signal: AbortSignal): Promise<void> {
     if (await this.#wantsDashboard(dashboard)) {
       await this.#dashboard(supervisor.endpoints(), { signal, stopsCluster: true });
-      await this.note('stopping the local cluster; Ctrl-C stops it at once');
+      await this.note('stopping the local cluster; press Ctrl-C to force');
       return;
     }
     const status = await this.#printStatus(supervisor.endpoints());
     const state = supervisor.state();
-    // In a cluster that holds data the key may be somebody's.
+    // If the cluster already has data, the example could overwrite a real key.
     const first = status.opened ? [] : ['npx kv put hello world', 'npx kv get hello'];
     const next = [...first, 'npx kv status', 'npx kv dashboard'];
     const commands = next.map((command) => nodesHint(state, command));

@@ -3,13 +3,13 @@ import { DevCommand, DIR_FLAG } from '../../cli/dev/dev-command.js';
 
 /** Asks the supervisor to kill one node. */
 export default class DevKill extends DevCommand {
-  static override readonly summary = 'kill a node of the local cluster, as a crash does (SIGKILL)';
+  static override readonly summary = 'kill a local node to simulate a crash (SIGKILL)';
 
   static override readonly examples = ['<%= config.bin %> <%= command.id %> n2'];
 
   static override readonly args = {
     node: Args.string({
-      description: 'name of the node, as n2',
+      description: 'node name, such as n2',
       required: true,
       ignoreStdin: true,
     }),

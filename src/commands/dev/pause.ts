@@ -3,14 +3,13 @@ import { DevCommand, DIR_FLAG } from '../../cli/dev/dev-command.js';
 
 /** Asks the supervisor to pause one node. */
 export default class DevPause extends DevCommand {
-  static override readonly summary =
-    'stop a node of the local cluster for a while, as a stall does (SIGSTOP)';
+  static override readonly summary = 'pause a local node to simulate a stall (SIGSTOP)';
 
   static override readonly examples = ['<%= config.bin %> <%= command.id %> n2'];
 
   static override readonly args = {
     node: Args.string({
-      description: 'name of the node, as n2',
+      description: 'node name, such as n2',
       required: true,
       ignoreStdin: true,
     }),

@@ -3,13 +3,13 @@ import { DevCommand, DIR_FLAG } from '../../cli/dev/dev-command.js';
 
 /** Asks the supervisor to resume one node. */
 export default class DevResume extends DevCommand {
-  static override readonly summary = 'let a paused node of the local cluster go on (SIGCONT)';
+  static override readonly summary = 'resume a paused local node (SIGCONT)';
 
   static override readonly examples = ['<%= config.bin %> <%= command.id %> n2'];
 
   static override readonly args = {
     node: Args.string({
-      description: 'name of the node, as n2',
+      description: 'node name, such as n2',
       required: true,
       ignoreStdin: true,
     }),

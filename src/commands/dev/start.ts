@@ -3,13 +3,13 @@ import { DevCommand, DIR_FLAG } from '../../cli/dev/dev-command.js';
 
 /** Asks the supervisor to start one node. */
 export default class DevStart extends DevCommand {
-  static override readonly summary = 'start a stopped node of the local cluster';
+  static override readonly summary = 'start a stopped local node';
 
   static override readonly examples = ['<%= config.bin %> <%= command.id %> n2'];
 
   static override readonly args = {
     node: Args.string({
-      description: 'name of the node, as n2',
+      description: 'node name, such as n2',
       required: true,
       ignoreStdin: true,
     }),

@@ -2,7 +2,7 @@ import { askControl } from '../../cli/dev/control-socket.js';
 import { DevCommand, DIR_FLAG } from '../../cli/dev/dev-command.js';
 import { devDir, devPaths } from '../../cli/dev/dev-dir.js';
 
-/** The processes of the local cluster. */
+/** Lists the processes of the local cluster. */
 export default class DevStatus extends DevCommand {
   static override readonly summary = 'show the processes of the local cluster';
 

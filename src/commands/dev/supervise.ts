@@ -6,7 +6,10 @@ import { Supervisor } from '../../cli/dev/supervisor.js';
 import { onStopSignals } from '../../cli/dev/until-stopped.js';
 import type { UpReport } from '../../cli/dev/up-report.js';
 
-/** The process behind `kv dev up`: it reports over its pipe, then supervises until it is stopped. */
+/**
+ * The background process of `kv dev up`. Reports the startup result over IPC, then supervises until
+ * stopped.
+ */
 export default class DevSupervise extends DevCommand {
   static override readonly summary = 'supervise a local cluster in the background';
   static override readonly hidden = true;
@@ -27,7 +30,7 @@ export default class DevSupervise extends DevCommand {
       onStopSignals({
         stop: () => void supervisor.stop().then(resolve),
         force: () => void supervisor.killAll().then(resolve),
-        // `kv dev up` ends once the cluster serves.
+        // The parent, `kv dev up`, exits once the cluster is ready.
         withParent: false,
       });
       supervisor.start().then(
@@ -45,7 +48,7 @@ export default class DevSupervise extends DevCommand {
   }
 }
 
-/** Tells whoever started this process, and lets go of the pipe: it lives on without its parent. */
+/** Reports to the parent and closes the IPC channel, so that this process can outlive it. */
 function report(message: UpReport): void {
   if (process.send === undefined) return;
   process.send(message, () => {

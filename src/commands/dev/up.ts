@@ -11,7 +11,7 @@ import { KvError } from '../../core/errors.js';
 /** Starts the local cluster in the background. */
 export default class DevUp extends DevCommand {
   static override readonly summary =
-    'start the local cluster in the background, or add nodes to the one that runs';
+    'start the local cluster in the background, or add nodes to it';
 
   static override readonly examples = [
     '<%= config.bin %> <%= command.id %>',
@@ -34,20 +34,23 @@ export default class DevUp extends DevCommand {
     await this.printState(await startSupervisor(dir, [...nodes, ...fresh]));
   }
 
-  /** The cluster that runs, with so many nodes; undefined when none runs, or it has as many: who starts another one is told so. */
+  /**
+   * Grows the running cluster to `nodes`. Returns undefined if none is running, or if it is already
+   * that large, in which case the new supervisor reports the conflict.
+   */
   async #grow(dir: string, nodes: number): Promise<DevState | undefined> {
     const { socket } = devPaths(dir);
     const running = await askControl(socket, { op: 'status' });
     if (running === undefined || nodes <= running.nodes.length) return undefined;
-    await this.note('the new nodes join the cluster that runs, and get their data first');
+    await this.note('adding nodes to the running cluster and streaming their data');
     return await askControl(socket, { op: 'grow', nodes });
   }
 }
 
-/** Resolves once the cluster serves; the supervisor goes on without this process. */
+/** Spawns a detached supervisor and resolves once the cluster is ready. */
 function startSupervisor(dir: string, extra: readonly string[]): Promise<DevState> {
   let log: number;
-  // Beside the directory, which --fresh deletes.
+  // Keep the log outside the directory, which --fresh clears.
   const logFile = `${devPaths(dir).dir}.log`;
   try {
     mkdirSync(dir, { recursive: true });
@@ -63,7 +66,7 @@ function startSupervisor(dir: string, extra: readonly string[]): Promise<DevStat
   closeSync(log);
   return new Promise((resolve, reject) => {
     child.once('message', (message) => {
-      // Sent by `kv dev supervise` of this very version.
+      // Sent by `kv dev supervise` of the same version.
       const report = message as UpReport;
       child.disconnect();
       child.unref();
@@ -71,7 +74,7 @@ function startSupervisor(dir: string, extra: readonly string[]): Promise<DevStat
       else reject(new KvError(report.code, report.message, { hints: report.hints }));
     });
     child.once('exit', (code) => {
-      const message = `the supervisor ended with code ${code ?? 'none'}: see ${logFile}`;
+      const message = `the supervisor exited with code ${code ?? 'none'}: see ${logFile}`;
       reject(new KvError('KV_INTERNAL', message));
     });
   });

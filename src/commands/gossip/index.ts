@@ -2,9 +2,9 @@ import { ClientCommand } from '../../cli/client-command.js';
 import { renderGossip } from '../../cli/render/gossip.js';
 import { gossipFacts } from '../../cli/results.js';
 
-/** What a node knows of the others by gossip. */
+/** Shows a node's gossip state. */
 export default class Gossip extends ClientCommand {
-  static override readonly summary = 'show what a node knows of the others, and who agrees';
+  static override readonly summary = "show a node's view of its peers and how many agree";
 
   static override readonly examples = [
     '<%= config.bin %> <%= command.id %>',

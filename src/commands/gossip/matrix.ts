@@ -2,9 +2,9 @@ import { ClientCommand } from '../../cli/client-command.js';
 import { renderGossipMatrix } from '../../cli/render/gossip.js';
 import { gossipMatrixFacts } from '../../cli/results.js';
 
-/** Who sees whom. */
+/** Shows the liveness matrix. */
 export default class GossipMatrix extends ClientCommand {
-  static override readonly summary = 'show who sees whom: a row for each node that looks';
+  static override readonly summary = 'show how each node sees every other node';
 
   static override readonly examples = [
     '<%= config.bin %> <%= command.id %>',

@@ -2,9 +2,9 @@ import { ClientCommand } from '../../cli/client-command.js';
 import { renderHints } from '../../cli/render/hints.js';
 import { hintsFacts } from '../../cli/results.js';
 
-/** What is kept for nodes that missed writes. */
+/** Lists stored hints. */
 export default class HintsList extends ClientCommand {
-  static override readonly summary = 'show what is kept for nodes that missed writes, and by whom';
+  static override readonly summary = 'list hints for nodes that missed writes, and their holders';
 
   static override readonly examples = [
     '<%= config.bin %> <%= command.id %>',

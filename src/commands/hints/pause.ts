@@ -1,9 +1,8 @@
 import { HintsCommand, HOLDER_FLAG, TARGET_ARG } from '../../cli/hints-command.js';
 
-/** Holds hints back. */
+/** Pauses hint replay. */
 export default class HintsPause extends HintsCommand {
-  static override readonly summary =
-    'hold the replay of hints back, until it is resumed or the holder restarts';
+  static override readonly summary = 'pause hint replay until you resume it or the holder restarts';
 
   static override readonly examples = [
     '<%= config.bin %> <%= command.id %>',

@@ -3,10 +3,9 @@ import { confirmByName, hasUser } from '../../cli/confirm.js';
 import { HintsCommand, HOLDER_FLAG } from '../../cli/hints-command.js';
 import { formatSize } from '../../stdx/size.js';
 
-/** Gives hints up. */
+/** Deletes stored hints. */
 export default class HintsPurge extends HintsCommand {
-  static override readonly summary =
-    'give up the hints for a node; their ranges are marked for repair';
+  static override readonly summary = 'delete the hints for a node and mark their ranges for repair';
 
   static override readonly examples = [
     '<%= config.bin %> <%= command.id %> n4',
@@ -25,9 +24,9 @@ export default class HintsPurge extends HintsCommand {
     ...HOLDER_FLAG,
     confirm: Flags.string({
       helpValue: 'NAME',
-      summary: 'the name of the node, instead of typing it',
+      summary: 'confirm without a prompt by giving the node name',
     }),
-    'no-input': Flags.boolean({ summary: 'ask nothing' }),
+    'no-input': Flags.boolean({ summary: 'never prompt' }),
   };
 
   protected override readonly writes = true;
@@ -42,8 +41,8 @@ export default class HintsPurge extends HintsCommand {
     await confirmByName({
       name: args.node,
       what:
-        `${count === 1 ? '1 hint' : `${count} hints`}${size}${where} for ${args.node} ${count === 1 ? 'is' : 'are'} given up: it lacks these writes until a repair brings them. ` +
-        'What was acknowledged by a hint alone (level any) no other node has: that is lost for good.',
+        `${count === 1 ? '1 hint' : `${count} hints`}${size}${where} for ${args.node} will be deleted: the node will lack these writes until it is repaired. ` +
+        'Writes acknowledged only by a hint (level any) will be permanently lost.',
       given: flags.confirm,
       interactive: hasUser() && !flags['no-input'] && !this.wantsJson,
     });

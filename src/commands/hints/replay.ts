@@ -2,7 +2,7 @@ import { HintsCommand, HOLDER_FLAG, TARGET_ARG } from '../../cli/hints-command.j
 
 /** Replays hints now. */
 export default class HintsReplay extends HintsCommand {
-  static override readonly summary = 'replay hints now, without waiting for the next turn';
+  static override readonly summary = 'replay hints now instead of at the next scheduled attempt';
 
   static override readonly examples = [
     '<%= config.bin %> <%= command.id %>',

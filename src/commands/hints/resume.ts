@@ -1,8 +1,8 @@
 import { HintsCommand, HOLDER_FLAG, TARGET_ARG } from '../../cli/hints-command.js';
 
-/** Lets hints go on. */
+/** Resumes hint replay. */
 export default class HintsResume extends HintsCommand {
-  static override readonly summary = 'go on with the replay of hints, at once';
+  static override readonly summary = 'resume hint replay immediately';
 
   static override readonly examples = [
     '<%= config.bin %> <%= command.id %>',

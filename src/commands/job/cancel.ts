@@ -6,12 +6,13 @@ import { NO_INPUT_FLAG, YES_FLAG } from '../../cli/topology-flags.js';
 import type { KvClient } from '../../client/client.js';
 import type { PlanView } from '../../core/views/topology-views.js';
 
-/** Takes a plan back. */
+/** Cancels a plan. */
 export default class JobCancel extends JobCommand {
-  static override readonly summary = 'take a plan back: the ring stays as it was';
+  static override readonly summary = 'cancel a plan and leave the ring unchanged';
 
-  static override readonly description = `Whoever was to leave stays. Whoever was to join has to be started anew, with an empty directory: it may hold records by now that are old when it comes back.
-Once all data is moved (step read-new) a plan cannot be cancelled any more: it ends within seconds.`;
+  static override readonly description = `Leaving nodes stay in the cluster. Joining nodes must start again with an empty directory, because the records they have received may be stale by then.
+
+You cannot cancel a plan after all its data has moved (step read-new). It then finishes within seconds.`;
 
   static override readonly examples = [
     '<%= config.bin %> <%= command.id %> p-12',
@@ -32,7 +33,7 @@ Once all data is moved (step read-new) a plan cannot be cancelled any more: it e
         given: flags.yes,
         interactive: this.interactive(flags),
       });
-      // It may have ended before that was answered.
+      // The plan may have finished during the prompt.
       const plan = await this.#toCancel(client, args.job);
       if (plan === undefined) return;
       const asked = await this.describe(client);
@@ -43,7 +44,11 @@ Once all data is moved (step read-new) a plan cannot be cancelled any more: it e
     });
   }
 
-  /** The plan of that name; undefined when it was cancelled already, which is printed: whoever asks again has what was asked for. @throws KvError KV_USAGE */
+  /**
+   * Returns the named plan. If it is already cancelled, prints that and returns undefined, so
+   * cancelling is idempotent.
+   * @throws KvError KV_USAGE
+   */
   async #toCancel(client: KvClient, job: string): Promise<PlanView | undefined> {
     const view = await client.askAny((node, ms) => node.topology(ms));
     if (endedOfJob(view, job)?.end !== 'cancelled') return planOfJob(view, job);

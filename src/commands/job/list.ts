@@ -5,12 +5,12 @@ import { jobRows, renderJobRows } from '../../cli/render/plan-jobs.js';
 import { repairsOfAll } from '../../cli/repairs-of-all.js';
 import type { TopologyView } from '../../core/views/topology-views.js';
 
-/** What runs now. */
+/** Lists running jobs. */
 export default class JobList extends ClientCommand {
-  static override readonly summary = 'list what runs: the plan that changes the ring, and repairs';
+  static override readonly summary = 'list running plans and repairs';
 
   static override readonly description =
-    'A plan (p-..) belongs to the cluster, a repair (r-..) to the node that drives it. Repairs have commands of their own: `kv repair status`, `watch` and `cancel`.';
+    'A plan (p-..) changes the ring and belongs to the cluster. A repair (r-..) belongs to the node that drives it. Manage repairs with `kv repair status`, `watch` and `cancel`.';
 
   static override readonly examples = [
     '<%= config.bin %> <%= command.id %>',
@@ -39,10 +39,10 @@ export default class JobList extends ClientCommand {
   }
 }
 
-/** Plans that are told of after their end, in a list of what runs. */
+/** Number of finished plans to list below the running jobs. */
 const ENDED_SHOWN = 3;
 
 function endedLines({ ended }: Pick<TopologyView, 'ended'>): string {
-  const lines = ended.slice(-ENDED_SHOWN).map((one) => `before: ${endedText(one)}\n`);
+  const lines = ended.slice(-ENDED_SHOWN).map((one) => `recent: ${endedText(one)}\n`);
   return lines.join('');
 }

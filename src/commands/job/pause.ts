@@ -1,11 +1,11 @@
 import { JOB_ARG, JobCommand } from '../../cli/job-command.js';
 
-/** Lets a plan wait. */
+/** Pauses a plan. */
 export default class JobPause extends JobCommand {
-  static override readonly summary = 'let a plan wait: nothing is moved until it is resumed';
+  static override readonly summary = 'pause a plan; no data moves until you resume it';
 
   static override readonly description =
-    'The cluster serves on, as the step that the plan is in says.';
+    'The plan stays at its current step, and the cluster keeps serving requests.';
 
   static override readonly examples = ['<%= config.bin %> <%= command.id %> p-12'];
 

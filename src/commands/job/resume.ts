@@ -1,10 +1,10 @@
 import { JOB_ARG, JobCommand } from '../../cli/job-command.js';
 
-/** Lets a plan go on. */
+/** Resumes a plan. */
 export default class JobResume extends JobCommand {
-  static override readonly summary = 'let a plan that was paused go on';
+  static override readonly summary = 'resume a paused plan';
 
-  static override readonly description = 'It goes on where it was.';
+  static override readonly description = 'The plan continues from where it was paused.';
 
   static override readonly examples = ['<%= config.bin %> <%= command.id %> p-12'];
 

@@ -3,11 +3,11 @@ import { planOfJob } from '../../cli/plan-job.js';
 import { renderPlan } from '../../cli/render/plan.js';
 import { topologyResult } from '../../cli/topology-command.js';
 
-/** One plan. */
+/** Shows one plan. */
 export default class JobShow extends JobCommand {
   protected override readonly writes = false;
 
-  static override readonly summary = 'show how far a plan is, and why it waits';
+  static override readonly summary = "show a plan's progress and what it is waiting for";
 
   static override readonly examples = ['<%= config.bin %> <%= command.id %> p-12'];
 

@@ -1,16 +1,16 @@
 import { EXIT } from '../../cli/exit-codes.js';
 import { JOB_ARG, JobCommand } from '../../cli/job-command.js';
 
-/** Follows a plan to its end. */
+/** Watches a plan until it finishes. */
 export default class JobWatch extends JobCommand {
   protected override readonly writes = false;
   protected override readonly follows = true;
   protected override unreadExit = EXIT.unread;
 
-  static override readonly summary = 'follow a plan to its end';
+  static override readonly summary = 'watch a plan until it finishes';
 
   static override readonly description =
-    'Progress is on standard error; with -o ndjson it is a document at a time on standard output. Exit code 0 says that the plan is done, 1 that it was cancelled, also when it has ended before (the last eight are remembered); Ctrl-C detaches, with 130.';
+    'Prints progress to standard error, or with -o ndjson as one document per update to standard output. Exits with 0 if the plan completes and 1 if it is cancelled. This also works for the last eight finished plans. Ctrl-C detaches and exits with 130.';
 
   static override readonly examples = [
     '<%= config.bin %> <%= command.id %> p-12',

@@ -18,10 +18,10 @@ import { planFlags, stageFlag, YES_FLAG } from '../../cli/topology-flags.js';
 import { KvError } from '../../core/errors.js';
 import { namespaceNamed } from '../../core/metadata/namespaces.js';
 
-/** These are about the plan that another replication needs. */
+/** Flags for the plan that a replication change requires. */
 const REPLICATION_FLAGS = {
   replication: replicationFlag({
-    summary: 'copies in each data centre: a plan, which moves data',
+    summary: 'replicas per data centre; starts a plan that moves data',
     exclusive: ['default-ttl', 'no-default-ttl', 'default-consistency'],
   }),
   ...planFlags(['replication']),
@@ -33,10 +33,11 @@ type ReplicationFlags = ConnectionFlags & Interfaces.InferredFlags<typeof REPLIC
 
 /** Changes the defaults or the replication of a namespace. */
 export default class NamespaceAlter extends NamespaceCommand {
-  static override readonly summary = 'change the defaults or the replication of a namespace';
+  static override readonly summary = "change a namespace's defaults or replication";
 
-  static override readonly description = `Values that are there keep the life that they were put with.
-Another replication moves data: it is a plan, which is shown, asked for, begun and followed as \`kv cluster commit\` does; Ctrl-C detaches.`;
+  static override readonly description = `Existing values keep the TTL they were written with.
+
+Changing replication moves data. Like \`kv cluster commit\`, the command shows the plan, asks for confirmation, then starts and watches it. Ctrl-C detaches.`;
 
   static override readonly examples = [
     '<%= config.bin %> <%= command.id %> sessions --default-ttl 30m',
@@ -45,15 +46,15 @@ Another replication moves data: it is a plan, which is shown, asked for, begun a
   ];
 
   static override readonly args = {
-    name: Args.string({ description: 'its name', ignoreStdin: true, required: true }),
+    name: Args.string({ description: 'namespace name', ignoreStdin: true, required: true }),
   };
 
   static override readonly flags = {
     'default-ttl': defaultTtlFlag({
-      summary: 'how long values live that are put without --ttl',
+      summary: 'time to live for values written without --ttl',
       exclusive: ['no-default-ttl'],
     }),
-    'no-default-ttl': Flags.boolean({ summary: 'values put without --ttl live for good' }),
+    'no-default-ttl': Flags.boolean({ summary: 'never expire values written without --ttl' }),
     ...DEFAULT_LEVEL_FLAG,
     ...REPLICATION_FLAGS,
   };
@@ -68,7 +69,7 @@ Another replication moves data: it is a plan, which is shown, asked for, begun a
     const defaultTtlMs = flags['no-default-ttl'] ? 'none' : flags['default-ttl'];
     const defaultLevel = flags['default-consistency'];
     if (defaultTtlMs === undefined && defaultLevel === undefined)
-      throw new KvError('KV_USAGE', 'nothing to change was given', {
+      throw new KvError('KV_USAGE', 'no changes were specified', {
         hints: ['kv help namespace alter'],
       });
     const changed = await this.withClient(flags, (client) =>
@@ -96,7 +97,7 @@ Another replication moves data: it is a plan, which is shown, asked for, begun a
           viewedFrom: asked.described.name,
           result: { changed: false, namespace, replication },
           text: () =>
-            `${namespace} has the replication ${countsText(replication)} already: nothing was changed\n`,
+            `${namespace} already has replication ${countsText(replication)}: nothing was changed\n`,
         });
         return;
       }
@@ -106,7 +107,7 @@ Another replication moves data: it is a plan, which is shown, asked for, begun a
         ...{ dryRun: flags['dry-run'], detach: flags.detach },
         confirm: () =>
           confirmYes({
-            what: flags.stage ? 'Stage this change' : 'Begin this plan',
+            what: flags.stage ? 'Stage this change' : 'Start this plan',
             given: flags.yes,
             interactive: this.interactive(flags),
           }),
@@ -115,7 +116,10 @@ Another replication moves data: it is a plan, which is shown, asked for, begun a
     });
   }
 
-  /** Whether a namespace is to have these copies already, and nothing else waits for it. @throws KvError KV_NAMESPACE_UNKNOWN */
+  /**
+   * Whether the namespace already has this replication and no pending change.
+   * @throws KvError KV_NAMESPACE_UNKNOWN
+   */
   async #isSo(
     { client, described }: Described,
     name: string,

@@ -7,12 +7,11 @@ import {
   replicationIn,
 } from '../../cli/namespace-flags.js';
 
-/** Makes a namespace. */
+/** Creates a namespace. */
 export default class NamespaceCreate extends NamespaceCommand {
-  static override readonly summary = 'make a namespace: a set of keys with its own replication';
+  static override readonly summary = 'create a namespace: a set of keys with its own replication';
 
-  static override readonly description = `It can be used at once, with -n NAME. Of the same key each namespace has a value of its own.
-Replication and defaults can be changed afterwards, with \`kv namespace alter\`.`;
+  static override readonly description = `You can use the namespace immediately with -n NAME. The same key has a separate value in each namespace. To change replication or defaults later, use \`kv namespace alter\`.`;
 
   static override readonly examples = [
     '<%= config.bin %> <%= command.id %> orders',
@@ -21,15 +20,15 @@ Replication and defaults can be changed afterwards, with \`kv namespace alter\`.
   ];
 
   static override readonly args = {
-    name: Args.string({ description: 'its name', ignoreStdin: true, required: true }),
+    name: Args.string({ description: 'namespace name', ignoreStdin: true, required: true }),
   };
 
   static override readonly flags = {
     replication: replicationFlag({
-      summary: 'copies in each data centre; without it the default of the cluster',
+      summary: "replicas per data centre [default: the cluster's setting]",
     }),
     'default-ttl': defaultTtlFlag({
-      summary: 'how long values live that are put without --ttl; without it, for good',
+      summary: 'time to live for values written without --ttl [default: no expiry]',
     }),
     ...DEFAULT_LEVEL_FLAG,
   };

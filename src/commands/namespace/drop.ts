@@ -3,12 +3,11 @@ import { confirmByName } from '../../cli/confirm.js';
 import { NamespaceCommand } from '../../cli/namespace-command.js';
 import { unknownNamespace } from '../../core/metadata/namespaces.js';
 
-/** Drops a namespace with all that is in it. */
+/** Deletes a namespace and its keys. */
 export default class NamespaceDrop extends NamespaceCommand {
-  static override readonly summary = 'drop a namespace, with all that is in it';
+  static override readonly summary = 'delete a namespace and all its keys';
 
-  static override readonly description = `Its keys are gone at once; the nodes remove their bytes in the background. This cannot be undone:
-a namespace that is made with the same name is a new one, and empty.`;
+  static override readonly description = `The keys disappear immediately, and nodes reclaim the space in the background. This cannot be undone: a new namespace with the same name starts empty.`;
 
   static override readonly examples = [
     '<%= config.bin %> <%= command.id %> sessions',
@@ -16,15 +15,15 @@ a namespace that is made with the same name is a new one, and empty.`;
   ];
 
   static override readonly args = {
-    name: Args.string({ description: 'its name', ignoreStdin: true, required: true }),
+    name: Args.string({ description: 'namespace name', ignoreStdin: true, required: true }),
   };
 
   static override readonly flags = {
     confirm: Flags.string({
       helpValue: 'NAME',
-      summary: 'the name of the namespace, instead of typing it',
+      summary: 'confirm without a prompt by giving the namespace name',
     }),
-    'no-input': Flags.boolean({ summary: 'ask nothing' }),
+    'no-input': Flags.boolean({ summary: 'never prompt' }),
   };
 
   async run(): Promise<void> {
@@ -38,7 +37,7 @@ a namespace that is made with the same name is a new one, and empty.`;
       );
     await confirmByName({
       name,
-      what: `All keys of the namespace ${name} are lost, on all nodes, for good.`,
+      what: `This permanently deletes all keys in namespace ${name} from all nodes.`,
       given: flags.confirm,
       interactive: this.interactive(flags),
     });

@@ -1,12 +1,11 @@
 import { ClientCommand } from '../../cli/client-command.js';
 import { renderNamespaces } from '../../cli/render/namespaces.js';
 
-/** The namespaces of the cluster. */
+/** Lists the cluster's namespaces. */
 export default class NamespaceList extends ClientCommand {
-  static override readonly summary = 'list the namespaces';
+  static override readonly summary = 'list namespaces';
 
-  static override readonly description = `REPLICATION is how many copies were asked for in each data centre, COPIES how many the nodes there allow.
-TTL is the life of a value that is put without one, CONSISTENCY the level of an operation that names none.`;
+  static override readonly description = `REPLICATION is the requested replica count per data centre, and REPLICAS is the count that the current nodes allow. TTL and CONSISTENCY are the defaults for requests that do not set them.`;
 
   static override readonly examples = [
     '<%= config.bin %> <%= command.id %>',

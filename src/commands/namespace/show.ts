@@ -3,14 +3,14 @@ import { ClientCommand } from '../../cli/client-command.js';
 import { renderNamespace } from '../../cli/render/namespaces.js';
 import { unknownNamespace } from '../../core/metadata/namespaces.js';
 
-/** One namespace. */
+/** Shows one namespace. */
 export default class NamespaceShow extends ClientCommand {
-  static override readonly summary = 'show one namespace';
+  static override readonly summary = "show a namespace's settings";
 
   static override readonly examples = ['<%= config.bin %> <%= command.id %> orders'];
 
   static override readonly args = {
-    name: Args.string({ description: 'its name', ignoreStdin: true, required: true }),
+    name: Args.string({ description: 'namespace name', ignoreStdin: true, required: true }),
   };
 
   async run(): Promise<void> {

@@ -14,12 +14,11 @@ const COLUMNS: readonly Column<Row>[] = [
   { title: 'FROM', cell: ({ from }) => from },
 ];
 
-/** Checks the settings of a node, and starts nothing. */
+/** Validates a node's settings without starting it. */
 export default class NodeConfig extends BaseCommand {
-  static override readonly summary =
-    'check the settings of a node and show where each comes from; starts nothing';
+  static override readonly summary = 'validate node settings and show where each comes from';
 
-  static override readonly description = `Takes the flags, variables and file of \`kv node start\`. Exit code 78 says that a setting is wrong.`;
+  static override readonly description = `Takes the same flags, environment variables and file as \`kv node start\`, but does not start a node. Exits with 78 if a setting is invalid.`;
 
   static override readonly examples = [
     '<%= config.bin %> <%= command.id %> --config /etc/kv/n1.toml',

@@ -2,12 +2,13 @@ import { Args } from '@oclif/core';
 import { NodeChangeCommand } from '../../cli/node-change-command.js';
 import { NODE_CHANGE_FLAGS } from '../../cli/topology-flags.js';
 
-/** Lets a node that is alive leave. */
+/** Retires a live node. */
 export default class NodeDecommission extends NodeChangeCommand {
   static override readonly summary = 'retire a node and move its data to the others';
 
-  static override readonly description = `It shows what would move, asks for the name of the node, and begins. The node serves until the end; then its process ends by itself, and its directory can be deleted.
-Ctrl-C detaches: the plan goes on. One that is dead is removed with \`kv node remove\`.`;
+  static override readonly description = `Shows what would move, asks you to type the node's name, then starts the plan. The node serves requests until the plan finishes. It then exits, and you can delete its data directory.
+
+Ctrl-C detaches; the plan continues. For a dead node, use \`kv node remove\`.`;
 
   static override readonly examples = [
     '<%= config.bin %> <%= command.id %> n5 --dry-run',
@@ -16,7 +17,7 @@ Ctrl-C detaches: the plan goes on. One that is dead is removed with \`kv node re
   ];
 
   static override readonly args = {
-    node: Args.string({ description: 'name of the node', ignoreStdin: true, required: true }),
+    node: Args.string({ description: 'node name', ignoreStdin: true, required: true }),
   };
 
   static override readonly flags = NODE_CHANGE_FLAGS;
@@ -27,7 +28,7 @@ Ctrl-C detaches: the plan goes on. One that is dead is removed with \`kv node re
     await this.changeNode(flags, {
       change: { action: 'leave', node },
       node,
-      what: `${node} gives all of its data to the others and leaves; it cannot come back as the same node.`,
+      what: `${node} will move all its data to other nodes and leave. It cannot rejoin as the same node.`,
     });
   }
 }

@@ -1,11 +1,11 @@
 import { DRAIN_ARGS, DrainCommand } from '../../cli/drain-command.js';
 
-/** Sends the clients of a node elsewhere. */
+/** Moves a node's clients to other nodes. */
 export default class NodeDrain extends DrainCommand {
-  static override readonly summary = 'send the clients of a node elsewhere, before it is stopped';
+  static override readonly summary = 'move clients off a node before you stop it';
 
   static override readonly description =
-    'The node answers what it has taken on, refuses what comes after that with KV_NOT_READY, so that clients go to other nodes, and says so at /readyz. For the other nodes nothing changes: as a replica it goes on, so no copy is missing and no hint is kept. `kv node resume` undoes it, and so does a restart. Refused (exit 6) when no other node would take the clients.';
+    'The node finishes in-flight requests and rejects new ones with KV_NOT_READY, so clients switch to other nodes. It reports not ready at /readyz. It remains a replica, so it misses no writes and needs no hints. To undo the drain, run `kv node resume` or restart the node. The command is refused (exit 6) if no other node accepts clients.';
 
   static override readonly examples = ['<%= config.bin %> <%= command.id %> n2'];
 

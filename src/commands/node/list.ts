@@ -2,9 +2,9 @@ import { ClientCommand } from '../../cli/client-command.js';
 import { renderNodeList } from '../../cli/render/node-list.js';
 import { nodeListFacts } from '../../cli/results.js';
 
-/** The members of the cluster. */
+/** Lists the cluster's members. */
 export default class NodeList extends ClientCommand {
-  static override readonly summary = 'list the nodes of the cluster';
+  static override readonly summary = 'list the nodes in the cluster';
 
   static override readonly examples = [
     '<%= config.bin %> <%= command.id %>',

@@ -4,13 +4,13 @@ import { adviceLines, document } from '../../cli/render/lines.js';
 import { cleanText } from '../../cli/show-key.js';
 import { TopologyCommand } from '../../cli/topology-command.js';
 
-/** Says that somebody works on a node. */
+/** Turns a node's maintenance mode on or off. */
 export default class NodeMaintenance extends TopologyCommand {
-  static override readonly summary =
-    'put a node in maintenance mode: no clients, and no alarm when it is down';
+  static override readonly summary = 'turn maintenance mode on or off for a node';
 
-  static override readonly description = `From then on the node takes no clients, also after a restart, and that it is down is no alarm (KV_NODE_MAINTENANCE instead of KV_NODE_DOWN); as a replica it goes on while it is up, and what it misses is kept and brought to it as ever. The cluster remembers it until it is ended with \`off\`.
-It is refused (exit 6) when some range would have no quorum of its copies without the node; --checks skip does it all the same.`;
+  static override readonly description = `A node in maintenance accepts no clients, even after a restart. Its downtime raises no alarm: the status shows KV_NODE_MAINTENANCE instead of KV_NODE_DOWN. It serves as a replica while it is up, and catches up on missed writes as usual. The mode persists until you set it to \`off\`.
+
+The command is refused (exit 6) if any range would lose quorum without the node. --checks skip overrides this.`;
 
   static override readonly examples = [
     '<%= config.bin %> <%= command.id %> n2 on',
@@ -18,9 +18,9 @@ It is refused (exit 6) when some range would have no quorum of its copies withou
   ];
 
   static override readonly args = {
-    node: Args.string({ description: 'name of the node', ignoreStdin: true, required: true }),
+    node: Args.string({ description: 'node name', ignoreStdin: true, required: true }),
     state: Args.string({
-      description: 'whether somebody works on it',
+      description: 'maintenance mode',
       ignoreStdin: true,
       required: true,
       options: ['on', 'off'],
@@ -30,7 +30,7 @@ It is refused (exit 6) when some range would have no quorum of its copies withou
   static override readonly flags = {
     checks: Flags.option({
       helpGroup: 'SAFETY',
-      summary: 'whether every range must keep a quorum of its copies without the node',
+      summary: 'strict requires every range to keep a quorum without the node',
       default: 'strict' as const,
       options: ['strict', 'skip'] as const,
     })(),
@@ -59,9 +59,9 @@ It is refused (exit 6) when some range would have no quorum of its copies withou
 function textOf(node: string, on: boolean, look: Look): string {
   return on
     ? document([
-        `${node} is in maintenance: it takes no clients, and that it is down is no alarm.`,
-        'End the maintenance when it is up again and well.',
+        `${node} is in maintenance: it accepts no clients, and downtime raises no alarm.`,
+        'Turn maintenance off when the node is up and healthy again.',
         ...adviceLines([`kv node maintenance ${node} off`], look),
       ])
-    : `${node} is out of maintenance: it takes clients, and that it is down is an alarm.\n`;
+    : `${node} is out of maintenance: it accepts clients, and downtime raises an alarm.\n`;
 }

@@ -4,17 +4,17 @@ import { KvError } from '../../core/errors.js';
 import { jobOf } from '../../core/topology/topology-plan.js';
 import type { PlannedChangeView, TopologyView } from '../../core/views/topology-views.js';
 
-/** Keeps a node that was to leave. */
+/** Cancels a node's staged departure. */
 export default class NodeRecommission extends TopologyCommand {
-  static override readonly summary = 'keep a node that waits to leave';
+  static override readonly summary = 'keep a node that is staged to leave';
 
   static override readonly description =
-    'It takes back what `kv node decommission --stage` or `kv node remove --stage` has staged. Once the plan runs, `kv job cancel` takes all of it back.';
+    'Undoes `kv node decommission --stage` or `kv node remove --stage`. If the plan has already started, use `kv job cancel`, which cancels the whole plan.';
 
   static override readonly examples = ['<%= config.bin %> <%= command.id %> n5'];
 
   static override readonly args = {
-    node: Args.string({ description: 'name of the node', ignoreStdin: true, required: true }),
+    node: Args.string({ description: 'node name', ignoreStdin: true, required: true }),
   };
 
   async run(): Promise<void> {
@@ -28,25 +28,25 @@ export default class NodeRecommission extends TopologyCommand {
         cluster: view.cluster,
         viewedFrom: view.viewedFrom,
         result: { node, ...topologyResult(view) },
-        text: () => (this.quiet ? '' : `${node} stays.\n`),
+        text: () => (this.quiet ? '' : `${node} stays in the cluster.\n`),
       });
     });
   }
 }
 
-/** @throws KvError KV_PLAN_REFUSED when the node does not wait to leave */
+/** @throws KvError KV_PLAN_REFUSED if the node is not staged to leave */
 function checkStaged({ staged, plan }: TopologyView, node: string): void {
   const leaves = (change: PlannedChangeView): boolean =>
     change.node === node && (change.kind === 'leave' || change.kind === 'remove');
   if (staged.some(leaves)) return;
   if (plan?.changes.some(leaves) !== true)
-    throw new KvError('KV_PLAN_REFUSED', `${node} does not wait to leave`, {
+    throw new KvError('KV_PLAN_REFUSED', `${node} is not staged to leave`, {
       hints: ['kv cluster plan'],
     });
   const job = jobOf(plan);
   throw new KvError(
     'KV_PLAN_REFUSED',
-    `${node} leaves by plan ${job}, which runs: only the whole plan can be cancelled`,
+    `${node} is leaving as part of running plan ${job}: you can only cancel the whole plan`,
     { hints: [`kv job show ${job}`] },
   );
 }

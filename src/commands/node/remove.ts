@@ -4,11 +4,13 @@ import { NODE_CHANGE_FLAGS } from '../../cli/topology-flags.js';
 
 /** Takes a dead node out of the ring. */
 export default class NodeRemove extends NodeChangeCommand {
-  static override readonly summary = 'remove a dead node: its copies are made anew from the others';
+  static override readonly summary = 'remove a dead node and rebuild its replicas elsewhere';
 
-  static override readonly description = `What it held is copied from the other owners. It is refused while the node is alive, since that may be let go with \`kv node decommission\`.
-Where too many owners of a range are dead nothing can be copied, and the plan would wait for ever. As a last resort \`--forget\` does without them: what only they had is lost, and the name of the cluster has to be typed. Forget all that are dead for good in one plan (\`--stage\`, then \`kv cluster commit\`).
-A node that was removed never comes back: if it is started, its peers refuse it. To put another one in its place, see \`kv node replace\`.`;
+  static override readonly description = `Streams the node's ranges from their remaining owners. The command is refused if the node is alive; use \`kv node decommission\` instead.
+
+If too many owners of a range are dead, the range cannot be streamed and the plan would wait forever. As a last resort, \`--forget\` proceeds without them. Data stored only on those nodes is lost, and you must confirm with the cluster name. Forget all permanently dead nodes in one plan (\`--stage\`, then \`kv cluster commit\`).
+
+A removed node can never rejoin: its peers reject it. To give its ranges to a new node, see \`kv node replace\`.`;
 
   static override readonly examples = [
     '<%= config.bin %> <%= command.id %> n4 --dry-run',
@@ -28,7 +30,7 @@ A node that was removed never comes back: if it is started, its peers refuse it.
     ...NODE_CHANGE_FLAGS,
     forget: Flags.boolean({
       helpGroup: 'SAFETY',
-      summary: 'go on where too few owners are left: what only dead nodes had is lost',
+      summary: 'proceed even if too few owners remain; loses data stored only on dead nodes',
     }),
   };
 
@@ -39,14 +41,14 @@ A node that was removed never comes back: if it is started, its peers refuse it.
       await this.changeNode(flags, {
         change: { action: 'forget', node },
         node: undefined,
-        what: `${node} is forgotten: what only it, or other dead nodes, had is lost for good.`,
+        what: `This forgets ${node}: data stored only on it or on other dead nodes will be permanently lost.`,
       });
       return;
     }
     await this.changeNode(flags, {
       change: { action: 'remove', node },
       node,
-      what: `${node} is removed for good: what only it has is lost.`,
+      what: `This permanently removes ${node}: data stored only on it will be lost.`,
     });
   }
 }

@@ -2,12 +2,13 @@ import { Args, Flags } from '@oclif/core';
 import { NodeChangeCommand } from '../../cli/node-change-command.js';
 import { NODE_CHANGE_FLAGS } from '../../cli/topology-flags.js';
 
-/** Puts a new node in the place of a dead one. */
+/** Replaces a dead node. */
 export default class NodeReplace extends NodeChangeCommand {
-  static override readonly summary = 'put a new node in the place of a dead one';
+  static override readonly summary = 'replace a dead node with a new one';
 
-  static override readonly description = `Start the new one with --join first: it waits. It is given the ranges of the dead one and no others, from their other owners.
-The dead one never comes back: if it is started, its peers refuse it.`;
+  static override readonly description = `First start the new node with --join, so that it is waiting to join. It takes over exactly the dead node's ranges and streams them from their other owners.
+
+The dead node can never rejoin: its peers reject it.`;
 
   static override readonly examples = [
     '<%= config.bin %> <%= command.id %> n4 --with n6 --dry-run',
@@ -25,7 +26,7 @@ The dead one never comes back: if it is started, its peers refuse it.`;
   static override readonly flags = {
     with: Flags.string({
       helpValue: 'NEW',
-      summary: 'name of the node that waits to join',
+      summary: 'name of the node that is waiting to join',
       required: true,
     }),
     ...NODE_CHANGE_FLAGS,
@@ -38,7 +39,7 @@ The dead one never comes back: if it is started, its peers refuse it.`;
     await this.changeNode(flags, {
       change: { action: 'replace', node, by },
       node,
-      what: `${by} takes the place of ${node}, which is removed for good: what only ${node} has is lost.`,
+      what: `${by} will permanently replace ${node}: data stored only on ${node} will be lost.`,
     });
   }
 }

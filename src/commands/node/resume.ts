@@ -1,8 +1,8 @@
 import { DRAIN_ARGS, DrainCommand } from '../../cli/drain-command.js';
 
-/** Has a drained node take clients again. */
+/** Lets a drained node accept clients again. */
 export default class NodeResume extends DrainCommand {
-  static override readonly summary = 'have a drained node take clients again';
+  static override readonly summary = 'let a drained node accept clients again';
 
   static override readonly examples = ['<%= config.bin %> <%= command.id %> n2'];
 

@@ -3,9 +3,9 @@ import { ClientCommand } from '../../cli/client-command.js';
 import { renderNodeDetail } from '../../cli/render/node-detail.js';
 import { nodeDetailFacts } from '../../cli/results.js';
 
-/** One node in detail. */
+/** Shows one node in detail. */
 export default class NodeShow extends ClientCommand {
-  static override readonly summary = 'show one node: its process, its share, how the others see it';
+  static override readonly summary = "show a node's process, ownership and how peers see it";
 
   static override readonly examples = [
     '<%= config.bin %> <%= command.id %> n4',
@@ -13,7 +13,7 @@ export default class NodeShow extends ClientCommand {
   ];
 
   static override readonly args = {
-    node: Args.string({ description: 'name or id of the node', ignoreStdin: true, required: true }),
+    node: Args.string({ description: 'node name or id', ignoreStdin: true, required: true }),
   };
 
   async run(): Promise<void> {

@@ -5,18 +5,19 @@ import { CONFIG_FLAG, nodeFlags, settingsOf } from '../../cli/node-flags.js';
 import { startAgain } from '../../cli/start-again.js';
 import { terminalText } from '../../cli/terminal-text.js';
 
-/** Runs a storage node in this process until a signal ends it. */
+/** Runs a storage node in this process until a signal stops it. */
 export default class NodeStart extends BaseCommand {
   static override readonly summary = 'run a storage node in this process';
 
-  static override readonly description = `The first node of a cluster begins it with --init, every other enters it with --join.
-Later starts may have the same flags or neither: the data directory knows which node it is, and --init is a restart.
-With --init and --join together every node has the same command: they begin one cluster when all that --join names are there,
-and a node with an empty directory joins the cluster that one of them is in.
-One that enters a cluster that holds data waits until a plan lets it in: see \`kv cluster plan\`, or give --commit.
+  static override readonly description = `Start the first node of a cluster with --init and every other node with --join. On a restart, you can keep or omit these flags: the data directory identifies the node, and --init does not create another cluster.
 
-Every setting is a flag, a variable KV_NODE_NAME and a key of the TOML file given with --config; a flag wins over a
-variable, a variable over the file. TERM and INT drain and stop; a second one stops at once; HUP reads the log level again.`;
+To use the same command on every node, pass both --init and --join. The nodes form one cluster once all nodes listed in --join are up. If one of them is already in a cluster, a node with an empty directory joins that cluster.
+
+A node that joins a cluster with data waits for a plan to admit it. See \`kv cluster plan\`, or pass --commit.
+
+Each setting can be a flag, an environment variable (such as KV_NODE_NAME) or a key in the --config TOML file. Flags override variables, and variables override the file.
+
+SIGTERM or SIGINT drains and stops the node; a second signal stops it immediately. SIGHUP reloads the log level.`;
 
   static override readonly examples = [
     '<%= config.bin %> <%= command.id %> --init --name n1 --listen 127.0.0.1:7401 --data-dir ./n1',
@@ -31,17 +32,16 @@ variable, a variable over the file. TERM and INT drain and stop; a second one st
     ...CONFIG_FLAG,
     commit: Flags.boolean({
       helpGroup: 'NODE',
-      summary:
-        'when it waits to join a cluster that holds data: begin the plan that lets it in, if nothing else is staged',
+      summary: 'when joining a cluster with data, start the join plan if nothing else is staged',
     }),
     'accept-loss': Flags.boolean({
       helpGroup: 'DAMAGE',
-      summary: 'go on without what a damaged store has lost; what other replicas have comes back',
+      summary: 'start even though a damaged store has lost data; recover what other replicas have',
     }),
     confirm: Flags.string({
       helpGroup: 'DAMAGE',
       helpValue: 'NAME',
-      summary: 'with --accept-loss: the name of the node, instead of typing it',
+      summary: 'confirm --accept-loss without a prompt by giving the node name',
       dependsOn: ['accept-loss'],
     }),
   };
@@ -71,7 +71,7 @@ variable, a variable over the file. TERM and INT drain and stop; a second one st
         process.exit(0);
         break;
       case 'forced':
-        // What still runs is given up: that is what a second signal asks for.
+        // A second signal means that work in progress should be abandoned.
         process.exit(end.signal === 'SIGINT' ? 130 : 143);
         break;
       case 'failed':
@@ -89,7 +89,7 @@ async function confirmLoss(node: {
 }): Promise<void> {
   await confirmByName({
     ...node,
-    what: `What the store of ${node.name} in ${node.dataDir} has lost, and no other replica has, is given up for good. Look at the status of the cluster first: no other node may be recovering or down.`,
+    what: `Data missing from the store of ${node.name} in ${node.dataDir} will be permanently lost unless another replica has it. First check the cluster status: make sure no other node is recovering or down.`,
     interactive: hasUser(),
   });
 }

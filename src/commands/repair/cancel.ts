@@ -4,13 +4,13 @@ import { RepairCommand } from '../../cli/repair-command.js';
 
 /** Stops a repair. */
 export default class RepairCancel extends RepairCommand {
-  static override readonly summary = 'stop a repair; what it has done stays so';
+  static override readonly summary = 'cancel a repair, keeping finished work';
 
   static override readonly examples = ['<%= config.bin %> <%= command.id %> r-7c1e'];
 
   static override readonly args = {
     repair: Args.string({
-      description: 'name of the repair, as kv repair list shows it',
+      description: 'repair id, as shown by kv repair list',
       ignoreStdin: true,
       required: true,
     }),
@@ -21,7 +21,7 @@ export default class RepairCancel extends RepairCommand {
     await this.withClient(flags, async (client) => {
       const all = await this.repairs(client, args.repair);
       const { endpoint, job } = knownRepair(all, args.repair);
-      // Also one that has ended: it may be that its end could not be written.
+      // Cancel even a finished repair, because its final state may not have been persisted.
       const { jobs } = await client.repair(endpoint, { action: 'cancel', job: job.id });
       const after = jobs[0] ?? job;
       const message = endedText(job, after);

@@ -13,10 +13,10 @@ import type { StatusView } from '../../core/views/status-views.js';
 
 /** Repairs ranges now. */
 export default class Repair extends RepairCommand {
-  static override readonly summary = 'make the copies of ranges equal now, with progress';
+  static override readonly summary = 'synchronise replicas now and show progress';
 
   static override readonly description =
-    'Nodes repair by themselves; this does it now. Without a selector every range of the cluster is repaired; several selectors are combined with AND. The node that is asked drives it. Ctrl-C detaches: the repair goes on.';
+    'Nodes repair automatically in the background; this command starts a repair now. Without a selector, it repairs every range in the cluster. Several selectors are combined with AND. The node you connect to drives the repair. Ctrl-C detaches; the repair continues.';
 
   static override readonly examples = [
     '<%= config.bin %> <%= command.id %>',
@@ -26,16 +26,19 @@ export default class Repair extends RepairCommand {
   ];
 
   static override readonly flags = {
-    node: Flags.string({ helpValue: 'NODE', summary: 'ranges of which this node is an owner' }),
+    node: Flags.string({ helpValue: 'NODE', summary: 'only ranges that this node owns' }),
     range: tokenRangeFlag({
       summary:
-        'slots that meet these tokens, the last one excluded; 5..3 goes over the end of the ring',
+        'only slots that overlap this token range; the end is exclusive, and 5..3 wraps around the ring',
     }),
-    key: Flags.string({ helpValue: 'KEY', summary: 'the slot of this key' }),
+    key: Flags.string({ helpValue: 'KEY', summary: 'only the slot that contains this key' }),
     ...KEY_FLAGS,
-    namespace: Flags.string({ char: 'n', helpValue: 'NAME', summary: 'ranges of this namespace' }),
-    'dry-run': Flags.boolean({ helpGroup: 'SAFETY', summary: 'show the plan, and do nothing' }),
-    detach: Flags.boolean({ summary: 'begin it, and do not wait for its end' }),
+    namespace: Flags.string({ char: 'n', helpValue: 'NAME', summary: 'only this namespace' }),
+    'dry-run': Flags.boolean({
+      helpGroup: 'SAFETY',
+      summary: 'show the plan without repairing anything',
+    }),
+    detach: Flags.boolean({ summary: 'start the repair without waiting for it to finish' }),
   };
 
   async run(): Promise<void> {
@@ -76,7 +79,7 @@ export default class Repair extends RepairCommand {
   ): Promise<void> {
     const { plan, jobs } = await this.#call(client, status, { action: 'start', scope });
     const [job] = jobs;
-    if (job === undefined) throw new KvError('KV_NOT_A_KV_NODE', 'the node began no repair');
+    if (job === undefined) throw new KvError('KV_NOT_A_KV_NODE', 'the node did not start a repair');
     if (!this.wantsJson)
       await this.note(renderRepairPlan(plan, job.scope, this.noteLook).trimEnd());
     if (detach) {
@@ -93,13 +96,13 @@ export default class Repair extends RepairCommand {
       return;
     }
     await this.note(
-      `Repair ${job.id} started on ${job.node}. Ctrl-C detaches; the repair goes on.`,
+      `Repair ${job.id} started on ${job.node}. Ctrl-C detaches; the repair continues.`,
     );
     const endpoint = endpointOf(viewing(status));
     await this.printJob(await this.follow(client, { endpoint, job }, signal), status);
   }
 
-  /** Asks the node that answered for the status: it drives the repair. */
+  /** Calls the node that returned the status. That node drives the repair. */
   async #call(
     client: KvClient,
     status: StatusView,
@@ -107,7 +110,7 @@ export default class Repair extends RepairCommand {
   ): Promise<RepairAnswer & { readonly plan: ShownRepairPlan }> {
     const answer = await client.repair(endpointOf(viewing(status)), call);
     const { plan } = answer;
-    if (plan === undefined) throw new KvError('KV_NOT_A_KV_NODE', 'the node told no plan');
+    if (plan === undefined) throw new KvError('KV_NOT_A_KV_NODE', 'the node returned no plan');
     return { ...answer, plan: { ...plan, idle: idleOwners(plan, status) } };
   }
 }
@@ -115,7 +118,7 @@ export default class Repair extends RepairCommand {
 function viewing({ nodes, viewedFrom }: StatusView): StatusView['nodes'][number] {
   const node = nodes.find((one) => one.viewing);
   if (node !== undefined) return node;
-  throw new KvError('KV_UNREACHABLE', `${viewedFrom} does not say where it listens`);
+  throw new KvError('KV_UNREACHABLE', `${viewedFrom} did not report its address`);
 }
 
 function factsOf({ cluster, viewedFrom }: StatusView): {
@@ -125,7 +128,7 @@ function factsOf({ cluster, viewedFrom }: StatusView): {
   return { cluster, viewedFrom };
 }
 
-/** Owners that answer, and would neither tell nor take anything. */
+/** Returns live owners that cannot take part because they are not ready or reject writes. */
 function idleOwners(
   { owners }: RepairPlanView,
   { nodes }: StatusView,

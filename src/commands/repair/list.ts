@@ -2,9 +2,9 @@ import { missingWarnings } from '../../cli/envelope.js';
 import { renderRepairJobs } from '../../cli/render/repair.js';
 import { RepairCommand } from '../../cli/repair-command.js';
 
-/** The repairs that people asked for. */
+/** Lists manually requested repairs. */
 export default class RepairList extends RepairCommand {
-  static override readonly summary = 'list the repairs that were asked for, the newest first';
+  static override readonly summary = 'list manually requested repairs, newest first';
 
   static override readonly examples = ['<%= config.bin %> <%= command.id %>'];
 

@@ -4,9 +4,9 @@ import { knownRepair } from '../../cli/known-repairs.js';
 import { renderRepairJobs } from '../../cli/render/repair.js';
 import { RepairCommand } from '../../cli/repair-command.js';
 
-/** How far a repair is. */
+/** Shows a repair's progress. */
 export default class RepairStatus extends RepairCommand {
-  static override readonly summary = 'show how far a repair is';
+  static override readonly summary = "show a repair's progress";
 
   static override readonly examples = [
     '<%= config.bin %> <%= command.id %>',
@@ -15,7 +15,7 @@ export default class RepairStatus extends RepairCommand {
 
   static override readonly args = {
     repair: Args.string({
-      description: 'name of the repair; the newest, if absent',
+      description: 'repair id [default: the newest running repair, or else the newest]',
       ignoreStdin: true,
     }),
   };
@@ -25,7 +25,7 @@ export default class RepairStatus extends RepairCommand {
     const all = await this.withClient(flags, (client) => this.repairs(client, args.repair));
     const { cluster, viewedFrom } = all.status;
     if (args.repair !== undefined || all.found.length > 0) {
-      // A newer one may be known only to a node that does not answer.
+      // An unreachable node may have a newer repair.
       const missing = args.repair === undefined ? all.missing : [];
       await this.printJob(knownRepair(all, args.repair).job, { ...all.status, missing });
       return;

@@ -3,15 +3,15 @@ import { EXIT } from '../../cli/exit-codes.js';
 import { knownRepair } from '../../cli/known-repairs.js';
 import { RepairCommand } from '../../cli/repair-command.js';
 
-/** Follows a repair to its end. */
+/** Watches a repair until it finishes. */
 export default class RepairWatch extends RepairCommand {
-  static override readonly summary = 'follow a repair to its end';
+  static override readonly summary = 'watch a repair until it finishes';
 
   static override readonly examples = ['<%= config.bin %> <%= command.id %> r-7c1e'];
 
   static override readonly args = {
     repair: Args.string({
-      description: 'name of the repair; the newest, if absent',
+      description: 'repair id [default: the newest running repair, or else the newest]',
       ignoreStdin: true,
     }),
   };

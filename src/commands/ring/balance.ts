@@ -5,14 +5,14 @@ import { RingCommand } from '../../cli/ring-command.js';
 import { balanceView } from '../../cli/ring/balance-view.js';
 import { frameResult } from '../../cli/ring/frame-result.js';
 
-/** How even the ring is. */
+/** Shows the ring's balance. */
 export default class RingBalance extends RingCommand {
-  static override readonly summary =
-    'show how evenly the keys lie on the nodes, now and as planned';
+  static override readonly summary = 'show how evenly keys are distributed, now and as planned';
 
   static override readonly description =
-    paragraphs(`HOLDS is the share of the keys that a node has a copy of, OF MEAN that over the mean of its rack, or of its data centre where there is one rack: copies go to
-distinct racks, so that only inside a rack shares can be even. The figures AFTER are those of the ring once what is staged, or the plan that runs, is done.`);
+    paragraphs(`HOLDS is the share of keys that a node stores. OF MEAN divides that share by the mean of the node's rack, or of its data centre if
+there is only one rack. Replicas go to distinct racks, so shares can be even only within a rack. The AFTER columns show the ring after
+the staged or running plan.`);
 
   static override readonly examples = [
     '<%= config.bin %> <%= command.id %>',

@@ -5,13 +5,15 @@ import { RingCommand } from '../../cli/ring-command.js';
 import { diffView } from '../../cli/ring/diff-view.js';
 import { frameResult } from '../../cli/ring/frame-result.js';
 
-/** The ring now, and as it is to be. */
+/** Compares the current ring with the planned one. */
 export default class RingDiff extends RingCommand {
-  static override readonly summary = 'show which ranges change owners by what is staged or runs';
+  static override readonly summary = 'show ownership changes in the staged or running plan';
 
   static override readonly description =
-    paragraphs(`Ranges are put together by who loses them (FROM) and who gains them (TO); SHARE is that of the keys. Who gains a range is given it by all of its owners,
-not only by the one that loses it. Bytes are about what is copied, from what the nodes keep now, over all namespaces; they are told for the namespace default.`);
+    paragraphs(`Ranges are grouped by the nodes that lose them (FROM) and gain them (TO). SHARE is their share of the keys. A new owner streams a
+range from all its current owners, not only from the one that loses it.
+
+BYTES estimates the data to copy from current node loads across all namespaces. It is shown only for the default namespace.`);
 
   static override readonly examples = [
     '<%= config.bin %> <%= command.id %>',

@@ -6,9 +6,9 @@ import { NAMESPACE_FLAG } from '../../cli/namespace-flags.js';
 import { renderOwners } from '../../cli/render/owners.js';
 import { ownersFacts } from '../../cli/results.js';
 
-/** The nodes that hold a key, and what each has of it. */
+/** Shows a key's replicas and the record on each. */
 export default class RingOwners extends ClientCommand {
-  static override readonly summary = 'show which nodes hold a key, and what each has of it';
+  static override readonly summary = 'show which nodes own a key and the version on each';
 
   static override readonly examples = [
     '<%= config.bin %> <%= command.id %> user:1042',
@@ -23,7 +23,7 @@ export default class RingOwners extends ClientCommand {
   static override readonly flags = {
     ...NAMESPACE_FLAG,
     ...KEY_FLAGS,
-    offline: Flags.boolean({ summary: 'from the ring alone, without asking the replicas' }),
+    offline: Flags.boolean({ summary: 'use only the ring; do not contact the replicas' }),
   };
 
   async run(): Promise<void> {

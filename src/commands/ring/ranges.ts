@@ -6,13 +6,15 @@ import { RingCommand } from '../../cli/ring-command.js';
 import { frameResult } from '../../cli/ring/frame-result.js';
 import { rangesView } from '../../cli/ring/ranges-view.js';
 
-/** The ranges of a node, or all. */
+/** Lists the ranges of one node or all. */
 export default class RingRanges extends RingCommand {
-  static override readonly summary = 'show the ranges of a node, or all, and who holds them';
+  static override readonly summary = 'list ranges and their owners, for one node or all';
 
   static override readonly description =
-    paragraphs(`KIND is what the node is to a range, OWNERS are all that hold it, the primary first. While something is staged or a plan runs, THEN is what the node is to it afterwards,
-and CHANGE says who loses it (-) and who gains it (+); ranges are cut where the tokens of new nodes will be.`);
+    paragraphs(`KIND is the node's role for a range. OWNERS lists all its replicas, primary first.
+
+While a plan is staged or running, THEN is the node's role afterwards, and CHANGE shows which nodes lose (-) and gain (+) the range.
+Ranges are split at the tokens of joining nodes.`);
 
   static override readonly examples = [
     '<%= config.bin %> <%= command.id %> n2',
@@ -21,12 +23,12 @@ and CHANGE says who loses it (-) and who gains it (+); ranges are cut where the 
   ];
 
   static override readonly args = {
-    node: Args.string({ description: 'name of the node; without it all', ignoreStdin: true }),
+    node: Args.string({ description: 'node name [default: all nodes]', ignoreStdin: true }),
   };
 
   static override readonly flags = {
     ...NAMESPACE_FLAG,
-    moving: Flags.boolean({ summary: 'only those that change owners by what is planned' }),
+    moving: Flags.boolean({ summary: 'only ranges that the staged or running plan moves' }),
   };
 
   async run(): Promise<void> {

@@ -6,11 +6,11 @@ import { askRingView } from '../../cli/ring/ask-ring.js';
 import { ringPicture } from '../../cli/ring/ring-picture.js';
 import { plannedRing } from '../../cli/ring/show-view.js';
 
-/** Who owns which part of the token space. */
+/** Shows token ownership. */
 export default class RingShow extends ClientCommand {
-  static override readonly summary = 'show who owns which part of the token space, and how evenly';
+  static override readonly summary = 'show token ownership and balance';
 
-  static override readonly description = `While something is staged or a plan runs, AFTER is what a node holds once that is done, + joins and - leaves; with --all each range says who loses it (-) and gains it (+).`;
+  static override readonly description = `While a plan is staged or running, AFTER is each node's share after the plan, + marks a joining node and - a leaving one. With --all, each range shows which nodes lose (-) and gain (+) it.`;
 
   static override readonly examples = [
     '<%= config.bin %> <%= command.id %>',
@@ -19,7 +19,7 @@ export default class RingShow extends ClientCommand {
   ];
 
   static override readonly flags = {
-    all: Flags.boolean({ summary: 'every range, with the nodes that hold it' }),
+    all: Flags.boolean({ summary: 'list every range and its replicas' }),
   };
 
   async run(): Promise<void> {

@@ -11,16 +11,16 @@ import { LIMITS } from '../../core/limits.js';
 
 const ADD_MOST = 100;
 
-/** What would become of the ring. */
+/** Previews a ring change. */
 export default class RingSimulate extends RingCommand {
-  static override readonly summary =
-    'show what would move, and how even the ring would be, with other nodes; changes nothing';
+  static override readonly summary = 'preview the effect of adding or removing nodes';
 
   static override readonly description =
-    paragraphs(`Nodes that leave are taken out first; then those that join choose their tokens one after the other, with the code of a real cluster, so that a real
-join gives about these figures and not exactly these. Without --rack each goes to the rack that has the fewest nodes. Where
-all nodes share one host the new ones are on it too, else each has a host of its own. While something is staged or a plan runs,
-it begins with the ring as it is once that is done.`);
+    paragraphs(`Shows what would move and how even the ring would be, without changing the cluster. Leaving nodes are removed first. New nodes
+then choose tokens one at a time with the real allocator, so a real join gives similar but not identical figures.
+
+Without --rack, each new node goes to the rack with the fewest nodes. If all nodes share one host, so do the new ones; otherwise each
+gets its own. If a plan is staged or running, the simulation starts from the ring after that plan.`);
 
   static override readonly examples = [
     '<%= config.bin %> <%= command.id %> --add 2',
@@ -30,28 +30,28 @@ it begins with the ring as it is once that is done.`);
 
   static override readonly flags = {
     ...NAMESPACE_FLAG,
-    add: Flags.string({ helpValue: 'N', summary: `how many nodes join, 1 to ${ADD_MOST}` }),
+    add: Flags.string({ helpValue: 'N', summary: `number of nodes to add, 1 to ${ADD_MOST}` }),
     remove: Flags.string({
       helpValue: 'NODE',
-      summary: 'a node that leaves; may be given again',
+      summary: 'node to remove; repeatable',
       multiple: true,
       delimiter: ',',
     }),
     vnodes: Flags.string({
       helpValue: 'N',
-      summary: `tokens of each node that joins, ${LIMITS.vnodesMin} to ${LIMITS.vnodesMax} (as many as most have)`,
+      summary: `tokens per new node, ${LIMITS.vnodesMin} to ${LIMITS.vnodesMax} [default: the most common count]`,
       dependsOn: ['add'],
     }),
     rack: Flags.string({
       helpValue: 'NAME',
-      summary: 'where they join; may be given again: one after the other',
+      summary: 'rack for new nodes; repeat to assign racks round-robin',
       multiple: true,
       delimiter: ',',
       dependsOn: ['add'],
     }),
     dc: Flags.string({
       helpValue: 'NAME',
-      summary: 'data centre that they join, where there are several',
+      summary: 'data centre for new nodes, if there are several',
       dependsOn: ['add'],
     }),
   };
@@ -81,7 +81,7 @@ interface Given {
 /** @throws KvError KV_USAGE */
 function trialOf({ add, remove = [], vnodes, rack = [], dc, namespace }: Given): Trial {
   if (add === undefined && remove.length === 0)
-    throw new KvError('KV_USAGE', 'nothing is to be tried: use --add, --remove, or both', {
+    throw new KvError('KV_USAGE', 'nothing to simulate: use --add, --remove, or both', {
       hints: ['kv ring simulate --add 1'],
     });
   const count = add === undefined ? 0 : wholeWithin('--add', add, [1, ADD_MOST]);

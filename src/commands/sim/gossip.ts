@@ -7,26 +7,27 @@ import { Progress } from '../../cli/sim/progress.js';
 import { renderGossipReport } from '../../cli/sim/render-gossip.js';
 import { GOSSIP_LIMITS } from '../../core/gossip-limits.js';
 
-/** What gossip costs at any size, and how often it errs where messages are lost. */
+/** Measures gossip's cost and false positives at any cluster size and loss rate. */
 export default class SimGossip extends BaseCommand {
-  static override readonly summary =
-    'measure how gossip spreads, what it costs, and how often it errs';
+  static override readonly summary = 'measure gossip propagation, cost and false positives';
 
   static override readonly description =
-    paragraphs(`For each loss: rounds, bytes and processor time until an update has reached all nodes, and how often a node was
-suspected or judged down over some virtual time although none ever failed. Messages take 1 to 20 ms, or are lost.
+    paragraphs(`For each loss rate, reports the rounds, bytes and CPU time for an update to reach all nodes. It also counts how often a node is
+suspected or marked down over a period of virtual time in which no node fails. Messages take 1 to 20 ms or are lost.
 
-ROUNDS are of production code (digests, deltas, choice of peers), all nodes in step, each with a table of the updated node
-and itself. CPU is that of production code, an exchange between two full tables, times the exchanges of so many rounds; coding,
-sockets and the rest of a node come on top. BYTES are what all nodes send in these rounds.
+ROUNDS uses production code (digests, deltas, peer selection). Nodes run in lockstep, and each tracks only itself and the updated
+node. CPU is the time that production code takes for one exchange between two full tables, multiplied by the number of exchanges in
+those rounds. It excludes encoding, sockets and the rest of the node. BYTES is the total that all nodes send in those rounds.
 
-Suspicions and deaths: up to 100 nodes, and with --whole, the membership of every node runs as it is, and only the wire between
-them is simulated. Beyond, 10,000 of them would take more than 200 GB. There, and with --model, what nodes know of each other is kept as columns
-of numbers, 14 bytes a pair (1.4 GB for 10,000 nodes). Of production remain phi and its windows, the rules by which a node is suspected,
-probed, down and up, the limits, and the sizes of messages; exchanges, choice of peers, rounds and probes are a model of it, for
-nodes that have met 20 s before and tell nothing but heartbeats and the sequences of their stores.
+Up to 100 nodes, or with --whole, suspicions and deaths come from the full membership code, and only the network is simulated. That
+would need more than 200 GB for 10,000 nodes. Larger clusters, and --model, therefore store peer state in numeric arrays at 14 bytes
+per pair (1.4 GB for 10,000 nodes).
 
-The same seed gives the same figures, but for processor time. --nodes 10000 takes ten minutes and more.`);
+The model uses production code for phi and its windows, the suspect, probe, down and up rules, limits and message sizes. It
+approximates exchanges, peer selection, rounds and probes. Its nodes warm up for 20 s and gossip only heartbeats and store sequence
+numbers.
+
+The same seed gives the same results, except for CPU time. --nodes 10000 takes at least ten minutes.`);
 
   static override readonly examples = [
     '<%= config.bin %> <%= command.id %> --nodes 300',

@@ -6,16 +6,17 @@ import { renderRingReport } from '../../cli/sim/render-ring.js';
 import { RING_FLAGS, ringPlan } from '../../cli/sim/ring-flags.js';
 import type { RingStudy } from '../../sim/ring/ring-study.js';
 
-/** How evenly a ring of any size is shared, and what changes and failures cost, against random tokens. */
+/** Compares allocated and random tokens on balance, data movement and fault tolerance. */
 export default class SimRing extends BaseCommand {
-  static override readonly summary =
-    'show how evenly a ring of any size is shared, and what changes and failures cost';
+  static override readonly summary = 'measure ring balance, data movement and fault tolerance';
 
   static override readonly description =
-    paragraphs(`Nodes join one after the other with the code of a real cluster, which allocates their tokens; beside it the same with random
-tokens. Fewer vnodes make fewer distinct replica sets, so that fewer pairs of nodes cost some range its quorum when both fail, and
-shares that are less even. Copies that move are those that go to a node which did not hold them; the node that is removed is
-drawn from the seed. One fair share is what one node of the greater ring holds on average.`);
+    paragraphs(`Adds nodes one at a time with the real token allocator, and compares the result with random tokens.
+
+Fewer vnodes mean fewer distinct replica sets, so fewer two-node failures leave a range without quorum, but ownership is less even.
+
+A replica counts as moved if it goes to a node that did not hold it. The seed selects the node to remove. A fair share is the average
+that one node holds in the larger ring.`);
 
   static override readonly examples = [
     '<%= config.bin %> <%= command.id %> --nodes 300 --vnodes 128',
@@ -49,7 +50,7 @@ function resultOf({ allocated, random, ...plan }: RingReport): object {
   return { ...plan, allocated: figuresOf(allocated), random: figuresOf(random) };
 }
 
-/** Names as everywhere in the JSON of the command line. */
+/** Renames fields to match the rest of the CLI's JSON. */
 function figuresOf({
   replicated,
   primary,

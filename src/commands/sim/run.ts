@@ -20,17 +20,22 @@ import type { Violation } from '../../sim/workload/history.js';
 
 const RANDOM_SEEDS = 1_000_000;
 
-/** Whole clusters in one process, over virtual time, with faults drawn from a seed, and a check of all that was seen. */
+/**
+ * Simulates whole clusters in one process with virtual time and seeded faults, then checks the
+ * history.
+ */
 export default class SimRun extends BaseCommand {
-  static override readonly summary =
-    'run a simulated cluster from a seed, with faults, and check what it did';
+  static override readonly summary = 'simulate a cluster under faults and check its guarantees';
 
   static override readonly description =
-    paragraphs(`The code of real nodes and clients runs unchanged in one process: time is virtual, and the network, the disks, the
-clocks and the processes misbehave as the seed says. The same seed gives the same run, event by event (trace hash).
-Afterwards every rule is checked: no acknowledged write lost, no read going back, nothing read that was not written,
-replicas equal at the end, one metadata log, no false death, and a linearizability check of the keys it holds for.
-Exit code 0 says that no rule was broken, 1 that one was. With -o ndjson a range prints a document for each seed, in their order; docs/testing.md lists the rules, docs/scenarios.md the files.`);
+    paragraphs(`Runs the real node and client code in one process, in virtual time. The seed determines the network, disk, clock and process faults.
+The same seed reproduces the same run event by event, with the same trace hash.
+
+After the run, every rule is checked: no acknowledged write is lost, reads never go back in time, reads return only written values,
+replicas converge, there is one metadata log, and no node is falsely marked down. Keys that should be linearizable are checked too.
+
+Exits with 0 if all rules hold and 1 otherwise. With --seeds, -o ndjson prints one document per seed, in order. See docs/testing.md
+for the rules and docs/scenarios.md for scenario files.`);
 
   static override readonly examples = [
     '<%= config.bin %> <%= command.id %> --seed 42',
@@ -42,13 +47,14 @@ Exit code 0 says that no rule was broken, 1 that one was. With -o ndjson a range
 
   static override readonly flags = {
     seed: Flags.string({
-      summary: 'what the whole run is drawn from (a random one)',
+      summary: 'random seed [default: chosen at random]',
       exclusive: ['seeds'],
     }),
-    seeds: Flags.string({ summary: 'a range of seeds, A..B, one run for each' }),
+    seeds: Flags.string({ summary: 'range of seeds, A..B; one run per seed' }),
     jobs: Flags.string({
       char: 'j',
-      summary: 'seeds that run at once (one for each processor that has 1 GiB of free memory)',
+      summary:
+        'seeds to run in parallel [default: one per CPU, limited to one per GiB of free memory]',
     }),
     ...SIM_SIZE_FLAGS,
     faults: Flags.string({
@@ -57,10 +63,10 @@ Exit code 0 says that no rule was broken, 1 that one was. With -o ndjson a range
       default: 'heavy',
     }),
     'ring-changes': Flags.boolean({
-      summary: 'nodes join, leave and are killed, and copies change meanwhile',
+      summary: 'add, remove and kill nodes and change replication during the run',
     }),
     minimize: Flags.boolean({
-      summary: 'make the first failing run as small as it goes, and print it as a scenario',
+      summary: 'shrink the first failing run and print it as a scenario',
     }),
   };
 
@@ -80,15 +86,15 @@ Exit code 0 says that no rule was broken, 1 that one was. With -o ndjson a range
     if (isCalm(schedule, size.minutes))
       await this.note(
         scenario === undefined
-          ? `nothing goes wrong: faults begin after some seconds, and ${size.minutes} minutes are over by then`
-          : `${file} has no faults: nothing goes wrong`,
+          ? `no faults will be injected: a run of ${size.minutes} minutes ends before they start`
+          : `${file} has no faults to inject`,
       );
     const plan = { seeds, options, minimize: flags.minimize, jobs };
     const campaign = await this.#runSeeds(plan, flags.quiet);
     const sizes = `--nodes ${size.nodes} --clients ${size.clients} --minutes ${size.minutes}`;
     const changes = ringChanges ? ' --ring-changes' : '';
     const replay = {
-      of: `${size.nodes} nodes  ${size.clients} clients  ${size.minutes} virtual minutes  faults ${file}${ringChanges ? '  the ring changes' : ''}${jobs > 1 ? `  ${jobs} seeds at once` : ''}`,
+      of: `${size.nodes} nodes  ${size.clients} clients  ${size.minutes} virtual minutes  faults ${file}${ringChanges ? '  ring changes' : ''}${jobs > 1 ? `  ${jobs} parallel jobs` : ''}`,
       about: scenario?.description ?? '',
       command: (seed: number): string =>
         `kv sim run --seed ${seed} ${sizes} --faults ${shellWord(file)}${changes}`,
@@ -103,7 +109,7 @@ Exit code 0 says that no rule was broken, 1 that one was. With -o ndjson a range
     });
   }
 
-  /** A document for the seed that has just run; the one of the whole campaign follows at the end. */
+  /** Prints the document for the latest seed. The campaign summary follows at the end. */
   async #printLast({ lines }: Campaign): Promise<void> {
     await this.print({ result: { ...lines.at(-1) }, text: () => '' });
   }
@@ -136,7 +142,7 @@ Exit code 0 says that no rule was broken, 1 that one was. With -o ndjson a range
         await this.note(`seed ${seed} broke ${rule}: ${message}`);
       },
       minimizing: (seed: number, tried: number): Promise<void> =>
-        progress.say(() => `seed ${seed}: smaller run ${tried}`),
+        progress.say(() => `seed ${seed}: shrinking, attempt ${tried}`),
     };
     try {
       return plan.jobs === 1
@@ -147,7 +153,7 @@ Exit code 0 says that no rule was broken, 1 that one was. With -o ndjson a range
       if (error instanceof Interrupted && count > 1) {
         const { seeds: done } = ran.totals;
         await this.note(
-          `interrupted after ${done} of ${count} seeds, ${found} found; go on with --seeds ${from + done}..${to}`,
+          `interrupted after ${done} of ${count} seeds, ${found} found; continue with --seeds ${from + done}..${to}`,
         );
       }
       throw error;
@@ -157,13 +163,13 @@ Exit code 0 says that no rule was broken, 1 that one was. With -o ndjson a range
   }
 }
 
-/** True when faults were asked for, or a file given, and none can strike. */
+/** Whether faults or a scenario were requested but no fault can occur. */
 function isCalm(faults: Intensity | readonly ScheduledFault[], minutes: number): boolean {
   if (typeof faults !== 'string') return faults.length === 0;
   return faults !== 'none' && faultsEndMs(minutes * 60_000) <= CALM_START_MS;
 }
 
-/** A word as a shell takes it. */
+/** Quotes a word for the shell. */
 function shellWord(word: string): string {
   return /^[\w./:@%+-]+$/.test(word) ? word : `'${word.replaceAll("'", `'\\''`)}'`;
 }

@@ -4,12 +4,11 @@ import { failedExit } from '../../cli/storage-verdict.js';
 import { formatDuration } from '../../stdx/duration.js';
 import { formatSize } from '../../stdx/size.js';
 
-/** Writes to tables what is only in memory and in the log. */
+/** Flushes in-memory data to tables. */
 export default class StorageFlush extends StorageCommand {
-  static override readonly summary = 'write what is only in memory and in the log to tables';
+  static override readonly summary = 'flush in-memory data to tables on disk';
 
-  static override readonly description = `Nothing that was acknowledged needs it: the log is durable. It makes the next start faster, and the sizes that
-are shown exact.`;
+  static override readonly description = `Flushing makes the next start faster and the reported sizes exact. It is not needed for durability: acknowledged writes are already in the log.`;
 
   static override readonly examples = [
     '<%= config.bin %> <%= command.id %>',
@@ -23,7 +22,7 @@ are shown exact.`;
     const found = await this.work(
       flags,
       { kind: 'flush', range: undefined },
-      (node) => `${node} goes on with it`,
+      (node) => `${node} continues flushing`,
     );
     await this.print({
       ...this.factsOf(found, { jobs: found.answers }),

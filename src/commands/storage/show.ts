@@ -1,15 +1,17 @@
 import { renderStorage } from '../../cli/render/storage.js';
 import { NODE_FLAG, StorageCommand } from '../../cli/storage-command.js';
 
-/** What the stores of nodes say of themselves. */
+/** Shows each node's storage statistics. */
 export default class StorageShow extends StorageCommand {
-  static override readonly summary = 'show the store of each node: log, tables, disk, scrub';
+  static override readonly summary = "show each node's storage: log, tables, disk and scrub";
 
-  static override readonly description = `LOG has the values, TABLES where each of them lies, and small values once more.
-GARBAGE is the share of the log that was overwritten or deleted; from 20% on it is freed by itself.
-W AMP is what one written byte costs: bytes written to the disk for each byte put.
-DELETES is the share of tombstones. SCRUB is how much of the records the slow check for rot has read.
-With --node, or -o wide, the log and the levels of the tables are shown too.`;
+  static override readonly description = `LOG holds the values. TABLES holds their locations and a copy of small values.
+GARBAGE is the share of the log that was overwritten or deleted. It is reclaimed automatically once it reaches 20%.
+W AMP is write amplification: bytes written to disk per byte put.
+DELETES is the share of tombstones.
+SCRUB is the progress of the background check for corrupt records.
+
+With --node or -o wide, the output also details the log and table levels.`;
 
   static override readonly examples = [
     '<%= config.bin %> <%= command.id %>',

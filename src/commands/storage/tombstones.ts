@@ -1,13 +1,13 @@
 import { renderTombstones } from '../../cli/render/tombstones.js';
 import { NODE_FLAG, StorageCommand } from '../../cli/storage-command.js';
 
-/** The deletes that nodes keep. */
+/** Shows the tombstones on each node. */
 export default class StorageTombstones extends StorageCommand {
-  static override readonly summary =
-    'show how many deletes each node keeps, and what holds them back';
+  static override readonly summary = 'show tombstone counts and what delays their purge';
 
-  static override readonly description = `A delete is kept until all owners of its range have it, which a repair with all of them there confirms, and its time of
-grace has passed. FLOOR AGE is how far back from now that is so in every range: older deletes are gone.`;
+  static override readonly description = `A delete leaves a tombstone. Nodes purge it after its grace period has passed and a repair with all owners of the range has confirmed that they have it.
+
+WATERMARK AGE is the age of the lowest purge watermark of any range: older tombstones have been purged. UNSET is the share of slots that have no watermark yet.`;
 
   static override readonly examples = [
     '<%= config.bin %> <%= command.id %>',

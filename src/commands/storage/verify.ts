@@ -1,14 +1,15 @@
 import { NODE_FLAG, RANGE_FLAG, StorageCommand } from '../../cli/storage-command.js';
 import { verdictExit, verdictLines } from '../../cli/storage-verdict.js';
 
-/** Compares the hash grid with the records. */
+/** Checks the hash tree against the records. */
 export default class StorageVerify extends StorageCommand {
-  static override readonly summary =
-    'compute the hashes of all records and compare them with the hash grid';
+  static override readonly summary = 'check the hash tree against all stored records';
 
-  static override readonly description = `The grid is what repairs compare replicas by. It reads every record, slowly: other traffic goes first. Exit code 5 says that
-something differs or cannot be read; a node whose records differ stops serving, and rebuilds its index at a restart. Exit code 75 says that not everything was compared: a node did not
-answer, or has not computed all hashes yet. Ctrl-C ends it.`;
+  static override readonly description = `Repair uses the hash tree to compare replicas. This command rehashes every record at a lower priority than other traffic. Ctrl-C stops it.
+
+Exits with 5 if a hash differs or a record is unreadable. A node whose hashes differ stops serving and rebuilds its index when it restarts.
+
+Exits with 75 if the check is incomplete, because a node did not respond or has not computed all its hashes yet.`;
 
   static override readonly examples = [
     '<%= config.bin %> <%= command.id %>',
@@ -23,7 +24,7 @@ answer, or has not computed all hashes yet. Ctrl-C ends it.`;
     const found = await this.work(
       flags,
       { kind: 'verify', range: flags.range },
-      (node) => `${node} ends it within a minute`,
+      (node) => `${node} will stop verifying within a minute`,
     );
     await this.print({
       ...this.factsOf(found, { jobs: found.answers }),

@@ -6,16 +6,16 @@ import { KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import { formatSize, parseSize } from '../../stdx/size.js';
 
-/** What stands for the usual rate. */
+/** The argument that restores the default rate. */
 const USUAL = 'default';
 
-/** How fast records are moved while the ring changes. */
+/** Shows or sets the streaming rate limit. */
 export default class StreamLimit extends TopologyCommand {
-  static override readonly summary =
-    'show or change how fast records are moved while the ring changes';
+  static override readonly summary = 'show or set the streaming rate limit for ring changes';
 
-  static override readonly description = `The rate is that of what one node is given, in bytes per second; several nodes are given theirs at the same time. It holds for the whole cluster, at once, and until it is changed again. A node that is slow is given less in any case.
-Without a rate, says what it is; \`${USUAL}\` is ${formatSize(LIMITS.planBytesPerSecond)}/s.`;
+  static override readonly description = `The limit is in bytes per second per receiving node, and several nodes can receive in parallel. A new limit applies immediately to the whole cluster and persists until you change it. A slow node receives less than the limit.
+
+Without RATE, prints the current limit. \`${USUAL}\` is ${formatSize(LIMITS.planBytesPerSecond)}/s.`;
 
   static override readonly examples = [
     '<%= config.bin %> <%= command.id %>',
@@ -56,7 +56,7 @@ function rateIn(text: string): number | typeof USUAL {
   if (bytes !== undefined && bytes >= least && bytes <= most) return bytes;
   throw new KvError(
     'KV_USAGE',
-    `${JSON.stringify(text)} is no rate: bytes per second from ${formatSize(least)} to ${formatSize(most)}, or ${USUAL}`,
+    `${JSON.stringify(text)} is not a valid rate: use ${formatSize(least)} to ${formatSize(most)} per second, or ${USUAL}`,
     { hints: ['kv stream list', 'kv help stream limit'] },
   );
 }

@@ -2,13 +2,12 @@ import { ClientCommand } from '../../cli/client-command.js';
 import { renderStreams } from '../../cli/render/streams.js';
 import { streamsFacts } from '../../cli/results.js';
 
-/** What is moved while the ring changes. */
+/** Lists the streams of a ring change. */
 export default class StreamList extends ClientCommand {
-  static override readonly summary =
-    'list what is being moved while the ring changes, and how fast';
+  static override readonly summary = 'list the active streams of a ring change and their rates';
 
   static override readonly description =
-    'A row for each group of ranges that is being moved: ON is the node that moves it, FROM those that have it, TO those that get it. What is moved is where it belongs at once. How far the whole plan is, says `kv job show`; what repairs move, `kv repair list`.';
+    'Each row is a group of ranges being streamed. ON is the node that runs the stream, FROM lists the sources and TO the receivers. Records go straight into the receiving store. For the progress of the whole plan, use `kv job show`; for data moved by repairs, use `kv repair list`.';
 
   static override readonly examples = [
     '<%= config.bin %> <%= command.id %>',
