@@ -10,8 +10,9 @@ import type { HashTree } from './hash-tree/hash-tree.js';
 import type { SlotState } from './hash-tree/slot-check.js';
 
 /**
- * A slot with fewer records is checked at every miss. A larger one stays trusted for 1 ms per record, up to a minute, so misses on one
- * slot cost about 1,000 index entries a second however large it is.
+ * A slot with fewer than `leastRecords` records is checked on every miss. A larger slot stays
+ * trusted for 1 ms per record, up to a minute, so misses on one slot cost about 1,000 index entries
+ * a second regardless of its size.
  */
 const TRUST = { leastRecords: 64, msPerRecord: 1, mostMs: 60_000, slots: 65_536 };
 const CHECKS = { permits: 32, maxWaiting: STORE_LIMITS.readQueueKeys };
@@ -23,8 +24,8 @@ export interface AbsenceCheckParts {
 }
 
 /**
- * Decides whether "not in the index" means "not stored". LevelDB skips a damaged block without an error; the records it then shows of
- * a slot no longer add up to the slot's hash in the grid.
+ * Decides whether "not in the index" means "not stored". LevelDB silently skips a damaged block,
+ * after which the visible records of a slot no longer add up to the slot's leaf in the hash tree.
  */
 export class AbsenceCheck {
   readonly #parts: AbsenceCheckParts;
@@ -36,14 +37,17 @@ export class AbsenceCheck {
     this.#parts = parts;
   }
 
-  /** Call after the read that missed something. @throws KvError KV_OVERLOADED, KV_STORE_FAILED, KV_NOT_READY */
+  /**
+   * Checks a slot. Call it after the read that missed.
+   * @throws KvError KV_OVERLOADED, KV_STORE_FAILED, KV_NOT_READY
+   */
   async check(namespace: number, slot: number): Promise<SlotState> {
     const id = namespace * LEAF_COUNT + slot;
     if (this.#parts.clock.monotonicMs() < (this.#trustedUntilMs.get(id) ?? 0)) return 'intact';
     const shared = this.#underWay.get(id);
     if (shared !== undefined) return await shared;
     if (this.#turns.waiting >= CHECKS.maxWaiting)
-      throw new KvError('KV_OVERLOADED', 'too many reads wait for the store');
+      throw new KvError('KV_OVERLOADED', 'too many reads are waiting for the store');
     const state = this.#compare(id, namespace, slot);
     this.#underWay.set(id, state);
     return await state;

@@ -11,11 +11,11 @@ import type {
   SystemWrite,
 } from './mutation.js';
 
-/** Tries to write while the queue is full, and the pause between them. */
+/** Retry count and delay for a write while the queue is full. */
 const TRIES = 100;
 const RETRY_MS = 100;
 
-/** What background work asks of the store of its shard. */
+/** The store operations that background tasks use. */
 export interface BackgroundStore {
   scan(range: KeyRange): AsyncIterable<StorageEntry>;
   read(query: RecordQuery, done: (outcome: ReadOutcome) => void): void;
@@ -23,7 +23,7 @@ export interface BackgroundStore {
   writeSystem(write: SystemWrite, done: (outcome: ApplyOutcome) => void): void;
 }
 
-/** The copy of a key; the promise never rejects. */
+/** Reads the local record of a key. Never rejects. */
 export function readCopy(
   store: Pick<BackgroundStore, 'read'>,
   key: DataKey,
@@ -34,7 +34,7 @@ export function readCopy(
   });
 }
 
-/** Swaps a copy; the promise never rejects. */
+/** Swaps a record. Never rejects. */
 export function swapCopy(
   store: Pick<BackgroundStore, 'swap'>,
   change: Swap,
@@ -44,19 +44,23 @@ export function swapCopy(
   });
 }
 
-/** Removes an entry of an index unless it belongs to what is held of its key, which may be replaced then; the promise never rejects. */
+/**
+ * Removes an index entry unless it belongs to the stored record, in which case that record may be
+ * replaced. Never rejects.
+ */
 export function dropEntry(
   store: Pick<BackgroundStore, 'swap'>,
   dataKey: Uint8Array,
   expected: StaleEntry & Pick<Swap, 'deadlineMs' | 'refuses'>,
 ): Promise<ApplyOutcome> {
   const { deadlineMs, refuses } = expected;
-  // Not `{ ...key, more }`: each property after a spread takes microseconds in Node.js 20, and leaves garbage that outlives a collection.
+  // Avoid `{ ...key, more }`: in Node.js 20, each property after a spread costs microseconds and
+  // leaves garbage that survives a collection.
   const change = { expected, by: undefined, deadlineMs, refuses, ...decodeDataKey(dataKey) };
   return swapCopy(store, change);
 }
 
-/** Writes beside the records; the promise never rejects. */
+/** Writes non-record keys. Never rejects. */
 export function writeBeside(
   store: Pick<BackgroundStore, 'writeSystem'>,
   write: SystemWrite,
@@ -67,8 +71,9 @@ export function writeBeside(
 }
 
 /**
- * Writes beside the records, again while the queue is full, each time what is to be written then: so what was refused once does not undo
- * what was written since. @throws KvError KV_STORE_FAILED, KV_NOT_READY, KV_OVERLOADED after 10 s
+ * Writes non-record keys, retrying while the queue is full. Each attempt calls `operationsNow`
+ * again, so a retry cannot undo a later write.
+ * @throws KvError KV_STORE_FAILED, KV_NOT_READY, KV_OVERLOADED after 10 s
  */
 export async function writePatiently(
   store: Pick<BackgroundStore, 'writeSystem'>,
@@ -80,14 +85,15 @@ export async function writePatiently(
     const outcome = await writeBeside(store, write);
     if (outcome.kind === 'failed') throw outcome.error;
     if (outcome.kind !== 'overloaded') return;
-    if (left === 0) throw new KvError('KV_OVERLOADED', 'The queue of the store stays full.');
+    if (left === 0)
+      throw new KvError('KV_OVERLOADED', 'the store queue is still full after retries');
     await new Promise<void>((resolve) => {
       clock.after(RETRY_MS, resolve);
     });
   }
 }
 
-/** The first entries of a range, at most `limit`. */
+/** Returns up to `limit` entries from the start of a range. */
 export async function takeEntries(
   store: Pick<BackgroundStore, 'scan'>,
   range: KeyRange & { readonly limit: number },
@@ -97,7 +103,7 @@ export async function takeEntries(
   return entries;
 }
 
-/** The key right after another one. */
+/** Returns the smallest key greater than `key`. */
 export function keyAfter(key: Uint8Array): Uint8Array {
   const after = new Uint8Array(key.length + 1);
   after.set(key);

@@ -5,27 +5,28 @@ import type { BatchOperation } from '../../env/storage.js';
 import { toHex } from '../../stdx/bytes.js';
 import type { Derivation, RecordChange } from './record-change.js';
 
-/** A copy that could not be read. */
+/** A record that could not be read. */
 interface Rotten {
-  /** When it was met last. */
+  /** When the corruption was last seen. */
   readonly atMs: number;
   readonly isHealed: boolean;
 }
 
 /**
- * Remembers which copies of a shard did not match their checksum within the last day, each once however often it was met, and whether
- * something was put in their place since. A copy that nobody heals is met again: the scrub looks at it every minute.
+ * Tracks the distinct records of a shard that failed their checksum in the last day, and whether
+ * each has since been replaced. An unhealed record stays listed, because the scrub rereads it every
+ * minute.
  */
 export class CorruptRecords implements Derivation {
   readonly #clock: Pick<Clock, 'monotonicMs'>;
-  /** By their data key; the one that was met last is at the end. */
+  /** Keyed by data key, with the most recently seen last. */
   readonly #copies = new Map<string, Rotten>();
 
   constructor(clock: Pick<Clock, 'monotonicMs'>) {
     this.#clock = clock;
   }
 
-  /** A copy was met that cannot be read. */
+  /** Notes that a record could not be read. */
   note(dataKey: Uint8Array): void {
     const name = toHex(dataKey);
     this.#copies.delete(name);
@@ -34,7 +35,7 @@ export class CorruptRecords implements Derivation {
       this.#copies.set(name, { atMs: this.#clock.monotonicMs(), isHealed: false });
   }
 
-  /** What is put in the place of such a copy heals it. */
+  /** Marks a corrupt record as healed when a batch replaces it. */
   derive(changes: readonly RecordChange[]): readonly BatchOperation[] {
     if (this.#copies.size === 0) return [];
     for (const { dataKey, before } of changes) {

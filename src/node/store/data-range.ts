@@ -5,14 +5,17 @@ import type { KeyRange } from '../../env/storage.js';
 
 const NO_KEY = new Uint8Array(0);
 
-/** Below the data keys of a token and those after it, above all before it; the end of the ring is a token here. */
+/**
+ * Returns the bound between the data keys of lower tokens and those of `token` and above. Accepts
+ * `RING_SIZE` for the end of the ring.
+ */
 export function dataBound(namespace: number, token: number): Uint8Array {
   return token === RING_SIZE
     ? encodeDataKey({ namespace: namespace + 1, token: 0, key: NO_KEY })
     : encodeDataKey({ namespace, token, key: NO_KEY });
 }
 
-/** The keys of all records of a run of slots. */
+/** Returns the key range of all records in a run of slots. */
 export function dataOfSlots(
   namespace: number,
   { from, to }: SlotRun,

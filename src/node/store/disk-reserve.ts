@@ -12,14 +12,15 @@ export interface DiskReserveParts {
     readonly disk: Pick<Disk, 'freeBytes'>;
   };
   readonly events: EventSink;
-  /** Free bytes below which nothing is written; zero writes to the last byte. */
+  /** Records are rejected below this many free bytes. Zero lets the disk fill completely. */
   readonly reserveBytes: number;
 }
 
 /**
- * Says in time that the disk is nearly full: what has been accepted can still be written, and LevelDB can still compact.
- * From below the reserve on new records are refused, while reads, and what makes space, go on; when a quarter more than the reserve
- * is free they are taken again. A disk that does not say how much is free is taken to have enough.
+ * Detects a nearly full disk while there is still room to finish accepted writes and for LevelDB to
+ * compact. Below the reserve, new records are rejected, but reads and operations that free space
+ * continue. Writes resume when 1.25 times the reserve is free. A disk that does not report its free
+ * space is assumed to have enough.
  */
 export class DiskReserve {
   readonly #parts: DiskReserveParts;
@@ -37,59 +38,59 @@ export class DiskReserve {
     this.#parts = parts;
     this.#refusals = metrics.counter({
       name: 'kv_disk_full_refusals_total',
-      help: 'Records that were refused because the disk is nearly full.',
+      help: 'Records rejected because the disk is nearly full.',
     });
     metrics.gaugeFrom(
-      { name: 'kv_disk_free_bytes', help: 'Free bytes of the disk as last measured, or -1.' },
+      { name: 'kv_disk_free_bytes', help: 'Free disk bytes at the last check, or -1 if unknown.' },
       () => this.#freeBytes ?? -1,
     );
     metrics.gaugeFrom(
-      { name: 'kv_disk_reserve_bytes', help: 'Free bytes below which no record is written.' },
+      { name: 'kv_disk_reserve_bytes', help: 'Free disk bytes below which records are rejected.' },
       () => parts.reserveBytes,
     );
     metrics.gaugeFrom(
       {
         name: 'kv_disk_full',
-        help: '1 while records are refused because the disk is nearly full.',
+        help: '1 while records are rejected because the disk is nearly full.',
       },
       () => Number(this.#isLow),
     );
   }
 
-  /** Free bytes below which nothing is written. */
+  /** Records are rejected below this many free bytes. */
   get reserveBytes(): number {
     return this.#parts.reserveBytes;
   }
 
-  /** Free bytes as last measured; undefined when the disk does not say. */
+  /** Free bytes at the last check, or undefined if the disk does not report them. */
   freeBytes(): number | undefined {
     return this.#freeBytes;
   }
 
-  /** Why no record is taken, or undefined when they are. */
+  /** Returns KV_DISK_FULL while records are rejected, otherwise undefined. */
   fullness(): KvError | undefined {
     if (!this.#isLow) return undefined;
     const free = formatSize(this.#freeBytes ?? 0);
     const reserve = formatSize(this.#parts.reserveBytes);
     return new KvError(
       'KV_DISK_FULL',
-      `${free} free, --disk-reserve keeps ${reserve}; make space, or start the node with a smaller --disk-reserve`,
+      `${free} free, --disk-reserve is ${reserve}; free some space, or start the node with a smaller --disk-reserve`,
     );
   }
 
-  /** As `fullness`, for a record that is then refused. */
+  /** Like `fullness`, but also counts the rejection. */
   refuse(): KvError | undefined {
     const error = this.fullness();
     if (error !== undefined) this.#refusals.inc();
     return error;
   }
 
-  /** While the disk is full, collects the garbage of this log, however small its share. */
+  /** Sets the log to garbage-collect while the disk is full, however low its garbage ratio. */
   reclaimFrom(log: Pick<LogUpkeep, 'reclaim'> | undefined): void {
     this.#log = log;
   }
 
-  /** Looks now, and from now on every few seconds. */
+  /** Checks free space now, then every few seconds. */
   async start(): Promise<void> {
     await this.#look();
     this.#tick();
@@ -110,7 +111,7 @@ export class DiskReserve {
     });
   }
 
-  /** Never rejects; a disk that does not answer, or cannot, leaves what was known. */
+  /** Checks free space, keeping the previous value if the call hangs or fails. Never rejects. */
   async #look(): Promise<void> {
     if (this.#isAsking) return;
     this.#isAsking = true;
@@ -119,7 +120,7 @@ export class DiskReserve {
       this.#freeBytes = await disk.freeBytes();
       this.#judge(this.#freeBytes ?? Infinity);
     } catch (error) {
-      log.warn('the free space of the disk could not be read', { error });
+      log.warn('could not read the free disk space', { error });
     }
     this.#isAsking = false;
   }
@@ -140,7 +141,7 @@ export class DiskReserve {
       this.#tell('bad', this.fullness()?.message ?? '');
     } else if (this.#isLow && freeBytes >= reserveBytes + reserveBytes / 4) {
       this.#isLow = false;
-      this.#tell('info', `there is space on the disk again: it takes writes`);
+      this.#tell('info', `disk space is available again; accepting writes`);
     }
   }
 

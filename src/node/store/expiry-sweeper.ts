@@ -26,25 +26,27 @@ export interface SweeperParts {
   readonly env: Pick<NodeEnv, 'clock' | 'log' | 'metrics'>;
   readonly store: BackgroundStore;
   readonly hlc: Pick<HlcService, 'ownMs'>;
-  /** Whether the clock can be relied on: another one was heard, or there is none to hear. */
+  /** Whether the local clock has been compared with a peer's, or the node has no peers. */
   readonly isCompared: () => boolean;
   readonly settings: () => Pick<ClusterSettings, 'clockSkewMaxMs'>;
 }
 
 /**
- * Drops the values of copies that expired, a good while after nobody could still read or write them: a copy is due when it
- * expired for every clock within the bound on skew, and when the last attempt of its write has run out of time as well.
+ * Drops the values of expired records once no request can still read or write them. A record is due
+ * when it has expired on every clock within the skew bound and the last attempt of its write has
+ * also timed out.
  *
- * Readers see no difference: an expired copy and its tombstone have one version, and shadow the same. So it matters to nobody
- * when each replica sweeps, and a walk that was cut off just begins again. It takes a bounded share of time and of bytes, and
- * its changes go through the background lane of the writer: behind those of clients.
+ * Readers see no difference: an expired record and its tombstone have the same version and shadow
+ * the same writes. Replicas can therefore sweep independently, and an interrupted scan simply
+ * restarts. The sweeper is throttled by time and bytes, and its changes use the writer's background
+ * lane, behind client writes.
  */
 export class Sweeper {
   readonly #parts: SweeperParts;
   readonly #metrics: SweepMetrics;
   readonly #pace: Pace;
   readonly #abort = new AbortController();
-  /** Where the walk goes on: LevelDB takes long to walk over what was deleted until it is compacted. */
+  /** Where the scan resumes. LevelDB is slow to skip deleted entries until it compacts them. */
   #cursor = START;
   #begunMs = Number.NEGATIVE_INFINITY;
   #running: Promise<void> | undefined;
@@ -58,12 +60,11 @@ export class Sweeper {
     });
   }
 
-  /** Sweeps from now on, until it is stopped. */
   start(): void {
     this.#running ??= this.#run();
   }
 
-  /** Resolves when nothing of it is under way any more. */
+  /** Resolves when all work in progress has stopped. */
   async stop(): Promise<void> {
     this.#abort.abort();
     await this.#running;
@@ -106,7 +107,7 @@ export class Sweeper {
       );
       const behindMs = page.oldestMs === undefined ? 0 : this.#dueMs() - page.oldestMs;
       this.#metrics.lag.set(behindMs / 1000);
-      // Nobody waits long behind a small page; large ones are done sooner where each takes a slow sync.
+      // Small pages delay other writes less. Large pages catch up faster when syncs are slow.
       entries = behindMs > STORE_LIMITS.sweepBehindMs ? BEHIND_ENTRIES : PAGE_ENTRIES;
       if (page.next === undefined) return;
       this.#cursor = page.next;
@@ -114,7 +115,7 @@ export class Sweeper {
     }
   }
 
-  /** Now and then from the start: what a repair brings may have expired long ago. */
+  /** Periodically rewinds the cursor, because repair can deliver records that expired long ago. */
   #begin(): void {
     const nowMs = this.#parts.env.clock.monotonicMs();
     if (nowMs - this.#begunMs < STORE_LIMITS.sweepAgainMs) return;
@@ -123,60 +124,61 @@ export class Sweeper {
   }
 
   /**
-   * Copies that expired then, or before, are due; negative when nothing is known of the time. What counts is the time of this node alone,
-   * once it was compared with that of its peers: no stamp that came from elsewhere makes anything due, and the bound on skew is taken off.
+   * Returns the time at or before which an expiry is due, or a negative number until the clock has
+   * been compared with the peers'. Uses only this node's time, less the skew bound, so a remote
+   * timestamp never makes a record due.
    */
   #dueMs(): number {
     const { hlc, isCompared, settings } = this.#parts;
     if (!isCompared()) return -1;
-    // Not a reading: that would take a wall clock which may be wrong into the time that all others merge, though nobody asked.
+    // Avoid `read()`: it would needlessly merge a possibly wrong wall clock into the HLC, and from
+    // there into every peer's.
     const nowMs = hlc.ownMs();
     return nowMs - settings().clockSkewMaxMs - LIMITS.clientTotalMs;
   }
 
   #failed(error: KvError): void {
     this.#metrics.failures.inc();
-    this.#parts.env.log.warn('expired values could not be swept; it is tried again', { error });
+    this.#parts.env.log.warn('could not sweep expired values; will retry', { error });
   }
 }
 
 const START = expiryBound(0);
-/** Expired copies that are looked at together, and when it is far behind. */
+/** Expired records per page, normally and when the sweeper is far behind. */
 const PAGE_ENTRIES = 16;
 const BEHIND_ENTRIES = 64;
 
-/** What the sweeper counts. */
 interface SweepMetrics {
   readonly swept: Counter;
   readonly sweptBytes: Counter;
   readonly stale: Counter;
   readonly failures: Counter;
-  /** How long the oldest expired value that is still there has been due, in seconds. */
+  /** How long the oldest unswept value has been due, in seconds. */
   readonly lag: { set(value: number): void };
 }
 
-/** Registers the metrics of the sweeper of one shard. */
+/** Registers the sweeper metrics of one shard. */
 function sweepMetrics(metrics: Metrics): SweepMetrics {
   return {
     swept: metrics.counter({
       name: 'kv_store_swept_total',
-      help: 'Expired copies whose value was dropped.',
+      help: 'Expired records whose value was dropped.',
     }),
     sweptBytes: metrics.counter({
       name: 'kv_store_swept_bytes_total',
-      help: 'Bytes of the expired values that were dropped.',
+      help: 'Bytes of expired values dropped.',
     }),
     stale: metrics.counter({
       name: 'kv_store_stale_index_entries_total',
-      help: 'Entries of the index by expiry that belonged to no copy and were removed.',
+      help: 'Expiry index entries removed because they matched no record.',
     }),
     failures: metrics.counter({
       name: 'kv_store_sweep_failures_total',
-      help: 'Walks over the expired copies that ended with an error; they begin again.',
+      help: 'Expiry sweeps that failed. A failed sweep is retried.',
     }),
     lag: metrics.gauge({
       name: 'kv_store_expiry_lag_seconds',
-      help: 'How long the oldest expired value that is still kept could have been dropped.',
+      help: 'How long the oldest expired value still stored has been due for removal.',
     }),
   };
 }
@@ -187,28 +189,29 @@ interface SweepPageParts {
   readonly metrics: SweepMetrics;
 }
 
-/** The first copies from a place on that expired then, or before. */
+/** Selects the first records at or after `from` that expired at or before `dueMs`. */
 interface SweepRange {
   readonly from: Uint8Array;
   readonly dueMs: number;
-  /** So many at most. */
+  /** Maximum number of entries. */
   readonly entries: number;
 }
 
-/** What became of one page. */
+/** The result of sweeping one page. */
 interface SweptPage {
   readonly sizeBytes: number;
-  /** Where to go on; undefined when nothing more is due. */
+  /** Where to resume, or undefined when nothing else is due. */
   readonly next: Uint8Array | undefined;
-  /** The store had no room or no time for a change: it is too early to go on. */
+  /** A change was rejected for overload or timed out, so the sweeper must back off. */
   readonly isHeldUp: boolean;
-  /** The first expiry in the page; undefined when it was empty. */
+  /** The earliest expiry in the page, or undefined if it was empty. */
   readonly oldestMs: number | undefined;
 }
 
 /**
- * Drops the values of the first copies from `from` on that expired at `dueMs` or before: each is replaced by the tombstone with
- * its version and its expiry, unless it has changed. What could not be done for want of room or time is where the next page begins.
+ * Drops the values of one page of due records. Unless it has changed, each record is replaced by a
+ * tombstone with the same version and expiry. The next page starts at the first change that was
+ * rejected for overload or timed out.
  * @throws KvError when the store is closing or has failed
  */
 async function sweepPage(
@@ -228,7 +231,7 @@ async function sweepPage(
   };
 }
 
-/** Bytes that were looked at, or that it must be tried again. */
+/** The bytes examined, or `again` if the entry must be retried. */
 type SweepEnd = number | 'again';
 
 async function sweepEntry(parts: SweepPageParts, key: Uint8Array): Promise<SweepEnd> {
@@ -236,7 +239,7 @@ async function sweepEntry(parts: SweepPageParts, key: Uint8Array): Promise<Sweep
   const swept: RecordHead[] = [];
   const outcome = await (entry === undefined
     ? removeKey(parts, key)
-    : // The writer reads the copy anyway: a look before that would read and check each copy once more.
+    : // The writer reads the record anyway, so checking here would read and verify it twice.
       dropEntry(parts.store, entry.dataKey, {
         entry: key,
         belongsTo: (held) => valueExpiresAtMs(held) === entry.expiresAtMs,
@@ -256,7 +259,7 @@ async function sweepEntry(parts: SweepPageParts, key: Uint8Array): Promise<Sweep
   return key.length + (copy?.encodedBytes ?? 0);
 }
 
-/** Of what is no entry at all. */
+/** Removes a malformed index key. */
 function removeKey(parts: SweepPageParts, key: Uint8Array): Promise<ApplyOutcome> {
   const operations = [{ type: 'del', key }] as const;
   const deadlineMs = deadlineOf(parts);
@@ -267,7 +270,7 @@ function deadlineOf({ clock }: SweepPageParts): number {
   return clock.monotonicMs() + STORE_LIMITS.backgroundSwapMs;
 }
 
-/** What is left of a copy whose value expired: it shadows the same. */
+/** Returns the tombstone that replaces an expired record and shadows the same writes. */
 function tombstoneOf(dataKey: Uint8Array, { version, expiresAtMs }: RecordHead): StoredRecord {
   return makeRecord(dataKey, { version, expiresAtMs, tombstone: true, value: NONE });
 }
@@ -275,7 +278,7 @@ function tombstoneOf(dataKey: Uint8Array, { version, expiresAtMs }: RecordHead):
 const NONE = new Uint8Array(0);
 
 /**
- * Neither done nor impossible.
+ * Whether the change must be retried.
  * @throws KvError when the store is closing or has failed
  */
 function isUnanswered(outcome: ApplyOutcome): boolean {

@@ -2,15 +2,19 @@ import { KvError } from '../../core/errors.js';
 import type { Disk } from '../../env/storage.js';
 import { utf8Decode, utf8Encode } from '../../stdx/bytes.js';
 
-/** The file that names the format of everything else in a data directory. */
+/** The file that names the format of a data directory. */
 export const FORMAT_FILE = 'FORMAT';
-/** The format that this code keeps a directory in; docs/storage-format.md describes it. */
+/** The current format, described in docs/storage-format.md. */
 const DATA_FORMAT = 'kv-data 2\n';
-/** The first one, without a record log: a new directory begins with it, and becomes the other when its store is opened. */
+/**
+ * The format without a record log. A new directory starts in it and is upgraded when its store is
+ * opened.
+ */
 const FIRST_FORMAT = 'kv-data 1\n';
 
 /**
- * Claims a new data directory, and refuses one of a format that is not known; nothing else may be read before this.
+ * Claims a new data directory, or rejects one in an unknown format. Call it before reading anything
+ * else.
  * @throws KvError KV_FORMAT_UNKNOWN
  */
 export async function checkFormat(disk: Pick<Disk, 'readFile' | 'replaceFile'>): Promise<void> {
@@ -23,19 +27,22 @@ export async function checkFormat(disk: Pick<Disk, 'readFile' | 'replaceFile'>):
   if (text === DATA_FORMAT || text === FIRST_FORMAT) return;
   throw new KvError(
     'KV_FORMAT_UNKNOWN',
-    `The data directory has the format ${JSON.stringify(text.slice(0, 40).trim())}; ` +
-      `this version of kv knows ${JSON.stringify(DATA_FORMAT.trim())}. ` +
-      'Use the version that wrote it, or a newer one.',
+    `the data directory has format ${JSON.stringify(text.slice(0, 40).trim())}, ` +
+      `but this version of kv supports ${JSON.stringify(DATA_FORMAT.trim())}; ` +
+      'use the version that wrote it, or a newer one',
   );
 }
 
-/** Whether the store of a directory keeps its values in a record log. */
+/** Whether the directory's store keeps its values in a record log. */
 export async function hasRecordLog(disk: Pick<Disk, 'readFile'>): Promise<boolean> {
   const found = await disk.readFile(FORMAT_FILE);
   return found !== undefined && utf8Decode(found) === DATA_FORMAT;
 }
 
-/** From now on the store has a record log, and releases that do not know it refuse the directory. */
+/**
+ * Marks the store as having a record log. Releases without record log support then reject the
+ * directory.
+ */
 export async function noteRecordLog(disk: Pick<Disk, 'replaceFile'>): Promise<void> {
   await disk.replaceFile(FORMAT_FILE, utf8Encode(DATA_FORMAT));
 }

@@ -8,9 +8,9 @@ import type { Clock, Timer } from '../../env/clock.js';
 import type { HlcService } from '../services.js';
 import type { WriterId } from './shard-recovery.js';
 
-/** Where the ceiling of a clock is kept, and whose versions it stamps; a Store is one. */
+/** Persists the clock ceiling and supplies the writer id. Implemented by `Store`. */
 interface CeilingStore {
-  /** What was reserved by the last run; no stamp at or above it was issued. */
+  /** The ceiling reserved by the previous run. Every timestamp it issued is lower. */
   ceilingMs(): number;
   reserveCeiling(ceilingMs: number): Promise<void>;
   writerId(): WriterId;
@@ -21,25 +21,33 @@ export interface HlcParts {
   readonly buggify: Buggify;
   readonly store: CeilingStore;
   readonly settings: () => Pick<ClusterSettings, 'clockSkewMaxMs'>;
-  /** How far the own clock is off its peers, positive when ahead; undefined when none was heard. */
+  /**
+   * Offset of the local clock from the peers', positive when ahead. Undefined until a peer's clock
+   * is sampled.
+   */
   readonly clockOffsetMs: () => number | undefined;
-  /** The time by the clocks of the peers and the own one; undefined when none was heard. */
+  /**
+   * Wall time estimated from the local and peer clocks. Undefined until a peer's clock is sampled.
+   */
   readonly commonWallMs: () => number | undefined;
-  /** Whether there are other nodes, whose clocks could be heard. */
+  /** Whether there are other nodes to compare clocks with. */
   readonly hasPeers: () => boolean;
 }
 
 /**
- * The clock of a node: it never issues a stamp twice, not even after a crash and a wall clock that was set back.
+ * A node's hybrid logical clock, which never issues a timestamp twice, even after a crash with the
+ * wall clock set back.
  *
- * Every stamp lies under a ceiling that is durable before it is used; it is raised in the background, well ahead, and the
- * next run begins at it. While a raise is late (a stalled disk, a process that was stopped for seconds) stamps stay just
- * under the ceiling, behind the wall clock: still unique, still above all issued. A clean close lowers the ceiling to
- * what was issued, so that the next run need not begin ahead of the wall.
+ * Every timestamp is below a ceiling that was made durable first. The ceiling is raised well ahead
+ * in the background, and the next run starts from it. If a raise is late (a stalled disk, or a
+ * process paused for seconds), timestamps stay just below the ceiling. They then lag the wall clock
+ * but remain unique and increasing. A clean close lowers the ceiling to the last timestamp, so the
+ * next run need not start ahead of the wall clock.
  *
- * Neither stamps nor ceilings follow a wall clock that is wrong: what one node reads, all merge, and no clock goes back. Until it is
- * started, and until the clock of any peer has been heard, it knows the time only by what it observes, and issues nothing;
- * and while the wall clock is beyond the bound off the peers, it reads theirs and issues nothing.
+ * Timestamps and ceilings never follow a wrong wall clock, because all nodes merge each other's
+ * readings and an HLC never goes back. Until the clock is started and compared with a peer's, it
+ * advances only by observed timestamps and issues none. While the wall clock is outside the skew
+ * bound, it follows the peers' time and issues no timestamps.
  */
 export class DurableHlc implements HlcService {
   readonly #parts: HlcParts;
@@ -48,7 +56,7 @@ export class DurableHlc implements HlcService {
   #ceilingMs: number;
   #reserving = false;
   #failed: KvError | undefined;
-  /** Since the start was asked for; the members are known from then on. */
+  /** Set once `start` is called, by which time the members are known. */
   #follows = false;
   #started = false;
   #compared = false;
@@ -62,7 +70,11 @@ export class DurableHlc implements HlcService {
     this.#hlc = new Hlc({ ms: this.#ceilingMs, logical: 0 });
   }
 
-  /** Follows the time from now on; resolves when stamps can be issued. @throws KvError KV_STORE_FAILED */
+  /**
+   * Starts following the wall time. Once it resolves and the clock has been compared, timestamps
+   * can be issued.
+   * @throws KvError KV_STORE_FAILED
+   */
   async start(): Promise<void> {
     this.#follows = true;
     const ceilingMs = this.isCompared() ? Math.max(this.#ceilingMs, this.#wantedMs()) : 0;
@@ -73,7 +85,10 @@ export class DurableHlc implements HlcService {
     this.#tick();
   }
 
-  /** Whether any clock but the own one has been heard since the start, or there was none to hear: once is enough, since it is kept. */
+  /**
+   * Whether a peer's clock has been sampled since startup, or the node had no peers. Once true, it
+   * stays true.
+   */
   isCompared(): boolean {
     if (!this.#compared && this.#follows)
       this.#compared = this.#parts.clockOffsetMs() !== undefined || !this.#parts.hasPeers();
@@ -81,7 +96,7 @@ export class DurableHlc implements HlcService {
   }
 
   read(): Stamp {
-    // A ceiling that is older than the clocks that have just been heard holds the time back until it is raised.
+    // A ceiling behind the newly sampled clocks holds time back until it is raised.
     if (this.#timeMs() >= this.#ceilingMs) this.#raise();
     return this.#hlc.read(this.#heldMs());
   }
@@ -103,20 +118,26 @@ export class DurableHlc implements HlcService {
     return { ms, logical, writerHi: this.#writer.hi, writerLo: this.#writer.lo };
   }
 
-  /** Stops issuing and raising; harmless when called again. */
+  /** Stops issuing timestamps and raising the ceiling. Idempotent. */
   stop(): void {
     this.#closed = true;
     this.#timer?.cancel();
   }
 
-  /** Stops, and makes what was issued the ceiling. @throws KvError KV_STORE_FAILED */
+  /**
+   * Stops the clock and sets the ceiling just above the last timestamp.
+   * @throws KvError KV_STORE_FAILED
+   */
   async close(): Promise<void> {
     this.stop();
     if (!this.#started) return;
     await this.#parts.store.reserveCeiling(this.#hlc.read(0).ms + 1);
   }
 
-  /** The time to follow: by the own wall clock, or by those of the peers when it is beyond the bound off them. */
+  /**
+   * The time to follow: the local wall clock, or the peers' time while the local clock is outside
+   * the skew bound.
+   */
   #timeMs(): number {
     if (!this.isCompared()) return 0;
     const { clock, settings, clockOffsetMs, commonWallMs } = this.#parts;
@@ -126,13 +147,15 @@ export class DurableHlc implements HlcService {
     return commonWallMs() ?? wallMs;
   }
 
-  /** The time to follow, held under the ceiling: before the start that is below every reading. */
+  /**
+   * The time to follow, capped below the ceiling. Before `start`, this is lower than any reading.
+   */
   #heldMs(): number {
     return Math.min(this.#timeMs(), this.#ceilingMs - 1);
   }
 
   #refuseSkew(): void {
-    if (this.#closed) throw new KvError('KV_NOT_READY', 'The clock of this node has stopped.');
+    if (this.#closed) throw new KvError('KV_NOT_READY', "this node's clock has stopped");
     if (this.#failed !== undefined) throw this.#failed;
     if (!this.#started || !this.isCompared()) throw uncompared();
     const { clockSkewMaxMs } = this.#parts.settings();
@@ -152,13 +175,17 @@ export class DurableHlc implements HlcService {
 
   #keepReserve(): void {
     const { buggify } = this.#parts;
-    // Not before half of the reserve is used up: each raise is a synced write, also on a node that does nothing else.
+    // Wait until half the reserve is used, because each raise is a synced write, even on an idle
+    // node.
     const isDue = this.#wantedMs() - this.#ceilingMs >= LIMITS.hlcReserveMs / 2;
     if (isDue ? !buggify('clock.late-reserve') : buggify('clock.early-reserve')) this.#raise();
     this.#lower();
   }
 
-  /** A reserve above the time, and above what was observed as far as stamps may run ahead at all. */
+  /**
+   * The target ceiling: one reserve above the current time or the highest observed timestamp, which
+   * is capped at the skew bound.
+   */
   #wantedMs(): number {
     const timeMs = this.#timeMs();
     const aheadMs = Math.min(
@@ -173,12 +200,16 @@ export class DurableHlc implements HlcService {
     if (this.#started && ceilingMs > this.#ceilingMs) this.#reserve(ceilingMs);
   }
 
-  /** Takes back a reserve that was made by a wrong clock before peers were heard, unless stamps have come near it. */
+  /**
+   * Lowers a ceiling that a wrong clock reserved before peers were sampled, unless timestamps have
+   * come close to it.
+   */
   #lower(): void {
     const ceilingMs = Math.max(this.#wantedMs(), this.#hlc.peek(0).ms + 1);
     const isFar = this.#ceilingMs - ceilingMs > this.#parts.settings().clockSkewMaxMs;
     if (!isFar || this.#reserving) return;
-    // Now, and not when it is durable: of the two ceilings that a crash may leave, stamps stay under the lower.
+    // Lower it before the write is durable, so that timestamps stay below both ceilings that a
+    // crash could leave.
     this.#ceilingMs = ceilingMs;
     this.#reserve(ceilingMs);
   }
@@ -192,19 +223,21 @@ export class DurableHlc implements HlcService {
         if (!this.#closed) this.#ceilingMs = ceilingMs;
       },
       (cause: unknown) => {
-        const message =
-          'The ceiling of the clock cannot be made durable: no version can be issued.';
+        const message = 'cannot issue versions: the clock ceiling could not be persisted';
         this.#failed = new KvError('KV_STORE_FAILED', message, { cause });
       },
     );
   }
 
-  /** Stamps would lag too far, or go beyond the ceiling; it is raised at once. */
+  /**
+   * Raises the ceiling immediately, and returns the error for a timestamp that would lag too far or
+   * exceed the ceiling.
+   */
   #late(): KvError {
     this.#raise();
     return new KvError(
       'KV_NOT_READY',
-      'The disk has not yet made the ceiling of the clock durable; retry, or ask another node.',
+      'the clock ceiling is not durable yet; retry, or use another node',
     );
   }
 }
@@ -216,7 +249,7 @@ function seconds(ms: number): string {
 function uncompared(): KvError {
   return new KvError(
     'KV_NOT_READY',
-    'The clock of this node has not been compared with its peers yet; retry, or ask another node.',
+    "this node's clock has not been compared with its peers yet; retry, or use another node",
   );
 }
 
@@ -224,15 +257,15 @@ function skewed(offsetMs: number, boundMs: number): KvError {
   const direction = offsetMs > 0 ? 'ahead of' : 'behind';
   return new KvError(
     'KV_CLOCK_SKEW',
-    `The clock of this node is ${seconds(offsetMs)} ${direction} its peers; the bound is ${seconds(boundMs)}. ` +
-      'Set its clock; until then it coordinates nothing.',
+    `this node's clock is ${seconds(offsetMs)} ${direction} its peers (limit ${seconds(boundMs)}); ` +
+      'correct the clock so that the node can coordinate requests',
   );
 }
 
 function outrun(aheadMs: number, boundMs: number): KvError {
   return new KvError(
     'KV_CLOCK_SKEW',
-    `A version above all seen would be ${seconds(aheadMs)} ahead of the clock of this node; the bound is ${seconds(boundMs)}. ` +
-      'Set the clock of this node, or of the client or node that wrote the newest records.',
+    `the next version would be ${seconds(aheadMs)} ahead of this node's clock (limit ${seconds(boundMs)}); ` +
+      'correct the clock on this node, or on the client or node that wrote the newest records',
   );
 }

@@ -2,7 +2,7 @@ import { STORE_LIMITS } from '../../core/store-limits.js';
 import { FifoQueue } from '../../stdx/fifo-queue.js';
 import type { Mutation, PendingMutation } from './mutation.js';
 
-/** What a batch holds so far, in bytes. */
+/** The current size of a batch. */
 export interface BatchLoad {
   readonly sizeBytes: number;
   readonly liveBytes: number;
@@ -15,13 +15,16 @@ interface Lane {
 }
 
 /**
- * Mutations waiting for a batch, bounded in bytes: live ones first, while the background keeps a share of each batch,
- * and all of it when nothing live waits.
+ * A byte-bounded queue of mutations waiting for a batch. Live mutations go first. Background
+ * mutations get a share of each batch, or the whole batch when no live ones are waiting.
  */
 export class MutationQueue {
   readonly #live = newLane(STORE_LIMITS.writerQueueBytes);
   readonly #background = newLane(STORE_LIMITS.writerBackgroundQueueBytes);
-  /** What the background may still take; a record larger than the share is paid for by the next batches. */
+  /**
+   * Bytes that the background lane may still use. A record larger than the share borrows from later
+   * batches.
+   */
   #creditBytes = 0;
 
   get sizeBytes(): number {
@@ -32,23 +35,27 @@ export class MutationQueue {
     return this.#live.items.size + this.#background.items.size;
   }
 
-  /** False, and nothing done, when the bound is reached. */
+  /** Queues a mutation, or returns false if its lane is full. */
   push(pending: PendingMutation, priority: Mutation['priority']): boolean {
     const lane = priority === 'live' ? this.#live : this.#background;
-    // An empty lane takes a record of any size; else one larger than the bound could never be written.
+    // An empty lane accepts any size. Otherwise a record larger than the limit could never be
+    // written.
     if (lane.items.size > 0 && lane.sizeBytes + pending.sizeBytes > lane.boundBytes) return false;
     lane.items.push(pending);
     lane.sizeBytes += pending.sizeBytes;
     return true;
   }
 
-  /** A new batch begins: the background gets its share of it. */
+  /** Credits the background lane with its share of a new batch. */
   beginBatch(): void {
     const share = STORE_LIMITS.writerBackgroundBatchBytes;
     this.#creditBytes = Math.min(share, this.#creditBytes + share);
   }
 
-  /** The next mutation for a batch with this load, or undefined when none fits; an empty batch takes one of any size. */
+  /**
+   * Returns the next mutation that fits a batch with this load, if any. An empty batch accepts any
+   * size.
+   */
   next(load: BatchLoad): { pending: PendingMutation; priority: Mutation['priority'] } | undefined {
     const room = load.sizeBytes === 0 ? Infinity : STORE_LIMITS.writerBatchBytes - load.sizeBytes;
     const live = this.#largeBackgroundIsDue(load)
@@ -63,12 +70,15 @@ export class MutationQueue {
     return { pending: background, priority: 'background' };
   }
 
-  /** What live mutations leave of a batch to the background. */
+  /** Bytes of the batch reserved for background mutations. */
   #keptBytes(): number {
     return Math.min(Math.max(0, this.#creditBytes), this.#background.sizeBytes);
   }
 
-  /** A background record larger than the share would never fit behind live ones: it opens a batch when its credit is whole. */
+  /**
+   * Whether an oversized background record should open the batch. It would never fit behind live
+   * ones, so it goes first when the credit is full.
+   */
   #largeBackgroundIsDue(load: BatchLoad): boolean {
     const share = STORE_LIMITS.writerBackgroundBatchBytes;
     const head = this.#background.items.peek();
@@ -76,7 +86,7 @@ export class MutationQueue {
     return load.sizeBytes === 0 && this.#creditBytes === share;
   }
 
-  /** Takes everything out, for a store that has failed. */
+  /** Removes and returns all mutations after the store has failed. */
   drain(): PendingMutation[] {
     const all: PendingMutation[] = [];
     for (const lane of [this.#live, this.#background])

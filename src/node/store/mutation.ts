@@ -3,74 +3,84 @@ import type { RecordHead, StoredRecord } from '../../core/version/record.js';
 import type { Version } from '../../core/version/version.js';
 import type { BatchOperation } from '../../env/storage.js';
 
-/** A record on its way into the store. */
+/** A record to merge into the store. */
 export interface Mutation {
   readonly namespace: number;
   readonly token: number;
   readonly key: Uint8Array;
-  /** Encoded record; it is verified against its key before anything is done with it. */
+  /** The encoded record. The store verifies it against its key before use. */
   readonly record: Uint8Array;
-  /** It comes from a quorum of copies: it may replace a corrupt copy, and a newer copy counts as success. */
+  /**
+   * The record comes from a quorum of replicas. It may replace a corrupt record, and finding a
+   * newer one counts as success.
+   */
   readonly repair: boolean;
   readonly priority: 'live' | 'background';
-  /** Monotonic time after which nobody waits any more; it is then dropped before it is done. */
+  /** Monotonic time after which the mutation is dropped instead of applied. */
   readonly deadlineMs?: number | undefined;
 }
 
-/** What became of a mutation. Every outcome but `overloaded` and `failed` is durable. */
+/** The outcome of a mutation. Every outcome except `overloaded` and `failed` is durable. */
 export type ApplyOutcome =
-  /** The store holds the record, or for a repair something newer. */
+  /** The store holds the record or, for a repair, a newer one. */
   | { readonly kind: 'written' }
-  /** The store holds something newer; nothing was applied. */
+  /** The store holds a newer version. Nothing was applied. */
   | { readonly kind: 'superseded'; readonly version: Version }
-  /** The copy that is held cannot be read, so whether it is newer is not known; nothing was applied. */
+  /** The stored record is unreadable and may be newer. Nothing was applied. */
   | { readonly kind: 'corrupt' }
   | { readonly kind: 'overloaded' }
   | { readonly kind: 'failed'; readonly error: KvError };
 
-/** A change of a copy that is no news from a client: a purge, a sweep, the clearing of a range. */
+/** A conditional change made by local maintenance: a purge, a sweep or a range cleanup. */
 export interface Swap {
   readonly namespace: number;
   readonly token: number;
   readonly key: Uint8Array;
-  /** The copy that may be replaced, as it was read; `any` also takes a corrupt one, and `corrupt` nothing else. An entry says by itself what it replaces. */
+  /**
+   * The record to replace, as it was read. `any` matches every record, even a corrupt one, and
+   * `corrupt` matches only a corrupt one. A `StaleEntry` supplies its own condition.
+   */
   readonly expected: CopyIdentity | 'any' | 'corrupt' | StaleEntry;
-  /** What takes its place, encoded; undefined removes it. */
+  /** The encoded replacement, or undefined to remove the record. */
   readonly by: Uint8Array | undefined;
   readonly deadlineMs?: number | undefined;
   readonly refuses?: Refusal | undefined;
 }
 
-/** Why a change must not be made any more; asked when it is decided, in the order in which the store decides all others. */
+/**
+ * Returns an error if a change is no longer allowed. The writer calls it when it decides the
+ * change, in order with all other changes.
+ */
 type Refusal = () => KvError | undefined;
 
-/** Changes of what is kept beside the records. */
+/** Changes to non-record keys. */
 export interface SystemWrite {
   readonly operations: readonly BatchOperation[];
   readonly priority: Mutation['priority'];
-  /** Monotonic. */
+  /** In monotonic time. */
   readonly deadlineMs?: number | undefined;
   readonly refuses?: Refusal | undefined;
 }
 
 /**
- * An entry of an index, which goes if it belongs to nothing that is held when that is decided: a look before its removal would not be enough,
- * since a write may come between. Next to a copy that cannot be read it stays, which is told as `corrupt` to whoever would replace that copy.
+ * An index entry to remove unless it belongs to the stored record. The writer checks this when it
+ * decides the change, because an earlier check could race with a write. If the record is
+ * unreadable, the entry stays, and the outcome is `corrupt` when `replace` is set.
  */
 export interface StaleEntry {
   readonly entry: Uint8Array;
   readonly belongsTo: (held: RecordHead) => boolean;
   /**
-   * What takes the place of a copy to which it belongs, where undefined removes that; the copy stays as it is when this is left out. Called at most once,
-   * when it is decided.
+   * Returns the replacement for the record that the entry belongs to, or undefined to remove it. If
+   * omitted, the record stays unchanged. Called at most once, when the change is decided.
    */
   readonly replace?: ((held: RecordHead) => StoredRecord | undefined) | undefined;
 }
 
-/** Tells one copy of a key from another. */
+/** The fields that distinguish two records of the same key. */
 type CopyIdentity = Pick<StoredRecord, 'version' | 'checksum'>;
 
-/** Which record is asked for, and until when (monotonic time). */
+/** The record to read, with a deadline in monotonic time. */
 export interface RecordQuery {
   readonly namespace: number;
   readonly token: number;
@@ -78,18 +88,18 @@ export interface RecordQuery {
   readonly deadlineMs?: number | undefined;
 }
 
-/** What the store holds of a key. */
+/** The outcome of reading a key. */
 export type ReadOutcome<R extends RecordHead = StoredRecord> =
   | { readonly kind: 'found'; readonly record: R }
   | { readonly kind: 'missing' }
-  /** There is a copy and it is not readable: neither a value nor an absence. */
+  /** A record exists but is unreadable. It counts as neither present nor absent. */
   | { readonly kind: 'corrupt' }
   | { readonly kind: 'overloaded' }
   | { readonly kind: 'failed'; readonly error: KvError };
 
 interface Pending {
   readonly deadlineMs: number | undefined;
-  /** Bytes that it takes in the queue and in a batch. */
+  /** Bytes charged to the queue and the batch. */
   readonly sizeBytes: number;
   readonly done: (outcome: ApplyOutcome) => void;
 }
@@ -102,7 +112,7 @@ export interface PendingMerge extends Pending {
   readonly repair: boolean;
 }
 
-/** A copy to be replaced if it is still the expected one. */
+/** A record to replace if it is still the expected one. */
 export interface PendingSwap extends Pending {
   readonly kind: 'swap';
   readonly dataKey: Uint8Array;
@@ -111,12 +121,12 @@ export interface PendingSwap extends Pending {
   readonly refuses: Refusal | undefined;
 }
 
-/** Changes outside the records, written as they are with one of the next batches. */
+/** Changes to non-record keys, written unchanged in an upcoming batch. */
 export interface PendingSystem extends Pending {
   readonly kind: 'system';
   readonly operations: readonly BatchOperation[];
   readonly refuses: Refusal | undefined;
 }
 
-/** What waits for the writer loop. */
+/** A change queued for the writer. */
 export type PendingMutation = PendingMerge | PendingSwap | PendingSystem;

@@ -3,13 +3,16 @@ import { AbsenceCheck } from './absence-check.js';
 import { HashTree } from './hash-tree/hash-tree.js';
 import { Store, type StoreParts } from './store.js';
 
-/** The records of a node, and the hashes by which they are compared. */
+/** A node's records, and the hash tree used to compare them with other replicas. */
 export interface OpenedStore {
   readonly store: Store;
   readonly grid: HashTree;
 }
 
-/** Opens a shard together with its hash grid; the grid must be stopped before the store is closed. @throws as `Store.open` */
+/**
+ * Opens a shard and its hash tree. Stop the tree before closing the store.
+ * @throws the same errors as `Store.open`
+ */
 export async function openStore(parts: Omit<StoreParts, 'derivations'>): Promise<OpenedStore> {
   const { env } = parts;
   const log = env.log.child('grid');
@@ -23,7 +26,7 @@ export async function openStore(parts: Omit<StoreParts, 'derivations'>): Promise
     },
   });
   const [grid] = opened;
-  assert(grid !== undefined, 'it was opened with the store');
+  assert(grid !== undefined, 'the hash tree was opened with the store');
   grid.start(store);
   const onDamage = (detail: string): void => {
     store.reportIndexDamage(detail);

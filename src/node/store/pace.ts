@@ -2,16 +2,16 @@ import type { ClientLoad } from '../../core/repair/repair-messages.js';
 import type { Clock } from '../../env/clock.js';
 import { pause } from '../../env/pause.js';
 
-/** How much of a store background work may take. */
+/** Rate limits for background work. */
 export interface PaceBounds {
-  /** Work is followed by at least so many times its length of rest. */
+  /** The minimum pause after each step, as a multiple of the step's duration. */
   readonly restsPerWork: number;
   readonly bytesPerSecond: number;
-  /** Whether clients are served here, and wait: the work rests several times as long then. */
+  /** Client load on this node. Pauses are several times longer while clients are waiting. */
   readonly clients?: (() => ClientLoad) | undefined;
 }
 
-/** Sees to it that background work leaves the most of the time, and of the bytes per second, to others. */
+/** Throttles background work by duty cycle and by bytes per second. */
 export class Pace {
   readonly #clock: Clock;
   readonly #bounds: PaceBounds;
@@ -21,7 +21,10 @@ export class Pace {
     this.#bounds = bounds;
   }
 
-  /** Does a piece of work that says how many bytes it moved, and rests accordingly; a disk that is busy makes it rest longer. */
+  /**
+   * Runs one step, then pauses according to its duration and the bytes it reports. A busy disk
+   * therefore lengthens the pause.
+   */
   async work<T extends { readonly sizeBytes: number }>(
     signal: AbortSignal,
     piece: () => Promise<T>,
@@ -38,7 +41,10 @@ export class Pace {
   }
 }
 
-/** So that work that costs nothing does not keep everybody else from the event loop. */
+/** The minimum pause, so that cheap work cannot starve the event loop. */
 const LEAST_MS = 1;
-/** The rest is so many times as long while clients wait. It ends all the same: what is never removed fills the disk. */
+/**
+ * The pause multiplier while clients are waiting. Work never stops entirely, because unremoved data
+ * would fill the disk.
+ */
 const LATE_TIMES = 8;

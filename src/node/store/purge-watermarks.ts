@@ -6,15 +6,19 @@ import { sealRuns, unsealRuns } from './sealed-runs.js';
 import { FLOORS, watermarkKey, namespaceOfKey } from './system-keys.js';
 
 /**
- * Makes durable what it is given when it asks, which may be more than once; resolves when it is.
+ * Writes the result of `operationsNow`, which it may call more than once, and resolves when that is
+ * durable.
  * @throws KvError KV_STORE_FAILED, KV_OVERLOADED, KV_NOT_READY
  */
 type WriteWatermarks = (operationsNow: () => readonly BatchOperation[]) => Promise<void>;
 
 /**
- * How far the slots of a shard are complete, in ms of stamps, per namespace: whatever was written or deleted up to a floor, this
- * replica has, all owners of the slot have confirmed it, and tombstones of that age may go. What arrives of that age is no news.
- * 0, for a slot that is new, rebuilt or was found rotten, is always safe: then nothing is taken for old.
+ * Tracks the timestamp (in ms) up to which each slot of each namespace is complete. This replica
+ * has every write and delete up to the watermark, and all owners of the slot have confirmed the
+ * same. Tombstones up to it may be purged, and incoming records up to it are not applied.
+ *
+ * A watermark of 0 is always safe, because it treats no record as obsolete. New, rebuilt and
+ * corrupt slots use it.
  */
 export class PurgeWatermarks {
   readonly #floors: Map<number, SlotMap>;
@@ -24,7 +28,7 @@ export class PurgeWatermarks {
     this.#floors = floors;
   }
 
-  /** What is on the disk; floors that are damaged are 0 again. */
+  /** Loads the watermarks from disk. Damaged ones reset to 0. */
   static async read(
     storage: Storage,
     onDamage: (namespace: number) => void,
@@ -39,31 +43,37 @@ export class PurgeWatermarks {
     return new PurgeWatermarks(floors);
   }
 
-  /** Called once, when the writer is there. */
+  /** Sets the write function. Called once, after the writer is created. */
   writeWith(write: WriteWatermarks): void {
     this.#write = write;
   }
 
-  /** The floor of the slot in which a data key lies. */
+  /** Returns the watermark of a data key's slot. */
   ofKey(dataKey: Uint8Array): number {
     if (this.#floors.size === 0) return 0;
     const { namespace, token } = decodeDataKey(dataKey);
     return this.#floors.get(namespace)?.at(slotOf(token)) ?? 0;
   }
 
-  /** The floors of a run of slots, zeros included. */
+  /** Returns the watermarks of a run of slots, including zeros. */
   within(namespace: number, run: SlotRun): readonly ValuedRun[] {
     return this.#floors.get(namespace)?.within(run) ?? [{ ...run, value: 0 }];
   }
 
-  /** Lifts floors; resolves when that is durable, and only then tombstones may go. @throws as the writer */
+  /**
+   * Raises watermarks and resolves when they are durable. Purge tombstones only after that.
+   * @throws KvError if the write fails
+   */
   async raise(namespace: number, runs: readonly SlotRun[], floorMs: number): Promise<void> {
     const map = this.#mapOf(namespace);
     for (const run of runs) map.raise(run, floorMs);
     await this.#store(namespace);
   }
 
-  /** A slot is not complete any more. It counts at once; @throws as the writer when it cannot be made durable */
+  /**
+   * Resets the watermark of a slot that is no longer complete. Takes effect immediately.
+   * @throws KvError if the write fails
+   */
   async reset(namespace: number, slot: number): Promise<void> {
     const map = this.#floors.get(namespace);
     if (map === undefined || map.at(slot) === 0) return;
@@ -71,7 +81,7 @@ export class PurgeWatermarks {
     await this.#store(namespace);
   }
 
-  /** The same for a run of slots. */
+  /** Like `reset`, for a run of slots. */
   async resetRun(namespace: number, run: SlotRun): Promise<void> {
     const map = this.#floors.get(namespace);
     if (map === undefined || map.within(run).every(({ value }) => value === 0)) return;
@@ -80,8 +90,9 @@ export class PurgeWatermarks {
   }
 
   /**
-   * The slots are about to lose what they hold. It counts at once; when it resolves the floors are 0 on the disk too, also when that could
-   * not be written before. @throws as the writer
+   * Resets the watermarks of slots that are about to be cleared. Takes effect immediately, and
+   * resolves when they are also 0 on disk, even if an earlier write of them failed.
+   * @throws KvError if the write fails
    */
   async forget(namespace: number, runs: readonly SlotRun[]): Promise<void> {
     const map = this.#floors.get(namespace);

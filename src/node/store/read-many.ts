@@ -6,10 +6,12 @@ import {
 import type { StoredRecord } from '../../core/version/record.js';
 import type { Storage, ValueHead } from '../../env/storage.js';
 
-/** What a storage gave for a key: its bytes or its head, nothing, or the news that it cannot read the block. */
+/**
+ * A storage read result: the value or head, undefined if absent, or `unreadable` for a bad block.
+ */
 export type Raw<T> = T | 'unreadable' | undefined;
 
-/** The copies of all keys in one call; when a block cannot be read, only the keys in it are lost. */
+/** Reads all keys in one call. An unreadable block affects only the keys in it. */
 export async function readMany(
   storage: Pick<Storage, 'getMany'>,
   keys: readonly Uint8Array[],
@@ -17,7 +19,7 @@ export async function readMany(
   return await readEach((some) => storage.getMany(some), keys);
 }
 
-/** The same for heads; `forWrite`: these keys are about to be written. */
+/** Like `readMany`, for heads. `forWrite` means that the keys are about to be written. */
 export async function readHeads(
   storage: Pick<Storage, 'getHeads'>,
   keys: readonly Uint8Array[],
@@ -33,7 +35,7 @@ async function readEach<T>(
   try {
     return await read(keys);
   } catch {
-    // The storage does not say which key it was; asked one by one, the others are answered.
+    // The error does not identify the key, so read them one by one to get the rest.
     const copies: Raw<T>[] = [];
     for (const key of keys)
       copies.push(
@@ -46,7 +48,10 @@ async function readEach<T>(
   }
 }
 
-/** What a head says: of a small record all, verified; of another what its storage has verified. */
+/**
+ * Decodes a head. A small record is decoded and verified in full. For a large one, the storage has
+ * verified the head.
+ */
 export function decodeHead(
   dataKey: Uint8Array,
   { bytes, length }: ValueHead,

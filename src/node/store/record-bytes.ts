@@ -4,15 +4,15 @@ import { readU48be, writeU48be } from '../../stdx/bytes.js';
 import type { Derivation, RecordChange } from './record-change.js';
 import { seal, SIZE_KEY, unseal } from './system-keys.js';
 
-/** So much of a store of unknown size is read to estimate it. */
+/** Bytes sampled to estimate a store of unknown size. */
 const SAMPLE_BYTES = 8 * 1024 * 1024;
 
 /**
- * Counts the bytes of all records of a store, keys included. Two stores with the same records have the same count, whatever their tables
- * compress and however much of them is still in memory.
+ * Counts the bytes of all records in a store, including keys. Stores with the same records have the
+ * same count, regardless of compression or unflushed data.
  *
- * Every batch carries the count with its own number. A batch of other code does not: then the next start sees an older number, and
- * estimates.
+ * Every batch stores the count with its sequence number. If other code writes a batch without it,
+ * the next startup finds an older number and estimates the count.
  */
 export class RecordBytes implements Derivation {
   #bytes: number;
@@ -21,7 +21,7 @@ export class RecordBytes implements Derivation {
     this.#bytes = bytes;
   }
 
-  /** The count of a storage whose last batch was `last`. */
+  /** Loads the count of a storage whose last batch was `last`. */
   static async open(storage: Storage, last: number): Promise<RecordBytes> {
     const sealed = await storage.get(SIZE_KEY);
     const body = sealed && unseal(SIZE_KEY, sealed);
@@ -36,7 +36,7 @@ export class RecordBytes implements Derivation {
   derive(changes: readonly RecordChange[]): readonly BatchOperation[] {
     let bytes = this.#bytes;
     for (const { dataKey, before, after } of changes) {
-      // The size of a copy that cannot be read is not known; it counts as that of what replaces it.
+      // The size of an unreadable record is unknown, so assume that it equals its replacement's.
       if (typeof before === 'string') continue;
       if (before !== undefined) bytes -= dataKey.length + before.encodedBytes;
       if (after !== undefined) bytes += dataKey.length + after.encodedBytes;
@@ -53,7 +53,10 @@ export class RecordBytes implements Derivation {
   }
 }
 
-/** Exact for a small store; the rest of a large one is taken to compress as its first records do. All of it is in tables after an open. */
+/**
+ * Estimates the count, exactly for a small store. For a large one, assumes that the rest compresses
+ * like the first records. All data is in tables just after opening.
+ */
 async function estimate(storage: Storage): Promise<number> {
   let bytes = 0;
   for await (const { key, value } of storage.iterate(DATA_KEYS)) {

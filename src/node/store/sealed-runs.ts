@@ -4,7 +4,10 @@ import { seal, unseal } from './system-keys.js';
 
 const RUN_BYTES = 14;
 
-/** Runs of slots with their values as a sealed value: `from u32be | to u32be | value u48be` for each, and the checksum. */
+/**
+ * Encodes slot runs as a sealed value: `from u32be | to u32be | value u48be` for each run, then the
+ * checksum.
+ */
 export function sealRuns(key: Uint8Array, runs: readonly ValuedRun[]): Uint8Array {
   const bytes = new Uint8Array(runs.length * RUN_BYTES);
   for (const [i, { from, to, value }] of runs.entries()) {
@@ -15,7 +18,7 @@ export function sealRuns(key: Uint8Array, runs: readonly ValuedRun[]): Uint8Arra
   return seal(key, bytes);
 }
 
-/** The runs of `sealRuns`, or undefined when they are damaged. */
+/** Reverses `sealRuns`. Returns undefined if the value is damaged. */
 export function unsealRuns(key: Uint8Array, sealed: Uint8Array): readonly ValuedRun[] | undefined {
   const bytes = unseal(key, sealed);
   if (bytes === undefined || bytes.length % RUN_BYTES !== 0) return undefined;

@@ -5,22 +5,26 @@ import { StoreDamage } from '../../env/store-damage.js';
 import { FifoQueue } from '../../stdx/fifo-queue.js';
 import { markerKey, MARKERS, sealU48, sequenceOf, unsealU48 } from './system-keys.js';
 
-/** Bytes between two points at which the growth of the log is noted; markers go in runs of this many bytes. */
+/**
+ * Log growth is sampled at this interval, so markers become deletable in steps of this many bytes.
+ */
 const NOTE_BYTES = 1024 * 1024;
-/** Old markers deleted by one batch; each batch adds one, so more than one catches up. */
+/** Maximum old markers deleted per batch. A batch adds one, so deletion catches up. */
 const DELETED_PER_BATCH = 4;
 
-/** The markers that are there: every batch from `low` to `last`; both zero in a new store. */
+/** The stored markers, one for every batch from `low` to `last`. Both are zero in a new store. */
 export interface MarkerWindow {
   readonly low: number;
   readonly last: number;
 }
 
 /**
- * How many bytes of later batches make a marker superfluous.
- * A batch may be lost as long as it is in a log, and not yet in a table. LevelDB has two logs at most, that of the memtable
- * and that of the one before it, and ends a log when its memtable passes the write buffer: a log holds at most one
- * write buffer and the batch that passed it. Bytes are counted before the overhead of the log, so the count errs to keeping.
+ * Returns how many bytes must be written after a marker before it can be deleted.
+ *
+ * A batch can be lost while it is in a LevelDB log and not yet in a table. LevelDB keeps at most
+ * two logs, for the current and previous memtables, and closes a log when its memtable exceeds the
+ * write buffer. A log therefore holds at most one write buffer plus the batch that overflowed it.
+ * The count excludes log overhead, so it errs towards keeping markers.
  */
 export function markerWindowBytes(writeBufferBytes: number): number {
   const treeBytes = STORE_LIMITS.treePagesPerFullBatch * 8192;
@@ -29,8 +33,9 @@ export function markerWindowBytes(writeBufferBytes: number): number {
 }
 
 /**
- * Numbers the batches without gaps, and leaves a marker of each in the batch itself, so that a hole in the log is seen.
- * LevelDB skips a damaged part in the middle of its log in silence; the batches in it are missing, and so are their markers.
+ * Numbers batches consecutively and adds a marker to each, so that a gap in the log is detectable.
+ * LevelDB silently skips damage in the middle of its log, which drops the affected batches along
+ * with their markers.
  */
 export class SequenceMarkers {
   readonly #windowBytes: number;
@@ -49,12 +54,15 @@ export class SequenceMarkers {
     this.#notes.push({ sequence: found.last, bytes: 0 });
   }
 
-  /** The number of the newest batch that was numbered. */
+  /** The most recently assigned batch number. */
   get last(): number {
     return this.#last;
   }
 
-  /** Numbers a batch of `batchBytes`, and gives what it must carry: its marker, and the end of markers no longer needed. */
+  /**
+   * Numbers a batch of `batchBytes`, and returns the operations to add to it: its marker and
+   * deletions of obsolete markers.
+   */
   stamp(batchBytes: number): readonly BatchOperation[] {
     const operations: BatchOperation[] = [];
     for (let i = 0; i < DELETED_PER_BATCH && this.#low <= this.#deletableTo; i++) {
@@ -83,7 +91,7 @@ export class SequenceMarkers {
 }
 
 /**
- * The window of markers in a storage, checked to be whole.
+ * Reads the marker window and checks that it has no gaps.
  * @throws StoreDamage when a batch is missing
  */
 export async function readMarkers(storage: Storage): Promise<MarkerWindow> {
@@ -104,10 +112,10 @@ export async function readMarkers(storage: Storage): Promise<MarkerWindow> {
 
 function gap(from: number, to: number): StoreDamage {
   const subject = from === to ? `Batch ${from} is` : `Batches ${from} to ${to} are`;
-  return new StoreDamage(`${subject} missing in the store`);
+  return new StoreDamage(`${subject} missing from the store`);
 }
 
-/** What the store says of a part of itself that it cannot read. */
+/** Returns the error for a damaged piece of store state. */
 export function damaged(what: string): StoreDamage {
-  return new StoreDamage(`The ${what} is damaged in the store`);
+  return new StoreDamage(`The store's ${what} is damaged`);
 }

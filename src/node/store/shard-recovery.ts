@@ -15,25 +15,29 @@ import {
   WRITER_KEY,
 } from './system-keys.js';
 
-/** Signs the versions of one shard: 64 random bits, never used by another shard or after a loss of the disk. */
+/**
+ * Identifies the shard that issued a version. It is 64 random bits, never reused by another shard
+ * or after data loss.
+ */
 export interface WriterId {
   readonly hi: number;
   readonly lo: number;
 }
 
-/** What a shard knows of its earlier runs. */
+/** Shard state recovered from earlier runs. */
 export interface RecoveredShard {
   readonly markers: MarkerWindow;
   readonly writerId: WriterId;
   /** Zero when no ceiling was ever reserved. */
   readonly ceilingMs: number;
-  /** When a loss was accepted that is not made good yet, in ms since 1970; undefined when nothing is lost. */
+  /** When an unrepaired data loss was accepted, in Unix ms. Undefined if there is none. */
   readonly lossMs: number | undefined;
 }
 
 /**
- * What an opened storage says of the shard; a new one gets its writer id, as batch 1. `isExpected`: there must be one already.
- * @throws StoreDamage when something is damaged or missing
+ * Recovers a shard's state from an open storage. A new shard gets its writer id in batch 1. With
+ * `isExpected`, the shard must already exist.
+ * @throws StoreDamage when data is damaged or missing
  */
 export async function recoverShard(
   storage: Storage,
@@ -43,18 +47,18 @@ export async function recoverShard(
   const markers = await readMarkers(storage);
   const [writer, ceiling, loss] = await storage.getMany([WRITER_KEY, CEILING_KEY, LOSS_KEY]);
   if (markers.last === 0 && writer === undefined) {
-    // Batch 1 is durable before a node asks to be a member.
-    if (isExpected) throw new StoreDamage('The store of this node is gone');
+    // Batch 1 is durable before a node asks to join.
+    if (isExpected) throw new StoreDamage("This node's store is missing");
     return await beginShard(storage, random);
   }
-  // Batch 1 carries both, and the newest marker is never deleted.
-  if (markers.last === 0) throw damaged('sequence of batches');
+  // Batch 1 writes both the writer id and a marker, and the newest marker is never deleted.
+  if (markers.last === 0) throw damaged('batch sequence');
   const body = writer && unseal(WRITER_KEY, writer);
   if (body?.length !== 8) throw damaged('writer id');
   const ceilingMs = ceiling === undefined ? 0 : unsealU48(CEILING_KEY, ceiling);
-  if (ceilingMs === undefined) throw damaged('ceiling of the clock');
+  if (ceilingMs === undefined) throw damaged('clock ceiling');
   const lossMs = loss === undefined ? undefined : unsealU48(LOSS_KEY, loss);
-  if (loss !== undefined && lossMs === undefined) throw damaged('note of an accepted loss');
+  if (loss !== undefined && lossMs === undefined) throw damaged('data loss marker');
   return {
     markers,
     writerId: { hi: readU32be(body, 0), lo: readU32be(body, 4) },

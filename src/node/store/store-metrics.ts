@@ -2,7 +2,6 @@ import type { CorruptionReport } from '../../core/views/damage-views.js';
 import type { LogFigures } from '../../core/views/log-views.js';
 import type { Metrics, Observer, Counter } from '../../env/metrics.js';
 
-/** What the store counts. */
 export interface StoreMetrics {
   readonly batches: Counter;
   readonly mutations: Observer;
@@ -26,24 +25,24 @@ export function storeMetrics(
   },
 ): StoreMetrics {
   metrics.gaugeFrom(
-    { name: 'kv_store_queue_bytes', help: 'Bytes of mutations that wait for the writer loop.' },
+    { name: 'kv_store_queue_bytes', help: 'Bytes of mutations queued or being written.' },
     read.queueBytes,
   );
   metrics.gaugeFrom(
-    { name: 'kv_store_sequence', help: 'Number of the last durable batch.' },
+    { name: 'kv_store_sequence', help: 'Sequence number of the last durable batch.' },
     read.sequence,
   );
   metrics.gaugeFrom(
     {
       name: 'kv_store_rotten_copies',
-      help: 'Copies that did not match their checksum when they were met within the last day, each once.',
+      help: 'Distinct records that failed their checksum in the last day.',
     },
     () => read.rotten().rotten,
   );
   metrics.gaugeFrom(
     {
       name: 'kv_store_unhealed_copies',
-      help: 'Of these copies, those that are not healed yet.',
+      help: 'Corrupt records seen in the last day that are not healed yet.',
     },
     () => read.rotten().unhealed,
   );
@@ -51,11 +50,11 @@ export function storeMetrics(
   return {
     batches: metrics.counter({ name: 'kv_store_batches_total', help: 'Synced batches.' }),
     mutations: metrics.histogram(
-      { name: 'kv_store_batch_mutations', help: 'Mutations decided in one batch.' },
+      { name: 'kv_store_batch_mutations', help: 'Mutations per batch.' },
       COUNTS,
     ),
     batchBytes: metrics.histogram(
-      { name: 'kv_store_batch_bytes', help: 'Bytes of one batch.' },
+      { name: 'kv_store_batch_bytes', help: 'Bytes per batch.' },
       SIZES,
     ),
     syncSeconds: metrics.histogram(
@@ -64,12 +63,12 @@ export function storeMetrics(
     ),
     corrupt: metrics.counter({
       name: 'kv_store_corrupt_records_total',
-      help: 'Copies that were met and did not match their checksum or could not be read.',
+      help: 'Times that a record failed its checksum or could not be read.',
     }),
   };
 }
 
-/** What the log of values says of itself; 0 of a store without one. */
+/** Registers the record log metrics, which are 0 for a store without a log. */
 function logMetrics(metrics: Metrics, read: () => LogFigures | undefined): void {
   const gauge = (name: string, help: string, of: (log: LogFigures) => number): void => {
     metrics.gaugeFrom({ name: `kv_store_log_${name}`, help }, () => valueOf(read(), of));
@@ -77,34 +76,34 @@ function logMetrics(metrics: Metrics, read: () => LogFigures | undefined): void 
   const counter = (name: string, help: string, of: (log: LogFigures) => number): void => {
     metrics.counterFrom({ name: `kv_store_log_${name}_total`, help }, () => valueOf(read(), of));
   };
-  gauge('bytes', 'Size of the log of values.', ({ bytes }) => bytes);
+  gauge('bytes', 'Size of the record log.', ({ bytes }) => bytes);
   gauge(
     'needed_bytes',
-    'Bytes of the log that are needed; the rest is garbage.',
+    'Live bytes in the record log. The rest is garbage.',
     ({ neededBytes }) => neededBytes,
   );
   gauge(
     'stuck_segments',
-    'Segments of the log that cannot be freed, because a part of them is damaged.',
+    'Log segments that cannot be freed because they are partly damaged.',
     ({ stuckSegments }) => stuckSegments,
   );
   gauge(
     'migration_bytes',
-    'Bytes of values of an older version that are to be moved into the log yet.',
+    'Bytes of format 1 values still to be moved into the record log.',
     ({ migration }) => migration?.leftBytes ?? 0,
   );
   gauge(
     'index_rebuilt',
-    '1 when the index was damaged and was made again from the log at the start.',
+    '1 if a damaged index was rebuilt from the log at startup.',
     ({ rebuilt }) => Number(rebuilt !== undefined),
   );
   counter('written_bytes', 'Bytes written to the log.', ({ writtenBytes }) => writtenBytes);
   counter(
     'moved_bytes',
-    'Bytes of the log that were written again so that segments could be freed.',
+    'Bytes rewritten by garbage collection to free log segments.',
     ({ movedBytes }) => movedBytes,
   );
-  counter('freed_bytes', 'Bytes of segments that were freed.', ({ freedBytes }) => freedBytes);
+  counter('freed_bytes', 'Bytes of log segments freed.', ({ freedBytes }) => freedBytes);
 }
 
 function valueOf(log: LogFigures | undefined, of: (log: LogFigures) => number): number {

@@ -1,8 +1,9 @@
 import type { StorageOptions } from '../../env/storage.js';
 
 /**
- * How the store tunes its ordered map: a large buffer, so that little is written twice, and small tables, so that none takes the disk for long
- * (docs/adr/0014, with figures). The memory is taken only while there are writes.
+ * Tuning for the store's ordered map. A large write buffer reduces write amplification, and small
+ * tables keep each table write short (docs/adr/0014 has measurements). The buffer uses memory only
+ * while there are writes.
  */
 export const STORE_OPTIONS: StorageOptions = {
   cacheBytes: 32 * 1024 * 1024,

@@ -24,11 +24,14 @@ interface PendingRead {
   readonly dataKey: Uint8Array;
   readonly deadlineMs: number | undefined;
   readonly done: (outcome: ReadOutcome) => void;
-  /** The head is enough, and may be all that `done` is given. */
+  /** Distinguishes a full read from a `PendingHead`. */
   readonly headOnly?: false | undefined;
 }
 
-/** A question for the head of a copy: its value is not read, so that it may be rotten is not seen. */
+/**
+ * A request for a record's head. It does not read a large value, so it cannot detect corruption
+ * there.
+ */
 interface PendingHead extends Omit<PendingRead, 'done' | 'headOnly'> {
   readonly headOnly: true;
   readonly done: (outcome: ReadOutcome<RecordHead>) => void;
@@ -36,12 +39,16 @@ interface PendingHead extends Omit<PendingRead, 'done' | 'headOnly'> {
 
 type Pending = PendingRead | PendingHead;
 
-/** Below this many keys a batch is not split over threads: the call costs more than it saves. */
+/**
+ * A batch with fewer keys is not split across threads, because the extra call costs more than it
+ * saves.
+ */
 const KEYS_WORTH_A_CALL = 32;
 
 /**
- * Answers reads from the storage, gathered into few calls: all that are asked for in one turn, and while all calls are under
- * way, all that wait. The storage shows a batch only when it is synced, so a read never sees what a crash could take back.
+ * Serves reads in batches, using few storage calls. It groups the reads of one event-loop turn, and
+ * those that queue up while all calls are busy. The storage exposes a write only after it is
+ * synced, so a read never sees data that a crash could undo.
  */
 export class StoreReader {
   readonly #parts: ReaderParts;
@@ -53,7 +60,7 @@ export class StoreReader {
     this.#parts = parts;
   }
 
-  /** Answers once; at once when too many wait. */
+  /** Queues a read. Calls `done` exactly once, immediately if the queue is full. */
   enqueue(pending: Pending): void {
     if (this.#queue.size >= STORE_LIMITS.readQueueKeys) {
       pending.done({ kind: 'overloaded' });
@@ -136,7 +143,7 @@ export class StoreReader {
       rules.onCorrupt(dataKey);
       return { kind: 'corrupt' };
     }
-    // Whether a tombstone of that age has gone already must make no difference to anybody.
+    // A tombstone at or below the watermark must read the same whether or not it has been purged.
     if (record.tombstone && record.version.ms <= rules.watermarkMsOf(dataKey))
       return { kind: 'missing' };
     return { kind: 'found', record };
@@ -148,6 +155,6 @@ function keysOf(reads: readonly Pick<Pending, 'dataKey'>[]): readonly Uint8Array
 }
 
 function late(): Extract<ReadOutcome, { readonly kind: 'failed' }> {
-  const message = 'The read waited for the disk beyond its deadline.';
+  const message = 'the read timed out waiting for the disk';
   return { kind: 'failed', error: new KvError('KV_READ_TIMEOUT', message) };
 }

@@ -1,30 +1,30 @@
 import { KvError } from '../../core/errors.js';
 
-/** The answer for a record that a newer version of kv wrote. */
+/** The error for a record written by a newer version of kv. */
 export function newerFormat(): KvError {
   return new KvError(
     'KV_FORMAT_UNKNOWN',
-    'The store holds a record of a format that this version of kv does not know.',
+    'the store holds a record in a format that this version of kv does not support',
   );
 }
 
-/** The answer of a store that does nothing more. */
+/** The error for a request to a closing store. */
 export function closing(): KvError {
-  return new KvError('KV_NOT_READY', 'The store is closing; ask another node.');
+  return new KvError('KV_NOT_READY', 'the store is closing; use another node');
 }
 
-/** The answer for a record that was damaged on its way here. */
+/** The error for a record that was corrupted in transit. */
 export function garbled(): KvError {
-  return new KvError('KV_CORRUPT', 'A record that arrived does not match its checksum.');
+  return new KvError('KV_CORRUPT', 'a received record failed its checksum');
 }
 
-/** The refusal of a store whose index is damaged, with the next step. */
+/** The error for a damaged index, with recovery advice. */
 export function damagedIndex(detail: string, isRebuildable: boolean): KvError {
   const next = isRebuildable
     ? 'restart the node to rebuild it'
     : 'replace the node, or restart it with --accept-loss';
   return new KvError(
     'KV_STORE_FAILED',
-    `The index is damaged. Check the disk, then ${next} (${detail})`,
+    `the index is damaged; check the disk, then ${next} (${detail})`,
   );
 }

@@ -22,14 +22,17 @@ export interface WriterParts {
   readonly metrics: StoreMetrics;
   readonly derivations: readonly Derivation[];
   readonly rules: BatchRules;
-  /** Called once, when the storage failed and nothing can be acknowledged any more. */
+  /** Called once, when the storage fails and no more writes can be acknowledged. */
   readonly onFailed: (error: KvError) => void;
 }
 
-/** A flush that is delayed on purpose; longer than a read waits for a replica. */
+/** The flush delay that buggify injects. It is longer than a read waits for a replica. */
 const DELAYED_FLUSH_MS = 100;
 
-/** Copies that are read at once for a batch, and bytes of them after which it takes no more: small deletes may be of large values. */
+/**
+ * Maximum records per storage read, and the bytes read after which a batch stops growing. Even a
+ * small delete may read a large value.
+ */
 const READ_KEYS = 128;
 const HELD_BYTES = 32 * 1024 * 1024;
 
@@ -39,17 +42,18 @@ interface Ceiling {
 }
 
 /**
- * The one writer of a shard: it gathers what waits into a batch and reads what is held while the batch before is synced,
- * then writes, syncs, and acknowledges all of it. At most one write is under way, so a crash can cut the log only at its end.
+ * The single writer of a shard. While one batch syncs, it gathers the next and reads the records
+ * that it affects. It then writes, syncs and acknowledges that batch as a unit. At most one write
+ * is in flight, so a crash can only truncate the end of the log.
  *
- * A key that the batch under way also touches is not read from the storage, which may or may not show it yet, but taken
- * from that batch. The batch before that one is durable, so the storage shows it.
+ * A key that the in-flight batch also touches is read from that batch, because the storage may not
+ * show it yet. All earlier batches are durable and visible in the storage.
  */
 export class StoreWriter {
   readonly #parts: WriterParts;
   readonly #queue = new MutationQueue();
   #gathering: WriteBatch;
-  /** What is gathered now takes one mutation only. */
+  /** Limits the current batch to one mutation. */
   #isShort = false;
   #syncing: WriteBatch | undefined;
   #reading = false;
@@ -67,7 +71,7 @@ export class StoreWriter {
     this.#gathering = this.#newBatch();
   }
 
-  /** Number of the last durable batch. */
+  /** Sequence number of the last durable batch. */
   get sequence(): number {
     return this.#sequence;
   }
@@ -76,19 +80,22 @@ export class StoreWriter {
     return this.#queue.sizeBytes + this.#gathering.sizeBytes + (this.#syncing?.sizeBytes ?? 0);
   }
 
-  /** Bytes given to the storage since the start. */
+  /** Bytes written to the storage since startup. */
   get writtenBytes(): number {
     return this.#writtenBytes;
   }
 
-  /** Takes a mutation for one of the next batches; `done` is called once, at once when it is refused. */
+  /**
+   * Queues a mutation for an upcoming batch. Calls `done` exactly once, immediately if the mutation
+   * is rejected.
+   */
   enqueue(pending: PendingMutation, priority: Mutation['priority']): void {
     if (this.#failed !== undefined) pending.done({ kind: 'failed', error: this.#failed });
     else if (!this.#queue.push(pending, priority)) pending.done({ kind: 'overloaded' });
     else this.#wake();
   }
 
-  /** Makes the ceiling of the clock durable with the next batch. @throws KvError KV_STORE_FAILED */
+  /** Persists the clock ceiling in the next batch. @throws KvError KV_STORE_FAILED */
   async reserve(ceilingMs: number): Promise<void> {
     if (this.#failed !== undefined) throw this.#failed;
     const ceiling = { ms: ceilingMs, durable: new Deferred<void>() };
@@ -97,21 +104,22 @@ export class StoreWriter {
     await ceiling.durable.promise;
   }
 
-  /** Resolves when nothing waits and nothing is under way. */
+  /** Resolves when no mutation is queued or in flight. */
   async drained(): Promise<void> {
     if (this.#busy()) await (this.#idle ??= new Deferred<void>()).promise;
   }
 
   /**
-   * Calls `run` when no batch is under way: at once, or as soon as the one under way is durable and before the next is made. What was
-   * derived until then is on the disk, and nothing else is. A store that has failed says so, and is never at rest.
+   * Calls `run` between batches: immediately, or after the in-flight batch is durable and before
+   * the next is built. At that point the disk holds exactly the changes derived so far. If the
+   * store has failed, `run` receives the error instead.
    */
   atRest(run: (failed: KvError | undefined) => void): void {
     if (this.#failed !== undefined || this.#syncing === undefined) run(this.#failed);
     else this.#atRest.push(run);
   }
 
-  /** All that is asked for in one turn goes into one batch. */
+  /** Defers to a microtask, so that mutations queued together share a batch. */
   #wake(): void {
     if (this.#scheduled) return;
     this.#scheduled = true;
@@ -151,7 +159,7 @@ export class StoreWriter {
 
   #expired({ deadlineMs, done }: PendingMutation): boolean {
     if (deadlineMs === undefined || this.#parts.clock.monotonicMs() <= deadlineMs) return false;
-    const message = 'The write waited for the disk beyond its deadline; it was not applied.';
+    const message = 'the write timed out waiting for the disk and was not applied';
     done({ kind: 'failed', error: new KvError('KV_WRITE_TIMEOUT', message) });
     return true;
   }
@@ -199,7 +207,7 @@ export class StoreWriter {
     const sequence = markers.last + 1;
     if (changes.length > 0)
       for (const one of derivations) operations.push(...one.derive(changes, sequence));
-    // Nothing is written for the sake of what might ride along, unless somebody asked for a batch.
+    // Piggybacked operations alone do not trigger a write, unless a caller requested a batch.
     const isWritten = operations.length + this.#ceilings.length > 0 || batch.isWanted;
     if (isWritten) for (const one of derivations) operations.push(...(one.ride?.(sequence) ?? []));
     return operations;
@@ -229,7 +237,8 @@ export class StoreWriter {
     this.#syncing = undefined;
     for (const ceiling of ceilings) ceiling.durable.resolve();
     for (const run of this.#atRest.splice(0)) run(undefined);
-    // The next batch is sent off before the answers are: the disk works while they are composed.
+    // Start the next batch before acknowledging this one, so that the disk works while replies are
+    // built.
     this.#advance();
     batch?.acknowledge();
     if (!this.#busy()) this.#idle?.resolve();
@@ -244,12 +253,12 @@ export class StoreWriter {
   }
 
   #fail(cause: unknown, ceilings: readonly Ceiling[]): void {
-    // LevelDB stops at a damaged table that it was to merge, and would again after a restart.
+    // LevelDB stops when a compaction hits a damaged table, and would stop again after a restart.
     const way =
       cause instanceof StoreDamage
-        ? 'a part of it is damaged. Check the disk, then replace the node, or start it with --accept-loss'
-        : 'it acknowledges nothing until a restart';
-    const text = `The store could not write and sync a batch: ${way}.`;
+        ? 'it is damaged; check the disk, then replace the node, or start it with --accept-loss'
+        : 'writes fail until the node restarts';
+    const text = `the store could not write and sync a batch: ${way}`;
     const error = new KvError('KV_STORE_FAILED', text, { cause });
     const unknown = new KvError('KV_STORE_FAILED', text, { cause, outcome: 'unknown' });
     this.#failed = error;
@@ -272,7 +281,7 @@ export class StoreWriter {
   }
 }
 
-/** The heads of the copies, and the values of those that need them. */
+/** Reads the head of each record, or the full value where it is needed. */
 async function readSlots(
   storage: Storage,
   slots: readonly Slot[],

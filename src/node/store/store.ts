@@ -44,13 +44,19 @@ export interface StoreParts {
   readonly acceptLoss?: ShardParts['acceptLoss'];
   readonly isExpected?: ShardParts['isExpected'];
   readonly options?: StorageOptions | undefined;
-  /** Why no record is taken now, or undefined when they are; what makes space is taken anyway. */
+  /**
+   * Returns an error while new records must be rejected. Operations that free space are still
+   * accepted.
+   */
   readonly refuses?: (() => KvError | undefined) | undefined;
-  /** What is kept beside the records, in their batches; it is opened with the shard, whose last batch has that number. */
+  /**
+   * Opens the derived state that is written in the same batches as the records. `sequence` is the
+   * shard's last batch.
+   */
   readonly derivations?: (storage: Storage, sequence: number) => Promise<readonly Derivation[]>;
 }
 
-/** What the upkeep of a store asks of its engine. */
+/** The storage engine operations that maintenance jobs use. */
 export type StoreEngine = Pick<
   Storage,
   'figures' | 'logFigures' | 'logUpkeep' | 'compact' | 'flush' | 'approximateSize'
@@ -63,17 +69,18 @@ interface OpenedShard {
   readonly size: RecordBytes;
 }
 
-/** What a record costs in queues beside its bytes. */
+/** Bytes charged per queued record, in addition to its size. */
 const QUEUE_OVERHEAD = 64;
 
 /**
- * The records of one shard. What it acknowledges is durable and stays visible until something newer replaces it; what it
- * cannot keep so, it refuses: after a failed write nothing is acknowledged until a restart.
+ * Stores the records of one shard. An acknowledged write is durable and stays visible until a newer
+ * one replaces it. The store rejects writes when it cannot guarantee this: after a failed write, it
+ * acknowledges nothing until a restart.
  */
 export class Store {
-  /** How far its slots are complete. */
+  /** The purge watermarks of the shard's slots. */
   readonly floors: PurgeWatermarks;
-  /** The copies that it could not read. */
+  /** Records recently found corrupt. */
   readonly rotten: CorruptRecords;
   readonly #parts: StoreParts;
   readonly #storage: Storage;
@@ -115,7 +122,7 @@ export class Store {
         this.rotten.note(dataKey);
         this.#distrust(dataKey);
         upkeep?.checkEntry(dataKey).catch((error: unknown) => {
-          parts.env.log.warn('the index entry of a corrupt record could not be checked', { error });
+          parts.env.log.warn('could not check the index entry of a corrupt record', { error });
         });
       },
     };
@@ -140,7 +147,7 @@ export class Store {
   }
 
   /**
-   * Opens the shard, making it when it is new, and checks that no batch of it is missing.
+   * Opens or creates the shard, and checks that no batch is missing.
    * @throws KvError KV_STORE_FAILED, KV_DATA_DIR_LOCKED
    */
   static async open(parts: StoreParts): Promise<Store> {
@@ -152,7 +159,9 @@ export class Store {
       const size = await RecordBytes.open(storage, last);
       const derivations = (await parts.derivations?.(storage, last)) ?? [];
       const floors = await PurgeWatermarks.read(storage, (namespace) => {
-        parts.env.log.warn('the floors of a namespace are damaged and begin at 0', { namespace });
+        parts.env.log.warn('the purge watermarks of a namespace are damaged; resetting them to 0', {
+          namespace,
+        });
       });
       const store = new Store(parts, storage, { recovered, derivations, floors, size });
       await store.#measureLoad();
@@ -163,7 +172,10 @@ export class Store {
     }
   }
 
-  /** Merges a record; `done` is called once, when the outcome is durable or at once when it is refused. */
+  /**
+   * Merges a record. Calls `done` exactly once: when the outcome is durable, or immediately on
+   * rejection.
+   */
   apply(mutation: Mutation, done: (outcome: ApplyOutcome) => void): void {
     const dataKey = encodeDataKey(mutation);
     const record = decodeRecord(dataKey, mutation.record);
@@ -179,7 +191,10 @@ export class Store {
     }
   }
 
-  /** Replaces a copy if it is still the expected one, or removes it, in the background; `done` as with `apply`. */
+  /**
+   * Replaces or removes a record if it is still the expected one, at background priority. Calls
+   * `done` as `apply` does.
+   */
   swap(change: Swap, done: (outcome: ApplyOutcome) => void): void {
     const dataKey = encodeDataKey(change);
     const by = change.by === undefined ? undefined : decodeRecord(dataKey, change.by);
@@ -195,7 +210,7 @@ export class Store {
     }
   }
 
-  /** Writes what is kept beside the records with one of the next batches; `done` as with `apply`. */
+  /** Writes non-record keys in an upcoming batch. Calls `done` as `apply` does. */
   writeSystem(write: SystemWrite, done: (outcome: ApplyOutcome) => void): void {
     const error = this.#refusal();
     if (error !== undefined) done({ kind: 'failed', error });
@@ -207,13 +222,13 @@ export class Store {
     }
   }
 
-  /** Entries in order of their keys, as they are on the disk when it is asked for: what is under way is not in it. */
+  /** Iterates in key order over a snapshot taken at the call, which excludes in-flight writes. */
   scan(range: KeyRange): AsyncIterable<StorageEntry> {
     if (this.#indexDamage !== undefined) throw this.#indexDamage;
     return this.#storage.iterate(range);
   }
 
-  /** The copy of a key: all that was acknowledged before is seen, and nothing that a crash could take back. */
+  /** Reads a record. It sees every write acknowledged earlier, and none that a crash could undo. */
   read(query: RecordQuery, done: (outcome: ReadOutcome) => void): void {
     const error = this.#refusal();
     if (error !== undefined) done({ kind: 'failed', error });
@@ -225,7 +240,10 @@ export class Store {
       });
   }
 
-  /** As `read`, without the value of a large record: what tells copies from each other. A value that has rotten since is not noticed. */
+  /**
+   * Like `read`, but skips the value of a large record. The head is enough to compare records, but
+   * does not reveal a corrupt value.
+   */
   readHead(query: RecordQuery, done: (outcome: ReadOutcome<RecordHead>) => void): void {
     const error = this.#refusal();
     if (error !== undefined) done({ kind: 'failed', error });
@@ -240,42 +258,54 @@ export class Store {
     }
   }
 
-  /** Calls `run` when no batch is under way: all that was derived is durable, and `scan` shows exactly that. */
+  /**
+   * Calls `run` between batches, when all derived changes are durable and `scan` shows exactly that
+   * state.
+   */
   atRest(run: (failed: KvError | undefined) => void): void {
     this.#writer.atRest(run);
   }
 
-  /** Number of the last durable batch when the shard was opened: never below what an earlier run told of itself. */
+  /**
+   * The last durable batch when the shard was opened. It is never below a sequence that an earlier
+   * run reported.
+   */
   openedSequence(): number {
     return this.#recovered.markers.last;
   }
 
-  /** Number of the last durable batch; a peer that saw a higher one knows that this disk was rolled back. */
+  /**
+   * The last durable batch. A peer that has seen a higher sequence knows that this disk was rolled
+   * back.
+   */
   sequence(): number {
     return this.#writer.sequence;
   }
 
-  /** The 64-bit id with which this shard signs the versions it issues, as two halves. */
+  /** The 64-bit id in every version that this shard issues, as two halves. */
   writerId(): WriterId {
     return this.#recovered.writerId;
   }
 
-  /** The ceiling that the clock had reserved when the shard was opened: no stamp of an earlier run is at or above it. */
+  /** The clock ceiling when the shard was opened. Every timestamp from earlier runs is lower. */
   ceilingMs(): number {
     return this.#recovered.ceilingMs;
   }
 
-  /** When a loss was accepted that was not made good when the shard was opened, in ms since 1970; undefined when nothing was lost. */
+  /**
+   * When a data loss was accepted, in Unix ms, if it was still unrepaired when the shard was
+   * opened.
+   */
   lossMs(): number | undefined {
     return this.#recovered.lossMs;
   }
 
-  /** Makes a ceiling durable. @throws KvError KV_STORE_FAILED */
+  /** Persists a clock ceiling. @throws KvError KV_STORE_FAILED */
   async reserveCeiling(ceilingMs: number): Promise<void> {
     await this.#writer.reserve(ceilingMs);
   }
 
-  /** Bytes of mutations that wait or are under way. */
+  /** Bytes of mutations queued or in flight. */
   queueBytes(): number {
     return this.#writer.queueBytes;
   }
@@ -285,7 +315,10 @@ export class Store {
     return this.#size.bytes;
   }
 
-  /** What the records take on the disk, roughly: the tables as last measured, and what was written since and may still be in memory. */
+  /**
+   * Estimates the records' size on disk: the last measurement, plus writes that came later or may
+   * still be in memory.
+   */
   diskBytes(): number {
     const { diskBytes, atWritten, atMs, asking } = this.#load;
     const stale = this.#parts.env.clock.monotonicMs() - atMs >= LIMITS.loadRefreshMs;
@@ -294,22 +327,24 @@ export class Store {
     return diskBytes + unmeasured + (atWritten % this.#options.writeBufferBytes);
   }
 
-  /** The engine, for its figures and for its upkeep; records are reached by the other methods. */
+  /**
+   * The storage engine, for statistics and maintenance. Use the other methods to access records.
+   */
   get engine(): StoreEngine {
     return this.#storage;
   }
 
-  /** Bytes of keys and values given to the engine since the start. */
+  /** Bytes of keys and values written to the engine since startup. */
   writtenBytes(): number {
     return this.#writer.writtenBytes;
   }
 
-  /** Figures of the engine, for people. */
+  /** Human-readable engine statistics. */
   async properties(): Promise<Readonly<Record<string, string>>> {
     return await this.#storage.properties();
   }
 
-  /** Refuses what comes, finishes what was accepted, and closes. */
+  /** Rejects new requests, finishes accepted writes and closes the storage. */
   async close(): Promise<void> {
     this.#closing = true;
     await this.#writer.drained();
@@ -317,12 +352,16 @@ export class Store {
     await this.#damageNoted;
   }
 
-  /** From now on a key counts as missing only after this check. */
+  /** Installs the check that must pass before a key is reported as missing. */
   checkAbsences(check: AbsenceCheck): void {
     this.#absences = check;
   }
 
-  /** Whether the index shows every record of a slot. Call it before acting on what a scan did not find. @throws KvError */
+  /**
+   * Checks that the index shows every record of a slot. Call it before acting on a record's absence
+   * from a scan.
+   * @throws KvError
+   */
   async checkSlot(namespace: number, slot: number): Promise<SlotState> {
     const state = (await this.#absences?.check(namespace, slot)) ?? 'intact';
     if (this.#indexDamage !== undefined) throw this.#indexDamage;
@@ -333,7 +372,10 @@ export class Store {
     return this.#indexDamage !== undefined;
   }
 
-  /** Stops the store: a damaged index hides records and shows older ones. The next start rebuilds it. */
+  /**
+   * Stops the store, because a damaged index can hide records or expose older ones. The next
+   * startup rebuilds the index.
+   */
   reportIndexDamage(detail: string): void {
     if (this.#indexDamage !== undefined) return;
     const { env, readiness } = this.#parts;
@@ -342,7 +384,7 @@ export class Store {
     upkeep?.reportIndexDamage(detail);
     readiness.fail(this.#indexDamage);
     this.#damageNoted = noteRun(env.disk, { state: 'damaged', detail }).catch((error: unknown) => {
-      env.log.warn('the damage could not be noted for the next start', { error });
+      env.log.warn('could not record the index damage for the next startup', { error });
     });
   }
 
@@ -369,11 +411,14 @@ export class Store {
     };
   }
 
-  /** A slot with a copy that cannot be read is not complete: what it lost may be older than its floor. */
+  /**
+   * Resets the watermark of a corrupt record's slot, because the lost record may be older than the
+   * watermark.
+   */
   #distrust(dataKey: Uint8Array): void {
     const { namespace, token } = decodeDataKey(dataKey);
     this.floors.reset(namespace, slotOf(token)).catch((error: unknown) => {
-      this.#parts.env.log.warn('the floor of a damaged slot could not be lowered on the disk', {
+      this.#parts.env.log.warn('could not persist the watermark reset of a damaged slot', {
         error,
       });
     });
@@ -383,7 +428,7 @@ export class Store {
     this.#load.asking = true;
     this.#measureLoad().catch((error: unknown) => {
       this.#load.asking = false;
-      this.#parts.env.log.warn('the size of the store could not be read', { error });
+      this.#parts.env.log.warn('could not measure the size of the store', { error });
     });
   }
 
@@ -396,7 +441,7 @@ export class Store {
 
   #failed(error: KvError): void {
     if (this.#indexDamage !== undefined) return;
-    this.#parts.env.log.error('the store failed and acknowledges nothing more', { error });
+    this.#parts.env.log.error('the store failed and no longer acknowledges writes', { error });
     this.#parts.readiness.fail(error);
   }
 }

@@ -21,32 +21,38 @@ import { decodeHead, type Raw } from './read-many.js';
 import type { RecordChange } from './record-change.js';
 import { newerFormat } from './store-refusals.js';
 
-/** What is held of a key while a batch is made; `unread` until the storage has answered. */
+/** A key's record while a batch is built. It is `unread` until the storage read completes. */
 type Copy = StoredRecord | DecodedHead | 'unread' | undefined;
 
-/** What a batch asks of its store. */
+/** The store callbacks that a batch uses. */
 export interface BatchRules {
-  /** Stamps up to this many ms are no news for the slot of the key. */
+  /**
+   * Returns the purge watermark of the key's slot. Records with timestamps up to it are not
+   * applied.
+   */
   readonly watermarkMsOf: (dataKey: Uint8Array) => number;
-  /** Told of a copy that cannot be read, before anything is decided about it. */
+  /** Called for an unreadable record, before any change to it is decided. */
   readonly onCorrupt: (dataKey: Uint8Array) => void;
 }
 
-/** One key of a batch: what is held, and what is wanted. */
+/** One key in a batch, with its current record and pending changes. */
 export interface Slot {
   readonly dataKey: Uint8Array;
-  /** What was held before the batch. */
+  /** The record before the batch. */
   before: Copy;
   held: Copy;
   changed: boolean;
-  /** The head is not enough to decide: by that a copy with a rotten value equals the good one, and would never be healed. */
+  /**
+   * The decision needs the full value. A record with a corrupt value has the same head as the
+   * intact one, and would never be healed.
+   */
   needsValue: boolean;
   readonly waiting: (PendingMerge | PendingSwap)[];
 }
 
 /**
- * The mutations of one atomic write, decided one after the other per key, as if each had been written alone:
- * what one of them leaves is what the next one finds.
+ * The mutations of one atomic write. They are decided in order per key, as if written separately:
+ * each sees the result of the previous one.
  */
 export class WriteBatch implements BatchLoad {
   readonly #slots = new Map<string, Slot>();
@@ -74,12 +80,12 @@ export class WriteBatch implements BatchLoad {
     return this.#liveBytes;
   }
 
-  /** Keys whose copies are to be read. */
+  /** Number of keys still to be read. */
   get unread(): number {
     return this.#unread.length;
   }
 
-  /** Bytes of the copies that were read for it, and are kept until it is durable. */
+  /** Bytes of records read for this batch, which stay in memory until it is durable. */
   get heldBytes(): number {
     return this.#heldBytes;
   }
@@ -88,12 +94,14 @@ export class WriteBatch implements BatchLoad {
     return this.#mutations;
   }
 
-  /** Somebody wants a batch to be written, even one without changes. */
+  /** Whether a caller requested a batch, even one without changes. */
   get isWanted(): boolean {
     return this.#isWanted;
   }
 
-  /** Takes a mutation in; `before` is the batch that is being synced, whose result its key may need. */
+  /**
+   * Adds a mutation. `before` is the batch being synced, which may hold the key's latest record.
+   */
   add(
     { pending, priority }: { pending: PendingMutation; priority: Mutation['priority'] },
     before: WriteBatch | undefined,
@@ -126,7 +134,7 @@ export class WriteBatch implements BatchLoad {
     slot.waiting.push(pending);
   }
 
-  /** Changes beside the records are decided when they are added. */
+  /** Changes to non-record keys are decided as soon as they are added. */
   #addSystem(pending: PendingSystem): void {
     const error = pending.refuses?.();
     if (error === undefined) {
@@ -137,14 +145,14 @@ export class WriteBatch implements BatchLoad {
     this.#decided.push({ pending, outcome });
   }
 
-  /** The keys that the storage must be asked for before `decide`. */
+  /** Takes the keys that must be read from storage before `decide`. */
   takeUnread(): readonly Slot[] {
     const unread = this.#unread;
     this.#unread = [];
     return unread;
   }
 
-  /** What the storage answered for the keys of `takeUnread`. */
+  /** Supplies the read results for the keys from `takeUnread`. */
   fill(slots: readonly Slot[], copies: readonly Raw<ValueHead>[]): void {
     for (const [index, slot] of slots.entries()) {
       const copy = copies[index];
@@ -155,7 +163,7 @@ export class WriteBatch implements BatchLoad {
     }
   }
 
-  /** Decides all that was added since the last call; every key has been read by now. */
+  /** Decides the mutations added since the last call. All their keys must have been read. */
   decide(): void {
     for (const slot of this.#undecided) {
       for (const pending of slot.waiting)
@@ -183,7 +191,8 @@ export class WriteBatch implements BatchLoad {
   #decideEntry(slot: Slot, { entry, belongsTo, replace }: StaleEntry): ApplyOutcome {
     const { held } = slot;
     if (typeof held === 'string') return replace === undefined ? WRITTEN : { kind: 'corrupt' };
-    // A copy that the same batch brings later enters it again: what is derived comes after this.
+    // A later write in the same batch restores the entry, because derived operations come after
+    // this deletion.
     if (held === undefined || !belongsTo(held)) this.#system.push({ type: 'del', key: entry });
     else if (replace !== undefined) {
       slot.held = replace(held);
@@ -192,7 +201,10 @@ export class WriteBatch implements BatchLoad {
     return WRITTEN;
   }
 
-  /** The changes to write; none when everything was superseded or there already. */
+  /**
+   * Returns the operations to write. There are none if every mutation was superseded or already
+   * applied.
+   */
   operations(): BatchOperation[] {
     const operations = this.changes().map(({ dataKey: key, after }): BatchOperation =>
       after === undefined ? { type: 'del', key } : { type: 'put', key, value: after.encoded },
@@ -200,7 +212,9 @@ export class WriteBatch implements BatchLoad {
     return [...operations, ...this.#system];
   }
 
-  /** The copies that the batch changes, once all is decided and nothing more is added. */
+  /**
+   * Returns the record changes. Call it only after the last mutation has been added and decided.
+   */
   changes(): readonly RecordChange[] {
     return (this.#changes ??= this.#changesOf());
   }
@@ -209,19 +223,19 @@ export class WriteBatch implements BatchLoad {
     const changes: RecordChange[] = [];
     for (const { changed, dataKey, before, held } of this.#slots.values()) {
       if (!changed || typeof held === 'string') continue;
-      assert(before !== 'unread', 'what is changed has been read');
-      assert(held === undefined || 'encoded' in held, 'what is written has a value');
+      assert(before !== 'unread', 'a changed record has been read');
+      assert(held === undefined || 'encoded' in held, 'a written record has its value');
       changes.push({ dataKey, before, after: held });
     }
     return changes;
   }
 
-  /** The batch is durable: tells everyone what was decided. */
+  /** Reports each mutation's outcome. Call it once the batch is durable. */
   acknowledge(): void {
     for (const { pending, outcome } of this.#decided) pending.done(outcome);
   }
 
-  /** The batch was lost. */
+  /** Fails every mutation in the batch. */
   fail(error: KvError): void {
     for (const { pending } of this.#decided) pending.done({ kind: 'failed', error });
     for (const { waiting } of this.#undecided)
@@ -248,7 +262,7 @@ const WRITTEN: ApplyOutcome = { kind: 'written' };
 function merge(slot: Slot, { record, repair }: PendingMerge, floorMs: number): ApplyOutcome {
   const { held } = slot;
   if (held === 'unknown-format') return { kind: 'failed', error: newerFormat() };
-  // Over a corrupt copy only a repair is safe: what it hides may be newer than this record, and acknowledged.
+  // Only a repair may overwrite a corrupt record, which could be a newer acknowledged write.
   if (held === 'corrupt' && !repair) return { kind: 'corrupt' };
   if (typeof held === 'object') {
     const order = 'encoded' in held ? compareRecords(record, held) : compareHeads(record, held);
@@ -257,7 +271,8 @@ function merge(slot: Slot, { record, repair }: PendingMerge, floorMs: number): A
     if (order <= 0) return WRITTEN;
   }
   if (record.version.ms <= floorMs) {
-    // A copy of that age is here, was overwritten, or was deleted; its tombstone may be gone. A client may still mean it: it stamps again.
+    // A record this old is already stored, overwritten or deleted, and its tombstone may be purged.
+    // A client that still wants the write restamps it.
     return repair ? WRITTEN : { kind: 'superseded', version: highestOf(floorMs) };
   }
   slot.held = record;
@@ -265,7 +280,10 @@ function merge(slot: Slot, { record, repair }: PendingMerge, floorMs: number): A
   return WRITTEN;
 }
 
-/** Whether the copy is what a sweep left of the record: a late attempt of its write then finds its work done. */
+/**
+ * Whether `held` is the swept form of this record. A late retry of the write then counts as already
+ * applied.
+ */
 function isSweptFrom(held: RecordHead, { version, expiresAtMs }: StoredRecord): boolean {
   const isSwept = held.tombstone && expiresAtMs !== undefined;
   return (
@@ -283,7 +301,7 @@ function swap(
   if (error !== undefined) return { kind: 'failed', error };
   if (held === undefined) return WRITTEN;
   if (expected === 'corrupt') {
-    // A copy that is whole has been put in its place meanwhile.
+    // An intact record has replaced it in the meantime.
     if (held !== 'corrupt') return WRITTEN;
   } else if (expected !== 'any') {
     if (held === 'unknown-format') return { kind: 'failed', error: newerFormat() };

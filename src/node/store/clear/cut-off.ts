@@ -1,6 +1,10 @@
 import { KvError } from '../../../core/errors.js';
 
-/** Ends a removal when its signal has come: what is gone stays so, and another one goes on with the rest. @throws KvError KV_NOT_READY */
+/**
+ * Stops a removal once its signal is aborted. Removed records stay removed, and a later run handles
+ * the rest.
+ * @throws KvError KV_NOT_READY
+ */
 export function endWhenCutOff(signal: AbortSignal): void {
-  if (signal.aborted) throw new KvError('KV_NOT_READY', 'the removal of records was cut off');
+  if (signal.aborted) throw new KvError('KV_NOT_READY', 'record removal was interrupted');
 }

@@ -16,18 +16,18 @@ const WHOLE_RING = { from: 0, to: SLOT_COUNT };
 export interface DroppedCleanerParts {
   readonly env: Pick<NodeEnv, 'clock' | 'log' | 'metrics'>;
   readonly store: BackgroundStore;
-  /** The cluster as this node knows it. */
+  /** This node's current view of the cluster. */
   readonly view: () => ClusterView | undefined;
-  /** It gives way to those who wait. */
+  /** Client load. The cleaner slows down while clients are waiting. */
   readonly clients?: PaceBounds['clients'];
 }
 
 /**
- * Removes the records of namespaces that were dropped: those that this node has, and those that came to it late. It takes a bounded share of
- * time and of bytes, and looks again now and then.
+ * Removes the records of dropped namespaces. It is throttled by time and bytes, and runs
+ * periodically to catch records that arrive after the drop.
  *
- * A namespace counts as dropped when its id is an epoch that this node has applied, and no namespace has it: an id that is newer is one that
- * this node has not heard of yet.
+ * A namespace counts as dropped when its id is an epoch that this node has applied and no current
+ * namespace has that id. A higher id belongs to a namespace that this node has not learned of yet.
  */
 export class DroppedCleaner {
   readonly #parts: DroppedCleanerParts;
@@ -50,12 +50,11 @@ export class DroppedCleaner {
     });
   }
 
-  /** Removes from now on, until it is stopped. */
   start(): void {
     this.#running ??= this.#run();
   }
 
-  /** Resolves when nothing of it is under way any more. */
+  /** Resolves when all work in progress has stopped. */
   async stop(): Promise<void> {
     this.#abort.abort();
     await this.#running;
@@ -70,7 +69,7 @@ export class DroppedCleaner {
       } catch (error) {
         if (!(error instanceof KvError)) throw error;
         if (!this.#abort.signal.aborted)
-          log.warn('records of a dropped namespace could not be removed; it is tried again', {
+          log.warn('could not remove the records of a dropped namespace; will retry', {
             error,
           });
       }
@@ -80,7 +79,8 @@ export class DroppedCleaner {
 
   async #look(): Promise<void> {
     const { store } = this.#parts;
-    // Looked at first: what is created meanwhile is not taken for dropped.
+    // Scan before reading the metadata, so that a namespace created in between is not mistaken for
+    // a dropped one.
     const found = await namespacesOnDisk(store);
     for (const namespace of found) if (this.#isDropped(namespace)) await this.#remove(namespace);
   }
@@ -97,12 +97,15 @@ export class DroppedCleaner {
       this.#removed.inc(records);
     };
     const parts = { store, clock: env.clock, pace: this.#pace, onRemoved };
-    env.log.info('the records of a dropped namespace are removed', { namespace });
+    env.log.info('removing the records of a dropped namespace', { namespace });
     await removeData(parts, { namespace, runs: [WHOLE_RING] }, this.#abort.signal);
   }
 }
 
-/** The namespaces of which the store holds records, ascending: a look at the disk for each. @throws KvError when the store fails */
+/**
+ * Lists the namespaces that have stored records, in ascending order, with one disk lookup each.
+ * @throws KvError when the store fails
+ */
 async function namespacesOnDisk(store: Pick<BackgroundStore, 'scan'>): Promise<readonly number[]> {
   const found: number[] = [];
   let gte: Uint8Array = DATA_KEYS.gte;

@@ -7,27 +7,28 @@ import { takeEntries, type BackgroundStore } from '../background-store.js';
 import { dataBound } from '../data-range.js';
 import type { Pace } from '../pace.js';
 
-/** Looks at the disk that go together. */
+/** Disk lookups per throttled step. */
 const PAGE_LOOKS = 16;
 
 export interface UnownedRangeSearch {
   readonly store: Pick<BackgroundStore, 'scan'>;
   readonly pace: Pace;
   readonly ownId: NodeId;
-  /** The cluster while no plan changes it. */
+  /** A cluster view with no plan in progress. */
   readonly view: Pick<ClusterView, 'ring' | 'ownersOf'>;
 }
 
-/** Where a search has come to. */
+/** The result of one search step. */
 interface Searched {
-  /** From here on; undefined at the end. */
+  /** The token to resume from, or undefined at the end. */
   readonly next: Token | undefined;
   readonly sizeBytes: number;
 }
 
 /**
- * The ranges of a namespace of which the store holds records although this node owns none of them, ascending. It skips what the node owns, and
- * from one record to the next over what is empty: a node that owns all of the ring does not touch the disk. It ends early when the signal comes.
+ * Finds the ranges of a namespace that hold local records but are not owned by this node, in
+ * ascending order. The search skips owned and empty ranges, so a node that owns the whole ring
+ * never touches the disk. Returns early when the signal is aborted.
  * @throws KvError KV_STORE_FAILED
  */
 export async function findUnownedRanges(
@@ -64,7 +65,10 @@ async function lookFrom(
   return { next: token, sizeBytes };
 }
 
-/** The first token from there on that is not this node's; undefined when there is none up to the end of the ring. */
+/**
+ * Returns the first unowned token at or after `from`, or undefined if there is none before the end
+ * of the ring.
+ */
 function foreignFrom(
   search: UnownedRangeSearch,
   namespace: Namespace,
@@ -75,19 +79,19 @@ function foreignFrom(
   return token < RING_SIZE ? token : undefined;
 }
 
-/** What nobody owns counts as the own: a copy of it is nobody's leftover. */
+/** A token without any owner counts as owned by this node, so that its records are not removed. */
 function isOwn({ view, ownId }: UnownedRangeSearch, namespace: Namespace, token: Token): boolean {
   const owners = view.ownersOf(namespace, token).write;
   return owners.length === 0 || owners.includes(ownId);
 }
 
-/** Where the range of a token ends, or the ring when that is before. */
+/** Returns the end of the token's range, or the end of the ring if the range wraps first. */
 function endAfter({ view }: UnownedRangeSearch, token: Token): number {
   const { end } = view.ring.rangeOf(token);
   return end > token ? end : RING_SIZE;
 }
 
-/** The slots of the range of a token, up to the end of the ring on both sides. */
+/** Returns the slots of the token's range, clipped at both ends of the ring. */
 function runAround(search: UnownedRangeSearch, token: Token): SlotRun {
   const { start } = search.view.ring.rangeOf(token);
   const from = start <= token ? start : 0;

@@ -19,7 +19,7 @@ import type { ApplyOutcome } from '../mutation.js';
 import type { Pace } from '../pace.js';
 import { endWhenCutOff } from './cut-off.js';
 
-/** Records, or entries beside them, that go together, and bytes of them. */
+/** Maximum records (or index entries) and bytes removed per page. */
 const PAGE_ENTRIES = 64;
 const PAGE_BYTES = 256 * 1024;
 
@@ -27,19 +27,22 @@ export interface RemovalParts {
   readonly store: BackgroundStore;
   readonly clock: Clock;
   readonly pace: Pace;
-  /** Told of each page of records that is gone durably. */
+  /** Called after each page of records is durably removed. */
   readonly onRemoved: (records: number) => void;
 }
 
-/** Slots of one namespace that are to be empty. */
+/** A request to empty some slots of one namespace. */
 export interface RemovalOrder {
   readonly namespace: number;
   readonly runs: readonly SlotRun[];
-  /** Why what lies at a token must not be removed any more; asked by the writer when it decides. */
+  /**
+   * Returns an error if data at this token must no longer be removed. The writer calls it when it
+   * decides each removal.
+   */
   readonly refuses?: ((token: number) => KvError | undefined) | undefined;
 }
 
-/** Keys that go, and how one of them does. */
+/** A key range to remove, and the function that removes one key. */
 interface Removal {
   readonly range: Pick<KeyRange, 'gte' | 'lt'>;
   readonly remove: (key: Uint8Array, deadlineMs: number) => Promise<ApplyOutcome>;
@@ -47,11 +50,14 @@ interface Removal {
 }
 
 /**
- * Removes durably, in the background, all records of some slots, whatever they are, with what is kept beside them, and says how many records
- * there were. It walks until it finds none, so what was still on its way to the disk goes too; after a crash, another call goes on.
+ * Durably removes every record in the given slots, with its derived entries, and returns the record
+ * count. Runs at background priority and rescans until it finds nothing, so it also removes writes
+ * that were in flight. After a crash, call it again to continue.
  *
- * An entry by expiry of a copy that could not be read stays: nobody knows where it is, and the sweeper removes it when it is due.
- * @throws KvError KV_NOT_READY when the signal comes first, what the order refuses with, KV_STORE_FAILED
+ * The expiry index entry of an unreadable record stays, because its key is unknown. The sweeper
+ * removes it when it is due.
+ * @throws KvError KV_NOT_READY when the signal is aborted, KV_STORE_FAILED, or the error from
+ * `order.refuses`
  */
 export async function removeData(
   parts: RemovalParts,
@@ -86,7 +92,10 @@ function recordsOf(
   };
 }
 
-/** Entries of tombstones that a store has lost with a part of itself: those of others went with their records. */
+/**
+ * Removes tombstone index entries orphaned by data loss. All other entries were removed with their
+ * records.
+ */
 function tombstoneEntriesOf(
   { store }: RemovalParts,
   { namespace, refuses }: RemovalOrder,
@@ -100,7 +109,8 @@ function tombstoneEntriesOf(
       const about = { deadlineMs, refuses: refuses && (() => refuses(token)) };
       const dataKey = readTombstoneKey(key);
       if (dataKey !== undefined) {
-        // A tombstone that came after its records were walked keeps its entry: the writer looks whether there is one.
+        // A tombstone written after the record scan keeps its entry, because the writer checks for
+        // a record first.
         return dropEntry(store, dataKey, { entry: key, belongsTo: () => true, ...about });
       }
       const operations = [{ type: 'del', key }] as const;
@@ -117,7 +127,7 @@ async function removeEach(
   let removed = 0;
   for (const removal of removals) {
     endWhenCutOff(signal);
-    // A look costs next to nothing, and most ranges are empty: only what is removed is followed by a rest.
+    // Most ranges are empty and a lookup is cheap, so throttle only actual removals.
     const [first] = await takeEntries(parts.store, { ...removal.range, limit: 1 });
     if (first !== undefined) removed += await removeAll(parts, removal, signal);
   }
@@ -146,9 +156,9 @@ async function removeAll(
 interface RemovedPage {
   readonly removed: number;
   readonly sizeBytes: number;
-  /** Where the next page begins; undefined at the end. */
+  /** The start of the next page, or undefined at the end. */
   readonly next: Uint8Array | undefined;
-  /** The store had no room for a change: the next page begins with it. */
+  /** The store had no capacity for a change. The next page retries it first. */
   readonly isHeldUp: boolean;
 }
 
@@ -178,7 +188,10 @@ async function removePage(
   };
 }
 
-/** False for what must be tried again. @throws KvError what the order refuses with, and when the store is closing or has failed */
+/**
+ * Returns false if the removal must be retried.
+ * @throws KvError when `refuses` rejects the removal, or the store is closing or has failed
+ */
 function isDone(outcome: ApplyOutcome): boolean {
   if (outcome.kind === 'failed' && outcome.error.code !== 'KV_WRITE_TIMEOUT') throw outcome.error;
   return outcome.kind === 'written';

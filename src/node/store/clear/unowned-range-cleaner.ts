@@ -21,46 +21,53 @@ export interface UnownedRangeCleanerParts {
   readonly store: RangeClearParts['store'];
   readonly metadata: Pick<MetadataService, 'current' | 'subscribe'>;
   readonly forgetTimes: RangeClearParts['forgetTimes'];
-  /** What it does by itself gives way to those who wait; a plan does not get to wait for them. */
+  /**
+   * Client load. Automatic cleanup slows down while clients are waiting; cleanup requested by a
+   * plan does not.
+   */
   readonly clients?: PaceBounds['clients'];
 }
 
-/** Clearings that wait for the one that is under way. */
+/** Maximum cleanups queued behind the running one. */
 const WAITING = 16;
 
-/** Ranges of a namespace that hold records of others. */
+/** The unowned ranges of a namespace that still hold records. */
 interface Leftovers {
   readonly namespace: Namespace;
   readonly runs: readonly SlotRun[];
 }
 
 /**
- * Removes what this node holds of ranges that are not its own: by itself, some time after the owners have changed, and whenever it is asked
- * to. It does one thing at a time; what it does by itself gives way to what it is asked to do, and to a plan.
+ * Removes this node's data in ranges that it does not own. Cleanup runs automatically some time
+ * after ownership changes, and on request. One cleanup runs at a time, and a request or a plan
+ * interrupts an automatic one.
  *
- * **Only what the plan that moved a range has left behind is found:** it looks at the cluster while there is no plan, and a plan is done when
- * the new owners have the data, or was cancelled and the old ones have kept it.
+ * **It finds only data that a finished plan left behind.** It searches only while there is no plan.
+ * A plan either completes, and the new owners have the data, or is cancelled, and the old owners
+ * still have it.
  *
- * **It never removes what was written here for a new owner.** Every removal asks for the owners when the writer decides it, and is refused
- * when this node is one of those that are written to. Whatever is written, moved or repaired for a new owner is handed to the writer only after
- * this node has applied the epoch that makes it one, and epochs are never taken back, nor lost in a crash. The writer decides one
- * change of a key after the other. So a removal that is decided after such a write sees the node as an owner, and is refused; one that is
- * decided before it leaves the key empty, and the write is made: also when it is the very copy that was removed, which no look at the copy
- * could tell from a leftover.
+ * **It never removes data written to this node as a new owner.** The writer checks ownership when
+ * it decides each removal, and rejects the removal if this node is a write owner. Data written,
+ * streamed or repaired for a new owner reaches the writer only after this node has applied the
+ * epoch that makes it an owner, and epochs are never reverted or lost in a crash. The writer
+ * decides the changes to a key in order. A removal decided after such a write therefore sees this
+ * node as an owner and is rejected. A removal decided before it empties the key, and the write then
+ * succeeds. This holds even when the write restores the identical record, which no comparison of
+ * records could distinguish from unowned data.
  */
 export class UnownedRangeCleaner {
   readonly #parts: UnownedRangeCleanerParts;
-  /** How it does what it is asked to, and what it does by itself. */
+  /** Dependencies for requested cleanups and for automatic ones. They differ only in throttling. */
   readonly #asked: RangeClearParts;
   readonly #unasked: RangeClearParts;
   readonly #turn = new Semaphore({ permits: 1, maxWaiting: WAITING });
   readonly #stopping = new AbortController();
-  /** Ends the rest between two looks. */
+  /** Interrupts the pause between automatic cleanups. */
   #rest = new AbortController();
-  /** Ends the look that is under way. */
+  /** Interrupts the automatic cleanup in progress. */
   #look = new AbortController();
   #placementEpoch: number | undefined;
-  /** Ranges known to hold records of others. */
+  /** Number of unowned ranges known to hold records. */
   #left = 0;
   #running: Promise<void> | undefined;
   #idle: Promise<void> | undefined;
@@ -84,26 +91,27 @@ export class UnownedRangeCleaner {
     };
   }
 
-  /** Looks from now on, until it is stopped. */
+  /** Starts automatic cleanup. */
   start(): void {
     this.#running ??= this.#run();
   }
 
-  /** Resolves when nothing of it is under way any more. */
+  /** Resolves when all work in progress has stopped. */
   async stop(): Promise<void> {
     this.#stopping.abort();
     this.#rest.abort();
     this.#look.abort();
     await this.#running;
-    // Whoever has the turn is cut off; it is not given back.
+    // Wait for the aborted cleanup to release the permit, then keep it.
     this.#idle ??= this.#turn.acquire();
     await this.#idle;
   }
 
   /**
-   * Makes slots as if this node had never held anything of them, durably; gives how many records went.
-   * @throws KvError KV_EPOCH_CHANGED when this node owns one of them, KV_NOT_READY when the signal or the end of the node comes first,
-   * KV_STORE_FAILED, KV_OVERLOADED
+   * Durably erases all local data and state of the slots, and returns the number of records
+   * removed.
+   * @throws KvError KV_EPOCH_CHANGED when this node owns one of the slots, KV_NOT_READY when the
+   * signal is aborted or the node stops, KV_STORE_FAILED, KV_OVERLOADED
    */
   async clear(namespace: number, runs: readonly SlotRun[], signal: AbortSignal): Promise<number> {
     this.#look.abort();
@@ -113,7 +121,10 @@ export class UnownedRangeCleaner {
     );
   }
 
-  /** Whether this node holds anything of some slots: a look at the disk per run. @throws KvError KV_STORE_FAILED */
+  /**
+   * Whether this node has a record or a watermark in the slots. Costs one disk lookup per run.
+   * @throws KvError KV_STORE_FAILED
+   */
   async holdsAnything(namespace: number, runs: readonly SlotRun[]): Promise<boolean> {
     return await holdsAnything(this.#parts.store, namespace, runs);
   }
@@ -134,7 +145,10 @@ export class UnownedRangeCleaner {
     unsubscribe();
   }
 
-  /** Other owners: it looks again, a while later, and what it has found is of no use. A plan: it waits for the end of it. */
+  /**
+   * Reacts to a new view. An ownership change invalidates the current search and schedules another;
+   * a plan suspends cleanup until it ends.
+   */
   #notice({ metadata: { placementEpoch, plan } }: ClusterView): void {
     const isMoved = placementEpoch !== this.#placementEpoch;
     this.#placementEpoch = placementEpoch;
@@ -142,7 +156,7 @@ export class UnownedRangeCleaner {
     if (isMoved || plan !== undefined) this.#look.abort();
   }
 
-  /** Gives how long to rest. */
+  /** Runs one automatic cleanup and returns the delay until the next, in ms. */
   async #lookAround(): Promise<number> {
     this.#look = new AbortController();
     const { signal } = this.#look;
@@ -152,7 +166,7 @@ export class UnownedRangeCleaner {
     } catch (error) {
       if (!(error instanceof KvError)) throw error;
       if (signal.aborted) return STORE_LIMITS.leftoverAfterMs;
-      const message = 'records of ranges of other nodes could not be removed; it is tried again';
+      const message = 'could not remove the records of unowned ranges; will retry';
       this.#parts.env.log.warn(message, { error });
       return STORE_LIMITS.leftoverAgainMs;
     }
@@ -166,7 +180,7 @@ export class UnownedRangeCleaner {
     this.#left = found.reduce((sum, { runs }) => sum + runs.length, 0);
     for (const { namespace, runs } of found) {
       const about = { namespace: namespace.name, ranges: runs.length };
-      this.#parts.env.log.info('records of ranges of other nodes are removed', about);
+      this.#parts.env.log.info('removing the records of unowned ranges', about);
       await clearRanges(this.#unasked, this.#orderOf(namespace.id, runs), signal);
       this.#left -= runs.length;
     }
@@ -183,7 +197,10 @@ export class UnownedRangeCleaner {
     return found;
   }
 
-  /** The cluster, if all data is where it belongs and this node is one of those that keep it: what a removed one has may be the last copy. */
+  /**
+   * Returns the view if the cluster is open, no plan exists and this node has tokens. A removed
+   * node may hold the last copy of a record.
+   */
   #settledView(): ClusterView | undefined {
     const view = this.#parts.metadata.current();
     if (view === undefined) return undefined;
@@ -197,22 +214,27 @@ export class UnownedRangeCleaner {
     return { namespace, runs, refuses: (token) => this.#refusal(namespace, token) };
   }
 
-  /** Why a record of that token must stay; see above. */
+  /**
+   * Returns an error if records at this token must stay. The class comment has the safety argument.
+   */
   #refusal(id: number, token: number): KvError | undefined {
     const { metadata, ownId } = this.#parts;
     const view = metadata.current();
     const namespace = view?.metadata.namespaces.find((one) => one.id === id);
     const owners = namespace && view?.ownersOf(namespace, token).write;
     if (view !== undefined && owners?.includes(ownId) !== true) return undefined;
-    return new KvError('KV_EPOCH_CHANGED', 'this node owns the range by now: nothing is removed');
+    return new KvError(
+      'KV_EPOCH_CHANGED',
+      'this node now owns the range; its records are not removed',
+    );
   }
 
-  /** @throws KvError KV_NOT_READY when the signal comes first, or too many wait */
+  /** @throws KvError KV_NOT_READY when the signal is aborted or the queue is full */
   async #inTurn<T>(signal: AbortSignal, work: () => Promise<T>): Promise<T> {
     try {
       await this.#turn.acquire(signal);
     } catch (cause) {
-      throw new KvError('KV_NOT_READY', 'another clearing of ranges is under way', { cause });
+      throw new KvError('KV_NOT_READY', 'another range cleanup is in progress', { cause });
     }
     try {
       return await work();
@@ -222,33 +244,35 @@ export class UnownedRangeCleaner {
   }
 }
 
-/** Registers the metrics of what is removed because it is not this node's. */
+/** Registers the metrics of unowned range cleanup. */
 function leftoverMetrics(metrics: Metrics, left: () => number): { readonly removed: Counter } {
   metrics.gaugeFrom(
     {
       name: 'kv_store_leftover_ranges',
-      help: 'Ranges of the ring that the node does not own and was last seen to hold records of.',
+      help: 'Token ranges that the node does not own but that held records at the last check.',
     },
     left,
   );
   return {
     removed: metrics.counter({
       name: 'kv_store_leftover_records_total',
-      help: 'Records removed because the node does not own their range: it did once, or is about to.',
+      help: 'Records removed from unowned ranges, which the node used to own or is about to receive.',
     }),
   };
 }
 
 interface RangeClearParts extends RemovalParts {
   readonly store: BackgroundStore & { readonly floors: Pick<PurgeWatermarks, 'within' | 'forget'> };
-  /** Forgets durably when slots were repaired. */
+  /** Durably clears the repair times of the slots. */
   readonly forgetTimes: (namespace: number, runs: readonly SlotRun[]) => Promise<void>;
 }
 
 /**
- * Makes slots as if this store had never held anything of them, durably, and says how many records went. The floors go first: a slot that has
- * lost records below its floor would take them for old news when they are brought back, and a crash must not leave one.
- * @throws KvError KV_NOT_READY when the signal comes first, what the order refuses with, KV_STORE_FAILED, KV_OVERLOADED
+ * Durably erases all data and state of the slots, and returns the number of records removed. Purge
+ * watermarks are reset first. Otherwise a crash could leave a slot that lacks records below its
+ * watermark and ignores them as obsolete when they are sent again.
+ * @throws KvError KV_NOT_READY when the signal is aborted, KV_STORE_FAILED, KV_OVERLOADED, or the
+ * error from `order.refuses`
  */
 export async function clearRanges(
   parts: RangeClearParts,
@@ -263,7 +287,11 @@ export async function clearRanges(
   return await removeData(parts, order, signal);
 }
 
-/** Whether the store holds a record of some slots, or takes a part of what is older for known: a look at the disk per run. @throws KvError KV_STORE_FAILED */
+/**
+ * Whether the store has a record or a non-zero watermark in the slots. Costs one disk lookup per
+ * run.
+ * @throws KvError KV_STORE_FAILED
+ */
 export async function holdsAnything(
   store: Pick<RangeClearParts['store'], 'scan' | 'floors'>,
   namespace: number,

@@ -19,13 +19,14 @@ import { TreeVerifier, type TreeVerdict, type VerifiedRange } from './tree-verif
 export interface HashTreeParts {
   readonly env: Pick<NodeEnv, 'clock' | 'log' | 'metrics' | 'buggify'>;
   readonly storage: Storage;
-  /** Bytes of pages in memory; what the limits say when left out. */
+  /** Page cache size. Defaults to `STORE_LIMITS.treeCacheBytes`. */
   readonly cacheBytes?: number | undefined;
 }
 
 /**
- * The hash of the records in each slot of the ring, per namespace: kept in the batches that change them, and exactly right after any
- * crash. By it two replicas find out what differs without reading records.
+ * Maintains a hash of the records in each slot, per namespace, so that replicas can find
+ * differences without reading records. Hashes are updated in the same batches as the records and
+ * are exact after any crash.
  */
 export class HashTree implements Derivation {
   readonly #parts: HashTreeParts;
@@ -41,18 +42,21 @@ export class HashTree implements Derivation {
     this.#reader = new TreeReader(pages);
   }
 
-  /** The grid of a storage whose last batch was `last`. @throws KvError when the storage cannot be read */
+  /**
+   * Opens the hash tree of a storage whose last batch was `last`.
+   * @throws KvError when the storage cannot be read
+   */
   static async open(parts: HashTreeParts, last: number): Promise<HashTree> {
     const { env, storage, cacheBytes = STORE_LIMITS.treeCacheBytes } = parts;
     const startMs = env.clock.monotonicMs();
     const found = { storage, buggify: env.buggify, cacheBytes };
     const { pages, isGivenUp } = await recoverTree(found, last);
-    if (isGivenUp) env.log.warn('the hash grid is damaged, and is built anew from the records');
+    if (isGivenUp) env.log.warn('the hash tree is damaged; rebuilding it from the records');
     treeMetrics(env.metrics, pages, (env.clock.monotonicMs() - startMs) / 1000);
     return new HashTree(parts, pages);
   }
 
-  /** Computes from now on, in the background, what is not known. */
+  /** Starts computing unknown pages in the background. */
   start(store: TreeStore): void {
     const { env, storage } = this.#parts;
     const { signal } = this.#stopping;
@@ -63,7 +67,7 @@ export class HashTree implements Derivation {
     this.#running = new TreeKeeper({ pages, scanner, store, clock, log, signal }).run();
   }
 
-  /** Ends the work in the background; the storage may be closed then. */
+  /** Stops background work. The storage can be closed afterwards. */
   async stop(): Promise<void> {
     this.#stopping.abort();
     await this.#running;
@@ -74,17 +78,23 @@ export class HashTree implements Derivation {
     return this.#pages.next === Infinity && this.#pages.unknownPages === 0;
   }
 
-  /** The hashes of leaves in their order, with all that was acknowledged before; undefined while some are not known. */
+  /**
+   * Returns the leaf hashes in order, or undefined while any is unknown. They include every write
+   * acknowledged before the call.
+   */
   async leaves(namespace: number, runs: readonly LeafRun[]): Promise<LeafHashes | undefined> {
     return await this.#reader.leaves(namespace, runs);
   }
 
-  /** The hash of all records in the leaves, with all that was acknowledged before; undefined while some are not known. */
+  /**
+   * Returns the combined hash of the leaves, or undefined while any is unknown. It includes every
+   * write acknowledged before the call.
+   */
   async root(namespace: number, runs: readonly LeafRun[]): Promise<Hash64 | undefined> {
     return (await this.#reader.roots(namespace, [runs]))?.[0];
   }
 
-  /** The roots of pieces of a range, as `splitRuns` cuts it; undefined while some leaves are not known. */
+  /** Returns the root of each piece from `splitRuns`, or undefined while any leaf is unknown. */
   async roots(
     namespace: number,
     pieces: readonly (readonly LeafRun[])[],
@@ -92,7 +102,10 @@ export class HashTree implements Derivation {
     return await this.#reader.roots(namespace, pieces);
   }
 
-  /** Compares leaves with their records, all or those of a range. @throws KvError when the storage fails, or the grid stops */
+  /**
+   * Compares all leaves, or those in a range, with their records.
+   * @throws KvError when the storage fails or the tree stops
+   */
   async verify(range?: VerifiedRange): Promise<TreeVerdict> {
     const { env, storage } = this.#parts;
     const scanner = this.#scanner;
@@ -102,7 +115,10 @@ export class HashTree implements Derivation {
     return await new TreeVerifier(parts).verify(range);
   }
 
-  /** Compares one leaf with the heads of its records. @throws KvError when the storage fails, or the grid stops */
+  /**
+   * Compares one leaf with the heads of its records.
+   * @throws KvError when the storage fails or the tree stops
+   */
   async checkSlot(namespace: number, slot: number): Promise<SlotCheck> {
     const scanner = this.#scanner;
     if (scanner === undefined) throw notStarted();
@@ -113,7 +129,7 @@ export class HashTree implements Derivation {
     );
   }
 
-  /** Has pages computed from their records again; until then they are not known. */
+  /** Marks pages as unknown until they are recomputed from their records. */
   recompute(pages: readonly PageId[]): void {
     for (const id of pages) this.#pages.lose(id);
   }
@@ -128,45 +144,45 @@ export class HashTree implements Derivation {
 }
 
 function notStarted(): KvError {
-  return new KvError('KV_NOT_READY', 'The store has not been opened yet.');
+  return new KvError('KV_NOT_READY', 'the store is not open yet');
 }
 
-/** Registers the metrics of the grid of one shard. */
+/** Registers the hash tree metrics of one shard. */
 function treeMetrics(metrics: Metrics, pages: TreePages, recoverySeconds: number): void {
   const gauges: readonly (readonly [string, string, () => number])[] = [
     [
       'kv_store_grid_cache_bytes',
-      'Bytes of hash grid pages in memory, of all namespaces.',
+      'Bytes of hash tree pages in memory, across all namespaces.',
       () => pages.cache.sizeBytes,
     ],
     [
       'kv_store_grid_dirty_pages',
-      'Pages of the hash grid with changes that the pages on the disk lack.',
+      'Hash tree pages changed since they were last written to disk.',
       () => pages.cache.dirtyPages,
     ],
     [
       'kv_store_grid_deltas',
-      'Batches whose changes of the hash grid a start would have to replay.',
+      'Batches whose hash tree deltas a restart would replay.',
       () => pages.log.count,
     ],
     [
       'kv_store_grid_delta_bytes',
-      'Bytes of changes of the hash grid that a start would have to replay.',
+      'Bytes of hash tree deltas that a restart would replay.',
       () => pages.log.sizeBytes,
     ],
     [
       'kv_store_grid_unknown_pages',
-      'Pages of the hash grid that must be computed from their records again.',
+      'Hash tree pages that must be recomputed from their records.',
       () => pages.unknownPages,
     ],
     [
       'kv_store_grid_complete',
-      'Whether the hash grid has been built: 1, or 0 while it is under way.',
+      '1 when the hash tree is built, 0 while the build is in progress.',
       () => (pages.next === Infinity ? 1 : 0),
     ],
     [
       'kv_store_grid_recovery_seconds',
-      'Time that the start took to recover the hash grid.',
+      'Time taken to recover the hash tree at startup.',
       () => recoverySeconds,
     ],
   ];

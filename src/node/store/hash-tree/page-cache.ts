@@ -12,24 +12,27 @@ import type { TreePage } from './tree-page.js';
 /** A page in memory. */
 export interface CachedPage {
   readonly id: PageId;
-  /** The leaves as they are now, once the page is loaded; until then what was changed since, to be added to what is on the disk. */
+  /**
+   * The current leaves once the page is loaded. Until then, the changes to XOR into the stored
+   * page.
+   */
   leaves: LeafHashes | undefined;
   isLoaded: boolean;
-  /** Number of the last batch whose changes are in the page on the disk, or will be when the batch that carries it is durable. */
+  /** The last batch included in the stored page, counting a page write that is still in flight. */
   stored: number;
-  /** The first batch whose changes are not in the page on the disk. */
+  /** The first batch missing from the stored page. */
   dirtySince: number | undefined;
-  /** Somebody needs it in memory. */
+  /** Number of callers that need the page to stay in memory. */
   pins: number;
 }
 
-/** What a page costs beside its leaves. */
+/** Memory cost of a page, excluding its leaves. */
 const OVERHEAD = 256;
 const LEAVES_BYTES = 8 * PAGE_LEAVES;
 
 /**
- * The pages of all namespaces that are in memory: those with changes that the disk does not have, in the order in which these came, and
- * as many others as there is room for. A page need not be loaded to be changed: XOR does not ask in which order.
+ * Caches the pages of all namespaces: every dirty page, oldest change first, and as many clean
+ * pages as fit. XOR is commutative, so a page can be changed before it is loaded.
  */
 export class PageCache {
   readonly #boundBytes: number;
@@ -49,7 +52,7 @@ export class PageCache {
     return this.#dirty.size;
   }
 
-  /** Bytes beyond the bound. */
+  /** Bytes over the size limit. */
   get excessBytes(): number {
     return Math.max(0, this.#sizeBytes - this.#boundBytes);
   }
@@ -58,7 +61,7 @@ export class PageCache {
     return this.#dirty.get(id) ?? this.#clean.get(id);
   }
 
-  /** The page, perhaps not loaded yet. */
+  /** Returns the cached page, adding an unloaded one if needed. */
   take(id: PageId): CachedPage {
     const found = this.find(id);
     if (found !== undefined) return found;
@@ -75,12 +78,12 @@ export class PageCache {
     return page;
   }
 
-  /** A leaf changes; the page must be said to be dirty. */
+  /** XORs a hash into a leaf. The caller must also call `dirty`. */
   change(page: CachedPage, place: number, hash: Hash64): void {
     xorAt(page.leaves ?? this.#leavesOf(page), place, hash);
   }
 
-  /** Batch `sequence` changes the page. */
+  /** Marks the page as changed by batch `sequence`. */
   dirty(page: CachedPage, sequence: number): void {
     if (page.dirtySince !== undefined) return;
     page.dirtySince = sequence;
@@ -88,14 +91,14 @@ export class PageCache {
     this.#dirty.set(page.id, page);
   }
 
-  /** What is on the disk; undefined when there is nothing. */
+  /** Merges in the page read from disk. `stored` is undefined if there was none. */
   loaded(page: CachedPage, stored: TreePage | undefined): void {
     page.isLoaded = true;
     page.stored = stored?.sequence ?? 0;
     if (stored?.leaves !== undefined) xorAll(this.#leavesOf(page), stored.leaves);
   }
 
-  /** Batch `sequence` carries the page. */
+  /** Marks the page as written by batch `sequence`. */
   written(page: CachedPage, sequence: number): void {
     page.stored = sequence;
     page.dirtySince = undefined;
@@ -104,7 +107,7 @@ export class PageCache {
     this.#clean.set(page.id, page);
   }
 
-  /** The page was computed anew, and batch `sequence` carries it. */
+  /** Installs a recomputed page that batch `sequence` writes. */
   adopt(id: PageId, leaves: LeafHashes, sequence: number): void {
     const page = this.take(id);
     this.#leavesOf(page).set(leaves);
@@ -112,7 +115,7 @@ export class PageCache {
     this.written(page, sequence);
   }
 
-  /** The page is not what it should be. */
+  /** Drops a page from the cache, even if it is dirty. */
   forget(id: PageId): CachedPage | undefined {
     const page = this.find(id);
     if (page === undefined) return undefined;
@@ -122,7 +125,7 @@ export class PageCache {
     return page;
   }
 
-  /** The pages to be written next: those with the oldest changes, as far as they are loaded. */
+  /** Returns the next pages to write: the loaded ones with the oldest changes. */
   oldest(count: number): readonly CachedPage[] {
     const pages: CachedPage[] = [];
     for (const page of this.#dirty.values()) {
@@ -132,19 +135,22 @@ export class PageCache {
     return pages;
   }
 
-  /** The first batch that is still needed; Infinity when none is. */
+  /** Returns the first batch whose delta is still needed, or Infinity if none is. */
   neededFrom(): number {
     for (const { dirtySince } of this.#dirty.values()) return dirtySince ?? 0;
     return Infinity;
   }
 
-  /** Makes room, if it must; `durable` is the last batch that the disk shows. */
+  /**
+   * Evicts clean pages while the cache is over its limit. `durable` is the last batch visible on
+   * disk.
+   */
   trim(durable: number, more = 0): void {
     if (this.excessBytes === 0 && more === 0) return;
     let left = more;
     for (const page of this.#clean.values()) {
       if (this.excessBytes === 0 && left <= 0) return;
-      // What a batch under way carries would be read from the disk as it was before.
+      // Keep pages whose write is in flight, because reloading them would read the old version.
       if (!page.isLoaded || page.pins > 0 || page.stored > durable) continue;
       this.forget(page.id);
       left -= 1;

@@ -8,16 +8,16 @@ import { decodePage, type TreePage } from './tree-page.js';
 export interface PageLoaderParts {
   readonly storage: Storage;
   readonly cache: PageCache;
-  /** Pages of batches before this one do not count. */
+  /** Pages written before this batch are ignored. */
   readonly since: number;
-  /** A page cannot be read. */
+  /** Called when a page cannot be read. */
   readonly onDamaged: (id: PageId) => void;
 }
 
 /** Pages read in one call. */
 const AT_ONCE = 64;
 
-/** Brings pages from the disk into the cache, a few at a time, while batches go on to change them. */
+/** Loads pages from disk into the cache, a few at a time, while batches continue to change them. */
 export class PageLoader {
   readonly #parts: PageLoaderParts;
   readonly #wanted = new Set<PageId>();
@@ -28,7 +28,7 @@ export class PageLoader {
     this.#parts = parts;
   }
 
-  /** Loads a page some time soon. */
+  /** Schedules a page for loading. */
   want(page: CachedPage): void {
     if (page.isLoaded) return;
     this.#wanted.add(page.id);
@@ -36,8 +36,8 @@ export class PageLoader {
   }
 
   /**
-   * Loads pages, and pins them; they must be released. A page that is not loaded even then could not be read.
-   * The caller bounds how many it asks for.
+   * Loads and pins pages. The caller must limit their number and release them. A page returned
+   * unloaded could not be read.
    */
   async load(ids: readonly PageId[]): Promise<readonly CachedPage[]> {
     const pages = ids.map((id) => this.#parts.cache.take(id));
@@ -54,10 +54,10 @@ export class PageLoader {
     for (const page of pages) page.pins -= 1;
   }
 
-  /** Never rejects: what cannot be read is told, page by page. */
+  /** Reads all wanted pages and reports each unreadable one to `onDamaged`. Never rejects. */
   async #readAll(): Promise<void> {
     this.#isReading = true;
-    // What is wanted at one moment is read in one call.
+    // Yield first, so that pages requested together share one read.
     await Promise.resolve();
     while (this.#wanted.size > 0) {
       const ids = [...this.#wanted].slice(0, AT_ONCE);

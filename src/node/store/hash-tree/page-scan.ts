@@ -12,25 +12,25 @@ import { itemHash, unreadableHash } from './item-hash.js';
 import type { PageWatch } from './page-watch.js';
 
 /**
- * A page computed from its records while batches go on to change them: from a snapshot that is exactly as old as the watch, and what
- * the watch saw since.
+ * Computes a page from its records while batches continue to change them. It combines a snapshot
+ * taken exactly when the watch started with the changes that the watch has seen since.
  */
 export class PageScan {
   readonly watch: PageWatch;
   readonly #found = emptyLeaves(PAGE_LEAVES);
-  /** Leaves with records that could not be read. */
+  /** Leaves that have unreadable records. */
   readonly #blind = new Set<number>();
 
   constructor(watch: PageWatch) {
     this.watch = watch;
   }
 
-  /** Whether a record of the leaf could not be read. */
+  /** Whether the leaf has an unreadable record. */
   isBlind(place: number): boolean {
     return this.#blind.has(place);
   }
 
-  /** A record of the snapshot. */
+  /** Adds a record from the snapshot. */
   add({ key, head }: HeadEntry): void {
     const place = leafOf(decodeDataKey(key).token) % PAGE_LEAVES;
     const record = decodeHead(key, head);
@@ -39,18 +39,19 @@ export class PageScan {
     xorAt(this.#found, place, isRecord ? itemHash(key, record) : unreadableHash(head.bytes));
   }
 
-  /** The leaves as they are now; what cannot be read counts by its bytes. */
+  /** Returns the current leaves. Unreadable records are hashed by their stored bytes. */
   now(): LeafHashes {
     const leaves = this.#found.slice();
     xorAll(leaves, this.watch.changes);
     return leaves;
   }
 
-  /** The leaves as they are now, unless that is in doubt. */
+  /** Returns the current leaves, or undefined if they may be wrong. */
   result(): LeafHashes | undefined {
     const { isBroken, touched } = this.watch;
     if (isBroken) return undefined;
-    // A batch may have read a record just before it became unreadable, and replaced it: then it went and had never come.
+    // A batch may have read and replaced a record just before it became unreadable. That removes a
+    // hash which the scan never added.
     for (const place of this.#blind) if (touched.has(place)) return undefined;
     return this.now();
   }

@@ -8,7 +8,7 @@ import { FirstPageWatch, PageWatch, type Watch } from './page-watch.js';
 import { dataFrom, dataOf, pageIdOfData, type PageId } from './tree-keys.js';
 import type { TreePages } from './tree-pages.js';
 
-/** What the grid asks of the store that keeps it. */
+/** The store operations that the hash tree uses. */
 export interface TreeStore {
   atRest(run: (failed: KvError | undefined) => void): void;
   writeSystem(write: SystemWrite, done: (outcome: ApplyOutcome) => void): void;
@@ -18,7 +18,7 @@ export interface PageScannerParts {
   readonly storage: Storage;
   readonly store: TreeStore;
   readonly pages: TreePages;
-  /** Ends what is under way. */
+  /** Aborts scans in progress. */
   readonly signal: AbortSignal;
 }
 
@@ -27,11 +27,14 @@ interface ScanScope {
   readonly id: PageId;
   /** Default: the whole page. */
   readonly range?: KeyRange;
-  /** Also verifies large values. A leaf must be computed from heads alone, because an overwrite takes the head out of it. */
+  /**
+   * Also verifies large values. A leaf must be computed from heads alone, because an overwrite
+   * removes the hash of the head from it.
+   */
   readonly readsValues?: boolean;
 }
 
-/** Reads the records of pages, for the pages to be compared with them or computed from them. */
+/** Reads the records of a page, to verify the page or to compute it. */
 export class PageScanner {
   readonly #parts: PageScannerParts;
 
@@ -40,8 +43,9 @@ export class PageScanner {
   }
 
   /**
-   * Reads all records of a page and hands the scan over, while it still sees every change; after that it sees none.
-   * @throws KvError when the storage fails, or the grid stops
+   * Reads all records of a page and passes the scan to `use`. The scan tracks concurrent changes
+   * only until `use` settles.
+   * @throws KvError when the storage fails or the tree stops
    */
   async scan<T>(
     { id, range = dataOf(id), readsValues = false }: ScanScope,
@@ -60,7 +64,10 @@ export class PageScanner {
     });
   }
 
-  /** The first page from `id` on that has records, or gets some meanwhile; Infinity when there is none. `use` is told while that holds. */
+  /**
+   * Finds the first page at or after `id` that has records or gains some during the search, or
+   * Infinity if none does. Calls `use` while the result is still valid.
+   */
   async findFrom(id: PageId, use: (first: PageId) => void): Promise<void> {
     const watch = new FirstPageWatch(id);
     const snapshot = (): AsyncIterable<HeadEntry> =>
@@ -73,7 +80,10 @@ export class PageScanner {
     });
   }
 
-  /** Watches from the moment of the snapshot on: all that was derived before is durable then, and in it. */
+  /**
+   * Starts the watch and takes the snapshot between batches, when every change derived so far is
+   * durable and in the snapshot.
+   */
   async #watching<T>(
     watch: Watch,
     snapshot: () => AsyncIterable<HeadEntry>,
@@ -103,6 +113,6 @@ export class PageScanner {
   }
 
   #refuseStop(): void {
-    if (this.#parts.signal.aborted) throw new KvError('KV_NOT_READY', 'The store is closing.');
+    if (this.#parts.signal.aborted) throw new KvError('KV_NOT_READY', 'the store is closing');
   }
 }

@@ -3,18 +3,23 @@ import { PAGE_LEAVES } from '../../../core/hash-tree/leaf.js';
 import type { Hash64 } from '../../../stdx/hash64.js';
 import type { PageId } from './tree-keys.js';
 
-/** Sees what batches change, from a moment on. */
+/** Observes the leaf changes of all batches after it is registered. */
 export interface Watch {
-  /** A leaf changes by a hash; undefined when it cannot be known by which, because a copy that goes was corrupt. */
+  /**
+   * Reports the hash XORed into a leaf. The hash is undefined when the replaced record was corrupt.
+   */
   see(id: PageId, place: number, hash: Hash64 | undefined): void;
 }
 
-/** What batches change of one page while its records are read. */
+/** Collects the changes to one page while its records are scanned. */
 export class PageWatch implements Watch {
   readonly id: PageId;
   readonly changes = emptyLeaves(PAGE_LEAVES);
   readonly touched = new Set<number>();
-  /** A corrupt copy went: whether it was read before it was corrupt, nobody knows. */
+  /**
+   * A corrupt record was replaced, and it is unknown whether the scan read it while it was still
+   * intact.
+   */
   isBroken = false;
 
   constructor(id: PageId) {
@@ -31,7 +36,10 @@ export class PageWatch implements Watch {
   }
 }
 
-/** The first page, from one on, that batches change while the next one with records is looked for. */
+/**
+ * Tracks the lowest page at or after `from` that changes during the search for the next non-empty
+ * page.
+ */
 export class FirstPageWatch implements Watch {
   readonly #from: PageId;
   first: PageId = Infinity;

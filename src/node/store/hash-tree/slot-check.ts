@@ -30,7 +30,10 @@ export interface SlotCheckParts {
   readonly storage: Storage;
 }
 
-/** Whether the index shows all records of a slot. The usual answer does not wait for the writer. @throws KvError */
+/**
+ * Checks that the index shows all records of a slot. The common case does not wait for the writer.
+ * @throws KvError
+ */
 export async function checkSlot(
   parts: SlotCheckParts,
   namespace: number,
@@ -48,7 +51,7 @@ export async function checkSlot(
     records += 1;
   }
   if (sameHash(expected, hashAt(shown, 0))) return { state: 'intact', records };
-  // A write may have come between the leaf and the scan.
+  // A write may have landed between reading the leaf and scanning.
   return { state: await compareSlot(parts, namespace, slot), records };
 }
 
@@ -70,7 +73,7 @@ export async function compareSlot(
   return state ?? 'unknown';
 }
 
-/** Calls `use` while the leaf is current; undefined when its page is not known. */
+/** Calls `use` with the current leaf. Returns undefined if its page is unknown. */
 async function withLeaf<T>(
   pages: TreePages,
   { namespace, slot }: { readonly namespace: number; readonly slot: number },

@@ -1,7 +1,7 @@
 import { readU32be } from '../../../stdx/bytes.js';
 import type { Hash64 } from '../../../stdx/hash64.js';
 
-/** What a batch changes of one leaf. */
+/** A batch's change to one leaf. */
 export interface LeafDelta {
   readonly namespace: number;
   readonly leaf: number;
@@ -15,14 +15,14 @@ interface Sum extends LeafDelta {
 const GROUP_HEADER = 8;
 const LEAF_BYTES = 12;
 
-/** What one batch makes of the grid: the XOR difference of each leaf that it changes, however often. */
+/** A batch's changes to the hash tree, as one XOR difference per changed leaf. */
 export class TreeDelta {
   readonly #namespaces = new Map<number, Map<number, Sum>>();
-  /** Mostly a batch is of one namespace. */
+  /** Caches the last lookup, because most batches touch one namespace. */
   #latest: { readonly namespace: number; readonly sums: Map<number, Sum> } | undefined;
 
   add(namespace: number, leaf: number, hash: Hash64): void {
-    // What goes and what comes is the same, as in a sweep.
+    // The old and new records have the same hash, as in a sweep.
     if (hash.hi === 0 && hash.lo === 0) return;
     const sums = this.#sumsOf(namespace);
     const held = sums.get(leaf);
@@ -32,11 +32,11 @@ export class TreeDelta {
     }
     held.hash.hi = (held.hash.hi ^ hash.hi) >>> 0;
     held.hash.lo = (held.hash.lo ^ hash.lo) >>> 0;
-    // The leaf is what it was.
+    // The changes cancelled out.
     if (held.hash.hi === 0 && held.hash.lo === 0) sums.delete(leaf);
   }
 
-  /** The leaves that it changes. */
+  /** Returns the changed leaves. */
   leaves(): LeafDelta[] {
     const all: LeafDelta[] = [];
     for (const sums of this.#namespaces.values()) for (const sum of sums.values()) all.push(sum);
@@ -56,8 +56,8 @@ export class TreeDelta {
 }
 
 /**
- * The bytes of a delta: for each run of leaves of one namespace `namespace u32be | count u32be`, then as many times
- * `leaf u32be | hash u64be`.
+ * Encodes a delta. Each run of leaves in one namespace is `namespace u32be | count u32be`, followed
+ * by `count` times `leaf u32be | hash u64be`.
  */
 export function encodeDelta(deltas: readonly LeafDelta[]): Uint8Array {
   const bytes = new Uint8Array(groupsIn(deltas) * GROUP_HEADER + deltas.length * LEAF_BYTES);
@@ -91,7 +91,7 @@ function groupsIn(deltas: readonly LeafDelta[]): number {
   return groups;
 }
 
-/** What `encodeDelta` was given, in its order; undefined when the bytes are no delta. */
+/** Reverses `encodeDelta`, preserving order. Returns undefined if the bytes are malformed. */
 export function decodeDelta(bytes: Uint8Array): readonly LeafDelta[] | undefined {
   const deltas: LeafDelta[] = [];
   let at = 0;

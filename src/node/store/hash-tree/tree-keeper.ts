@@ -19,12 +19,13 @@ export interface TreeKeeperParts {
 }
 
 /**
- * Computes the pages that are not known from their records, one after the other, and rests for as long as it works. One that cannot be
- * computed is tried again when all others have had their turn: its records may lie in a part of the disk that is damaged for good.
+ * Computes unknown pages from their records, one at a time, pausing for as long as each took. A
+ * failed page is retried only after all the others, because its records may be on a permanently
+ * damaged part of the disk.
  */
 export class TreeKeeper {
   readonly #parts: TreeKeeperParts;
-  /** Could not be computed since all others had their turn. */
+  /** Pages that failed in the current round. */
   readonly #putOff = new Set<PageId>();
   #woken = new Deferred<void>();
 
@@ -32,7 +33,7 @@ export class TreeKeeper {
     this.#parts = parts;
   }
 
-  /** Works until the signal; never rejects for what a store may fail with. */
+  /** Runs until the signal is aborted. Never rejects with a KvError. */
   async run(): Promise<void> {
     const { clock, pages, signal } = this.#parts;
     const wake = (): void => {
@@ -43,7 +44,7 @@ export class TreeKeeper {
     while (!signal.aborted) await pause(clock, await this.#work(), signal);
   }
 
-  /** Gives how long to rest. */
+  /** Runs one step and returns the delay until the next, in ms. */
   async #work(): Promise<number> {
     const { clock, log, signal } = this.#parts;
     const startMs = clock.monotonicMs();
@@ -53,7 +54,8 @@ export class TreeKeeper {
       return 0;
     } catch (error) {
       if (!(error instanceof KvError)) throw error;
-      if (!signal.aborted) log.warn('a part of the hash grid cannot be computed yet', { error });
+      if (!signal.aborted)
+        log.warn('could not compute part of the hash tree; will retry', { error });
       return STORE_LIMITS.treeAgainMs;
     }
   }
@@ -65,7 +67,7 @@ export class TreeKeeper {
     this.#woken = new Deferred<void>();
   }
 
-  /** False when there is nothing to do. */
+  /** Returns false when there is nothing to do. */
   async #step(): Promise<boolean> {
     const { pages, signal } = this.#parts;
     const lost = this.#nextLost();
@@ -80,7 +82,10 @@ export class TreeKeeper {
     return true;
   }
 
-  /** A page to be computed again; undefined while one that was never built comes first. */
+  /**
+   * Returns the next page to recompute, if any. Unbuilt pages take priority over pages that have
+   * already failed.
+   */
   #nextLost(): PageId | undefined {
     const { pages } = this.#parts;
     const lost = pages.firstUnknown(this.#putOff);
@@ -89,7 +94,7 @@ export class TreeKeeper {
     return pages.firstUnknown();
   }
 
-  /** Computes the next page that was never built and has records. */
+  /** Computes the next unbuilt page that has records. */
   async #build(): Promise<void> {
     const { log, pages, scanner } = this.#parts;
     await scanner.findFrom(pages.next, (first) => {
@@ -98,11 +103,11 @@ export class TreeKeeper {
     if (pages.next !== Infinity) await this.#compute(pages.next);
     else {
       await this.#write();
-      log.info('the hash grid is complete');
+      log.info('the hash tree is complete');
     }
   }
 
-  /** Computes a page; the batch that carries it makes it known. */
+  /** Computes a page, which becomes known with the batch that writes it. */
   async #compute(id: PageId): Promise<void> {
     const { pages, scanner } = this.#parts;
     await scanner.scan({ id }, async (scan) => {
@@ -113,16 +118,20 @@ export class TreeKeeper {
         pages.withdraw();
       }
     });
-    if (!pages.isKnown(id)) throw new KvError('KV_NOT_READY', 'Records of it change and rot.');
+    if (!pages.isKnown(id))
+      throw new KvError(
+        'KV_NOT_READY',
+        'records changed while a page with corrupt records was scanned',
+      );
   }
 
-  /** Has a batch written, whatever is in it. */
+  /** Asks the writer for a batch, even if no record has changed. */
   async #write(): Promise<void> {
     const outcome = await new Promise<ApplyOutcome>((resolve) => {
       this.#parts.store.writeSystem({ operations: [], priority: 'background' }, resolve);
     });
     if (outcome.kind === 'failed') throw outcome.error;
     if (outcome.kind === 'overloaded')
-      throw new KvError('KV_OVERLOADED', 'The queue of the store is full.');
+      throw new KvError('KV_OVERLOADED', 'the store queue is full');
   }
 }

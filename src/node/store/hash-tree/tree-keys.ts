@@ -9,17 +9,17 @@ const PAGE = 0x70;
 const STATE = 0x73;
 const UNKNOWN = 0x75;
 
-/** Where it is kept which part of the grid is there at all: `g | s`; see docs/storage-format.md. */
+/** The key of the tree state, `g | s`. See docs/storage-format.md. */
 export const STATE_KEY = Uint8Array.of(PREFIX, STATE);
 
 export const DELTAS = rangeOfKind(DELTA);
 export const PAGES = rangeOfKind(PAGE);
 export const UNKNOWN_PAGES = rangeOfKind(UNKNOWN);
 
-/** A page of a namespace as one number, in the order of their data. */
+/** A namespace and a page number combined into one number that sorts in data key order. */
 export type PageId = number;
 
-/** Pages that a namespace may have, now or with the finest grid. */
+/** Page ids reserved per namespace, enough for the finest tree that the format allows. */
 const PAGE_ROOM = 2 ** 19;
 const LEAF_TOKENS = 2 ** 32 / LEAF_COUNT;
 
@@ -31,17 +31,17 @@ export function namespaceOf(id: PageId): number {
   return Math.floor(id / PAGE_ROOM);
 }
 
-/** The first leaf of a page; the place of a leaf in it is what is left. */
+/** Returns the first leaf of a page. A leaf's `place` is its offset from this leaf. */
 export function firstLeafOf(id: PageId): number {
   return (id % PAGE_ROOM) * PAGE_LEAVES;
 }
 
-/** The page after this one, in the next namespace after the last. */
+/** Returns the next page, moving to the next namespace after the last one. */
 export function pageAfter(id: PageId): PageId {
   return (id + 1) % PAGE_ROOM < PAGE_COUNT ? id + 1 : (namespaceOf(id) + 1) * PAGE_ROOM;
 }
 
-/** The key of what batch `sequence` changed: `g | d | sequence u48be`. */
+/** The key of a batch's delta: `g | d | sequence u48be`. */
 export function deltaKey(sequence: number): Uint8Array {
   const key = new Uint8Array(8);
   key.set(DELTAS.gte);
@@ -58,28 +58,28 @@ export function pageKey(id: PageId): Uint8Array {
   return keyOf(PAGE, id);
 }
 
-/** The key of the mark that a page must be computed again: `g | u | namespace u32be | page u32be`. */
+/** The key that flags a page for recomputation: `g | u | namespace u32be | page u32be`. */
 export function unknownKey(id: PageId): Uint8Array {
   return keyOf(UNKNOWN, id);
 }
 
-/** The page that a key of `pageKey` or `unknownKey` names. */
+/** Reverses `pageKey` or `unknownKey`. */
 export function pageIdOfKey(key: Uint8Array): PageId {
   return readU32be(key, 2) * PAGE_ROOM + readU32be(key, 6);
 }
 
-/** The page in which a data key counts. */
+/** Returns the page that covers a data key. */
 export function pageIdOfData(dataKey: Uint8Array): PageId {
   const { namespace, token } = decodeDataKey(dataKey);
   return pageIdOf(namespace, Math.floor(token / LEAF_TOKENS));
 }
 
-/** All records that count in a page. */
+/** Returns the key range of a page's records. */
 export function dataOf(id: PageId): KeyRange {
   return { gte: dataFrom(id).gte, lt: dataFrom(pageAfter(id)).gte };
 }
 
-/** All records that count in a page or in one after it. */
+/** Returns the key range of the records in this page and all later ones. */
 export function dataFrom(id: PageId): KeyRange {
   const namespace = namespaceOf(id);
   if (namespace > 0xffff_ffff) return { gte: DATA_KEYS.lt, lt: DATA_KEYS.lt };

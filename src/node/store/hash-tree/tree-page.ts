@@ -2,18 +2,18 @@ import { emptyLeaves, type LeafHashes } from '../../../core/hash-tree/leaf-hashe
 import { PAGE_LEAVES } from '../../../core/hash-tree/leaf.js';
 import { readU48be, writeU48be } from '../../../stdx/bytes.js';
 
-/** Some leaves as they were after a batch. */
+/** A page of leaves as of one batch. */
 export interface TreePage {
-  /** Number of the last batch whose changes are in it. */
+  /** The last batch included in the page. */
   readonly sequence: number;
-  /** Undefined stands for leaves without records. */
+  /** Undefined means that all leaves are empty. */
   readonly leaves: LeafHashes | undefined;
 }
 
 const HEADER = 6;
 const BYTES = HEADER + 8 * PAGE_LEAVES;
 
-/** The bytes of a page: `sequence u48be`, then for each leaf `hash u64be`. */
+/** Encodes a page as `sequence u48be`, then `hash u64be` for each leaf. */
 export function encodePage({ sequence, leaves }: TreePage): Uint8Array {
   const bytes = new Uint8Array(BYTES);
   writeU48be(bytes, 0, sequence);
@@ -23,7 +23,7 @@ export function encodePage({ sequence, leaves }: TreePage): Uint8Array {
   return bytes;
 }
 
-/** The page that `bytes` hold; undefined when they are none. */
+/** Decodes a page. Returns undefined if the length is wrong. */
 export function decodePage(bytes: Uint8Array): TreePage | undefined {
   if (bytes.length !== BYTES) return undefined;
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);

@@ -25,21 +25,22 @@ export interface TreePagesParts {
   readonly cacheBytes: number;
 }
 
-/** What is on the disk of the grid beside its pages and deltas. */
+/** The stored state of the hash tree, excluding pages and deltas. */
 export interface FoundTree {
   readonly state: TreeState;
   /** Whether the state must be written with the next batch. */
   readonly isNew: boolean;
-  /** Pages before `state.next` that must be computed again. */
+  /** Pages before `state.next` that must be recomputed. */
   readonly unknown: readonly PageId[];
 }
 
 /**
- * The pages of the grid, kept equal to the records: each batch that changes records carries one delta, and now and then pages with
- * all their changes up to it. What the pages on the disk lack is in the deltas that are left.
+ * Keeps the hash tree's pages consistent with the records. Each batch that changes records includes
+ * one delta, and occasionally some pages with all changes up to that batch. The remaining deltas
+ * hold every change missing from the stored pages.
  *
- * A page is known, or it must be computed from its records: because it was never built, was damaged, or lost count when a corrupt copy
- * was replaced. What changes in a page that is not known is in no delta: the records have it, and the page is computed from them.
+ * A page is unknown if it was never built, was damaged, or had a corrupt record replaced. Changes
+ * to an unknown page produce no delta, because the page will be computed from its records.
  */
 export class TreePages implements Derivation {
   readonly cache: PageCache;
@@ -51,7 +52,7 @@ export class TreePages implements Derivation {
   readonly #watches = new Set<Watch>();
   #next: PageId;
   #tellsState: boolean;
-  /** Marks that no batch carries yet. */
+  /** Unknown pages whose flag is not in a batch yet. */
   #unmarked: PageId[] = [];
   #offer: PageScan | undefined;
   #onUnknown: (() => void) | undefined;
@@ -73,17 +74,17 @@ export class TreePages implements Derivation {
     this.#budget = new WriteBudget(this.cache, this.log, parts.buggify);
   }
 
-  /** Pages that must be computed again, of those that were built. */
+  /** Number of previously built pages that must be recomputed. */
   get unknownPages(): number {
     return this.#unknown.size;
   }
 
-  /** The first page that is not built yet; Infinity when all are. */
+  /** The first unbuilt page, or Infinity when all are built. */
   get next(): PageId {
     return this.#next;
   }
 
-  /** Pages and deltas of batches before this one do not count. */
+  /** Pages and deltas written before this batch are ignored. */
   get since(): number {
     return this.#since;
   }
@@ -92,18 +93,18 @@ export class TreePages implements Derivation {
     return id < this.#next && !this.#unknown.has(id);
   }
 
-  /** A page to be computed again, of those that were built; none of the exceptions. */
+  /** Returns a previously built page that must be recomputed and is not in `except`. */
   firstUnknown(except?: ReadonlySet<PageId>): PageId | undefined {
     for (const id of this.#unknown) if (except?.has(id) !== true) return id;
     return undefined;
   }
 
-  /** Calls `run` whenever a page is lost. */
+  /** Calls `run` whenever a page becomes unknown. */
   onUnknown(run: () => void): void {
     this.#onUnknown = run;
   }
 
-  /** The page does not count any more until it was computed again. */
+  /** Marks the page as unknown until it is recomputed. */
   lose(id: PageId): void {
     if (!this.isKnown(id)) return;
     this.#unknown.add(id);
@@ -112,7 +113,7 @@ export class TreePages implements Derivation {
     this.#onUnknown?.();
   }
 
-  /** Sees what all later batches change; the batches before are durable when this is called. */
+  /** Registers a watch for all later batches. All earlier batches must be durable. */
   watch(watch: Watch): void {
     this.#watches.add(watch);
   }
@@ -121,13 +122,13 @@ export class TreePages implements Derivation {
     this.#watches.delete(watch);
   }
 
-  /** There are no records in the pages from `next` to this one, which becomes the next. */
+  /** Advances the build cursor. The pages it passes must be empty or already handled. */
   advance(next: PageId): void {
     this.#next = next;
     this.#tellsState = true;
   }
 
-  /** The next page cannot be built now: from here on it is one to be computed again, if it is one at all. */
+  /** Skips the next unbuilt page, if there is one, and marks it for later recomputation. */
   passNext(): PageId {
     const id = this.#next;
     if (id !== Infinity) this.advance(keys.pageAfter(id));
@@ -135,17 +136,17 @@ export class TreePages implements Derivation {
     return id;
   }
 
-  /** A page that was computed from its records goes with the next batch, unless that finds it wanting. */
+  /** Offers a computed page to the next batch, which writes it if the scan is still valid. */
   offer(scan: PageScan): void {
     this.#offer = scan;
   }
 
-  /** The page is not offered any more, if it still was. */
+  /** Withdraws the offered page, if any. */
   withdraw(): void {
     this.#offer = undefined;
   }
 
-  /** Replays a delta of an earlier run; the pages that it needs are loaded. */
+  /** Replays a delta from an earlier run. Its pages must be loaded. */
   replay(deltas: readonly LeafDelta[], sequence: number): void {
     for (const delta of deltas) {
       const page = this.cache.find(keys.pageIdOf(delta.namespace, delta.leaf));
@@ -189,7 +190,7 @@ export class TreePages implements Derivation {
     return operations;
   }
 
-  /** One change of a record, in its leaf. */
+  /** Passes one record change to the watches and adds it to the delta. */
   #see({ dataKey, before, after }: RecordChange, delta: TreeDelta): void {
     const namespace = namespaceOfData(dataKey);
     const leaf = leafOf(tokenOfData(dataKey));
@@ -205,7 +206,10 @@ export class TreePages implements Derivation {
     delta.add(namespace, leaf, hash);
   }
 
-  /** False when the page is not known: then there is nothing to be changed, nor to be replayed. */
+  /**
+   * Applies a leaf change. Returns false for an unknown page, which needs neither an update nor a
+   * replay.
+   */
   #change(
     { namespace, leaf, hash }: { namespace: number; leaf: number; hash: Hash64 },
     sequence: number,
@@ -219,7 +223,7 @@ export class TreePages implements Derivation {
     return true;
   }
 
-  /** A page that was computed from its records takes its place, if it is right. */
+  /** Installs a computed page if its scan is still valid. */
   #adopt(scan: PageScan, sequence: number): readonly BatchOperation[] {
     this.#offer = undefined;
     const { id } = scan.watch;
@@ -245,12 +249,12 @@ function pageOperation(
   return { type: 'put', key, value: seal(key, encodePage({ sequence, leaves })) };
 }
 
-/** A page with its key and its sums, on the disk and in memory alike. */
+/** Approximate size of a page, both on disk and in memory. */
 const PAGE_BYTES = 4096;
 
 /**
- * How many pages a batch may carry: few, so that they cost little of what records cost, and as many as are needed so that the cache
- * keeps its bound and a recovery has not much to replay.
+ * Decides how many pages a batch may write. It keeps page writes small relative to record writes,
+ * but allows enough to bound the cache size and the replay at recovery.
  */
 class WriteBudget {
   readonly #cache: PageCache;
@@ -264,13 +268,13 @@ class WriteBudget {
     this.#buggify = buggify;
   }
 
-  /** A record was written, or removed. */
+  /** Adds credit for a record that was written or removed. */
   spent({ dataKey, after }: RecordChange): void {
     const sizeBytes = dataKey.length + (after?.encoded.length ?? 0);
     this.#creditBytes += sizeBytes / STORE_LIMITS.treeRecordBytesPerPageByte;
   }
 
-  /** Pages that the batch may carry that is made now. */
+  /** Returns how many pages the current batch may write. */
   pages(): number {
     const most = STORE_LIMITS.treePagesPerBatch;
     const earned = Math.min(most, Math.floor(this.#creditBytes / PAGE_BYTES));
@@ -279,12 +283,12 @@ class WriteBudget {
     return Math.max(earned + early, this.#owed());
   }
 
-  /** Clean pages to be forgotten though there is room. */
+  /** Returns how many clean pages buggify evicts even though the cache has room. */
   forgotten(): number {
     return this.#buggify('grid.forgotten-page') ? 4 : 0;
   }
 
-  /** What must be written whatever it costs. */
+  /** Returns how many pages must be written regardless of credit. */
   #owed(): number {
     const { count, sizeBytes } = this.#log;
     const backlog = Math.max(
@@ -297,10 +301,10 @@ class WriteBudget {
   }
 }
 
-/** Deltas deleted by one batch; each batch adds one at most, so more than one catches up. */
+/** Maximum deltas deleted per batch. A batch adds at most one, so deletion catches up. */
 const DELETED_PER_BATCH = 64;
 
-/** The deltas that are on the disk: of each batch, in order. */
+/** Tracks the deltas on disk, in batch order. */
 class DeltaLog {
   readonly #held = new FifoQueue<{ readonly sequence: number; readonly sizeBytes: number }>();
   #sizeBytes = 0;
@@ -318,7 +322,7 @@ class DeltaLog {
     this.#sizeBytes += sizeBytes;
   }
 
-  /** The end of those before `neededFrom`, some at a time. */
+  /** Returns a bounded number of deletions for deltas before `neededFrom`. */
   deletions(neededFrom: number): readonly BatchOperation[] {
     const operations: BatchOperation[] = [];
     while (operations.length < DELETED_PER_BATCH) {

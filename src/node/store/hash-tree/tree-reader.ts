@@ -11,22 +11,23 @@ import type { Hash64 } from '../../../stdx/hash64.js';
 import { firstLeafOf, pageIdOf, type PageId } from './tree-keys.js';
 import type { TreePages } from './tree-pages.js';
 
-/** Pages that one question has in memory at once. */
+/** Maximum pages that one query pins at a time. */
 const AT_ONCE = 32;
 
-/** Leaves of one page that a question is about. */
+/** The leaves that a query needs from one page. */
 interface PagePart {
   readonly id: PageId;
-  /** Places in the page. */
+  /** Leaf offsets in the page. */
   readonly from: number;
   readonly to: number;
-  /** The number of the piece that it belongs to, where there are some. */
+  /** Index of the piece that this part belongs to, if the query has pieces. */
   readonly piece: number;
 }
 
 /**
- * Answers what the leaves of a namespace are: each as of some moment between question and answer, with all that was acknowledged
- * before the question. `undefined` says that a part of them is not known yet.
+ * Reads the leaves of a namespace. Each leaf reflects some moment during the call and includes
+ * every write acknowledged before it. Methods return `undefined` while any requested leaf is
+ * unknown.
  */
 export class TreeReader {
   readonly #pages: TreePages;
@@ -35,7 +36,7 @@ export class TreeReader {
     this.#pages = pages;
   }
 
-  /** The hashes of leaves, in their order. */
+  /** Returns the leaf hashes in order. */
   async leaves(namespace: number, runs: readonly LeafRun[]): Promise<LeafHashes | undefined> {
     const all = emptyLeaves(leavesIn(runs));
     let at = 0;
@@ -46,7 +47,10 @@ export class TreeReader {
     return known ? all : undefined;
   }
 
-  /** For each piece the hash of all its records. Small pieces share reads: their pages lie side by side. */
+  /**
+   * Returns the combined hash of each piece. Small pieces share reads, because their pages are
+   * adjacent.
+   */
   async roots(
     namespace: number,
     pieces: readonly (readonly LeafRun[])[],

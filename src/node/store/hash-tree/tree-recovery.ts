@@ -6,16 +6,15 @@ import * as keys from './tree-keys.js';
 import { TreePages, type FoundTree, type TreePagesParts } from './tree-pages.js';
 import { decodeState, type TreeState } from './tree-state.js';
 
-/** What opening a grid found. */
 export interface RecoveredTree {
   readonly pages: TreePages;
-  /** Something could not be read, so the whole grid is built anew. */
+  /** The state or a delta was unreadable, so the whole tree is rebuilt. */
   readonly isGivenUp: boolean;
 }
 
 /**
- * The grid of an opened storage, whose last batch was `last`: its pages, and those changes that they lack.
- * One that is not there, or damaged, is to be built from the records.
+ * Recovers the hash tree of a storage whose last batch was `last`, by replaying deltas onto the
+ * stored pages. A missing or damaged tree is set up to be rebuilt from the records.
  */
 export async function recoverTree(parts: TreePagesParts, last: number): Promise<RecoveredTree> {
   const { storage } = parts;
@@ -50,7 +49,7 @@ async function isEmpty(storage: Storage): Promise<boolean> {
   return true;
 }
 
-/** Applies to each page the deltas later than it; false when one is damaged. */
+/** Applies each delta to the pages that are older than it. Returns false if a delta is damaged. */
 async function replayDeltas(storage: Storage, pages: TreePages, last: number): Promise<boolean> {
   for await (const { key, value } of storage.iterate(keys.DELTAS)) {
     const sequence = keys.sequenceOfDelta(key);

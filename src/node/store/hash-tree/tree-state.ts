@@ -3,18 +3,21 @@ import { readU48be, writeU48be } from '../../../stdx/bytes.js';
 import { seal, unseal } from '../system-keys.js';
 import { pageIdOfKey, pageKey, STATE_KEY, type PageId } from './tree-keys.js';
 
-/** Which part of the grid is there. */
+/** Describes which part of the hash tree is built and valid. */
 export interface TreeState {
-  /** Pages and deltas of batches before this one are of a grid that was given up. */
+  /** Pages and deltas written before this batch belong to a discarded tree. */
   readonly since: number;
-  /** The first page that is not built yet; Infinity when all are. */
+  /** The first unbuilt page, or Infinity when all are built. */
   readonly next: PageId;
 }
 
 const SINCE_BYTES = 6;
 const KEY_BYTES = 10;
 
-/** The change that makes a state durable: `since u48be`, and while the grid is built, the key of the next page. */
+/**
+ * Returns the operation that stores the state: `since u48be`, followed during a build by the key of
+ * the next page.
+ */
 export function stateOperation({ since, next }: TreeState): BatchOperation {
   const body = new Uint8Array(SINCE_BYTES + (next === Infinity ? 0 : KEY_BYTES));
   writeU48be(body, 0, since);
@@ -22,7 +25,7 @@ export function stateOperation({ since, next }: TreeState): BatchOperation {
   return { type: 'put', key: STATE_KEY, value: seal(STATE_KEY, body) };
 }
 
-/** The state in a value of the store; undefined when it is damaged. */
+/** Decodes the stored state. Returns undefined if it is damaged. */
 export function decodeState(value: Uint8Array): TreeState | undefined {
   const body = unseal(STATE_KEY, value);
   if (body === undefined || body.length < SINCE_BYTES) return undefined;

@@ -11,24 +11,24 @@ import * as keys from './tree-keys.js';
 import type { PageId } from './tree-keys.js';
 import type { TreePages } from './tree-pages.js';
 
-/** Which leaves are compared with their records. */
+/** The leaves to compare with their records. */
 export interface VerifiedRange {
   readonly namespace: number;
   readonly runs: readonly LeafRun[];
 }
 
-/** How the grid compares with the records. */
+/** The result of comparing the hash tree with the records. */
 export interface TreeVerdict {
-  /** Pages compared; those without records, in the grid and on the disk, need not be. */
+  /** Pages compared. Pages that are empty both in the tree and on disk may be skipped. */
   readonly pages: number;
-  /** Leaves that are not what their records say: the first of them, and how many in all. */
+  /** The first leaves that do not match their records, and the total count. */
   readonly differing: readonly { readonly namespace: number; readonly leaf: number }[];
   readonly differingCount: number;
-  /** The pages of all of them. */
+  /** The pages of all mismatched leaves. */
   readonly differingPages: readonly PageId[];
-  /** Leaves with records that cannot be read: nothing can be said of them. */
+  /** Leaves that could not be verified because a record is unreadable. */
   readonly unreadable: number;
-  /** Pages that are not known at all, until they have been computed. */
+  /** Pages that could not be verified because they are not computed yet. */
   readonly unknown: number;
 }
 
@@ -44,11 +44,14 @@ export interface TreeVerifierParts {
   readonly scanner: PageScanner;
   readonly storage: Storage;
   readonly clock: Clock;
-  /** Ends what is under way. */
+  /** Aborts the verification. */
   readonly signal: AbortSignal;
 }
 
-/** Compares leaves with what their records say, while batches go on to change both; it rests for as long as it works. */
+/**
+ * Compares leaves with their records while batches continue to change both. After each page it
+ * pauses for as long as the page took.
+ */
 export class TreeVerifier {
   readonly #parts: TreeVerifierParts;
   readonly #pages: TreePages;
@@ -62,7 +65,10 @@ export class TreeVerifier {
     this.#storage = parts.storage;
   }
 
-  /** All leaves, or those of a range. @throws KvError when the storage fails, or the grid stops */
+  /**
+   * Verifies all leaves, or those in a range.
+   * @throws KvError when the storage fails or the tree stops
+   */
   async verify(range?: VerifiedRange): Promise<TreeVerdict> {
     const tally: Tally = {
       ...{ pages: 0, unreadable: 0, unknown: 0 },
@@ -92,7 +98,7 @@ export class TreeVerifier {
     if (workMs > 0) await pause(clock, workMs, signal);
   }
 
-  /** The first page from `id` on that has records, on the disk or in the grid. */
+  /** Returns the first page at or after `id` that has records on disk or exists in the tree. */
   async #pageFrom(id: PageId): Promise<PageId> {
     let first: PageId = Infinity;
     for (const cached of this.#pages.cache.ids()) if (cached >= id) first = Math.min(first, cached);
@@ -103,7 +109,10 @@ export class TreeVerifier {
     return first;
   }
 
-  /** The scan may have read a newer value than its snapshot names, if the collector deleted the old one's segment. Heads cannot change. */
+  /**
+   * Rechecks a mismatch using heads, which cannot change. The scan may have read a value newer than
+   * its snapshot if the collector deleted the old value's segment.
+   */
   async #stillDiffers(id: PageId, leaf: number): Promise<boolean> {
     return (await compareSlot(this.#parts, keys.namespaceOf(id), leaf)) === 'differs';
   }
@@ -141,7 +150,7 @@ export class TreeVerifier {
   }
 }
 
-/** The pages among which those of a range are, the last one excluded. */
+/** Returns the half-open span of pages that covers a range. */
 function pagesOf(range: VerifiedRange | undefined): {
   readonly first: PageId;
   readonly end: PageId;

@@ -15,10 +15,13 @@ import type { ApplyOutcome } from '../mutation.js';
 import type { Pace } from '../pace.js';
 import { INDEXED_KEY, sealU48 } from '../system-keys.js';
 
-/** The number of these indexes; a store that was made with them, or has been walked through, carries it. */
+/**
+ * The version of the secondary indexes. It is stored when a store is created with them or finishes
+ * building them.
+ */
 export const INDEXES = 1;
 
-/** Entries of one page of records that are looked at. */
+/** Records per page. */
 const PAGE_RECORDS = 64;
 
 export interface IndexBuilderParts {
@@ -28,9 +31,9 @@ export interface IndexBuilderParts {
 }
 
 /**
- * Indexes the records of a store from before the indexes, once: afterwards every copy that must be in an index is.
- * Each copy that an index wants is swapped for itself, so that the one who keeps the indexes enters it; a copy that has changed
- * meanwhile was entered by its change. Stopped or cut off, it begins again at the next start.
+ * Builds the expiry and tombstone indexes, unless the store marks them as complete. Each record
+ * that needs an entry is swapped for itself, which makes the writer index it. A record that changed
+ * in the meantime was indexed by that change. An interrupted build restarts at the next startup.
  * @throws KvError KV_STORE_FAILED
  */
 export async function buildIndexes(parts: IndexBuilderParts, signal: AbortSignal): Promise<void> {
@@ -47,7 +50,7 @@ export async function buildIndexes(parts: IndexBuilderParts, signal: AbortSignal
 
 interface Page {
   readonly sizeBytes: number;
-  /** Where the next page begins; undefined after the last one. */
+  /** The start of the next page, or undefined after the last. */
   readonly next: Uint8Array | undefined;
 }
 
@@ -79,9 +82,9 @@ async function enter(
   check(await swapCopy(store, change));
 }
 
-/** @throws KvError when it is not known that the copy is indexed */
+/** @throws KvError when the record may not have been indexed */
 function check(outcome: ApplyOutcome): void {
   if (outcome.kind === 'failed') throw outcome.error;
   if (outcome.kind === 'overloaded')
-    throw new KvError('KV_OVERLOADED', 'Too much background work waits for the store.');
+    throw new KvError('KV_OVERLOADED', 'too much background work is waiting for the store');
 }

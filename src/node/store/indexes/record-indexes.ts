@@ -5,18 +5,18 @@ import type { Derivation, RecordChange } from '../record-change.js';
 import { expiryKey, stampValue, tombstoneKey } from './index-keys.js';
 
 /**
- * Keeps two indexes beside the records, in their batches: by expiry, of every copy that has one and still has its value, and
- * of the tombstones. What a change makes of a copy is always entered, also when it was before: so a copy that is swapped for
- * itself is indexed afterwards, whatever was known of it.
+ * Maintains the expiry and tombstone indexes in the same batches as the records. The expiry index
+ * lists every record that has an expiry and still has its value. A change always writes the entries
+ * of the new record, even if they exist, so swapping a record for itself indexes it.
  *
- * When the copy before could not be read, nobody knows when it would have expired: its entry by expiry stays. Whoever
- * walks that index looks at the record before it acts, and removes the entry when it belongs to none.
+ * If the replaced record was unreadable, its expiry is unknown and its expiry entry stays. Code
+ * that scans this index must check the record before acting, and remove an entry that matches none.
  */
 export const RECORD_INDEXES: Derivation = {
   derive: (changes) => changes.flatMap(entriesOfRecord),
 };
 
-/** What the indexes are to have of a change of a copy. */
+/** Returns the index operations for one record change. */
 export function entriesOfRecord({
   dataKey,
   before,
@@ -40,7 +40,10 @@ export function entriesOfRecord({
 
 const NONE = new Uint8Array(0);
 
-/** When the value of a copy expires; undefined when it never does, when there is no value, and when nobody knows. */
+/**
+ * Returns when a record's value expires, or undefined if the record has no expiry, has no value or
+ * is unreadable.
+ */
 export function valueExpiresAtMs(copy: DecodedHead | undefined): number | undefined {
   return typeof copy !== 'object' || copy.tombstone ? undefined : copy.expiresAtMs;
 }

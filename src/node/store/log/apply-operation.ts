@@ -6,7 +6,10 @@ import { encodeIndexEntry } from './index-entry.js';
 import { isDataKey } from './record-keys.js';
 import type { SegmentTable } from './segment-table.js';
 
-/** What one change of a frame in `segment` means for the counts of the segments, and for the index. */
+/**
+ * Applies an entry of a frame in `segment` to the segment counts, and returns the matching index
+ * operation.
+ */
 export function applyOperation(
   table: SegmentTable,
   segment: number,
@@ -16,13 +19,13 @@ export function applyOperation(
   switch (operation.kind) {
     case 'put': {
       const { key, value } = operation;
-      assert(place !== undefined, 'a value of a record has a place');
+      assert(place !== undefined, 'a put has a location in the log');
       table.count(segment, 'liveBytes', logBytesOf(key, place));
       return { type: 'put', key, value: encodeIndexEntry(key, value, place) };
     }
     case 'remove': {
       const { key } = operation;
-      // A hint that comes back does no harm; a record that was purged would.
+      // A resurrected hint is harmless, but a resurrected purged record is not.
       if (isDataKey(key)) table.count(segment, 'removalBytes', removalBytesOf(key));
       return { type: 'del', key };
     }

@@ -27,7 +27,7 @@ export interface CollectorParts {
   readonly checkpoint: () => Promise<void>;
   /** The value of `GAP_KEY`, or 0. */
   readonly gapBefore: () => number;
-  /** Durable when it resolves. */
+  /** Resolves when the write is durable. */
   readonly write: (write: BackgroundWrite) => Promise<void>;
   readonly onCorrupt: (key: Uint8Array) => void;
   readonly onIndexDamage: (detail: string) => void;
@@ -45,7 +45,9 @@ interface Reclaim {
 }
 
 const WRITES_AT_ONCE = 4;
-/** The least share of the time that the collector works on a segment it has begun, and the share during a reclaim. */
+/**
+ * The collector's minimum duty cycle once it starts on a segment, normally and during a reclaim.
+ */
 const LEAST_DUTY = 0.05;
 const RECLAIM_DUTY = 0.5;
 /** A segment with a larger live share is not worth rewriting. */
@@ -54,15 +56,19 @@ const MOST_LIVE_SHARE = 0.95;
 const FREE_SHARE = 0.5;
 /** How often an idle collector looks for work, besides when garbage grows, and how soon it retries after an error. */
 const RETRY_MS = 10_000;
-/** The longest that one batch waits for the collector, and how many steps the collector may be ahead or behind. */
+/**
+ * The longest that one batch waits for the collector, and how many steps the collector may be ahead
+ * or behind.
+ */
 const THROTTLE_MS = 50;
 const CREDIT_STEPS = 8;
 /** At the limit, writers may add this share of a victim's garbage during each of its two passes, so the log shrinks. */
 const CREDIT_PER_PASS = 0.4;
 
 /**
- * The garbage collector of the log: it evacuates the segment with the least live data and deletes the file. Its share of the time
- * grows with the share of garbage. At the upper limit, writers slow down to its pace, which bounds disk use under any load.
+ * Garbage-collects the log by evacuating the segment with the least live data and deleting its
+ * file. The duty cycle grows with the garbage ratio. At the upper limit, writers are throttled to
+ * the collector's rate, which bounds disk use under any load.
  */
 export class Collector {
   readonly #parts: CollectorParts;
@@ -74,9 +80,9 @@ export class Collector {
   #sleeping: Deferred<void> | undefined;
   #wakeAt = { garbageBytes: 0, ms: 0 };
   #isCollecting = false;
-  /** Set while it marks. */
+  /** Set during the mark phase. */
   #evacuation: Evacuation | undefined;
-  /** Garbage passed by the collector, minus bytes admitted, while the log is at its limit. */
+  /** Garbage scanned by the collector, minus bytes admitted, while the log is at its limit. */
   #creditBytes = 0;
   #throttled: Deferred<void> | undefined;
   #running: Promise<void> = Promise.resolve();
@@ -156,7 +162,7 @@ export class Collector {
       } catch (error) {
         this.#isCollecting = false;
         for (const { done } of this.#reclaims) done.reject(error);
-        if (!this.#isStopped()) log.warn('garbage collection failed; it will retry', { error });
+        if (!this.#isStopped()) log.warn('garbage collection failed; will retry', { error });
         await pause(clock, RETRY_MS, this.#stopped.signal);
       }
     }
@@ -179,7 +185,10 @@ export class Collector {
     this.#sleeping = undefined;
   }
 
-  /** The next victim whose live records fit into `roomBytes`. Ends the reclaims that have nothing left. */
+  /**
+   * Picks the next victim whose live records fit into `roomBytes`, and completes reclaims that have
+   * no work left.
+   */
   #choose(roomBytes: number): Segment | undefined {
     const { table, limits, gapBefore } = this.#parts;
     const all = table.all();
@@ -190,7 +199,7 @@ export class Collector {
     const reclaimed = this.#chooseForReclaims(sealed, oldest);
     if (this.#pressure() === 0)
       return reclaimed ?? sealed.find(({ number }) => number < gapBefore());
-    // A removal can go only when no older segment is left.
+    // A removal can be dropped only when no older segment is left.
     const isFullOfRemovals = table.totals.removalBytes > table.totals.bytes * limits.removals;
     return isFullOfRemovals && sealed[0] === oldest ? oldest : leastLive(sealed, oldest);
   }
@@ -253,7 +262,10 @@ export class Collector {
     this.#figures.freedBytes += bytes;
   }
 
-  /** Writes the steps of an evacuation. It reads ahead: waiting for each sync would be slower than clients write. */
+  /**
+   * Writes the steps of an evacuation. It reads ahead, because waiting for each sync would not keep
+   * up with client writes.
+   */
   async #write(steps: AsyncIterable<EvacuationStep>, creditPerByte: number): Promise<void> {
     const { env, write } = this.#parts;
     const writing: Promise<Error | undefined>[] = [];
@@ -293,7 +305,10 @@ export class Collector {
     this.#throttled = undefined;
   }
 
-  /** From 0, with nothing to do, to 1 at the limit. Key files count, since the limit is on disk use. */
+  /**
+   * Returns the garbage pressure, from 0 (nothing to do) to 1 (at the limit). Key files count,
+   * because the limit is on disk use.
+   */
   #pressure(): number {
     const { table, limits, keyFiles } = this.#parts;
     const { from, to, leastBytes } = limits.garbage;

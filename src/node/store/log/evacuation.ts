@@ -10,7 +10,10 @@ import type { Segment } from './segment-table.js';
 export interface Move {
   readonly key: Uint8Array;
   readonly value: Uint8Array;
-  /** The writer skips the move unless the record is still there; `index` is a value of format 1. */
+  /**
+   * The writer skips the move unless the record is still here. `index` means a format 1 value,
+   * stored in the index.
+   */
   readonly from: Place | 'index';
 }
 
@@ -49,7 +52,7 @@ interface Page {
   bytes: number;
 }
 
-/** Records and removals of one step. */
+/** Maximum records and removals per step. */
 const STEP_ENTRIES = 512;
 
 /**
@@ -61,12 +64,12 @@ const STEP_ENTRIES = 512;
 export class Evacuation {
   /** A frame was unreadable, so its removals are lost. */
   hasGap = false;
-  /** Live records that failed their checksum and stay in place; the first of them if there are many. */
+  /** Live records that failed their checksum and stay in place, up to `STEP_ENTRIES`. */
   readonly corruptKeys: Uint8Array[] = [];
   readonly #parts: EvacuationParts;
-  /** One bit for every four bytes of the segment: a live value starts there. */
+  /** One bit per four bytes of the segment, set where a live value starts. */
   readonly #marks: Uint8Array;
-  /** Marks past the end of a segment that was cut short. */
+  /** Marks past the end of a truncated segment. */
   readonly #marksPastEnd = new Set<number>();
   #unmarkedBytes: number;
   /** Live records in damaged frames. */
@@ -83,7 +86,10 @@ export class Evacuation {
     return this.#unmarkedBytes === 0;
   }
 
-  /** Marks a record as live at the start. The writer calls it for each record that it replaces meanwhile. */
+  /**
+   * Marks a record as live when the evacuation started. The writer calls it for each record that it
+   * replaces during marking.
+   */
   mark(key: Uint8Array, place: Place): void {
     if (place.segment !== this.#parts.victim.number || this.#isMarked(place)) return;
     if (place.position >>> 5 < this.#marks.length)
@@ -92,7 +98,7 @@ export class Evacuation {
     this.#unmarkedBytes -= logBytesOf(key, place);
   }
 
-  /** Marks the records of the segment that the index names. */
+  /** Marks the segment's records that the index points to. */
   async *markByFrames(): AsyncGenerator<EvacuationStep, void, undefined> {
     for await (const { records, bytes } of this.#pages()) {
       const keys = records.map(({ key }) => key);
@@ -120,9 +126,9 @@ export class Evacuation {
       }
   }
 
-  /** Reads the marked records and the removals to carry. */
+  /** Reads the marked records and the removals to carry forward. */
   async *move(): AsyncGenerator<EvacuationStep, void, undefined> {
-    // A second reader: values are read behind the walk of the frames, and would move its window back.
+    // Use a second reader, because value reads trail the frame scan and would move its window back.
     const reader = this.#openReader();
     for await (const page of this.#pages()) {
       const records = page.records.filter(({ place }) => this.#isMarked(place));
@@ -202,7 +208,7 @@ function scanned(scannedBytes: number): EvacuationStep {
   return { moves: [], operations: [], movedBytes: 0, scannedBytes };
 }
 
-/** The removal of a record is carried on as long as a segment before its origin exists. */
+/** Carries a record's removal forward while any segment older than its origin exists. */
 function carriedOf(
   operation: FrameOperation,
   frame: Origin,

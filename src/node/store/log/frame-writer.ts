@@ -8,7 +8,7 @@ import { HEAD_BYTES, headOf, INLINE_BYTES, type Place } from './index-entry.js';
 type PutOperation = Extract<FrameOperation, { readonly kind: 'put' }>;
 
 const LEAST_BYTES = 64 * 1024;
-/** A buffer that one large batch has made larger than this is not kept. */
+/** A buffer that grows beyond this size is not reused. */
 const KEPT_BYTES = 4 * 1024 * 1024;
 
 export interface FrameTarget {
@@ -20,21 +20,21 @@ export interface FrameTarget {
 }
 
 /**
- * Called once for each operation, in their order, with the place of its value if it has one; says which copy a put or a removal of a record
- * replaces.
+ * Returns the record that a put or removal replaces. Called once per operation, in order, with the
+ * location of its value if it has one.
  */
 export type Placed = (operation: FrameOperation, place: Place | undefined) => Replaced;
 
-/** Composes frames, one at a time, in a buffer that is used again for the next. */
+/** Encodes frames one at a time into a reused buffer. */
 export class FrameWriter {
   #buffer = new Uint8Array(LEAST_BYTES);
-  /** The frame that is composed. */
+  /** The frame being encoded. */
   #frame: Uint8Array = this.#buffer;
-  /** Where the next entry, and the next value that is not in the directory, go. */
+  /** Offsets of the next directory entry and the next value in the body. */
   #entryAt = 0;
   #bodyAt = 0;
 
-  /** The bytes of a frame, which are good until the next call. */
+  /** Encodes a frame. The result is valid until the next call. */
   write(target: FrameTarget, operations: readonly FrameOperation[], placed: Placed): Uint8Array {
     const { directoryBytes, bodyBytes } = sizeOf(operations);
     const frame = this.#room(codec.FRAME_HEADER + directoryBytes + bodyBytes);
@@ -44,7 +44,7 @@ export class FrameWriter {
     for (const operation of operations)
       if (operation.kind === 'put') this.#put(target, operation, placed);
       else this.#other(operation, placed(operation, undefined));
-    assert(this.#bodyAt === frame.length, 'a frame has the length that was computed');
+    assert(this.#bodyAt === frame.length, 'the frame has its computed length');
     writeU32be(frame, 0, codec.MAGIC);
     writeU16be(frame, 4, target.isFirst === true ? codec.FLAG_FIRST : 0);
     writeU48be(frame, 6, target.number);
@@ -102,7 +102,7 @@ export class FrameWriter {
 
   #begin(op: number, key: Uint8Array): void {
     this.#frame[this.#entryAt] = op;
-    // The second byte is kept for a codec of the value.
+    // The second byte is reserved for a value codec.
     this.#frame[this.#entryAt + 1] = 0;
     writeU16be(this.#frame, this.#entryAt + 2, key.length);
     this.#entryAt += codec.ENTRY;

@@ -5,16 +5,22 @@ import { HEAD_BYTES, type Place } from './index-entry.js';
 /** `magic u32be | flags u16be | number u48be | directory length u32be | body length u32be | crc32c u32be`, then the directory and the body. */
 export const FRAME_HEADER = 24;
 export const MAGIC = 0x6b766672;
-/** The first four bytes of every frame, by which later ones are looked for behind a damaged one. */
+/** The first four bytes of every frame, used to find the next frame after a damaged one. */
 export const FRAME_MAGIC = Uint8Array.of(0x6b, 0x76, 0x66, 0x72);
 export const CHECKSUM_AT = 20;
 
-/** All `m` keys are in this frame, and only those: it begins a segment. */
+/** Flags the first frame of a segment, which repeats all `m` keys and holds no records. */
 export const FLAG_FIRST = 1;
 
-/** `op u8 | codec u8 | key length u16be | key`, with which every entry of a directory begins. */
+/**
+ * Fixed bytes at the start of every directory entry: `op u8 | codec u8 | key length u16be`. The key
+ * follows.
+ */
 export const ENTRY = 4;
-/** `replaced segment u32be | replaced bytes u32be | length u32be`, before a value or its head. */
+/**
+ * `replaced segment u32be | replaced bytes u32be | length u32be`, followed by the head if the value
+ * is large.
+ */
 export const PUT_FIELDS = 12;
 
 export const PUT = 1;
@@ -25,17 +31,17 @@ export const PUT_RAW = 5;
 export const REMOVE_RAW = 6;
 export const DROP = 7;
 
-/** Bytes of the log that a copy takes, and gives back when it is replaced. */
+/** Log bytes that a record occupies, and frees when it is replaced. */
 export function logBytesOf(key: Uint8Array, place: Place): number {
   return ENTRY + PUT_FIELDS + key.length + place.length;
 }
 
-/** Bytes that the removal of a record takes. */
+/** Log bytes that a record's removal occupies. */
 export function removalBytesOf(key: Uint8Array): number {
   return ENTRY + 8 + key.length;
 }
 
-/** A copy that an operation replaces: how many bytes become free, and where; segment 0 means none. */
+/** The segment and size of the record that an operation replaces. Segment 0 means none. */
 export interface Replaced {
   readonly segment: number;
   readonly bytes: number;
@@ -43,20 +49,26 @@ export interface Replaced {
 
 export const NOTHING_REPLACED: Replaced = { segment: 0, bytes: 0 };
 
-/** One change, as a frame records it. */
+/** One change in a frame. */
 export type FrameOperation =
-  /** A value of a record or a hint. In a frame that was read it is the head of a large value, and nothing of a small one. */
+  /**
+   * Writes a record or a hint. In a decoded frame, `value` is the head of a large value, or empty
+   * for a small one.
+   */
   | { readonly kind: 'put'; readonly key: Uint8Array; readonly value: Uint8Array }
   | { readonly kind: 'remove'; readonly key: Uint8Array }
-  /** The removal of a copy that may still lie in an older segment; it counts against copies from before its origin only. */
+  /**
+   * Removes a record that may still exist in an older segment. Applies only to records written
+   * before `origin`.
+   */
   | { readonly kind: 'carried'; readonly key: Uint8Array; readonly origin: Origin }
-  /** Everything else that the store keeps: small, and not counted. */
+  /** Writes any other key. These are small and do not count as live bytes. */
   | { readonly kind: 'put-raw'; readonly key: Uint8Array; readonly value: Uint8Array }
   | { readonly kind: 'remove-raw'; readonly key: Uint8Array }
-  /** Nothing in this segment is needed any more; its file may be gone. */
+  /** Declares that the segment has no live data, so its file may be deleted. */
   | { readonly kind: 'drop'; readonly segment: number };
 
-/** Where a removal was written first. */
+/** Where a removal was first written. */
 export interface Origin {
   readonly segment: number;
   readonly position: number;
@@ -71,7 +83,7 @@ export interface Frame {
   readonly number: number;
   readonly isFirst: boolean;
   readonly directory: Uint8Array;
-  /** Position behind its body. */
+  /** The position after the body. */
   readonly end: number;
 }
 
@@ -80,7 +92,10 @@ export interface FrameHeader {
   readonly bodyBytes: number;
 }
 
-/** The lengths that the header of a frame gives, before its checksum is known to be right; undefined when there is none. */
+/**
+ * Reads the lengths from a frame header without verifying the checksum. Returns undefined if there
+ * is no header.
+ */
 export function readFrameHeader(bytes: Uint8Array): FrameHeader | undefined {
   if (bytes.length < FRAME_HEADER || readU32be(bytes, 0) !== MAGIC) return undefined;
   return { directoryBytes: readU32be(bytes, 12), bodyBytes: readU32be(bytes, 16) };
@@ -91,7 +106,10 @@ export function headOfFrame(frame: Uint8Array): Uint8Array {
   return frame.subarray(0, FRAME_HEADER + readU32be(frame, 12));
 }
 
-/** The frame whose header and directory `bytes` are, or undefined when they are not those that were written there. */
+/**
+ * Decodes a frame's header and directory. Returns undefined if they are damaged or were written at
+ * another location.
+ */
 export function decodeFrame(
   bytes: Uint8Array,
   { segment, seed, position }: { segment: number; seed: number; position: number },
@@ -111,7 +129,7 @@ export function decodeFrame(
   };
 }
 
-/** Covers header and directory, and where the frame lies. */
+/** Checksums a frame's header, directory and location. */
 export function checksumOf(whole: Uint8Array, seed: number, position: number): number {
   const place = new Uint8Array(4);
   writeU32be(place, 0, position);
@@ -119,17 +137,17 @@ export function checksumOf(whole: Uint8Array, seed: number, position: number): n
   return crc32c(whole.subarray(FRAME_HEADER), header);
 }
 
-/** What a frame says of one change. */
+/** A decoded directory entry. */
 export interface FrameEntry {
   readonly operation: FrameOperation;
   readonly replaced: Replaced;
-  /** Of a put: where its value lies. */
+  /** The location of the value, for a put. */
   readonly place: Place | undefined;
 }
 
 const NO_VALUE = new Uint8Array(0);
 
-/** Gives the entries of a frame in their order. Values are in its body, which was not read. */
+/** Yields the entries of a frame in order, without reading values from the body. */
 export function* frameEntries(frame: Frame): Generator<FrameEntry, void, undefined> {
   const { directory, segment } = frame;
   const directoryAt = frame.position + FRAME_HEADER;

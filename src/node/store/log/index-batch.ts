@@ -1,9 +1,11 @@
 import type { BatchOperation, Storage } from '../../../env/storage.js';
 
-/** Bytes after which what was gathered is written. */
+/** Size at which a batch is full. */
 const BATCH_BYTES = 1024 * 1024;
 
-/** Gathers changes of the index into few unsynced batches: what a crash takes of them is in the log. */
+/**
+ * Groups index changes into a few unsynced batches. Changes lost in a crash are still in the log.
+ */
 export class IndexBatch {
   readonly #index: Storage;
   #operations: BatchOperation[] = [];
@@ -13,7 +15,6 @@ export class IndexBatch {
     this.#index = index;
   }
 
-  /** Whether it is time to write. */
   get isFull(): boolean {
     return this.#bytes >= BATCH_BYTES;
   }

@@ -2,12 +2,15 @@ import { RECORD_HEAD } from '../../../core/version/record-codec.js';
 import { readU32be, writeU32be } from '../../../stdx/bytes.js';
 import { crc32c } from '../../../stdx/crc32c.js';
 
-/** Where the bytes of a value lie in the log. */
+/** The location of a value in the log. */
 export interface Place {
   readonly segment: number;
   readonly position: number;
   readonly length: number;
-  /** What the index keeps of a large value: its first bytes and its checksum. A small one is there as a whole. */
+  /**
+   * The first bytes and checksum of a large value. Undefined for a small value, which the index
+   * stores whole.
+   */
   readonly head: Uint8Array | undefined;
 }
 
@@ -15,29 +18,31 @@ export function isSamePlace(a: Place, b: Place): boolean {
   return a.segment === b.segment && a.position === b.position;
 }
 
-/** What the index says of a value. */
+/** A decoded index entry. */
 export interface IndexEntry {
   readonly place: Place;
   /** The value, when it is small. */
   readonly value: Uint8Array | undefined;
 }
 
-/** Values of a store from before the log begin with a smaller byte: records with 1, hints with at most 8. */
+/** Format 1 values start with a lower byte: 1 for records, at most 8 for hints. */
 const FIRST_TAG = 0x80;
 const INLINE = 0x81;
 const HEAD = 0x82;
 
-/** `tag | segment u32be | position u32be | length u32be | crc32c u32be`, and the value or its head. */
+/**
+ * `tag | segment u32be | position u32be | length u32be | crc32c u32be`, followed by the value or
+ * its head.
+ */
 const FIXED = 13;
 const ENTRY = FIXED + 4;
 
-/** Bytes of a head. */
 export const HEAD_BYTES = RECORD_HEAD.start + RECORD_HEAD.end;
 
-/** Smaller values are in the index as well, so that they are read from one place. */
+/** Values below this size are also stored in the index, so reading them takes one lookup. */
 export const INLINE_BYTES = 2048;
 
-/** The entry of a value, of which only the length counts when it is large. */
+/** Encodes an index entry. For a large value, it uses `place.head` and ignores `value`. */
 export function encodeIndexEntry(key: Uint8Array, value: Uint8Array, place: Place): Uint8Array {
   const content = place.head ?? value;
   const entry = new Uint8Array(ENTRY + content.length);
@@ -50,7 +55,7 @@ export function encodeIndexEntry(key: Uint8Array, value: Uint8Array, place: Plac
   return entry;
 }
 
-/** What the index keeps of a large value. */
+/** Returns the part of a large value that the index stores. */
 export function headOf(value: Uint8Array): Uint8Array {
   const head = new Uint8Array(HEAD_BYTES);
   head.set(value.subarray(0, RECORD_HEAD.start));
@@ -58,12 +63,15 @@ export function headOf(value: Uint8Array): Uint8Array {
   return head;
 }
 
-/** Whether this is the value itself, from before the log, and not an entry. */
+/** Whether the stored bytes are a format 1 value rather than an index entry. */
 export function isPlainValue(stored: Uint8Array): boolean {
   return stored.length === 0 || stored[0]! < FIRST_TAG;
 }
 
-/** What an entry says, or undefined when its bytes are not those that were written. The bytes of a small value have a checksum of their own. */
+/**
+ * Decodes an index entry, or returns undefined if it is damaged. A small value has its own
+ * checksum, which is not verified here.
+ */
 export function decodeIndexEntry(key: Uint8Array, entry: Uint8Array): IndexEntry | undefined {
   const isInline = entry[0] === INLINE;
   if (entry.length < ENTRY || (!isInline && entry[0] !== HEAD)) return undefined;
@@ -78,7 +86,10 @@ export function decodeIndexEntry(key: Uint8Array, entry: Uint8Array): IndexEntry
   return { place, value: isInline ? content : undefined };
 }
 
-/** Covers the place; and the key and the head, where they are not covered by the checksum of the value. */
+/**
+ * Checksums the location and, for a large value, the key and head. A small value's own checksum
+ * covers its key.
+ */
 function checksumOf(key: Uint8Array, entry: Uint8Array): number {
   if (entry[0] === INLINE) return crc32c(entry, 0, FIXED);
   return crc32c(entry.subarray(ENTRY), crc32c(entry, crc32c(key), FIXED));

@@ -4,7 +4,7 @@ import { asError } from '../../../stdx/as-error.js';
 import type { LogLimits } from './log-limits.js';
 import { keyFileName } from './segment.js';
 
-/** Bytes of one write: a larger one would delay the syncs of the log. */
+/** Maximum bytes per write. Larger writes would delay log syncs. */
 const WRITE_BYTES = 256 * 1024;
 
 export interface KeyFilesParts {
@@ -82,7 +82,8 @@ export class KeyFiles {
     try {
       await files.read(keyFileName(segment), 0, 1);
     } catch (error) {
-      // It was deleted by hand, and a failed removal would stop the log. The next start sweeps an unreadable one.
+      // The file was deleted manually, and a failed removal would stop the log. If it is only
+      // unreadable, the next startup removes it.
       if (error instanceof StoreDamage) return;
       throw error;
     }

@@ -8,18 +8,18 @@ import type { LogLimits } from './log-limits.js';
 import type { LogStorage } from './log-storage.js';
 import { IndexDamage, isRebuildable, openLogStorage } from './open-log-storage.js';
 
-/** The folder with the values of the first shard. */
+/** The folder of the first shard's record log. */
 export const LOG_FOLDER = 'log-0';
 
-/** The next check begins with the first table. */
+/** Makes the next check start at the first table. */
 const NOT_CHECKED = { state: 'checked', detail: '' } as const;
 
 type LogDiskEnv = Pick<NodeEnv, 'disk' | 'clock' | 'random' | 'log'> &
   Partial<Pick<NodeEnv, 'buggify'>>;
 
 /**
- * A data directory whose store keeps its values in a log; a store from before the log gets one when it is opened. The index of a log can be made from
- * that: a damaged one is, unless the log lacks something too.
+ * A data directory whose store keeps its values in a record log. Opening a format 1 store adds a
+ * log. A damaged index is rebuilt from the log, unless the log is incomplete too.
  */
 export class LogDisk implements Disk {
   readonly #env: LogDiskEnv;
@@ -38,7 +38,7 @@ export class LogDisk implements Disk {
     const hasLog = await hasRecordLog(this.#disk);
     const storage = await this.#open(options, hasLog);
     try {
-      // Only now may anything be written that the format before would not find.
+      // Update FORMAT before writing anything that a format 1 reader would miss.
       if (!hasLog) await noteRecordLog(this.#disk);
     } catch (error) {
       await storage.close();
@@ -87,12 +87,13 @@ export class LogDisk implements Disk {
       if (!(error instanceof TableDamage)) throw error;
       const isRestorable = hasLog && (await isRebuildable(this.#disk, LOG_FOLDER));
       if (!error.isReadable || isRestorable) throw new IndexDamage(error.message, error);
-      // Values that are not in a log yet: what has changed in them is met as rot, and healed.
+      // Some values are not in the log yet. Damage to them shows up as corrupt records, which are
+      // healed.
       await noteRun(this.#disk, NOT_CHECKED);
     }
   }
 
-  /** From now on the store is opened without what it has lost. */
+  /** Makes later opens proceed without the lost data. */
   async salvageStorage(folder: string): Promise<void> {
     if (folder === SHARD_FOLDER && (await hasRecordLog(this.#disk))) this.#acceptsLoss = true;
     else {

@@ -10,20 +10,24 @@ export interface LogLimits {
     readonly operations: number;
     readonly ms: number;
   };
-  /** Collection starts at the share `from` and at `leastBytes`. It runs at full speed at `to` and twice `leastBytes`. */
+  /**
+   * Collection starts once garbage reaches both the ratio `from` and `leastBytes`. It runs at full
+   * speed at `to` and twice `leastBytes`.
+   */
   readonly garbage: { readonly from: number; readonly to: number; readonly leastBytes: number };
   /** Above this share of removals the oldest segment is collected, however much of it is live. */
   readonly removals: number;
-  /** Bytes of one step of collection or migration. */
+  /** Bytes per collection or migration step. */
   readonly moveBytes: number;
-  /** A segment gets a key file if that is no larger than this share of it. */
+  /** Maximum size of a key file relative to its segment. A larger one is not written. */
   readonly keyFileShare: number;
 }
 
 export const LOG_LIMITS: LogLimits = {
   segmentBytes: { most: 256 * MIB, least: 4 * MIB },
   checkpoint: { bytes: 256 * MIB, operations: 200_000, ms: 5 * 60_000 },
-  // 29 % is 1.41 times the live data; the index and the segment being evacuated take the rest of 1.5.
+  // At 29 % garbage, the log is 1.41 times the live data. The index and the segment being evacuated
+  // use the rest of the 1.5 budget.
   garbage: { from: 0.25, to: 0.29, leastBytes: 96 * MIB },
   removals: 0.1,
   moveBytes: 256 * 1024,

@@ -44,7 +44,7 @@ import type { RecordLog } from './record-log.js';
 import type { SegmentTable } from './segment-table.js';
 import { headOf, headsIn, isWholeInLog, lengthOf, ValueReader } from './value-reader.js';
 
-/** Bytes of values of one page of an iteration, and entries of it. */
+/** Maximum entries and value bytes per page of an iteration. */
 const PAGE = { entries: 256, bytes: 256 * 1024 };
 
 export interface LogStorageParts {
@@ -58,11 +58,13 @@ export interface LogStorageParts {
   readonly table: SegmentTable;
   readonly log: RecordLog;
   readonly limits: LogLimits;
-  /** Why the index was made again. */
+  /** Why the index was rebuilt. */
   readonly rebuilt?: string | undefined;
 }
 
-/** After so many keys without a large value they are not looked for any more, until one is met. */
+/**
+ * After this many keys without a large value, reads skip the place cache until they find one again.
+ */
 const KEYS_WITHOUT_LARGE = 4096;
 
 const NOTHING: ReadonlySet<string> = new Set();
@@ -70,32 +72,33 @@ const NOTHING: ReadonlySet<string> = new Set();
 type LargeValue = Place & { readonly head: Uint8Array };
 
 interface Write extends BackgroundWrite {
-  /** Called when the index has all that is in the log, and nothing is under way. */
+  /** Called when the index has caught up with the log and no write is in flight. */
   readonly atRest?: (() => void) | undefined;
   readonly done: Deferred<void>;
 }
 
 /**
- * An ordered map whose values lie in a log, with a second map as its index.
+ * An ordered map that stores its values in a log and uses a second map as the index.
  *
- * A batch is one frame of the log. Only when that is durable does the index learn of it, unsynced: what a crash takes from the index is in the frames
- * since the last checkpoint, and the index never names what is not there.
+ * Each batch is one frame. The index is updated, without a sync, only after the frame is durable.
+ * The index therefore never points to missing data, and any update lost in a crash is in the frames
+ * after the last checkpoint.
  */
 export class LogStorage implements Storage, LogUpkeep {
   readonly #parts: LogStorageParts;
   readonly #places = new PlaceCache();
   readonly #values: ValueReader;
   readonly #queue: Write[] = [];
-  /** Names of the keys in the frame that is being written. */
+  /** The keys in the frame being written, as text. */
   #writing = NOTHING;
   #keysSinceLarge = 0;
   #isWorking = false;
   #indexedBytes = 0;
   #idle: Deferred<void> | undefined;
   #failed: Error | undefined;
-  /** Since the last checkpoint was noted. */
+  /** The byte count and time at the last checkpoint, and the operations since. */
   #since = { writtenBytes: 0, operations: 0, ms: 0 };
-  /** Settles with the last checkpoint that was asked for. */
+  /** Settles with the most recently requested checkpoint. */
   #checkpointing: Promise<void> = Promise.resolve();
   #queuedCheckpoints = 0;
   /** The segments of the last two checkpoints. The last is only in LevelDB's log, where damage can silently undo it. */
@@ -126,7 +129,7 @@ export class LogStorage implements Storage, LogUpkeep {
     this.#migration = new Migration({ ...parts, write, onIndexDamage });
   }
 
-  /** Begins the work in the background: garbage is freed, and values from before the log are moved into it. */
+  /** Starts garbage collection and the migration of format 1 values in the background. */
   start(): void {
     this.#collector.start();
     this.#migration.start();
@@ -160,13 +163,13 @@ export class LogStorage implements Storage, LogUpkeep {
     });
   }
 
-  /** What the index holds of keys; or where large values lie, as far as that is known without the index. */
+  /** Returns each key's index entry, or the cached location of its large value. */
   async #lookUp(
     keys: readonly Uint8Array[],
   ): Promise<readonly (Uint8Array | LargeValue | undefined)[]> {
     const { index } = this.#parts;
     this.#keysSinceLarge += keys.length;
-    // Where all values are small there is nothing to be found.
+    // The cache cannot help when all values are small.
     if (this.#keysSinceLarge > KEYS_WITHOUT_LARGE) return await index.getMany(keys);
     const known = keys.map((key) => this.#largeAt(key));
     const unknown = keys.filter((_, at) => known[at] === undefined);
@@ -176,7 +179,10 @@ export class LogStorage implements Storage, LogUpkeep {
     return known.map((value) => value ?? held[next++]);
   }
 
-  /** A large value that is known; not while its key is written, for nothing may be seen that a crash could take back. */
+  /**
+   * Returns the cached location of a large value. Skips keys being written, because reads must not
+   * see data that a crash could undo.
+   */
   #largeAt(key: Uint8Array): LargeValue | undefined {
     if (!isRecordKey(key)) return undefined;
     const name = byteText(key);
@@ -186,7 +192,7 @@ export class LogStorage implements Storage, LogUpkeep {
     return value as LargeValue;
   }
 
-  /** Durable when it resolves, with `sync` or without. */
+  /** Resolves when the write is durable, regardless of `sync`. */
   async write(operations: readonly BatchOperation[]): Promise<void> {
     const written = this.#enqueue({ moves: [], operations: operations.map(frameOperation) });
     const throttled = this.#collector.admit(sizeOf(operations));
@@ -209,7 +215,10 @@ export class LogStorage implements Storage, LogUpkeep {
     return headsIn(this.#parts.index.iterate(range));
   }
 
-  /** Roughly what a range takes on the disk: of records that is the log, which the index is scaled to. */
+  /**
+   * Estimates a range's size on disk. For records, it adds a share of the live log bytes in
+   * proportion to the range's share of the index.
+   */
   async approximateSize(range: KeyRange): Promise<number> {
     const { index, table } = this.#parts;
     const [indexBytes, recordBytes] = await Promise.all([
@@ -276,7 +285,7 @@ export class LogStorage implements Storage, LogUpkeep {
   }
 
   async checkEntry(key: Uint8Array): Promise<void> {
-    // Without a rebuild to gain, the record is healed like any corrupt one.
+    // If the index cannot be rebuilt, the record is healed like any other corrupt record.
     if (!this.isRebuildable()) return;
     try {
       if (await this.#isEntryDamaged(key)) this.reportIndexDamage('An index entry is damaged');
@@ -305,26 +314,31 @@ export class LogStorage implements Storage, LogUpkeep {
     await this.#parts.index.flush();
   }
 
-  /** The first frame of a store that has just got its log; `isWhole`: no record of it is elsewhere. */
+  /**
+   * Writes the first frame of a new or salvaged log. `isWhole` means that no record is outside the
+   * log.
+   */
   async begin(isWhole: boolean): Promise<void> {
     const whole = new Uint8Array(0);
     const mark: BatchOperation = isWhole
       ? { type: 'put', key: WHOLE_KEY, value: whole }
       : { type: 'del', key: WHOLE_KEY };
     this.#parts.carried.apply(frameOperation(mark));
-    // The log comes first here too: an index that holds something must have one.
+    // Write the log first here too, because a non-empty index must have a log.
     await this.#writeFirstFrame();
     await this.#parts.index.write([mark], { sync: false });
     await this.checkpoint();
   }
 
-  /** A start after this has nothing to apply. */
+  /** Takes a checkpoint and closes, so the next startup has nothing to replay. */
   async close(): Promise<void> {
     await Promise.all([this.#collector.stop(), this.#migration.stop()]);
     const { env, index, files } = this.#parts;
     if (this.#failed === undefined)
       await this.checkpoint().catch((error: unknown) => {
-        env.log.warn('no checkpoint was taken: the next start applies more of the log', { error });
+        env.log.warn('could not take a checkpoint; the next startup will replay more of the log', {
+          error,
+        });
       });
     if (this.#isWorking) await (this.#idle ??= new Deferred<void>()).promise;
     await this.#parts.keyFiles.idle();
@@ -332,11 +346,14 @@ export class LogStorage implements Storage, LogUpkeep {
     await files.close();
   }
 
-  /** Has all that was written until now in synced tables of the index; one after the other. @throws KvError KV_STORE_FAILED */
+  /**
+   * Flushes all writes so far into synced index tables. Checkpoints run one at a time.
+   * @throws KvError KV_STORE_FAILED
+   */
   async checkpoint(): Promise<void> {
     this.#queuedCheckpoints += 1;
     const taken = this.#checkpointing.then(() => this.#takeCheckpoint());
-    // Whoever asked is told by `taken`; the next one begins all the same.
+    // The caller gets any error through `taken`. The next checkpoint runs regardless.
     this.#checkpointing = taken.catch(() => undefined);
     await taken;
   }
@@ -387,7 +404,7 @@ export class LogStorage implements Storage, LogUpkeep {
     this.#idle = undefined;
   }
 
-  /** Nothing more is written: what the log has of a batch that failed is not known. */
+  /** Stops all writes, because it is unknown how much of a failed batch reached the log. */
   #fail(error: unknown, writes: readonly Write[]): void {
     this.#failed ??= asError(error);
     if (error instanceof StoreDamage) this.#indexDamage.resolve(error.message);
@@ -426,8 +443,8 @@ export class LogStorage implements Storage, LogUpkeep {
   }
 
   /**
-   * The moves whose copies are still where they were, as puts. They come before all other operations of their frame: what replaces a copy in
-   * the same frame replaces the moved one.
+   * Converts moves to puts, skipping records whose location has changed. These puts go first in the
+   * frame, so another write to the same key in that frame wins.
    */
   async #movesOf(writes: readonly Write[]): Promise<FrameOperation[]> {
     const moves = writes.flatMap((write) => write.moves);
@@ -444,7 +461,10 @@ export class LogStorage implements Storage, LogUpkeep {
     });
   }
 
-  /** Finds out what is replaced, as far as that is not known. Nothing is being written, so the index shows all. */
+  /**
+   * Looks up the uncached locations of the records to be replaced. No write is in flight, so the
+   * index is current.
+   */
   async #learn(operations: readonly FrameOperation[], names: readonly string[]): Promise<void> {
     const unknown = new Map<string, Uint8Array>();
     for (const [at, operation] of operations.entries()) {
@@ -459,17 +479,20 @@ export class LogStorage implements Storage, LogUpkeep {
       this.#places.set(name, placeOf(keys[at]!, held[at]));
   }
 
-  /** Notes where the copy of a key lies from now on, and says what it replaces. */
+  /** Caches a key's new location and returns the record that it replaces. */
   #replace(key: Uint8Array, name: string, place: Place | undefined): Replaced {
     const before = this.#places.get(name);
     this.#places.set(name, place ?? 'none');
-    assert(before !== undefined, 'what is replaced was learned before');
+    assert(before !== undefined, 'the location of the replaced record is cached');
     if (typeof before === 'string') return NOTHING_REPLACED;
     this.#collector.replaced(key, before);
     return { segment: before.segment, bytes: logBytesOf(key, before) };
   }
 
-  /** The first frame of a segment has what is not carried on from the older ones when those are collected. */
+  /**
+   * Starts a segment. Its first frame repeats the state that the collector does not move out of
+   * older segments.
+   */
   async #beginSegment(): Promise<void> {
     this.#parts.log.turn();
     await this.#writeFirstFrame();
@@ -520,14 +543,14 @@ export class LogStorage implements Storage, LogUpkeep {
       page.map(({ value }) => value),
     );
     const resolved: StorageEntry[] = [];
-    // A copy that was removed since the snapshot, with its segment, is not there any more.
+    // Skip records that were removed, along with their segment, after the snapshot.
     for (const [at, value] of values.entries())
       if (value !== undefined) resolved.push({ key: keys[at]!, value });
     return resolved;
   }
 }
 
-/** The key of a record as text, or nothing for an operation that replaces no record. */
+/** Returns the record key as text, or an empty string if the operation replaces no record. */
 function nameOf(operation: FrameOperation): string {
   const isRecord = operation.kind === 'put' || operation.kind === 'remove';
   return isRecord ? byteText(operation.key) : '';
@@ -540,7 +563,7 @@ function frameOperation(operation: BatchOperation): FrameOperation {
   return { kind: isRecordKey(key) ? 'remove' : 'remove-raw', key };
 }
 
-/** Where the copy lies that the index holds. */
+/** Returns the location that an index entry points to. */
 function placeOf(key: Uint8Array, held: Uint8Array | undefined): KnownPlace {
   if (held === undefined) return 'none';
   if (isPlainValue(held)) return 'index';

@@ -12,10 +12,10 @@ import {
   type SegmentId,
 } from './segment.js';
 
-/** The segments that are on the disk. */
+/** The segment files on disk. */
 export class SegmentFiles {
   readonly files: LogFolder;
-  /** Lengths by number. */
+  /** File lengths by segment number. */
   readonly lengths = new Map<number, number>();
   readonly keyFileLengths = new Map<number, number>();
   readonly #acceptsLoss: boolean;
@@ -34,7 +34,10 @@ export class SegmentFiles {
     return this.lengths.get(number) ?? 0;
   }
 
-  /** A reader of a segment, or undefined when there is none with a whole header. @throws StoreDamage */
+  /**
+   * Opens a segment for reading. Returns undefined if it is missing or has no valid header.
+   * @throws StoreDamage
+   */
   async open(number: number): Promise<SegmentReader | undefined> {
     if (!this.lengths.has(number)) return undefined;
     const options = { bytes: this.lengthOf(number), skipsBadBlocks: this.#acceptsLoss };
@@ -44,7 +47,7 @@ export class SegmentFiles {
       { ...options, bytes: SEGMENT_HEADER },
     );
     const id = decodeSegmentHeader(number, await unverified.bytes(0, SEGMENT_HEADER));
-    // A header is durable before the first frame is written, so this is no torn write.
+    // The header is durable before the first frame is written, so this cannot be a torn write.
     if (id === undefined && options.bytes > SEGMENT_HEADER && !this.#acceptsLoss)
       throw new StoreDamage(`The header of segment ${number} of the log is damaged`);
     return id && new SegmentReader(this.files, id, options);
@@ -55,7 +58,7 @@ export class SegmentFiles {
     this.lengths.delete(number);
   }
 
-  /** Deletes the key files of all segments but these. */
+  /** Deletes the key files of all segments not in `sealed`. */
   async keepKeyFiles(sealed: readonly SegmentId[]): Promise<void> {
     const kept = new Set(sealed.map(({ number }) => number));
     for (const number of [...this.keyFileLengths.keys()]) {
@@ -67,22 +70,24 @@ export class SegmentFiles {
 }
 
 export interface WalkSteps {
-  /** Number of the last frame that the index knows of: it was durable, and must be there. */
+  /** The last frame applied to the index. It was durable, so the log must contain it. */
   readonly knownNumber: number;
-  /** A segment is entered for the first time. */
+  /** Called when the walk first enters a segment. */
   readonly entered: (id: SegmentId) => void;
-  /** Whether the walk goes on behind a part that is damaged. */
+  /** Whether to continue past damage. */
   readonly acceptsLoss?: boolean | undefined;
-  /** Called with each frame that is durable, in the order of the log. */
+  /** Called for each durable frame, in log order. */
   readonly apply: (frame: Frame, reader: SegmentReader) => Promise<void>;
 }
 
 /**
- * Walks the frames from a position to the end of the log, and makes that end durable: a frame that a crash has cut off goes, and the last one that is
- * whole is written once more, since after a failed sync its pages may be in memory only.
+ * Walks the frames from a position to the end of the log, and makes the tail durable. It truncates
+ * a frame torn by a crash. It also rewrites the last intact frame, whose pages may be only in
+ * memory after a failed sync.
  *
- * One frame is written at a time, each after the one before was durable. So only the last one can be torn, and a whole frame behind a bad one
- * means damage. The last frame is applied last: until it is durable for certain, the index must not name what is in it.
+ * Each frame is written only after the previous one is durable. Only the last frame can therefore
+ * be torn, and an intact frame after a bad one means damage. The last frame is applied after its
+ * rewrite, because the index must not point into a frame that may not be durable.
  * @throws StoreDamage
  */
 export async function walkLog(
@@ -129,7 +134,7 @@ export async function walkLog(
   }
   if (end.number < steps.knownNumber && steps.acceptsLoss !== true)
     throw new StoreDamage(
-      `The log ends at frame ${end.number}, and ${steps.knownNumber} was written`,
+      `The log ends at frame ${end.number}, but frame ${steps.knownNumber} was written`,
     );
   if (last !== undefined && end.number > steps.knownNumber && !(await isWhole(readerOfLast, last)))
     end = { segment: last.segment, position: last.position, number: last.number - 1 };
@@ -141,7 +146,7 @@ export async function walkLog(
   return end;
 }
 
-/** The segment after the end of one, when its first frame is the one that must come next. */
+/** Returns the next segment if this one is exhausted and the frame numbers continue there. */
 async function nextSegment(
   segments: SegmentFiles,
   { segment, position, number }: LogEnd,
@@ -156,7 +161,9 @@ function endBefore({ segment, position, number }: Frame): LogEnd {
   return { segment, position, number: number - 1 };
 }
 
-/** The next whole frame behind the end, if there is one: what is between them was durable. */
+/**
+ * Finds the next intact frame after `end`. If there is one, everything before it was once durable.
+ */
 async function findLater(
   segments: SegmentFiles,
   reader: SegmentReader | undefined,
@@ -177,7 +184,10 @@ function gapBefore({ segment, position, number }: LogEnd): StoreDamage {
   return new StoreDamage(`The log is damaged in ${place}: frame ${number + 1} is missing`);
 }
 
-/** Whether the values of a frame that are not in its directory are there: a crash may leave one without the other. */
+/**
+ * Whether all values in a frame's body are intact. A crash can persist the directory without the
+ * body.
+ */
 async function isWhole(reader: SegmentReader, frame: Frame): Promise<boolean> {
   for (const { operation, place } of frameEntries(frame)) {
     if (operation.kind !== 'put' || place === undefined) continue;
@@ -201,7 +211,7 @@ async function cutBehind(segments: SegmentFiles, { segment, position }: LogEnd):
     await segments.files.cut(segmentName(segment), position);
     segments.lengths.set(segment, position);
   }
-  // They were made for what did not come to be.
+  // Later segments were created in advance and never received a durable frame.
   for (const number of [...segments.lengths.keys()])
     if (number > segment) await segments.remove(number);
 }

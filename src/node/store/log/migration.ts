@@ -23,18 +23,21 @@ export interface MigrationParts {
   readonly onIndexDamage: (detail: string) => void;
   readonly table: SegmentTable;
   readonly limits: LogLimits;
-  /** Durable when it resolves. */
+  /** Resolves when the write is durable. */
   readonly write: (write: BackgroundWrite) => Promise<void>;
 }
 
-/** Free bytes below which nothing is moved: until its tables are written anew, a value lies in both places. */
+/**
+ * The migration pauses below this many free bytes, because a moved value is stored twice until its
+ * tables are compacted.
+ */
 const FREE_BYTES = 2 * 1024 * 1024 * 1024;
 const AGAIN_MS = 10_000;
-/** Copies that could not be read are looked at again after so long: the scrub has them healed within a week. */
+/** Retry interval for unreadable records. The scrub heals them within a week. */
 const HEALED_MS = 86_400_000;
-/** How old the figures may be. */
+/** Maximum age of the progress estimate. */
 const MEASURED_MS = 1_000;
-/** So much is moved before the tables are written anew. */
+/** Bytes moved between compactions. */
 const PART_BYTES = 64 * 1024 * 1024;
 const PAGE_ENTRIES = 256;
 const PACE = { restsPerWork: 2, bytesPerSecond: 64 * 1024 * 1024 };
@@ -42,8 +45,8 @@ const PACE = { restsPerWork: 2, bytesPerSecond: 64 * 1024 * 1024 };
 type Span = Pick<KeyRange, 'gte' | 'lt'>;
 
 /**
- * Moves the values of a store from before the log into it, beside all other work. Cut off, it goes on at the next start: what has been moved is
- * passed over.
+ * Moves the values of a format 1 store into the log in the background. An interrupted migration
+ * resumes at the next startup and skips values already moved.
  */
 export class Migration {
   readonly #parts: MigrationParts;
@@ -51,7 +54,7 @@ export class Migration {
   readonly #pace: Pace;
   #running: Promise<void> = Promise.resolve();
   #movedBytes = 0;
-  /** Copies that the last look at all of them could not move. */
+  /** Records that the last full pass could not move. */
   #unreadable = 0;
   #figures: MigrationFigures | undefined;
   #measuredMs = -MEASURED_MS;
@@ -61,7 +64,7 @@ export class Migration {
     this.#pace = new Pace(parts.env.clock, PACE);
   }
 
-  /** How far it is; undefined when every value is in the log. */
+  /** The progress, or undefined when every value is in the log. */
   get figures(): MigrationFigures | undefined {
     return this.#figures;
   }
@@ -70,10 +73,13 @@ export class Migration {
     this.#running = this.#run().catch((thrown: unknown) => {
       const error = asError(thrown);
       if (this.#stopped.signal.aborted) return;
-      this.#waitFor('the next start of the node');
-      this.#parts.env.log.warn('values are not moved into the log before the next start', {
-        error,
-      });
+      this.#waitFor('a node restart');
+      this.#parts.env.log.warn(
+        'could not move values into the record log; will retry at the next startup',
+        {
+          error,
+        },
+      );
     });
   }
 
@@ -95,16 +101,19 @@ export class Migration {
         await this.#moveRange(range, RECORD_RANGES.slice(at + 1));
       if (signal.aborted) return;
       if (this.#unreadable === 0) break;
-      this.#waitFor('copies that cannot be read to be healed');
+      this.#waitFor('corrupt records to be healed');
       await pause(env.clock, HEALED_MS, signal);
     }
     const operations = [{ kind: 'put-raw', key: WHOLE_KEY, value: new Uint8Array(0) }] as const;
     await write({ moves: [], operations });
     this.#figures = undefined;
-    env.log.info('all values of this store are in its log', { movedBytes: this.#movedBytes });
+    env.log.info('all values are now in the record log', { movedBytes: this.#movedBytes });
   }
 
-  /** LevelDB would skip a damaged block, and the compactions of the migration would hide that for good. */
+  /**
+   * Checks the tables first. LevelDB would skip a damaged block, and the migration's compactions
+   * would hide the loss permanently.
+   */
   async #checkTables(): Promise<void> {
     const { env, folder, onIndexDamage } = this.#parts;
     const { signal } = this.#stopped;
@@ -115,7 +124,7 @@ export class Migration {
     }
   }
 
-  /** `later`: what is to be gone over after it. */
+  /** Migrates one range. `later` lists the ranges still to come, for the progress estimate. */
   async #moveRange({ gte, lt }: Span, later: readonly Span[]): Promise<void> {
     const { signal } = this.#stopped;
     let partFrom = gte;
@@ -150,7 +159,8 @@ export class Migration {
       const found = this.#outsideLog(key, value);
       if (found === undefined) continue;
       if (!isWholeValue(key, found.value, found.value.length)) {
-        // It stays until the other replicas have healed it; the log takes only what can be told from a torn write.
+        // Leave it until other replicas heal it. In the log, a corrupt value would look like a torn
+        // write.
         this.#unreadable += 1;
         continue;
       }
@@ -164,7 +174,10 @@ export class Migration {
     return { sizeBytes, next: isLast || last === undefined ? undefined : keyAfter(last) };
   }
 
-  /** A value that is not in the log: from before it, or a small one whose segment is lost. */
+  /**
+   * Returns the value if it is not in the log: either a format 1 value, or a small value whose
+   * segment is lost.
+   */
   #outsideLog(key: Uint8Array, held: Uint8Array): Omit<Move, 'key'> | undefined {
     const entry = decodeIndexEntry(key, held);
     if (entry === undefined) return { value: held, from: 'index' };

@@ -29,20 +29,22 @@ import { isWholeInLog } from './value-reader.js';
 
 export interface OpenLogParts {
   readonly env: Pick<NodeEnv, 'disk' | 'clock' | 'random' | 'log'>;
-  /** Folder of the index, and of the segments. */
+  /** The folders of the index and of the segments. */
   readonly folder: string;
   readonly logFolder: string;
   readonly options: StorageOptions;
-  /** Whether the store must have a log: one without is from before it, or new. */
+  /** Whether the store must already have a log. False for a new or format 1 store. */
   readonly hasLog: boolean;
   readonly limits?: LogLimits | undefined;
-  /** Whether a store that has lost a part of itself is opened without that. */
+  /** Whether to open the store even if it has lost data. */
   readonly acceptsLoss?: boolean | undefined;
-  /** Why the index was deleted, and is to be made again. */
+  /** Why the index was deleted for a rebuild. */
   readonly rebuilt?: string | undefined;
 }
 
-/** All that a store has, but what the log keeps for itself: a first start that was cut off may have left that. */
+/**
+ * All keys except the log's internal ones, which an interrupted first startup may have left behind.
+ */
 const EVERYTHING = { gte: new Uint8Array(0), lt: Uint8Array.of(0xff, 0xff) };
 
 interface OpenFolders {
@@ -51,8 +53,9 @@ interface OpenFolders {
 }
 
 /**
- * Opens a store whose values lie in a log; one from before the log gets one. Its work in the background begins with `start`.
- * @throws StoreDamage when a part of it is damaged or missing, KvError KV_STORE_FAILED, KV_DATA_DIR_LOCKED
+ * Opens a log-backed storage, adding a log to a format 1 store. Call `start` to run its background
+ * work.
+ * @throws StoreDamage when data is damaged or missing; KvError KV_STORE_FAILED, KV_DATA_DIR_LOCKED
  */
 export async function openLogStorage(parts: OpenLogParts): Promise<LogStorage> {
   const { disk } = parts.env;
@@ -69,7 +72,7 @@ export async function openLogStorage(parts: OpenLogParts): Promise<LogStorage> {
   }
 }
 
-/** The index is damaged; the log may say all that it said. */
+/** The index is damaged, but may be rebuildable from the log. */
 export class IndexDamage extends StoreDamage {}
 
 async function openIndex({ env, folder, options }: OpenLogParts): Promise<Storage> {
@@ -80,7 +83,7 @@ async function openIndex({ env, folder, options }: OpenLogParts): Promise<Storag
   }
 }
 
-/** Whether a log has all that an index is made from, as far as its newest segment says. */
+/** Whether the index can be rebuilt from the log, according to the newest segment. */
 export async function isRebuildable(
   disk: Pick<NodeEnv['disk'], 'openLog'>,
   logFolder: string,
@@ -109,10 +112,10 @@ async function openFolders(parts: OpenLogParts, folders: OpenFolders): Promise<L
   if (checkpoint !== undefined && knownNumber !== undefined)
     return await recover(parts, folders, { checkpoint, knownNumber });
   if (sealed !== undefined && parts.acceptsLoss !== true)
-    throw new IndexDamage('What the index knows of the log is damaged');
+    throw new IndexDamage('The log position stored in the index is damaged');
   if (await hasFrames(segments)) return await rebuild(parts, folders);
   if (parts.acceptsLoss !== true && !(await isEmpty(index)))
-    throw new StoreDamage('The log is gone');
+    throw new StoreDamage('The log is missing');
   return await beginLog(parts, folders);
 }
 
@@ -143,7 +146,7 @@ async function isEmpty(index: Storage): Promise<boolean> {
   return true;
 }
 
-/** A first segment, for a store that has no log. */
+/** Creates the first segment for a store that has no log. */
 async function beginLog(parts: OpenLogParts, folders: OpenFolders): Promise<LogStorage> {
   const { index, segments } = folders;
   for (const number of [...segments.lengths.keys()]) await segments.remove(number);
@@ -211,8 +214,8 @@ async function goOnWithoutLost(
 }
 
 /**
- * Deletes the index entries of lost large values, which repair would take for good copies, and recounts the live bytes.
- * Returns the highest segment number that the index names.
+ * Deletes the index entries of lost large values, which repair would mistake for intact records,
+ * and recounts the live bytes. Returns the highest segment number that the index points to.
  */
 async function forgetLostValues(
   { index, segments }: OpenFolders,
@@ -260,7 +263,10 @@ async function storageOf(
   });
 }
 
-/** Every segment that is needed must be there in its full length; the others go. @throws StoreDamage */
+/**
+ * Checks that every needed segment exists at its full length, and deletes the others.
+ * @throws StoreDamage
+ */
 async function settleFiles(
   segments: SegmentFiles,
   table: SegmentTable,
@@ -280,7 +286,10 @@ async function settleFiles(
     if (table.get(number) === undefined) await segments.remove(number);
 }
 
-/** Applies frames to the index and to the counts, as the writes did whose traces may be gone. */
+/**
+ * Reapplies frames to the index and the segment counts, restoring updates that a crash may have
+ * lost.
+ */
 class Replay {
   readonly #table: SegmentTable;
   readonly #batch: IndexBatch;
@@ -300,7 +309,7 @@ class Replay {
     if (this.#batch.isFull) await this.#batch.write();
   }
 
-  /** Has the index know all up to this frame. */
+  /** Writes the pending index changes and records `number` as the last applied frame. */
   async finish(number: number): Promise<void> {
     const value = sealU48(APPLIED_KEY, number);
     this.#batch.add({ type: 'put', key: APPLIED_KEY, value });

@@ -3,17 +3,17 @@ import { readU32be, readU48be, writeU32be, writeU48be } from '../../../stdx/byte
 import { seal, unseal, unsealU48 } from '../system-keys.js';
 import { SegmentTable } from './segment-table.js';
 
-/** What the log keeps in its index for itself; ranges of a store end before these keys. */
+/** Builds one of the log's internal keys, which sort after all of the store's key ranges. */
 const ownKey = (letter: number): Uint8Array => Uint8Array.of(0xff, 0xff, letter);
 
-/** From where on frames are to be applied to the index after a crash. */
+/** The position from which frames are replayed after a crash. */
 export const CHECKPOINT_KEY = ownKey(0x63);
-/** Number of the last frame that was applied to the index. */
+/** The number of the last frame applied to the index. */
 export const APPLIED_KEY = ownKey(0x6e);
-/** All segments, as they were when a segment was begun; it is in the first frame of each. */
+/** The segment table at the start of a segment, stored in that segment's first frame. */
 export const SEGMENTS_KEY = ownKey(0x73);
 
-/** There when every record of the store is in the log, so that its index can be made from that alone. */
+/** Present when every record is in the log, so that the index can be rebuilt from the log alone. */
 export const WHOLE_KEY = ownKey(0x77);
 
 /** A segment number before which frames were lost. While an older segment exists, a rebuild could revive what those frames removed. */
@@ -22,22 +22,22 @@ export const GAP_KEY = ownKey(0x67);
 /** The segment number under `GAP_KEY`; 0 when the log has no gap. @throws StoreDamage */
 export function decodeGap(sealed: Uint8Array | undefined): number {
   const number = sealed === undefined ? 0 : unsealU48(GAP_KEY, sealed);
-  if (number === undefined) throw new StoreDamage('The note of a gap in the log is damaged');
+  if (number === undefined) throw new StoreDamage('The log gap marker is damaged');
   return number;
 }
 
-/** Whether the log keeps something for itself under this key. */
+/** Whether this is one of the log's internal keys. */
 export function isOwnKey(key: Uint8Array): boolean {
   return key[0] === 0xff;
 }
 
-/** Up to here the log is in tables of the index, which a crash cannot take. */
+/** A log position up to which all frames are in synced index tables. */
 export interface Checkpoint {
   readonly segment: number;
   readonly position: number;
-  /** Number of the last frame before. */
+  /** The last frame before this position. */
   readonly number: number;
-  /** The segments at that moment, encoded. */
+  /** The encoded segment table at this position. */
   readonly table: Uint8Array;
 }
 
@@ -52,7 +52,7 @@ export function encodeCheckpoint({ segment, position, number, table }: Checkpoin
   return seal(CHECKPOINT_KEY, body);
 }
 
-/** The checkpoint, or undefined when its bytes are damaged. */
+/** Decodes a checkpoint. Returns undefined if it is damaged. */
 export function decodeCheckpoint(sealed: Uint8Array): Checkpoint | undefined {
   const body = unseal(CHECKPOINT_KEY, sealed);
   if (body === undefined || body.length < FIXED) return undefined;
@@ -64,7 +64,7 @@ export function decodeCheckpoint(sealed: Uint8Array): Checkpoint | undefined {
   };
 }
 
-/** The segments that a first frame names. */
+/** Decodes the segment table in a first frame. */
 export function decodeSegments(sealed: Uint8Array): SegmentTable | undefined {
   const body = unseal(SEGMENTS_KEY, sealed);
   return body && SegmentTable.decode(body);

@@ -1,16 +1,17 @@
 import type { Place } from './index-entry.js';
 
-/** Keys of one generation; two are kept. */
+/** Keys per generation. The cache holds two generations. */
 const GENERATION_KEYS = 32_768;
-/** Reads put no more into one: only a write may begin the next. */
+/** Reads stop adding to a generation at this size, because only a write may start the next one. */
 const MOST_KEYS = 2 * GENERATION_KEYS;
 
-/** Where the copy of a key lies; `none` when there is none, `index` when it is a value from before the log. */
+/** A record's location: `none` if it does not exist, `index` if it is a format 1 value. */
 export type KnownPlace = Place | 'none' | 'index';
 
 /**
- * Remembers where the copies of keys lie that were read or written lately, so that a write knows what it replaces, and a read of a large value where that
- * is, without asking the index. It is always right: every change goes through it, and what was read is taken only when no change came in between.
+ * Caches the locations of recently used records, which saves an index lookup for overwrites and for
+ * reads of large values. It is never stale: every write updates it, and a read result is cached
+ * only if no write intervened.
  */
 export class PlaceCache {
   #young = new Map<string, KnownPlace>();
@@ -21,12 +22,15 @@ export class PlaceCache {
     return this.#young.get(key) ?? this.#old.get(key);
   }
 
-  /** What a write makes of a key. */
+  /** Records a key's location after a write. */
   set(key: string, place: KnownPlace): void {
     this.#young.set(key, place);
   }
 
-  /** Forgets what was not used for long; called between two batches, so that a batch finds all that was learned for it. */
+  /**
+   * Evicts the old generation when the young one is full. Call it only between batches, so that a
+   * batch keeps every location it looked up.
+   */
   age(): void {
     if (this.#young.size < GENERATION_KEYS) return;
     this.#old = this.#young;
@@ -34,12 +38,15 @@ export class PlaceCache {
     this.#generation += 1;
   }
 
-  /** Call before the index is read, and the result with each key that was read. */
+  /**
+   * Returns a callback that caches read results. Call this before reading the index, then call the
+   * callback for each key read.
+   */
   reading(): (key: string, place: KnownPlace) => void {
     const generation = this.#generation;
     return (key, place) => {
       if (this.#young.size >= MOST_KEYS) return;
-      // A change of meanwhile is in the cache, unless the cache has forgotten since.
+      // Any intervening write is still cached, unless its generation has been evicted.
       if (this.#generation <= generation + 1 && this.get(key) === undefined) this.set(key, place);
     };
   }

@@ -27,10 +27,10 @@ import { SEGMENT_HEADER } from './segment.js';
 
 export interface RebuildParts {
   readonly env: Pick<NodeEnv, 'clock' | 'log'>;
-  /** An empty one, or what a rebuild that was cut off has left. */
+  /** An empty index, or the remains of an interrupted rebuild. */
   readonly index: Storage;
   readonly segments: SegmentFiles;
-  /** Whether what is missing or damaged is passed over. */
+  /** Whether to skip missing or damaged data. */
   readonly acceptsLoss?: boolean | undefined;
 }
 
@@ -42,7 +42,10 @@ export interface RebuiltIndex {
 const PROGRESS_MS = 5_000;
 const REMOVALS_AT_ONCE = 256;
 
-/** The newest segment that holds something: its first frame has what is not carried on from the older ones. */
+/**
+ * The newest non-empty segment. Its first frame holds the state that is not moved out of older
+ * segments.
+ */
 interface Newest {
   readonly first: Frame;
   /** The older segments that are needed, with their lengths. */
@@ -50,8 +53,9 @@ interface Newest {
 }
 
 /**
- * Makes the index of a store from its log alone. Cut off, it is done again. @throws StoreDamage when a part of the log is missing or damaged, or
- * when records of the store are not in it
+ * Rebuilds a store's index from its log alone. An interrupted rebuild starts over.
+ * @throws StoreDamage when part of the log is missing or damaged, or some records are not in the
+ * log
  */
 export async function rebuildIndex(parts: RebuildParts): Promise<RebuiltIndex> {
   const { segments } = parts;
@@ -69,7 +73,7 @@ export async function rebuildIndex(parts: RebuildParts): Promise<RebuiltIndex> {
   return { table: await rebuild.finish(), end };
 }
 
-/** @throws StoreDamage when the log does not say what belongs to it, or does not have all records */
+/** @throws StoreDamage when the log has no segment table or does not hold all records */
 export async function findNewest(segments: SegmentFiles, acceptsLoss = false): Promise<Newest> {
   for (const number of [...segments.lengths.keys()].sort((a, b) => b - a)) {
     const reader = await segments.open(number);
@@ -88,7 +92,7 @@ export async function findNewest(segments: SegmentFiles, acceptsLoss = false): P
   throw new StoreDamage('The log is empty');
 }
 
-/** What there is, whatever should be there. */
+/** Lists the older segments that exist on disk, ignoring the stored segment table. */
 async function allBefore(segments: SegmentFiles, newest: number): Promise<SegmentTable> {
   const table = new SegmentTable();
   for (const [number, bytes] of segments.lengths) {
@@ -104,10 +108,10 @@ function segmentsIn(first: Frame): SegmentTable {
     const segments = decodeSegments(operation.value);
     if (segments !== undefined) return segments;
   }
-  throw new StoreDamage('The log does not name its segments');
+  throw new StoreDamage('The log has no valid segment table');
 }
 
-/** What the newest segment says about the log as a whole. */
+/** Log-wide state read from the newest segment. */
 interface LogNotes {
   readonly dropped: readonly number[];
   readonly isWhole: boolean;
@@ -178,7 +182,10 @@ class Rebuild {
     this.#progress.add(end - position);
   }
 
-  /** What the store knows of itself is whole in the newest segment; an older state of it must not come back. All else is made from the records. */
+  /**
+   * Whether to restore a key. System keys come only from the newest segment, which has them all, so
+   * older state cannot return. Other non-record keys are derived from the records.
+   */
   #isWanted(key: Uint8Array, segment: number): boolean {
     if (isRecordKey(key)) return true;
     return segment === this.#newest.first.segment && (isSystemKey(key) || isOwnKey(key));
@@ -216,7 +223,7 @@ class Rebuild {
   }
 }
 
-/** Logs how far a step of the rebuild is, with an estimate of the time left. */
+/** Logs the progress of a rebuild step, with an estimate of the time left. */
 class Progress {
   readonly #env: RebuildParts['env'];
   readonly #step: string;

@@ -10,24 +10,24 @@ export const RECORD_RANGES = [HINT_KEYS, DATA_KEYS] as const;
 const HINT_PREFIX = HINT_KEYS.gte[0];
 const SYSTEM_PREFIX = SYSTEM_KEYS.gte[0];
 
-/** Whether the values of a key lie in the log: those of records and hints. */
+/** Whether the key's value is stored in the log, which is true for records and hints. */
 export function isRecordKey(key: Uint8Array): boolean {
   return key[0] === DATA_PREFIX || key[0] === HINT_PREFIX;
 }
 
-/** Whether the key is one of a record. */
+/** Whether the key belongs to a record. */
 export function isDataKey(key: Uint8Array): boolean {
   return key[0] === DATA_PREFIX;
 }
 
-/** Whether the store keeps under this key what it knows of itself. */
+/** Whether the key holds the store's own state. */
 export function isSystemKey(key: Uint8Array): boolean {
   return key[0] === SYSTEM_PREFIX;
 }
 
 const CHECKSUM = 4;
 
-/** Whether a value is the one that was written under its key: records and hints end with a checksum over both. */
+/** Whether a record or hint is intact. Both end with a checksum over the key and the value. */
 export function isWholeValue(key: Uint8Array, value: Uint8Array, length: number): boolean {
   if (value.length < length || length < CHECKSUM) return false;
   const summed = value.subarray(0, length - CHECKSUM);

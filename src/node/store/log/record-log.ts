@@ -16,10 +16,13 @@ import {
   type SegmentId,
 } from './segment.js';
 
-/** A segment has this share of all that is live, within its limits, and is so many times as long as its first frame. */
+/**
+ * A segment's target size is this share of the live bytes, within the limits, but at least
+ * `FIRST_FRAMES` times its first frame.
+ */
 const SEGMENT_SHARE = 1 / 32;
 const FIRST_FRAMES = 32;
-/** The next segment is made when the active one has this share of its length. */
+/** The next segment is created when the active one reaches this share of its target size. */
 const NEXT_AT = 0.5;
 
 /** Where the log ends. */
@@ -39,7 +42,7 @@ export interface RecordLogParts {
   readonly limits: LogLimits;
 }
 
-/** Makes the file of a new segment. @throws KvError KV_STORE_FAILED */
+/** Creates the file of a new segment. @throws KvError KV_STORE_FAILED */
 export async function createSegment(
   { files, random }: Pick<RecordLogParts, 'files' | 'random'>,
   number: number,
@@ -47,24 +50,24 @@ export async function createSegment(
   const header = encodeSegmentHeader(number, random.bytes(SALT_BYTES));
   await files.create(segmentName(number), header);
   const id = decodeSegmentHeader(number, header);
-  assert(id !== undefined, 'a header says what was written');
+  assert(id !== undefined, 'a newly encoded header decodes');
   return id;
 }
 
-/** The end of the log: appends frames to the last segment, one at a time, and begins new segments. */
+/** Appends frames to the active segment, one at a time, and rolls over to new segments. */
 export class RecordLog {
   readonly #parts: RecordLogParts;
   readonly #writer = new FrameWriter();
   #active: Segment;
   #number: number;
-  /** The segment that comes next, once its file is durable. */
+  /** The next segment, once its file is durable. */
   #next: SegmentId | undefined;
   /** Settles when `#next` is set, or the log has failed. */
   #making: Promise<void> | undefined;
   #isSealWanted = false;
   #failed: Error | undefined;
   #writtenBytes = 0;
-  /** Length of the last first frame that was written. */
+  /** Length of the most recently written first frame. */
   #firstBytes = 0;
 
   constructor(parts: RecordLogParts) {
@@ -78,25 +81,28 @@ export class RecordLog {
     return { segment, position, number: this.#number };
   }
 
-  /** Bytes of all frames since the start. */
+  /** Frame bytes written since startup. */
   get writtenBytes(): number {
     return this.#writtenBytes;
   }
 
-  /** Whether the next frame begins a new segment. */
+  /** Whether the next frame starts a new segment. */
   get isTurning(): boolean {
     if (this.#next === undefined) return false;
     return this.#isSealWanted || this.#active.bytes >= this.#mostBytes();
   }
 
-  /** Makes the next frame begin a new segment, however short the active one is. */
+  /** Makes the next frame start a new segment, however short the active one is. */
   async sealEarly(): Promise<void> {
     this.#isSealWanted = true;
     this.#makeNext();
     await this.#making;
   }
 
-  /** Begins the next segment; the next frame is to hold what must not be lost with the older ones. */
+  /**
+   * Rolls over to the next segment. The next frame must hold the state that has to outlive older
+   * segments.
+   */
   turn(): void {
     if (this.#next === undefined) return;
     this.#parts.keyFiles.seal(this.#active.number);
@@ -105,7 +111,10 @@ export class RecordLog {
     this.#isSealWanted = false;
   }
 
-  /** Appends a frame: durable when it resolves. @throws KvError KV_STORE_FAILED; nothing may be appended after that */
+  /**
+   * Appends a frame and resolves when it is durable.
+   * @throws KvError KV_STORE_FAILED, after which nothing may be appended
+   */
   async append(operations: readonly FrameOperation[], placed: Placed): Promise<void> {
     if (this.#failed !== undefined) throw this.#failed;
     const { files, keyFiles, table } = this.#parts;
@@ -140,14 +149,14 @@ export class RecordLog {
     return Math.max(usual, this.#firstBytes * FIRST_FRAMES);
   }
 
-  /** Until it is there the active one grows. */
+  /** Creates the next segment in the background. The active one keeps growing until it is ready. */
   #makeNext(): void {
     this.#making ??= createSegment(this.#parts, this.#active.number + 1).then(
       (id) => {
         this.#next = id;
       },
       (error: unknown) => {
-        // The next frame fails by it: a full disk must not end in a segment that grows for ever.
+        // Fail the next append, so that a full disk cannot cause one segment to grow without bound.
         this.#failed = asError(error);
       },
     );

@@ -11,7 +11,7 @@ import {
 } from './frame.js';
 import { keyFileName, SEGMENT_HEADER, segmentName, type SegmentId } from './segment.js';
 
-/** Bytes of one read. */
+/** Bytes per read. */
 const WINDOW_BYTES = 256 * 1024;
 const BLOCK_BYTES = 4096;
 
@@ -20,7 +20,10 @@ type Files = Pick<LogFolder, 'read'>;
 export interface ReadOptions {
   /** Length of the file. */
   readonly bytes: number;
-  /** Reads a bad block as zeros, which fail their checksum. Never for the end of the log: it would pass for a torn write. */
+  /**
+   * Reads a bad block as zeros, which fail their checksum. Do not use it for the log's tail, where
+   * that would look like a torn write.
+   */
   readonly skipsBadBlocks: boolean;
 }
 
@@ -38,12 +41,18 @@ export class SegmentReader {
     this.#file = new BufferedFile(files, segmentName(id.number), options);
   }
 
-  /** The frame at a position, without its body; undefined when no valid one is there. @throws StoreDamage on a bad block */
+  /**
+   * Reads the frame at a position, without its body. Returns undefined if there is no valid frame.
+   * @throws StoreDamage on a bad block
+   */
   async frameAt(position: number): Promise<Frame | undefined> {
     return await this.#decode(this.#file, position, position);
   }
 
-  /** The frames of a sealed segment, from its key file as far as that is valid. A number is the position of a damaged frame. */
+  /**
+   * Yields the frames of a sealed segment, using its key file for as long as that is valid. For a
+   * damaged frame, it yields the position.
+   */
   async *frames(keyFileBytes: number): AsyncGenerator<Frame | number, void, undefined> {
     const options = { bytes: keyFileBytes, skipsBadBlocks: true };
     const keys = new BufferedFile(this.#files, keyFileName(this.id.number), options);
@@ -65,7 +74,10 @@ export class SegmentReader {
     }
   }
 
-  /** The entries of a frame, with their small values. A corrupt value is returned as it is; its reader finds out. */
+  /**
+   * Returns a frame's entries with their small values. Values are not verified here; a later read
+   * detects corruption.
+   */
   async entriesOf(frame: Frame): Promise<readonly FrameEntry[]> {
     const entries: FrameEntry[] = [];
     for (const entry of frameEntries(frame)) {

@@ -3,29 +3,31 @@ import { readU32be, writeU32be } from '../../../stdx/bytes.js';
 import type { Replaced } from './frame.js';
 import type { SegmentId } from './segment.js';
 
-/** What is known of a segment. */
 export interface Segment extends SegmentId {
-  /** Its length: all frames up to there are whole. */
+  /** The segment's length, which covers only complete frames. */
   readonly bytes: number;
-  /** Bytes of copies that the index names. */
+  /** Bytes of the records that the index points to. */
   readonly liveBytes: number;
-  /** Bytes of removals, which must outlive the copies that they removed. */
+  /** Bytes of removals, which must outlive the records they removed. */
   readonly removalBytes: number;
 }
 
 type Mutable<T> = { -readonly [K in keyof T]: T[K] };
 
-/** What can be counted of a segment. */
+/** The per-segment counters. */
 export type SegmentCount = 'bytes' | 'liveBytes' | 'removalBytes';
 
 const ROW = 20;
 
-/** The segments of a log, and how much of each is needed: counted exactly, since every change says what it replaces. */
+/**
+ * Tracks the segments of a log and their live bytes. The counts are exact, because every change
+ * records what it replaces.
+ */
 export class SegmentTable {
   readonly #segments = new Map<number, Mutable<Segment>>();
   readonly #totals = { bytes: 0, liveBytes: 0, removalBytes: 0 };
 
-  /** Of all segments together. */
+  /** Sums over all segments. */
   get totals(): Readonly<Record<SegmentCount, number>> {
     return this.#totals;
   }
@@ -34,7 +36,7 @@ export class SegmentTable {
     return this.#segments.size;
   }
 
-  /** In the order of their numbers, which is that of the log. */
+  /** Returns the segments in log order. */
   all(): readonly Segment[] {
     return [...this.#segments.values()].sort((a, b) => a.number - b.number);
   }
@@ -43,7 +45,7 @@ export class SegmentTable {
     return this.#segments.get(number);
   }
 
-  /** The segment, which is there. */
+  /** Returns a segment that must exist. */
   at(number: number): Segment {
     const segment = this.#segments.get(number);
     assert(segment !== undefined, 'the segment is in the table');
@@ -64,7 +66,7 @@ export class SegmentTable {
     this.#segments.delete(number);
   }
 
-  /** Changes a count; of a segment that is gone there is none. */
+  /** Adjusts a counter. Does nothing if the segment has been dropped. */
   count(number: number, name: SegmentCount, difference: number): void {
     const segment = this.#segments.get(number);
     if (segment === undefined) return;
@@ -76,7 +78,7 @@ export class SegmentTable {
     this.count(number, name, value - (this.#segments.get(number)?.[name] ?? 0));
   }
 
-  /** A copy is not needed any more. */
+  /** Subtracts a replaced record from its segment's live bytes. */
   release({ segment, bytes }: Replaced): void {
     this.count(segment, 'liveBytes', -bytes);
   }

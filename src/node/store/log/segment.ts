@@ -1,7 +1,7 @@
 import { readU32be, writeU32be } from '../../../stdx/bytes.js';
 import { crc32c } from '../../../stdx/crc32c.js';
 
-/** `kvsg`, and the format of what follows. */
+/** The ASCII bytes `kvsg`, followed in the header by the segment format. */
 const MAGIC = 0x6b767367;
 const FORMAT = 1;
 export const SALT_BYTES = 8;
@@ -9,10 +9,13 @@ export const SALT_BYTES = 8;
 /** Bytes of a segment file before its first frame: `magic u32be | format u32be | number u32be | salt | crc32c u32be`. */
 export const SEGMENT_HEADER = 12 + SALT_BYTES + 4;
 
-/** A file of the record log. */
+/** Identifies one file of the record log. */
 export interface SegmentId {
   readonly number: number;
-  /** The checksum of its random salt. Checksums of frames begin with it, so no frame of another file is taken for one of this. */
+  /**
+   * The checksum of the segment's random salt. It seeds frame checksums, so a frame from another
+   * file fails validation.
+   */
   readonly seed: number;
 }
 
@@ -24,7 +27,6 @@ export function keyFileName(number: number): string {
   return `${number}.keys`;
 }
 
-/** The first bytes of a new segment. */
 export function encodeSegmentHeader(number: number, salt: Uint8Array): Uint8Array {
   const header = new Uint8Array(SEGMENT_HEADER);
   writeU32be(header, 0, MAGIC);
@@ -35,7 +37,7 @@ export function encodeSegmentHeader(number: number, salt: Uint8Array): Uint8Arra
   return header;
 }
 
-/** What the first bytes of a segment say, or undefined when they are not those of this segment. */
+/** Decodes a segment header. Returns undefined if it is damaged or belongs to another segment. */
 export function decodeSegmentHeader(number: number, header: Uint8Array): SegmentId | undefined {
   if (header.length < SEGMENT_HEADER) return undefined;
   const checksum = readU32be(header, 12 + SALT_BYTES);

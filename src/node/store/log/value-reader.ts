@@ -4,16 +4,16 @@ import { decodeIndexEntry, isPlainValue, type IndexEntry, type Place } from './i
 import { isRecordKey, isWholeValue } from './record-keys.js';
 import { segmentName } from './segment.js';
 
-/** Values that are read from the log at once: syncs and reads share the threads of the process. */
+/** Maximum concurrent log reads per call. Reads share the process's thread pool with syncs. */
 const READS_AT_ONCE = 16;
 
 export interface ValueReaderParts {
   readonly files: Pick<LogFolder, 'read'>;
-  /** What the index holds of a key now. */
+  /** Reads a key's current index entry. */
   readonly current: (key: Uint8Array) => Promise<Uint8Array | undefined>;
 }
 
-/** What is known of a key: what the index holds, or where a large value lies. */
+/** A key's bytes in the index, or the cached location of its large value. */
 export type Stored = Uint8Array | Place | undefined;
 
 interface FarValue {
@@ -22,7 +22,7 @@ interface FarValue {
   readonly place: Place;
 }
 
-/** Gives the values of what the index holds. */
+/** Resolves index entries to values. */
 export class ValueReader {
   readonly #parts: ValueReaderParts;
 
@@ -31,8 +31,9 @@ export class ValueReader {
   }
 
   /**
-   * The values of keys of which this is known, in their order. One that cannot be read is given as no bytes at all, which no record and no
-   * hint is: so it is met as a corrupt copy, and the other replicas heal it. `met` is told of each entry of a large value.
+   * Returns the values of the keys in order. An unreadable value is returned as an empty array. No
+   * record or hint is empty, so the caller sees it as corrupt and other replicas heal it. Calls
+   * `met` for each index entry of a large value.
    */
   async values(
     keys: readonly Uint8Array[],
@@ -65,7 +66,10 @@ export class ValueReader {
     }
   }
 
-  /** A segment that was collected meanwhile has left its copies elsewhere: the index is asked again, once. */
+  /**
+   * Reads a large value. On failure it rereads the index once, because the collector may have moved
+   * the value and deleted its segment.
+   */
   async #read({ key, place }: FarValue): Promise<Uint8Array | undefined> {
     const { files } = this.#parts;
     const value = await readAt(files, place);
@@ -91,7 +95,7 @@ async function readAt(
   }
 }
 
-/** Whether the log holds a value of this key at the place, with a valid checksum. */
+/** Whether the log holds a value with a valid checksum for this key at `place`. */
 export async function isWholeInLog(
   files: ValueReaderParts['files'],
   key: Uint8Array,
@@ -102,13 +106,16 @@ export async function isWholeInLog(
 
 const UNREADABLE = new Uint8Array(0);
 
-/** What the index holds of a key: an entry, or a value that is not in the log. */
+/**
+ * Decodes bytes from the index into an entry, or returns them unchanged if the value is not in the
+ * log.
+ */
 function entryOf(key: Uint8Array, held: Uint8Array): IndexEntry | Uint8Array {
   if (!isRecordKey(key) || isPlainValue(held)) return held;
   return decodeIndexEntry(key, held) ?? UNREADABLE;
 }
 
-/** The head of what the index holds of a key. */
+/** Returns a value's head from its bytes in the index. */
 export function headOf(key: Uint8Array, held: Uint8Array): ValueHead {
   const entry = entryOf(key, held);
   return entry instanceof Uint8Array
@@ -122,7 +129,7 @@ export async function* headsIn(
   for await (const { key, value } of entries) yield { key, head: headOf(key, value) };
 }
 
-/** Bytes that the value of an entry of the index has. */
+/** Returns the length of the value that an index entry describes. */
 export function lengthOf({ key, value }: StorageEntry): number {
   if (!isRecordKey(key) || isPlainValue(value)) return value.length;
   return decodeIndexEntry(key, value)?.place.length ?? value.length;

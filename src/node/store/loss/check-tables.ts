@@ -11,7 +11,9 @@ interface Checked {
 
 /** A file of an ordered map is damaged. */
 export class TableDamage extends StoreDamage {
-  /** Whether the map can be opened all the same, since only values have changed, or single keys. */
+  /**
+   * Whether the map can still be opened, because the damage affects only values or individual keys.
+   */
   readonly isReadable: boolean;
 
   constructor(message: string, isReadable: boolean) {
@@ -32,11 +34,14 @@ export async function checkBeforeOpen({ env, folder }: Checked): Promise<void> {
   const untilMs = clock.monotonicMs() + STORE_LIMITS.tableCheckAtStartMs;
   const { damage, last } = await checkTables({ env, folder }, { after: detail, untilMs });
   if (damage !== undefined) throw damage;
-  if (last !== '') log.info('the rest of the index is checked in the background', { last });
+  if (last !== '') log.info('checking the rest of the index in the background', { last });
   if (last !== detail) await noteRun(disk, { state: 'checked', detail: last });
 }
 
-/** Checks all tables, however long it takes, so that the store is not opened as it is when one cannot be read. */
+/**
+ * Checks all tables without a time limit. Records any unreadable table, so that the store is not
+ * opened in that state.
+ */
 export async function noteDamage(checked: Checked): Promise<void> {
   const { damage } = await checkTables(checked);
   if (damage?.isReadable === false)
@@ -49,7 +54,7 @@ export async function refuseUnreadable(checked: Checked): Promise<void> {
   if (damage?.isReadable === false) throw damage;
 }
 
-/** Gives the worst damage, and the last table that was checked if there was no time for all. */
+/** Returns the worst damage found and, if time ran out, the last table checked. */
 async function checkTables(
   { env, folder }: Checked,
   { after = '', untilMs = Infinity } = {},
@@ -64,7 +69,7 @@ async function checkTables(
   return { damage, last: '' };
 }
 
-/** What is wrong with a file of the store. */
+/** Describes the damage to a store file. */
 export function damageText(folder: string, { name, damage = '' }: TableCheck): string {
   return `The file ${folder}/${name} ${damage}`;
 }

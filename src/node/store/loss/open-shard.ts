@@ -12,30 +12,35 @@ export interface ShardParts {
   readonly env: Pick<NodeEnv, 'disk' | 'random' | 'log' | 'clock'>;
   readonly folder: string;
   readonly options: StorageOptions;
-  /** Whether the node has had this shard: then an empty one has lost all. */
+  /** Whether the shard must already exist. If so, an empty shard means total data loss. */
   readonly isExpected?: boolean | undefined;
-  /** Called with what was lost when a store is opened without it; when absent, a store that lost something is not opened. */
+  /**
+   * Allows opening a store that has lost data, and receives a description of the loss. Without it,
+   * such a store does not open.
+   */
   readonly acceptLoss?: ((what: string) => void) | undefined;
 }
 
-/** A shard whose batches are all there, or that has begun anew without those that are not. */
+/** A shard that has all its batches, or that was reset after losing some. */
 export interface OpenShard {
   readonly storage: Storage;
   readonly recovered: RecoveredShard;
 }
 
-/** @throws KvError KV_STORE_FAILED with what to do next when something is damaged or missing, KV_DATA_DIR_LOCKED */
+/**
+ * @throws KvError KV_STORE_FAILED, with advice, when data is damaged or missing; KV_DATA_DIR_LOCKED
+ */
 export async function openShard(parts: ShardParts): Promise<OpenShard> {
   const { disk, log } = parts.env;
   const { state } = await readLoss(disk);
   try {
-    // The store must not be taken for whole.
-    if (state === 'begun') throw new StoreDamage('The acceptance of a loss was cut off');
+    // A partly reset store must not be treated as intact.
+    if (state === 'begun') throw new StoreDamage('A start with --accept-loss was interrupted');
     const opened = await openWhole(parts);
     if (parts.acceptLoss === undefined) return opened;
     await readOrClose(opened.storage);
     log.warn(
-      'nothing is missing in the middle of the store: there was nothing to accept; what was cut from its very end only peers can tell',
+      'no loss to accept: the store has no gaps; only peers can detect writes lost from its very end',
     );
     return opened;
   } catch (error) {
@@ -46,7 +51,7 @@ export async function openShard(parts: ShardParts): Promise<OpenShard> {
 
 async function openWhole(parts: ShardParts): Promise<OpenShard> {
   const { env, folder, options, isExpected } = parts;
-  // All of it is read then, and reading a damaged table may end the process.
+  // Accepting a loss reads the whole store, and reading a damaged table can abort the process.
   if (parts.acceptLoss !== undefined) await noteDamage(parts);
   const storage = await env.disk.openStorage(folder, options);
   try {
@@ -64,10 +69,10 @@ async function openWithout(
 ): Promise<OpenShard> {
   const { disk, random } = parts.env;
   const noted = await readLoss(disk);
-  // An acceptance that was cut off goes on: nobody has heard of the node since.
+  // An interrupted reset keeps its count, because the node has not contacted any peer since.
   const count = noted.state === 'begun' ? noted.count : noted.count + 1;
   await noteLoss(disk, { state: 'begun', count });
-  // An interrupted acceptance may have left a log that opens, but whose index names lost values.
+  // An interrupted reset may have left a log that opens but whose index points to lost values.
   if (noted.state === 'begun' && (await hasRecordLog(disk)))
     await disk.salvageStorage(parts.folder);
   const storage = await openReadable(parts);
@@ -83,15 +88,16 @@ async function openWithout(
   }
 }
 
-/** The storage with all that can be read of it. */
+/** Opens the storage, salvaging it if any part is unreadable. */
 async function openReadable({ env, folder, options }: ShardParts): Promise<Storage> {
   const { disk } = env;
   try {
     return await opened();
   } catch (error) {
     if (!(error instanceof StoreDamage)) throw error;
-    // What is lost is told once, when the node goes on; this may take minutes until then.
-    env.log.info('what can be read of the store is put together');
+    // The loss is reported only once, after the reset. Salvage can take minutes, so log that it has
+    // started.
+    env.log.info('salvaging the readable parts of the store');
     await disk.salvageStorage(folder);
     return await opened();
   }
@@ -105,7 +111,10 @@ async function openReadable({ env, folder, options }: ShardParts): Promise<Stora
 
 const ALL = { gte: Uint8Array.of(0), lt: Uint8Array.of(0xff) };
 
-/** @throws StoreDamage when a part of it cannot be read; it is closed then, for it is opened once more */
+/**
+ * Reads the whole storage, and closes it on failure so that it can be reopened.
+ * @throws StoreDamage when any part is unreadable
+ */
 async function readOrClose(storage: Storage): Promise<void> {
   try {
     const entries = storage.iterate(ALL)[Symbol.asyncIterator]();
@@ -116,30 +125,36 @@ async function readOrClose(storage: Storage): Promise<void> {
   }
 }
 
-/** The refusal of a damaged store, with what to do next; any other error as it is. */
+/** Adds recovery advice to a `StoreDamage` error. Returns other errors unchanged. */
 export function advised(damage: unknown): unknown {
   if (!(damage instanceof StoreDamage)) return damage;
   const message =
-    `${damage.message}: acknowledged writes are lost here. ` +
-    'Check the disk, then replace the node, or start it with --accept-loss: the other replicas bring what they have';
+    `${damage.message}: this node has lost acknowledged writes. ` +
+    'Check the disk, then replace the node, or start it with --accept-loss to repair it from the other replicas';
   return new KvError('KV_STORE_FAILED', message, {
     cause: damage,
     hints: ['kv status', '--accept-loss'],
   });
 }
 
-/** How far it is to accept a loss, and how many were accepted, this one included. */
+/**
+ * The state of the latest reset after data loss, and the number of accepted losses including that
+ * one.
+ */
 interface LossNote {
   readonly state: 'none' | 'begun' | 'done';
   readonly count: number;
 }
 
-/** Beside the shards, for what it says must outlive them. */
+/** Stored outside the shards, because it must outlive them. */
 const LOSS_FILE = 'loss';
-/** For a file without a count, as it was written at first: more often than this nobody has accepted a loss. */
+/**
+ * The count assumed when the file has none. It is an upper bound on the losses that such a node has
+ * accepted.
+ */
 const UNCOUNTED = 16;
 
-/** What the directory says of accepted losses. */
+/** Reads the directory's record of accepted losses. */
 async function readLoss(disk: Pick<Disk, 'readFile'>): Promise<LossNote> {
   const file = await disk.readFile(LOSS_FILE);
   if (file === undefined) return { state: 'none', count: 0 };
@@ -150,7 +165,7 @@ async function readLoss(disk: Pick<Disk, 'readFile'>): Promise<LossNote> {
   };
 }
 
-/** Durable when it resolves. */
+/** Resolves when the note is durable. */
 async function noteLoss(
   disk: Pick<Disk, 'replaceFile'>,
   { state, count }: LossNote,

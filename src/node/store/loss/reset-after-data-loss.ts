@@ -20,19 +20,20 @@ import {
 } from '../system-keys.js';
 
 /**
- * How far the numbers of batches leap: more than any store has written in years, so that the next number is above all that peers
- * have heard of, though nobody here knows any more what the last one was. Each accepted loss leaps once, however often it was cut off.
+ * How far the batch sequence jumps after a loss. The last number used is unknown, but the jump
+ * exceeds years of writes, so the next one is higher than any that peers have seen. Each accepted
+ * loss jumps once, however often its reset is interrupted.
  */
 const LEAP = 2 ** 40;
 const SEQUENCE_END = 2 ** 48;
-/** Keys that are deleted with one write. */
+/** Keys deleted per write. */
 const DELETED_AT_ONCE = 1_000;
 
-/** What a store must not go on to believe of itself after a part of it was lost. */
+/** State that cannot be trusted after data loss. */
 const FORGOTTEN: readonly Pick<KeyRange, 'gte' | 'lt'>[] = [
   FLOORS,
   REPAIR_TIMES,
-  // Of what they have done, this node may have lost its part.
+  // This node may have lost the data that these jobs repaired.
   REPAIR_JOBS,
   grid.DELTAS,
   grid.PAGES,
@@ -41,22 +42,26 @@ const FORGOTTEN: readonly Pick<KeyRange, 'gte' | 'lt'>[] = [
 ];
 
 /**
- * Has a store that lost a part of itself begin anew with the records that it still has: it takes nothing for complete (no floors), nothing
- * for known (no hash grid, no indexes), writes under a new id, counts its batches from far above, and knows since when it lacks something.
- * All of it counts once the last write is durable; cut off before, it is done again. @throws KvError KV_STORE_FAILED
- * @param count losses that were accepted, this one included; of earlier leaps the store may have no trace any more
+ * Resets a store after data loss, keeping the surviving records. It clears the purge watermarks,
+ * invalidates the hash tree and secondary indexes, picks a new writer id, jumps the batch sequence
+ * and records the time of the loss. The reset takes effect when its last write is durable, and is
+ * repeated if interrupted before then.
+ * @param count accepted losses, including this one; the store itself may have no trace of earlier
+ * jumps
+ * @throws KvError KV_STORE_FAILED
  */
 export async function resetAfterDataLoss(
   storage: Storage,
   { random, clock }: Pick<NodeEnv, 'random' | 'clock'>,
   count: number,
 ): Promise<void> {
-  // Only this loss can have left a higher number, before it was cut off: leaping from there, the next loss would not come as far.
+  // Only an interrupted reset for this same loss can have left a higher number. Jumping again from
+  // there would overtake the next loss's sequence.
   const sequence = Math.max((await lastSequence(storage)) + 1, count * LEAP);
   if (sequence + LEAP >= SEQUENCE_END)
     throw new KvError(
       'KV_STORE_FAILED',
-      'This store has lost too much too often: replace the node.',
+      'this store has lost data too many times; replace the node',
     );
   for (const range of FORGOTTEN) await forget(storage, range);
   const marker = markerKey(sequence);
@@ -74,7 +79,7 @@ export async function resetAfterDataLoss(
   await storage.write(operations, { sync: true });
 }
 
-/** The highest number of a batch that has left a trace. */
+/** Returns the highest batch number found in a marker or delta. */
 async function lastSequence(storage: Storage): Promise<number> {
   let last = 0;
   for (const range of [MARKERS, grid.DELTAS])
@@ -83,14 +88,20 @@ async function lastSequence(storage: Storage): Promise<number> {
   return last;
 }
 
-/** A damaged ceiling is given up: stamps under the new id are never taken for those of the old one. */
+/**
+ * Deletes the clock ceiling if it is damaged. This is safe because versions under the new writer id
+ * cannot collide with old ones.
+ */
 async function readableCeiling(storage: Storage): Promise<readonly BatchOperation[]> {
   const ceiling = await storage.get(CEILING_KEY);
   const isWhole = ceiling === undefined || unsealU48(CEILING_KEY, ceiling) !== undefined;
   return isWhole ? [] : [{ type: 'del', key: CEILING_KEY }];
 }
 
-/** Each write is synced: a later one that is makes only itself durable. */
+/**
+ * Deletes a key range. Every write is synced, because a later synced write does not make earlier
+ * ones durable.
+ */
 async function forget(storage: Storage, range: Pick<KeyRange, 'gte' | 'lt'>): Promise<void> {
   let operations: BatchOperation[] = [];
   for await (const { key } of storage.iterate(range)) {

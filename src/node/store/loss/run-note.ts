@@ -1,14 +1,16 @@
 import type { Disk } from '../../../env/storage.js';
 import { utf8Decode, utf8Encode } from '../../../stdx/bytes.js';
 
-/** What one run of a node leaves for the next about the tables of its index. */
+/** The state of the index table check, persisted across restarts. */
 export interface RunNote {
   readonly state: 'checked' | 'damaged';
-  /** The damage that was found; or the table after which the next check continues, empty for the first. */
+  /**
+   * The damage found, or the table after which the next check resumes. Empty means the first table.
+   */
   readonly detail: string;
 }
 
-/** Outside the shard, because a damaged shard must not be opened. */
+/** Stored outside the shard, because a damaged shard must not be opened. */
 const RUN_FILE = 'run';
 
 /** With a missing or garbled note, the check starts at the first table. */
@@ -19,7 +21,7 @@ export async function readRun(disk: Pick<Disk, 'readFile'>): Promise<RunNote> {
   return { state: state === 'damaged' ? state : 'checked', detail };
 }
 
-/** Durable when it resolves. */
+/** Resolves when the note is durable. */
 export async function noteRun(
   disk: Pick<Disk, 'replaceFile'>,
   { state, detail }: RunNote,

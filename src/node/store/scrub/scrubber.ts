@@ -33,18 +33,19 @@ export interface ScrubberParts {
   readonly env: Pick<NodeEnv, 'clock' | 'log' | 'metrics'>;
   readonly store: BackgroundStore & { readonly floors: Pick<PurgeWatermarks, 'resetRun'> };
   readonly events: EventSink;
-  /** In what time all records are to be read once. */
+  /** Target duration of one pass over all records. */
   readonly cycleMs: number;
-  /** Has a rotten copy of this node replaced by what the other replicas hold. */
+  /** Requests that a corrupt local record be replaced from the other replicas. */
   readonly heal: (copy: DataKey) => void;
 }
 
-/** So long between two copies that are to be healed: each takes a read of the other replicas. */
+/** Delay between heal requests, each of which reads from the other replicas. */
 const HEAL_STEP_MS = 100;
 
 /**
- * Reads every record now and then, slowly, and has what is rotten healed before too many copies of one record are: a copy that nobody
- * reads rots unseen. It takes a bounded share of time and of bytes, is spread over a cycle, and goes on after a restart where it was.
+ * Slowly reads every record and heals corrupt ones before too many replicas of a record are
+ * affected. Corruption in rarely read records would otherwise go unnoticed. The scrub is throttled
+ * by time and bytes, spreads its work over a cycle, and resumes after a restart.
  */
 export class Scrubber {
   readonly #parts: ScrubberParts;
@@ -54,7 +55,7 @@ export class Scrubber {
   readonly #owed = new Map<string, DataKey>();
   readonly #found = { records: 0, rotten: 0, unreadable: 0 };
   #place: ScrubPlace;
-  /** Records of the next page: fewer after one that could not be read, until it is known where. */
+  /** Records in the next page. It shrinks after an unreadable page, to locate the damage. */
   #limit = PAGE_RECORDS;
   #notedMs = 0;
   #notedPlace: ScrubPlace | undefined;
@@ -72,18 +73,17 @@ export class Scrubber {
     });
   }
 
-  /** Scrubs from now on, until it is stopped. */
   start(): void {
     this.#running ??= this.#run();
   }
 
-  /** Resolves when nothing of it is under way any more. */
+  /** Resolves when all work in progress has stopped. */
   async stop(): Promise<void> {
     this.#abort.abort();
     await this.#running;
   }
 
-  /** Reads a record ahead of the walk, and heals it if it is corrupt. */
+  /** Queues a record to be checked ahead of the scan, and healed if it is corrupt. */
   suspect(copy: DataKey): void {
     if (this.#owed.size < STORE_LIMITS.scrubOwed) this.#owed.set(keyName(copy), copy);
   }
@@ -114,24 +114,30 @@ export class Scrubber {
       } catch (error) {
         if (!(error instanceof KvError)) throw error;
         if (!this.#abort.signal.aborted)
-          env.log.warn('the scrub was held up; it goes on later', { error });
+          env.log.warn('the scrub was interrupted; will retry', { error });
       }
       await pause(env.clock, restMs, signal);
     }
     if (isPlaced) await this.#end();
   }
 
-  /** So that the next run goes on here; after a failure of the store it begins at an earlier place. */
+  /**
+   * Saves the position for the next run. If the store has failed, that run resumes from an earlier
+   * position.
+   */
   async #end(): Promise<void> {
     try {
       await this.#note();
     } catch (error) {
       if (!(error instanceof KvError)) throw error;
-      this.#parts.env.log.debug('the place of the scrub could not be written', { error });
+      this.#parts.env.log.debug('could not save the scrub position', { error });
     }
   }
 
-  /** One page, or a look at what is still rotten; says how long to rest. */
+  /**
+   * Rechecks known corrupt records and scrubs one page, if due. Returns the delay until the next
+   * step, in ms.
+   */
   async #turn(): Promise<number> {
     const { clock } = this.#parts.env;
     await this.#lookAgain();
@@ -166,7 +172,7 @@ export class Scrubber {
     }
   }
 
-  /** Somebody may have written it meanwhile: only what is rotten still is healed. */
+  /** Heals a record only if it is still corrupt, because it may have been overwritten. */
   async #heal(copy: DataKey, isNew: boolean): Promise<void> {
     const { env, store, heal } = this.#parts;
     const name = keyName(copy);
@@ -193,7 +199,9 @@ export class Scrubber {
     }
   }
 
-  /** What lies in a part that cannot be read is not known here: its slots are complete no more, and it goes on behind it. */
+  /**
+   * Skips an unreadable region. Its contents are unknown, so the watermarks of its slots are reset.
+   */
   async #skip(from: Uint8Array, error: StoreDamage): Promise<void> {
     const { events, store } = this.#parts;
     const { slots, next } = await unreadablePart(store, from);
@@ -202,7 +210,7 @@ export class Scrubber {
     events.emit({
       kind: 'store',
       severity: 'bad',
-      message: `a part of the store cannot be read (${error.message}): replace this node, or start it again with --accept-loss`,
+      message: `part of the store is unreadable (${error.message}): replace this node, or restart it with --accept-loss`,
     });
     for (const { namespace, ...run } of slots) await store.floors.resetRun(namespace, run);
     const endedAtMs = this.#parts.env.clock.wallMs();
@@ -210,18 +218,18 @@ export class Scrubber {
     this.#place = { ...this.#place, ...end, next };
   }
 
-  /** How much of the ring is read, of the namespace that the walk is in. */
+  /** The fraction of the ring scrubbed in the current namespace. */
   #progress(): number {
     const { next } = this.#place;
     if (next === undefined) return 1;
     return next.length < DATA_KEY_HEADER ? 0 : tokenOfData(next) / RING_SIZE;
   }
 
-  /** How long until the place that it has reached is due: the work is spread over the cycle. */
+  /** How far the scrub is ahead of the schedule that spreads it over the cycle. */
   #aheadMs(): number {
     const { beganAtMs } = this.#place;
     const sinceMs = this.#parts.env.clock.wallMs() - beganAtMs;
-    // A clock that was set back is not waited for.
+    // Do not wait for a clock that was set back to catch up.
     if (sinceMs < 0) this.#place = { ...this.#place, beganAtMs: beganAtMs + sinceMs };
     return this.#progress() * this.#parts.cycleMs - Math.max(0, sinceMs);
   }
@@ -254,7 +262,6 @@ function keyName({ namespace, key }: DataKey): string {
   return `${namespace} ${toHex(key)}`;
 }
 
-/** What the scrub counts. */
 interface ScrubMetrics {
   readonly records: Counter;
   readonly bytes: Counter;
@@ -262,43 +269,49 @@ interface ScrubMetrics {
   readonly unreadable: Counter;
 }
 
-/** Registers the metrics of the scrub of one shard; `ageSeconds` says how long ago its last whole walk ended. */
+/**
+ * Registers the scrub metrics of one shard. `ageSeconds` returns the time since the last full pass
+ * ended.
+ */
 function scrubMetrics(metrics: Metrics, ageSeconds: () => number): ScrubMetrics {
   const counter = (name: string, help: string): Counter => metrics.counter({ name, help });
   metrics.gaugeFrom(
     {
       name: 'kv_store_scrub_age_seconds',
-      help: 'Time since all records had been read once to find what is rotten, or -1 when they were not yet.',
+      help: 'Time since the last full scrub finished, or -1 if none has.',
     },
     ageSeconds,
   );
   return {
-    records: counter('kv_store_scrubbed_records_total', 'Records read to find what is rotten.'),
-    bytes: counter('kv_store_scrubbed_bytes_total', 'Bytes of these records.'),
+    records: counter('kv_store_scrubbed_records_total', 'Records checked by the scrub.'),
+    bytes: counter('kv_store_scrubbed_bytes_total', 'Bytes checked by the scrub.'),
     rotten: counter(
       'kv_store_scrub_rotten_total',
-      'Copies that the scrub found not to match their checksum; they are healed from other replicas.',
+      'Corrupt records found by the scrub. They are healed from other replicas.',
     ),
     unreadable: counter(
       'kv_store_scrub_unreadable_total',
-      'Parts of the store that the scrub could not read at all.',
+      'Regions of the store that the scrub could not read.',
     ),
   };
 }
 
-/** Records that are read together at most. */
+/** Maximum records per page. */
 const PAGE_RECORDS = 512;
 
 interface ScrubbedPage {
   readonly records: number;
   readonly sizeBytes: number;
-  /** Copies that do not match their checksum. */
+  /** Records that failed their checksum. */
   readonly rotten: readonly DataKey[];
-  /** Where the next page begins; undefined after the last record. */
+  /** The start of the next page, or undefined after the last record. */
   readonly next: Uint8Array | undefined;
 }
 
-/** Reads up to `limit` records from a key on, and finds those that are rotten. @throws KvError; `StoreDamage` when a part of them cannot be read */
+/**
+ * Reads up to `limit` records starting at `from`, and lists the corrupt ones.
+ * @throws KvError, or StoreDamage when part of the range is unreadable
+ */
 async function scrubPage(
   store: Pick<BackgroundStore, 'scan'>,
   from: Uint8Array,
@@ -319,13 +332,13 @@ async function scrubPage(
   return { records, sizeBytes, rotten, next: isFull && last ? keyAfter(last) : undefined };
 }
 
-/** Where the walk over all records is. */
+/** The scrub's position in its pass over all records. */
 interface ScrubPlace {
-  /** Records from this key on are still to be read; undefined when the walk is at its end. */
+  /** The next key to read, or undefined when the pass is complete. */
   readonly next: Uint8Array | undefined;
   readonly beganAtMs: number;
   readonly records: number;
-  /** The last whole walk: when it ended, and how many records it has read; both are 0 before the first. */
+  /** The end time and record count of the last full pass. Both are 0 until one finishes. */
   readonly endedAtMs: number;
   readonly endedRecords: number;
 }
@@ -333,7 +346,7 @@ interface ScrubPlace {
 const FIGURES = ['beganAtMs', 'records', 'endedAtMs', 'endedRecords'] as const;
 const HEADER = FIGURES.length * 6;
 
-/** The beginning of a walk, after another one or the first. */
+/** Returns the starting position of a pass, keeping the results of the previous one. */
 function placeAtStart(
   beganAtMs: number,
   last: Pick<ScrubPlace, 'endedAtMs' | 'endedRecords'> = { endedAtMs: 0, endedRecords: 0 },
@@ -342,7 +355,10 @@ function placeAtStart(
   return { next: DATA_KEYS.gte, beganAtMs, records: 0, endedAtMs, endedRecords };
 }
 
-/** What makes a place durable: four times u48be, and the next key, which is empty at the end. */
+/**
+ * Returns the operation that stores a position: four u48be, then the next key, which is empty at
+ * the end of a pass.
+ */
 function placeOperation(place: ScrubPlace): BatchOperation {
   const header = new Uint8Array(HEADER);
   for (const [i, figure] of FIGURES.entries()) writeU48be(header, 6 * i, place[figure]);
@@ -350,7 +366,7 @@ function placeOperation(place: ScrubPlace): BatchOperation {
   return { type: 'put', key: SCRUB_KEY, value: seal(SCRUB_KEY, body) };
 }
 
-/** Where an earlier run of the node was; undefined when it has left no place, or a damaged one. */
+/** Reads the position saved by an earlier run. Returns undefined if it is missing or damaged. */
 async function readPlace(store: Pick<BackgroundStore, 'scan'>): Promise<ScrubPlace | undefined> {
   const range = { gte: SCRUB_KEY, lt: keyAfter(SCRUB_KEY), limit: 1 };
   const [entry] = await takeEntries(store, range);

@@ -9,13 +9,17 @@ export interface TableWatchParts {
   readonly env: Pick<NodeEnv, 'clock' | 'disk' | 'log' | 'metrics'>;
   readonly folder: string;
   readonly onDamage: (detail: string) => void;
-  /** Whether the store can be made again from its log: then a start does that for the least damage. */
+  /**
+   * Whether the index can be rebuilt from the log. If so, even minor damage triggers a rebuild at
+   * the next startup.
+   */
   readonly isRestorable: () => boolean;
 }
 
 /**
- * Checks the tables of an open store every hour. LevelDB skips a damaged block without a word, or ends the process, and a compaction hides the loss for
- * good. The scrub does not see that: it reads the records that LevelDB gives it.
+ * Checks the tables of an open store every hour. On a damaged block, LevelDB either skips it
+ * silently or aborts the process, and a compaction then hides the loss permanently. The scrub
+ * cannot detect this, because it sees only the records that LevelDB returns.
  */
 export class TableWatch {
   readonly #parts: TableWatchParts;
@@ -34,18 +38,17 @@ export class TableWatch {
     metrics.gaugeFrom(
       {
         name: 'kv_store_damaged_tables',
-        help: 'Files of the storage engine that were found damaged since the start.',
+        help: 'Storage engine files found damaged since startup.',
       },
       () => this.#damaged.size,
     );
   }
 
-  /** Checks from now on, until it is stopped. */
   start(): void {
     this.#running ??= this.#run();
   }
 
-  /** Resolves when nothing of it is under way any more. */
+  /** Resolves when all work in progress has stopped. */
   async stop(): Promise<void> {
     this.#abort.abort();
     await this.#running;
@@ -61,7 +64,7 @@ export class TableWatch {
         await this.#walk(signal);
       } catch (error) {
         if (!(error instanceof KvError)) throw error;
-        log.warn('the tables of the store could not be checked; it is tried again', { error });
+        log.warn("could not check the store's tables; will retry", { error });
       }
       await pause(clock, Math.max(STORE_LIMITS.scrubAgainMs, dueMs - clock.monotonicMs()), signal);
     }
@@ -78,7 +81,7 @@ export class TableWatch {
           : { table: next.value, sizeBytes: next.value.bytes };
       });
       if (table === undefined) return;
-      // Else changed values are found by the scrub, and healed.
+      // If no rebuild is possible, the scrub finds and heals corrupt values in a readable table.
       if (!table.isReadable || (table.damage !== undefined && this.#parts.isRestorable())) {
         this.#damaged.add(table.name);
         this.#parts.onDamage(damageText(folder, table));

@@ -5,20 +5,21 @@ import { StoreDamage } from '../../../env/store-damage.js';
 import { takeEntries, type BackgroundStore } from '../background-store.js';
 import { dataBound } from '../data-range.js';
 
-/** Slots of all namespaces in one row, and the last of them. */
+/** The highest position when the slots of all namespaces are numbered consecutively. */
 const LAST_PLACE = 0xffff_ffff * SLOT_COUNT;
 
-/** A part of the store that cannot be read. */
+/** An unreadable region of the store. */
 export interface UnreadablePart {
-  /** The slots in which it lies. */
+  /** The slots that it covers. */
   readonly slots: readonly (SlotRun & { readonly namespace: number })[];
-  /** The first key after it from which on it can be read again; undefined when there is none. */
+  /** The key at which reading can resume, or undefined if there is none. */
   readonly next: Uint8Array | undefined;
 }
 
 /**
- * How far the part reaches that begins at a key. It is searched for in steps that double: what can be read between two such parts
- * may be taken for a part of them. @throws KvError
+ * Finds the extent of the unreadable region that starts at `from`. The search doubles its step, so
+ * it may merge two regions and include the readable data between them.
+ * @throws KvError
  */
 export async function unreadablePart(
   store: Pick<BackgroundStore, 'scan'>,
@@ -49,7 +50,10 @@ async function isReadable(store: Pick<BackgroundStore, 'scan'>, place: number): 
   }
 }
 
-/** No range covers more namespaces than the first and the last: those between have no records, or are lost with them. */
+/**
+ * Returns runs for the first and last namespaces only. Any namespace between them is empty or
+ * entirely lost.
+ */
 function slotsBetween(first: number, end: number): UnreadablePart['slots'] {
   const namespace = Math.floor(first / SLOT_COUNT);
   const last = Math.floor((end - 1) / SLOT_COUNT);

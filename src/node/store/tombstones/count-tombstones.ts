@@ -5,18 +5,21 @@ import { readStampValue } from '../indexes/index-keys.js';
 import type { Pace } from '../pace.js';
 import { tombstoneRanges, type TombstoneScope } from './tombstone-ranges.js';
 
-/** Entries of one page that are counted. */
+/** Index entries counted per page. */
 const PAGE_ENTRIES = 1_000;
 
 export interface TombstoneCount {
   readonly count: number;
-  /** The lowest stamp of one; undefined when there is none. */
+  /** The oldest tombstone's timestamp, or undefined if there are none. */
   readonly oldest: Stamp | undefined;
-  /** False when it was cancelled before the end. */
+  /** False if the count was cancelled before it finished. */
   readonly isWhole: boolean;
 }
 
-/** The tombstones that a node keeps in a scope, by their index: no record is read. @throws KvError KV_STORE_FAILED */
+/**
+ * Counts the local tombstones in a scope from their index, without reading records.
+ * @throws KvError KV_STORE_FAILED
+ */
 export async function countTombstones(
   { store, pace }: { readonly store: Pick<BackgroundStore, 'scan'>; readonly pace: Pace },
   scope: TombstoneScope,

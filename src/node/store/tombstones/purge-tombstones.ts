@@ -19,7 +19,7 @@ import type { ApplyOutcome } from '../mutation.js';
 import type { Pace } from '../pace.js';
 import { tombstoneRanges, type TombstoneScope } from './tombstone-ranges.js';
 
-/** Entries of one page; those above the floor cost no more than this. */
+/** Index entries per page. Tombstones above the watermark cost only this index read. */
 const PAGE_ENTRIES = 256;
 
 export interface PurgeParts {
@@ -29,26 +29,30 @@ export interface PurgeParts {
 }
 
 export interface PurgeOrder extends TombstoneScope {
-  /** Tombstones stamped in this millisecond or before may go: nothing older than one of them can come back. */
+  /**
+   * Tombstones with timestamps up to and including this millisecond may be purged, because no older
+   * record can return.
+   */
   readonly upToMs: number;
-  /** Where an earlier purge of the same scope has ended; undefined begins. */
+  /** Where an earlier purge of the same scope stopped. Undefined starts from the beginning. */
   readonly from?: Uint8Array | undefined;
 }
 
 export interface PurgeCount {
   readonly purged: number;
-  /** Tombstones that were met and are younger. */
+  /** Tombstones seen that were too recent to purge. */
   readonly kept: number;
   readonly purgedBytes: number;
-  /** False when it was cancelled before the end; what was purged stays so. */
+  /** False if the purge was cancelled before it finished. Its work so far is not undone. */
   readonly isWhole: boolean;
-  /** From where another one goes on that was cancelled. */
+  /** Where to resume a cancelled purge. */
   readonly next: Uint8Array | undefined;
 }
 
 /**
- * Removes the tombstones of a scope up to a floor, each only while it is still the copy that was looked at; one that was written
- * over meanwhile stays. Whoever gives the order has to know that no older copy can come back from anywhere.
+ * Purges the tombstones in a scope up to a watermark. A tombstone is removed only if it is
+ * unchanged since it was read, so concurrent overwrites survive. The caller must ensure that no
+ * older record can return from any source.
  * @throws KvError KV_STORE_FAILED
  */
 export async function purgeTombstones(
@@ -83,11 +87,14 @@ function later(key: Uint8Array, other: Uint8Array | undefined): Uint8Array {
 interface PurgedPage extends Omit<PurgeCount, 'isWhole' | 'next'> {
   readonly sizeBytes: number;
   readonly next: Uint8Array | undefined;
-  /** The store had no room for a change: the next page begins with it. */
+  /** The store had no capacity for a change. The next page retries it first. */
   readonly isHeldUp: boolean;
 }
 
-/** What became of one entry: bytes purged, that it is none of ours, or that it must be tried again. */
+/**
+ * The result for one entry: bytes purged, `kept` (too recent), `gone` (no tombstone to purge) or
+ * `again` (retry).
+ */
 type PurgeEnd = number | 'kept' | 'gone' | 'again';
 
 async function purgePage(
@@ -134,7 +141,7 @@ async function purgeEntry(
   return outcome.kind === 'superseded' ? 'gone' : endOf(outcome);
 }
 
-/** The copy as it lies there: a reader is not shown a tombstone that may go. */
+/** Reads the stored record with a scan, because a normal read hides purgeable tombstones. */
 async function copyOf(
   { store }: PurgeParts,
   dataKey: Uint8Array,

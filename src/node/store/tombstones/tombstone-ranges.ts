@@ -4,15 +4,21 @@ import type { KeyRange } from '../../../env/storage.js';
 import { assert } from '../../../stdx/assert.js';
 import { tombstoneKey } from '../indexes/index-keys.js';
 
-/** Tokens of one namespace: from `start` up to, not including, `end`; they may wrap, and are the whole ring when both are the same. */
+/**
+ * The tokens from `start` (inclusive) to `end` (exclusive) in one namespace. The range may wrap,
+ * and equal bounds mean the whole ring.
+ */
 export interface TombstoneScope {
   readonly namespace: number;
   readonly range: Pick<TokenRange, 'start' | 'end'>;
 }
 
-/** Where the entries of the tombstones of a scope are: one range of keys, or two when it goes round the end of the ring. */
+/**
+ * Returns a scope's key ranges in the tombstone index: one, or two if the scope wraps around the
+ * ring.
+ */
 export function tombstoneRanges({ namespace, range }: TombstoneScope): readonly KeyRange[] {
-  assert(namespace < 0xffff_ffff, 'namespaces are epochs, and those never come so far');
+  assert(namespace < 0xffff_ffff, 'a namespace id is an epoch, so it is below the maximum');
   const start = bound(namespace, range.start);
   const end = bound(namespace, range.end);
   if (range.start < range.end) return [{ gte: start, lt: end }];

@@ -16,15 +16,17 @@ export interface CompactionParts {
 }
 
 /**
- * Collects the garbage of the log, then compacts the tables of a scope part by part, and rests after each for as long as it took: what was replaced and deleted goes,
- * and space comes back. Stopped between two parts, what was done stays done. @throws KvError KV_STORE_FAILED
+ * Reclaims the space of replaced and deleted records. It garbage-collects the log, then compacts
+ * the scope's tables in parts, pausing after each for as long as it took. Stopping between parts
+ * keeps the work done so far.
+ * @throws KvError KV_STORE_FAILED
  */
 export async function compact(
   { engine, clock }: CompactionParts,
   scope: CompactionScope,
   job: JobProgress,
 ): Promise<void> {
-  // What is in memory only would count as growth.
+  // Flush first, or data still in memory would count as growth.
   await engine.flush();
   const parts = await planCompaction(engine, scope);
   job.plan(
@@ -45,7 +47,7 @@ export async function compact(
   job.note({ afterBytes: await storeBytes(engine) });
 }
 
-/** Has what is only in memory, and in the log, written to tables. @throws KvError KV_STORE_FAILED */
+/** Writes data that is only in memory and in the log to tables. @throws KvError KV_STORE_FAILED */
 export async function flush(engine: StoreEngine, job: JobProgress): Promise<void> {
   job.plan(1, 0);
   job.note({ beforeBytes: tableBytes(await engine.figures()) });
@@ -58,26 +60,31 @@ async function storeBytes(engine: StoreEngine): Promise<number> {
   return tableBytes(await engine.figures()) + (engine.logFigures()?.bytes ?? 0);
 }
 
-/** Bytes of all tables. */
 function tableBytes({ levels }: StorageFigures): number {
   return levels.reduce((sum, { bytes }) => sum + bytes, 0);
 }
 
-/** A range of keys that is compacted in one go, and its bytes on the disk, roughly. */
+/** A key range compacted in one step, with its approximate size on disk. */
 interface CompactionPart extends Pick<KeyRange, 'gte' | 'lt'> {
   readonly sizeBytes: number;
 }
 
-/** What is to be compacted: the records of some tokens, or all that the store has. */
+/** Selects the records in a token range, or the whole store if `range` is undefined. */
 export interface CompactionScope {
   readonly namespaces: readonly number[];
   readonly range: TokenSpan | undefined;
 }
 
-/** Pieces of the ring whose size is asked for; a part is as many of them as are large enough together. */
+/**
+ * The ring is measured in this many cells. Adjacent cells are merged until they are large enough
+ * for a part.
+ */
 const CELLS = 256;
 
-/** The keys of a scope, in parts that are long enough to be worth it and short enough to stop between them; in the order of the keys. */
+/**
+ * Splits a scope into parts, in key order. Each is large enough to be worth compacting and small
+ * enough for the job to stop promptly.
+ */
 export async function planCompaction(
   engine: Pick<Storage, 'approximateSize'>,
   scope: CompactionScope,
@@ -99,7 +106,7 @@ export async function planCompaction(
 
 type Cell = Pick<KeyRange, 'gte' | 'lt'>;
 
-/** All keys, cut where the records of the namespaces are. */
+/** Splits the whole key space at the cell boundaries of each namespace. */
 function allCells({ namespaces }: CompactionScope): readonly Cell[] {
   const cuts = namespaces.flatMap((namespace) =>
     Array.from({ length: CELLS }, (_, i) => dataBound(namespace, (i * RING_SIZE) / CELLS)),
@@ -107,7 +114,7 @@ function allCells({ namespaces }: CompactionScope): readonly Cell[] {
   return cellsBetween([FIRST, ...cuts.sort(compareBytes), LAST]);
 }
 
-/** The records of the tokens, and their entries in the index of tombstones. */
+/** Returns the cells for a token range's records and tombstone index entries. */
 function rangeCells({ namespaces, range }: CompactionScope): readonly (readonly Cell[])[] {
   if (range === undefined) return [];
   const { start, end } = range;

@@ -4,25 +4,25 @@ import type { Clock } from '../../../env/clock.js';
 
 type JobState = { -readonly [K in keyof StorageJobView]: StorageJobView[K] };
 
-/** What a job tells while it works. */
+/** Lets a running job report its progress. */
 export interface JobProgress {
-  /** Comes when it is to stop between two parts. */
+  /** Aborted when the job should stop after its current part. */
   readonly signal: AbortSignal;
-  /** What there is to do. */
+  /** Sets the total amount of work. */
   plan(parts: number, totalBytes: number): void;
-  /** A part is done. */
+  /** Reports a completed part. */
   step(sizeBytes: number): void;
-  /** What is to be said of it beside its progress. */
+  /** Records results other than progress. */
   note(facts: Partial<Pick<StorageJobView, 'beforeBytes' | 'afterBytes' | 'verdict'>>): void;
 }
 
-/** One piece of work on a store, from its start to its end; it can be stopped between its parts. */
+/** One maintenance job on a store. It can be stopped between parts. */
 export class StorageJob implements JobProgress {
   readonly #clock: Clock;
   readonly #abort = new AbortController();
   readonly #startMs: number;
   readonly #state: JobState;
-  /** Resolves when it has ended; never rejects for what a store may fail with. */
+  /** Resolves when the job has finished. Never rejects with a KvError. */
   readonly ended: Promise<void>;
 
   constructor(
@@ -87,7 +87,7 @@ export class StorageJob implements JobProgress {
   }
 }
 
-/** What is said of a job that there was not. */
+/** The view returned when no job of a kind has run. */
 export const NO_JOB: Omit<StorageJobView, 'node' | 'kind'> = {
   state: 'none',
   range: undefined,

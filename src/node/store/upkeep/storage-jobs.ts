@@ -20,19 +20,22 @@ export interface StorageJobsParts {
   readonly engine: StoreEngine;
   readonly grid: VerifiedTree;
   readonly events: EventSink;
-  /** Ids of the namespaces that there are now. */
+  /** Returns the ids of the current namespaces. */
   readonly namespaces: () => readonly number[];
 }
 
 const KINDS: readonly StorageJobKind[] = ['flush', 'compact', 'verify'];
 
-/** Does the upkeep of the store that an operator asks for, one job of each kind at a time, and remembers how the last one ended. */
+/**
+ * Runs the maintenance jobs that an operator requests, one of each kind at a time, and keeps the
+ * last result of each kind.
+ */
 export class StorageJobs {
   readonly #parts: StorageJobsParts;
   readonly #jobs = new Map<StorageJobKind, StorageJob>();
   readonly #compactedBytes: Counter;
   readonly #differing: Counter;
-  /** When it was last asked how the verification is. */
+  /** When the verification was last polled. */
   #askedMs = 0;
 
   constructor(parts: StorageJobsParts) {
@@ -40,27 +43,30 @@ export class StorageJobs {
     this.#parts = parts;
     this.#compactedBytes = metrics.counter({
       name: 'kv_store_compacted_bytes_total',
-      help: 'Bytes of tables that were written anew because an operator asked for it.',
+      help: 'Table bytes rewritten by manual compactions.',
     });
     this.#differing = metrics.counter({
       name: 'kv_store_verify_differing_slots_total',
-      help: 'Slots whose hash in the grid was not that of their records when an operator had them compared.',
+      help: 'Slots whose hash did not match their records in a manual verification.',
     });
     for (const kind of KINDS)
       metrics.gaugeFrom(
         {
           name: `kv_store_${kind}_running`,
-          help: `1 while ${WORDS[kind]} that an operator asked for is under way.`,
+          help: `1 while ${WORDS[kind]} requested by an operator is running.`,
         },
         () => Number(this.#jobs.get(kind)?.isRunning ?? false),
       );
   }
 
-  /** Starts a job, unless the same one runs, stops it, or just says how it is. @throws KvError KV_NOT_READY when it runs for other records */
+  /**
+   * Starts, stops or polls a job. Starting a job that is already running only polls it.
+   * @throws KvError KV_NOT_READY when a job of that kind is running on another range
+   */
   handle(request: StorageJobRequest): StorageJobView {
     const { kind, action } = request;
     const running = this.#jobs.get(kind);
-    // Before the lease is renewed: who is refused does not ask about the one that runs.
+    // Check this first, because a rejected request must not renew the running job's lease.
     if (action === 'start' && running?.isRunning === true) refuseOther(running.view(), request);
     if (kind === 'verify') this.#askedMs = this.#parts.env.clock.monotonicMs();
     if (action === 'start' && running?.isRunning !== true) this.#start(request);
@@ -68,12 +74,12 @@ export class StorageJobs {
     return this.#jobs.get(kind)?.view() ?? { ...NO_JOB, node: this.#parts.node, kind };
   }
 
-  /** Those that there were since the start. */
+  /** Returns the latest job of each kind since startup. */
   list(): readonly StorageJobView[] {
     return KINDS.flatMap((kind) => this.#jobs.get(kind)?.view() ?? []);
   }
 
-  /** Stops what runs; resolves when it has ended. */
+  /** Stops all jobs and waits for them to finish. */
   async stop(): Promise<void> {
     for (const job of this.#jobs.values()) job.stop();
     await Promise.all([...this.#jobs.values()].map(({ ended }) => ended));
@@ -85,7 +91,7 @@ export class StorageJobs {
       this.#work({ kind, range }, progress),
     );
     this.#jobs.set(kind, job);
-    this.#tell('info', `${WORDS[kind]} of the store has begun`);
+    this.#tell('info', `${WORDS[kind]} of the store has started`);
     void job.ended.then(() => {
       this.#count(job.view());
     });
@@ -103,7 +109,7 @@ export class StorageJobs {
     else {
       const checkpoint = (): void => {
         if (clock.monotonicMs() - this.#askedMs < STORE_LIMITS.verifyLeaseMs) return;
-        throw new KvError('KV_NOT_READY', 'nobody asks for the result any more');
+        throw new KvError('KV_NOT_READY', 'no client is waiting for the result');
       };
       await verify({ engine, grid, checkpoint }, scope, progress);
     }
@@ -114,7 +120,7 @@ export class StorageJobs {
     this.#differing.inc(verdict?.differing ?? 0);
     const differs = (verdict?.differing ?? 0) > 0;
     const found = differs
-      ? `: the hashes of ${verdict?.differing ?? 0} slots are not those of their records`
+      ? `: the hashes of ${verdict?.differing ?? 0} slots do not match their records`
       : '';
     const ended = state === 'failed' ? `failed: ${reason}` : `is ${state}`;
     const severity = differs ? 'bad' : state === 'failed' ? 'warn' : 'info';
@@ -126,7 +132,11 @@ export class StorageJobs {
   }
 }
 
-/** Its end would be taken for that of the one that is asked for. @throws KvError KV_NOT_READY */
+/**
+ * Rejects a request for a different range, because the caller would mistake the running job's
+ * result for its own.
+ * @throws KvError KV_NOT_READY
+ */
 function refuseOther(
   { node, kind, range: at }: StorageJobView,
   { range }: Pick<StorageJobRequest, 'range'>,
@@ -134,11 +144,11 @@ function refuseOther(
   if (at?.start === range?.start && at?.end === range?.end) return;
   const what = at === undefined ? 'all records' : `0x${hex32(at.start)}..0x${hex32(at.end)}`;
   const next = {
-    flush: 'try again when it has ended',
-    compact: 'try again when it has ended, or stop it first',
-    verify: 'try again when it has ended, which it does within a minute when nobody waits for it',
+    flush: 'retry when it finishes',
+    compact: 'retry when it finishes, or stop it first',
+    verify: 'retry when it finishes; it stops within a minute if no client is waiting for it',
   }[kind];
-  throw new KvError('KV_NOT_READY', `${WORDS[kind]} of ${what} is under way on ${node}: ${next}`);
+  throw new KvError('KV_NOT_READY', `${WORDS[kind]} of ${what} is running on ${node}: ${next}`);
 }
 
 const WORDS: Readonly<Record<StorageJobKind, string>> = {

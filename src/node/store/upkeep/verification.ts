@@ -7,24 +7,26 @@ import type { StoreEngine } from '../store.js';
 import type { CompactionScope } from './compaction.js';
 import type { JobProgress } from './storage-job.js';
 
-/** What a verification asks of the hash grid. */
+/** The hash tree operations that a verification uses. */
 export type VerifiedTree = Pick<HashTree, 'verify' | 'recompute'>;
 
 export interface VerificationParts {
   readonly engine: Pick<StoreEngine, 'approximateSize' | 'logUpkeep'>;
   readonly grid: VerifiedTree;
-  /** Throws when it is not to go on. */
+  /** Throws if the verification must stop. */
   readonly checkpoint: () => void;
 }
 
-/** Parts of the ring, after each of which it can be stopped. */
+/** The range is verified in this many parts, and the job can stop after each. */
 const PARTS = 128;
-/** Differing slots that are named. */
+/** Maximum mismatched slots listed in the result. */
 const NAMED = 20;
 
 /**
- * Computes the hashes of a scope from its records and compares them with the grid, part by part; a difference stops the store
- * for a rebuild of its index, or is recomputed where no rebuild is possible. The grid rests for as long as it works. @throws KvError
+ * Recomputes a scope's hashes from its records and compares them with the hash tree, in parts. A
+ * mismatch stops the store for an index rebuild or, if no rebuild is possible, recomputes the
+ * affected pages. The verifier pauses for as long as it works.
+ * @throws KvError
  */
 export async function verify(
   { engine, grid, checkpoint }: VerificationParts,
@@ -59,7 +61,7 @@ export async function verify(
     job.step(sizeBytes);
     const upkeep = engine.logUpkeep();
     if (found.differingCount > 0 && upkeep?.isRebuildable() === true) {
-      // Recomputing the grid from an index that hides records would make their loss permanent.
+      // Recomputing the hash tree from an index that hides records would make their loss permanent.
       upkeep.reportIndexDamage('The index does not match the hash grid');
       return;
     }
@@ -67,7 +69,7 @@ export async function verify(
   }
 }
 
-/** The whole slots that the tokens touch. */
+/** Returns every slot that overlaps the token range. */
 function runsOf(range: TokenSpan | undefined): readonly LeafRun[] {
   if (range === undefined) return [{ from: 0, to: SLOT_COUNT }];
   const from = slotOf(range.start);
