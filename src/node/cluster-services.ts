@@ -12,9 +12,12 @@ import { Membership } from './membership/membership.js';
 import { LogService } from './metadata/metadata-service.js';
 import type { NodeFoundation } from './node-foundation.js';
 
-/** What a node knows of the cluster and of its nodes. */
+/** The services that track the cluster and its members. */
 export interface ClusterServices {
-  /** Membership, by the names that others know it by. */
+  /**
+   * Dependencies shared with other services. `Membership` appears under each interface that it
+   * implements.
+   */
   readonly shared: {
     readonly liveness: Membership;
     readonly peers: Membership;
@@ -27,17 +30,18 @@ export interface ClusterServices {
   readonly peerMemory: PeerMemoryKeeper;
   readonly admission: PeerAdmission;
   readonly departure: Departure;
-  /** What this node says of itself to its peers. */
+  /** Builds the hello that this node sends to its peers. */
   readonly hello: () => Hello;
 }
 
-/** Makes gossip, the metadata log and the admission of peers; nothing of it runs yet. */
+/** Creates gossip, the metadata log and peer admission, without starting them. */
 export function wireCluster(foundation: NodeFoundation): ClusterServices {
   const { env, directory, events, readiness, end } = foundation;
   const { nodeId, name, boot } = directory;
-  // Its log is part of what it says of itself.
+  // The hello includes the history of the metadata log.
   const hello = helloOf(foundation, () => metadata.current()?.metadata);
-  // Gossip drives pulls of the log and evidence about identities, which both need gossip: hence the late references.
+  // Gossip triggers log pulls and identity checks, and both depend on gossip. The callbacks break
+  // that cycle.
   const membership: Membership = new Membership({
     env,
     self: { nodeId, name, ...boot },
@@ -52,7 +56,8 @@ export function wireCluster(foundation: NodeFoundation): ClusterServices {
   readiness.subscribe(() => {
     if (readiness.failure() !== undefined) membership.setFact(FACT.disk, FAILED);
   });
-  // The store is another database: when only that one fails, the node still applies what is decided.
+  // The store is a separate database. If only the store fails, the node still applies committed
+  // entries.
   const failLog = (error: KvError): void => {
     membership.setFact(FACT.log, FAILED);
     readiness.fail(error);
@@ -78,13 +83,13 @@ export function wireCluster(foundation: NodeFoundation): ClusterServices {
   return { shared: known, membership, metadata, peerMemory, admission, departure, hello };
 }
 
-/** The nodes of other clusters that are met, told as a metric. */
+/** Creates the tracker for nodes of other clusters and registers its metric. */
 function othersOf({ env }: NodeFoundation): OtherClusters {
   const others = new OtherClusters(env.clock);
   env.metrics.gaugeFrom(
     {
       name: 'kv_node_other_clusters',
-      help: 'Nodes of other clusters that answer at the address of a member, or connect to this node.',
+      help: 'Nodes of other clusters that respond at the address of a member or connect to this node.',
     },
     () => others.all().length,
   );

@@ -14,20 +14,20 @@ type DataParts = Omit<
 > &
   Omit<ConstructorParameters<typeof Replica>[0], 'nowMs' | 'isReadElsewhere'> &
   Omit<HintServiceParts, keyof ReturnType<typeof hintPartsOf>> & {
-    /** Knows what this node has lost; it is there before anything is read. */
+    /** Tracks the data that this node has lost. Available before the first read. */
     readonly recovery: () => Pick<Recovery, 'isReadElsewhere'>;
   };
 
-/** What serves operations on data, as a replica and as a coordinator. */
+/** The services that handle reads and writes, as replica and as coordinator. */
 export interface DataServices {
   readonly replica: Replica;
   readonly coordinator: Coordinator;
   readonly hints: HintService;
-  /** Has a copy of this node that cannot be read replaced by what a quorum of the other owners holds. */
+  /** Replaces a corrupt local record with the one held by a quorum of the other owners. */
   readonly heal: (copy: DataKey) => void;
 }
 
-/** Makes the replica, the coordinator and the hints between them; nothing of it runs yet. */
+/** Creates the replica, the coordinator and the hint service, without starting them. */
 export function wireData(
   foundation: NodeFoundation,
   parts: DataParts,
@@ -53,7 +53,7 @@ export function wireData(
   return { replica, coordinator, hints, heal: healerOf(parts, coordinator) };
 }
 
-/** The coordinator keeps hints, and hints are sent through the coordinator: one of the two is there first. */
+/** Binds the hint service lazily, because it and the coordinator depend on each other. */
 function keeperOf(hints: () => HintService): HintKeeper {
   return {
     keep: (missed, done) => {
@@ -62,14 +62,17 @@ function keeperOf(hints: () => HintService): HintKeeper {
   };
 }
 
-/** Whether the node goes as soon as nothing holds it any more: reads and writes do without it already. */
+/** Whether the node is in the last step of leaving, when reads already go to the new owners. */
 function isLeaving({ metadata, ownId }: Pick<DataParts, 'metadata' | 'ownId'>): boolean {
   const state = metadata.current()?.metadata;
   const own = state?.members.find(({ nodeId }) => nodeId === ownId);
   return own?.state === 'leaving' && state?.plan?.step === 'read-new';
 }
 
-/** What hints need of this node, and of the coordinator, which they reach replicas by. */
+/**
+ * Returns the hint service's dependencies, including the coordinator that delivers hints to
+ * replicas.
+ */
 function hintPartsOf(
   { env, directory, disk }: NodeFoundation,
   coordinator: () => Coordinator,

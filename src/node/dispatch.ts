@@ -27,17 +27,17 @@ export interface DispatchParts {
   readonly events: EventSink;
   readonly report: () => NodeReport;
   readonly answerAdmin: AnswerAdminCall;
-  /** Judges peers by their hello, and each of their requests. */
+  /** Validates each peer's hello and requests. */
   readonly admission: PeerAdmission;
   readonly departure: Pick<Departure, 'endOf'>;
   readonly clusterId: () => string;
-  /** Notes the nodes of other clusters that are met. */
+  /** Records contact with nodes of other clusters. */
   readonly others: OtherClusters;
-  /** A refusal that no retry can change: the identity of this node is not valid any more. */
+  /** Called when a peer rejects this node's identity. Retrying cannot help. */
   readonly onRefused: (error: KvError) => void;
 }
 
-/** Hands what arrives from peers to the procedure that answers it. */
+/** Routes each peer request to the service that handles it. */
 export class Dispatch implements PeerHandler {
   readonly #parts: DispatchParts;
 
@@ -87,9 +87,9 @@ export class Dispatch implements PeerHandler {
     const { others, departure, events, onRefused } = this.#parts;
     const where = `${address.host}:${address.port}`;
     const isOfOther = by !== undefined && this.#isOfOther(by);
-    // A link to a node of another cluster dials again every second: one event is enough.
+    // A link to a node of another cluster redials every second, so emit only one event.
     const isNews = isOfOther ? others.note(by, address) : true;
-    // Who has left is refused by all that it still asks: that it has left is told once, as its end.
+    // Every peer refuses a node that has left. Its departure is reported once, at shutdown.
     if (isNews && departure.endOf(error) === undefined)
       events.emit({
         kind: 'transport',

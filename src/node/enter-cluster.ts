@@ -7,12 +7,14 @@ import { joinCluster } from './metadata/join-cluster.js';
 import type { LogService } from './metadata/metadata-service.js';
 import type { NodeIntent, OpenedDirectory } from './open-directory.js';
 
-/** How long a new node tries to become a member, over all the seeds it was given. */
+/** Timeout for one join attempt, across all seeds. */
 const JOIN_MS = 30_000;
-/** How long it waits for what keeps the cluster from changing its ring, as another plan does, and how often it asks. */
+/**
+ * How long a joining node waits while ring changes are blocked, for example by another plan, and
+ * how often it retries.
+ */
 const TURN_MS = 3_600_000;
 const TURN_LOOK_MS = 2_000;
-/** Of a cluster that nobody named. */
 const DEFAULT_CLUSTER_NAME = 'kv';
 
 export interface Entering {
@@ -25,8 +27,8 @@ export interface Entering {
 }
 
 /**
- * Begins a cluster, enters one, or finds that this node is a member already; gives the cluster's id.
- * @throws KvError what `initCluster` and `joinCluster` refuse with
+ * Creates or joins a cluster, unless this node is already a member, and returns the cluster id.
+ * @throws KvError from `initCluster` or `joinCluster`
  */
 export async function enterCluster(entering: Entering): Promise<string> {
   const { env, directory, metadata, intent } = entering;
@@ -36,11 +38,10 @@ export async function enterCluster(entering: Entering): Promise<string> {
   const { name, clusterId } = plan.identity;
   const cluster = `cluster ${metadata.current()?.metadata.clusterName ?? ''} (${clusterId})`;
   if (plan.ignored === 'join')
-    env.log.info(`restart of ${name} in ${cluster}: --join only helps it to find the others`);
+    env.log.info(`restarting ${name} in ${cluster}: --join is only used to find peers`);
   else if (plan.ignored === 'init')
-    env.log.info(`restart of ${name} in ${cluster}: --init begins no other one`);
-  else if (intent.kind === 'init')
-    env.log.info(`${cluster} was begun by an earlier start that was cut off; it goes on now`);
+    env.log.info(`restarting ${name} in ${cluster}: --init is ignored`);
+  else if (intent.kind === 'init') env.log.info(`resuming the interrupted creation of ${cluster}`);
   return clusterId;
 }
 
@@ -52,12 +53,12 @@ async function begin({
   descriptor,
   vnodes,
 }: Entering): Promise<string> {
-  if (intent.kind !== 'init') throw new KvError('KV_INTERNAL', 'only --init begins a cluster');
+  if (intent.kind !== 'init') throw new KvError('KV_INTERNAL', 'only --init creates a cluster');
   const { clusterName = DEFAULT_CLUSTER_NAME, settings } = intent;
   const cluster = { clusterName, settings, descriptor, vnodes };
   const view = await initCluster(metadata, cluster, env.random);
   const { clusterId } = view.metadata;
-  // Not before epoch 1 is durable: a directory with an identity is never initialized again.
+  // Epoch 1 must be durable first, because a directory with an identity is never initialised again.
   await writeIdentity(directory.disk, {
     clusterId,
     nodeId: directory.nodeId,
@@ -66,7 +67,10 @@ async function begin({
   return clusterId;
 }
 
-/** There is one plan at a time: a node that comes while one runs waits for its turn, and need not be started again. */
+/**
+ * Joins the cluster, retrying while another plan runs. Only one plan runs at a time, and waiting
+ * saves the operator a restart.
+ */
 async function join(entering: Entering): Promise<string> {
   const { clock, log } = entering.env;
   const endMs = clock.monotonicMs() + TURN_MS;
@@ -77,7 +81,7 @@ async function join(entering: Entering): Promise<string> {
     } catch (error) {
       if (!(error instanceof KvError) || error.code !== 'KV_PLAN_REFUSED') throw error;
       if (clock.monotonicMs() > endMs) throw error;
-      if (error.message !== told) log.warn(`waits to join: ${error.message}`);
+      if (error.message !== told) log.warn(`waiting to join: ${error.message}`);
       told = error.message;
       await new Promise<void>((resolve) => {
         clock.after(TURN_LOOK_MS, resolve);
@@ -86,11 +90,11 @@ async function join(entering: Entering): Promise<string> {
   }
 }
 
-/** Asks one seed after the other; each is a member that can let this node in. */
+/** Tries each seed in order. Any member can admit this node. */
 async function joinNow({ env, metadata, intent, descriptor, vnodes }: Entering): Promise<string> {
   if (intent.kind !== 'join')
     throw new KvError('KV_INTERNAL', 'a node that has not joined needs --join');
-  let last = new KvError('KV_UNREACHABLE', 'no address of --join says where the members are');
+  let last = new KvError('KV_UNREACHABLE', 'no --join address leads to a cluster member');
   for (const seed of intent.seeds) {
     const link = env.transport.link(seed);
     const remainingMs = JOIN_MS / intent.seeds.length;
@@ -102,7 +106,7 @@ async function joinNow({ env, metadata, intent, descriptor, vnodes }: Entering):
       if (!(error instanceof KvError) || !error.row.retryable) throw error;
       last = error;
     } finally {
-      // Its hello said that this node belongs to nothing; the next one says more.
+      // This link's hello carried no cluster id. The next link sends an updated hello.
       link.close();
     }
   }

@@ -9,7 +9,7 @@ import type { HashTree } from './store/hash-tree/hash-tree.js';
 import type { DurableHlc } from './store/hlc-service.js';
 import type { Store } from './store/store.js';
 
-/** What is open before the services are made. */
+/** The resources that are opened before the node services are created. */
 export interface NodeFoundation {
   readonly env: NodeEnv;
   readonly directory: OpenedDirectory;
@@ -18,15 +18,15 @@ export interface NodeFoundation {
   readonly hlc: DurableHlc;
   readonly events: EventLog;
   readonly readiness: NodeReadiness;
-  /** Empty until the node has entered its cluster. */
+  /** Returns an empty string until the node has joined its cluster. */
   readonly clusterId: () => string;
   readonly clientStreams: () => number;
   readonly answerAdmin: AnswerAdminCall;
   readonly disk: DiskReserve;
-  /** Comes when the node stops: background work ends. */
+  /** Aborted at shutdown to stop background work. */
   readonly stopping: AbortSignal;
   readonly repairCycleMs?: number | undefined;
   readonly scrubCycleMs?: number | undefined;
-  /** The node must not go on. */
+  /** Stops the node with a fatal error. */
   readonly end: (error: KvError) => void;
 }

@@ -4,27 +4,27 @@ import type { StorageOptions } from '../env/storage.js';
 import type { NodeIntent } from './open-directory.js';
 import type { AnswerAdminCall } from './services.js';
 
-/** What a node is made from. */
+/** The configuration and environment of a node. */
 export interface NodeOptions {
   readonly env: NodeEnv;
-  /** Undefined takes the name that the directory has; a new directory needs one. */
+  /** Defaults to the name stored in the data directory. Required for a new directory. */
   readonly name: string | undefined;
   readonly location: Pick<NodeDescriptor, 'host' | 'rack' | 'dc'>;
-  /** Where the listeners are bound, as others reach them. */
+  /** The advertised addresses of the node's listeners. */
   readonly addresses: NodeAddresses;
   readonly vnodes: number;
   readonly intent: NodeIntent;
-  /** A store that lost a part of itself is opened without it; else it is refused. */
+  /** Opens a store that has lost data instead of refusing to start. */
   readonly acceptLoss?: boolean | undefined;
   readonly storage?: StorageOptions | undefined;
-  /** In what time every range is repaired once. */
+  /** The period in which every range is repaired once. */
   readonly repairCycleMs?: number | undefined;
-  /** In what time all records are read once, to find what is rotten. */
+  /** The period in which every record is checked once for corruption. */
   readonly scrubCycleMs?: number | undefined;
-  /** Free bytes of the disk below which no record is written. */
+  /** Writes are rejected when free disk space falls below this many bytes. */
   readonly diskReserveBytes?: number | undefined;
-  /** Client sessions that are open now. */
+  /** Returns the number of open client sessions. */
   readonly clientStreams?: (() => number) | undefined;
-  /** Answers the admin calls that clients sent to another node; without it they are refused. */
+  /** Handles admin calls forwarded by other nodes. If absent, such calls are refused. */
   readonly answerAdmin?: AnswerAdminCall | undefined;
 }

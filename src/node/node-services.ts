@@ -16,7 +16,7 @@ import { wireTopology, type TopologyServices } from './rebalance/wire-topology.j
 import { wireRepair, type RepairServices } from './repair/wire-repair.js';
 import { wireStorage, type StorageServices } from './storage-services.js';
 
-/** The procedures of one node, wired to each other. */
+/** All services of one node, wired together. */
 export interface NodeServices extends ClusterServices, DataServices {
   readonly budget: ByteBudget;
   readonly clients: ClientLoadMonitor;
@@ -28,17 +28,17 @@ export interface NodeServices extends ClusterServices, DataServices {
   readonly dispatch: Dispatch;
 }
 
-/** Bytes of requests that one node works on at once, told as a metric. */
+/** Creates the node's byte budget for in-flight requests and registers its metric. */
 function budgetOf({ env }: NodeFoundation): ByteBudget {
   const budget = new ByteBudget(LIMITS.nodeQueueBytes);
   env.metrics.gaugeFrom(
-    { name: 'kv_node_queue_bytes', help: 'Bytes of requests admitted and not yet answered.' },
+    { name: 'kv_node_queue_bytes', help: 'Bytes of admitted requests still in flight.' },
     () => budget.usedBytes,
   );
   return budget;
 }
 
-/** Makes the services of a node; none of them does anything yet. */
+/** Creates a node's services without starting them. */
 export function wireServices(foundation: NodeFoundation): NodeServices {
   const { env, directory, store, hlc, readiness, end } = foundation;
   const { nodeId, name, boot } = directory;

@@ -21,11 +21,14 @@ import type { HashTree } from './store/hash-tree/hash-tree.js';
 import { Sweeper } from './store/expiry-sweeper.js';
 
 const HOUSEKEEPING_MS = 1_000;
-/** Peers are told of a stop for at most this long. */
+/** Timeout for announcing shutdown to peers. */
 const ANNOUNCE_MS = 1_000;
 const DRAIN_STEP_MS = 10;
 
-/** One storage node: built from an env alone, the same in production and in the simulator. */
+/**
+ * One storage node. It depends only on its env, so the same code runs in production and in the
+ * simulator.
+ */
 export class KvNode {
   readonly nodeId: string;
   readonly name: string;
@@ -80,12 +83,13 @@ export class KvNode {
   }
 
   /**
-   * Opens the data directory and brings the node into its cluster; it serves when this resolves.
-   * @throws KvError every refusal of the directory, of the store and of a join
+   * Opens the data directory and enters the cluster. Resolves when the node is serving.
+   * @throws KvError if opening the directory, opening the store or joining fails
    */
   static async start(options: NodeOptions): Promise<KvNode> {
     let node: KvNode | undefined;
-    // The clock is made before the services that it asks: until they are there it knows no peers.
+    // The clock is created before the services that it queries, and knows no peers until they
+    // exist.
     const opened = await openNode(options, () => (node === undefined ? undefined : node.#services));
     try {
       node = new KvNode(options, opened);
@@ -98,42 +102,44 @@ export class KvNode {
     }
   }
 
-  /** The answers to administrative questions. */
   get admin(): AdminService {
     return this.#services.admin;
   }
 
-  /** Passes admin calls to the node that they are meant for. */
+  /** Forwards admin calls to their target node. */
   get forwarder(): AdminForwarder {
     return this.#services.forwarder;
   }
 
-  /** Whether other nodes have been heard, and where they are. */
+  /** Lets peer discovery check for contact with peers and supply their addresses. */
   get peers(): Pick<NodeServices['membership'], 'isAlone' | 'tellAddress'> {
     return this.#services.membership;
   }
 
-  /** What this node keeps for others. */
+  /** The hints that this node stores for its peers. */
   get hints(): HintService {
     return this.#services.hints;
   }
 
-  /** The hashes of its records, per slot of the ring. */
+  /** The hash tree over this node's records, by slot. */
   get grid(): HashTree {
     return this.#opened.grid;
   }
 
-  /** How far it is with the plan that runs. */
+  /** Returns this node's progress on the running plan. */
   plan(): ReturnType<NodeServices['topology']['report']> {
     return this.#services.topology.report();
   }
 
-  /** What is true of the cluster, and the way to change it. */
+  /** Reads and changes the cluster metadata. */
   get metadata(): MetadataService {
     return this.#services.metadata;
   }
 
-  /** Whether the clock of a peer has been heard since the start, or there is none to hear: else it stamps nothing. */
+  /**
+   * Whether the node has read a peer's clock since startup, or has no peers. Until then it issues
+   * no timestamps.
+   */
   hasComparedClock(): boolean {
     return this.#opened.hlc.isCompared();
   }
@@ -152,7 +158,7 @@ export class KvNode {
     this.#services.coordinator.execute(request, remainingMs, done);
   }
 
-  /** Refuses new work from now on and tells the peers; what runs goes on. Harmless when called again. */
+  /** Rejects new work and notifies peers, while in-flight work continues. Idempotent. */
   async leave(): Promise<void> {
     this.readiness.drain();
     this.#services.hints.stop();
@@ -161,7 +167,7 @@ export class KvNode {
     await this.#left;
   }
 
-  /** Leaves, finishes what runs (within 10 s), and stops. */
+  /** Calls `leave`, waits up to 10 s for in-flight work, and stops. */
   async drain(): Promise<void> {
     await this.leave();
     const { budget } = this.#services;
@@ -175,7 +181,10 @@ export class KvNode {
     await this.stop();
   }
 
-  /** Stops without waiting for operations under way; what was acknowledged is durable. Harmless when called again. */
+  /**
+   * Stops without waiting for in-flight operations. Acknowledged writes are already durable.
+   * Idempotent.
+   */
   async stop(): Promise<void> {
     this.#stopped ??= this.#close();
     await this.#stopped;
@@ -196,7 +205,8 @@ export class KvNode {
       vnodes,
     });
     const view = metadata.current();
-    if (view === undefined) throw new KvError('KV_NOT_READY', 'the node is in no cluster');
+    if (view === undefined)
+      throw new KvError('KV_NOT_READY', 'the node does not belong to a cluster');
     membership.setMembers(view.metadata);
     this.#note(view.metadata);
     metadata.subscribe((next) => {
@@ -222,21 +232,23 @@ export class KvNode {
     metadata.resume();
   }
 
-  /** Nothing rests on the own clock before it was compared: a wrong one would go into stamps, ceilings, and the clocks of all. */
+  /**
+   * Starts the hybrid clock after comparing the local clock with the peers'. A wrong clock would
+   * otherwise spread to timestamps, ceilings and every other node's hybrid clock.
+   */
   async #startClock({ clockSkewMaxMs }: ClusterSettings): Promise<void> {
     const comparison = this.#services.membership.clockComparison(clockSkewMaxMs);
-    this.readiness.waitFor('its clock to be compared with those of its peers');
+    this.readiness.waitFor('a clock comparison with its peers');
     const unsubscribe = this.readiness.subscribe(() => {
       comparison.stop();
     });
     const compared = await comparison.run();
-    // A node that must not go on ends at once.
+    // A failed node skips the pull so that it exits immediately.
     if (this.readiness.failure() === undefined) await this.#services.metadata.hearPeers();
     unsubscribe();
     const failure = this.readiness.failure();
     if (failure !== undefined) throw failure;
-    if (!compared)
-      this.#options.env.log.warn('too few peers have answered to judge the clock of this machine');
+    if (!compared) this.#options.env.log.warn('too few peers responded to verify the local clock');
     await this.#opened.hlc.start();
   }
 
@@ -246,7 +258,7 @@ export class KvNode {
     return { nodeId, name, ...location, addresses, release: env.facts.release };
   }
 
-  /** Keeps what is told to the peers fresh. */
+  /** Periodically refreshes the facts that this node gossips. */
   #keepHouse(): void {
     const { clock } = this.#options.env;
     this.#tellSequence();
@@ -255,12 +267,12 @@ export class KvNode {
     });
   }
 
-  /** Tells the peers the durable sequence, so that a rolled-back disk is noticed. */
+  /** Gossips the durable sequence so that peers can detect a rolled-back disk. */
   #tellSequence(): void {
     this.#services.membership.setFact(FACT.sequence, String(this.#opened.store.sequence()));
   }
 
-  /** The node must not go on: it stops serving at once, and its process ends. */
+  /** Handles a fatal error: the node stops serving immediately and its process exits. */
   #end(error: KvError): void {
     if (this.#ended) return;
     this.#ended = true;
@@ -296,7 +308,8 @@ export class KvNode {
     await storage.scrubber.stop();
     await storage.tables.stop();
     await storage.jobs.stop();
-    // After a failed write the ceiling cannot be lowered; the next start then only begins a little ahead.
+    // The ceiling cannot be lowered after a failed write. The only effect is that the clock starts
+    // slightly ahead on the next boot.
     if (this.readiness.failure() === undefined) await this.#opened.hlc.close();
     else this.#opened.hlc.stop();
     await this.#opened.close();
@@ -304,5 +317,5 @@ export class KvNode {
 }
 
 function refuseAdminCall(): Promise<never> {
-  return Promise.reject(new KvError('KV_NOT_READY', 'this node takes no forwarded calls'));
+  return Promise.reject(new KvError('KV_NOT_READY', 'this node does not accept forwarded calls'));
 }

@@ -18,11 +18,14 @@ import { STORE_OPTIONS } from './store/store-options.js';
 import { SHARD_FOLDER } from './store/store.js';
 import { CEILING_KEY } from './store/system-keys.js';
 
-/** What the one who starts a node wants of its directory. */
+/** How the operator asked the node to start. */
 export type NodeIntent =
   | {
       readonly kind: 'init';
-      /** Undefined: the usual name, and that of the directory where it belongs to a cluster. */
+      /**
+       * If undefined, an initialised directory keeps its cluster name and a new one gets the
+       * default.
+       */
       readonly clusterName: string | undefined;
       readonly settings: ClusterSettings;
     }
@@ -34,18 +37,18 @@ export type NodeIntent =
     }
   | { readonly kind: 'restart' };
 
-/** A data directory that this process holds, and what it says of the node. */
+/** A locked data directory and the node state loaded from it. */
 export interface OpenedDirectory {
   readonly disk: Disk;
   readonly meta: Storage;
   readonly stored: VoterState;
-  /** What earlier runs knew of other nodes. */
+  /** Peer boot records from earlier runs. */
   readonly peers: StoredPeers;
   readonly boot: Boot;
   readonly plan: StartPlan;
   readonly nodeId: string;
   readonly name: string;
-  /** Empty until the node has joined or begun a cluster. */
+  /** Empty until the node has joined or created a cluster. */
   readonly clusterId: string;
   close(): Promise<void>;
 }
@@ -53,7 +56,7 @@ export interface OpenedDirectory {
 type DirectoryEnv = Pick<NodeEnv, 'disk' | 'random' | 'log' | 'clock'>;
 
 const META_FOLDER = 'meta';
-/** The metadata log is small and cold. */
+/** The metadata log is small and rarely accessed. */
 const META_OPTIONS: StorageOptions = {
   cacheBytes: 1024 * 1024,
   writeBufferBytes: 1024 * 1024,
@@ -61,8 +64,9 @@ const META_OPTIONS: StorageOptions = {
 };
 
 /**
- * Locks the directory, counts this boot, and settles who the node is.
- * @throws KvError KV_DATA_DIR_UNUSABLE, KV_DATA_DIR_LOCKED, KV_FORMAT_UNKNOWN, and what `settleIdentity` refuses with
+ * Locks the directory, increments the boot counter and determines the node's identity.
+ * @throws KvError KV_DATA_DIR_UNUSABLE, KV_DATA_DIR_LOCKED, KV_FORMAT_UNKNOWN, or any error from
+ * `settleIdentity`
  */
 export async function openDirectory(
   env: DirectoryEnv,
@@ -81,10 +85,10 @@ export async function openDirectory(
     meta = await openMeta(env, isKnown);
     const stored = await loadMetadata(meta);
     if (isKnown && epochOf(stored.log) === 0 && (await hasServed(disk)))
-      throw lostMemory('The metadata log is gone');
+      throw lostMemory('The metadata log is missing');
     const peers = await loadPeers(meta);
     if (peers.damaged.length > 0)
-      env.log.warn('records of other nodes are damaged, and forgotten', { nodes: peers.damaged });
+      env.log.warn('ignoring corrupt peer boot records', { nodes: peers.damaged });
     const found = { disk, random, name: options.name, metadata: stored.log.state };
     const boot = await countBoot(disk, random);
     const plan = await settleIdentity(found, startIntent(options.intent));
@@ -98,7 +102,7 @@ export async function openDirectory(
       plan,
       nodeId: known.nodeId,
       name: known.name,
-      // A joiner belongs to nothing until a member has let it in.
+      // A joining node has no cluster until a member admits it.
       clusterId: plan.kind === 'member' ? known.clusterId : '',
       close,
     };
@@ -109,12 +113,12 @@ export async function openDirectory(
 }
 
 /**
- * `mustExist`: the folder is made before a directory gets its identity.
+ * Opens `meta/`. It is created before the identity file, so it must exist if that file does.
  * @throws KvError KV_STORE_FAILED
  */
 async function openMeta(env: DirectoryEnv, mustExist: boolean): Promise<Storage> {
   try {
-    // It is small, so all of it is checked at each start.
+    // The database is small enough to check in full on every start.
     await refuseUnreadable({ env, folder: META_FOLDER });
     return await env.disk.openStorage(META_FOLDER, { ...META_OPTIONS, mustExist });
   } catch (error) {
@@ -122,13 +126,19 @@ async function openMeta(env: DirectoryEnv, mustExist: boolean): Promise<Storage>
   }
 }
 
-/** A voter that lost its memory must not vote again, whatever its operator accepts. */
+/**
+ * Builds the error for lost metadata. A voter that lost its promises must never vote again, and the
+ * operator cannot override this.
+ */
 function lostMemory(what: string, cause?: unknown): KvError {
-  const message = `${what}: this node has lost what it knew of the cluster, and must not vote again: replace it`;
+  const message = `${what}: this node has lost its cluster metadata and must not vote again: replace it`;
   return new KvError('KV_STORE_FAILED', message, { cause });
 }
 
-/** Whether the store tells of a node that had joined: one that has not reserves no time. A damaged store tells of one, too. */
+/**
+ * Whether the store shows that the node had joined. Only a member persists a clock ceiling. A
+ * damaged store also counts as joined.
+ */
 async function hasServed(disk: Disk): Promise<boolean> {
   let storage: Storage | undefined;
   try {

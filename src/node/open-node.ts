@@ -13,19 +13,21 @@ import { DiskReserve } from './store/disk-reserve.js';
 import { DurableHlc } from './store/hlc-service.js';
 import { openStore } from './store/open-store.js';
 
-/** What a node has in hand before its services are made: its directory, its store, its clock. */
+/** The directory, store and clock, opened before the node services are created. */
 export interface OpenedNode extends Pick<
   NodeFoundation,
   'directory' | 'store' | 'disk' | 'grid' | 'hlc' | 'events' | 'readiness'
 > {
-  /** Closes the store and gives the directory back; who has used the clock stops it first. */
+  /**
+   * Closes the store and unlocks the directory. A caller that started the clock must stop it first.
+   */
   close(): Promise<void>;
 }
 
 /**
- * Opens the data directory and the store in it; nothing is left open when it fails.
- * `services` are asked, once they are there, for what the clock must know.
- * @throws KvError every refusal of the directory and of the store
+ * Opens the data directory and its store, leaving nothing open on failure. The clock gets its
+ * settings and peer offsets from `services` once they exist.
+ * @throws KvError if the directory or the store cannot be opened
  */
 export async function openNode(
   options: NodeOptions,
@@ -78,6 +80,6 @@ function tellRebuilt(events: EventLog, why: string): void {
 }
 
 function tellLoss(events: EventLog, what: string): void {
-  const message = `a loss was accepted (${what}): this node goes on with what is left, and all its ranges are repaired now`;
+  const message = `data loss was accepted (${what}): this node continues with its remaining data and is repairing all its ranges`;
   events.emit({ kind: 'store', severity: 'bad', message });
 }

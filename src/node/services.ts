@@ -17,65 +17,87 @@ import type { LivenessState, SightingView } from '../core/views/node-views.js';
 import type { PeerLink } from '../env/transport.js';
 
 /**
- * What the procedures of a node ask of each other. Each is implemented by one folder and wired in `node.ts`;
- * nobody reaches into another's folder for more than this.
+ * The interfaces between node services. Each is implemented in one folder and wired in
+ * `node-services.ts`. Services depend on each other only through these interfaces.
  */
 
-/** One epoch of cluster metadata with what is derived from it once: frozen, replaced whole when an entry is applied. */
+/**
+ * One epoch of cluster metadata and the data derived from it. A view is immutable and is replaced
+ * when an entry is applied.
+ */
 export interface ClusterView {
   readonly metadata: ClusterMetadata;
   readonly ring: Ring;
-  /** Replica sets under the replication of a namespace, in the ring as it is; built once per epoch and namespace. */
+  /** Returns a namespace's replica sets on the current ring, built once per epoch and namespace. */
   placementOf(namespace: Namespace): Placement;
-  /** Who holds a token, now and after the plan that runs. */
+  /** Returns a token's owners, both now and after the running plan. */
   ownersOf(namespace: Namespace, token: Token): Owners;
-  /** The ring after the plan that runs, or that is prepared; undefined when there is none. */
+  /**
+   * The ring after the running plan, available from `prepare` on. Undefined if there is no plan.
+   */
   readonly planned: PlannedView | undefined;
 }
 
-/** What a plan makes of the ring. */
+/** The ring and replica placement after a plan. */
 export interface PlannedView {
   readonly ring: Ring;
   placementOf(namespace: Namespace): Placement;
 }
 
-/** The truth about the cluster, as far as this node has applied it (node/metadata). */
+/** The authoritative cluster state, up to the epoch that this node has applied (node/metadata). */
 export interface MetadataService {
   /** Undefined until the node belongs to a cluster. */
   current(): ClusterView | undefined;
-  /** Resolves when the epoch is applied. @throws KvError KV_EPOCH_CHANGED when `remainingMs` ends first. */
+  /** Resolves when the epoch is applied. @throws KvError KV_EPOCH_CHANGED on timeout */
   catchUp(epoch: number, remainingMs: number): Promise<ClusterView>;
-  /** Ensures an opened epoch, proposing `open` when need be. @throws KvError KV_NO_VOTER_MAJORITY */
+  /**
+   * Ensures that the cluster is open for data, proposing `open` if needed.
+   * @throws KvError KV_NO_VOTER_MAJORITY
+   */
   open(remainingMs: number): Promise<ClusterView>;
   /**
-   * Proposes what `decide` makes of the newest state, again after each lost race, until it is decided;
-   * `decide` returns undefined when nothing is left to do.
-   * @throws KvError KV_NO_VOTER_MAJORITY, or what `decide` throws
+   * Proposes the change that `decide` computes from the latest state, retrying after each lost race
+   * until it commits. `decide` returns undefined if no change is needed.
+   * @throws KvError KV_NO_VOTER_MAJORITY, or any error from `decide`
    */
   change(
     decide: (view: ClusterView) => MetadataChange | undefined,
     remainingMs: number,
   ): Promise<ClusterView>;
-  /** Calls back after each applied epoch, until the returned function is called. */
+  /** Calls the listener when new epochs are applied. Returns a function that unsubscribes it. */
   subscribe(listener: (view: ClusterView) => void): () => void;
 }
 
-/** Who is believed alive, and why (node/membership). Never says who owns what. */
+/**
+ * This node's view of which nodes are alive, and why (node/membership). It never determines
+ * ownership.
+ */
 export interface LivenessService {
   stateOf(nodeId: NodeId): LivenessState;
-  /** Whether the disk of a node, which may be up, has failed: it serves no data. Where only its store has, it still applies what is decided. */
+  /**
+   * Whether a node's disk has failed, so that it serves no data even if it is up. If only its store
+   * failed, it still applies metadata entries.
+   */
   hasFailed(nodeId: NodeId): boolean;
   sightingOf(nodeId: NodeId): SightingView | undefined;
   sightings(): readonly SightingView[];
-  /** Where a node, or this one, says that it is; undefined when it was not heard: it is where the metadata has it. */
+  /**
+   * Returns the addresses gossiped by a node, which may be this one. If undefined, use the
+   * addresses in the metadata.
+   */
   addressesOf(nodeId: NodeId): NodeAddresses | undefined;
-  /** Rounds of gossip since the start. */
+  /** Returns the number of gossip rounds since startup. */
   round(): number;
-  /** Offset of the own clock from the median of the peers, positive when ahead; undefined when nobody answered yet. */
+  /**
+   * Returns the local clock's offset from the cluster median, positive if ahead. Undefined until a
+   * peer has replied.
+   */
   clockOffsetMs(): number | undefined;
 }
 
-/** Links to the other nodes by id, at the address that gossip or metadata last gave (node/membership). */
+/**
+ * Links to peers by node id, using the latest address from gossip or metadata (node/membership).
+ */
 export interface PeerDirectory {
   /** Undefined for an unknown or removed node. */
   linkTo(nodeId: NodeId): PeerLink | undefined;
@@ -84,59 +106,81 @@ export interface PeerDirectory {
 
 /** The node's hybrid logical clock, with its durable ceiling (node/store). */
 export interface HlcService {
-  /** The reading that replies carry; not unique, never behind what was observed. */
+  /**
+   * Returns the timestamp that replies carry. It is not unique, and never behind an observed
+   * timestamp.
+   */
   read(): Stamp;
   /**
-   * What this node takes for the time, in ms, also where `read` may not say so: no peer has told its clock since the start, or the ceiling
-   * holds it back. For what nobody else is asked about; it must not be told to others, nor merged.
+   * Returns this node's best estimate of the time in ms, even when `read` is held back by the
+   * ceiling or because no peer clock is known yet. Use it only for local decisions. Never send it
+   * to peers or merge it.
    */
   ownMs(): number;
-  /** Whether any clock but the own one has been heard since the start, or there was none to hear: until then `ownMs` may be off by any time. */
+  /**
+   * Whether the node has read a peer's clock since startup, or has no peers. Until then, `ownMs`
+   * may be arbitrarily wrong.
+   */
   isCompared(): boolean;
-  /** Merges a stamp of a peer or a record; never refuses. */
+  /** Merges a timestamp from a peer or a record. Never fails. */
   observe(stamp: Stamp): void;
-  /** A version above all issued and observed, under the durable ceiling. @throws KvError KV_STORE_FAILED, KV_CLOCK_SKEW */
+  /**
+   * Issues a version above all issued and observed versions and below the durable ceiling.
+   * @throws KvError KV_STORE_FAILED, KV_CLOCK_SKEW
+   */
   issue(): Version;
 }
 
-/** The replica procedures of this node: what peers send it, and what its own coordinator asks of it (node/replica). */
+/** Handles data requests from peers and from the local coordinator (node/replica). */
 export interface ReplicaService {
   /** `done` is called exactly once, possibly before this returns. */
   handle(request: DataRequest, remainingMs: number, done: (reply: DataReply) => void): void;
 }
 
-/** A record that replicas should hold and have not confirmed. */
+/** A record that some replicas have not acknowledged. */
 export interface MissedWrite {
   readonly targets: readonly NodeId[];
   readonly namespace: number;
   readonly token: number;
   readonly key: Uint8Array;
-  /** Encoded. */
+  /** The encoded record. */
   readonly record: Uint8Array;
 }
 
-/** Keeps what replicas missed until they can be told (node/hints). */
+/** Stores missed writes as hints until they can be delivered (node/hints). */
 export interface HintKeeper {
-  /** `done` is called once: true when a hint for each target is durable. What is not kept is marked for repair. */
+  /**
+   * Calls `done` once, with true if every target's hint is durable. If a hint cannot be stored, its
+   * slot is marked dirty for repair.
+   */
   keep(missed: MissedWrite, done?: (kept: boolean) => void): void;
 }
 
-/** Answers an encoded call of the admin interface on this node. @throws KvError what a client that asked directly would get */
+/**
+ * Handles an encoded admin call on this node.
+ * @throws KvError the same errors as a direct client call
+ */
 export type AnswerAdminCall = (call: AdminCall, remainingMs: number) => Promise<Uint8Array>;
 
-/** The bounded ring buffer of what happened (node/status). */
+/** The bounded event log (node/admin). */
 export interface EventSink {
   emit(event: Pick<EventView, 'kind' | 'severity' | 'message'>): void;
 }
 
-/** Whether the node may serve, and why not. */
+/** Reports whether the node may serve, and if not, why. */
 export interface Readiness {
-  /** Undefined when it serves; else the error to answer with. */
+  /** Returns the error to reply with, or undefined if the node is serving. */
   notReady(): KvError | undefined;
-  /** The same for what clients ask for, whom an operator may have sent elsewhere. */
+  /** Like `notReady`, but for client requests, which a drained node also rejects. */
   refusesClients(): KvError | undefined;
-  /** The same for its vote on cluster metadata, which it gives also while it drains, and after its store has failed. */
+  /**
+   * Like `notReady`, but for metadata votes. A node still votes while it drains and after its store
+   * has failed.
+   */
   refusesToVote(): KvError | undefined;
-  /** Stops acknowledgements for good, until a restart: a failed write or fsync, a clone. */
+  /**
+   * Stops all acknowledgements until a restart, for example after a failed write or fsync, or when
+   * a clone is detected.
+   */
   fail(error: KvError): void;
 }

@@ -30,25 +30,25 @@ export interface StorageServiceParts {
   readonly events: EventSink;
   readonly heal: ScrubberParts['heal'];
   readonly repair: Pick<RepairServices, 'times' | 'cycle'>;
-  /** Whether clients are served here, and wait. */
+  /** Reports whether this node is serving clients and whether they are waiting. */
   readonly clients: UnownedRangeCleanerParts['clients'];
-  /** In what time all records are read once. */
+  /** The period in which every record is scrubbed once. */
   readonly scrubCycleMs?: number | undefined;
 }
 
-/** What keeps the store of a node in order, by itself and when an operator asks. */
+/** Automatic and operator-triggered maintenance of a node's store. */
 export interface StorageServices {
   readonly scrubber: Scrubber;
   readonly tables: TableWatch;
   readonly jobs: StorageJobs;
-  /** Removes what this node holds of ranges that are not its own. */
+  /** Deletes local data in unowned ranges. */
   readonly clearing: UnownedRangeCleaner;
   readonly admin: StorageAdmin;
-  /** What is known of the store that cannot be read. */
+  /** Reports the known unreadable data in the store. */
   damage(): DamageReport;
 }
 
-/** Makes the upkeep of a store; nothing of it runs yet. */
+/** Creates the storage maintenance services without starting them. */
 export function wireStorage(parts: StorageServiceParts): StorageServices {
   const { env, name: node, store, metadata, repair } = parts;
   const scrubber = new Scrubber({
@@ -86,7 +86,7 @@ export function wireStorage(parts: StorageServiceParts): StorageServices {
   });
   const damage = (): DamageReport => ({
     ...store.rotten.report(),
-    // A damaged table is also what the scrub cannot read of it.
+    // Take the maximum, not the sum, because the scrub also counts a damaged table as unreadable.
     unreadable: Math.max(scrubber.view().unreadable, Number(store.isIndexDamaged)),
   });
   return { scrubber, tables, jobs, clearing, admin, damage };

@@ -12,15 +12,15 @@ import type {
   PeerDirectory,
 } from '../services.js';
 
-/** What became of a call that was meant for a certain node. */
+/** The result of forwarding an admin call to a specific node. */
 export type Forwarded =
   | { readonly kind: 'response'; readonly response: Uint8Array }
-  /** That node failed the call, or was not reached. */
+  /** The target node returned an error or was unreachable. */
   | { readonly kind: 'failed'; readonly error: KvError }
-  /** That node runs a release that does not take forwarded calls; nothing was sent. */
+  /** The target node's release does not accept forwarded calls. Nothing was sent. */
   | { readonly kind: 'too-old'; readonly node: string };
 
-/** Who answers, and the other nodes. */
+/** The local admin handler and the services used to reach peers. */
 export interface ForwarderParts {
   readonly ownId: NodeId;
   readonly metadata: Pick<MetadataService, 'current'>;
@@ -30,8 +30,8 @@ export interface ForwarderParts {
 }
 
 /**
- * Passes admin calls of clients to the node that they are meant for, so that a client needs to reach only one node. The other node
- * answers by itself and never passes a call on, so no call can go in circles.
+ * Forwards admin calls to their target node, so a client only needs to reach one node. The target
+ * handles the call locally and never forwards it again, which prevents loops.
  */
 export class AdminForwarder {
   readonly #parts: ForwarderParts;
@@ -42,13 +42,14 @@ export class AdminForwarder {
   }
 
   /**
-   * Has the node with this id or name answer. What goes wrong there is part of the result.
-   * @throws KvError KV_USAGE when no member has that name, KV_NOT_READY, KV_OVERLOADED: nothing was sent
+   * Runs the call on the node with this id or name. Errors on that node are returned, not thrown.
+   * @throws KvError KV_USAGE for an unknown member, KV_NOT_READY, KV_OVERLOADED; in each case
+   * nothing was sent
    */
   async forward(node: string, call: AdminCall, remainingMs: number): Promise<Forwarded> {
     const member = this.#memberCalled(node);
     if (this.#running >= LIMITS.adminForwards)
-      throw new KvError('KV_OVERLOADED', 'the node forwards no more admin calls at once');
+      throw new KvError('KV_OVERLOADED', 'the node is forwarding too many admin calls');
     this.#running += 1;
     try {
       if (member.nodeId === this.#parts.ownId)
@@ -66,26 +67,26 @@ export class AdminForwarder {
     const link = this.#parts.peers.linkTo(nodeId);
     if (link === undefined) throw new KvError('KV_UNREACHABLE', `${name} has no known address`);
     try {
-      // A node that is down may be another release when it is back, and a probe fails sooner than a call.
+      // A down node may come back on another release, and a probe fails faster than a call.
       const isDown = this.#parts.liveness.stateOf(nodeId) === 'down';
       const { wireMax } = (isDown ? undefined : link.remote()) ?? (await helloOf(link));
       if (wireMax < ADMIN_CALLS_SINCE) return { kind: 'too-old', node: name };
       const reply = await link.meta({ kind: 'admin', call }, remainingMs);
       if (reply.kind === 'admin') return { kind: 'response', response: reply.response };
-      throw new KvError('KV_INTERNAL', `${name} gave an answer out of place: ${reply.kind}`);
+      throw new KvError('KV_INTERNAL', `${name} sent an unexpected reply: ${reply.kind}`);
     } catch (error) {
       throw error instanceof KvError ? this.#named(error, { nodeId, name }) : error;
     }
   }
 
-  /** Names the node in errors that only tell its address. */
+  /** Adds the node's name to errors that contain only its address. */
   #named(error: KvError, { nodeId, name }: Pick<Member, 'nodeId' | 'name'>): KvError {
     const { code, message, outcome } = error;
     if (code === 'KV_ANSWER_LOST')
       return new KvError(code, `${name}: ${message}`, { outcome, cause: error });
     if (code !== 'KV_UNREACHABLE') return error;
     const isDown = this.#parts.liveness.stateOf(nodeId) === 'down';
-    const what = isDown ? 'is down' : 'did not answer';
+    const what = isDown ? 'is down' : 'did not respond';
     return new KvError(code, `${name} ${what} (${message})`, {
       hints: ['kv status'],
       cause: error,
@@ -95,7 +96,7 @@ export class AdminForwarder {
   #memberCalled(node: string): Member {
     const metadata = this.#parts.metadata.current()?.metadata;
     if (metadata === undefined)
-      throw new KvError('KV_NOT_READY', 'the node has not entered its cluster yet');
+      throw new KvError('KV_NOT_READY', 'the node has not joined its cluster yet');
     const present = metadata.members.filter(({ state }) => state !== 'removed');
     const found =
       present.find(({ nodeId }) => nodeId === node) ?? present.find(({ name }) => name === node);
@@ -107,10 +108,13 @@ export class AdminForwarder {
   }
 }
 
-/** What a peer says of itself that was not met yet. @throws KvError when it is not reached */
+/** Probes a peer to obtain its hello. @throws KvError if the peer is unreachable */
 async function helloOf(link: PeerLink): Promise<Hello> {
   await link.control({ kind: 'probe' }, GOSSIP_LIMITS.probeMs);
   const hello = link.remote();
   if (hello !== undefined) return hello;
-  throw new KvError('KV_UNREACHABLE', `${link.address.host}:${link.address.port}: no hello came`);
+  throw new KvError(
+    'KV_UNREACHABLE',
+    `${link.address.host}:${link.address.port}: no hello received`,
+  );
 }

@@ -40,33 +40,32 @@ export interface AdminServiceParts {
   readonly liveness: LivenessService;
   readonly peers: PeerDirectory;
   readonly events: EventLog;
-  /** What this node says of itself. */
+  /** Builds this node's report. */
   readonly report: () => NodeReport;
   readonly readiness: Pick<NodeReadiness, 'setDrained'>;
-  /** The nodes of other clusters that this node meets. */
+  /** Nodes of other clusters that this node has been in contact with. */
   readonly others: Pick<OtherClusters, 'all'>;
-  /** Asks each replica of a key what it holds. */
+  /** Queries each replica of a key for its record. */
   readonly inspect: (
     key: Uint8Array,
     namespace: string,
   ) => Promise<ReadonlyMap<string, Inspection>>;
-  /** What this node keeps for others. */
+  /** The hints that this node stores for its peers. */
   readonly hints: HintControl;
-  /** What is asked of the store of this node alone. */
+  /** Admin operations on the local store. */
   readonly upkeep: StorageAdmin;
-  /** Repairs that this node is asked for. */
+  /** Manual repair jobs on this node. */
   readonly repairs: RepairJobs;
-  /** How the ring changes. */
+  /** Admin operations that change the ring. */
   readonly topology: TopologyAdmin;
-  /** Figures of the store of this node. */
+  /** Statistics of the local store. */
   readonly storage: () => Promise<NodeDetailView['storage']>;
 }
 
-/** Answers every administrative question for the whole cluster, as this node sees it. */
+/** Serves the admin API for the whole cluster, from this node's point of view. */
 export class AdminService {
   readonly #parts: AdminServiceParts;
   readonly #survey: ClusterReports;
-  /** What is asked of the namespaces of the cluster. */
   readonly namespaces: NamespaceAdmin;
 
   constructor(parts: AdminServiceParts) {
@@ -81,17 +80,20 @@ export class AdminService {
     });
   }
 
-  /** How the ring changes. */
+  /** Admin operations that change the ring. */
   get topology(): TopologyAdmin {
     return this.#parts.topology;
   }
 
-  /** What is asked of the store of this node alone. */
+  /** Admin operations on the local store. */
   get upkeep(): StorageAdmin {
     return this.#parts.upkeep;
   }
 
-  /** Enough to join and to route; asks nobody else. Every client asks for it all the time: it costs no report. */
+  /**
+   * Returns the information needed to join the cluster and route requests. Every client polls it,
+   * so it contacts no peers and builds no report.
+   */
   describe(): DescribeView {
     const { ownId, name, facts } = this.#parts;
     const { metadata } = this.#view();
@@ -125,12 +127,12 @@ export class AdminService {
     return gossipView(await this.#context());
   }
 
-  /** Owners of a key; `offline` computes them from the ring and asks no replica. */
+  /** Returns the owners of a key. With `offline`, it uses only the ring and queries no replicas. */
   async owners(
     key: Uint8Array,
     { offline, namespace = DEFAULT_NAMESPACE.name }: OwnersQuery,
   ): Promise<OwnersView> {
-    if (key.length === 0) throw new KvError('KV_KEY_INVALID', 'a key has at least one byte');
+    if (key.length === 0) throw new KvError('KV_KEY_INVALID', 'a key must have at least one byte');
     const context = await this.#context();
     const { namespaces } = context.view.metadata;
     const place = { key, namespace: namespaceNamed(namespaces, namespace) };
@@ -138,7 +140,7 @@ export class AdminService {
     return ownersView(context, place, inspections);
   }
 
-  /** One node in detail. @throws KvError KV_USAGE when no member has that name or id */
+  /** Returns the details of one node. @throws KvError KV_USAGE if no member has that name or id */
   async node(name: string): Promise<NodeDetailView> {
     const context = await this.#context();
     const status = statusView(context);
@@ -163,25 +165,35 @@ export class AdminService {
     return this.#parts.events.after(0, options.limit);
   }
 
-  /** Does something with the hints of this node. @throws KvError KV_USAGE for a node that has no place in the log, KV_NOT_READY, KV_OVERLOADED */
+  /**
+   * Pauses, resumes, replays or purges this node's hints.
+   * @throws KvError KV_USAGE if the target is not in the metadata, KV_NOT_READY, KV_OVERLOADED
+   */
   async hints(action: HintsAction, target: string): Promise<HintsDone> {
     const { name: node } = this.#parts;
     return { node, hints: await controlHints(this.#parts.hints, action, this.#idOf(target)) };
   }
 
-  /** Sends the clients of this node elsewhere, or takes them again. */
+  /** Stops or resumes accepting clients on this node. */
   drain(drained: boolean): DrainView {
     const { readiness, report, ownId } = this.#parts;
     const { name: node, queuedBytes } = report();
     if (!drained && this.#view().metadata.maintenance?.includes(ownId) === true)
-      throw new KvError('KV_PLAN_REFUSED', `${node} is in maintenance, and takes no clients`, {
-        hints: [`kv node maintenance ${node} off`],
-      });
+      throw new KvError(
+        'KV_PLAN_REFUSED',
+        `${node} is in maintenance mode and cannot accept clients`,
+        {
+          hints: [`kv node maintenance ${node} off`],
+        },
+      );
     readiness.setDrained(drained);
     return { node, drained, queuedBytes };
   }
 
-  /** Plans, begins, shows or ends repairs that this node drives. @throws KvError KV_USAGE, KV_OVERLOADED, KV_STORE_FAILED */
+  /**
+   * Plans, starts, lists or cancels repairs driven by this node.
+   * @throws KvError KV_USAGE, KV_OVERLOADED, KV_STORE_FAILED
+   */
   async repair(call: RepairCall): Promise<RepairAnswer> {
     const { name: node, repairs } = this.#parts;
     switch (call.action) {
@@ -198,7 +210,7 @@ export class AdminService {
     }
   }
 
-  /** One whole picture, with the events after the number given. */
+  /** Returns a full snapshot of the cluster, with the events after sequence number `afterEvent`. */
   async tick(afterEvent: number): Promise<WatchTick> {
     const context = await this.#context();
     return {
@@ -212,7 +224,7 @@ export class AdminService {
   async #context(): Promise<ViewContext> {
     const asked = this.#view().metadata.members.filter((member) => member.state !== 'removed');
     const answers = await this.#survey.ask(asked.map((member) => member.nodeId));
-    // The epoch may have moved while the others answered: the picture is made of what holds now.
+    // The epoch may have advanced while the reports were collected, so read the view again.
     const view = this.#view();
     const { clock, ownId, liveness, others } = this.#parts;
     const otherClusters = others.all();
@@ -222,10 +234,13 @@ export class AdminService {
   #view(): ClusterView {
     const view = this.#parts.metadata.current();
     if (view !== undefined) return view;
-    throw new KvError('KV_NOT_READY', 'the node has not entered its cluster yet');
+    throw new KvError('KV_NOT_READY', 'the node has not joined its cluster yet');
   }
 
-  /** The id of a member, also of one that was removed, by its name or id; undefined for the empty name. */
+  /**
+   * Resolves a name or id to a member id, including removed members. Returns undefined for an empty
+   * name.
+   */
   #idOf(name: string): string | undefined {
     if (name === '') return undefined;
     const { members } = this.#view().metadata;
@@ -240,7 +255,8 @@ export class AdminService {
 
   #described(member: Member): DescribedNode {
     const { ownId, liveness } = this.#parts;
-    // While no majority of the voters is there, the metadata may have an address that was left long ago.
+    // Prefer the gossiped address: without a voter majority, the one in the metadata can be long
+    // out of date.
     const addresses = liveness.addressesOf(member.nodeId) ?? member.addresses;
     return {
       nodeId: member.nodeId,
@@ -260,7 +276,7 @@ export class AdminService {
   }
 }
 
-/** What a node is going to own by what is staged, or by the plan that runs. */
+/** Returns the tokens that the running plan, or else the staged changes, will assign to a node. */
 function plannedTokens(
   { members, plan, staged = [] }: ClusterMetadata,
   nodeId: NodeId,
@@ -290,7 +306,7 @@ function sightingBy(
   };
 }
 
-/** What may be done with the hints of a node; an undefined target is all. */
+/** Admin operations on a node's hints. An undefined target means all targets. */
 interface HintControl {
   report(): readonly HintReport[];
   readonly marks: { readonly count: number };
@@ -300,7 +316,10 @@ interface HintControl {
   purge(target: string): Promise<number>;
 }
 
-/** Does it, and gives how many hints are concerned. @throws KvError KV_USAGE for a purge of all, KV_NOT_READY, KV_OVERLOADED */
+/**
+ * Applies the action and returns the number of hints affected.
+ * @throws KvError KV_USAGE for a purge without a target, KV_NOT_READY, KV_OVERLOADED
+ */
 async function controlHints(
   hints: HintControl,
   action: HintsAction,
@@ -317,7 +336,7 @@ async function controlHints(
       hints.replay(target);
       break;
     case 'purge':
-      if (target === undefined) throw new KvError('KV_USAGE', 'a purge needs the name of a node');
+      if (target === undefined) throw new KvError('KV_USAGE', 'purging hints requires a node name');
       return await hints.purge(target);
     default:
       return unreachable(action);

@@ -18,7 +18,7 @@ import type { OtherNode } from '../identity/other-clusters.js';
 import { plannedViews } from '../rebalance/planned-views.js';
 import { agreement, nameOf, type ViewContext } from './context.js';
 
-/** What an operator should know now, worst first; empty when all is well. */
+/** Returns the active alerts, most severe first. */
 export function alertsOf(context: ViewContext, nodes: readonly NodeView[]): readonly AlertView[] {
   const alerts = [
     ...nodes.flatMap((node) => nodeAlerts(context, node)),
@@ -53,25 +53,25 @@ function nodeAlerts(context: ViewContext, node: NodeView): AlertView[] {
   const { report } = node;
   if (report === undefined) {
     if (node.error !== undefined && node.liveness === 'up') {
-      const message = `alive by gossip, but did not answer: ${node.error.message}`;
+      const message = `up according to gossip, but did not respond: ${node.error.message}`;
       alerts.push(alert('warn', node.error.code, { node: node.name, message, hints: show }));
     }
     return alerts;
   }
-  // A node that stopped for damage has the alert for that instead.
+  // A node that stopped because its store is damaged gets the damage alert instead.
   if (!report.ready && report.damage.unreadable === 0) {
     const message = `not ready: ${report.notReadyReason}`;
     alerts.push(alert('bad', 'KV_NOT_READY', { node: node.name, message, hints: show }));
   }
   if (report.drained && !node.maintenance) {
     const hints = [`kv node resume ${node.name}`];
-    const message = 'drained: it takes no clients, and goes on as a replica';
+    const message = 'drained: rejects clients but still serves as a replica';
     alerts.push(alert('warn', 'KV_NODE_DRAINED', { node: node.name, message, hints }));
   }
   if (report.writesRefused !== '') {
-    const message = `takes no writes: ${report.writesRefused}`;
+    const message = `rejects writes: ${report.writesRefused}`;
     const hints = [`kv storage show --node ${node.name}`];
-    // Compaction helps where it is the store that fills the disk.
+    // Compaction only helps if the store is a major user of the disk.
     if (report.loadBytes > (report.diskFreeBytes ?? 0))
       hints.push(`kv compact --node ${node.name}`);
     alerts.push(alert('bad', 'KV_DISK_FULL', { node: node.name, message, hints }));
@@ -85,31 +85,37 @@ function nodeAlerts(context: ViewContext, node: NodeView): AlertView[] {
   ];
 }
 
-/** That somebody works on a node is told until it is over: otherwise nobody hears of it any more. */
+/**
+ * Builds the reminder that a node is in maintenance. Maintenance silences liveness alerts, so the
+ * node could otherwise be forgotten.
+ */
 function maintenanceAlert({ name }: NodeView, state: string): AlertView {
   return alert('warn', 'KV_NODE_MAINTENANCE', {
     node: name,
-    message: `in maintenance, ${state}: it takes no clients, and that it is down is no alarm`,
+    message: `in maintenance, ${state}: rejects clients; down alerts are silenced`,
     hints: [`kv node maintenance ${name} off`],
   });
 }
 
-/** Ranges that should have been repaired by now. */
+/** Alerts on ranges that are overdue for repair. */
 function repairAlerts(
   name: string,
   { repairOldestAgeMs: ageMs, repairCycleMs: cycleMs }: RepairReport,
 ): AlertView[] {
   if (ageMs === undefined || !isLate({ ageMs, cycleMs })) return [];
-  const message = `owns a range that was last repaired on all owners ${formatDuration(ageMs)} ago, and should be each ${formatDuration(cycleMs)}`;
+  const message = `owns a range last repaired on all owners ${formatDuration(ageMs)} ago; repair is due every ${formatDuration(cycleMs)}`;
   const hints = ['kv status', `kv repair --node ${name}`];
   return [alert('warn', 'KV_REPAIR_LATE', { node: name, message, hints })];
 }
 
-/** A node that has lost acknowledged writes: those that it acknowledged are on one copy less until the others have brought them. */
+/**
+ * Alerts on a node that lost acknowledged writes. Those writes are one replica short until repair
+ * restores them.
+ */
 function recoveryAlerts(name: string, { recovery }: RepairReport): AlertView[] {
   if (recovery === undefined) return [];
   const forGood = lostForGoodText(recovery);
-  const message = `${recoveryText(recovery)}; until all are, others answer for it, and what was acknowledged is on one copy less: accept no loss on another node${forGood === '' ? '' : `; ${forGood}`}`;
+  const message = `${recoveryText(recovery)}; until it recovers, other nodes serve its reads and acknowledged writes are one replica short: do not accept data loss on another node${forGood === '' ? '' : `; ${forGood}`}`;
   const hints = [`kv repair --node ${name}`, `kv storage show --node ${name}`];
   return [alert('bad', 'KV_RECOVERING', { node: name, message, hints })];
 }
@@ -123,7 +129,7 @@ function clockAlerts(
   if (offsetMs === undefined || Math.abs(offsetMs) < clockSkewWarnMs) return [];
   const far = Math.abs(offsetMs) >= clockSkewMaxMs;
   const sign = offsetMs > 0 ? '+' : '-';
-  const stops = far ? '; it does not coordinate until the clock is set' : '';
+  const stops = far ? '; it will not coordinate until the clock is fixed' : '';
   const message = `its clock is ${sign}${formatDuration(Math.abs(offsetMs))} off the median of its peers${stops}`;
   return [alert(far ? 'bad' : 'warn', 'KV_CLOCK_SKEW', { node: name, message, hints: [] })];
 }
@@ -135,14 +141,14 @@ function clusterAlerts(context: ViewContext, nodes: readonly NodeView[]): AlertV
   if (alive.length < majority(metadata.voters.length)) {
     const lost = metadata.voters.filter((id) => context.stateOf(id) === 'down');
     const names = lost.map((id) => nameOf(context, id)).join(', ');
-    const message = `${alive.length} of ${metadata.voters.length} voters alive (${names} down): metadata cannot change until enough of them are started; data needs no voters`;
+    const message = `${alive.length} of ${metadata.voters.length} voters alive (${names} down): metadata cannot change until a majority is up; reads and writes need no voters`;
     const hints = ['kv cluster recover --dry-run'];
     alerts.push(alert('bad', 'KV_NO_VOTER_MAJORITY', { node: undefined, message, hints }));
   }
   alerts.push(...planAlerts(context));
   const { agreed, asked } = agreement(context);
   if (agreed < asked) {
-    const message = `${asked - agreed} of ${asked} nodes have another epoch of the metadata`;
+    const message = `${asked - agreed} of ${asked} nodes are at a different metadata epoch`;
     alerts.push(
       alert('warn', 'KV_RING_DISAGREES', { node: undefined, message, hints: ['kv ring show'] }),
     );
@@ -157,7 +163,10 @@ function clusterAlerts(context: ViewContext, nodes: readonly NodeView[]): AlertV
   return [...alerts, ...copiesAlerts(metadata)];
 }
 
-/** Data centres with fewer nodes than each key is to have copies there; who is staged to join has none yet. */
+/**
+ * Alerts on data centres with fewer nodes than their replication factor. Nodes that are only staged
+ * to join do not count.
+ */
 function copiesAlerts(metadata: ClusterMetadata): AlertView[] {
   const namespace = namespaceNamed(metadata.namespaces, DEFAULT_NAMESPACE.name);
   const centres = copiesByCentre(metadata, namespace);
@@ -165,13 +174,13 @@ function copiesAlerts(metadata: ClusterMetadata): AlertView[] {
     .filter(({ wanted, kept }) => kept < wanted)
     .map(({ dc, wanted, kept }) => {
       const [where, there] = centres.length > 1 ? [` in ${dc}`, ' there'] : ['', ''];
-      const message = `${kept} of ${wanted} nodes${where}: each key has ${kept} of ${wanted} copies${there}`;
+      const message = `${kept} of ${wanted} nodes${where}: each key has ${kept} of ${wanted} replicas${there}`;
       const hints = metadata.opened ? [] : ['kv help node start'];
       return alert('warn', 'KV_FEWER_COPIES', { node: undefined, message, hints });
     });
 }
 
-/** A plan that somebody, or some node, has to be looked after for. */
+/** Alerts on a paused or stalled plan. */
 function planAlerts({ view, stateOf, answers }: ViewContext): AlertView[] {
   const { plan } = plannedViews(view.metadata, {
     stateOf,
@@ -184,24 +193,24 @@ function planAlerts({ view, stateOf, answers }: ViewContext): AlertView[] {
     alert('warn', code, { node: undefined, message: `${what} ${message}`, hints }),
   ];
   if (plan.pausedFor !== '')
-    return told('KV_PLAN_PAUSED', `waits until ${plan.pausedFor}, which joins, is up again`, [
+    return told('KV_PLAN_PAUSED', `is paused until joining node ${plan.pausedFor} is up again`, [
       `kv node show ${plan.pausedFor}`,
       `kv job show ${job}`,
     ]);
   if (plan.paused)
-    return told('KV_PLAN_PAUSED', 'is paused: nothing is moved', [`kv job resume ${job}`]);
+    return told('KV_PLAN_PAUSED', 'is paused: no data is moving', [`kv job resume ${job}`]);
   if (plan.stalledMs < LIMITS.planStalledMs) return [];
-  const why = plan.waitsFor === '' ? '' : `; it waits for ${plan.waitsFor}`;
-  const message = `has not come on for ${formatDuration(plan.stalledMs)}${why}`;
+  const why = plan.waitsFor === '' ? '' : `; waiting for ${plan.waitsFor}`;
+  const message = `has made no progress for ${formatDuration(plan.stalledMs)}${why}`;
   return told('KV_PLAN_STALLED', message, [`kv job show ${job}`]);
 }
 
-/** What the nodes that answered say of themselves. */
+/** Returns the reports of the nodes that responded. */
 function reportsOf({ answers }: ViewContext): readonly NodeReport[] {
   return [...answers.values()].flatMap(({ report }) => report ?? []);
 }
 
-/** What an operator should know, in the order in which it is shown. */
+/** Builds an alert with its fields in display order. */
 export function alert(
   severity: AlertView['severity'],
   code: string,
@@ -211,8 +220,8 @@ export function alert(
 }
 
 /**
- * What a node cannot read of its own store: copies that are healed, and what is damaged of its log while the index has the values, are remarks on its
- * disk; all else is a fault.
+ * Alerts on unreadable data in a node's store. Healed records, and damaged log segments whose
+ * values are still in the index, are warnings about the disk. All other damage is a fault.
  */
 export function damageAlerts({
   name,
@@ -249,10 +258,13 @@ export function damageAlerts({
   return alerts;
 }
 
-/** What of a node is asked here. */
+/** The report fields that the hint alerts use. */
 type HolderReport = Pick<NodeReport, 'name' | 'hints' | 'repairMarkedSlots'>;
 
-/** What is kept for a node that is away, and for how long; empty when nothing is. */
+/**
+ * Describes which nodes store hints for a down node, and for how long. Returns an empty string if
+ * there are none.
+ */
 export function hintText(reports: readonly HolderReport[], nodeId: NodeId): string {
   const holders = reports.flatMap((report) =>
     report.hints
@@ -262,10 +274,10 @@ export function hintText(reports: readonly HolderReport[], nodeId: NodeId): stri
   if (holders.length === 0) return '';
   const leftMs = Math.min(...holders.map(({ windowLeftMs }) => windowLeftMs));
   const names = holders.map(({ node }) => node).join(' ');
-  return `; writes that it missed are kept as hints on ${names}, for ${formatDuration(leftMs)} more; what comes later, repair brings by itself`;
+  return `; missed writes are stored as hints on ${names} for another ${formatDuration(leftMs)}; after that, automatic repair delivers them`;
 }
 
-/** Hints that are paused, and may be forgotten so; slots that wait for a repair because hints were not kept. */
+/** Alerts on paused hints, which are easy to forget, and on dirty slots left by dropped hints. */
 export function hintAlerts(
   reports: readonly HolderReport[],
   nodes: readonly Pick<NodeView, 'nodeId' | 'name'>[],
@@ -289,7 +301,7 @@ function pausedAlerts(
   const count = paused.reduce((sum, one) => sum + one.count, 0);
   const leftMs = Math.min(...paused.map(({ windowLeftMs }) => windowLeftMs));
   const holders = paused.map(({ holder }) => holder).join(' ');
-  const message = `${count} hints for it are paused on ${holders}, and are given up in ${formatDuration(leftMs)}`;
+  const message = `${count} hints for it are paused on ${holders} and expire in ${formatDuration(leftMs)}`;
   return [
     alert('warn', 'KV_HINTS_PAUSED', { node: name, message, hints: [`kv hints resume ${name}`] }),
   ];
@@ -298,16 +310,17 @@ function pausedAlerts(
 function markAlerts({ name, repairMarkedSlots: slots }: HolderReport): readonly AlertView[] {
   if (slots === 0) return [];
   const of = slots === 1 ? '1 slot' : `${slots} slots`;
-  const message = `has marked ${of} of the ring for repair, because hints were not kept to their end; they are repaired by themselves when all owners are there`;
+  const message = `marked ${of} for repair because hints were dropped; repair starts automatically when all owners are up`;
   const hints = ['kv hints list', 'kv repair'];
   return [alert('warn', 'KV_REPAIR_MARKED', { node: name, message, hints })];
 }
 
-const CLIENTS = 'Clients that are given nodes of both clusters do not find their keys';
+const CLIENTS = 'Clients configured with nodes from both clusters will not find their keys';
 
 /**
- * Nodes of another cluster where one of this cluster should be: mostly a member that has lost its directory and has begun a cluster
- * of its own, often with the same name. Both sides say so, with both ids.
+ * Alerts on nodes of another cluster found in place of a member. Usually a member lost its data
+ * directory and created a new cluster, often with the same name. Both clusters raise the alert and
+ * show both ids.
  */
 function otherClusterAlerts(metadata: ClusterMetadata, others: readonly OtherNode[]): AlertView[] {
   const own = `${metadata.clusterName} (${metadata.clusterId})`;
@@ -319,8 +332,8 @@ function otherClusterAlerts(metadata: ClusterMetadata, others: readonly OtherNod
     ),
     ...ids.map((id) => {
       const names = callers.filter(({ clusterId }) => clusterId === id).map(({ name }) => name);
-      const [who, take] = [names.sort().join(' and '), names.length === 1 ? 'takes' : 'take'];
-      const message = `${who} of cluster ${id} ${take} this node for a member, but it belongs to ${own}: was it started with --init on an empty directory? ${CLIENTS}`;
+      const [who, treat] = [names.sort().join(' and '), names.length === 1 ? 'treats' : 'treat'];
+      const message = `${who} of cluster ${id} ${treat} this node as a member, but it belongs to ${own}: was it started with --init on an empty directory? ${CLIENTS}`;
       return bad({ node: undefined, message, hints: [] });
     }),
   ];

@@ -4,18 +4,18 @@ import type { AskError, NodeReport } from '../../core/views/node-views.js';
 import type { Clock } from '../../env/clock.js';
 import type { PeerDirectory } from '../services.js';
 
-/** What one node answered when all were asked. */
+/** One node's report, or the error from requesting it. */
 export type Answer =
   | { readonly report: NodeReport; readonly error: undefined }
   | { readonly report: undefined; readonly error: AskError };
 
 export type Answers = ReadonlyMap<NodeId, Answer>;
 
-/** A node that hangs costs a survey no more than this. */
+/** The longest that an unresponsive node can delay the reports. */
 const ASK_MS = 1_000;
 /**
- * Watches and commands that come together share one survey. Less than a process takes to start, so that a command sees what
- * the one before it has done.
+ * Watches and commands within this window share one set of reports. It is shorter than a process's
+ * startup time, so a command sees the effect of the previous one.
  */
 const FRESH_MS = 100;
 
@@ -25,7 +25,10 @@ export interface ClusterReportsOptions {
   readonly own: () => NodeReport;
 }
 
-/** Asks every member for its report, all at once, each under a deadline; shared by callers within `FRESH_MS`. */
+/**
+ * Requests every member's report in parallel, each with a timeout. Callers within `FRESH_MS` share
+ * the result.
+ */
 export class ClusterReports {
   readonly #options: ClusterReportsOptions;
   #running: Promise<Answers> | undefined;
@@ -35,7 +38,7 @@ export class ClusterReports {
     this.#options = options;
   }
 
-  /** An answer or an error for every id given. */
+  /** Returns a report or an error for each id. */
   async ask(ids: readonly NodeId[]): Promise<Answers> {
     const { clock } = this.#options;
     const nowMs = clock.monotonicMs();
@@ -47,20 +50,20 @@ export class ClusterReports {
   }
 
   async #askAll(ids: readonly NodeId[]): Promise<Answers> {
-    // It costs some ms: it is made once.
+    // Build the local report only once, because it takes a few milliseconds.
     const own = this.#options.own();
     const answers = await Promise.all(ids.map((id) => this.#askOne(id, own)));
-    return new Map(ids.map((id, i) => [id, answers[i] ?? failed(new Error('not asked'))]));
+    return new Map(ids.map((id, i) => [id, answers[i] ?? failed(new Error('not queried'))]));
   }
 
   async #askOne(id: NodeId, own: NodeReport): Promise<Answer> {
     if (id === own.nodeId) return { report: own, error: undefined };
     const link = this.#options.peers.linkTo(id);
     if (link === undefined)
-      return { report: undefined, error: { code: 'KV_UNREACHABLE', message: 'no address known' } };
+      return { report: undefined, error: { code: 'KV_UNREACHABLE', message: 'no known address' } };
     try {
       const reply = await link.meta({ kind: 'report' }, ASK_MS);
-      if (reply.kind !== 'report') throw new Error(`unexpected answer ${reply.kind}`);
+      if (reply.kind !== 'report') throw new Error(`unexpected reply ${reply.kind}`);
       return { report: reply.report, error: undefined };
     } catch (error) {
       return failed(error);

@@ -10,12 +10,12 @@ import type { OtherNode } from '../identity/other-clusters.js';
 import type { ClusterView, LivenessService } from '../services.js';
 import type { Answers } from './cluster-reports.js';
 
-/** All that the views of one moment are made from, so that they agree with each other. */
+/** The input shared by all views of one snapshot, which keeps them consistent. */
 export interface ViewContext {
   readonly view: ClusterView;
   readonly ownId: NodeId;
   readonly answers: Answers;
-  /** The nodes of other clusters that this node meets. */
+  /** Nodes of other clusters that this node has been in contact with. */
   readonly otherClusters: readonly OtherNode[];
   readonly atMs: number;
   readonly round: number;
@@ -24,7 +24,7 @@ export interface ViewContext {
   readonly addressesOf: (nodeId: NodeId) => NodeAddresses | undefined;
 }
 
-/** Binds the services to one moment. */
+/** Adds the liveness lookups to a snapshot. */
 export function viewContext(
   parts: Pick<ViewContext, 'view' | 'ownId' | 'answers' | 'otherClusters' | 'atMs'>,
   liveness: LivenessService,
@@ -38,7 +38,7 @@ export function viewContext(
   };
 }
 
-/** Members that are part of the cluster, in the order of their names. */
+/** Returns the members that have not been removed, sorted by name. */
 export function presentMembers(context: ViewContext): readonly Member[] {
   return context.view.metadata.members
     .filter((member) => member.state !== 'removed')
@@ -53,19 +53,22 @@ export function shownState(member: Member, liveness: LivenessState): ShownState 
   return shownStateOf(member.state, liveness);
 }
 
-/** True when a copy on this node counts: it is not down, and has not said that it stopped serving. */
+/**
+ * Whether a node counts as an available replica: it is not down and has not reported that it is not
+ * ready.
+ */
 export function isServing(context: ViewContext, nodeId: NodeId): boolean {
   if (context.stateOf(nodeId) === 'down') return false;
   return context.answers.get(nodeId)?.report?.ready !== false;
 }
 
-/** True when a node that serves has not said that its disk is full. */
+/** Whether a node is serving and has not reported a full disk. */
 export function takesWrites(context: ViewContext, nodeId: NodeId): boolean {
   const refused = context.answers.get(nodeId)?.report?.writesRefused ?? '';
   return isServing(context, nodeId) && refused === '';
 }
 
-/** How many of those that answered have the ring and epoch of this node, and how many answered. */
+/** Counts the nodes that responded, and how many of them have this node's ring and epoch. */
 export function agreement(context: ViewContext): { agreed: number; asked: number } {
   const reports = [...context.answers.values()].flatMap((answer) => answer.report ?? []);
   const { ring, metadata } = context.view;

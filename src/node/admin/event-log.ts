@@ -5,7 +5,10 @@ import type { Logger } from '../../env/log.js';
 import { RingBuffer } from '../../stdx/ring-buffer.js';
 import type { EventSink } from '../services.js';
 
-/** Keeps the last events of this node, numbered, so that a reader sees whether it missed some; each is a log line too. */
+/**
+ * Holds this node's recent events and writes each one to the log. Events are numbered so that a
+ * reader can detect gaps.
+ */
 export class EventLog implements EventSink {
   readonly #events = new RingBuffer<EventView>(LIMITS.events);
   readonly #clock: Clock;
@@ -31,12 +34,12 @@ export class EventLog implements EventSink {
     this.#log[level](event.message, { event: event.kind, sequence: this.#sequence });
   }
 
-  /** Number of the newest event; zero before the first. */
+  /** Returns the sequence number of the newest event, or zero if there is none. */
   sequence(): number {
     return this.#sequence;
   }
 
-  /** Events after a number, oldest first, the newest `limit` of them. */
+  /** Returns the newest `limit` events after `sequence`, oldest first. */
   after(sequence: number, limit: number = LIMITS.events): readonly EventView[] {
     const later = this.#events.toArray().filter((event) => event.sequence > sequence);
     return later.slice(Math.max(0, later.length - limit));

@@ -4,7 +4,7 @@ import type { GossipNodeView, GossipView, ObserverView } from '../../core/views/
 import type { LivenessState } from '../../core/views/node-views.js';
 import { agreement, nameOf, presentMembers, shownState, type ViewContext } from './context.js';
 
-/** What the answering node knows through gossip, and what each other node sees. */
+/** Returns this node's gossip state and every node's liveness view. */
 export function gossipView(context: ViewContext): GossipView {
   const members = presentMembers(context);
   return {
@@ -45,7 +45,9 @@ function gossipNode(context: ViewContext, member: Member): GossipNodeView {
   };
 }
 
-/** How each node that answered sees one member; a node sees itself up. */
+/**
+ * Returns a member's liveness as seen by each node that responded. A node always sees itself as up.
+ */
 function views(context: ViewContext, member: Member): readonly LivenessState[] {
   const states: LivenessState[] = [];
   for (const { report } of context.answers.values()) {

@@ -27,10 +27,10 @@ export interface NamespaceAdminParts {
   readonly name: string;
 }
 
-/** So long between two looks at who has heard of a change. */
+/** Polling interval while a change propagates. */
 const LOOK_MS = 500;
 
-/** Shows the namespaces of the cluster, and changes them through its metadata log. */
+/** Lists namespaces and changes them through the metadata log. */
 export class NamespaceAdmin {
   readonly #parts: NamespaceAdminParts;
 
@@ -38,7 +38,7 @@ export class NamespaceAdmin {
     this.#parts = parts;
   }
 
-  /** @throws KvError KV_NOT_READY before the node is in a cluster */
+  /** @throws KvError KV_NOT_READY if the node has not joined a cluster */
   view(): NamespacesView {
     const { metadata } = this.#current();
     return {
@@ -50,9 +50,10 @@ export class NamespaceAdmin {
   }
 
   /**
-   * Makes a change, and waits a little until all nodes that answer know it: what they have acknowledged of an operation in the new namespace
-   * they can serve at once.
-   * @throws KvError KV_NAMESPACE_UNKNOWN, KV_NAMESPACE_EXISTS, KV_USAGE, KV_LEVEL_UNKNOWN, KV_LEVEL_NOT_HERE, KV_NO_VOTER_MAJORITY
+   * Commits a change, then waits briefly for all reachable nodes to apply it. Those nodes can then
+   * serve a new namespace immediately.
+   * @throws KvError KV_NAMESPACE_UNKNOWN, KV_NAMESPACE_EXISTS, KV_USAGE, KV_LEVEL_UNKNOWN,
+   * KV_LEVEL_NOT_HERE, KV_NO_VOTER_MAJORITY
    */
   async change(change: NamespaceChange, remainingMs: number): Promise<NamespaceChanged> {
     const { clock, metadata } = this.#parts;
@@ -62,14 +63,15 @@ export class NamespaceAdmin {
       before =
         change.action === 'create' ? undefined : namespaceNamed(state.namespaces, change.name);
       if (change.action === 'create' && (state.plan ?? state.staged) !== undefined)
-        // First of all it has to be one that could be made at all.
+        // `createNamespace` runs first, so an invalid namespace is reported before any conflict
+        // with the plan.
         checkReplicasExist(createNamespace(state, change.namespace), change.namespace);
       return entryOf(change, before);
     }, remainingMs);
     const { metadata: state } = view;
     const name = change.action === 'create' ? change.namespace.name : change.name;
     const namespace = state.namespaces.find((one) => one.name === name) ?? before;
-    assert(namespace !== undefined, 'what was changed is there, or was');
+    assert(namespace !== undefined, 'the namespace exists before or after the change');
     const spreadMs = Math.min(LIMITS.namespaceSpreadMs, endMs - clock.monotonicMs());
     return {
       node: this.#parts.name,
@@ -80,7 +82,7 @@ export class NamespaceAdmin {
     };
   }
 
-  /** Names of the members that do not say within the time that they have applied the epoch of the view. */
+  /** Returns the names of the members that do not report the view's epoch within `withinMs`. */
   async #behind({ metadata }: ClusterView, withinMs: number): Promise<readonly string[]> {
     const { clock, survey } = this.#parts;
     const members = metadata.members.filter(({ state }) => state !== 'removed');
@@ -101,13 +103,13 @@ export class NamespaceAdmin {
   #current(): ClusterView {
     const view = this.#parts.metadata.current();
     if (view !== undefined) return view;
-    throw new KvError('KV_NOT_READY', 'the node has not entered its cluster yet');
+    throw new KvError('KV_NOT_READY', 'the node has not joined its cluster yet');
   }
 }
 
 function entryOf(change: NamespaceChange, before: Namespace | undefined): MetadataChange {
   if (change.action === 'create') return { kind: 'create-namespace', namespace: change.namespace };
-  assert(before !== undefined, 'it was looked up');
+  assert(before !== undefined, 'the namespace was looked up');
   if (change.action === 'drop') return { kind: 'drop-namespace', id: before.id };
   const { defaultTtlMs = before.defaultTtlMs, defaultLevel = before.defaultLevel } = change;
   return {

@@ -8,7 +8,10 @@ type State =
   | { readonly kind: 'draining' }
   | { readonly kind: 'failed'; readonly error: KvError; readonly hasVote: boolean };
 
-/** Says whether the node serves, and why not; a failure is for good, until a restart. */
+/**
+ * Tracks whether the node is ready to serve, and if not, why. A failure lasts until the node
+ * restarts.
+ */
 export class NodeReadiness implements Readiness {
   readonly #events: EventSink;
   readonly #listeners = new Set<() => void>();
@@ -28,7 +31,7 @@ export class NodeReadiness implements Readiness {
       case 'starting':
         return new KvError('KV_NOT_READY', startingMessage(state.waitsFor));
       case 'draining':
-        return new KvError('KV_NOT_READY', 'the node is draining: it will stop soon');
+        return new KvError('KV_NOT_READY', 'the node is draining and will stop soon');
       case 'failed':
         return new KvError(state.error.code, state.error.message, { cause: state.error });
     }
@@ -44,70 +47,76 @@ export class NodeReadiness implements Readiness {
 
   refusesClients(): KvError | undefined {
     const notReady = this.notReady();
-    // That this node is no member any more is no answer to a client: another one serves it.
+    // Report lost membership as KV_NOT_READY, so that the client tries another node.
     if (notReady !== undefined && refusesIdentity(notReady.code))
       return new KvError('KV_NOT_READY', notReady.message, { cause: notReady });
     if (notReady !== undefined || !this.isDrained()) return notReady;
-    const why = this.#maintained ? 'is in maintenance' : 'was drained';
-    const message = `the node ${why}: it takes no clients, and goes on as a replica`;
+    const why = this.#maintained ? 'is in maintenance' : 'is drained';
+    const message = `the node ${why}: it rejects clients but still serves as a replica`;
     return new KvError('KV_NOT_READY', message);
   }
 
-  /** Whether an operator has sent the clients away; a restart forgets it, unless it is for a maintenance. */
+  /**
+   * Whether the node is drained or in maintenance. A restart clears a drain, but not maintenance.
+   */
   isDrained(): boolean {
     return this.#drained || this.#maintained;
   }
 
-  /** Sends clients elsewhere as long as the cluster says that somebody works on the node. */
+  /** Rejects clients while the cluster metadata lists this node as in maintenance. */
   setMaintained(maintained: boolean): void {
     if (this.#maintained === maintained) return;
     this.#maintained = maintained;
     this.#events.emit({
       kind: 'node',
       severity: maintained ? 'warn' : 'info',
-      message: maintained ? 'in maintenance: takes no clients' : 'out of maintenance',
+      message: maintained ? 'in maintenance: rejects clients' : 'out of maintenance',
     });
     this.#tell();
   }
 
-  /** Sends clients elsewhere from now on, or takes them again: what runs is finished, and peers notice nothing. */
+  /**
+   * Stops or resumes accepting clients. In-flight requests complete, and peer traffic is
+   * unaffected.
+   */
   setDrained(drained: boolean): void {
     if (this.#drained === drained) return;
     this.#drained = drained;
     this.#events.emit({
       kind: 'node',
       severity: drained ? 'warn' : 'info',
-      message: drained ? 'drained: takes no clients' : 'takes clients again',
+      message: drained ? 'drained: rejects clients' : 'accepts clients again',
     });
     this.#tell();
   }
 
-  /** The failure that stopped it, when one did. */
+  /** Returns the error that stopped the node, if any. */
   failure(): KvError | undefined {
     return this.#state.kind === 'failed' ? this.#state.error : undefined;
   }
 
-  /** Says what the start waits for. */
+  /** Records what startup is waiting for. */
   waitFor(what: string): void {
     if (this.#state.kind === 'starting') this.#enter({ kind: 'starting', waitsFor: what });
   }
 
-  /** The node serves from now on; a failed or draining one does not come back. */
+  /** Marks a starting node as ready. Has no effect on a failed or draining node. */
   ready(): void {
     if (this.#state.kind === 'starting') this.#enter({ kind: 'ready' });
   }
 
-  /** New work is refused from now on, what runs is finished. */
+  /** Rejects new work and lets in-flight work complete. */
   drain(): void {
     if (this.#state.kind !== 'failed') this.#enter({ kind: 'draining' });
   }
 
   fail(error: KvError): void {
     if (this.#state.kind === 'failed') return;
-    // It may have forgotten what it promised, if it runs from an old image of its disk; before it was ready, nobody knew.
+    // A node restored from an old disk image may have lost its Paxos promises. A node that never
+    // became ready has not ruled that out.
     const hasVote = this.refusesToVote() === undefined && !refusesIdentity(error.code);
     this.#enter({ kind: 'failed', error, hasVote });
-    // Who has left as it was to has not failed, though it serves no more.
+    // A planned departure is not a failure, although the node stops serving.
     const { message } = error;
     this.#events.emit(
       error instanceof LeftCluster
@@ -116,7 +125,7 @@ export class NodeReadiness implements Readiness {
     );
   }
 
-  /** Calls back after each change, until the returned function is called. */
+  /** Calls the listener after each change. Returns a function that unsubscribes it. */
   subscribe(listener: () => void): () => void {
     this.#listeners.add(listener);
     return () => this.#listeners.delete(listener);
@@ -135,5 +144,5 @@ export class NodeReadiness implements Readiness {
 function startingMessage(waitsFor: string | undefined): string {
   return waitsFor === undefined
     ? 'the node is starting'
-    : `the node is starting: it waits for ${waitsFor}`;
+    : `the node is starting: waiting for ${waitsFor}`;
 }

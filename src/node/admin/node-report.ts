@@ -29,21 +29,21 @@ export interface ReportParts {
     readonly recovered: boolean;
     readonly marks: { readonly count: number };
   };
-  /** How far the repairs are that run by themselves. */
+  /** Progress of automatic repairs. */
   readonly repairs: () => RepairReport;
   readonly damage: () => DamageReport;
-  /** How far it is with the plan that runs. */
+  /** This node's progress on the running plan. */
   readonly plan: () => {
     readonly report: PlanReport | undefined;
     readonly waitsFor: string;
     readonly stalledMs: number;
   };
   readonly clientStreams: () => number;
-  /** Free bytes of the disk as last measured, and why it takes no records. */
+  /** The last measured free space, and the error if the disk is too full for writes. */
   readonly disk: { freeBytes(): number | undefined; fullness(): KvError | undefined };
 }
 
-/** Makes the reports of this node, for its peers and its own views. */
+/** Returns a function that builds this node's report, for peers and for local views. */
 export function reporter(parts: ReportParts): () => NodeReport {
   const startedMs = parts.clock.monotonicMs();
   const { clock, facts, metadata, liveness, readiness, store } = parts;

@@ -9,8 +9,9 @@ import type { Inspection } from '../coordinator/inspect.js';
 import { isServing, nameOf, shownState, type ViewContext } from './context.js';
 
 /**
- * Which nodes hold a key, whether a quorum of them can serve, and, when they were asked, what each holds. While the key moves, a write needs a quorum of the
- * old owners and one of the next ones: those that are off worse are shown, else those whose copies are whole.
+ * Returns a key's owners, whether a quorum is available and, if they were inspected, each owner's
+ * record. While the key is moving, a write needs a quorum of both the old and the new owners. The
+ * view shows the less available set, or on a tie the set that has complete data.
  */
 export function ownersView(
   context: ViewContext,
@@ -48,7 +49,8 @@ function ownerView(
   inspections: ReadonlyMap<string, Inspection> | undefined,
 ): OwnerView {
   const member = context.view.metadata.members.find((one) => one.nodeId === replica.id);
-  if (member === undefined) throw new KvError('KV_INTERNAL', `${replica.id} owns but is no member`);
+  if (member === undefined)
+    throw new KvError('KV_INTERNAL', `${replica.id} owns a range but is not a member`);
   return {
     node: member.name,
     rack: member.rack,

@@ -6,7 +6,7 @@ import type { RangesView } from '../../core/views/status-views.js';
 import type { ClusterView } from '../services.js';
 import { isServing, takesWrites, type ViewContext } from './context.js';
 
-/** The worst first. */
+/** Ordered from worst to best. */
 const COPIES = ['noQuorum', 'degraded', 'full'] as const;
 
 interface RangeState {
@@ -14,7 +14,10 @@ interface RangeState {
   readonly isReadOnly: boolean;
 }
 
-/** Counts the ranges by how many of their copies can serve now: each as in the namespace that is off worst there. While a plan runs, those that are to own a range count too. */
+/**
+ * Counts ranges by replica availability, using the worst namespace for each range. During a plan,
+ * the new owners count too.
+ */
 export function rangesView(context: ViewContext): RangesView {
   const { view } = context;
   const alike = servedAlike(view);
@@ -43,7 +46,10 @@ export function rangesView(context: ViewContext): RangesView {
   };
 }
 
-/** Tells the state of a range by its owners, which most ranges share with others. */
+/**
+ * Returns a function that computes a range's state. It caches by owner set, because most ranges
+ * share one.
+ */
 function rangeStates(context: ViewContext): (namespace: Namespace, owners: Owners) => RangeState {
   const quorumsOf = ownerQuorums(context.view.metadata);
   const serves = (nodeId: string): boolean => isServing(context, nodeId);
@@ -66,7 +72,10 @@ function rangeStates(context: ViewContext): (namespace: Namespace, owners: Owner
   };
 }
 
-/** The namespaces, those together that have the same owners everywhere, now and after the plan, and need the same of them. */
+/**
+ * Groups namespaces that have the same quorum rule and the same placement, both now and after the
+ * plan.
+ */
 function servedAlike(view: ClusterView): readonly (readonly [Namespace, ...Namespace[]])[] {
   const groups: [Namespace, ...Namespace[]][] = [];
   for (const namespace of view.metadata.namespaces) {

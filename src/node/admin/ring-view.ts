@@ -7,7 +7,7 @@ import type {
 import { agreement, nameOf, presentMembers, shownState, type ViewContext } from './context.js';
 import { defaultPlacement, rangesOf, rangeSize, sharesOf, stripsOf } from './shares.js';
 
-/** Who owns what, how evenly, and over how many racks and hosts the copies are spread. */
+/** Returns ring ownership, its balance, and the distribution of replicas over racks and hosts. */
 export function ringView(context: ViewContext, options: { readonly all: boolean }): RingView {
   const { metadata, ring } = context.view;
   const shares = sharesOf(context.view);
@@ -35,7 +35,10 @@ export function ringView(context: ViewContext, options: { readonly all: boolean 
   };
 }
 
-/** Balance of each data centre, and inside it of each rack when there are several: only there can it be even. */
+/**
+ * Returns the balance within each data centre, and within each rack if there are several. Ownership
+ * can only be even within these groups.
+ */
 function balanceOf(context: ViewContext): readonly BalanceView[] {
   const owners = presentMembers(context).filter((member) => member.tokens.length > 0);
   const { holds } = sharesOf(context.view);

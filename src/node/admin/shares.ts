@@ -4,7 +4,7 @@ import { assert } from '../../stdx/assert.js';
 import type { ClusterView } from '../services.js';
 
 const RING_SIZE = 0x1_0000_0000;
-/** Cells of the picture of the ring, as wide as an 80-column table leaves room for. */
+/** Width of the ring diagram in cells, chosen to fit an 80-column table. */
 const STRIP_CELLS = 40;
 
 interface Range {
@@ -25,7 +25,7 @@ interface Derived {
   readonly strips: ReadonlyMap<NodeId, readonly number[]>;
 }
 
-/** A view is frozen, so what is derived from it is made once. */
+/** Views are immutable, so derived data is computed once per view. */
 const derivedByView = new WeakMap<ClusterView, Derived>();
 
 /** The vnode ranges of the ring, [start, end), in token order; the last one wraps. */
@@ -33,7 +33,7 @@ export function rangesOf(view: ClusterView): readonly Range[] {
   return derive(view).ranges;
 }
 
-/** Tokens in a range. */
+/** Returns the number of tokens in a range. */
 export function rangeSize(range: Range): number {
   const size = range.end - range.start;
   return size > 0 ? size : size + RING_SIZE;
@@ -43,12 +43,12 @@ export function sharesOf(view: ClusterView): Shares {
   return derive(view).shares;
 }
 
-/** Per node, the share of each 1/40 of the token space that it is the first replica of. */
+/** Returns each node's share, as primary replica, of every 1/40 of the token space. */
 export function stripsOf(view: ClusterView): ReadonlyMap<NodeId, readonly number[]> {
   return derive(view).strips;
 }
 
-/** Replica sets under the replication of the default namespace. */
+/** Returns the replica placement of the default namespace. */
 export function defaultPlacement(view: ClusterView): Placement {
   return derive(view).placement;
 }
@@ -96,7 +96,8 @@ function computeStrips(
     const strip = strips.get(primary) ?? new Array<number>(STRIP_CELLS).fill(0);
     strips.set(primary, strip);
     const end = range.start + rangeSize(range);
-    // Cells are counted: the border of one, divided by their size, may round down to the cell before it.
+    // Increment the cell index instead of recomputing it: a boundary divided by the cell size can
+    // round down to the previous cell.
     let cell = Math.floor(range.start / cellSize);
     for (let at = range.start; at < end; cell++) {
       const cellEnd = Math.min(end, (cell + 1) * cellSize);

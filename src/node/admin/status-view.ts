@@ -9,7 +9,7 @@ import { agreement, nameOf, presentMembers, shownState, type ViewContext } from 
 import { rangesView } from './ranges-view.js';
 import { sharesOf, type Shares } from './shares.js';
 
-/** The verdict on the cluster, its figures, and a row per node. */
+/** Returns cluster health, cluster-wide statistics and one row per node. */
 export function statusView(context: ViewContext): StatusView {
   const { metadata, ring } = context.view;
   const nodes = nodeViews(context);
@@ -41,13 +41,16 @@ export function statusView(context: ViewContext): StatusView {
   };
 }
 
-/** What somebody has asked for, and how a cluster begins, and stays in a trial. */
+/** Alerts for states that an operator requested, or that are normal in a new or trial cluster. */
 const REMARKS = ['KV_FEWER_COPIES', 'KV_NODE_DRAINED', 'KV_NODE_MAINTENANCE', 'KV_PLAN_PAUSED'];
 
-/** These tell of a disk while all that is on it can still be had. */
+/** At severity `warn`, these alerts report disk damage that left all data readable. */
 const DISK_REMARKS = ['KV_ROTTEN_COPIES', 'KV_SEGMENTS_STUCK'];
 
-/** What is said, but is no fault of the cluster: copies that are missing because of it count by themselves. */
+/**
+ * Whether an alert is informational and does not degrade health. Any unavailable replicas are
+ * counted separately.
+ */
 function isRemark({ code, severity }: AlertView): boolean {
   return REMARKS.includes(code) || (DISK_REMARKS.includes(code) && severity === 'warn');
 }
@@ -57,7 +60,9 @@ function healthOf(ranges: RangesView, trouble: boolean): Health {
   return ranges.degraded > 0 || trouble ? 'DEGRADED' : 'HEALTHY';
 }
 
-/** The copies of the namespace `default` in the data centre that lacks most of them. */
+/**
+ * Returns the `default` namespace's replica counts in the data centre with the largest shortfall.
+ */
 function fewestCopies(metadata: ClusterMetadata): CentreCopies {
   const namespace = namespaceNamed(metadata.namespaces, DEFAULT_NAMESPACE.name);
   return copiesByCentre(metadata, namespace)
@@ -71,7 +76,9 @@ function votersView(context: ViewContext): { total: number; alive: number } {
   return { total: voters.length, alive: alive.length };
 }
 
-/** Rates add up; of the percentiles the worst node's is shown, which no average hides. */
+/**
+ * Sums the rates and takes the worst node's percentiles, because an average would hide a slow node.
+ */
 function sumOf(
   reports: readonly NodeReport[],
   pick: (report: NodeReport) => OperationView,
@@ -88,12 +95,12 @@ function sumOf(
   };
 }
 
-/** The nodes of a status by name, for those who look for one. */
+/** Finds a node by name or id. */
 export function nodeNamed(status: StatusView, name: string): NodeView | undefined {
   return status.nodes.find((node) => node.name === name || node.nodeId === name);
 }
 
-/** One row per member: what metadata, gossip and the node itself say of it. */
+/** Builds one row per member from the metadata, gossip and the member's report. */
 function nodeViews(context: ViewContext): readonly NodeView[] {
   const shares = sharesOf(context.view);
   return presentMembers(context).map((member) => nodeView(context, member, shares));

@@ -15,7 +15,7 @@ export interface StorageAdminParts
   readonly peers: Pick<PeerDirectory, 'nameOf'>;
 }
 
-/** Answers what an operator asks of the store of this node alone, and does its upkeep. */
+/** Serves admin queries and maintenance jobs for the local store. */
 export class StorageAdmin {
   readonly #parts: StorageAdminParts;
 
@@ -28,16 +28,16 @@ export class StorageAdmin {
     return await storageView(this.#parts);
   }
 
-  /** @throws KvError KV_STORE_FAILED, KV_NOT_READY before the node is in a cluster */
+  /** @throws KvError KV_STORE_FAILED, KV_NOT_READY if the node has not joined a cluster */
   async tombstones(): Promise<TombstonesView> {
     const { metadata, peers } = this.#parts;
     const view = metadata.current();
     if (view === undefined)
-      throw new KvError('KV_NOT_READY', 'the node has not entered its cluster yet');
+      throw new KvError('KV_NOT_READY', 'the node has not joined its cluster yet');
     return await tombstonesView({ ...this.#parts, nameOf: (id) => peers.nameOf(id) }, view);
   }
 
-  /** Starts or stops a job on the store, or says how it is. */
+  /** Starts, stops or reports on a storage job. */
   job(request: StorageJobRequest): StorageJobView {
     return this.#parts.jobs.handle(request);
   }

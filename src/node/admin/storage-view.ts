@@ -17,14 +17,17 @@ export interface StorageViewParts {
   readonly disk: DiskReserve;
   readonly scrubber: Scrubber;
   readonly jobs: StorageJobs;
-  /** How far the others have brought back what this node has lost. */
+  /** Progress of this node's recovery from data loss. */
   readonly recovery: () => RecoveryReport | undefined;
 }
 
-/** Before so much was written, LevelDB's figures, which are whole MiB, say nothing about what a write costs. */
+/**
+ * Bytes that must be written before write amplification is meaningful. LevelDB reports only whole
+ * MiB.
+ */
 const TELLING_BYTES = 64 * 1024 * 1024;
 
-/** What the store of this node says of itself. @throws KvError KV_STORE_FAILED */
+/** Returns the state and statistics of the local store. @throws KvError KV_STORE_FAILED */
 export async function storageView(parts: StorageViewParts): Promise<StorageView> {
   const { node, disk, jobs, recovery } = parts;
   return {
@@ -60,7 +63,11 @@ async function shardView({ store, grid, scrubber }: StorageViewParts): Promise<S
   };
 }
 
-/** Everything goes to the log once, and again when its segment is freed; what the index is given goes to LevelDB's own log, and to tables as often as compactions take it up. */
+/**
+ * Computes write amplification. Data is written to the record log once, and again when its segment
+ * is reclaimed. Index entries are written to LevelDB's write-ahead log, and to a table in every
+ * compaction that includes them.
+ */
 export function amplification(
   { levels, log }: Pick<StorageFigures, 'levels'> & { readonly log: LogFigures | undefined },
   writtenBytes: number,

@@ -22,16 +22,22 @@ export interface TombstonesViewParts {
   readonly store: Pick<BackgroundStore, 'scan'> & { readonly floors: PurgeWatermarks };
   readonly liveness: Pick<LivenessService, 'stateOf'>;
   readonly nameOf: (nodeId: NodeId) => string;
-  /** When the slots of a range were last equal on all owners, or first known, in ms since 1970; 0 when that is not known. */
+  /**
+   * Unix time in ms at which a range's slots last matched on all owners, or were first tracked.
+   * Returns 0 if unknown.
+   */
   readonly repairedAtMs: (group: RepairGroup) => number;
 }
 
-/** Ranges that are told, those with the lowest floors. */
+/** Number of ranges to report, lowest purge watermark first. */
 const WORST = 20;
-/** Counting gives way to others. */
+/** Throttles the count so that other work can run. */
 const PACE = { restsPerWork: 1, bytesPerSecond: 32 * 1024 * 1024 };
 
-/** The tombstones that this node keeps, how far they may go, and what holds that back. @throws KvError KV_STORE_FAILED */
+/**
+ * Returns this node's tombstone counts, its purge watermarks, and what holds the watermarks back.
+ * @throws KvError KV_STORE_FAILED
+ */
 export async function tombstonesView(
   parts: TombstonesViewParts,
   view: ClusterView,

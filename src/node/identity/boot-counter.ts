@@ -7,10 +7,10 @@ import type { Disk } from '../../env/storage.js';
 import { toHex, utf8Encode } from '../../stdx/bytes.js';
 import { IDENTITY_FILE, parseSmallFile, readIdentity } from './identity-file.js';
 
-/** One start of a node: how many there were, this one included, and a value that no other start has. */
+/** Identifies one start of a node: the boot count, including this start, and a unique nonce. */
 export interface Boot {
   readonly boot: number;
-  /** 16 hex digits, fresh. */
+  /** 16 random hex digits. */
   readonly nonce: string;
 }
 
@@ -18,8 +18,8 @@ export interface Boot {
 export const BOOT_FILE = 'boot';
 
 /**
- * Counts this start, durably before it resolves, so that no two starts of one directory have the same number.
- * @throws KvError KV_DATA_DIR_UNUSABLE when the file is garbled or gone, KV_STORE_FAILED
+ * Durably increments the boot counter, so no two starts from one directory share a number.
+ * @throws KvError KV_DATA_DIR_UNUSABLE if the file is corrupt or missing, KV_STORE_FAILED
  */
 export async function countBoot(disk: Disk, random: Random): Promise<Boot> {
   const bytes = await disk.readFile(BOOT_FILE);
@@ -39,6 +39,6 @@ function parse(bytes: Uint8Array): Boot {
   const fields = JsonReader.parse(bytes, 'it').object(['boot', 'nonce']);
   const boot = { boot: fields.boot.count(), nonce: fields.nonce.text() };
   checkId('nonce', boot.nonce);
-  if (boot.boot < 1) throw new KvError('KV_FORMAT_UNKNOWN', 'it counts no boot');
+  if (boot.boot < 1) throw new KvError('KV_FORMAT_UNKNOWN', 'the boot count is zero');
   return boot;
 }

@@ -11,13 +11,14 @@ export interface HelloCheck {
   readonly remote: Hello;
   /** Undefined while this node belongs to no cluster. */
   readonly metadata: ClusterMetadata | undefined;
-  /** What `PeerMemory` knows of the remote node. */
+  /** The `PeerMemory` entry for the remote node. */
   readonly seen: SeenStart | undefined;
 }
 
 /**
- * Whether the two sides of a hello may talk; undefined admits.
- * Both sides ask this about the other, so it need not be symmetric, and the error tells the refused side what to do.
+ * Validates a peer's hello and returns an error to refuse the peer, or undefined to admit it. Both
+ * sides run this check, so it need not be symmetric. The error explains what the refused side
+ * should do.
  */
 export function validateHello(check: HelloCheck): KvError | undefined {
   return (
@@ -29,8 +30,8 @@ function refuseWire({ own, remote }: HelloCheck): KvError | undefined {
   if (remote.wireMin <= own.wireMax && own.wireMin <= remote.wireMax) return undefined;
   return new KvError(
     'KV_FORMAT_UNKNOWN',
-    `${remote.name} speaks versions ${remote.wireMin} to ${remote.wireMax} of the peer protocol, ` +
-      `${own.name} ${own.wireMin} to ${own.wireMax}: upgrade the older one`,
+    `${remote.name} supports peer protocol versions ${remote.wireMin} to ${remote.wireMax}, ` +
+      `but ${own.name} supports ${own.wireMin} to ${own.wireMax}: upgrade the older node`,
   );
 }
 
@@ -47,7 +48,7 @@ function refuseCluster({ own, remote, metadata }: HelloCheck): KvError | undefin
   return refuseHistory(remote, metadata, remote.history);
 }
 
-/** Why a node with this past of its log may not go on with this one; undefined lets it. */
+/** Returns an error if the peer's metadata log has forked from this node's. */
 export function refuseHistory(
   remote: Pick<Hello, 'name'>,
   metadata: ClusterMetadata,
@@ -56,8 +57,8 @@ export function refuseHistory(
   if (history === undefined || !areForked(historyOf(metadata), history)) return undefined;
   return new KvError(
     'KV_CLUSTER_MISMATCH',
-    `${remote.name} and this node have different histories of ${metadata.clusterName}: it was given new voters while others went on; ` +
-      'keep one side, and start the nodes of the other one with empty directories',
+    `${remote.name} and this node have different histories of ${metadata.clusterName}: one side recovered with new voters while the other kept running; ` +
+      'keep one side, and start the other nodes with empty data directories',
   );
 }
 
@@ -66,12 +67,13 @@ function refuseFormat({ remote, metadata }: HelloCheck): KvError | undefined {
   return new KvError(
     'KV_FORMAT_UNKNOWN',
     `the metadata of cluster ${metadata.clusterName} has format ${metadata.minFormat}, ` +
-      `and ${remote.name} knows ${remote.format}: upgrade ${remote.name}`,
+      `but ${remote.name} supports ${remote.format}: upgrade ${remote.name}`,
   );
 }
 
 function refuseIncarnation({ own, remote, seen }: HelloCheck): KvError | undefined {
-  // A node may reach itself; the same identity in another process is a copy of this directory.
+  // A node may connect to itself. Another process with the same identity is running from a copy of
+  // this directory.
   if (remote.nodeId === own.nodeId)
     return remote.nonce === own.nonce ? undefined : cloneError(remote);
   const { verdict } = judgeStart(seen, claimOf(remote));
@@ -80,35 +82,38 @@ function refuseIncarnation({ own, remote, seen }: HelloCheck): KvError | undefin
   return rolledBackError(remote, seen);
 }
 
-/** What a hello claims of the start of its node. */
+/** Extracts the boot claim from a hello. */
 export function claimOf({ nodeId, boot, nonce, sequence, history }: Hello): StartClaim {
   return { nodeId, boot, nonce, sequence, epoch: history?.epoch, direct: true };
 }
 
 /**
- * Why a node that knows less than it did may not go on, whatever its operator accepts: a lower sequence can be a log of records that was
- * cut at its end, or an old image of the whole directory, and nobody can tell which. With the image its promises to other voters are
- * gone as well, and a voter that has forgotten one may help to decide an epoch twice.
+ * Builds the error for a node whose state has gone backwards, which the operator cannot override. A
+ * lower sequence means either a truncated record log or an old image of the whole directory, and
+ * the two look the same. An old image also loses Paxos promises, and a voter that has lost one
+ * could help commit two entries for one epoch.
  */
 function rolledBackError(remote: Hello, seen: SeenStart): KvError {
   const what =
     remote.boot < seen.boot
       ? 'started from an old disk image'
-      : 'started from an old disk image, or the end of its log is lost';
+      : 'started from an old disk image or lost the end of its log';
   return new KvError(
     'KV_ROLLED_BACK',
-    `${remote.name} (${remote.nodeId}) ${what}: it says boot ${remote.boot}, ` +
-      `sequence ${remote.sequence}, epoch ${remote.history?.epoch ?? 0}, and was seen at boot ${seen.boot}, sequence ${seen.sequence}, epoch ${seen.epoch ?? 0}. ` +
+    `${remote.name} (${remote.nodeId}) ${what}: it reports boot ${remote.boot}, ` +
+      `sequence ${remote.sequence}, epoch ${remote.history?.epoch ?? 0}, but was seen at boot ${seen.boot}, sequence ${seen.sequence}, epoch ${seen.epoch ?? 0}. ` +
       'Start it from the newest image of its directory, or replace it; --accept-loss does not help, ' +
-      'because what it had promised as a voter may be forgotten too',
+      'because it may also have lost its metadata votes',
   );
 }
 
-/** The refusal of both of two processes that started from one directory. */
+/**
+ * Builds the error for two processes that started from copies of one directory. Both are refused.
+ */
 export function cloneError(node: Pick<Hello, 'nodeId' | 'name' | 'boot'>): KvError {
   return new KvError(
     'KV_CLONE',
     `two processes run as ${node.name} (${node.nodeId}) with boot ${node.boot}: ` +
-      'stop both, keep the original data directory, and start it alone',
+      'stop both, then start only the one with the original data directory',
   );
 }

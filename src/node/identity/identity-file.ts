@@ -5,7 +5,7 @@ import { checkId, checkName } from '../../core/metadata/member-rules.js';
 import type { Disk } from '../../env/storage.js';
 import { utf8Encode } from '../../stdx/bytes.js';
 
-/** Who a data directory belongs to; never changed once written. */
+/** The node and cluster that a data directory belongs to. Immutable once written. */
 export interface Identity {
   readonly clusterId: string;
   readonly nodeId: string;
@@ -15,18 +15,24 @@ export interface Identity {
 /** Name of the file in the data directory. */
 export const IDENTITY_FILE = 'identity.json';
 
-/** The identity in the directory, or undefined when it belongs to nobody. @throws KvError KV_DATA_DIR_UNUSABLE when it is garbled */
+/**
+ * Reads the directory's identity, or returns undefined if it has none.
+ * @throws KvError KV_DATA_DIR_UNUSABLE if the file is corrupt
+ */
 export async function readIdentity(disk: Disk): Promise<Identity | undefined> {
   const bytes = await disk.readFile(IDENTITY_FILE);
   return bytes === undefined ? undefined : parseSmallFile(IDENTITY_FILE, () => parse(bytes));
 }
 
-/** Makes the directory belong to a node, durably. @throws KvError KV_DATA_DIR_UNUSABLE, KV_STORE_FAILED */
+/**
+ * Durably assigns the directory to a node.
+ * @throws KvError KV_DATA_DIR_UNUSABLE, KV_STORE_FAILED
+ */
 export async function writeIdentity(disk: Disk, identity: Identity): Promise<void> {
   await disk.replaceFile(IDENTITY_FILE, utf8Encode(`${canonicalJson(identity)}\n`));
 }
 
-/** Turns any complaint about the content of a file into one that names the file and what to do. */
+/** Runs a parser, and adds the file name and a remedy to any parse error. */
 export function parseSmallFile<T>(file: string, read: () => T): T {
   try {
     return read();

@@ -8,21 +8,21 @@ import { toHex } from '../../stdx/bytes.js';
 import { unreachable } from '../../stdx/unreachable.js';
 import { readIdentity, writeIdentity, type Identity } from './identity-file.js';
 
-/** What the one who starts the node wants of the directory. */
+/** How the operator asked the node to start. */
 export type StartIntent =
-  /** `clusterName`: as asked for; undefined where nobody named it. */
+  /** `clusterName` is undefined if the operator gave no name. */
   | { readonly kind: 'init'; readonly clusterName?: string | undefined }
-  /** `clusterId`: of the cluster that the address given by --join belongs to. */
+  /** `clusterId` identifies the cluster at the --join address. */
   | { readonly kind: 'join'; readonly clusterId: string }
   | { readonly kind: 'restart' };
 
-/** What to do with the directory that was found. */
+/** How the node will start, given the contents of its data directory. */
 export type StartPlan =
-  /** Begin a cluster as this node; `writeIdentity` once epoch 1 is durable. */
+  /** Create a cluster. Call `writeIdentity` once epoch 1 is durable. */
   | { readonly kind: 'init'; readonly nodeId: string; readonly name: string }
-  /** Ask to be a member, for the first time or again. */
+  /** Send a join request, or repeat an unfinished one. */
   | { readonly kind: 'join'; readonly identity: Identity }
-  /** The node is a member already. `ignored`: the flag that was given and changes nothing. */
+  /** The node is already a member. `ignored` names a flag that was given but has no effect. */
   | {
       readonly kind: 'member';
       readonly identity: Identity;
@@ -32,15 +32,17 @@ export type StartPlan =
 export interface FoundDirectory {
   readonly disk: Disk;
   readonly random: Random;
-  /** As asked for; undefined takes the name in the directory. */
+  /** The requested node name. If undefined, the stored name is used. */
   readonly name: string | undefined;
   /** State of the log in `meta/`; undefined when there is none. */
   readonly metadata: ClusterMetadata | undefined;
 }
 
 /**
- * Decides who this node is; an identity for a join is durable before anybody is asked, so that asking again is the same node.
- * @throws KvError KV_ALREADY_INITIALIZED, KV_CLUSTER_MISMATCH, KV_CONFIG_INVALID, KV_IDENTITY_REMOVED, KV_DATA_DIR_UNUSABLE
+ * Determines this node's identity. A joining node persists its identity before it sends the
+ * request, so a retry joins as the same node.
+ * @throws KvError KV_ALREADY_INITIALIZED, KV_CLUSTER_MISMATCH, KV_CONFIG_INVALID,
+ * KV_IDENTITY_REMOVED, KV_DATA_DIR_UNUSABLE
  */
 export async function settleIdentity(
   found: FoundDirectory,
@@ -60,7 +62,7 @@ export async function settleIdentity(
       if (intent.clusterId !== identity.clusterId)
         throw new KvError(
           'KV_CLUSTER_MISMATCH',
-          `the data directory belongs to cluster ${identity.clusterId}, and --join leads to cluster ${intent.clusterId}`,
+          `the data directory belongs to cluster ${identity.clusterId}, but --join points to cluster ${intent.clusterId}`,
         );
       return member ? { kind: 'member', identity, ignored: 'join' } : { kind: 'join', identity };
     case 'restart':
@@ -91,21 +93,24 @@ async function settleNew(found: FoundDirectory, intent: StartIntent): Promise<St
     case 'restart':
       throw new KvError(
         'KV_CONFIG_INVALID',
-        'the data directory is empty: begin a cluster with --init, or become a member of one with --join HOST:PORT',
+        'the data directory is empty: create a cluster with --init, or join one with --join HOST:PORT',
       );
     default:
       return unreachable(intent);
   }
 }
 
-/** The log of a cluster of one, without an identity: --init was cut off between the two, and is finished here. */
+/**
+ * Completes an --init that was interrupted after it wrote the metadata log but before it wrote the
+ * identity.
+ */
 async function finishInit({ disk, metadata }: FoundDirectory): Promise<Identity | undefined> {
   if (metadata === undefined) return undefined;
   const [only, second] = metadata.members;
   if (metadata.epoch > 1 || only === undefined || second !== undefined)
     throw new KvError(
       'KV_DATA_DIR_UNUSABLE',
-      `identity.json is missing, and meta/ belongs to cluster ${metadata.clusterId}: restore the file, or replace the node`,
+      `identity.json is missing, but meta/ belongs to cluster ${metadata.clusterId}: restore the file, or replace the node`,
     );
   const identity = { clusterId: metadata.clusterId, nodeId: only.nodeId, name: only.name };
   await writeIdentity(disk, identity);
@@ -116,18 +121,21 @@ function checkSameName(identity: Identity, name: string | undefined): void {
   if (name !== undefined && identity.name !== name)
     throw new KvError(
       'KV_CONFIG_INVALID',
-      `the data directory belongs to ${identity.name}, and the node was started as ${name}: ` +
-        `give --name ${identity.name}, or give ${name} a --data-dir of its own`,
+      `the data directory belongs to ${identity.name}, but the node was started as ${name}: ` +
+        `use --name ${identity.name}, or give ${name} its own --data-dir`,
     );
 }
 
-/** A second start with --init is a restart, but not one of another cluster: the wrong directory may be mounted. */
+/**
+ * Rejects a repeated --init that names a different cluster, because the wrong directory may be
+ * mounted. Otherwise a repeated --init is a restart.
+ */
 function checkSameCluster(metadata: ClusterMetadata | undefined, name: string | undefined): void {
   if (metadata === undefined || name === undefined || metadata.clusterName === name) return;
   throw new KvError(
     'KV_ALREADY_INITIALIZED',
-    `the data directory belongs to cluster ${metadata.clusterName} (${metadata.clusterId}), and --init is to begin cluster ${name}: ` +
-      `give --cluster-name ${metadata.clusterName} to restart the node, or an empty --data-dir to begin ${name}`,
+    `the data directory belongs to cluster ${metadata.clusterName} (${metadata.clusterId}), but --init names cluster ${name}: ` +
+      `use --cluster-name ${metadata.clusterName} to restart the node, or an empty --data-dir to create ${name}`,
   );
 }
 
@@ -135,17 +143,17 @@ function halfJoined({ name, clusterId }: Identity): KvError {
   return new KvError(
     'KV_ALREADY_INITIALIZED',
     `the data directory belongs to ${name}, which has not finished joining cluster ${clusterId}: ` +
-      'give --join HOST:PORT instead of --init, or an empty --data-dir to begin another cluster',
+      'use --join HOST:PORT instead of --init, or an empty --data-dir to create another cluster',
   );
 }
 
-/** Whether the log names this node as a member. */
+/** Checks the identity against the metadata and returns whether this node is a member. */
 function checkMetadata(identity: Identity, metadata: ClusterMetadata | undefined): boolean {
   if (metadata === undefined) return false;
   if (metadata.clusterId !== identity.clusterId)
     throw new KvError(
       'KV_CLUSTER_MISMATCH',
-      `identity.json is of cluster ${identity.clusterId}, and meta/ of cluster ${metadata.clusterId}`,
+      `identity.json belongs to cluster ${identity.clusterId}, but meta/ belongs to cluster ${metadata.clusterId}`,
     );
   const member = memberOf(metadata, identity.nodeId);
   if (member?.state === 'removed')

@@ -2,20 +2,20 @@ import type { Hello } from '../../core/messages.js';
 import type { Clock } from '../../env/clock.js';
 import type { PeerAddress } from '../../env/transport.js';
 
-/** A node of another cluster that was met where only this cluster should be. */
+/** A node of another cluster, found where a member was expected. */
 export interface OtherNode {
   readonly clusterId: string;
   readonly name: string;
-  /** Where it answers in the place of a member; undefined when it connects to this node. */
+  /** The member address at which it responds. Undefined if it connected to this node. */
   readonly address: PeerAddress | undefined;
 }
 
-/** Links dial again every second: a node that was not met for so long is gone. */
+/** A node not seen for this long is gone, because links redial every second. */
 const FORGET_MS = 15_000;
-/** So many are remembered at once. */
+/** Maximum number of nodes tracked. */
 const MOST = 64;
 
-/** Remembers for some seconds which nodes of other clusters were met. */
+/** Tracks nodes of other clusters seen in the last few seconds. */
 export class OtherClusters {
   readonly #clock: Clock;
   readonly #met = new Map<string, { readonly node: OtherNode; readonly atMs: number }>();
@@ -24,7 +24,7 @@ export class OtherClusters {
     this.#clock = clock;
   }
 
-  /** Notes a node; true when it is news. */
+  /** Records a node and returns whether it is new. */
   note({ clusterId, name, nodeId }: Hello, address?: PeerAddress): boolean {
     const key = address === undefined ? nodeId : `${address.host}:${address.port}`;
     this.#forget();
@@ -34,7 +34,7 @@ export class OtherClusters {
     return known?.node.clusterId !== clusterId;
   }
 
-  /** Those that were met lately. */
+  /** Returns the recently seen nodes. */
   all(): readonly OtherNode[] {
     this.#forget();
     return [...this.#met.values()].map(({ node }) => node);

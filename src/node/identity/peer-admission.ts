@@ -16,26 +16,35 @@ export interface PeerAdmissionOptions {
   readonly nameOf: (nodeId: string) => string;
   readonly memory: PeerMemory;
   readonly events: EventSink;
-  /** Others know this very node by a start that it is not: it is a clone, or runs from an old image, and must stop. */
+  /**
+   * Called when peers have seen a conflicting boot of this node. The node is a clone or runs from
+   * an old image, and must stop.
+   */
   readonly onOwnConflict: (error: KvError) => void;
 }
 
-/** What was last found about the data requests of one connection, and what that rested on. */
+/** The cached verdict on a connection's data requests, and the inputs it was computed from. */
 interface DataVerdict {
   readonly metadata: ClusterMetadata | undefined;
   readonly clones: number;
   readonly refusal: KvError | undefined;
 }
 
-/** Keeps strangers, removed nodes, clones and old disk images out, by their hellos and by what gossip says of them. */
+/**
+ * Rejects nodes of other clusters, removed nodes, clones and old disk images, based on hellos and
+ * gossip.
+ */
 export class PeerAdmission {
   readonly #options: PeerAdmissionOptions;
   readonly #memory: PeerMemory;
-  /** By the hello of their connection: data is the hot path, and what decides changes hardly ever. */
+  /**
+   * Verdicts keyed by the connection's hello. Data requests are the hot path, and the inputs rarely
+   * change.
+   */
   readonly #dataVerdicts = new WeakMap<Hello, DataVerdict>();
-  /** Connections whose other side has another history of the log. */
+  /** Connections to peers whose metadata log has forked. */
   readonly #forked = new WeakMap<Hello, KvError>();
-  /** For each node, the refusal that was last made an event. */
+  /** The last refusal reported as an event, per node. */
   readonly #told = new LruCache<string, string>({ maxEntries: LIMITS.peersRemembered });
 
   constructor(options: PeerAdmissionOptions) {
@@ -43,15 +52,18 @@ export class PeerAdmission {
     this.#memory = options.memory;
   }
 
-  /** Judges a hello; undefined admits. A refusal is an event, once for each start of a node. */
+  /**
+   * Validates a hello and returns undefined to admit the peer. A refusal emits one event per boot
+   * of the peer.
+   */
   admit(remote: Hello): KvError | undefined {
     const { own, metadata, events } = this.#options;
     const seen = this.#memory.seen(remote.nodeId);
     const refusal = validateHello({ own: own(), remote, metadata: metadata(), seen });
-    // What a node of another cluster says of itself is nothing to remember.
+    // Do not record the boots of nodes in other clusters.
     const isStranger = refusal?.code === 'KV_CLUSTER_MISMATCH';
     if (remote.nodeId !== own().nodeId && !isStranger) this.#memory.observe(claimOf(remote));
-    // One that is refused comes back every second: people are told once.
+    // A refused peer reconnects every second, so report it only once.
     const news = refusal === undefined ? '' : `${refusal.code} ${remote.boot} ${remote.nonce}`;
     const known = this.#told.get(remote.nodeId) ?? '';
     this.#told.set(remote.nodeId, news);
@@ -60,7 +72,10 @@ export class PeerAdmission {
     return refusal;
   }
 
-  /** Judges one request of an admitted peer: its identity may have turned out to be cloned, or removed, since its hello. */
+  /**
+   * Validates a request from an admitted peer, which may have been removed or detected as a clone
+   * after its hello.
+   */
   admitRequest(from: Hello, asked: Asked, history?: LogHistory): KvError | undefined {
     const metadata = this.#options.metadata();
     const forked = this.#forked.get(from) ?? (metadata && refuseHistory(from, metadata, history));
@@ -77,7 +92,7 @@ export class PeerAdmission {
     return refusal;
   }
 
-  /** Takes in what gossip says of a start, of another node or of this one. */
+  /** Processes a gossiped boot claim about a peer or about this node. */
   hear(claim: StartClaim): void {
     const { own, events } = this.#options;
     if (claim.nodeId === own().nodeId) {
@@ -92,7 +107,7 @@ export class PeerAdmission {
     events.emit({ kind: 'gossip', severity: 'bad', message });
   }
 
-  /** What it has found once holds for all that comes over the connection; people are told once. */
+  /** Refuses all further requests on a forked peer's connection, and reports it once. */
   #refuseForked(from: Hello, refusal: KvError): void {
     if (this.#forked.has(from)) return;
     this.#forked.set(from, refusal);
@@ -117,14 +132,17 @@ export class PeerAdmission {
         ? cloneError(own)
         : new KvError(
             'KV_ROLLED_BACK',
-            `this node runs its boot ${own.boot}, and others have seen its boot ${claim.boot}: ` +
+            `this node is at boot ${own.boot}, but its peers have seen boot ${claim.boot}: ` +
               'it started from an old disk image, or a copy of it runs elsewhere',
           ),
     );
   }
 }
 
-/** Whoever is removed while it runs learns of it like this, and ends; one that is started again is nobody's intent, and does no harm. */
+/**
+ * Builds the event for a refusal. A running node normally learns of its removal this way and exits.
+ * Restarting a removed node is a harmless mistake, so it is only a warning.
+ */
 function newsOf(
   { code, message }: KvError,
   { name, boot, nonce }: Hello,
@@ -132,6 +150,6 @@ function newsOf(
 ): Pick<EventView, 'severity' | 'message'> {
   const isRemoved = code === 'KV_IDENTITY_REMOVED';
   if (isRemoved && seen?.boot === boot && seen.nonce === nonce)
-    return { severity: 'info', message: `${name} was told that it is no member any more` };
+    return { severity: 'info', message: `${name} was notified that it is no longer a member` };
   return { severity: isRemoved ? 'warn' : 'bad', message: `refused: ${message}` };
 }

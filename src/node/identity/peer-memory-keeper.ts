@@ -10,16 +10,17 @@ import { fromHex, toHex, utf8Encode } from '../../stdx/bytes.js';
 import { putSealed, unsealed } from '../metadata/sealed-record.js';
 import { PeerMemory, type MemoryChange, type SeenStart } from './peer-memory.js';
 
-/** What the folder holds of the starts of other nodes. */
+/** The peer boot records stored in `meta/`. */
 export interface StoredPeers {
   readonly seen: ReadonlyMap<NodeId, SeenStart>;
-  /** Those of which the record is damaged: nothing is known of them any more. */
+  /** Peers whose record is corrupt and was ignored. */
   readonly damaged: readonly NodeId[];
 }
 
 /**
- * Reads what was remembered of other nodes. A damaged record is as good as none: it was evidence, and others have it too.
- * @throws KvError KV_FORMAT_UNKNOWN for what a newer version wrote
+ * Loads the stored peer boot records. A corrupt record is treated as missing, because other nodes
+ * hold the same evidence.
+ * @throws KvError KV_FORMAT_UNKNOWN for a record written by a newer release
  */
 export async function loadPeers(storage: Storage): Promise<StoredPeers> {
   const seen = new Map<NodeId, SeenStart>();
@@ -33,22 +34,25 @@ export async function loadPeers(storage: Storage): Promise<StoredPeers> {
 }
 
 export interface PeerMemoryKeeperOptions {
-  /** The folder `meta/`; the caller closes it after `close`. */
+  /** The `meta/` database. The caller closes it after `close`. */
   readonly storage: Storage;
   readonly stored: StoredPeers;
   readonly clock: Clock;
-  /** A write failed: the storage takes nothing more, and what this node has promised by it is in doubt. */
+  /**
+   * Called when a write fails. The storage accepts no more writes, and the Paxos promises in it can
+   * no longer be trusted.
+   */
   readonly onFailed: (error: KvError) => void;
 }
 
 /**
- * Makes what is known of other nodes outlive a restart: lazily, in batches that are few and small. A new start is durable
- * within a second, a higher sequence within some; what is lost of it in a crash is known by the others.
+ * Persists `PeerMemory` lazily, in small and infrequent batches. A new boot is durable within a
+ * second, and a higher sequence within several. Other nodes still hold any updates lost in a crash.
  */
 export class PeerMemoryKeeper {
   readonly memory: PeerMemory;
   readonly #options: PeerMemoryKeeperOptions;
-  /** In the order in which they changed, so that each has its turn. */
+  /** Peers waiting to be written, in order of change so that none is starved. */
   readonly #started = new Set<NodeId>();
   readonly #moved = new Set<NodeId>();
   #timer: { readonly dueMs: number; readonly timer: Timer } | undefined;
@@ -67,7 +71,7 @@ export class PeerMemoryKeeper {
     for (const nodeId of options.stored.damaged) this.#note(nodeId, 'sequence');
   }
 
-  /** Writes what is not durable yet; afterwards nothing is written any more. Never rejects but for a bug. */
+  /** Flushes pending changes and stops writing. Rejects only on a bug. */
   async close(): Promise<void> {
     this.#closed = true;
     this.#timer?.timer.cancel();
@@ -118,7 +122,7 @@ export class PeerMemoryKeeper {
     } catch (cause) {
       if (!(cause instanceof KvError)) throw cause;
       this.#failed = true;
-      const message = `what is known of other nodes cannot be written: ${cause.message}`;
+      const message = `cannot write the peer boot records: ${cause.message}`;
       this.#options.onFailed(new KvError('KV_STORE_FAILED', message, { cause }));
     }
   }
@@ -135,7 +139,10 @@ export class PeerMemoryKeeper {
     return batch;
   }
 
-  /** What is known now, which may be more than what was noted, or nothing because the node was forgotten. */
+  /**
+   * Builds the write for a peer's current state, which may be newer than the queued change, or a
+   * delete if the peer was evicted.
+   */
   #operationFor(nodeId: NodeId): BatchOperation | undefined {
     const key = peerKey(nodeId);
     if (key === undefined) return undefined;
@@ -146,38 +153,38 @@ export class PeerMemoryKeeper {
   }
 }
 
-/** First byte of the keys in `meta/`; docs/storage-format.md draws them. */
+/** Key prefix in `meta/`; see docs/storage-format.md. */
 const PEER = 0x70;
 const FORMAT = 1;
 
-/** The keys of all remembered peers. */
+/** The key range of all peer boot records. */
 export const PEER_KEYS = { gte: Uint8Array.of(PEER), lt: Uint8Array.of(PEER + 1) } as const;
 
-/** Where the start of a node is kept; undefined for an id that no node of this version has. */
+/** Returns the key of a peer's boot record, or undefined if the id is not valid in this release. */
 export function peerKey(nodeId: NodeId): Uint8Array | undefined {
   const id = isId(nodeId) ? fromHex(nodeId) : undefined;
   return id === undefined ? undefined : Uint8Array.of(PEER, ...id);
 }
 
-/** The node of a key that `peerKey` made. */
+/** The inverse of `peerKey`. */
 function peerOf(key: Uint8Array): NodeId {
   return toHex(key.subarray(1));
 }
 
-/** The bytes in which a start is kept; undefined for one that no node of this version states. */
+/** Encodes a boot record, or returns undefined if its values are not valid in this release. */
 function encodeSeen(seen: SeenStart): Uint8Array | undefined {
   const isPlain = [seen.boot, seen.sequence].every(Number.isSafeInteger) && isId(seen.nonce);
   return isPlain ? utf8Encode(canonicalJson({ format: FORMAT, seen })) : undefined;
 }
 
-/** The start in these bytes. @throws KvError KV_FORMAT_UNKNOWN */
+/** Decodes a boot record. @throws KvError KV_FORMAT_UNKNOWN */
 function decodeSeen(bytes: Uint8Array): SeenStart {
-  const reader = JsonReader.parse(bytes, 'start of a peer');
+  const reader = JsonReader.parse(bytes, 'peer boot record');
   const format = reader.field('format').count();
   if (format !== FORMAT)
     throw new KvError(
       'KV_FORMAT_UNKNOWN',
-      `the start of a peer has format ${format}, and this version of kv knows ${FORMAT}`,
+      `a peer boot record has format ${format}, but this version of kv supports ${FORMAT}`,
     );
   const { seen } = reader.object(['format', 'seen']);
   const fields = seen.object(['boot', 'nonce', 'sequence', 'clonedBoot', 'epoch']);

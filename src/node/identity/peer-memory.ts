@@ -3,41 +3,43 @@ import type { NodeId } from '../../core/metadata/cluster-metadata.js';
 import { LruCache } from '../../stdx/lru-cache.js';
 import { unreachable } from '../../stdx/unreachable.js';
 
-/** What is known of one start of a node. */
+/** The latest known boot of a node. */
 export interface SeenStart {
   readonly boot: number;
   readonly nonce: string;
-  /** Highest durable store sequence heard of, in this start or an earlier one. */
+  /** Highest durable store sequence seen, in this boot or an earlier one. */
   readonly sequence: number;
-  /** Highest epoch of its metadata log heard of, likewise; absent before the first. */
+  /** Highest metadata epoch seen, in this boot or an earlier one. Absent until one is seen. */
   readonly epoch?: number | undefined;
-  /** The highest boot for which two nonces were seen; 0 when none was. */
+  /** The highest boot seen with two different nonces, or 0. */
   readonly clonedBoot: number;
 }
 
-/** A node as a hello, or gossip, states it. */
+/** A node's boot as reported by a hello or by gossip. */
 export interface StartClaim {
   readonly nodeId: NodeId;
   readonly boot: number;
   readonly nonce: string;
-  /** Undefined when it was not told. */
+  /** Undefined if not reported. */
   readonly sequence: number | undefined;
   readonly epoch?: number | undefined;
-  /** True when the node itself said so; false for gossip at second hand, which may be old. */
+  /** True if the claim came from the node itself. False for relayed gossip, which may be stale. */
   readonly direct: boolean;
 }
 
 export type StartVerdict = 'plausible' | 'stale' | 'rolled-back' | 'clone';
 
 /**
- * Judges a claim by what was seen before, and says what is known after it.
+ * Checks a claim against the known boot, and returns the verdict and the updated record.
  *
- * - Same boot, same nonce: the same process. Its messages may overtake each other, so a lower sequence proves nothing.
- * - Same boot, other nonce: two starts of one counter, that is two copies of one directory, whoever tells of it.
- *   That boot stays refused, with either nonce; the next boot is judged afresh.
- * - Lower boot: from the node itself an old disk image; at second hand only old news.
- * - Higher boot with a lower sequence, or a lower epoch of metadata: an old image that was started often enough. Both are durable before they are told, so a crash
- *   cannot lower them. A voter that holds no data writes none, and its epochs are all that tells.
+ * - Same boot, same nonce: the same process. Messages can be reordered, so a lower sequence proves
+ *   nothing.
+ * - Same boot, different nonce: two copies of one directory, whatever the source of the claim. That
+ *   boot stays refused with either nonce. The next boot is checked normally.
+ * - Lower boot: an old disk image if the claim is direct, otherwise stale gossip.
+ * - Higher boot with a lower sequence or epoch: an old image that was restarted until its counter
+ *   caught up. Both values are durable before they are reported, so a crash cannot lower them. For
+ *   a voter that stores no data, the epoch is the only evidence.
  */
 export function judgeStart(
   seen: SeenStart | undefined,
@@ -69,20 +71,23 @@ export function judgeStart(
   };
 }
 
-/** What is new of a node: a start (another boot or nonce, a clone, or the first of it), or its sequence, or epoch, alone. */
+/**
+ * `start` means a new node, boot, nonce or clone. `sequence` means that only the sequence or epoch
+ * changed.
+ */
 export type MemoryChange = 'start' | 'sequence';
 
 export interface PeerMemoryOptions {
-  /** What an earlier run of this node knew. */
+  /** Records persisted by a previous run of this node. */
   readonly stored?: ReadonlyMap<NodeId, SeenStart>;
-  /** Called after each change, also when a node was forgotten. */
+  /** Called after each change, including an eviction. */
   readonly onChanged?: (nodeId: NodeId, change: MemoryChange) => void;
 }
 
 /**
- * The highest (boot, nonce, sequence) seen of each node, from hellos and from gossip.
- * Gossip at second hand raises what is known and reveals clones; only the node itself can be caught rolled back.
- * It is bounded: of more nodes than it holds, those heard of least recently are forgotten.
+ * Tracks the highest (boot, nonce, sequence) seen for each node in hellos and gossip. Relayed
+ * gossip can advance a record and reveal a clone, but only a direct claim proves a rollback. When
+ * the cache is full, the least recently seen node is evicted.
  */
 export class PeerMemory {
   readonly #seen: LruCache<NodeId, SeenStart>;
@@ -97,7 +102,7 @@ export class PeerMemory {
     for (const [nodeId, seen] of stored ?? []) this.#seen.set(nodeId, seen);
   }
 
-  /** Takes in a claim, and judges it. */
+  /** Records a claim and returns the verdict. */
   observe(claim: StartClaim): StartVerdict {
     const before = this.#seen.get(claim.nodeId);
     const { verdict, seen } = judgeStart(before, claim);
@@ -117,12 +122,11 @@ export class PeerMemory {
     }
   }
 
-  /** Grows whenever a claim is found to be a clone's. */
+  /** Returns a counter that increases with each claim from a clone. */
   clones(): number {
     return this.#clones;
   }
 
-  /** What is known of a node. */
   seen(nodeId: NodeId): SeenStart | undefined {
     return this.#seen.get(nodeId);
   }

@@ -2,19 +2,19 @@ import type { NodeAddresses } from '../../core/metadata/cluster-metadata.js';
 import { factOf, type EndpointState } from './endpoint-state.js';
 import { FACT } from './fact-names.js';
 
-/** The addresses of a node as the value of its `address` fact. */
+/** Encodes a node's addresses as the value of its `address` fact. */
 export function formatAddresses(addresses: NodeAddresses): string {
   const { host, clientPort, peerPort, httpPort } = addresses;
   return JSON.stringify({ host, clientPort, peerPort, httpPort });
 }
 
-/** Where a node says that it is, or undefined when it says nothing that can be used. */
+/** Returns the addresses that a node gossips, or undefined if they are missing or invalid. */
 export function statedAddresses(state: EndpointState): NodeAddresses | undefined {
   const fact = factOf(state, FACT.address);
   return fact === undefined ? undefined : parseAddresses(fact);
 }
 
-/** The addresses that a fact states, or undefined when it states none that can be used. */
+/** Parses an `address` fact, or returns undefined if it is invalid. */
 export function parseAddresses(fact: string): NodeAddresses | undefined {
   const value = parseObject(fact);
   if (value === undefined) return undefined;
@@ -32,7 +32,7 @@ function parseObject(text: string): Readonly<Record<string, unknown>> | undefine
       ? (value as Readonly<Record<string, unknown>>)
       : undefined;
   } catch {
-    // Text that is not JSON states no address; a peer may send anything.
+    // A peer can send anything, so treat invalid JSON as no address.
     return undefined;
   }
 }

@@ -13,17 +13,17 @@ export interface ClockComparisonParts {
   readonly prober: Pick<Prober, 'ask'>;
   readonly clocks: ClockOffsets;
   readonly others: () => ReadonlySet<NodeId>;
-  /** Two clocks that are no further apart agree. */
+  /** Maximum offset at which two clocks agree. */
   readonly boundMs: number;
 }
 
-/** Clocks of peers, beside the own one, whose median tells a single wrong one. */
+/** With the local clock, this many peer clocks give a median that exposes one wrong clock. */
 const ENOUGH_PEERS = 2;
 
 /**
- * Compares the own clock with those of the peers before anything rests on it: asks them at once, and again every 100 ms, until
- * enough have answered, or for 3 s. It probes and does not gossip, because a heart that beats faster at a start would
- * look slow ever after.
+ * Compares the local clock with the peers' clocks before the node relies on it. It probes
+ * immediately and then every 100 ms, until enough peers reply or 3 s pass. It does not use gossip,
+ * because fast heartbeats at startup would make the normal rate look slow to the failure detector.
  */
 export class ClockComparison {
   readonly #parts: ClockComparisonParts;
@@ -37,14 +37,14 @@ export class ClockComparison {
     this.#endMs = parts.clock.monotonicMs() + LIMITS.clockCompareMs;
   }
 
-  /** Resolves to whether the own clock has been compared; false when it must be trusted as it is. */
+  /** Resolves to whether enough peers replied to compare the local clock. */
   async run(): Promise<boolean> {
     this.#round();
     await this.#end.promise;
     return this.#isCompared();
   }
 
-  /** Ends it now. */
+  /** Stops the comparison immediately. */
   stop(): void {
     this.#timer?.cancel();
     this.#end.resolve();
@@ -65,7 +65,7 @@ export class ClockComparison {
 
   async #ask(nodeId: NodeId): Promise<void> {
     this.#asking.add(nodeId);
-    // It fails only by a defect: that a peer does not answer is an answer.
+    // Rejects only on a bug. An unresponsive peer is a normal result.
     await this.#parts.prober.ask(nodeId, GOSSIP_LIMITS.probeMs);
     this.#asking.delete(nodeId);
     if (this.#isCompared()) this.stop();
@@ -76,7 +76,7 @@ export class ClockComparison {
     const others = this.#parts.others().size;
     const heard = others - unheard;
     if (heard >= Math.min(ENOUGH_PEERS, others)) return true;
-    // Whatever the third of three clocks shows, their median lies between the two that are known.
+    // The median of three clocks lies between any two of them, so the third is not needed.
     return heard === 1 && others === 2 && this.#agreesWithAll();
   }
 

@@ -1,44 +1,48 @@
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
 
-/** A sample with a worse round trip replaces a better one only when that is older than this. */
+/** Age after which a sample can be replaced by one with a much longer round trip. */
 const SAMPLE_KEPT_MS = 30_000;
 
-/** One reading of a peer's wall clock between two readings of the own monotonic clock. */
+/** A reading of a peer's wall clock, taken between two readings of the local monotonic clock. */
 export interface ClockReading {
   readonly peerWallMs: number;
   readonly sentMonoMs: number;
   readonly receivedMonoMs: number;
 }
 
-/** The own two clocks at one moment. */
+/** Simultaneous readings of both local clocks. */
 export interface OwnClocks {
   readonly wallMs: number;
   readonly monoMs: number;
 }
 
 interface Sample {
-  /** Peer's wall clock minus the own monotonic clock, so that steps of the own wall clock show at once. */
+  /**
+   * The peer's wall clock minus the local monotonic clock, so a step of the local wall clock shows
+   * immediately.
+   */
   readonly differenceMs: number;
   readonly roundTripMs: number;
   readonly atMonoMs: number;
 }
 
 /**
- * How far the wall clocks of the peers are from the own one, each from the reading with the shortest round trip of late.
- * What it says of all of them costs the same however many they are: it is asked with each request.
+ * Estimates each peer's clock offset from recent readings with short round trips. Every request
+ * needs the median, so its cost does not depend on the number of peers.
  */
 export class ClockOffsets {
   readonly #samples = new Map<NodeId, Sample>();
-  /** The differences of all samples, ascending; made when it is next asked for. */
+  /** All sample differences in ascending order, computed lazily. */
   #sorted: readonly number[] | undefined;
 
   note(nodeId: NodeId, reading: ClockReading): void {
     const roundTripMs = reading.receivedMonoMs - reading.sentMonoMs;
     const old = this.#samples.get(nodeId);
     const oldKept = old !== undefined && reading.receivedMonoMs - old.atMonoMs < SAMPLE_KEPT_MS;
-    // The error is at most half the round trip: a reading twice as good or bad is as good as any.
+    // The error is at most half the round trip. Round trips within a factor of two count as equally
+    // good.
     if (oldKept && roundTripMs > 2 * old.roundTripMs + 1) return;
-    // The peer read its clock somewhere in between; half way is the best guess.
+    // Assume that the peer read its clock halfway through the round trip.
     const differenceMs = reading.peerWallMs - (reading.sentMonoMs + roundTripMs / 2);
     this.#samples.set(nodeId, { differenceMs, roundTripMs, atMonoMs: reading.receivedMonoMs });
     this.#sorted = undefined;
@@ -54,13 +58,16 @@ export class ClockOffsets {
     return this.#samples.has(nodeId);
   }
 
-  /** Offset of a peer's clock from the own one in ms, positive when the peer is ahead. */
+  /** Returns a peer's offset from the local clock in ms, positive if the peer is ahead. */
   offsetOf(nodeId: NodeId, own: OwnClocks): number | undefined {
     const sample = this.#samples.get(nodeId);
     return sample === undefined ? undefined : sample.differenceMs + own.monoMs - own.wallMs;
   }
 
-  /** Offset of the own clock from the median of all, itself included, positive when ahead; undefined without peers. */
+  /**
+   * Returns the local clock's offset from the median of all clocks, including itself. Positive
+   * means ahead. Undefined without peers.
+   */
   ownOffset(own: OwnClocks): number | undefined {
     if (this.#samples.size === 0) return undefined;
     const ownMs = own.wallMs - own.monoMs;
@@ -69,8 +76,9 @@ export class ClockOffsets {
   }
 
   /**
-   * The time by the median of all clocks, the own one included; undefined without peers. When they are of two opinions it
-   * is the earlier one, never a time between: what followed a clock that is ahead cannot be taken back.
+   * Returns the median time of all clocks, including the local one, or undefined without peers. For
+   * an even count it returns the earlier middle value, not the mean, because following a fast clock
+   * cannot be undone.
    */
   commonWallMs(own: OwnClocks): number | undefined {
     if (this.#samples.size === 0) return undefined;
@@ -86,13 +94,16 @@ export class ClockOffsets {
   }
 }
 
-/** The two middle values of ascending ones and one more; twice the same when their count is odd. */
+/**
+ * Returns the two middle values of `sorted` with `value` inserted. They are equal if the total
+ * count is odd.
+ */
 function middlesWith(value: number, sorted: readonly number[]): readonly [number, number] {
   const half = sorted.length >> 1;
   const isEven = sorted.length % 2 === 0;
   const below = sorted[half - 1] ?? Number.NEGATIVE_INFINITY;
   const above = sorted[isEven ? half : half + 1] ?? Number.POSITIVE_INFINITY;
-  // Wherever else the one more lies, it only decides on which side of it the middle is.
+  // Outside these bounds, only the side on which `value` lies affects the result.
   const inner = Math.min(Math.max(value, below), above);
   if (isEven) return [inner, inner];
   const middle = sorted[half]!;

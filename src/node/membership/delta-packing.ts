@@ -4,7 +4,7 @@ import type { EndpointTable } from './endpoint-table.js';
 import { isVolatileFact } from './fact-names.js';
 import { deltaBytes, deltaHeadBytes, factBytes } from './gossip-size.js';
 
-/** What to send of an endpoint: all that is newer than version `after`, zero for all of it. */
+/** A request to send an endpoint's state newer than version `after`. Zero means the whole state. */
 export interface DeltaWish {
   readonly state: EndpointState;
   readonly after: number;
@@ -16,7 +16,10 @@ interface Packing {
   readonly budgetBytes: number;
 }
 
-/** As many of the wishes as fit: the own state, fresh changes, other changes, then heartbeats; within each, by rotation. */
+/**
+ * Packs as many deltas as fit the budget. The priority is local state, recent changes, other
+ * changes, then heartbeats, with rotation inside each class.
+ */
 export function packDeltas(
   table: EndpointTable,
   wishes: readonly DeltaWish[],
@@ -38,7 +41,7 @@ export function packDeltas(
   return packed;
 }
 
-/** The wishes of rank 0, 1, 2, 3; those of one rank beginning at a rotating place. */
+/** Orders the requests by rank, starting each rank at a rotating offset. */
 function inTurn(
   wishes: readonly DeltaWish[],
   rotation: number,
@@ -62,8 +65,9 @@ function hasStateAfter(state: EndpointState, after: number): boolean {
 }
 
 /**
- * The first part, in order of version, of what is newer than `after`; undefined when nothing of it fits.
- * The heartbeat is left out (zero) until every fact before it is in: a receiver must never take a version for complete that is not.
+ * Returns as much of the state after version `after` as fits, in version order, or undefined if
+ * nothing fits. The heartbeat is sent as zero unless all earlier facts are included. Otherwise the
+ * receiver would treat an incomplete version as complete.
  */
 function deltaWithin({ state, after }: DeltaWish, budgetBytes: number): EndpointDelta | undefined {
   const { nodeId, boot, nonce, heartbeat } = state;

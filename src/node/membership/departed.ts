@@ -3,10 +3,16 @@ import type { NodeId } from '../../core/metadata/cluster-metadata.js';
 import { factOf, type EndpointState } from './endpoint-state.js';
 import { FACT } from './fact-names.js';
 
-/** A boot that no node reaches: since the higher boot wins whole, a tombstone beats whatever is still said of the node. */
+/**
+ * A boot number that no node reaches. The higher boot wins a merge, so a tombstone overrides all
+ * other gossip about the node.
+ */
 const DEPARTED_BOOT = 0xffff_ffff;
 
-/** The tombstone of a removed node, as it is gossiped; `epoch` is the one that removed it, `wallMs` when that was learnt. */
+/**
+ * Builds the gossip tombstone for a node removed at `epoch`. `wallMs` is when this node learnt of
+ * the removal.
+ */
 export function tombstoneOf(
   nodeId: NodeId,
   { epoch, wallMs }: { readonly epoch: number; readonly wallMs: number },
@@ -23,14 +29,16 @@ export function tombstoneOf(
   };
 }
 
-/** True when the state says that the node was removed from the cluster. */
+/** Whether the state marks the node as removed from the cluster. */
 export function isTombstone(state: Pick<EndpointState, 'boot'>): boolean {
   return state.boot === DEPARTED_BOOT;
 }
 
-/** True when a tombstone has been gossiped long enough that every node has heard of it or of the epoch. */
+/**
+ * Whether a tombstone has been gossiped long enough for every node to have seen it or its epoch.
+ */
 export function isTombstoneSpent(tombstone: EndpointState, wallMs: number): boolean {
   const departedMs = Number(factOf(tombstone, FACT.departed));
-  // One that is garbled or from the future is not kept for ever either.
+  // This form also expires tombstones with an invalid or far-future time.
   return !(Math.abs(wallMs - departedMs) <= GOSSIP_LIMITS.departedGossipMs);
 }

@@ -4,39 +4,40 @@ import type { NodeId } from '../../core/metadata/cluster-metadata.js';
 import { assert } from '../../stdx/assert.js';
 
 /**
- * What is known of one endpoint: a delta that leaves nothing out. Facts have distinct names and are kept in order of version.
- * One counter of the owner numbers heartbeats and facts alike, so the highest version says how much of a boot is known.
+ * The known state of one endpoint, represented as a complete delta. Facts have unique names and are
+ * sorted by version. The endpoint versions heartbeats and facts with one counter, so the highest
+ * version shows how much of a boot is known.
  */
 export type EndpointState = EndpointDelta;
 
-/** Who an endpoint is at one start. */
+/** Identifies one boot of an endpoint. */
 export interface Incarnation {
   readonly nodeId: NodeId;
   readonly boot: number;
   readonly nonce: string;
 }
 
-/** An endpoint at its start, with nothing said yet. */
+/** Returns an endpoint's initial state, with no heartbeat or facts. */
 export function newEndpoint({ nodeId, boot, nonce }: Incarnation): EndpointState {
   return { nodeId, boot, nonce, heartbeat: 0, facts: [] };
 }
 
-/** Highest version known of the endpoint, heartbeat included; zero when nothing is. */
+/** Returns the endpoint's highest known version, including the heartbeat, or zero. */
 export function versionOf(state: EndpointState): number {
   return Math.max(state.heartbeat, state.facts.at(-1)?.version ?? 0);
 }
 
-/** Value of a fact, or undefined when the endpoint has not stated it. */
+/** Returns a fact's value, or undefined if the endpoint has not published it. */
 export function factOf(state: EndpointState, name: string): string | undefined {
   return state.facts.find((fact) => fact.name === name)?.value;
 }
 
-/** The own state one heartbeat later. */
+/** Returns the local state with its heartbeat advanced. */
 export function beat(own: EndpointState): EndpointState {
   return { ...own, heartbeat: versionOf(own) + 1 };
 }
 
-/** The own state with a fact stated anew; the same state when nothing changes. */
+/** Returns the local state with a fact updated, or the same object if the value is unchanged. */
 export function stateFact(own: EndpointState, name: string, value: string): EndpointState {
   assert(
     name.length <= GOSSIP_LIMITS.factBytes && value.length <= GOSSIP_LIMITS.factBytes,
@@ -44,11 +45,14 @@ export function stateFact(own: EndpointState, name: string, value: string): Endp
   );
   if (factOf(own, name) === value) return own;
   const others = own.facts.filter((fact) => fact.name !== name);
-  assert(others.length < GOSSIP_LIMITS.facts, 'an endpoint states too many facts');
+  assert(others.length < GOSSIP_LIMITS.facts, 'an endpoint has too many facts');
   return { ...own, facts: [...others, { name, value, version: versionOf(own) + 1 }] };
 }
 
-/** Orders the starts of one endpoint: the later boot is greater; equal boots with two nonces are clones, in an arbitrary but fixed order. */
+/**
+ * Orders the incarnations of one endpoint by boot. Clones share a boot and are ordered by nonce,
+ * which is arbitrary but deterministic.
+ */
 export function compareIncarnations(a: Incarnation, b: Incarnation): number {
   if (a.boot !== b.boot) return a.boot - b.boot;
   if (a.nonce === b.nonce) return 0;
@@ -56,12 +60,12 @@ export function compareIncarnations(a: Incarnation, b: Incarnation): number {
 }
 
 /**
- * The join of two pieces of knowledge about one endpoint: commutative, associative, idempotent.
- * A later incarnation wins whole; within one, the later heartbeat and the later version of each fact win.
- * Returns `a` itself when `b` adds nothing.
+ * Merges two states of one endpoint. The merge is commutative, associative and idempotent. A later
+ * incarnation replaces the whole state. Within an incarnation, the later heartbeat and the later
+ * version of each fact win. Returns `a` itself if `b` adds nothing.
  */
 export function mergeEndpoints(a: EndpointState, b: EndpointState): EndpointState {
-  assert(a.nodeId === b.nodeId, 'only states of one endpoint merge');
+  assert(a.nodeId === b.nodeId, 'merged states belong to the same endpoint');
   const order = compareIncarnations(a, b);
   if (order !== 0) return order > 0 ? a : { ...b, facts: mergeFacts([], b.facts) };
   const facts = mergeFacts(a.facts, b.facts);
@@ -74,7 +78,7 @@ function mergeFacts(
   known: readonly EndpointFact[],
   heard: readonly EndpointFact[],
 ): readonly EndpointFact[] {
-  // Most of what is heard is a heartbeat alone, or one fact more: a few comparisons are cheaper than a map.
+  // Most deltas carry only a heartbeat or one fact, so a linear search is cheaper than a map.
   let merged: EndpointFact[] | undefined;
   for (const fact of heard) {
     const facts: readonly EndpointFact[] = merged ?? known;
@@ -87,7 +91,10 @@ function mergeFacts(
   return merged?.sort(byVersion) ?? known;
 }
 
-/** The owner never gives two values to one version; the comparison of values only makes the order total. */
+/**
+ * An endpoint never uses one version for two values. Values are compared only to make the order
+ * total.
+ */
 function isNewer(fact: EndpointFact, old: EndpointFact): boolean {
   return fact.version !== old.version ? fact.version > old.version : fact.value > old.value;
 }

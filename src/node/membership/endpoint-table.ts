@@ -11,29 +11,32 @@ import {
 } from './endpoint-state.js';
 import { isVolatileFact } from './fact-names.js';
 
-/** Changed in place, since each changes several times a second; what it holds is not. */
+/**
+ * Entries are updated in place because they change several times a second. The values in them are
+ * immutable.
+ */
 interface Entry {
   state: EndpointState;
   digest: EndpointDigest;
-  /** Round in which its state last changed here; heartbeats do not count. */
+  /** Round in which the state last changed in this table, ignoring heartbeats. */
   changedRound: number;
 }
 
-/** What a delta changed in the table. */
+/** The effect of a delta on the table. */
 export interface EndpointChange {
   readonly before: EndpointState | undefined;
   readonly after: EndpointState;
-  /** A later start than the one known, or the first one known. */
+  /** True for a new or first-seen incarnation. */
   readonly started: boolean;
-  /** The heartbeat moved on, or a later start brought one. */
+  /** True if the heartbeat advanced, or a new incarnation has one. */
   readonly beat: boolean;
   /** Facts that are new or have a new value. */
   readonly facts: readonly EndpointFact[];
 }
 
 /**
- * What one node knows of all endpoints: its own state, and that of nodes it admits, so that gossip alone never grows it.
- * The own entry changes only by `setSelf`.
+ * The gossip state of the local node and of all admitted nodes. Gossip alone cannot add other
+ * nodes, and only `setSelf` changes the local entry.
  */
 export class EndpointTable {
   readonly #entries = new Map<NodeId, Entry>();
@@ -56,14 +59,14 @@ export class EndpointTable {
   }
 
   setSelf(state: EndpointState, round: number): void {
-    assert(state.nodeId === this.selfId, 'the own state has the own id');
+    assert(state.nodeId === this.selfId, 'the local state has the local node id');
     const news = newFacts(state.facts, this.self().facts);
     const matters = news.some((fact) => !isVolatileFact(fact.name));
     const changedRound = matters ? round : this.changedRound(this.selfId);
     this.#put(state, changedRound);
   }
 
-  /** Names the nodes whose states are kept; what is known of others is dropped. */
+  /** Sets the admitted nodes and drops the state of all others. */
   admitOnly(ids: ReadonlySet<NodeId>): void {
     this.#admitted = ids;
     for (const id of this.#entries.keys()) if (!this.admits(id)) this.#entries.delete(id);
@@ -81,7 +84,7 @@ export class EndpointTable {
     return [...this.#entries.values()].map((entry) => entry.state);
   }
 
-  /** How much of each endpoint is known. */
+  /** Returns the known boot and version of each endpoint. */
   digests(): readonly EndpointDigest[] {
     return [...this.#entries.values()].map((entry) => entry.digest);
   }
@@ -90,19 +93,22 @@ export class EndpointTable {
     return this.#entries.get(id)?.digest;
   }
 
-  /** Round in which the state of a node last changed here, or minus infinity when it is not known. */
+  /**
+   * Returns the round in which a node's state last changed in this table, or `-Infinity` for an
+   * unknown node.
+   */
   changedRound(id: NodeId): number {
     return this.#entries.get(id)?.changedRound ?? -Infinity;
   }
 
-  /** True while a change of state is young enough to be sent ahead of everything else. */
+  /** Whether a node's state changed recently enough to be sent with priority. */
   isHot(id: NodeId, round: number): boolean {
     return round - this.changedRound(id) < GOSSIP_LIMITS.hotRounds;
   }
 
-  /** Merges what was heard of an admitted node; undefined when it adds nothing. */
+  /** Merges a delta for an admitted node. Returns undefined if it adds nothing. */
   merge(delta: EndpointDelta, round: number): EndpointChange | undefined {
-    assert(delta.nodeId !== this.selfId, 'nobody else states the own facts');
+    assert(delta.nodeId !== this.selfId, 'only the local node sets its facts');
     assert(this.admits(delta.nodeId), 'a table keeps only the nodes it admits');
     const entry = this.#entries.get(delta.nodeId);
     const before = entry?.state;

@@ -1,30 +1,42 @@
-/** What an endpoint states about itself; a fact that a newer release adds is carried on unread. */
+/**
+ * The facts that an endpoint publishes about itself. Unknown facts from newer releases are relayed
+ * unchanged.
+ */
 export const FACT = {
-  /** Newest epoch of the metadata log that it has applied. */
+  /** The latest metadata epoch that the node has applied. */
   epoch: 'epoch',
-  /** Durable sequence of its store, now and then. */
+  /** The store's durable sequence, updated periodically. */
   sequence: 'sequence',
   /** `NodeAddresses` as JSON. */
   address: 'address',
-  /** Version of kv that it runs. */
+  /** The version of kv that the node runs. */
   release: 'release',
-  /** `running`, or `stopping` once it drains. */
+  /** `running`, or `stopping` once shutdown starts. */
   status: 'status',
-  /** `failed` once it can write nothing down any more; not stated before. */
+  /** `failed` once the node can no longer write to disk; absent until then. */
   disk: 'disk',
-  /** `failed` once it cannot write its metadata log any more, and applies no epoch; not stated before, nor by older releases. */
+  /**
+   * `failed` once the node can no longer write its metadata log or apply epochs. Absent until then,
+   * and in older releases.
+   */
   log: 'log',
   /** In a tombstone: wall time of the removal in ms. */
   departed: 'departed',
 } as const;
 
-/** A status that takes a node out of service until its next boot, or until it says otherwise. */
+/** The status that takes a node out of service until it restarts or publishes another status. */
 export const STOPPING = 'stopping';
 
-/** What is said of a disk, or of the log on it, until the next boot of its node: that is up, and takes no part in what has to be written there. */
+/**
+ * The value of the `disk` or `log` fact from a failure until the next boot. The node stays up but
+ * is excluded from work that must write there.
+ */
 export const FAILED = 'failed';
 
-/** True for a fact that changes all the time and decides nothing: it travels with the heartbeats, not ahead of them. */
+/**
+ * Whether a fact changes constantly and is not urgent. Such facts have the same priority as
+ * heartbeats.
+ */
 export function isVolatileFact(name: string): boolean {
   return name === FACT.sequence;
 }

@@ -21,15 +21,18 @@ import {
   type Suspicion,
 } from './suspicion.js';
 
-/** Changed in place: there is one for every node, and a heartbeat of each every second. */
+/** Per-node state, updated in place because every node sends a heartbeat each second. */
 interface Watched {
   belief: Suspicion;
   arrivals: ArrivalWindow;
-  /** Monotonic time at which it was last heard, or at which watching began, moved on by own stalls. */
+  /**
+   * Monotonic time of the last contact, or of the start of monitoring, shifted forward by local
+   * stalls.
+   */
   heardMs: number;
 }
 
-/** A node whose state changed, and the event that says why. */
+/** A change in a node's liveness, and the event that explains it. */
 export interface Transition {
   readonly nodeId: NodeId;
   readonly from: LivenessState;
@@ -37,7 +40,7 @@ export interface Transition {
   readonly event: Pick<EventView, 'severity' | 'message'>;
 }
 
-/** What is believed of a node at a moment. */
+/** The failure detector's current assessment of a node. */
 export interface Diagnosis {
   readonly liveness: LivenessState;
   readonly forMs: number;
@@ -46,13 +49,19 @@ export interface Diagnosis {
   readonly phi: number;
 }
 
-/** Begun at the time given; handed back when it ends, so that a stall or a recovery in between voids it. */
+/**
+ * Identifies a probe round by its start time, so the result can be discarded after a local stall or
+ * a recovery of the peer.
+ */
 export interface ProbeTicket {
   readonly nodeId: NodeId;
   readonly startedMs: number;
 }
 
-/** Judges every other node by its heartbeats and by probes; time comes with each call, in monotonic ms. */
+/**
+ * Determines each peer's liveness from heartbeats and probes. Callers pass the time in monotonic
+ * ms.
+ */
 export class FailureDetector {
   readonly #watched = new Map<NodeId, Watched>();
   #health: LocalHealth;
@@ -61,7 +70,9 @@ export class FailureDetector {
     this.#health = healthyAt(nowMs);
   }
 
-  /** Watches exactly these nodes from now on; a new one is not believed down before it had its chance to be heard. */
+  /**
+   * Sets the monitored nodes. A new node gets time to make contact before it can be marked down.
+   */
   watchOnly(nodeIds: ReadonlySet<NodeId>, nowMs: number): void {
     for (const id of this.#watched.keys()) if (!nodeIds.has(id)) this.#watched.delete(id);
     for (const id of nodeIds) {
@@ -70,12 +81,12 @@ export class FailureDetector {
     }
   }
 
-  /** Ids of the nodes that are watched, with what is believed of them. */
+  /** Returns the id and liveness of each monitored node. */
   liveness(): readonly (readonly [NodeId, LivenessState])[] {
     return [...this.#watched].map(([id, { belief }]) => [id, livenessOf(belief)] as const);
   }
 
-  /** A node that is not watched counts as down. */
+  /** Returns a node's liveness. An unmonitored node counts as down. */
   stateOf(nodeId: NodeId): LivenessState {
     const watched = this.#watched.get(nodeId);
     return watched === undefined ? 'down' : livenessOf(watched.belief);
@@ -96,8 +107,9 @@ export class FailureDetector {
   }
 
   /**
-   * To be called before anything is judged: `dueMs` is when the next timer of this node is or was due.
-   * Silence while the own event loop stood still is nobody's fault, so all ages are shortened by it and running probes are void.
+   * Accounts for a local event-loop stall and returns its duration. Call it before evaluating any
+   * peer. `dueMs` is when the next local timer is or was due. Silence during a stall is not the
+   * peers' fault, so the stall is subtracted from all ages and running probes are discarded.
    */
   observeTimer(dueMs: number, nowMs: number): number {
     const { health, stallMs } = observeTimer(this.#health, { dueMs, nowMs });
@@ -110,7 +122,7 @@ export class FailureDetector {
     return stallMs;
   }
 
-  /** A heartbeat newer than all before; `direct` when the node itself brought it. */
+  /** Records a new heartbeat. `direct` means that it came from the node itself. */
   heartbeat(nodeId: NodeId, direct: boolean, nowMs: number): Transition | undefined {
     const watched = this.#watched.get(nodeId);
     if (watched === undefined) return undefined;
@@ -119,16 +131,16 @@ export class FailureDetector {
     return answered ?? this.#weigh(nodeId, { kind: 'heartbeat' }, nowMs);
   }
 
-  /** The node was probed and answered. */
+  /** Records a successful probe. */
   answered(nodeId: NodeId, nowMs: number): Transition | undefined {
     const watched = this.#watched.get(nodeId);
     if (watched === undefined) return undefined;
-    // A node that is down comes back by its heartbeats, so that one lucky probe does not make it flap.
+    // Only heartbeats bring a down node back, so one lucky probe cannot make it flap.
     if (watched.belief.kind !== 'down') watched.heardMs = nowMs;
     return this.#weigh(nodeId, { kind: 'answered' }, nowMs);
   }
 
-  /** A round of probes ended without an answer; `indirect` is how many others were asked to try. */
+  /** Records a failed probe round. `indirect` is the number of indirect probes. */
   unanswered(ticket: ProbeTicket, indirect: number, nowMs: number): Transition | undefined {
     const watched = this.#watched.get(ticket.nodeId);
     if (watched === undefined) return undefined;
@@ -137,14 +149,14 @@ export class FailureDetector {
     return this.#weigh(ticket.nodeId, { kind: 'unanswered', startedMs, indirect, silentMs }, nowMs);
   }
 
-  /** The node said that it stops, or the cluster removed it. */
+  /** Records that the node announced its shutdown or was removed. */
   left(nodeId: NodeId, how: Leaving, nowMs: number): Transition | undefined {
     return this.#watched.has(nodeId)
       ? this.#weigh(nodeId, { kind: 'left', how }, nowMs)
       : undefined;
   }
 
-  /** Judges all silences. */
+  /** Marks nodes as suspect if they have been silent for too long. */
   tick(nowMs: number): readonly Transition[] {
     const suspectPhi = suspectPhiOf(this.#health);
     const least = leastSilenceMs(suspectPhi);
@@ -160,7 +172,7 @@ export class FailureDetector {
     return transitions;
   }
 
-  /** Begins at most `room` rounds of probes, for those that have been silent the longest. */
+  /** Starts at most `room` probe rounds, longest-silent nodes first. */
   beginProbes(room: number, nowMs: number): readonly ProbeTicket[] {
     const due: (readonly [NodeId, Watched])[] = [];
     for (const [id, watched] of this.#watched) {
@@ -176,7 +188,7 @@ export class FailureDetector {
 
   #weigh(nodeId: NodeId, evidence: Evidence, nowMs: number): Transition | undefined {
     const watched = this.#watched.get(nodeId);
-    assert(watched !== undefined, 'evidence is about a node that is watched');
+    assert(watched !== undefined, 'evidence refers to a monitored node');
     const { belief } = watched;
     const { next, event } = judge(belief, evidence, nowMs);
     watched.belief = next;
@@ -186,7 +198,7 @@ export class FailureDetector {
 }
 
 function hear(watched: Watched, nowMs: number): void {
-  // Only a node that is up shows its rhythm: an outage is not an interval between heartbeats.
+  // Sample only nodes that are up: an outage is not a heartbeat interval.
   if (watched.belief.kind === 'up') {
     const intervalMs = Math.min(nowMs - watched.heardMs, GOSSIP_LIMITS.downAfterMs);
     watched.arrivals = withInterval(watched.arrivals, intervalMs);
@@ -194,14 +206,15 @@ function hear(watched: Watched, nowMs: number): void {
   watched.heardMs = nowMs;
 }
 
-/** A stall this long makes the node doubt itself fully. */
+/** A stall this long raises `doubt` to its maximum. */
 const FULL_DOUBT_MS = 2_000;
-/** Full doubt is gone after this long without a stall. */
+/** Time without a stall for `doubt` to decay from its maximum to zero. */
 const RECOVERY_MS = 10_000;
 
 /**
- * How far this node trusts its own sense of time (after Lifeguard's local health, Dadgar and others, 2017).
- * `doubt` is 0 for a healthy node and at most 1, so that even then a dead node is found in time.
+ * How much this node distrusts its own timing, after Lifeguard's local health (Dadgar et al.,
+ * 2017). `doubt` is 0 on a healthy node. It is capped at 1 so that dead nodes are still detected in
+ * time.
  */
 interface LocalHealth {
   readonly doubt: number;
@@ -211,7 +224,10 @@ interface LocalHealth {
 
 interface HealthObservation {
   readonly health: LocalHealth;
-  /** How long the own event loop stood still; what was not heard in that time says nothing about others. Zero normally. */
+  /**
+   * How long the local event loop was paused, normally zero. Silence in that period is no evidence
+   * against a peer.
+   */
   readonly stallMs: number;
 }
 
@@ -219,7 +235,10 @@ export function healthyAt(atMs: number): LocalHealth {
   return { doubt: 0, atMs };
 }
 
-/** Judges a timer that was due at `dueMs` and is noticed at `nowMs`, or will only come due (no stall). */
+/**
+ * Updates local health from how late a timer is at `nowMs`. A timer that is not yet due means no
+ * stall.
+ */
 export function observeTimer(
   health: LocalHealth,
   { dueMs, nowMs }: { readonly dueMs: number; readonly nowMs: number },
@@ -232,7 +251,7 @@ export function observeTimer(
   return { health: { doubt, atMs: nowMs }, stallMs };
 }
 
-/** Phi beyond which a node becomes suspect, given the health of the one who judges. */
+/** Returns the phi threshold for suspicion, scaled by local health. */
 export function suspectPhiOf(health: LocalHealth): number {
   return GOSSIP_LIMITS.suspectPhi * (1 + health.doubt);
 }

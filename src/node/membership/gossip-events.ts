@@ -13,15 +13,16 @@ import type { AppliedDeltas } from './gossip.js';
 import type { LivenessWatch } from './liveness-watch.js';
 import type { Roster } from './roster.js';
 
-/** What was learnt of the identity of a node. */
+/** A node's identity as reported by gossip. */
 export interface PeerSeen extends Incarnation {
-  /** Durable sequence of its store, when it was told. */
+  /** Durable sequence of the node's store, if reported. */
   readonly sequence: number | undefined;
-  /** The newest epoch that it has applied; undefined when it was not told. */
+  /** Latest epoch that the node has applied, if reported. */
   readonly epoch: number | undefined;
   /**
-   * True when the node itself said so. Hearsay may be old: it may raise what is known, but something lower proves nothing;
-   * only another nonce for a known boot is evidence whoever brings it.
+   * True if the report came from the node itself. Relayed gossip may be stale, so it can raise
+   * known values but a lower value proves nothing. Only a different nonce for a known boot is
+   * evidence from any source.
    */
   readonly direct: boolean;
 }
@@ -34,10 +35,10 @@ export interface GossipEventsOptions {
   readonly onPeerSeen: (seen: PeerSeen) => void;
 }
 
-/** Turns what gossip changed into evidence about liveness, addresses, epochs and identities. */
+/** Translates gossip changes into liveness, address, epoch and identity updates. */
 export class GossipEvents {
   readonly #options: GossipEventsOptions;
-  /** Newest epoch that anybody stated, and who has it. */
+  /** The highest gossiped epoch, and a node that has it. */
   #newest: { readonly epoch: number; readonly nodeId: NodeId } | undefined;
 
   constructor(options: GossipEventsOptions) {
@@ -50,7 +51,10 @@ export class GossipEvents {
     for (const delta of unknown) this.#noteEpoch(delta, from);
   }
 
-  /** Asks again for an epoch that somebody has and this node has not applied; once per round, since a pull may fail. */
+  /**
+   * Requests the highest gossiped epoch again if it is not applied yet. Runs every round, because a
+   * pull can fail.
+   */
   remindOfEpoch(): void {
     const { roster, onEpochSeen } = this.#options;
     if (this.#newest === undefined || this.#newest.epoch <= roster.epoch()) return;
@@ -80,12 +84,16 @@ export class GossipEvents {
       watch.left(nodeId, 'stops');
       return;
     }
-    // The first heartbeat that others tell of a node may be the last it ever gave: it only begins the count.
+    // The first relayed heartbeat may be the last one that the node ever sent, so it only sets a
+    // baseline.
     const direct = from === nodeId;
     if (beat && (direct || before !== undefined)) watch.heartbeat(nodeId, direct);
   }
 
-  /** Others know this node by an incarnation that it is not: an older image of its disk runs here, or a clone elsewhere. */
+  /**
+   * Detects gossip about a conflicting incarnation of this node, which means an old disk image here
+   * or a clone elsewhere.
+   */
   #aboutSelf(delta: EndpointDelta, from: NodeId): void {
     if (isTombstone(delta)) {
       this.#noteEpoch(delta, from);
@@ -107,7 +115,8 @@ export class GossipEvents {
   #noteEpoch(state: EndpointState, from: NodeId): void {
     const epoch = countOf(factOf(state, FACT.epoch) ?? '') ?? 0;
     if (epoch <= Math.max(this.#newest?.epoch ?? 0, this.#options.roster.epoch())) return;
-    // A member that states an epoch has it; of a removed or unknown node only the one who told can be asked.
+    // Pull the epoch from the member that published it. For a removed or unknown node, pull from
+    // the sender instead.
     const holder = this.#options.roster.others().has(state.nodeId) ? state.nodeId : from;
     this.#newest = { epoch, nodeId: holder };
     this.#options.onEpochSeen(epoch, holder);
@@ -118,7 +127,7 @@ function states({ facts }: EndpointChange, name: string): boolean {
   return facts.some((fact) => fact.name === name);
 }
 
-/** A whole number that a peer stated, or undefined for anything else. */
+/** Parses a non-negative integer from a peer, or returns undefined. */
 function countOf(text: string): number | undefined {
   const value = Number(text);
   return text !== '' && Number.isSafeInteger(value) && value >= 0 ? value : undefined;

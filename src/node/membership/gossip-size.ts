@@ -1,14 +1,20 @@
 import type { EndpointDelta, EndpointDigest, EndpointFact } from '../../core/messages.js';
 
-/** Bytes that one gossip message may spend on what surrounds its digests and deltas: ids, deadline, clock, framing. */
+/** Bytes reserved in each gossip message for ids, deadline, clock and framing. */
 export const GOSSIP_ENVELOPE_BYTES = 128;
 
-/** Bytes of a digest on the wire (protobuf: a tag before each field, lengths and numbers as varints), never less. */
+/**
+ * Returns an upper bound on a digest's protobuf size, with one tag per field and varint lengths and
+ * numbers.
+ */
 export function digestBytes(digest: EndpointDigest): number {
   return 2 + hexField(digest.nodeId) + numberField(digest.boot) + numberField(digest.version);
 }
 
-/** Bytes of a delta without its facts, heartbeat included whatever its value. */
+/**
+ * Returns the encoded size of a delta without its facts. The heartbeat is counted even if it is
+ * zero.
+ */
 export function deltaHeadBytes(delta: EndpointDelta): number {
   return (
     4 +
@@ -19,17 +25,17 @@ export function deltaHeadBytes(delta: EndpointDelta): number {
   );
 }
 
-/** Bytes of one fact within a delta. */
+/** Returns the encoded size of one fact in a delta. */
 export function factBytes(fact: EndpointFact): number {
   return 4 + textField(fact.name) + textField(fact.value) + numberField(fact.version);
 }
 
-/** Bytes of a delta with its facts. */
+/** Returns the encoded size of a delta with its facts. */
 export function deltaBytes(delta: EndpointDelta): number {
   return delta.facts.reduce((sum, fact) => sum + factBytes(fact), deltaHeadBytes(delta));
 }
 
-/** Bytes of the digests and deltas of one message, its envelope included. */
+/** Returns the encoded size of a message, including its envelope. */
 export function gossipBytes(
   digests: readonly EndpointDigest[],
   deltas: readonly EndpointDelta[],
@@ -45,7 +51,7 @@ function textField(text: string): number {
   return 1 + varintBytes(bytes) + bytes;
 }
 
-/** Of ids and nonces, which are hex digits: one byte each. */
+/** Ids and nonces are hex strings, so each character is one byte. */
 function hexField(text: string): number {
   return 1 + varintBytes(text.length) + text.length;
 }
@@ -60,13 +66,16 @@ function varintBytes(value: number): number {
   return bytes;
 }
 
-/** Counted without encoding; a lone surrogate counts as the three bytes of U+FFFD. */
+/**
+ * Counts UTF-8 bytes without encoding the text. A lone surrogate counts as the three bytes of
+ * U+FFFD.
+ */
 function utf8Length(text: string): number {
   let bytes = text.length;
   for (let i = 0; i < text.length; i++) {
     const unit = text.charCodeAt(i);
     if (unit < 0x80) continue;
-    // Two units of a pair make four bytes, so two each; any other unit beyond 0x7ff makes three.
+    // A surrogate pair takes four bytes, two per unit. Any other unit above 0x7ff takes three.
     const paired = unit >= 0xd800 && unit < 0xe000 && isPaired(text, i);
     bytes += unit < 0x800 || paired ? 1 : 2;
   }

@@ -8,27 +8,31 @@ import type { EndpointChange, EndpointTable } from './endpoint-table.js';
 import { digestBytes, GOSSIP_ENVELOPE_BYTES } from './gossip-size.js';
 
 /**
- * Scuttlebutt reconciliation (van Renesse and others, 2008; Cassandra's gossip): digests say how much of each endpoint
- * is known, deltas bring the rest in order of version, so that a highest version always means "and all before it".
- * Whatever does not fit in a message comes later: state changes first, the rest by rotation.
+ * Scuttlebutt reconciliation (van Renesse et al., 2008), as in Cassandra's gossip. Digests list the
+ * known version of each endpoint. Deltas carry newer state in version order, so knowing a version
+ * implies knowing all earlier ones. Deltas that do not fit go in later messages: state changes
+ * first, the rest by rotation.
  */
 
-/** Where in the table a message begins, and the round it belongs to. */
+/** A message's starting offset in the table, and its round. */
 export interface GossipTurn {
-  /** Any whole number; a fresh one for each message lets everything have its turn. */
+  /** Any non-negative integer. A new value for each message prevents starvation. */
   readonly rotation: number;
   readonly round: number;
-  /** Bytes of the message; GOSSIP_LIMITS.messageBytes when not given. */
+  /** Message size limit. Defaults to `GOSSIP_LIMITS.messageBytes`. */
   readonly budgetBytes?: number | undefined;
 }
 
 export interface Digests {
   readonly digests: readonly EndpointDigest[];
-  /** False when they are a part of the table. */
+  /** False if the digests cover only part of the table. */
   readonly complete: boolean;
 }
 
-/** What a message is answered with: what the other side lacks, and from where on we lack something. */
+/**
+ * The reply to digests: deltas that the peer lacks, and digests for the endpoints on which this
+ * node is behind.
+ */
 export interface GossipAnswer {
   readonly deltas: readonly EndpointDelta[];
   readonly wanted: readonly EndpointDigest[];
@@ -36,15 +40,18 @@ export interface GossipAnswer {
 
 export interface AppliedDeltas {
   readonly changes: readonly EndpointChange[];
-  /** What others say of this node: of interest only when it contradicts what this node is. */
+  /** Deltas about this node. They matter only if they conflict with its identity. */
   readonly aboutSelf: readonly EndpointDelta[];
   /** States of nodes that the table does not admit. */
   readonly unknown: readonly EndpointDelta[];
-  /** Deltas that no node of this protocol sends; they were ignored. */
+  /** Number of deltas ignored because they violate the protocol. */
   readonly malformed: number;
 }
 
-/** Digests of the whole table, or, beyond the budget, of what changed lately and of a rotating part of the rest. */
+/**
+ * Returns digests of the whole table. If they exceed the budget, it returns the recent changes and
+ * a rotating part of the rest.
+ */
 export function makeDigests(table: EndpointTable, turn: GossipTurn): Digests {
   const digests = table.digests();
   const budget = budgetOf(turn);
@@ -57,7 +64,10 @@ export function makeDigests(table: EndpointTable, turn: GossipTurn): Digests {
   return { digests: takeDigests(ordered, budget), complete: false };
 }
 
-/** Deltas of all that `heard` shows to be lacking, and digests of what it shows to be newer there; both within one message. */
+/**
+ * Builds a one-message reply with the deltas that the peer lacks and requests for the peer's newer
+ * state.
+ */
 export function answerDigests(
   table: EndpointTable,
   heard: Digests & { readonly from: NodeId },
@@ -69,7 +79,7 @@ export function answerDigests(
   for (const digest of heard.digests) {
     const known = table.digestOf(digest.nodeId);
     if (known === undefined) {
-      // A stranger's own state is worth reading for the epoch it names, though it is not kept.
+      // Request an unknown sender's state too. It is not stored, but its epoch is useful.
       if (table.admits(digest.nodeId) || digest.nodeId === heard.from)
         wanted.push({ nodeId: digest.nodeId, boot: 0, version: 0 });
       continue;
@@ -82,7 +92,7 @@ export function answerDigests(
   if (matched < table.size)
     for (const state of unmentioned(table, heard, turn)) wishes.push({ state, after: 0 });
   const budget = budgetOf(turn);
-  // Digests of a part of a table come in an order that already rotates, with what is urgent first.
+  // Partial digests arrive already rotated, with urgent entries first.
   const inTurn = heard.complete ? rotate(wanted, turn.rotation) : wanted;
   const asked = takeDigests(inTurn, budget / 2);
   const askedBytes = asked.reduce((sum, digest) => sum + digestBytes(digest), 0);
@@ -90,7 +100,7 @@ export function answerDigests(
   return { deltas: packDeltas(table, wishes, packing), wanted: asked };
 }
 
-/** Deltas of what the other side asked for, as far as this node has it. */
+/** Returns the requested deltas that this node can supply. */
 export function deltasFor(
   table: EndpointTable,
   wanted: readonly EndpointDigest[],
@@ -105,7 +115,7 @@ export function deltasFor(
   return packDeltas(table, wishes, { ...turn, budgetBytes: budgetOf(turn) });
 }
 
-/** Merges what was heard; the order of deltas, and of messages, makes no difference to the result. */
+/** Merges received deltas. The result does not depend on the order of deltas or messages. */
 export function applyDeltas(
   table: EndpointTable,
   deltas: readonly EndpointDelta[],
@@ -127,19 +137,25 @@ export function applyDeltas(
   return { changes, aboutSelf, unknown, malformed };
 }
 
-/** Positive when `a` stands for more of the endpoint than `b`. */
+/** Positive if `a` is newer than `b`. */
 function compareDigests(a: EndpointDigest, b: EndpointDigest): number {
   return a.boot - b.boot || a.version - b.version;
 }
 
-/** What is known here beyond the digest: everything, when the digest is of an earlier boot. */
+/**
+ * Selects the state newer than the digest, or the whole state if the digest is from an earlier
+ * boot.
+ */
 function wishFor(table: EndpointTable, digest: EndpointDigest): DeltaWish {
   const state = table.get(digest.nodeId);
-  assert(state !== undefined, 'a wish is for a state of the table');
+  assert(state !== undefined, 'the requested state is in the table');
   return { state, after: state.boot === digest.boot ? digest.version : 0 };
 }
 
-/** What the other side did not name: unknown to it when it named all it has, else perhaps unknown and worth pushing while new. */
+/**
+ * Returns the states to push that the peer's digests omit. If the digests are partial, the peer may
+ * already have them, so only recent changes are pushed.
+ */
 function unmentioned(table: EndpointTable, heard: Digests, turn: GossipTurn): EndpointState[] {
   const named = new Set(heard.digests.map((digest) => digest.nodeId));
   return table

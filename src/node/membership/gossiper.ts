@@ -22,7 +22,7 @@ import {
 import type { MembershipMetrics } from './membership-metrics.js';
 import { sample, selectPeers, type Candidates, type Draw } from './peer-selection.js';
 
-/** A message that is small on purpose: a few digests, or two or three deltas. */
+/** The message budget under buggify: a few digests, or two or three deltas. */
 const SMALL_MESSAGE_BYTES = 320;
 
 export interface GossiperOptions {
@@ -35,13 +35,14 @@ export interface GossiperOptions {
   readonly clocks: ClockOffsets;
   readonly candidates: () => Candidates;
   readonly linkTo: (nodeId: NodeId) => PeerLink | undefined;
-  /** What `from` told, already merged into the table. */
+  /** Called after the deltas from a peer have been merged into the table. */
   readonly heard: (applied: AppliedDeltas, from: NodeId) => void;
 }
 
 /**
- * Exchanges endpoint states with random peers: digests, deltas with what is wanted in return, deltas.
- * At most one exchange per peer is under way, and a bounded number in all, so a slow peer delays nobody and rounds do not pile up.
+ * Exchanges endpoint states with random peers in three steps: digests, deltas plus requests, and
+ * the requested deltas. At most one exchange runs per peer and the total is bounded, so a slow peer
+ * does not delay others and rounds do not pile up.
  */
 export class Gossiper {
   readonly #options: GossiperOptions;
@@ -57,7 +58,7 @@ export class Gossiper {
     return this.#round;
   }
 
-  /** Beats the own heart and begins one exchange with each peer of the round. */
+  /** Advances the local heartbeat and starts an exchange with each peer selected for this round. */
   runRound(): void {
     const { table, metrics, candidates, draw, buggify } = this.#options;
     this.#round += 1;
@@ -73,7 +74,7 @@ export class Gossiper {
     }
   }
 
-  /** The second step of an exchange that `from` began. */
+  /** Handles the second step of an exchange that `from` started. */
   answer(heard: Digests & { readonly from: NodeId }): ControlReply {
     const { table, metrics, clock } = this.#options;
     const { deltas, wanted } = answerDigests(table, heard, this.#turn());
@@ -81,7 +82,7 @@ export class Gossiper {
     return { kind: 'gossip-deltas', deltas, wanted, wallMs: clock.wallMs() };
   }
 
-  /** The last step of an exchange that `from` began, or news that it tells unasked. */
+  /** Merges deltas from an exchange or an unsolicited update. */
   accept(deltas: readonly EndpointDelta[], from: NodeId): void {
     const { table, metrics, heard } = this.#options;
     const applied = applyDeltas(table, deltas, this.#round);
@@ -89,7 +90,10 @@ export class Gossiper {
     heard(applied, from);
   }
 
-  /** Tells the whole own state to some of these peers now; who is not reached learns it from the others. */
+  /**
+   * Immediately pushes the full local state to a sample of these peers. The rest receive it through
+   * gossip.
+   */
   async tellSelf(peers: readonly NodeId[], remainingMs: number): Promise<void> {
     const { table, metrics, linkTo, log, draw } = this.#options;
     const deltas = [table.self()];
@@ -101,13 +105,13 @@ export class Gossiper {
         await link.control({ kind: 'gossip-deltas', deltas }, remainingMs);
       } catch (error) {
         if (!(error instanceof KvError)) throw error;
-        log.debug('a peer was not told at once', { peer, code: error.code });
+        log.debug('could not push the local state to a peer', { peer, code: error.code });
       }
     };
     await Promise.all(sample(peers, GOSSIP_LIMITS.stoppingTold, draw).map(tell));
   }
 
-  /** Nothing that arrives from now on is looked at. */
+  /** Ignores all later replies. */
   stop(): void {
     this.#stopped = true;
   }
@@ -139,8 +143,9 @@ export class Gossiper {
     const reply = await link.control(request, GOSSIP_LIMITS.exchangeMs);
     if (this.#stopped) return;
     if (reply.kind !== 'gossip-deltas')
-      throw new KvError('KV_INTERNAL', `digests were answered by ${reply.kind}`);
-    // Another node may have taken over the address; what it says is as good, but it is not this peer.
+      throw new KvError('KV_INTERNAL', `unexpected reply to digests: ${reply.kind}`);
+    // Another node may have taken over the address. Its gossip is valid, but must not be attributed
+    // to `peer`.
     const from = link.remote()?.nodeId ?? peer;
     const receivedMonoMs = clock.monotonicMs();
     clocks.note(from, { peerWallMs: reply.wallMs, sentMonoMs, receivedMonoMs });

@@ -15,11 +15,11 @@ export interface LivenessViewParts {
   readonly links: PeerLinks;
   readonly roster: Roster;
   readonly watch: LivenessWatch;
-  /** How far the clock of another node is ahead of the own one, in ms. */
+  /** Returns how far a peer's clock is ahead of the local clock, in ms. */
   readonly clockOffsetOf: (nodeId: NodeId) => number | undefined;
 }
 
-/** How this node sees each node, itself included: what gossip, probes and links tell of it, put together. */
+/** Combines gossip, probe and link data into this node's view of every node, including itself. */
 export class LivenessView {
   readonly #parts: LivenessViewParts;
   readonly #startMs: number;
@@ -29,14 +29,14 @@ export class LivenessView {
     this.#startMs = parts.clock.monotonicMs();
   }
 
-  /** This node first, then the others. */
+  /** Returns the view of every node, this node first. */
   all(): readonly SightingView[] {
     const { self, watch } = this.#parts;
     const ids = [self.nodeId, ...watch.liveness().map(([id]) => id)];
     return ids.flatMap((id) => this.of(id) ?? []);
   }
 
-  /** Undefined for a node that is not watched. */
+  /** Returns the view of one node, or undefined if it is not monitored. */
   of(nodeId: NodeId): SightingView | undefined {
     const { self, table, links, roster, watch, clockOffsetOf } = this.#parts;
     if (nodeId === self.nodeId) return this.#own();

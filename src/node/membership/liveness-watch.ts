@@ -24,7 +24,10 @@ export interface LivenessWatchOptions {
   readonly nameOf: (nodeId: NodeId) => string;
 }
 
-/** Runs the failure detector: judges silences at every tick, probes whom it doubts, and tells each change with its reason. */
+/**
+ * Runs the failure detector. It checks for silence on every tick, probes suspects, and emits each
+ * state change with its reason.
+ */
 export class LivenessWatch {
   readonly #options: LivenessWatchOptions;
   readonly #detector: FailureDetector;
@@ -66,12 +69,12 @@ export class LivenessWatch {
     return this.#detector.diagnose(nodeId, this.#now());
   }
 
-  /** A heartbeat newer than all before; `direct` when the node itself brought it. */
+  /** Records a new heartbeat. `direct` means that it came from the node itself. */
   heartbeat(nodeId: NodeId, direct: boolean): void {
     this.#publish(this.#detector.heartbeat(nodeId, direct, this.#observedNow()));
   }
 
-  /** The node is out of service by its own or the cluster's word. */
+  /** Records that the node announced its shutdown or was removed. */
   left(nodeId: NodeId, how: Leaving): void {
     this.#publish(this.#detector.left(nodeId, how, this.#observedNow()));
   }
@@ -82,7 +85,9 @@ export class LivenessWatch {
     this.#options.events.emit({ kind: 'gossip', severity: event.severity, message });
   }
 
-  /** By name, and only of the first so many nodes, so that the number of series is bounded. */
+  /**
+   * Returns phi by node name, for a limited number of nodes to bound the number of metric series.
+   */
   #phis(): ReadonlyMap<string, number> {
     const watched = this.liveness().slice(0, GOSSIP_LIMITS.phiGauges);
     return new Map(watched.map(([id]) => [this.#options.nameOf(id), this.diagnose(id)?.phi ?? 0]));
@@ -104,7 +109,7 @@ export class LivenessWatch {
     if (this.#options.buggify('gossip.early-probe')) this.#probeEarly(nowMs);
   }
 
-  /** Probes those that nobody doubts: an answer is worth something, no answer proves nothing of them. */
+  /** Probes nodes that are not suspect. A reply counts as contact, and a failure is ignored. */
   #probeEarly(startedMs: number): void {
     for (const [nodeId, state] of this.#detector.liveness())
       if (state === 'up' && this.#probing < GOSSIP_LIMITS.probeRounds)
@@ -127,7 +132,10 @@ export class LivenessWatch {
     }
   }
 
-  /** Now, after taking account of a stall: whatever runs first after one must notice it before it judges others. */
+  /**
+   * Returns the current time after accounting for any stall. The first code to run after a stall
+   * must detect it before evaluating peers.
+   */
   #observedNow(): number {
     const nowMs = this.#now();
     const stallMs = this.#detector.observeTimer(this.#tickDueMs, nowMs);

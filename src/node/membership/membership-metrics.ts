@@ -1,7 +1,7 @@
 import type { LivenessState } from '../../core/views/node-views.js';
 import type { Counter, Metrics, Observer } from '../../env/metrics.js';
 
-/** What membership counts; made once per node. */
+/** Gossip and failure detector metrics, created once per node. */
 export class MembershipMetrics {
   readonly rounds: Counter;
   readonly sentBytes: Counter;
@@ -16,7 +16,7 @@ export class MembershipMetrics {
   constructor(metrics: Metrics) {
     this.#metrics = metrics;
     const counter = (name: string, help: string): Counter => metrics.counter({ name, help });
-    this.rounds = counter('kv_gossip_rounds_total', 'Gossip rounds begun.');
+    this.rounds = counter('kv_gossip_rounds_total', 'Gossip rounds started.');
     this.sentBytes = counter('kv_gossip_sent_bytes_total', 'Bytes of digests and deltas sent.');
     this.exchangeSeconds = metrics.histogram({
       name: 'kv_gossip_exchange_seconds',
@@ -24,17 +24,17 @@ export class MembershipMetrics {
     });
     this.failedExchanges = counter(
       'kv_gossip_exchanges_failed_total',
-      'Exchanges that the peer did not answer or refused.',
+      'Exchanges that the peer refused or did not respond to.',
     );
     this.malformedDeltas = counter(
       'kv_gossip_malformed_total',
-      'Deltas ignored because no node of this protocol sends them.',
+      'Deltas ignored because they were malformed.',
     );
     this.suspicions = counter('kv_gossip_suspicions_total', 'Times a node became suspect.');
-    this.deaths = counter('kv_gossip_deaths_total', 'Times a node was judged down.');
+    this.deaths = counter('kv_gossip_deaths_total', 'Times a node was marked down.');
     this.stallSeconds = counter(
       'kv_gossip_stall_seconds_total',
-      'Time for which the own event loop stood still.',
+      'Time for which the local event loop was stalled.',
     );
   }
 
@@ -43,9 +43,9 @@ export class MembershipMetrics {
     if (to === 'down') this.deaths.inc();
   }
 
-  /** Shows the phi of nodes, by their names, as gauges. */
+  /** Registers a phi gauge for each node name. */
   gaugePhis(read: () => ReadonlyMap<string, number>): void {
-    const help = 'How unlikely the silence of a node is; suspect beyond 1.5.';
+    const help = 'Phi accrual suspicion level of a node; suspect above 1.5.';
     this.#metrics.gaugesFrom({ name: 'kv_gossip_phi', help, label: 'node' }, read);
   }
 }

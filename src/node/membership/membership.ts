@@ -34,23 +34,28 @@ import type { Candidates, Draw } from './peer-selection.js';
 import { Prober } from './prober.js';
 import { Roster } from './roster.js';
 
-/** Rounds between two looks for tombstones that may go. */
+/** Rounds between checks for expired tombstones. */
 const TOMBSTONE_ROUNDS = 60;
-/** The first round begins within this time, so that nodes started together do not speak at once. */
+/**
+ * Maximum random delay of the first round, so nodes started together do not gossip simultaneously.
+ */
 const FIRST_ROUND_MS = 100;
 
 export interface MembershipOptions {
   readonly env: Pick<NodeEnv, 'clock' | 'random' | 'transport' | 'log' | 'metrics' | 'buggify'>;
   readonly self: Incarnation & { readonly name: string };
   readonly events: EventSink;
-  /** A node has applied an epoch beyond the one last given to `setMembers`; called again each round until it is. */
+  /**
+   * Called when a peer has a newer epoch than the last one passed to `setMembers`. Repeats every
+   * round until this node catches up.
+   */
   readonly onEpochSeen: (epoch: number, nodeId: NodeId) => void;
   readonly onPeerSeen: (seen: PeerSeen) => void;
 }
 
 /**
- * Who is alive and where, learnt by gossip and probes: decides whom to send to now, never who owns what.
- * The transport hands it every control request; it owns the links to all peers.
+ * Tracks the liveness and addresses of nodes through gossip and probes. Liveness affects routing,
+ * never ownership. This class handles all control requests and owns the links to all peers.
  */
 export class Membership implements LivenessService, PeerDirectory {
   readonly #options: MembershipOptions;
@@ -116,13 +121,13 @@ export class Membership implements LivenessService, PeerDirectory {
     });
   }
 
-  /** Begins to gossip and to watch; the transport must have been started. */
+  /** Starts gossip and failure detection. The transport must be running. */
   start(): void {
     this.#watch.start();
     this.#scheduleRound(this.#options.env.random.nextFloat() * FIRST_ROUND_MS);
   }
 
-  /** Ends rounds, judgements and links; what still arrives is refused. */
+  /** Stops gossip and failure detection and closes all links. Later requests are refused. */
   stop(): void {
     this.#stopped = true;
     this.#roundTimer?.cancel();
@@ -131,7 +136,7 @@ export class Membership implements LivenessService, PeerDirectory {
     this.#links.close();
   }
 
-  /** Takes over the members of a newer epoch and states that epoch; an older one changes nothing. */
+  /** Adopts the members of a newer epoch and gossips that epoch. Ignores older epochs. */
   setMembers(metadata: ClusterMetadata): void {
     if (this.#stopped || !this.#roster.update(metadata, this.#gossiper.round())) return;
     const others = this.#roster.others();
@@ -140,12 +145,12 @@ export class Membership implements LivenessService, PeerDirectory {
     this.setFact(FACT.epoch, String(metadata.epoch));
   }
 
-  /** States a fact about this node; it spreads with the next rounds. */
+  /** Publishes a fact about this node in the next gossip rounds. */
   setFact(name: string, value: string): void {
     this.#table.setSelf(stateFact(this.#table.self(), name, value), this.#gossiper.round());
   }
 
-  /** Says that this node goes out of service, at once to the peers that live: they take it for down without waiting. */
+  /** Announces shutdown directly to live peers, so they mark this node down immediately. */
   async announceStopping(remainingMs: number): Promise<void> {
     this.setFact(FACT.status, STOPPING);
     await this.#gossiper.tellSelf(this.#inState('up'), remainingMs);
@@ -156,17 +161,17 @@ export class Membership implements LivenessService, PeerDirectory {
     return state && statedAddresses(state);
   }
 
-  /** Whether no other node has been heard since the start, though there are some. */
+  /** Whether this node has peers but has not heard from any of them since it started. */
   isAlone(): boolean {
     return !this.#stopped && this.#roster.isAlone();
   }
 
-  /** Says where a node is, until it says so itself. */
+  /** Sets the address to use for a node until the node gossips one. */
   tellAddress(nodeId: NodeId, address: PeerAddress): void {
     if (!this.#stopped) this.#roster.tellAddress(nodeId, address);
   }
 
-  /** Answers a control request of a peer. @throws KvError KV_NOT_READY after `stop`, KV_OVERLOADED */
+  /** Handles a peer's control request. @throws KvError KV_NOT_READY after `stop`, KV_OVERLOADED */
   async handleControl(
     from: Pick<Hello, 'nodeId'>,
     request: ControlRequest,
@@ -208,23 +213,29 @@ export class Membership implements LivenessService, PeerDirectory {
     return nodeId === this.#options.self.nodeId ? 'up' : this.#watch.stateOf(nodeId);
   }
 
-  /** The newest epoch of the metadata log that a node has said to have applied; 0 when it has said nothing. */
+  /** Returns the latest metadata epoch that a node has reported as applied, or 0. */
   epochOf(nodeId: NodeId): number {
     const state = this.#endpointOf(nodeId);
     return Number((state && factOf(state, FACT.epoch)) ?? 0);
   }
 
-  /** Whether a node, or this one, has said that its disk failed: it answers, and takes nothing down. */
+  /**
+   * Whether a node, possibly this one, has reported a disk failure. Such a node responds but cannot
+   * store data.
+   */
   hasFailed(nodeId: NodeId): boolean {
     return this.#statesFailure(nodeId, FACT.disk);
   }
 
-  /** Whether a node, or this one, has said that it cannot write its metadata log: it answers, and applies no epoch any more. */
+  /**
+   * Whether a node, possibly this one, has reported that it cannot write its metadata log. Such a
+   * node responds but applies no more epochs.
+   */
   hasFailedLog(nodeId: NodeId): boolean {
     return this.#statesFailure(nodeId, FACT.log);
   }
 
-  /** This node first, then the others. */
+  /** Returns the liveness view of every node, this node first. */
   sightings(): readonly SightingView[] {
     return this.#sightings.all();
   }
@@ -237,17 +248,20 @@ export class Membership implements LivenessService, PeerDirectory {
     return this.#clocks.ownOffset(this.#ownClocks());
   }
 
-  /** Whether other nodes are members. */
+  /** Whether the cluster has other members. */
   hasOthers(): boolean {
     return this.#roster.others().size > 0;
   }
 
-  /** The time by the median of all clocks that were read; undefined when none was. */
+  /** Returns the median time of all known clocks, or undefined if no peer clock has been read. */
   commonWallMs(): number | undefined {
     return this.#clocks.commonWallMs(this.#ownClocks());
   }
 
-  /** A comparison of the own clock with those of the peers; `boundMs` is how far clocks may be apart. */
+  /**
+   * Creates a comparison of the local clock with the peers' clocks. `boundMs` is the maximum
+   * allowed skew.
+   */
   clockComparison(boundMs: number): ClockComparison {
     return new ClockComparison({
       clock: this.#options.env.clock,
@@ -264,14 +278,15 @@ export class Membership implements LivenessService, PeerDirectory {
     return state !== undefined && factOf(state, fact) === FAILED;
   }
 
-  /** What a node has said of itself, as far as it is known here. */
+  /** Returns a node's gossip state, if known. */
   #endpointOf(nodeId: NodeId): EndpointState | undefined {
     return nodeId === this.#options.self.nodeId ? this.#table.self() : this.#table.get(nodeId);
   }
 
   #scheduleRound(delayMs: number): void {
     this.#roundTimer = this.#options.env.clock.after(delayMs, () => {
-      // Scheduled first, with 5 % of jitter either way, so that rounds keep their rhythm and nodes do not fall into step.
+      // Schedule the next round first to keep a steady rate. Jitter of 5 % either way stops nodes
+      // from synchronising.
       const jitter = 0.95 + this.#options.env.random.nextFloat() / 10;
       this.#scheduleRound(GOSSIP_LIMITS.intervalMs * jitter);
       this.#gossiper.runRound();

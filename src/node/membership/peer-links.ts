@@ -6,7 +6,7 @@ interface Entry {
   link: PeerLink | undefined;
 }
 
-/** At most one link per node, always to the address last given for it. */
+/** Holds at most one link per node, always to its latest address. */
 export class PeerLinks {
   readonly #transport: Pick<Transport, 'link'>;
   readonly #entries = new Map<NodeId, Entry>();
@@ -15,7 +15,7 @@ export class PeerLinks {
     this.#transport = transport;
   }
 
-  /** Makes the link on first use. */
+  /** Returns the link to a node, creating it on first use. */
   linkTo(nodeId: NodeId): PeerLink | undefined {
     const entry = this.#entries.get(nodeId);
     if (entry === undefined) return undefined;
@@ -23,12 +23,12 @@ export class PeerLinks {
     return entry.link;
   }
 
-  /** The link if there is one already. */
+  /** Returns the link to a node without creating it. */
   existing(nodeId: NodeId): PeerLink | undefined {
     return this.#entries.get(nodeId)?.link;
   }
 
-  /** Says where a node is; a link to another address is closed. */
+  /** Sets a node's address and closes any link to its previous address. */
   setAddress(nodeId: NodeId, { host, port }: PeerAddress): void {
     const known = this.#entries.get(nodeId)?.address;
     if (known?.host === host && known.port === port) return;

@@ -1,22 +1,25 @@
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
 
-/** Once in this many rounds, on average, a node also greets a seed, so that two halves that forgot each other meet. */
+/**
+ * Average number of rounds between exchanges with a seed. Seeds reconnect two halves of a cluster
+ * that lost track of each other.
+ */
 const SEED_EVERY = 10;
 
 export interface Candidates {
   /** Up or suspect. */
   readonly live: readonly NodeId[];
   readonly down: readonly NodeId[];
-  /** Well-known nodes, in whatever state. */
+  /** Well-known nodes, regardless of liveness. */
   readonly seeds: readonly NodeId[];
 }
 
-/** A uniform whole number in [0, bound). */
+/** Returns a uniform random integer in [0, bound). */
 export type Draw = (bound: number) => number;
 
 /**
- * The peers of one round: up to `fanout` random live ones, now and then a down one (the oftener the more are down), now
- * and then a seed. Each peer at most once.
+ * Selects distinct peers for one round: up to `fanout` random live nodes, and sometimes a down node
+ * or a seed. The more nodes are down, the more likely it is to pick one.
  */
 export function selectPeers(
   { live, down, seeds }: Candidates,
@@ -30,7 +33,10 @@ export function selectPeers(
   return [...chosen];
 }
 
-/** `count` distinct items, every set of them equally likely (Floyd's algorithm); all of them when there are no more. */
+/**
+ * Samples `count` distinct items uniformly with Floyd's algorithm. Returns all items if there are
+ * no more than `count`.
+ */
 export function sample<T>(items: readonly T[], count: number, draw: Draw): readonly T[] {
   if (items.length <= count) return items;
   const chosen = new Set<number>();

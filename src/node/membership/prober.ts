@@ -10,7 +10,7 @@ export interface ProberOptions {
   readonly clock: Clock;
   readonly draw: Draw;
   readonly linkTo: (nodeId: NodeId) => PeerLink | undefined;
-  /** Nodes that are up, which may be asked to probe another. */
+  /** Returns the nodes that are up and can perform an indirect probe. */
   readonly helpers: () => readonly NodeId[];
   readonly clocks: ClockOffsets;
 }
@@ -18,10 +18,13 @@ export interface ProberOptions {
 export type ProbeResult =
   { readonly alive: true } | { readonly alive: false; readonly indirect: number };
 
-/** Time for the request to a helper and its answer to travel, beyond the probe it makes. */
+/** Extra time for the round trip to the node that performs an indirect probe. */
 const RELAY_MS = 100;
 
-/** Asks a node whether it lives: directly, then through others, so that one bad path is not taken for a death (SWIM). */
+/**
+ * Probes a node directly and then through other nodes, as in SWIM, so one bad network path does not
+ * look like a failure.
+ */
 export class Prober {
   readonly #options: ProberOptions;
   #forOthers = 0;
@@ -30,7 +33,10 @@ export class Prober {
     this.#options = options;
   }
 
-  /** One direct probe and, when that fails, up to three indirect ones at once; ends within 1.1 s. */
+  /**
+   * Sends one direct probe and, if it fails, up to three indirect probes in parallel. Completes
+   * within 1.1 s.
+   */
   async probe(nodeId: NodeId): Promise<ProbeResult> {
     if (await this.ask(nodeId, GOSSIP_LIMITS.probeMs)) return { alive: true };
     const others = this.#options.helpers().filter((id) => id !== nodeId);
@@ -39,7 +45,7 @@ export class Prober {
     return answers.includes(true) ? { alive: true } : { alive: false, indirect: chosen.length };
   }
 
-  /** Whether a node answers itself; its clock is read. */
+  /** Probes a node directly and samples its clock. Returns whether it replied. */
   async ask(nodeId: NodeId, timeoutMs: number): Promise<boolean> {
     const link = this.#options.linkTo(nodeId);
     if (link === undefined) return false;
@@ -53,10 +59,13 @@ export class Prober {
     return true;
   }
 
-  /** Probes for another node. @throws KvError KV_OVERLOADED when too many ask at once */
+  /**
+   * Probes on behalf of another node.
+   * @throws KvError KV_OVERLOADED if too many such probes are running
+   */
   async probeFor(nodeId: NodeId, timeoutMs: number): Promise<boolean> {
     if (this.#forOthers >= GOSSIP_LIMITS.probesForOthers)
-      throw new KvError('KV_OVERLOADED', 'too many probes for others are under way');
+      throw new KvError('KV_OVERLOADED', 'too many indirect probes are in progress');
     this.#forOthers += 1;
     try {
       return await this.ask(nodeId, Math.min(timeoutMs, GOSSIP_LIMITS.probeMs));
@@ -74,7 +83,7 @@ export class Prober {
   }
 }
 
-/** An exchange that fails as exchanges may is no answer; a defect stays one. */
+/** Maps an expected failure (`KvError`) to undefined and rethrows bugs. */
 async function orUndefined<T>(exchange: Promise<T>): Promise<T | undefined> {
   try {
     return await exchange;

@@ -13,13 +13,13 @@ export interface RosterOptions {
 }
 
 /**
- * Who belongs to the cluster, as the metadata names them, and where they are, as they last said themselves.
- * Only they have a place in the gossip table, and the removed ones for a while a tombstone there.
+ * Tracks the members listed in the metadata and their latest gossiped addresses. Only members are
+ * admitted to the gossip table. Removed members keep a tombstone there for a while.
  */
 export class Roster {
   readonly #options: RosterOptions;
   readonly #spent = new Set<NodeId>();
-  /** Where nodes are that have not said it themselves. */
+  /** Fallback addresses for nodes that have not gossiped one. */
   readonly #told = new Map<NodeId, PeerAddress>();
   #metadata: ClusterMetadata | undefined;
   #members: ReadonlyMap<NodeId, Member> = new Map();
@@ -28,7 +28,7 @@ export class Roster {
     this.#options = options;
   }
 
-  /** Newest epoch taken over; zero before the first. */
+  /** Returns the latest adopted epoch, or zero. */
   epoch(): number {
     return this.#metadata?.epoch ?? 0;
   }
@@ -41,7 +41,7 @@ export class Roster {
     return this.#members.get(nodeId)?.name ?? nodeId;
   }
 
-  /** Every other node of the cluster. */
+  /** Returns all current members except this node. */
   others(): ReadonlySet<NodeId> {
     const { table } = this.#options;
     const ids = new Set<NodeId>();
@@ -52,19 +52,22 @@ export class Roster {
     return ids;
   }
 
-  /** Well-known nodes, for the round in which nobody else is known to live. */
+  /**
+   * Returns the other voters, which act as gossip seeds, in particular when no peer is known to be
+   * alive.
+   */
   seeds(): readonly NodeId[] {
     const others = this.others();
     return (this.#metadata?.voters ?? []).filter((id) => others.has(id));
   }
 
-  /** True when gossip says that the node was removed, perhaps before the metadata here does. */
+  /** Whether gossip reports the node as removed. The local metadata may not show this yet. */
   isDeparted(nodeId: NodeId): boolean {
     const state = this.#options.table.get(nodeId);
     return state !== undefined && isTombstone(state);
   }
 
-  /** Takes over a newer epoch; false when it is none. */
+  /** Adopts the metadata, or returns false if its epoch is not newer. */
   update(metadata: ClusterMetadata, round: number): boolean {
     if (metadata.epoch <= this.epoch()) return false;
     this.#metadata = metadata;
@@ -77,20 +80,23 @@ export class Roster {
     return true;
   }
 
-  /** Whether nothing has been heard of any other node, though there are some. */
+  /** Whether this node has peers but no gossip state for any of them. */
   isAlone(): boolean {
     const others = [...this.others()];
     return others.length > 0 && others.every((id) => this.#options.table.get(id) === undefined);
   }
 
-  /** Says where a node is, until it gossips its address. */
+  /** Sets the address to use for a node until the node gossips one. */
   tellAddress(nodeId: NodeId, address: PeerAddress): void {
     if (!this.others().has(nodeId)) return;
     this.#told.set(nodeId, address);
     this.refreshAddress(nodeId);
   }
 
-  /** Where a node is: as it gossips itself, or else as was told here, or as the metadata has it. A removed node is nowhere. */
+  /**
+   * Updates a node's address from gossip, `tellAddress` or the metadata, in that order of
+   * preference. Drops the link to a removed node.
+   */
   refreshAddress(nodeId: NodeId): void {
     const { table, links } = this.#options;
     const member = this.#members.get(nodeId);
@@ -105,7 +111,7 @@ export class Roster {
     links.setAddress(nodeId, told ?? { host, port: peerPort });
   }
 
-  /** Forgets the tombstones that have been gossiped for long enough. */
+  /** Drops tombstones that have been gossiped for long enough. */
   dropSpentTombstones(): void {
     const { table, clock } = this.#options;
     const wallMs = clock.wallMs();

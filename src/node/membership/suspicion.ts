@@ -4,18 +4,18 @@ import type { LivenessState } from '../../core/views/node-views.js';
 import { formatDuration } from '../../stdx/duration.js';
 import { unreachable } from '../../stdx/unreachable.js';
 
-/** A round of probes that was begun: when, and how long the node had been silent by then. */
+/** A probe round, with its start time and how long the node had been silent by then. */
 interface ProbeRound {
   readonly startedMs: number;
   readonly silentMs: number;
   readonly running: boolean;
-  /** Rounds that ended without an answer, one after the other, up to now. */
+  /** Number of consecutive failed rounds so far. */
   readonly failed: number;
 }
 
 /**
- * What one node believes of another. Times are monotonic ms.
- * `unheard`: known by name only, since our start or its joining. A node that is `unheard` or `suspect` is being probed.
+ * One node's assessment of a peer, with times in monotonic ms. `unheard` means no contact since
+ * this node started or the peer joined. Peers that are `unheard` or `suspect` are probed.
  */
 export type Suspicion =
   | { readonly kind: 'unheard'; readonly sinceMs: number; readonly probe: ProbeRound | undefined }
@@ -34,11 +34,11 @@ export type Suspicion =
       readonly freshHeartbeats: number;
     };
 
-/** Something that may change the belief. */
+/** An input to the suspicion state machine. */
 export type Evidence =
-  /** A heartbeat newer than all before. */
+  /** A new heartbeat arrived. */
   | { readonly kind: 'heartbeat' }
-  /** Time passed: how long nothing was heard, and what that means. */
+  /** The peer has been silent for `silentMs`. */
   | {
       readonly kind: 'silence';
       readonly phi: number;
@@ -46,53 +46,61 @@ export type Evidence =
       readonly suspectPhi: number;
     }
   | { readonly kind: 'probing'; readonly silentMs: number }
-  /** It answered a probe, or spoke to us itself. */
+  /** The peer replied to a probe or contacted this node directly. */
   | { readonly kind: 'answered' }
-  /** The round of probes begun at `startedMs` ended without an answer. */
+  /** The probe round that started at `startedMs` got no reply. */
   | {
       readonly kind: 'unanswered';
       readonly startedMs: number;
       readonly indirect: number;
       readonly silentMs: number;
     }
-  /** The own event loop stood still: a running probe proves nothing. */
+  /** The local event loop stalled, which invalidates any running probe. */
   | { readonly kind: 'stalled' }
-  /** The node itself, or the cluster, says that it is out of service. */
+  /** The peer announced its shutdown or was removed. */
   | { readonly kind: 'left'; readonly how: Leaving };
 
-/** How a node goes out of service by intent: it may come back, or never does. */
+/** The kind of planned departure. A stopped node may return; a removed node never does. */
 export type Leaving = 'stops' | 'removed';
 
-/** Nothing has failed; but until a node that stops is back its ranges have a copy less. */
+/**
+ * Neither is a failure, but a stopped node leaves its ranges one replica short until it returns.
+ */
 const LEAVING = {
   stops: { severity: 'warn', reason: 'it is stopping' },
   removed: { severity: 'info', reason: 'removed from the cluster' },
 } as const satisfies Readonly<Record<Leaving, Pick<EventView, 'severity'> & { reason: string }>>;
 
-/** The belief after a piece of evidence, and the event when it changed. */
+/** The next state, and an event if liveness changed. */
 export interface Judgement {
   readonly next: Suspicion;
-  /** To be read after the name of the node: `suspected (phi 1.6, silent 3.7 s)`. */
+  /** The message follows the node's name: `suspected (phi 1.6, silent 3.7 s)`. */
   readonly event: Pick<EventView, 'severity' | 'message'> | undefined;
 }
 
-/** Before anything is heard of a node. */
+/** Returns the initial state of a peer. */
 export function unheard(sinceMs: number): Suspicion {
   return { kind: 'unheard', sinceMs, probe: undefined };
 }
 
-/** What routing and people see; a node not heard of yet is worth trying, like a suspect. */
+/**
+ * Returns the liveness used for routing and display. An `unheard` node counts as suspect, because
+ * it is worth trying.
+ */
 export function livenessOf(belief: Suspicion): LivenessState {
   return belief.kind === 'unheard' ? 'suspect' : belief.kind;
 }
 
-/** Why it is so, for people. */
+/** Returns a human-readable reason for the state. */
 export function reasonOf(belief: Suspicion): string {
-  if (belief.kind === 'up') return 'heartbeats arrive';
-  return belief.kind === 'unheard' ? 'not heard yet' : belief.reason;
+  if (belief.kind === 'up') return 'sends heartbeats';
+  return belief.kind === 'unheard' ? 'not seen yet' : belief.reason;
 }
 
-/** True when a round of probes should begin now: at once, then every second, and once more when the silence is long enough for a verdict. */
+/**
+ * Whether a probe round is due. A suspect is probed immediately, then every second, and again as
+ * soon as its silence is long enough to mark it down.
+ */
 export function wantsProbe(belief: Suspicion, nowMs: number, silentMs: number): boolean {
   if (belief.kind !== 'suspect' && belief.kind !== 'unheard') return false;
   const { probe } = belief;
@@ -104,9 +112,10 @@ export function wantsProbe(belief: Suspicion, nowMs: number, silentMs: number): 
 }
 
 /**
- * Weighs one piece of evidence. Down takes a long silence and unanswered probes: some rounds in a row, the last of them begun
- * after that silence. One round is not enough: where 5 % of messages are lost, one in 1,600 fails, and of thousands of nodes
- * that hear of each other every few seconds, many are suspected at any time.
+ * Applies one piece of evidence. A node is marked down only after a long silence and several
+ * consecutive failed probe rounds, the last of which started after that silence. One round is not
+ * enough: at 5 % message loss, one round in 1,600 fails. With thousands of nodes, heartbeats arrive
+ * seconds apart, so many nodes are suspect at any time.
  */
 export function judge(belief: Suspicion, evidence: Evidence, nowMs: number): Judgement {
   switch (evidence.kind) {
@@ -162,13 +171,13 @@ function onUnanswered(
   { startedMs, indirect, silentMs }: Extract<Evidence, { kind: 'unanswered' }>,
   nowMs: number,
 ): Judgement {
-  // Probes of an earlier suspicion, or of before a stall, prove nothing now.
+  // Ignore probes from an earlier suspicion or from before a stall.
   if (!('probe' in belief) || belief.probe?.startedMs !== startedMs) return unchanged(belief);
   const failed = belief.probe.failed + 1;
   if (belief.probe.silentMs < GOSSIP_LIMITS.downAfterMs || failed < GOSSIP_LIMITS.failedProbeRounds)
     return unchanged({ ...belief, probe: { ...belief.probe, running: false, failed } });
-  const silence = belief.kind === 'unheard' ? 'not heard since start, ' : 'silent ';
-  const reason = `${silence}${seconds(silentMs)}, no answer to ${probesText(indirect)}`;
+  const silence = belief.kind === 'unheard' ? 'not seen since start, ' : 'silent ';
+  const reason = `${silence}${seconds(silentMs)}, no reply to ${probesText(indirect)}`;
   return toDown({ severity: 'bad', reason }, nowMs);
 }
 
@@ -198,6 +207,6 @@ function seconds(ms: number): string {
 }
 
 function probesText(indirect: number): string {
-  if (indirect === 0) return '1 direct probe (nobody else could ask)';
+  if (indirect === 0) return '1 direct probe (no other peer is up)';
   return `1 direct and ${indirect} indirect probe${indirect === 1 ? '' : 's'}`;
 }

@@ -15,8 +15,9 @@ import type { ChangeDriver } from './change-driver.js';
 import { chooseTokens } from './token-choice.js';
 
 /**
- * Admits a node as a member; asked again by the same node, it changes nothing.
- * @throws KvError KV_JOIN_REFUSED, KV_IDENTITY_REMOVED, KV_CONFIG_INVALID, or as `ChangeDriver.change`
+ * Admits a node as a member. Repeated requests from the same node have no effect.
+ * @throws KvError KV_JOIN_REFUSED, KV_IDENTITY_REMOVED, KV_CONFIG_INVALID, or any error from
+ * `ChangeDriver.change`
  */
 export async function admitMember(
   { driver, random }: { readonly driver: Pick<ChangeDriver, 'change'>; readonly random: Random },
@@ -33,9 +34,9 @@ export async function admitMember(
     const known = memberOf(metadata, member.nodeId);
     if (known !== undefined && known.state !== 'removed') return undefined;
     checkAdmission(metadata, member);
-    // Those that are staged already have their tokens: the next one fits in between.
+    // Staged nodes already have tokens, so place the new tokens between theirs.
     const state = afterStaged(metadata);
-    // Who is to leave may stay after all, and keeps its own.
+    // A staged leave can be cancelled, so the leaving node's tokens stay reserved.
     const taken = metadata.members.flatMap((one) => one.tokens);
     const newcomer = { state, taken, settings: metadata.settings, member, vnodes };
     const tokens = chooseTokens(newcomer, random);
@@ -46,11 +47,11 @@ export async function admitMember(
   return { kind: 'joined', clusterId: metadata.clusterId, epoch: metadata.epoch };
 }
 
-/** Ensures a number of vnodes that a node may have. @throws KvError KV_CONFIG_INVALID */
+/** Checks that a vnode count is in range. @throws KvError KV_CONFIG_INVALID */
 export function checkVnodes(vnodes: number): void {
   if (Number.isInteger(vnodes) && vnodes >= LIMITS.vnodesMin && vnodes <= LIMITS.vnodesMax) return;
   throw new KvError(
     'KV_CONFIG_INVALID',
-    `a node has ${LIMITS.vnodesMin} to ${LIMITS.vnodesMax} vnodes, not ${vnodes}`,
+    `a node must have ${LIMITS.vnodesMin} to ${LIMITS.vnodesMax} vnodes, not ${vnodes}`,
   );
 }

@@ -3,16 +3,19 @@ import type { VoteRequest } from '../../core/metadata/voter.js';
 import { Deferred } from '../../stdx/deferred.js';
 import { requestOf, step, type Proposal, type VoterAnswer } from './proposer.js';
 
-/** Asks one voter; never rejects but for a bug. */
+/** Sends a request to one voter. Rejects only on a bug. */
 export type AskVoter = (voter: NodeId, request: VoteRequest) => Promise<VoterAnswer>;
 
-/** How a ballot ended, and whether accepts were sent: from then on its entry may be decided without it. */
+/** The result of a ballot. Once accepts have been sent, another proposer may commit the entry. */
 export interface RoundEnd {
   readonly proposal: Proposal;
   readonly sentAccepts: boolean;
 }
 
-/** Runs one ballot to its end: all voters are asked at once, and a majority is enough to go on. */
+/**
+ * Runs one ballot to completion. Each phase contacts all voters in parallel and proceeds on a
+ * majority.
+ */
 export async function runBallot(begun: Proposal, ask: AskVoter): Promise<RoundEnd> {
   let proposal = begun;
   let sentAccepts = false;
@@ -24,7 +27,7 @@ export async function runBallot(begun: Proposal, ask: AskVoter): Promise<RoundEn
   }
 }
 
-/** Resolves when the answers move the proposal on, which those of all voters always do. */
+/** Resolves when the proposal changes phase, at the latest when every voter's result is in. */
 function runPhase(begun: Proposal, request: VoteRequest, ask: AskVoter): Promise<Proposal> {
   const moved = new Deferred<Proposal>();
   let proposal = begun;

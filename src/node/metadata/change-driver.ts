@@ -40,21 +40,24 @@ export interface ChangeDriverOptions {
   readonly liveness: LivenessService;
 }
 
-/** Makes a change of the newest state, or undefined when nothing is left to do. */
+/** Computes a change from the latest state, or returns undefined if none is needed. */
 export type Decide = (view: ClusterView) => MetadataChange | undefined;
 
-/** One call of `change`, while it lasts. */
+/** The state of one `change` call. */
 interface Attempt {
   readonly decide: Decide;
   readonly deadlineMs: number;
   readonly backoff: Backoff;
-  /** Ids of all entries made for it: another proposer may complete any of them. */
+  /** Ids of all entries proposed by this call. Another proposer may commit any of them. */
   readonly ids: Set<string>;
-  /** What is proposed for the next epoch; kept over ballots, made anew when that epoch is taken. */
+  /**
+   * The entry proposed for the next epoch. It is reused across ballots, and rebuilt if another
+   * entry takes that epoch.
+   */
   entry: MetadataEntry | undefined;
   round: number;
   ballots: number;
-  /** Accepts for `entry` were sent in some ballot: it may be decided without this node. */
+  /** Whether any ballot sent accepts for `entry`. If so, it may be committed without this node. */
   exposed: boolean;
 }
 
@@ -63,7 +66,10 @@ type Outcome = 'decided' | 'overtaken' | 'outbid' | 'no-majority';
 const OUTCOMES: readonly Outcome[] = ['decided', 'overtaken', 'outbid', 'no-majority'];
 const BACKOFF_MS = { baseMs: 20, maxMs: 500 };
 
-/** Gets changes decided, one at a time: ballot after ballot, completing what others began, until its own is in the log. */
+/**
+ * Commits metadata changes one at a time. It runs ballots until its entry is in the log, completing
+ * other proposers' entries first.
+ */
 export class ChangeDriver {
   readonly #options: ChangeDriverOptions;
   readonly #turn = new Semaphore({ permits: 1, maxWaiting: LIMITS.metadataWaiting });
@@ -75,13 +81,13 @@ export class ChangeDriver {
     const counter = (outcome: Outcome): Counter =>
       options.metrics.counter({
         name: 'kv_metadata_proposals_total',
-        help: 'Ballots of this node for an epoch of cluster metadata, by how they ended.',
+        help: 'Cluster metadata ballots run by this node, by outcome.',
         labels: { outcome },
       });
     this.#outcomes = new Map(OUTCOMES.map((outcome) => [outcome, counter(outcome)]));
   }
 
-  /** As `MetadataService.change`. */
+  /** See `MetadataService.change`. */
   async change(decide: Decide, remainingMs: number): Promise<ClusterView> {
     const { clock, random } = this.#options;
     const attempt: Attempt = {
@@ -100,19 +106,22 @@ export class ChangeDriver {
     } catch (error) {
       const isOfTheDisk = error instanceof KvError && error.code === 'KV_STORE_FAILED';
       if (!isOfTheDisk || !attempt.exposed) throw error;
-      // Others may have accepted it: whoever proposes next completes it.
+      // Other voters may have accepted the entry, and the next proposer would then commit it.
       throw new KvError(error.code, error.message, { outcome: 'unknown', cause: error });
     } finally {
       this.#turn.release();
     }
   }
 
-  /** Why the last ballot that found no majority failed, for those who wait for a change under way. */
+  /**
+   * Returns the error from the last ballot without a majority, for callers waiting behind a running
+   * change.
+   */
   lastFailure(): KvError {
     const { directory } = this.#options;
     if (this.#lastFailure !== undefined)
       return noMajority(this.#lastFailure, (id) => directory.nameOf(id));
-    return new KvError('KV_NO_VOTER_MAJORITY', 'a majority of voters has not answered in time');
+    return new KvError('KV_NO_VOTER_MAJORITY', 'timed out waiting for a majority of voters');
   }
 
   async #drive(attempt: Attempt): Promise<ClusterView> {
@@ -121,19 +130,22 @@ export class ChangeDriver {
       const view = keeper.view();
       if (view === undefined)
         throw new KvError('KV_NOT_READY', 'this node does not belong to a cluster yet');
-      // It could not apply what it gets decided, and would tell nobody.
+      // A node with a failed log could neither apply nor broadcast an entry that it commits.
       const failure = keeper.failure();
       if (failure !== undefined) throw failure;
       if (keeper.hasApplied(attempt.ids)) return view;
       const entry = this.#entryFor(attempt, view);
       if (entry === undefined) return view;
-      // What others may have accepted already is not taken back.
+      // An entry that voters may have accepted cannot be withdrawn.
       if (!attempt.exposed) await this.#refuseUnreadable(view, entry);
       await this.#settle(attempt, await this.#ballot(attempt, view, entry));
     }
   }
 
-  /** The entry to propose on this state; one that would not apply is refused here, before anybody hears of it. */
+  /**
+   * Returns the entry to propose for this state. An invalid entry throws here, before any voter
+   * sees it.
+   */
   #entryFor(attempt: Attempt, view: ClusterView): MetadataEntry | undefined {
     const epoch = view.metadata.epoch + 1;
     if (attempt.entry?.epoch === epoch) return attempt.entry;
@@ -156,7 +168,8 @@ export class ChangeDriver {
   async #ballot(attempt: Attempt, view: ClusterView, entry: MetadataEntry): Promise<RoundEnd> {
     const { self, keeper, caller, buggify } = this.#options;
     attempt.round = Math.max(attempt.round, keeper.promisedRound()) + 1;
-    // Voters with slow disks get more time with each ballot, else none would ever succeed.
+    // Increase the timeout with each ballot. Otherwise voters with slow disks could make every
+    // ballot fail.
     const usualMs = LIMITS.metadataBallotMs * 2 ** Math.min(attempt.ballots, 4);
     const patienceMs = buggify('metadata.impatient-proposer') ? 1 : usualMs;
     attempt.ballots += 1;
@@ -169,10 +182,13 @@ export class ChangeDriver {
     return { ...end, sentAccepts: attempt.exposed };
   }
 
-  /** Takes the consequences of a ballot; returns when the next one is due. @throws KvError when there will be none */
+  /**
+   * Handles a ballot's outcome and returns when the next ballot may start.
+   * @throws KvError if the change gives up
+   */
   async #settle(attempt: Attempt, end: RoundEnd): Promise<void> {
     const { phase } = end.proposal;
-    assert(phase.kind !== 'preparing' && phase.kind !== 'accepting', 'a ballot runs to its end');
+    assert(phase.kind !== 'preparing' && phase.kind !== 'accepting', 'a ballot runs to completion');
     switch (phase.kind) {
       case 'decided':
         this.#outcomes.get('decided')?.inc();
@@ -200,7 +216,10 @@ export class ChangeDriver {
     }
   }
 
-  /** A change of voters waits until a majority of the new ones has stored it: an old one may stop after that. */
+  /**
+   * Applies and broadcasts a committed entry. A voter change waits until a majority of the new
+   * voters has stored it, so an old voter can then stop safely.
+   */
   async #publish(entry: MetadataEntry): Promise<void> {
     const { keeper, broadcaster } = this.#options;
     await keeper.learn([entry]);
@@ -221,7 +240,9 @@ export class ChangeDriver {
     await keeper.reached(phase.epoch, leftMs);
   }
 
-  /** All that are missing do not answer and are believed down: waiting longer would not change that. */
+  /**
+   * Whether every missing voter is unresponsive and marked down, so waiting longer would not help.
+   */
   #isHopeless({ proposal }: RoundEnd): boolean {
     const { liveness } = this.#options;
     const missing = [...proposal.answers].filter(
@@ -252,7 +273,7 @@ export class ChangeDriver {
       await this.#turn.acquire(gaveUp.signal);
     } catch (error) {
       if (!(error instanceof SemaphoreFull)) throw error;
-      throw new KvError('KV_OVERLOADED', 'too many changes of cluster metadata wait', {
+      throw new KvError('KV_OVERLOADED', 'too many cluster metadata changes are queued', {
         cause: error,
       });
     } finally {

@@ -7,14 +7,14 @@ import { OwnerMap } from '../../core/topology/owners.js';
 import { stateAfter } from '../../core/topology/planned-state.js';
 import type { ClusterView, PlannedView } from '../services.js';
 
-/** A view that can hand its ring and placements on to the next epoch. */
+/** A view whose ring and placements the next epoch can reuse. */
 export interface DerivedView extends ClusterView {
   readonly placements: Map<string, Placement>;
 }
 
 /**
- * The view of one state, frozen. The ring and the placements of the view before are kept when the entries between have
- * not changed who owns what, so that an epoch which changes voters or addresses costs nothing.
+ * Builds the immutable view of a metadata state. It reuses the previous ring and placements if
+ * ownership is unchanged, so an epoch that only changes voters or addresses is cheap.
  */
 export function clusterViewOf(metadata: ClusterMetadata, before?: DerivedView): DerivedView {
   const same = before !== undefined && isSamePlacement(before.metadata, metadata);
@@ -23,7 +23,8 @@ export function clusterViewOf(metadata: ClusterMetadata, before?: DerivedView): 
   const placementOf = placementsOf(metadata, ring, placements);
   const planned =
     same && isSamePlan(before.metadata, metadata) ? before.planned : plannedOf(metadata);
-  // Asked for by every request: a look-up by the object, which lives as long as the state it is part of.
+  // Every request needs this lookup, so key it by the namespace object, which lives as long as its
+  // state.
   const maps = new WeakMap<Namespace, OwnerMap>();
   const mapOf = (namespace: Namespace): OwnerMap => {
     let map = maps.get(namespace);
@@ -46,7 +47,9 @@ export function clusterViewOf(metadata: ClusterMetadata, before?: DerivedView): 
   } satisfies DerivedView);
 }
 
-/** Placements under each namespace's replication; `known` has those that were made before, by what they depend on. */
+/**
+ * Returns a lookup from namespace to placement. `known` caches placements by replication settings.
+ */
 function placementsOf(
   metadata: ClusterMetadata,
   ring: Ring,
@@ -75,7 +78,7 @@ function plannedOf(metadata: ClusterMetadata): PlannedView | undefined {
   const placementOf = placementsOf(after, ring, new Map());
   return Object.freeze({
     ring,
-    // Asked with a namespace as it is now; the plan may give it other copies.
+    // Callers pass the current namespace, but the plan may change its replication.
     placementOf: (namespace: Namespace) =>
       placementOf(after.namespaces.find(({ id }) => id === namespace.id) ?? namespace),
   });
@@ -85,7 +88,9 @@ function isSamePlacement(before: ClusterMetadata, after: ClusterMetadata): boole
   return before.clusterId === after.clusterId && before.placementEpoch === after.placementEpoch;
 }
 
-/** Whether what the plan makes of the ring is the same: it depends on members and namespaces too. */
+/**
+ * Whether the planned ring is unchanged. It depends on the plan, the members and the namespaces.
+ */
 function isSamePlan(before: ClusterMetadata, after: ClusterMetadata): boolean {
   return (
     before.plan?.id === after.plan?.id &&
@@ -94,7 +99,10 @@ function isSamePlan(before: ClusterMetadata, after: ClusterMetadata): boolean {
   );
 }
 
-/** States share most of their parts, and a part that is frozen is frozen to its leaves. */
+/**
+ * Freezes a value recursively. It skips frozen objects, which are shared between states and already
+ * deeply frozen.
+ */
 function deepFreeze<T extends object>(value: T): T {
   if (Object.isFrozen(value)) return value;
   const parts: readonly unknown[] = Object.values(value);

@@ -20,7 +20,10 @@ export interface CommitBroadcasterOptions {
   readonly liveness: LivenessService;
 }
 
-/** Tells decided entries to the members that are alive; whoever misses one hears of the epoch by gossip and pulls. */
+/**
+ * Sends committed entries to live members. A member that misses one learns of the epoch through
+ * gossip and pulls it.
+ */
 export class CommitBroadcaster {
   readonly #options: CommitBroadcasterOptions;
 
@@ -29,8 +32,9 @@ export class CommitBroadcaster {
   }
 
   /**
-   * Tells everyone, voters first, some at a time.
-   * Resolves when a majority of the voters of `state`, the state after the entry, has stored it, or nobody is left to tell.
+   * Sends an entry to all live members with bounded concurrency, voters first. `state` is the state
+   * after the entry. Resolves when a majority of its voters has stored the entry, or when every
+   * member has been tried.
    */
   tell(entry: MetadataEntry, state: ClusterMetadata): Promise<void> {
     const { self, liveness } = this.#options;
@@ -75,7 +79,7 @@ export class CommitBroadcaster {
       return reply?.kind === 'ok';
     } catch (error) {
       if (!(error instanceof KvError)) throw error;
-      log.debug('a member was not told of an epoch', {
+      log.debug('could not send an epoch to a member', {
         peer: nodeId,
         epoch: entry.epoch,
         code: error.code,

@@ -8,7 +8,7 @@ import { describePlan, describeStep } from '../../core/topology/describe-plan.js
 import { formatSize } from '../../stdx/size.js';
 import { unreachable } from '../../stdx/unreachable.js';
 
-/** One line for people about an entry that led to `state`. */
+/** Returns a one-line description of the entry that produced `state`. */
 export function describeEntry(state: ClusterMetadata, entry: MetadataEntry): string {
   return `epoch ${entry.epoch}: ${describeChange(state, entry)}`;
 }
@@ -20,7 +20,7 @@ function describeChange(state: ClusterMetadata, { change, epoch }: MetadataEntry
     state.namespaces.find((one) => one.id === id)?.name ?? String(id);
   switch (change.kind) {
     case 'init':
-      return `cluster ${change.clusterName} begins with ${change.member.name}`;
+      return `cluster ${change.clusterName} is created by ${change.member.name}`;
     case 'join':
       return `${change.member.name} joins with ${change.tokens.length} vnodes`;
     case 'update': {
@@ -32,41 +32,41 @@ function describeChange(state: ClusterMetadata, { change, epoch }: MetadataEntry
     case 'voters':
       return `the voters are ${change.voters.map(nameOf).join(', ')}`;
     case 'open':
-      return 'the cluster is open: it may hold data, and its ring changes by plans';
+      return 'the cluster is open for data: ring changes now require a plan';
     case 'create-namespace':
       return `namespace ${change.namespace.name} is created`;
     case 'alter-namespace':
-      return `namespace ${namespaceOf(change.id)} has other defaults`;
+      return `namespace ${namespaceOf(change.id)} has new defaults`;
     case 'drop-namespace':
       return `namespace ${change.id} is dropped`;
     case 'stage-join': {
       const instead =
         change.replaces === undefined ? '' : ` in place of ${nameOf(change.replaces)}`;
-      return `${change.member.name} waits to join${instead} with ${change.tokens.length} vnodes`;
+      return `${change.member.name} is staged to join${instead} with ${change.tokens.length} vnodes`;
     }
     case 'stage-leave':
-      return `${nameOf(change.nodeId)} waits to ${change.isForgotten === true ? 'be forgotten' : change.isDead ? 'be removed' : 'leave'}`;
+      return `${nameOf(change.nodeId)} is staged to ${change.isForgotten === true ? 'be forgotten' : change.isDead ? 'be removed' : 'leave'}`;
     case 'stage-replication':
-      return `namespace ${namespaceOf(change.namespace)} waits for another replication`;
+      return `a replication change is staged for namespace ${namespaceOf(change.namespace)}`;
     case 'stage-rebalance':
-      return `${change.moves.length} vnodes wait for other owners`;
+      return `${change.moves.length} vnodes are staged to move`;
     case 'discard':
-      return 'what was staged is discarded';
+      return 'the staged changes are discarded';
     case 'begin-plan':
-      return `plan ${epoch} begins: ${describePlan(state)}`;
+      return `plan ${epoch} starts: ${describePlan(state)}`;
     case 'step-plan':
       return `plan ${change.plan}: ${describeStep(change.to)}`;
     case 'pause-plan': {
       const why =
-        change.pausedFor === undefined ? '' : `: ${nameOf(change.pausedFor)}, which joins, is down`;
-      return `plan ${change.plan} ${change.paused ? 'is paused' : 'goes on'}${why}`;
+        change.pausedFor === undefined ? '' : `: joining node ${nameOf(change.pausedFor)} is down`;
+      return `plan ${change.plan} ${change.paused ? 'is paused' : 'resumes'}${why}`;
     }
     case 'recover':
-      return `a majority of the voters is lost: the voters are ${change.voters.map(nameOf).join(', ')}`;
+      return `recovered from a lost voter majority: the voters are ${change.voters.map(nameOf).join(', ')}`;
     case 'maintain':
-      return `${nameOf(change.nodeId)} ${change.on ? 'goes into' : 'is out of'} maintenance`;
+      return `${nameOf(change.nodeId)} ${change.on ? 'enters' : 'leaves'} maintenance`;
     case 'limit-streams':
-      return `records are moved at ${formatSize(change.bytesPerSecond ?? LIMITS.planBytesPerSecond)}/s at most`;
+      return `streaming is limited to ${formatSize(change.bytesPerSecond ?? LIMITS.planBytesPerSecond)}/s`;
     default:
       return unreachable(change);
   }

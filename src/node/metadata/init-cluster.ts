@@ -16,7 +16,7 @@ export interface NewCluster {
 }
 
 /**
- * Begins a cluster: epoch 1 with this node as its only member and voter, durable when this resolves.
+ * Creates a cluster with this node as its only member and voter. Resolves when epoch 1 is durable.
  * @throws KvError KV_ALREADY_INITIALIZED, KV_CONFIG_INVALID, KV_STORE_FAILED
  */
 export async function initCluster(
@@ -25,7 +25,7 @@ export async function initCluster(
   random: Random,
 ): Promise<ClusterView> {
   if (service.current() !== undefined)
-    throw new KvError('KV_ALREADY_INITIALIZED', 'this data directory belongs to a cluster already');
+    throw new KvError('KV_ALREADY_INITIALIZED', 'this data directory already belongs to a cluster');
   const { clusterName, descriptor, vnodes, settings } = cluster;
   checkVnodes(vnodes);
   const newId = (): string => toHex(random.bytes(8));

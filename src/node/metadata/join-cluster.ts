@@ -12,17 +12,20 @@ import type { LogService } from './metadata-service.js';
 export interface JoinRequest {
   readonly descriptor: NodeDescriptor;
   readonly vnodes: number;
-  /** The cluster to join, as the node behind the link described it; another one is refused. */
+  /** The cluster id that the seed reported. A reply from any other cluster is rejected. */
   readonly clusterId: string;
-  /** To a member; the caller closes it afterwards, for its hello says that this node belongs to no cluster. */
+  /**
+   * A link to a member. The caller closes it after the join, because its hello carries no cluster
+   * id.
+   */
   readonly link: PeerLink;
   readonly remainingMs: number;
 }
 
 /**
- * Makes this node a member: asks a member, then takes over the log until it finds itself in it. Safe to repeat.
- * @throws KvError KV_JOIN_REFUSED, KV_CLUSTER_MISMATCH, KV_IDENTITY_REMOVED, KV_CONFIG_INVALID,
- *   or what was last in the way when the time ends
+ * Sends a join request to a member, then pulls the log until it lists this node. Safe to repeat.
+ * @throws KvError KV_JOIN_REFUSED, KV_CLUSTER_MISMATCH, KV_IDENTITY_REMOVED, KV_CONFIG_INVALID, or
+ * the last retryable error on timeout
  */
 export async function joinCluster(
   service: LogService,
@@ -52,11 +55,11 @@ async function askToJoin(request: JoinRequest, remainingMs: number): Promise<voi
   const timeoutMs = Math.min(remainingMs, LIMITS.requestMs);
   const reply = await link.meta({ kind: 'join', member: descriptor, vnodes }, timeoutMs);
   if (reply.kind !== 'joined')
-    throw new KvError('KV_NOT_READY', `the member answered a join with ${reply.kind}`);
+    throw new KvError('KV_NOT_READY', `unexpected reply to the join request: ${reply.kind}`);
   if (reply.clusterId !== clusterId)
     throw new KvError(
       'KV_CLUSTER_MISMATCH',
-      `the node at ${link.address.host}:${link.address.port} is of cluster ${reply.clusterId}, not ${clusterId}`,
+      `the node at ${link.address.host}:${link.address.port} belongs to cluster ${reply.clusterId}, not ${clusterId}`,
     );
 }
 
@@ -70,8 +73,11 @@ async function takeOver(
     if (view !== undefined && memberOf(view.metadata, descriptor.nodeId) !== undefined) return view;
     await service.pullFrom(link, remainingMs);
   }
-  throw new KvError('KV_NOT_READY', 'the member has not told this node of its own joining yet');
+  throw new KvError(
+    'KV_NOT_READY',
+    'the metadata pulled from the member does not list this node yet',
+  );
 }
 
-/** The log is at most a snapshot and the entries kept beyond it. */
+/** Enough pulls to fetch a snapshot and all entries retained after it. */
 const MAX_PULLS = 2 + LIMITS.metadataEntriesKept / LIMITS.metadataPullEntries;

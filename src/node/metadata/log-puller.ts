@@ -10,7 +10,7 @@ import type { PeerLink } from '../../env/transport.js';
 import type { LivenessService, PeerDirectory } from '../services.js';
 import type { LogReplica } from './log-replica.js';
 
-/** Between two attempts while somebody waits: half of it at least. */
+/** Retry delay while a caller waits for an epoch. Jitter reduces it by up to half. */
 const RETRY_MS = 100;
 
 export interface LogPullerOptions {
@@ -23,11 +23,14 @@ export interface LogPullerOptions {
   readonly metrics: Metrics;
   readonly directory: PeerDirectory;
   readonly liveness: LivenessService;
-  /** A peer whose hello was accepted sends entries of a format that this node does not know. */
+  /** Called when an admitted peer sends entries in a format that this node does not support. */
   readonly onFatal: (error: KvError) => void;
 }
 
-/** Catches up with the log when a later epoch is heard of: one pull at a time, a few peers at most, then none until it is heard of again. */
+/**
+ * Pulls missing log entries when a newer epoch is observed. It runs one pull at a time and gives up
+ * after a few peers, until the epoch is observed again or a waiting caller triggers a retry.
+ */
 export class LogPuller {
   readonly #options: LogPullerOptions;
   readonly #pulls: Readonly<Record<'ok' | 'failed', Counter>>;
@@ -42,13 +45,13 @@ export class LogPuller {
     const counter = (outcome: string): Counter =>
       options.metrics.counter({
         name: 'kv_metadata_pulls_total',
-        help: 'Questions to peers for metadata entries that this node lacks.',
+        help: 'Requests to peers for missing metadata entries.',
         labels: { outcome },
       });
     this.#pulls = { ok: counter('ok'), failed: counter('failed') };
   }
 
-  /** Says that an epoch exists, and who has it; the holder is asked first. */
+  /** Starts pulling if this node is behind `epoch`, trying `holder` first. */
   observe(epoch: number, holder?: NodeId): void {
     if (this.#stopped || epoch <= this.#options.keeper.epoch()) return;
     this.#wanted = Math.max(this.#wanted, epoch);
@@ -56,7 +59,10 @@ export class LogPuller {
     if (!this.#running) void this.#run();
   }
 
-  /** Takes over what one peer has beyond this node. @throws KvError of the link, or as `LogReplica.learn` */
+  /**
+   * Pulls and applies newer entries from one peer.
+   * @throws KvError from the link or `LogReplica.learn`
+   */
   async pullFrom(link: PeerLink, remainingMs: number): Promise<void> {
     const { keeper, buggify } = this.#options;
     const timeoutMs = Math.min(remainingMs, LIMITS.metadataPullMs);
@@ -69,8 +75,9 @@ export class LogPuller {
   }
 
   /**
-   * Takes over what the others have, each asked once, some of them in a big cluster; ends within a second. Those that have not answered yet since the
-   * start are asked as well: those that have may be voters that were lost together with this one, and know no more.
+   * Pulls once from each peer, or from a subset in a large cluster, within one second. It includes
+   * peers that have not replied since startup, because the ones that have may be voters that were
+   * lost with this node and are equally stale.
    */
   async pullFromOthers(): Promise<void> {
     const { liveness } = this.#options;
@@ -86,7 +93,7 @@ export class LogPuller {
     this.#retry?.cancel();
   }
 
-  /** Never rejects but for a bug. */
+  /** Rejects only on a bug. */
   async #run(): Promise<void> {
     const { keeper } = this.#options;
     this.#running = true;
@@ -114,14 +121,18 @@ export class LogPuller {
     } catch (error) {
       if (!(error instanceof KvError)) throw error;
       this.#pulls.failed.inc();
-      log.debug('a pull of metadata failed', { peer: source, code: error.code });
-      // Refused at the hello, the versions differ on the wire; refused after it, the log itself is too new.
+      log.debug('metadata pull failed', { peer: source, code: error.code });
+      // During the hello, this code means a wire version mismatch. After the hello, it means that
+      // the log is too new.
       if (error.code === 'KV_FORMAT_UNKNOWN' && link.remote() !== undefined)
         this.#options.onFatal(error);
     }
   }
 
-  /** The one that was heard of first, then voters, then the others; those believed down last. */
+  /**
+   * Picks the next peer to pull from: the known holder, then voters, then other members. Down nodes
+   * come last.
+   */
   #nextSource(useless: ReadonlySet<NodeId>): NodeId | undefined {
     const { liveness } = this.#options;
     const known = this.#known();
@@ -134,7 +145,7 @@ export class LogPuller {
     return order.find((id) => id !== this.#options.self && !useless.has(id));
   }
 
-  /** The other members, voters first. */
+  /** Returns the other members, voters first. */
   #known(): readonly NodeId[] {
     const { keeper, self } = this.#options;
     const { members = [], voters = [] } = keeper.state() ?? {};

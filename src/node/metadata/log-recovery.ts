@@ -28,9 +28,9 @@ export interface LogRecoveryParts {
   readonly directory: PeerDirectory;
 }
 
-/** Who decides, and who votes from then on. */
+/** The nodes that must agree to a recovery, and the new voters. */
 export interface RecoveryOrder {
-  /** All members that are alive, this node among them. */
+  /** All live members, including this node. */
   readonly electorate: readonly NodeId[];
   readonly voters: readonly NodeId[];
 }
@@ -38,9 +38,11 @@ export interface RecoveryOrder {
 const BACKOFF_MS = { baseMs: 50, maxMs: 500 };
 
 /**
- * Gives the log other voters when a majority of them is lost for good: **every** member that is alive has to agree, whether it votes or not, so that two
- * who try it at once cannot both succeed among the same nodes. What a voter among them had accepted, and may have been decided, is completed first.
- * What lost voters decided and nobody else has heard of is given up; if they come back with it, they are refused (`isForked`).
+ * Replaces the voters after a majority of them is permanently lost. **Every** live member must
+ * agree, voter or not, so two concurrent attempts among the same nodes cannot both succeed. An
+ * entry that a surviving voter accepted may already be committed, so it is completed first. Entries
+ * known only to the lost voters are abandoned, and a voter that returns with one is refused
+ * (`areForked`).
  */
 export async function recoverLog(
   parts: LogRecoveryParts,
@@ -68,7 +70,7 @@ export async function recoverLog(
     round = Math.max(round, keeper.promisedRound()) + 1;
     const end = await ballot(parts, { entry, round, order }, leftMs());
     const { phase } = end.proposal;
-    assert(phase.kind !== 'preparing' && phase.kind !== 'accepting', 'a ballot runs to its end');
+    assert(phase.kind !== 'preparing' && phase.kind !== 'accepting', 'a ballot runs to completion');
     switch (phase.kind) {
       case 'decided': {
         await keeper.learn([phase.entry]);
@@ -116,7 +118,7 @@ function notAll({ proposal, sentAccepts }: RoundEnd, directory: PeerDirectory): 
   const list = silent.map(({ nodeId, state }) => `${directory.nameOf(nodeId)} ${state}`);
   return new KvError(
     'KV_NO_VOTER_MAJORITY',
-    `all nodes that are up have to agree to new voters: ${list.join(', ') || 'others were faster'}`,
+    `all live nodes must agree to the new voters: ${list.join(', ') || 'a competing proposal won'}`,
     { outcome: sentAccepts ? 'unknown' : 'not_applied', hints: ['kv status', 'kv gossip'] },
   );
 }

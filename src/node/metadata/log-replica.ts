@@ -36,13 +36,16 @@ export interface LogReplicaOptions {
   readonly buggify: Buggify;
   readonly metrics: Metrics;
   readonly events: EventSink;
-  /** The disk failed: the node may acknowledge nothing more. */
+  /** Called when the disk fails. The node must not acknowledge anything after that. */
   readonly onFailed: (error: KvError) => void;
-  /** The log holds what this node cannot apply, or contradicts itself: the node must stop. */
+  /** Called when an entry cannot be applied or conflicts with the log. The node must stop. */
   readonly onFatal: (error: KvError) => void;
 }
 
-/** The log of this node: votes, learns decided entries in order, and publishes each new state, all durable first. */
+/**
+ * This node's replica of the metadata log. It votes, applies committed entries in order and
+ * publishes each new state, always persisting first.
+ */
 export class LogReplica {
   readonly #options: LogReplicaOptions;
   readonly #journal: MetadataJournal;
@@ -61,7 +64,7 @@ export class LogReplica {
     );
   }
 
-  /** The last applied epoch, durable; 0 before the first. */
+  /** Returns the last durably applied epoch, or 0. */
   epoch(): number {
     return epochOf(this.#journal.state().log);
   }
@@ -70,18 +73,21 @@ export class LogReplica {
     return this.#journal.state().log.state;
   }
 
-  /** Why this node can learn nothing any more; undefined while it can. */
+  /** Returns the error that prevents this node from applying entries, if any. */
   failure(): KvError | undefined {
     return this.#journal.failure();
   }
 
-  /** What this node says of its log to others; undefined before the first epoch. */
+  /** Returns the log history that this node sends to peers, or undefined before the first epoch. */
   history(): LogHistory | undefined {
     const state = this.state();
     return state && historyOf(state);
   }
 
-  /** Derived when it is first asked for, so that a long catching up builds one ring, not hundreds. */
+  /**
+   * Returns the current view. It is built lazily, so a long catch-up builds one ring instead of
+   * hundreds.
+   */
   view(): DerivedView | undefined {
     const state = this.state();
     if (state !== undefined && this.#view?.metadata.epoch !== state.epoch)
@@ -89,27 +95,32 @@ export class LogReplica {
     return this.#view;
   }
 
-  /** Whether an entry with one of these ids was applied not long ago. */
+  /** Whether the retained log contains an entry with one of these ids. */
   hasApplied(ids: ReadonlySet<string>): boolean {
     return this.#journal.state().log.entries.some((entry) => ids.has(entry.id));
   }
 
-  /** The highest round promised here for the next epoch; 0 when none. */
+  /** Returns the highest round that this node has promised for the next epoch, or 0. */
   promisedRound(): number {
     return this.#journal.state().acceptor.promised?.round ?? 0;
   }
 
-  /** What a node that has applied `after` is sent next. */
+  /** Returns the next part of the log for a node at epoch `after`. */
   after(after: number): LogPart {
     return logAfter(this.#journal.state().log, after, LIMITS.metadataPullEntries);
   }
 
-  /** The decided entry of an epoch, or undefined when it is not applied yet or no longer kept. */
+  /**
+   * Returns an epoch's committed entry, or undefined if it is not applied yet or has been trimmed.
+   */
   entryAt(epoch: number): MetadataEntry | undefined {
     return entryAt(this.#journal.state().log, epoch);
   }
 
-  /** Answers a prepare or an accept; the answer is durable when this resolves. @throws KvError as `vote`, KV_STORE_FAILED */
+  /**
+   * Handles a prepare or an accept, and resolves when the vote is durable.
+   * @throws KvError KV_STORE_FAILED, or any error from `vote`
+   */
   async vote(request: VoteRequest): Promise<MetaReply> {
     return await this.#journal.update((before) => {
       const { state, reply } = vote(before, this.#options.self, request);
@@ -117,7 +128,10 @@ export class LogReplica {
     });
   }
 
-  /** Applies those of the decided entries that come next; the others change nothing. @throws KvError KV_STORE_FAILED */
+  /**
+   * Applies the committed entries that directly extend the log and ignores the rest.
+   * @throws KvError KV_STORE_FAILED
+   */
   async learn(entries: readonly MetadataEntry[]): Promise<void> {
     await this.#advance((before) => {
       let state = before;
@@ -134,14 +148,17 @@ export class LogReplica {
     });
   }
 
-  /** Begins again from a newer snapshot; an older one changes nothing. @throws KvError KV_CLUSTER_MISMATCH, KV_STORE_FAILED */
+  /**
+   * Replaces the log with a snapshot, if the snapshot is newer.
+   * @throws KvError KV_CLUSTER_MISMATCH, KV_STORE_FAILED
+   */
   async install(snapshot: ClusterMetadata): Promise<void> {
     await this.#advance((before) => {
       if (snapshot.epoch <= epochOf(before.log)) return { state: before, result: [] };
       const clusterId = before.log.state?.clusterId ?? snapshot.clusterId;
       if (clusterId !== snapshot.clusterId)
-        throw new KvError('KV_CLUSTER_MISMATCH', 'a snapshot of another cluster was offered');
-      const note = `epoch ${snapshot.epoch}: taken over as a snapshot`;
+        throw new KvError('KV_CLUSTER_MISMATCH', 'received a snapshot of another cluster');
+      const note = `epoch ${snapshot.epoch}: installed from a snapshot`;
       return {
         state: { log: logFromSnapshot(snapshot), acceptor: FRESH_ACCEPTOR },
         result: [note],
@@ -149,12 +166,15 @@ export class LogReplica {
     });
   }
 
-  /** The highest epoch that somebody waits for; 0 when nobody does. */
+  /** Returns the highest epoch that a caller is waiting for, or 0. */
   awaited(): number {
     return this.#waiters.highest();
   }
 
-  /** Resolves with the view once the epoch is applied. @throws KvError KV_EPOCH_CHANGED when the time ends first */
+  /**
+   * Resolves with the view once the epoch is applied.
+   * @throws KvError KV_EPOCH_CHANGED on timeout
+   */
   async reached(epoch: number, remainingMs: number): Promise<ClusterView> {
     if (this.epoch() < epoch) await this.#waiters.wait(epoch, remainingMs);
     const view = this.view();
@@ -162,7 +182,7 @@ export class LogReplica {
     return view;
   }
 
-  /** Calls back after epochs were applied; those that were applied together call back once, with the newest. */
+  /** Calls the listener with the latest view after each batch of applied epochs. */
   subscribe(listener: (view: ClusterView) => void): () => void {
     this.#listeners.add(listener);
     return () => {
@@ -170,7 +190,7 @@ export class LogReplica {
     };
   }
 
-  /** Ends all waiting. */
+  /** Rejects all callers that are waiting for an epoch. */
   stop(): void {
     this.#waiters.stop();
   }
@@ -180,7 +200,7 @@ export class LogReplica {
     try {
       applied = await this.#journal.update(change);
     } catch (error) {
-      // What is decided must be applied. A node that cannot do so has no place among those that can.
+      // A node that cannot apply a committed entry must not keep running in the cluster.
       if (error instanceof KvError && !isOfTheDisk(error)) this.#options.onFatal(error);
       throw error;
     }
@@ -206,7 +226,7 @@ function checkSame(entry: MetadataEntry, { log }: VoterState): void {
   if (known !== undefined && known.id !== entry.id)
     throw new KvError(
       'KV_INTERNAL',
-      `epoch ${entry.epoch} of the metadata log was decided twice: ${known.id} here, ${entry.id} elsewhere`,
+      `epoch ${entry.epoch} of the metadata log was committed twice: ${known.id} here, ${entry.id} elsewhere`,
     );
 }
 
@@ -216,7 +236,7 @@ interface Waiter {
   readonly timer: Timer;
 }
 
-/** Those that wait for an epoch, each for a bounded time; requests that wait are bounded where they are admitted. */
+/** Callers waiting for an epoch, each with a timeout. Request admission bounds their number. */
 class EpochWaiters {
   readonly #clock: Clock;
   readonly #waiting = new Set<Waiter>();
@@ -225,14 +245,14 @@ class EpochWaiters {
     this.#clock = clock;
   }
 
-  /** The highest epoch waited for; 0 when nobody waits. */
+  /** Returns the highest awaited epoch, or 0. */
   highest(): number {
     let highest = 0;
     for (const { epoch } of this.#waiting) highest = Math.max(highest, epoch);
     return highest;
   }
 
-  /** Resolves when the epoch is reached. @throws KvError KV_EPOCH_CHANGED when the time ends first */
+  /** Resolves when the epoch is reached. @throws KvError KV_EPOCH_CHANGED on timeout */
   async wait(epoch: number, remainingMs: number): Promise<void> {
     const done = new Deferred<void>();
     const timer = this.#clock.after(remainingMs, () => {
@@ -249,7 +269,7 @@ class EpochWaiters {
 
   stop(): void {
     for (const waiter of [...this.#waiting])
-      this.#end(waiter, late(waiter.epoch, 'before this node stopped'));
+      this.#end(waiter, late(waiter.epoch, 'before it stopped'));
   }
 
   #end(waiter: Waiter, error?: KvError): void {
@@ -263,6 +283,6 @@ class EpochWaiters {
 function late(epoch: number, when: string): KvError {
   return new KvError(
     'KV_EPOCH_CHANGED',
-    `the cluster metadata is at epoch ${epoch} or beyond, and this node could not learn it ${when}`,
+    `the cluster metadata is at epoch ${epoch} or later, and this node could not catch up ${when}`,
   );
 }

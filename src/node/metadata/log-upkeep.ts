@@ -28,19 +28,22 @@ export interface LogUpkeepOptions {
   readonly keeper: LogReplica;
   readonly driver: ChangeDriver;
   readonly liveness: LivenessService;
-  /** A node that starts has no vote yet, and may not know what was decided while it was away: it proposes nothing. */
+  /** A starting node must not propose: it cannot vote yet and may have missed committed entries. */
   readonly readiness: Pick<Readiness, 'refusesToVote'>;
-  /** This node was removed: it must stop. */
+  /** Called when this node has been removed and must stop. */
   readonly onFatal: (error: KvError) => void;
 }
 
-/** After a failed attempt, and while a voter to be is not up yet: at least half of it. */
+/**
+ * Retry delays after a failure, and while a future voter is not up. Jitter reduces them by up to
+ * half.
+ */
 const AFTER_FAILURE_MS = 5_000;
 const UNTIL_UP_MS = 1_000;
 
 /**
- * Does what the log needs and nobody asks for: voters that fit the membership, and this node's own description.
- * The first live voter acts at once, the others only when it does not.
+ * Keeps the voter set in line with the membership, and this node's descriptor up to date. The first
+ * live voter proposes a voter change immediately. Other nodes do so only if it does not.
  */
 export class LogUpkeep {
   readonly #options: LogUpkeepOptions;
@@ -58,13 +61,13 @@ export class LogUpkeep {
     });
   }
 
-  /** Begins the upkeep; `descriptor` is what this node says of itself since this start. */
+  /** Starts the upkeep with this node's descriptor for the current boot. */
   start(descriptor: NodeDescriptor): void {
     this.#descriptor = descriptor;
     this.#plan();
   }
 
-  /** Begins what waited for this node to have a vote. */
+  /** Schedules the work that was deferred until this node could vote. */
   resume(): void {
     this.#plan();
   }
@@ -92,7 +95,10 @@ export class LogUpkeep {
     });
   }
 
-  /** Zero for the first live voter, then a step for each that has precedence, so that one is enough in most cases. */
+  /**
+   * Returns the delay before proposing: zero for the first live voter, and one more step for each
+   * later position. Usually only one node then proposes.
+   */
   #turnMs({ voters }: ClusterMetadata): number {
     const { self, random, buggify } = this.#options;
     if (buggify('metadata.eager-upkeep')) return 0;
@@ -110,7 +116,7 @@ export class LogUpkeep {
       if (this.#isUnfinished()) againMs = UNTIL_UP_MS;
     } catch (error) {
       if (!(error instanceof KvError)) throw error;
-      log.warn('the upkeep of the metadata log failed; it is tried again', {
+      log.warn('metadata log upkeep failed; retrying', {
         code: error.code,
         reason: error.message,
       });
@@ -130,12 +136,12 @@ export class LogUpkeep {
     return voters === undefined ? undefined : { kind: 'voters', voters };
   }
 
-  /** A newcomer that cannot vote would cost the log its majority instead of making it safer. */
+  /** Adds only nodes that can vote now. Adding any other node could cost the log its majority. */
   #nextLiveVoters(metadata: ClusterMetadata): readonly NodeId[] | undefined {
     return nextVoters(metadata, (id) => this.#canVote(id));
   }
 
-  /** A vote has to be written: who is up and whose disk has failed can give none. */
+  /** Votes must be persisted, so a live node with a failed disk cannot vote. */
   #canVote(id: NodeId): boolean {
     const { liveness } = this.#options;
     return liveness.stateOf(id) === 'up' && !liveness.hasFailed(id);
@@ -150,7 +156,10 @@ export class LogUpkeep {
     );
   }
 
-  /** What the log should say of this node, when it does not. Its place is fixed once the cluster holds data. */
+  /**
+   * Returns this node's new descriptor if the one in the log is out of date. Its location is fixed
+   * once the cluster holds data.
+   */
   #ownUpdate(metadata: ClusterMetadata): NodeDescriptor | undefined {
     const { self } = this.#options;
     const member = memberOf(metadata, self);
@@ -168,7 +177,7 @@ export class LogUpkeep {
     if (this.#warned) return;
     this.#warned = true;
     this.#options.log.warn(
-      'this node was started in another place than its data was laid out for; the old place stays in force',
+      'this node was started with a different location than its data was placed for; keeping the old location',
       {
         host: [known.host, wanted.host],
         rack: [known.rack, wanted.rack],
@@ -186,12 +195,15 @@ export class LogUpkeep {
     return true;
   }
 
-  /** Once it has entered, the log that this node holds has its own joining: when it is no member, that was taken back. */
+  /**
+   * Detects a discarded join. After startup the local log contains this node's join, so a missing
+   * member entry means that the join was discarded.
+   */
   #discarded({ clusterName }: ClusterMetadata): KvError | undefined {
     if (this.#descriptor === undefined) return undefined;
     return new KvError(
       'KV_JOIN_REFUSED',
-      `${this.#descriptor.name} is no member of cluster ${clusterName}: its joining was discarded; start it with --join to ask anew`,
+      `${this.#descriptor.name} is not a member of cluster ${clusterName}: its join was discarded; start it with --join to try again`,
     );
   }
 }

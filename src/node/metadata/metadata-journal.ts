@@ -7,26 +7,29 @@ import type { Storage } from '../../env/storage.js';
 import { Semaphore, SemaphoreFull } from '../../stdx/semaphore.js';
 import { changesBetween } from './metadata-store.js';
 
-/** A write that is delayed on purpose; a ballot waits longer, until the third in a row. */
+/** The write delay under buggify. A ballot tolerates two such writes in a row, but not three. */
 const SLOW_PERSIST_MS = 200;
 
 export interface JournalOptions {
   readonly clock: Clock;
   readonly buggify: Buggify;
   readonly storage: Storage;
-  /** What `loadMetadata` found. */
+  /** The result of `loadMetadata`. */
   readonly stored: VoterState;
-  /** A write failed: what is on the disk is unknown, so nothing may be promised any more. */
+  /**
+   * Called when a write fails. The state on disk is unknown, so the node must make no more
+   * promises.
+   */
   readonly onFailed: (error: KvError) => void;
 }
 
-/** The next state, and what the caller is told once it is durable. */
+/** The next state, and the result to return once it is durable. */
 export interface JournalStep<T> {
   readonly state: VoterState;
   readonly result: T;
 }
 
-/** The voter state, changed by one caller at a time, and durable before any caller hears of a change. */
+/** Serialises changes to the voter state and makes each one durable before any caller sees it. */
 export class MetadataJournal {
   readonly #options: JournalOptions;
   readonly #turn = new Semaphore({ permits: 1, maxWaiting: LIMITS.metadataWaiting });
@@ -38,19 +41,19 @@ export class MetadataJournal {
     this.#state = options.stored;
   }
 
-  /** The newest durable state. */
+  /** Returns the latest durable state. */
   state(): VoterState {
     return this.#state;
   }
 
-  /** Why nothing can be written any more; undefined while it can. */
+  /** Returns the error that prevents further writes, if any. */
   failure(): KvError | undefined {
     return this.#failed;
   }
 
   /**
-   * Replaces the state by what `change` makes of it, and resolves when that is durable.
-   * @throws KvError KV_STORE_FAILED now and from now on, KV_OVERLOADED, or what `change` throws
+   * Applies `change` to the state and resolves when the result is durable.
+   * @throws KvError KV_STORE_FAILED, which is permanent, KV_OVERLOADED, or any error from `change`
    */
   async update<T>(change: (state: VoterState) => JournalStep<T>): Promise<T> {
     await this.#takeTurn();
@@ -92,7 +95,7 @@ export class MetadataJournal {
       await this.#turn.acquire();
     } catch (error) {
       if (!(error instanceof SemaphoreFull)) throw error;
-      throw new KvError('KV_OVERLOADED', 'too many metadata requests wait for the disk', {
+      throw new KvError('KV_OVERLOADED', 'too many metadata requests are waiting for the disk', {
         cause: error,
       });
     }

@@ -33,24 +33,27 @@ import { VoterCaller } from './voter-caller.js';
 export interface LogServiceOptions {
   readonly env: Pick<NodeEnv, 'clock' | 'random' | 'log' | 'metrics' | 'buggify'>;
   readonly self: NodeId;
-  /** The folder `meta/`; the caller closes it after `stop`. */
+  /** The `meta/` database. The caller closes it after `stop`. */
   readonly storage: Storage;
-  /** What `loadMetadata` found there. */
+  /** The result of `loadMetadata`. */
   readonly stored: VoterState;
   readonly directory: PeerDirectory;
   readonly liveness: LivenessService;
   readonly events: EventSink;
   readonly readiness: Pick<Readiness, 'fail' | 'refusesToVote'>;
-  /** Called once: the node must stop serving, since it was removed, or cannot apply what is decided. */
+  /**
+   * Called once if the node must stop serving, because it was removed or cannot apply a committed
+   * entry.
+   */
   readonly onFatal: (error: KvError) => void;
 }
 
-/** A request that this service answers; reports are for another. */
+/** The meta requests that this service handles. Reports and admin calls are handled elsewhere. */
 export type LogRequest = Exclude<MetaRequest, { kind: 'report' | 'admin' }>;
 
 type JoinAsked = Extract<MetaRequest, { kind: 'join' }>;
 
-/** The metadata log of one node: its part in deciding it, its copy of it, and the changes that this node proposes. */
+/** Runs one node's part of the metadata log: voting, the local replica and proposals. */
 export class LogService implements MetadataService {
   readonly #options: LogServiceOptions;
   readonly #keeper: LogReplica;
@@ -78,17 +81,20 @@ export class LogService implements MetadataService {
     this.#upkeep = new LogUpkeep({ ...parts, driver: this.#driver });
   }
 
-  /** Begins what the node does by itself; `descriptor` is what it says of itself since this start. */
+  /** Starts background upkeep with this node's descriptor for the current boot. */
   start(descriptor: NodeDescriptor): void {
     this.#upkeep.start(descriptor);
   }
 
-  /** Learns what was decided while this node was away, from the peers that it reaches; it must not vote before. */
+  /**
+   * Pulls the entries committed while this node was down from reachable peers. The node must not
+   * vote until this completes.
+   */
   async hearPeers(): Promise<void> {
     await this.#puller.pullFromOthers();
   }
 
-  /** Says that this node has its vote from now on, and may propose. */
+  /** Signals that this node may now vote and propose. */
   resume(): void {
     this.#upkeep.resume();
   }
@@ -107,7 +113,10 @@ export class LogService implements MetadataService {
     return this.#keeper.subscribe(listener);
   }
 
-  /** Says that an epoch exists: from gossip, a hello or a data request. Behind it, this node pulls, from `holder` first. */
+  /**
+   * Records an epoch seen in gossip, a hello or a data request. If this node is behind, it pulls,
+   * trying `holder` first.
+   */
   observeEpoch(epoch: number, holder?: NodeId): void {
     this.#puller.observe(epoch, holder);
   }
@@ -127,17 +136,24 @@ export class LogService implements MetadataService {
   async open(remainingMs: number): Promise<ClusterView> {
     const view = this.#keeper.view();
     if (view?.metadata.opened === true) return view;
-    // All first writes share one proposal, each for as long as it may wait itself.
+    // Concurrent first writes share one proposal, but each keeps its own timeout.
     this.#opening ??= this.#openOnce();
     return await this.#within(remainingMs, this.#opening);
   }
 
-  /** Gives the log other voters when a majority is lost. @throws KvError KV_NO_VOTER_MAJORITY when not all of the electorate agree */
+  /**
+   * Replaces the voters after a majority is lost.
+   * @throws KvError KV_NO_VOTER_MAJORITY unless the whole electorate agrees
+   */
   async recover(order: RecoveryOrder, remainingMs: number): Promise<ClusterView> {
     return await recoverLog(this.#recovery, order, remainingMs);
   }
 
-  /** Answers a peer. @throws KvError KV_CLUSTER_MISMATCH for a stranger, KV_NOT_READY, KV_STORE_FAILED, or as a join */
+  /**
+   * Handles a peer's request.
+   * @throws KvError KV_CLUSTER_MISMATCH for a node outside this cluster, KV_NOT_READY,
+   * KV_STORE_FAILED, or any error from `admitMember`
+   */
   async handleMeta(from: Hello, request: LogRequest, remainingMs: number): Promise<MetaReply> {
     const refusal = refuseRequest(from, this.#keeper.state(), request.kind);
     if (refusal !== undefined) throw refusal;
@@ -156,34 +172,44 @@ export class LogService implements MetadataService {
     }
   }
 
-  /** Takes over what a peer has beyond this node, at once. @throws KvError of the link, or KV_STORE_FAILED */
+  /**
+   * Immediately pulls and applies a peer's newer entries.
+   * @throws KvError from the link, or KV_STORE_FAILED
+   */
   async pullFrom(link: PeerLink, remainingMs: number): Promise<void> {
     await this.#puller.pullFrom(link, remainingMs);
   }
 
-  /** Makes a decided entry durable here: the first one of a cluster, which this node decides alone. */
+  /** Persists a cluster's first entry, which this node commits alone. */
   async adopt(entry: MetadataEntry): Promise<void> {
     await this.#keeper.learn([entry]);
   }
 
-  /** @throws KvError KV_NOT_READY before its peers have had the time to find that it runs from an old image of its disk, and forgot what it promised */
+  /**
+   * @throws KvError KV_NOT_READY until peers have had time to detect whether this node runs from an
+   * old disk image and has lost its promises
+   */
   async #vote(from: Hello, request: VoteRequest): Promise<MetaReply> {
     const refusal = this.#options.readiness.refusesToVote();
     if (refusal !== undefined) throw refusal;
     const reply = await this.#keeper.vote(request);
-    // The proposer brings the entries that are missing; one that has too many of them is asked for a snapshot.
+    // The proposer sends the missing entries, but if there are too many this node must pull a
+    // snapshot.
     if (reply.kind === 'behind') this.#puller.observe(request.epoch - 1, from.nodeId);
     return reply;
   }
 
-  /** A newcomer would take the failure of this disk for one of its own, and ask no other member. */
+  /**
+   * Admits a node, reporting a local disk failure as KV_NOT_READY. The joining node would mistake
+   * KV_STORE_FAILED for its own failure and not try another member.
+   */
   async #admit(request: JoinAsked, remainingMs: number): Promise<MetaReply> {
     const parts = { driver: this.#driver, random: this.#options.env.random };
     try {
       return await admitMember(parts, request, remainingMs);
     } catch (error) {
       if (!(error instanceof KvError) || error.code !== 'KV_STORE_FAILED') throw error;
-      const message = `the member that was asked cannot let anybody in: ${error.message}`;
+      const message = `the contacted member cannot admit new nodes: ${error.message}`;
       throw new KvError('KV_NOT_READY', message, { cause: error });
     }
   }

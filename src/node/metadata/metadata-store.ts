@@ -21,14 +21,15 @@ import type { BatchOperation, Storage } from '../../env/storage.js';
 import { writeU48be } from '../../stdx/bytes.js';
 import { putSealed, unsealed } from './sealed-record.js';
 
-/** First bytes of the keys in `meta/`; docs/storage-format.md draws them. */
+/** Key prefixes in `meta/`; see docs/storage-format.md. */
 const SNAPSHOT = 0x73;
 const ENTRY = 0x65;
 const ACCEPTOR = 0x61;
 
 /**
- * What the folder holds: the log as far as it is applied, and this node's part in deciding the next epoch.
- * @throws KvError KV_STORE_FAILED for what is damaged or missing, KV_FORMAT_UNKNOWN for what a newer version wrote
+ * Loads the applied log and this node's acceptor state for the next epoch.
+ * @throws KvError KV_STORE_FAILED for corrupt or missing data, KV_FORMAT_UNKNOWN for data written
+ * by a newer release
  */
 export async function loadMetadata(storage: Storage): Promise<VoterState> {
   const snapshot = await read(storage, snapshotKey(), decodeSnapshot);
@@ -44,14 +45,14 @@ export async function loadMetadata(storage: Storage): Promise<VoterState> {
   return { log, acceptor: acceptor ?? FRESH_ACCEPTOR };
 }
 
-/** The one batch that makes `after` durable where `before` is. */
+/** Returns the single batch that changes the stored state from `before` to `after`. */
 export function changesBetween(before: VoterState, after: VoterState): readonly BatchOperation[] {
   return [...logChanges(before, after), ...acceptorChanges(before, after)];
 }
 
 function logChanges(before: VoterState, after: VoterState): readonly BatchOperation[] {
   const batch: BatchOperation[] = [];
-  // A vote leaves the log as it is.
+  // A vote does not change the log.
   if (before.log === after.log) return batch;
   if (after.log.base !== undefined && after.log.base !== before.log.base)
     batch.push(putSealed(snapshotKey(), encodeSnapshot(after.log.base)));

@@ -5,8 +5,8 @@ import type { RoundEnd } from './ballot-round.js';
 import { explainVoters } from './proposer.js';
 
 /**
- * The error for a change that found no majority of voters: who answers, who does not.
- * Its outcome is unknown once accepts were sent, because a later proposer may complete them.
+ * Builds the error for a change that did not reach a majority, listing each voter's state. The
+ * outcome is unknown if accepts were sent, because a later proposer may commit the entry.
  */
 export function noMajority(
   { proposal, sentAccepts }: RoundEnd,
@@ -20,7 +20,7 @@ export function noMajority(
   const verb = answering === 1 ? 'answers' : 'answer';
   return new KvError(
     'KV_NO_VOTER_MAJORITY',
-    `a change of cluster metadata needs ${majority(voters.length)} of ${voters.length} voters: ` +
+    `changing cluster metadata needs ${majority(voters.length)} of ${voters.length} voters: ` +
       `${answering} of ${voters.length} voters ${verb} (${list})`,
     {
       outcome: sentAccepts ? 'unknown' : 'not_applied',
@@ -30,11 +30,9 @@ export function noMajority(
   );
 }
 
-/** The error for a change that others were always faster than, though a majority of voters answers. */
+/** Builds the error for a change that had a voter majority but kept losing to other proposals. */
 export function outrun(sentAccepts: boolean): KvError {
-  return new KvError(
-    'KV_EPOCH_CHANGED',
-    'other changes of the cluster metadata went first for as long as this one could wait',
-    { outcome: sentAccepts ? 'unknown' : 'not_applied' },
-  );
+  return new KvError('KV_EPOCH_CHANGED', 'timed out behind other cluster metadata changes', {
+    outcome: sentAccepts ? 'unknown' : 'not_applied',
+  });
 }

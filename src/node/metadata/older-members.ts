@@ -4,15 +4,17 @@ import type { Hello } from '../../core/messages.js';
 import type { ClusterMetadata, NodeId } from '../../core/metadata/cluster-metadata.js';
 import type { LivenessService, PeerDirectory } from '../services.js';
 
-/** How the other nodes are reached. */
+/** The dependencies needed to contact other members. */
 export interface OtherMembers {
   readonly ownId: NodeId;
   readonly peers: PeerDirectory;
 }
 
 /**
- * Ensures that no member that is up would meet a format of metadata that it does not know: it would stop there. Once the log has a format it is not
- * asked again, for older nodes are refused from then on. Who is down is not waited for, as it may never come back; if it does, it is told to be upgraded.
+ * Checks that every live member supports a metadata format, because a node stops at an entry that
+ * it cannot read. The check is skipped once the log uses the format, because older nodes are then
+ * refused. Down nodes are ignored because they may never return. An older node that does return is
+ * refused until it is upgraded.
  * @throws KvError KV_PLAN_REFUSED
  */
 export async function refuseUnreadable(
@@ -28,7 +30,10 @@ export async function refuseUnreadable(
   await refuseOlder(parts, ids, (hello) => hello.format >= format);
 }
 
-/** Ensures that each of these nodes knows what it is about to hear of. @throws KvError KV_PLAN_REFUSED */
+/**
+ * Checks that each of these nodes supports a feature, based on its hello.
+ * @throws KvError KV_PLAN_REFUSED
+ */
 export async function refuseOlder(
   { ownId, peers }: OtherMembers,
   nodeIds: readonly NodeId[],
@@ -44,12 +49,12 @@ export async function refuseOlder(
   const [runs, them] = older.length === 1 ? ['runs', 'it'] : ['run', 'them'];
   throw new KvError(
     'KV_PLAN_REFUSED',
-    `${names} ${runs} an older version of kv that does not know this: upgrade ${them} first`,
+    `${names} ${runs} an older version of kv that does not support this change: upgrade ${them} first`,
     { hints: ['kv node list'] },
   );
 }
 
-/** What a node said of itself when it was last met; one that was not is asked now. */
+/** Returns a peer's latest hello, probing the peer if there is none yet. */
 async function helloOf(peers: PeerDirectory, nodeId: NodeId): Promise<Hello | undefined> {
   const link = peers.linkTo(nodeId);
   if (link === undefined || link.remote() !== undefined) return link?.remote();

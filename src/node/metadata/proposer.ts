@@ -3,39 +3,42 @@ import type { MetadataEntry, NodeId } from '../../core/metadata/cluster-metadata
 import { majority } from '../../core/metadata/voters.js';
 import { compareBallots, type Ballot } from '../../core/paxos/ballot.js';
 
-/** What one voter did when it was asked, or that it did nothing. */
+/** A voter's reply, or the lack of one. */
 export type VoterAnswer =
   | Extract<MetaReply, { kind: 'promised' | 'accepted' | 'rejected' | 'behind' | 'decided' }>
-  /** Nothing came back: `reason` as an operator reads it. */
+  /** No vote arrived. `reason` is shown to the operator. */
   | { readonly kind: 'silent'; readonly reason: string };
 
-/** Where a proposal stands. All but the first two are final. */
+/** The phase of a proposal. All but the first two are final. */
 type ProposalPhase =
   | { readonly kind: 'preparing' }
   | { readonly kind: 'accepting'; readonly entry: MetadataEntry }
-  /** The entry is decided, by this proposal or by an earlier one. */
+  /** The entry was committed, by this proposal or an earlier one. */
   | { readonly kind: 'decided'; readonly entry: MetadataEntry }
-  /** No majority is left to win because of a higher ballot: begin again above it. */
+  /** A higher ballot prevents a majority. Retry above it. */
   | { readonly kind: 'outbid'; readonly ballot: Ballot }
-  /** A voter has applied this epoch or a later one: learn from it first. */
+  /** A voter has already applied this epoch or a later one. Catch up from it first. */
   | { readonly kind: 'overtaken'; readonly epoch: number; readonly by: NodeId }
-  /** All answers are in, and too many are silence, or come from voters that lack the state to answer from. */
+  /** All results are in, and too many voters are unresponsive or behind. */
   | { readonly kind: 'no-majority' };
 
-/** One ballot of one proposer for one epoch; a value, replaced at every step. */
+/** The immutable state of one proposer's ballot for one epoch. */
 export interface Proposal {
   readonly voters: readonly NodeId[];
   readonly ballot: Ballot;
-  /** What the proposer wants, if nothing was accepted before. */
+  /** The entry to propose if no voter has accepted another one. */
   readonly own: MetadataEntry;
   readonly phase: ProposalPhase;
-  /** All who are asked must agree, and they need not be voters: a majority of those is lost. */
+  /**
+   * A recovery from a lost voter majority. All participants must agree, and they need not be
+   * voters.
+   */
   readonly isRecovery: boolean;
-  /** Answers to the request of the present phase. */
+  /** Replies received in the current phase. */
   readonly answers: ReadonlyMap<NodeId, VoterAnswer>;
 }
 
-/** A proposal that is about to send its prepares; `voters` are those that the state before the entry names. */
+/** Creates a proposal in the prepare phase. `voters` comes from the state before the entry. */
 export function propose(voters: readonly NodeId[], ballot: Ballot, own: MetadataEntry): Proposal {
   return {
     ...{ voters, ballot, own, isRecovery: false },
@@ -43,7 +46,10 @@ export function propose(voters: readonly NodeId[], ballot: Ballot, own: Metadata
   };
 }
 
-/** The same among all who are left, each of whom has to agree, since a majority of the voters is lost. */
+/**
+ * Creates a proposal that all surviving members must accept, for use when a majority of voters is
+ * lost.
+ */
 export function proposeRecovery(
   electorate: readonly NodeId[],
   ballot: Ballot,
@@ -52,7 +58,10 @@ export function proposeRecovery(
   return { ...propose(electorate, ballot, own), isRecovery: true };
 }
 
-/** What every voter is asked in this phase; undefined when the proposal has ended. */
+/**
+ * Returns the request to send to every voter in this phase, or undefined if the proposal has
+ * finished.
+ */
 export function requestOf(proposal: Proposal): MetaRequest | undefined {
   const { phase } = proposal;
   const { epoch } = proposal.own;
@@ -64,7 +73,7 @@ export function requestOf(proposal: Proposal): MetaRequest | undefined {
   return undefined;
 }
 
-/** Takes in one answer. One that belongs to another phase, or comes from no voter, changes nothing. */
+/** Processes one reply. Replies for another phase or from a non-voter are ignored. */
 export function step(proposal: Proposal, from: NodeId, answer: VoterAnswer): Proposal {
   if (requestOf(proposal) === undefined || !proposal.voters.includes(from)) return proposal;
   if (answer.kind === 'decided') return end(proposal, { kind: 'decided', entry: answer.entry });
@@ -75,7 +84,10 @@ export function step(proposal: Proposal, from: NodeId, answer: VoterAnswer): Pro
   return judge({ ...proposal, answers });
 }
 
-/** How each voter stands, in the order of the voters: `answers`, `no answer`, `behind, at epoch 4` ... */
+/**
+ * Describes each voter's state for an error message, in voter order. For example: `behind, at epoch
+ * 4`.
+ */
 export function explainVoters(
   proposal: Proposal,
 ): readonly { readonly nodeId: NodeId; readonly answers: boolean; readonly state: string }[] {
@@ -99,7 +111,7 @@ function isStale(proposal: Proposal, answer: VoterAnswer): boolean {
   return false;
 }
 
-/** A promise or an acceptance cannot be taken back, whatever arrives later from that voter. */
+/** Whether a voter has promised or accepted. No later reply from it can revoke that. */
 function isWon(proposal: Proposal, from: NodeId): boolean {
   const kind = proposal.answers.get(from)?.kind;
   return kind === 'promised' || kind === 'accepted';
@@ -117,11 +129,13 @@ function judge(proposal: Proposal): Proposal {
   if (won + voters.length - answers.size >= needed) return proposal;
   const rejected = highestRejection(answers);
   if (rejected !== undefined) return end(proposal, { kind: 'outbid', ballot: rejected });
-  // Lost already; what the rest says is waited for, because people will want to know who answers.
+  // The ballot is already lost, but wait for the remaining voters so that the error can list them.
   return answers.size < voters.length ? proposal : end(proposal, { kind: 'no-majority' });
 }
 
-/** The value that may already be decided: the one accepted at the highest ballot among a majority. */
+/**
+ * Returns the entry accepted at the highest ballot among a majority. It may already be committed.
+ */
 function highestAccepted(answers: ReadonlyMap<NodeId, VoterAnswer>): MetadataEntry | undefined {
   let highest: AcceptedEntry | undefined;
   for (const answer of answers.values()) {

@@ -5,18 +5,18 @@ import { allocateTokens } from '../../core/ring/token-allocation.js';
 import type { ClusterSettings } from '../../core/settings.js';
 import type { Random } from '../../env/random.js';
 
-/** What the tokens of a newcomer depend on. */
+/** The inputs to token allocation for a new node. */
 export interface Newcomer {
   /** Undefined for the first node of a cluster. */
   readonly state: Pick<ClusterMetadata, 'members'> | undefined;
-  /** Tokens that are not free, though nobody has them in that state. */
+  /** Tokens that are reserved even if no member owns them in `state`. */
   readonly taken?: readonly number[];
   readonly settings: ClusterSettings;
   readonly member: NodeDescriptor;
   readonly vnodes: number;
 }
 
-/** Tokens for a newcomer that leave the copies of the default replication as even as they can be made. */
+/** Chooses a new node's tokens to balance ownership under the default replication factor. */
 export function chooseTokens(newcomer: Newcomer, random: Random): readonly number[] {
   const { state, taken = [], settings, member, vnodes } = newcomer;
   return allocateTokens({

@@ -17,7 +17,9 @@ export interface VoterCallerOptions {
   readonly readiness: Pick<Readiness, 'refusesToVote'>;
 }
 
-/** Asks one voter, this node included, and always comes back with an answer: silence is one. */
+/**
+ * Sends a request to one voter, which may be this node. Failures are returned as a `silent` result.
+ */
 export class VoterCaller {
   readonly #options: VoterCallerOptions;
 
@@ -43,14 +45,20 @@ export class VoterCaller {
     }
   }
 
-  /** The own vote is like any other: a sole voter that comes back must not decide before it hears what it has missed. */
+  /**
+   * Votes locally under the same rules as for a peer. A sole voter that restarts must catch up
+   * before it commits anything.
+   */
   async #voteHere(request: VoteRequest): Promise<MetaReply> {
     const refusal = this.#options.readiness.refusesToVote();
     if (refusal !== undefined) throw refusal;
     return await this.#options.keeper.vote(request);
   }
 
-  /** Sends a voter the entries that it lacks, if they are few enough to be kept; one further behind pulls by itself. */
+  /**
+   * Sends a voter its missing entries, if they are few and still retained. A voter that is further
+   * behind pulls them instead.
+   */
   async #bringUp(link: PeerLink, applied: number, wanted: number): Promise<boolean> {
     if (wanted - applied > LIMITS.metadataPullEntries) return false;
     for (let epoch = applied + 1; epoch < wanted; epoch++) {
@@ -63,7 +71,7 @@ export class VoterCaller {
     return true;
   }
 
-  /** As an operator reads it: `down 14 s`, `no answer`, or the code of a refusal. */
+  /** Describes a failure for the operator: `down 14 s`, `no answer`, or an error code. */
   #reason(voter: NodeId, error: KvError): string {
     const sighting = this.#options.liveness.sightingOf(voter);
     if (sighting?.liveness === 'down') return `down ${formatDuration(sighting.forMs)}`;
@@ -85,6 +93,6 @@ function asAnswer(reply: MetaReply): VoterAnswer {
     case 'report':
     case 'admin':
     case 'ok':
-      return { kind: 'silent', reason: `an answer out of place: ${reply.kind}` };
+      return { kind: 'silent', reason: `sent an unexpected reply: ${reply.kind}` };
   }
 }

@@ -4,8 +4,9 @@ import { effectiveReplication } from '../../core/metadata/replication.js';
 import { stateAfter } from '../../core/topology/planned-state.js';
 
 /**
- * Refuses what is staged, or a plan, after which no node would keep a copy of a namespace: its data would be on nodes that have left. It is asked before
- * anything is proposed, and not when an entry of the log is applied, so that every version applies the same entries.
+ * Rejects staged changes or a plan that would leave a namespace without replicas, stranding its
+ * data on departed nodes. The check runs before proposing, not when an entry is applied, so that
+ * all releases apply the same entries.
  * @throws KvError KV_PLAN_REFUSED
  */
 export function checkReplicasRemain(state: ClusterMetadata): void {
@@ -18,7 +19,10 @@ export function checkReplicasRemain(state: ClusterMetadata): void {
     ]);
 }
 
-/** The same of a namespace that is to be made: it may be meant for where all nodes are about to leave. @throws KvError KV_PLAN_REFUSED */
+/**
+ * Rejects a new namespace if all nodes that could store it are about to leave.
+ * @throws KvError KV_PLAN_REFUSED
+ */
 export function checkReplicasExist(
   state: ClusterMetadata,
   namespace: Pick<Namespace, 'name' | 'replication'>,
@@ -39,7 +43,7 @@ function refuseWithoutCopies(
   if (copies.some((count) => count > 0)) return;
   throw new KvError(
     'KV_PLAN_REFUSED',
-    `namespace ${namespace.name} would have no copy: no node is left where it is kept`,
+    `namespace ${namespace.name} would have no replicas: no nodes remain in its data centres`,
     { hints },
   );
 }

@@ -12,21 +12,25 @@ type DiskReports = ReadonlyMap<
   Pick<NodeReport, 'loadBytes' | 'diskBytes' | 'diskFreeBytes'>
 >;
 
-/** A disk is not filled further than this by what a plan brings. */
+/** The share of a disk's free space that a plan must leave unused. */
 const FREE_SHARE = 0.2;
-/** A check by this name only warns; older clients know no other. */
+/**
+ * The check name used for warnings, because it is the only one that older clients treat as
+ * non-blocking.
+ */
 const WARNS = 'nodes';
 
 /**
- * Whether what a plan brings fits on the disks of those that gain ranges. Nodes do not say in which namespaces the bytes are that they keep: they are taken for
- * those of `default`. That another one has them all only may be, which is told, and holds nothing back.
+ * Checks that the moved data fits on the disks of the nodes that gain ranges. Nodes do not report
+ * their size per namespace, so the check assumes that all data is in `default`. If a disk would
+ * overflow only when another namespace holds the data, it warns without blocking the plan.
  */
 export function diskChecks(
   { metadata }: ClusterView,
   pieces: readonly MovedPiece[],
   reports: DiskReports,
 ): readonly PlanCheck[] {
-  // What a store needs for itself is no data.
+  // An unopened cluster has no data to move, only store overhead.
   const gains = metadata.opened ? gainsOf(pieces, reports) : [];
   const gainers = metadata.members.flatMap(({ nodeId, name }) => {
     const own = gains.filter((gain) => gain.nodeId === nodeId);
@@ -39,7 +43,7 @@ export function diskChecks(
     if (most === undefined) return [];
     const usual = tooMuch.find(({ namespace }) => namespace.id === DEFAULT_NAMESPACE.id);
     const { bytes, namespace } = usual ?? most;
-    const message = `${name} has ${formatSize(free)} free, and would get up to ${formatSize(bytes)}`;
+    const message = `${name} has ${formatSize(free)} free but would receive up to ${formatSize(bytes)}`;
     if (usual !== undefined) return [{ name: 'disk', passed: false, message }];
     const doubt = `${message} if ${namespace.name} has most of the data`;
     return [{ name: WARNS, passed: false, message: doubt }];
@@ -47,8 +51,8 @@ export function diskChecks(
   if (short.length > 0) return short;
   const silent = gainers.flatMap(({ name, free }) => (free === undefined ? [name] : []));
   if (silent.length === 0)
-    return [{ name: 'disk', passed: true, message: 'what is moved fits on the disks' }];
-  const message = `${silent.join(' ')} did not say how much room ${silent.length === 1 ? 'it has' : 'they have'}`;
+    return [{ name: 'disk', passed: true, message: 'the moved data fits on the disks' }];
+  const message = `${silent.join(' ')} did not report free disk space`;
   return [{ name: WARNS, passed: false, message }];
 }
 
@@ -58,7 +62,10 @@ interface Gain {
   readonly bytes: number;
 }
 
-/** What each node gains of each namespace if that one has all bytes that are kept, the most first. */
+/**
+ * Estimates the bytes that each node gains per namespace, assuming that the namespace holds all
+ * data. Sorted largest first.
+ */
 function gainsOf(pieces: readonly MovedPiece[], reports: DiskReports): readonly Gain[] {
   const gained = [...sharesByNamespace(pieces)].flatMap(([namespace, { holds, gains }]) => {
     const kept = [...reports].map(([nodeId, { loadBytes, diskBytes }]) => ({
@@ -73,7 +80,7 @@ function gainsOf(pieces: readonly MovedPiece[], reports: DiskReports): readonly 
   return gained.sort((a, b) => b.bytes - a.bytes);
 }
 
-/** Shares of the keys of one namespace that nodes have a copy of, and that they get one of. */
+/** The share of one namespace's keys that each node holds now, and the share that it gains. */
 interface NodeShares {
   readonly holds: Map<NodeId, number>;
   readonly gains: Map<NodeId, number>;

@@ -4,7 +4,7 @@ import type { Placement } from '../../core/ring/placement.js';
 import type { Ring } from '../../core/ring/ring.js';
 import { cutsOf } from '../../core/topology/owner-ranges.js';
 
-/** Two rings, and how copies are placed on them. */
+/** The current and planned rings, with their replica placements. */
 export interface GainView {
   readonly ring: Ring;
   readonly placementOf: (namespace: Namespace) => Placement;
@@ -12,7 +12,10 @@ export interface GainView {
     { readonly ring: Ring; readonly placementOf: (namespace: Namespace) => Placement } | undefined;
 }
 
-/** The slots of a namespace that a node owns after the plan and does not own now; also while the plan is only prepared. */
+/**
+ * Returns the slots of a namespace that a node gains under the plan. Works in every step, including
+ * `prepare`.
+ */
 export function gainedRuns(
   view: GainView,
   namespace: Namespace,

@@ -1,12 +1,13 @@
 import type { ClusterMetadata, NodeId } from '../../core/metadata/cluster-metadata.js';
 import type { LivenessService } from '../services.js';
 
-/** What is known of those that may drive the plan. */
+/** The liveness information used to choose the plan driver. */
 export type LeadWitness = Pick<LivenessService, 'stateOf' | 'hasFailed'>;
 
 /**
- * Who drives the plan, as this node sees it: the first voter that is up, and has a disk. Two nodes that see it differently both drive it, which is
- * harmless: every step is one entry of the log that names what it steps from.
+ * Returns the plan driver as seen by this node: the first voter that is up and has a working disk.
+ * Two nodes with different views may both drive. That is safe, because each step is one log entry
+ * that applies only to the step before it.
  */
 export function leadOf(
   { voters }: Pick<ClusterMetadata, 'voters'>,

@@ -7,16 +7,22 @@ import type {
 import { namespaceNamed } from '../../core/metadata/namespaces.js';
 import type { TopologyChange } from '../../core/views/topology-views.js';
 
-/** An order that is carried out by an entry of the log. */
+/** A topology change that is made through ordinary log entries. */
 export type LoggedChange = Exclude<TopologyChange, { action: 'recover' }>;
 
-/** The entries that carry out an order. @throws KvError KV_USAGE for a node that nobody has, KV_NAMESPACE_UNKNOWN, KV_PLAN_REFUSED */
+/**
+ * Returns the log entries that implement a change.
+ * @throws KvError KV_USAGE for an unknown node, KV_NAMESPACE_UNKNOWN, KV_PLAN_REFUSED
+ */
 export function entriesOf(state: ClusterMetadata, change: LoggedChange): readonly MetadataChange[] {
   const entry = entryOf(state, change);
   return [...withdrawnFor(state, entry), entry];
 }
 
-/** Who was to leave and has died meanwhile is removed instead, and who was to be removed may have to be forgotten: what was staged of it goes first. */
+/**
+ * Discards a node's staged departure if a stronger one replaces it. A leaving node may die and need
+ * removal, and a removal may need `--forget`.
+ */
 function withdrawnFor(
   { staged = [] }: ClusterMetadata,
   entry: MetadataChange,
@@ -75,7 +81,7 @@ function entryOf(state: ClusterMetadata, change: LoggedChange): MetadataChange {
   }
 }
 
-/** The newcomer is staged already, to join with tokens of its own: it is staged anew, with those of the dead one. */
+/** Restages a joining node with the dead node's tokens in place of its own. */
 function replaceEntry(
   state: ClusterMetadata,
   { node, by }: Extract<TopologyChange, { action: 'replace' }>,
@@ -85,20 +91,21 @@ function replaceEntry(
   if (newcomer.state !== 'joining')
     throw new KvError(
       'KV_PLAN_REFUSED',
-      `${by} is a member that owns ranges: start a new node with --join, and name that one`,
+      `${by} already owns ranges: start a new node with --join and use it as the replacement`,
     );
-  // It would get all vnodes of the dead one, also those that another member is to own by then.
+  // The replacement would get all of the dead node's vnodes, including any that the rebalance
+  // assigns to another member.
   if (state.staged?.some(({ kind }) => kind === 'rebalance') === true)
     throw new KvError(
       'KV_PLAN_REFUSED',
-      `vnodes are staged to be handed on, maybe some of ${node}: discard that, and replace ${node} first`,
+      `a staged rebalance may move vnodes of ${node}: discard it and replace ${node} first`,
       { hints: ['kv cluster plan'] },
     );
   const { state: _state, tokens: _tokens, joinedEpoch: _joined, ...member } = newcomer;
   return { kind: 'stage-join', member, tokens: dead.tokens, replaces: dead.nodeId };
 }
 
-/** The member that people mean by a name; removed ones have none any more. @throws KvError KV_USAGE */
+/** Finds a member by name, ignoring removed members. @throws KvError KV_USAGE */
 export function memberNamed({ members, clusterName }: ClusterMetadata, name: string): Member {
   const found = members.find((member) => member.name === name && member.state !== 'removed');
   if (found !== undefined) return found;

@@ -13,7 +13,10 @@ import type { ClusterView } from '../services.js';
 import { memberNamed } from './order-entries.js';
 import type { PlanKnowledge } from './plan-preview.js';
 
-/** It would be paused again at once. @throws KvError KV_PLAN_REFUSED */
+/**
+ * Refuses to resume a plan whose joining node is not up, because it would pause again immediately.
+ * @throws KvError KV_PLAN_REFUSED
+ */
 export function refuseWithout(
   { plan, members }: ClusterMetadata,
   { stateOf }: PlanKnowledge,
@@ -22,12 +25,16 @@ export function refuseWithout(
   const name = members.find(({ nodeId }) => nodeId === plan.pausedFor)?.name ?? plan.pausedFor;
   throw new KvError(
     'KV_PLAN_REFUSED',
-    `${name} joins and is down: ${jobOf(plan)} goes on by itself when it is back`,
+    `${name} is joining but is down: ${jobOf(plan)} resumes automatically when it is back`,
     { hints: [`kv node show ${name}`, `kv job show ${jobOf(plan)}`] },
   );
 }
 
-/** With the node down some ranges would have no quorum of their owners, now or in the ring that is to be. @throws KvError KV_PLAN_REFUSED */
+/**
+ * Refuses maintenance on a node that some range needs for a quorum, in the current or the planned
+ * ring.
+ * @throws KvError KV_PLAN_REFUSED
+ */
 export function refuseOutage(view: ClusterView, name: string, { stateOf }: PlanKnowledge): void {
   const { metadata } = view;
   const { nodeId } = memberNamed(metadata, name);
@@ -45,15 +52,18 @@ export function refuseOutage(view: ClusterView, name: string, { stateOf }: PlanK
   if (short.length === 0) return;
   throw new KvError(
     'KV_PLAN_REFUSED',
-    `without ${name}, ${short.join(' and ')} would have no quorum: bring the others back first`,
+    `without ${name}, ${short.join(' and ')} would have no quorum: bring the other nodes back first`,
     { hints: ['kv status', '--checks skip'] },
   );
 }
 
-/** What would be begun together with a change that its caller has not seen. @throws KvError KV_PLAN_REFUSED */
+/**
+ * Refuses an immediate commit that would also start staged changes that the caller has not seen.
+ * @throws KvError KV_PLAN_REFUSED
+ */
 export function refuseBesides(state: ClusterMetadata, change: TopologyChange): void {
   if (change.action === 'commit') return;
-  // Whoever is to replace a node is staged already: it waits to join.
+  // The replacement node's own staged join is expected.
   const by = change.action === 'replace' ? memberNamed(state, change.by).nodeId : undefined;
   const staged = (state.staged ?? []).filter((one) => one.kind !== 'join' || one.nodeId !== by);
   if (staged.length === 0) return;
@@ -65,7 +75,10 @@ export function refuseBesides(state: ClusterMetadata, change: TopologyChange): v
   );
 }
 
-/** What somebody has staged since the changes were shown, or checked, is not begun with them. @throws KvError KV_PLAN_REFUSED */
+/**
+ * Refuses to continue if the staged changes differ from the ones that were shown or checked.
+ * @throws KvError KV_PLAN_REFUSED
+ */
 export function refuseUnseen(
   state: ClusterMetadata,
   expected: readonly string[],
@@ -74,18 +87,22 @@ export function refuseUnseen(
   const staged = textsOf(state, changes);
   const unseen = staged.filter((text) => !expected.includes(text));
   const gone = expected.filter((text) => !staged.includes(text));
-  // Without anything staged it is told why no plan begins, or nothing is discarded.
+  // If nothing is staged, a commit fails with its own error and a discard removes nothing.
   if (staged.length === 0 || (unseen.length === 0 && gone.length === 0)) return;
   const what = [
     ...unseen.map((text) => `${text} was staged`),
-    ...gone.map((text) => `${text} was taken back`),
+    ...gone.map((text) => `${text} was discarded`),
   ];
-  throw new KvError('KV_PLAN_REFUSED', `the plan is another one by now: ${what.join('; ')}`, {
+  throw new KvError('KV_PLAN_REFUSED', `the plan has changed: ${what.join('; ')}`, {
     hints: ['kv cluster plan'],
   });
 }
 
-/** Nor is it discarded with them; whoever does not say what he was shown discards all. @throws KvError KV_PLAN_REFUSED */
+/**
+ * Refuses to discard changes that the caller has not seen. Without `expected`, the discard is
+ * unconditional.
+ * @throws KvError KV_PLAN_REFUSED
+ */
 export function refuseUnseenDiscard(
   state: ClusterMetadata,
   entry: MetadataChange,
@@ -98,7 +115,7 @@ export function refuseUnseenDiscard(
   refuseUnseen(state, expected, state.staged?.filter(isMeant));
 }
 
-/** The changes of a plan, as people are shown them. */
+/** Returns the human-readable description of each change. */
 export function textsOf(
   state: ClusterMetadata,
   changes: readonly PlannedChange[] = [],

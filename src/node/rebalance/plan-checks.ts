@@ -9,16 +9,18 @@ import type { ClusterView } from '../services.js';
 import { diskChecks } from './disk-checks.js';
 import { moves, piecesOf, type MovedPiece, type PlanKnowledge } from './plan-preview.js';
 
-/** What is judged before a plan begins. */
+/** The input to the checks that run before a plan starts. */
 export interface CheckedPlan {
-  /** Of the state as it would be once the plan is prepared. */
+  /** The cluster view as it would be in the plan's `prepare` step. */
   readonly view: ClusterView;
   readonly changes: readonly PlannedChange[];
-  /** Another one that runs already. */
+  /** The id of another plan that is already running. */
   readonly running: number | undefined;
 }
 
-/** Whether a plan may begin: each reason by itself, so that all of them are seen at once. */
+/**
+ * Runs every check on a plan and returns all results, so the operator sees all problems together.
+ */
 export function checksOf(plan: CheckedPlan, knowledge: PlanKnowledge): readonly PlanCheck[] {
   const pieces = piecesOf(plan.view);
   return [
@@ -37,11 +39,14 @@ export function checksOf(plan: CheckedPlan, knowledge: PlanKnowledge): readonly 
 
 function runningCheck({ running }: CheckedPlan): PlanCheck {
   const passed = running === undefined;
-  const message = passed ? 'no other plan runs' : `plan p-${running} is under way`;
+  const message = passed ? 'no other plan is running' : `plan p-${running} is running`;
   return { name: 'running', passed, message };
 }
 
-/** Whoever is held for dead and is not would go on serving what it does not own any more. */
+/**
+ * Checks that nodes declared dead are down. A live one would keep serving ranges that it no longer
+ * owns.
+ */
 function deadChecks(
   { view, changes }: CheckedPlan,
   { stateOf, reports }: PlanKnowledge,
@@ -53,17 +58,20 @@ function deadChecks(
   return dead.map((nodeId) => {
     const name = nameIn(view, nodeId);
     const seers = seersOf(nodeId, reports);
-    // The node that is asked is among those that answer, unless it has just started.
+    // `seers` omits this node if it has just started, so check the local view too.
     const seenBy = seers.length > 0 || stateOf(nodeId) === 'down' ? seers : ['this node'];
     const passed = seenBy.length === 0;
     const message = passed
       ? `${name} is down`
-      : `${name} is alive, as ${seenBy.join(' ')} ${seenBy.length === 1 ? 'sees' : 'see'} it: let it leave, or stop it first`;
+      : `${name} is alive according to ${seenBy.join(' ')}: decommission it, or stop it first`;
     return { name: 'dead', passed, message };
   });
 }
 
-/** Who is to hand over what it has must be there; who is not is removed, which asks whether it is dead. */
+/**
+ * Checks that leaving nodes are available to hand over their data. A down node must be removed
+ * instead, which verifies that it is dead.
+ */
 function leaverChecks(
   { view, changes }: CheckedPlan,
   { stateOf }: PlanKnowledge,
@@ -71,12 +79,15 @@ function leaverChecks(
   return changes.flatMap((change): PlanCheck[] => {
     if (change.kind !== 'leave' || change.isDead || stateOf(change.nodeId) !== 'down') return [];
     const name = nameIn(view, change.nodeId);
-    const message = `${name} is down and hands nothing over: remove it, or start it first`;
+    const message = `${name} is down and cannot hand over data: remove it, or start it first`;
     return [{ name: 'dead', passed: false, message }];
   });
 }
 
-/** Somebody works on a node that is to go, and may mean to bring it back: that is told, and holds nothing back. */
+/**
+ * Warns if a departing node is in maintenance, because an operator may intend to bring it back.
+ * Does not block the plan.
+ */
 function maintenanceChecks({ view, changes }: CheckedPlan): readonly PlanCheck[] {
   const { maintenance = [] } = view.metadata;
   const goes = changes.flatMap((change) => {
@@ -87,15 +98,18 @@ function maintenanceChecks({ view, changes }: CheckedPlan): readonly PlanCheck[]
     .filter((nodeId) => maintenance.includes(nodeId))
     .map((nodeId): PlanCheck => {
       const name = nameIn(view, nodeId);
-      const message = `${name} is in maintenance: somebody works on it, and may want it back`;
+      const message = `${name} is in maintenance: an operator may intend to bring it back`;
       return { name: 'maintenance', passed: false, message };
     });
 }
 
-/** One that has just started cannot know yet who is down. */
+/** Uptime after which a node's liveness view is trusted. */
 const KNOWS_AFTER_MS = 20_000;
 
-/** The names of the nodes that answered, and do not hold a node for down though they had the time to see it. */
+/**
+ * Returns the names of the reporting nodes that do not see a node as down, ignoring peers that have
+ * just started.
+ */
 export function seersOf(nodeId: NodeId, reports: PlanKnowledge['reports']): readonly string[] {
   return [...reports.values()].flatMap(({ name, nodeId: seer, uptimeMs, sightings }) => {
     if (seer === nodeId) return [name];
@@ -105,7 +119,7 @@ export function seersOf(nodeId: NodeId, reports: PlanKnowledge['reports']): read
   });
 }
 
-/** Of every piece that moves so many owners must be there that nothing acknowledged is missed. */
+/** Checks that every moving range has enough live owners to cover all acknowledged writes. */
 function quorumCheck(
   { view, changes }: CheckedPlan,
   pieces: readonly MovedPiece[],
@@ -132,15 +146,15 @@ function quorumCheck(
     const way =
       first === undefined
         ? ''
-        : `: start ${names}, or remove them with --forget --stage if they are lost for good`;
-    const message = `${short} of ${pieces.length} ranges that move lack owners that are up${way}`;
+        : `: start ${names}, or remove them with --forget --stage if permanently lost`;
+    const message = `${short} of ${pieces.length} moving ranges have too few live owners${way}`;
     return { name: 'quorum', passed: false, message };
   }
   const given = forgotten.size === 0 ? 0 : lacking({ ...facts, isForgotten: () => false });
   const message =
     given === 0
-      ? `every range that moves has its owners to move from`
-      : `${given} of ${pieces.length} ranges that move have too few owners left: what only those had that are forgotten is lost`;
+      ? `every moving range has enough live owners`
+      : `${given} of ${pieces.length} moving ranges have too few owners left: data held only by forgotten nodes is lost`;
   return { name: 'quorum', passed: true, message };
 }
 
@@ -165,13 +179,13 @@ function upCheck({ view, changes }: CheckedPlan, { stateOf, reports }: PlanKnowl
   const [down, mute] = [away, silent].map((some) => some.map(({ name }) => name).join(' '));
   const reasons = [
     ...(away.length === 0 ? [] : [`${down} ${away.length === 1 ? 'is' : 'are'} not up`]),
-    ...(silent.length === 0 ? [] : [`${mute} ${silent.length === 1 ? 'does' : 'do'} not answer`]),
+    ...(silent.length === 0 ? [] : [`${mute} ${silent.length === 1 ? 'does' : 'do'} not respond`]),
   ];
   const all = excused.size === 0 ? 'all nodes are up' : 'all other nodes are up';
   return { name: 'up', passed, message: passed ? all : reasons.join('; ') };
 }
 
-/** A namespace must not end with fewer copies than it has in any data centre, for want of nodes. */
+/** Checks that no namespace loses replicas in any data centre because too few nodes remain. */
 function copiesCheck({ view, changes }: CheckedPlan): PlanCheck {
   const after = stateAfter(view.metadata, changes);
   const asked = new Set(
@@ -182,11 +196,11 @@ function copiesCheck({ view, changes }: CheckedPlan): PlanCheck {
     const left = effectiveReplication(after, planned);
     const centres = Object.entries(effectiveReplication(view.metadata, namespace));
     const isAsked = asked.has(namespace.id);
-    // More copies in one data centre are no help to the readers of another.
+    // Extra replicas in one data centre do not help readers in another.
     return centres.flatMap(([dc, now]) => {
       const next = left[dc] ?? 0;
       if (next >= now) return [];
-      const copies = `${next} ${next === 1 ? 'copy' : 'copies'}${centres.length > 1 ? ` in ${dc}` : ''}`;
+      const copies = `${next} ${next === 1 ? 'replica' : 'replicas'}${centres.length > 1 ? ` in ${dc}` : ''}`;
       const text = `${namespace.name} ${isAsked ? 'will' : 'would'} have ${copies}, not ${now}`;
       return [{ isAsked, text }];
     });
@@ -198,11 +212,14 @@ function copiesCheck({ view, changes }: CheckedPlan): PlanCheck {
   return {
     name: 'copies',
     passed,
-    message: told === '' ? 'no namespace loses a copy' : `${told}, as is asked`,
+    message: told === '' ? 'no namespace loses a replica' : `${told}, as requested`,
   };
 }
 
-/** More copies than there are nodes for may be asked for: they are made when there are. */
+/**
+ * Warns if a replication factor exceeds the node count. The missing replicas are created when more
+ * nodes join.
+ */
 function nodesChecks({ view, changes }: CheckedPlan): readonly PlanCheck[] {
   const after = stateAfter(view.metadata, changes);
   const asked = changes.flatMap((change) => {
@@ -213,7 +230,7 @@ function nodesChecks({ view, changes }: CheckedPlan): readonly PlanCheck[] {
     .flatMap((namespace) =>
       copiesByCentre(after, namespace).flatMap(({ dc, wanted, kept }): PlanCheck[] => {
         if (kept >= wanted) return [];
-        const message = `${namespace.name} will have ${kept} of ${wanted} copies in ${dc} until there are more nodes`;
+        const message = `${namespace.name} will have ${kept} of ${wanted} replicas in ${dc} until more nodes join`;
         return [{ name: 'nodes', passed: false, message }];
       }),
     );

@@ -14,10 +14,10 @@ import type { ClusterView, MetadataService, PeerDirectory } from '../services.js
 import { gainedRuns } from './gained-runs.js';
 import { leadOf, type LeadWitness } from './lead.js';
 
-/** Asks all members for their reports; those that do not answer are missing. */
+/** Collects reports from all members, omitting any that do not respond. */
 type AskReports = () => Promise<ReadonlyMap<NodeId, DriverReport>>;
 
-/** What the driver of a plan asks of a node. */
+/** The report fields that the plan driver uses. */
 export interface DriverReport extends Pick<NodeReport, 'planReport' | 'hintsRecovered'> {
   readonly hints: readonly Pick<NodeReport['hints'][number], 'target' | 'count' | 'state'>[];
 }
@@ -28,27 +28,27 @@ export interface PlanDriverParts {
   readonly log: Logger;
   readonly metadata: MetadataService;
   readonly liveness: LeadWitness & {
-    /** Whether a node, which may be up, can apply no epoch any more. */
+    /** Whether a node can no longer apply epochs, even if it is up. */
     hasFailedLog(nodeId: NodeId): boolean;
   };
   readonly peers: Pick<PeerDirectory, 'nameOf'>;
   /** The newest epoch that a node is known to have applied. */
   readonly epochOf: (nodeId: NodeId) => number;
   readonly ask: AskReports;
-  /** Whether this node has done what a step asks of the one that drives the plan. */
+  /** Whether this node has finished the driver's share of the current step. */
   readonly hasDriven: (plan: TopologyPlan) => boolean;
   readonly stopping: AbortSignal;
 }
 
-/** A pause of a plan, or its end, that nobody has asked for. */
+/** An automatic pause or resume of a plan. */
 type Pause = Pick<Extract<MetadataChange, { kind: 'pause-plan' }>, 'paused' | 'pausedFor'>;
 
-/** What a node lacks that does what the step asks: time. */
+/** The wait reason for a node that is working and only needs time. */
 const AT_WORK = '';
-/** What a node lacks that has not said anything about the step. */
-const TO_BEGIN = 'to begin';
+/** The wait reason for a node that has not reported on this step. */
+const TO_BEGIN = 'to start';
 
-/** What each node has done of a step. */
+/** Each node's progress in a step. */
 type StepDone = ReadonlyMap<NodeId, Pick<PlanReport, 'rangesDone' | 'movedBytes'>>;
 
 const NOTHING: StepDone = new Map();
@@ -56,15 +56,16 @@ const NOTHING: StepDone = new Map();
 type NextStep = Extract<MetadataChange, { kind: 'step-plan' }>['to'];
 
 /**
- * Proposes the next step of the plan that runs, when all that the step before asks is done. Every node has one, and the one of the first voter
- * that is up acts; when it dies, that of the next one goes on where it was.
+ * Proposes the next step of the running plan when the current step is complete. Every node has a
+ * driver, but only the first live voter's is active. If that node fails, the next voter continues
+ * from the same step.
  */
 export class PlanDriver {
   readonly #parts: PlanDriverParts;
   #timer: Timer | undefined;
   #running: Promise<void> = Promise.resolve();
   #waitsFor = '';
-  /** What each node has last said to have done of a step, and since when none has done more. */
+  /** Each node's last reported progress in the step, and when any node last advanced. */
   #progress = { of: '', done: NOTHING, sinceMs: 0 };
   #gainers: { readonly of: ClusterView; readonly nodeIds: readonly NodeId[] } | undefined;
 
@@ -82,18 +83,23 @@ export class PlanDriver {
     });
   }
 
-  /** Resolves when what is under way has ended; the signal must have come. */
+  /** Resolves when in-flight work has finished. Abort `stopping` first. */
   async idle(): Promise<void> {
     this.#timer?.cancel();
     await this.#running;
   }
 
-  /** Why the next step does not come, as far as this node drives the plan; empty when it does not, or nothing is in the way. */
+  /**
+   * What the next step is waiting for. Empty if it is not blocked or this node is not the driver.
+   */
   get waitsFor(): string {
     return this.#waitsFor;
   }
 
-  /** For how long the plan has not come on, in ms, as far as this node drives it: no step, no range, no byte. */
+  /**
+   * Milliseconds since the plan last advanced by a step, range or byte. Zero if this node is not
+   * the driver.
+   */
   get stalledMs(): number {
     const { of, sinceMs } = this.#progress;
     return of === '' ? 0 : this.#parts.clock.monotonicMs() - sinceMs;
@@ -120,13 +126,14 @@ export class PlanDriver {
     } catch (error) {
       if (!(error instanceof KvError)) throw error;
       this.#waitsFor = error.message;
-      log.debug('a plan does not step on yet', { error });
+      log.debug('could not advance the plan', { error });
     }
   }
 
   /**
-   * Notes how far a step is; empty when it is not for this node to say. Each node is held against itself: the others come on also while one does not
-   * answer, and one that was started again counts anew.
+   * Records progress in the step `of`, which is empty if this node is not driving a step. Each node
+   * is compared with its own last report. A total would hide progress when one node stops
+   * responding, or restarts and resets its counters.
    */
   #cameOn(of: string, done = NOTHING): void {
     const before = of === this.#progress.of ? this.#progress : undefined;
@@ -143,8 +150,9 @@ export class PlanDriver {
   }
 
   /**
-   * What is to be done about a node that is to join and dies: nothing can be moved to it, so the plan waits, as somebody may have to give it up; it goes
-   * on when the node is back. In `read-new` all is moved already, and it cannot be given up.
+   * Pauses the plan while a joining node is down, and resumes it when the node returns. No data can
+   * move to that node, and an operator may need to cancel the plan. There is no pause in
+   * `read-new`, because all data has moved and the plan cannot be cancelled.
    */
   #pauseOf({ step, paused, pausedFor, changes }: TopologyPlan): Pause | undefined {
     const { liveness } = this.#parts;
@@ -179,12 +187,15 @@ export class PlanDriver {
     }
     const lacking = await this.#lacking(view, plan);
     if (lacking.length === 0) return plan.step === 'prepare' ? 'write-both' : this.#turnReads(view);
-    // Those that are at work are shown by how far they are.
+    // Working nodes are shown by their progress instead.
     this.#waitsFor = lacking.filter((what) => what !== AT_WORK).join('; ');
     return undefined;
   }
 
-  /** From `read-new` on a plan cannot be given up: it is not begun while owners are away without which it could not end. */
+  /**
+   * Advances to `read-new` only if the owners needed to finish the plan are available. From that
+   * step on, the plan cannot be cancelled.
+   */
   #turnReads(view: ClusterView): NextStep | undefined {
     const { liveness, peers } = this.#parts;
     const away = unfencedOwners(
@@ -193,11 +204,11 @@ export class PlanDriver {
     );
     if (away.length === 0) return 'read-new';
     const names = away.map((nodeId) => peers.nameOf(nodeId)).join(' ');
-    this.#waitsFor = `${names} to serve again: all is moved already, and cancelling drops the moved copies`;
+    this.#waitsFor = `${names} to serve again: all data has moved, and cancelling drops the new replicas`;
     return undefined;
   }
 
-  /** What those that gain ranges, and this node, have not done yet. */
+  /** Lists the unfinished work of this node and of the nodes that gain ranges. */
   async #lacking(view: ClusterView, plan: TopologyPlan): Promise<readonly string[]> {
     const { ownId, ask, peers } = this.#parts;
     const asked = [...new Set([ownId, ...this.#gainersOf(view)])];
@@ -206,13 +217,14 @@ export class PlanDriver {
       report?.stepEpoch === plan.stepEpoch ? [[nodeId, report] as const] : [],
     );
     this.#cameOn(`${plan.id} ${plan.stepEpoch}`, new Map(ofStep));
-    /** Who lacks what: most wait for the same one. */
+    /** Node names grouped by wait reason, because most nodes wait for the same peer. */
     const lacking = new Map<string, string[]>();
     for (const nodeId of asked) {
       const report = reports.get(nodeId)?.planReport;
       const hasBegun = report?.plan === plan.id && report.stepEpoch === plan.stepEpoch;
       const isDone = hasBegun && report.isDone;
-      // What it did before it drove the plan does not count: ranges that nobody gains fall to it since.
+      // Finishing before it became the driver is not enough: the driver also handles the ranges
+      // that no node gains.
       if (isDone && (nodeId !== ownId || this.#parts.hasDriven(plan))) continue;
       const what = hasBegun ? report.waitsFor : TO_BEGIN;
       lacking.set(what, [...(lacking.get(what) ?? []), peers.nameOf(nodeId)]);
@@ -223,7 +235,10 @@ export class PlanDriver {
     });
   }
 
-  /** Once for each state of the cluster: it goes over all of the ring, and is asked for every second. */
+  /**
+   * Returns the nodes that gain ranges. The result is cached per view, because it scans the whole
+   * ring and is needed every second.
+   */
   #gainersOf(view: ClusterView): readonly NodeId[] {
     if (this.#gainers?.of === view) return this.#gainers.nodeIds;
     const { members, namespaces } = view.metadata;
@@ -236,11 +251,14 @@ export class PlanDriver {
     return nodeIds;
   }
 
-  /** No reader must be left that asks the old owners when writes go to the new ones only. */
+  /**
+   * Decides whether the plan can finish. Reads from the old owners must be fenced before writes go
+   * only to the new owners.
+   */
   async #finish(view: ClusterView, { stepEpoch }: TopologyPlan): Promise<NextStep | undefined> {
     const { epochOf } = this.#parts;
     if (unfencedOwners(view, (nodeId) => epochOf(nodeId) >= stepEpoch).length > 0) {
-      this.#waitsFor = 'the step to be applied by the owners';
+      this.#waitsFor = 'the owners to apply the step';
       return undefined;
     }
     const held = await this.#heldByLeavers(view);
@@ -249,19 +267,22 @@ export class PlanDriver {
     return undefined;
   }
 
-  /** A node that leaves must not take votes with it, nor hints that are the only copy of what level `any` acknowledged. */
+  /**
+   * Returns why a leaving node cannot go yet. It must first hand over its vote and its hints, which
+   * may be the only copy of a write acknowledged at level `any`.
+   */
   async #heldByLeavers({ metadata }: ClusterView): Promise<string | undefined> {
     const { liveness, ask, peers } = this.#parts;
     const leaving = metadata.members.filter(({ state }) => state === 'leaving');
     const voter = leaving.find(({ nodeId }) => metadata.voters.includes(nodeId));
-    if (voter !== undefined) return `${voter.name} to give its vote away`;
-    // One that is merely suspected may answer again in a moment.
+    if (voter !== undefined) return `${voter.name} to hand over its vote`;
+    // Include suspect nodes, which may respond again soon.
     const alive = leaving.filter(({ nodeId }) => liveness.stateOf(nodeId) !== 'down');
     if (alive.length === 0) return undefined;
     const reports = await ask();
     const keeper = alive.find(({ nodeId }) => !keepsNoHints(reports.get(nodeId)));
     if (keeper === undefined) return undefined;
-    const held = `the hints that ${keeper.name} keeps to be sent`;
+    const held = `${keeper.name} to deliver its hints`;
     const paused = reports.get(keeper.nodeId)?.hints.find(({ state }) => state === 'paused');
     return paused === undefined
       ? held
@@ -269,13 +290,19 @@ export class PlanDriver {
   }
 }
 
-/** Only who has counted its hints since its start can say that. An older release does not tell whether it has: its word is taken. */
+/**
+ * Whether a node has no hints. Its report is trusted only after it has counted its hints since
+ * startup. Older releases do not report that, and are always trusted.
+ */
 function keepsNoHints(report: DriverReport | undefined): boolean {
   if (report === undefined || report.hintsRecovered === false) return false;
   return report.hints.every(({ count }) => count === 0);
 }
 
-/** The owners that do not do what is asked, of ranges that move and are not fenced without them; none when every range is fenced. */
+/**
+ * Returns the owners that fail `does` and so prevent a moving range from being fenced. Empty if
+ * every range is fenced.
+ */
 function unfencedOwners(view: ClusterView, does: (nodeId: NodeId) => boolean): readonly NodeId[] {
   const { members, namespaces, plan } = view.metadata;
   const dcs = new Map(members.map(({ nodeId, dc }) => [nodeId, dc]));

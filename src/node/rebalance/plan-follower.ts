@@ -34,7 +34,7 @@ export interface PlanFollowerParts {
   readonly repairs: Pick<GroupRepairs, 'run'> & {
     readonly pace: Pick<GroupRepairs['pace'], 'slowestOfAll'>;
   };
-  /** Removes all that this node holds of some slots, durably. */
+  /** Durably deletes this node's data in the given slots. */
   readonly clear: (
     namespace: number,
     runs: readonly SlotRun[],
@@ -44,8 +44,9 @@ export interface PlanFollowerParts {
 }
 
 /**
- * Does what the plan that runs asks of this node: makes room for what it gains, then has that brought to it, and says how far it is. What is moved is
- * where it belongs as soon as it is there: after a start all is compared again, which costs little, and goes on with what is missing.
+ * Performs this node's part of the running plan: clears the ranges that it gains, streams their
+ * data, and reports progress. Data goes straight into the store, so after a restart a cheap
+ * comparison finds what is still missing.
  */
 export class PlanFollower {
   readonly #parts: PlanFollowerParts;
@@ -71,7 +72,7 @@ export class PlanFollower {
     });
   }
 
-  /** Resolves when what is under way has ended; the signal must have come. */
+  /** Resolves when in-flight work has finished. Abort `stopping` first. */
   async idle(): Promise<void> {
     this.#timer?.cancel();
     this.#unsubscribe();
@@ -79,14 +80,14 @@ export class PlanFollower {
     await this.#running;
   }
 
-  /** How far this node is; undefined while no plan runs. */
+  /** Returns this node's progress, or undefined if no plan is running. */
   report(): PlanReport | undefined {
     const plan = this.#parts.metadata.current()?.metadata.plan;
     const nowMs = this.#parts.clock.monotonicMs();
     return this.#state?.plan === plan?.id ? this.#state?.report(nowMs, this.#slowest()) : undefined;
   }
 
-  /** Whether this node has done all that the step asks of the one that drives the plan. */
+  /** Whether this node has finished the driver's share of the current step. */
   hasDriven({ id, stepEpoch, step }: TopologyPlan): boolean {
     const state = this.#state;
     if (state?.plan !== id || state.stepEpoch !== stepEpoch || !state.isDone) return false;
@@ -103,7 +104,8 @@ export class PlanFollower {
     const plan = view?.metadata.plan;
     if (view === undefined || plan === undefined || plan.paused) return;
     const state = this.#stateOf(plan);
-    // Whoever drives the plan from now on sees himself to the ranges that nobody gains: the one before may not have come to it.
+    // A new driver redoes the ranges that no node gains, because the previous driver may not have
+    // finished them.
     if (state.isDone && (this.hasDriven(plan) || !this.#isLead(view))) return;
     try {
       if (plan.step === 'prepare') await this.#makeRoom(view, state);
@@ -113,7 +115,7 @@ export class PlanFollower {
       if (!(error instanceof KvError)) throw error;
       if (state.signal.aborted) return;
       state.waitsFor = error.message;
-      this.#parts.log.debug('a step of a plan is tried again', { error });
+      this.#parts.log.debug('plan step failed; retrying', { error });
     }
   }
 
@@ -125,13 +127,16 @@ export class PlanFollower {
     return this.#state;
   }
 
-  /** What an earlier ownership, or a move that was given up, has left would come back to life as news: it goes before anything is written here. */
+  /**
+   * Clears the gained ranges before they receive writes. Stale data from earlier ownership or a
+   * cancelled move would otherwise be resurrected.
+   */
   async #makeRoom(view: ClusterView, state: PlanState): Promise<void> {
     const { ownId, clear } = this.#parts;
     for (const namespace of view.metadata.namespaces) {
       const runs = gainedRuns(view, namespace, ownId);
       if (leavesIn(runs) === 0) continue;
-      state.waitsFor = `${this.#namesOf([ownId])} to clear what it held of these ranges before`;
+      state.waitsFor = `${this.#namesOf([ownId])} to clear stale data from its new ranges`;
       await clear(namespace.id, runs, state.signal);
       if (state.signal.aborted) return;
     }
@@ -149,7 +154,7 @@ export class PlanFollower {
     const isOver = (): boolean => state.signal.aborted;
     await eachAtOnce(left, LIMITS.planGroupsAtOnce, async (group) => {
       if (isOver()) return;
-      // One that cannot be moved now does not keep the others.
+      // A blocked group must not delay the others.
       const why = await this.#moveGroup(view, group, state).catch(reasonOf);
       if (isOver()) return;
       if (why === undefined) {
@@ -166,7 +171,10 @@ export class PlanFollower {
     return leadOf(metadata, this.#parts.liveness) === this.#parts.ownId;
   }
 
-  /** Groups that this node moves: those that it gains, and, while it drives the plan, those that nobody gains. */
+  /**
+   * Returns the groups that this node moves: its share of those it gains and, if it is the driver,
+   * those that no node gains.
+   */
   #ownGroups(view: ClusterView, isLead: boolean): readonly MovingGroup[] {
     const { ownId } = this.#parts;
     return view.metadata.namespaces
@@ -177,7 +185,7 @@ export class PlanFollower {
       });
   }
 
-  /** Gives what is in the way, or undefined when the group is where it belongs. */
+  /** Moves one group. Returns undefined on success, or the reason that it is blocked. */
   async #moveGroup(
     view: ClusterView,
     { namespace, owners, runs, ranges }: MovingGroup,
@@ -189,9 +197,10 @@ export class PlanFollower {
     const forgotten = forgottenIn(view.metadata.plan?.changes);
     const isForgotten = (nodeId: NodeId): boolean => forgotten.has(nodeId);
     const has = (nodeId: NodeId): boolean => epochOf(nodeId) >= state.stepEpoch;
-    // A write that was planned before could still be acknowledged by nodes that do not know of the plan, and be missed here.
+    // Without the fence, nodes unaware of this step could still acknowledge a write routed under an
+    // older epoch, and the move would miss it.
     if (!isFenced(owners, { dcOf, does: has, isForgotten }))
-      return `the step to be applied by ${this.#namesOf(owners.write.filter((id) => !has(id) && !isForgotten(id)))}`;
+      return `${this.#namesOf(owners.write.filter((id) => !has(id) && !isForgotten(id)))} to apply the step`;
     const isEnough = (partners: readonly NodeId[]): boolean =>
       isCovered(owners, { dcOf, does: (id) => has(id) && partners.includes(id), isForgotten });
     const gainers = gainersOf(owners);
@@ -205,17 +214,17 @@ export class PlanFollower {
     let counted = 0;
     const { metadata } = this.#parts;
     try {
-      // With one owner left there is nothing to compare: it has all that was acknowledged.
+      // If only one owner remains, it has all acknowledged writes and there is nothing to compare.
       await repairs.run(group, {
         signal: state.signal,
-        // It may be changed while records are moved.
+        // A getter, because the rate limit can change during the move.
         get bytesPerSecond() {
           const current = metadata.current()?.metadata ?? view.metadata;
           return streamRateOf(current) / LIMITS.planGroupsAtOnce;
         },
         isEnough,
         onStep: (step) => {
-          // All owners have answered: what was in the way before is no more.
+          // All owners have responded, so clear the previous wait reason.
           if (step === 'hash') state.waitsFor = '';
         },
         onDone: ({ sentBytes }) => {
@@ -265,19 +274,19 @@ function sumOf(groups: readonly MovingGroup[]): number {
   return groups.reduce((sum, { ranges }) => sum + ranges, 0);
 }
 
-/** Slots of one namespace that move in the same way: from the same owners to the same ones. */
+/** Slots of one namespace that have the same old owners and the same new owners. */
 interface MovingGroup {
   readonly namespace: number;
   readonly owners: Owners;
   readonly runs: readonly LeafRun[];
-  /** Pieces of the ring that these are. */
+  /** Number of ring ranges in the group. */
   readonly ranges: number;
 }
 
-/** Runs of slots that are moved together at most: what is under way is ended between groups. */
+/** Maximum slot runs per group. It bounds the work between the points at which a move can stop. */
 const RUNS_MOST = 64;
 
-/** What of a namespace moves, in the order of the ring. */
+/** Groups a namespace's moving ranges, in ring order. */
 function movingGroups(namespace: number, ranges: Iterable<OwnedRange>): readonly MovingGroup[] {
   const open = new Map<Owners, { runs: LeafRun[]; ranges: number }>();
   const groups: { owners: Owners; runs: LeafRun[]; ranges: number }[] = [];
@@ -296,14 +305,15 @@ function movingGroups(namespace: number, ranges: Iterable<OwnedRange>): readonly
   return groups.map((group) => ({ namespace, ...group }));
 }
 
-/** Those that hold a copy after the plan and did not before. */
+/** Returns the new owners that were not owners before the plan. */
 function gainersOf({ old, next }: Owners): readonly NodeId[] {
   return next.filter((nodeId) => !old.includes(nodeId));
 }
 
 /**
- * Who moves a group: one of those that gain it, so that most of what is moved goes over the network once. Undefined when nobody gains it, as
- * where copies become fewer: whoever drives the plan makes the owners equal then.
+ * Picks a gaining node to move a group, so that most data crosses the network only once. Returns
+ * undefined if no node gains the group, for example when the replication factor drops. The plan
+ * driver then repairs it.
  */
 function moverOf({ owners, runs }: MovingGroup): NodeId | undefined {
   const gainers = gainersOf(owners).toSorted();

@@ -9,16 +9,19 @@ import type { PlanNodeView, PlanPreview } from '../../core/views/topology-views.
 import type { ClusterView } from '../services.js';
 import { streamRateOf } from './planned-views.js';
 
-/** A piece of the ring, and who holds it before and after. */
+/** A range of the ring, with its owners before and after the plan. */
 export interface MovedPiece {
   readonly namespace: Namespace;
-  /** Of the ring, 0..1. */
+  /** Share of the ring, 0..1. */
   readonly share: number;
   readonly old: readonly NodeId[];
   readonly next: readonly NodeId[];
 }
 
-/** What a plan makes of each piece of the ring, for every namespace; the view has a plan, prepared at least. */
+/**
+ * Returns the old and new owners of every range in every namespace. The view must have a plan, in
+ * any step.
+ */
 export function piecesOf(view: ClusterView): readonly MovedPiece[] {
   const { planned } = view;
   if (planned === undefined) return [];
@@ -35,23 +38,23 @@ export function piecesOf(view: ClusterView): readonly MovedPiece[] {
   });
 }
 
-/** Whether a piece has other owners after the plan. */
+/** Whether the plan changes a range's owners. */
 export function moves({ old, next }: MovedPiece): boolean {
   return old.length !== next.length || next.some((nodeId) => !old.includes(nodeId));
 }
 
-/** Whether a piece has an owner after the plan that it has not now, and must be given it. */
+/** Whether a range gains an owner, so that its data must be copied. */
 function isCopied({ old, next }: MovedPiece): boolean {
   return next.some((nodeId) => !old.includes(nodeId));
 }
 
-/** What is known of the nodes. */
+/** Node reports and liveness, used to preview and check a plan. */
 export interface PlanKnowledge {
   readonly reports: ReadonlyMap<NodeId, NodeReport>;
   readonly stateOf: (nodeId: NodeId) => LivenessState;
 }
 
-/** What the plan of a view moves, in figures; the checks are another matter. */
+/** Estimates how much data the view's plan moves. Does not run the checks. */
 export function previewOf(
   view: ClusterView,
   { reports, stateOf }: PlanKnowledge,
@@ -62,7 +65,7 @@ export function previewOf(
     holds: shareOf(own, ({ old }) => old.includes(nodeId)),
     loadBytes,
   }));
-  // What a store needs for itself is no data.
+  // An unopened cluster has no data to move, only store overhead.
   const hasData = view.metadata.opened;
   const density = hasData ? (bytesOfRing(kept) ?? 0) : 0;
   const nodes = view.metadata.members
@@ -90,7 +93,7 @@ export function previewOf(
     movingRanges: pieces.filter(moves).length,
     copiedRanges: hasData ? pieces.filter(isCopied).length : 0,
     movedBytes,
-    // Those that gain ranges are given them at the same time.
+    // Nodes receive their ranges in parallel.
     movedMs: (most * 1000) / streamRateOf(view.metadata),
     nodes,
   };

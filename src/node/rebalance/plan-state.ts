@@ -1,24 +1,27 @@
 import type { TopologyPlan } from '../../core/topology/topology-plan.js';
 import type { PlanReport, PlanStream } from '../../core/views/plan-views.js';
 
-/** What one node has done of one step of a plan; it is made anew for the next step, and after a start. */
+/** One node's progress in one plan step. It is reset for each step and on restart. */
 export class PlanState {
   readonly plan: number;
   readonly stepEpoch: number;
   readonly #abort = new AbortController();
-  /** Groups of ranges that are done, by what they consist of. */
+  /** Completed groups, keyed by namespace and slot runs. */
   readonly #done: Set<string>;
   isDone = false;
-  /** It was done by a node that drove the plan: also what falls to nobody else. */
+  /** Whether this node finished the step as the driver, including the ranges that no node gains. */
   isDriven = false;
   ranges: number;
   rangesDone: number;
   movedBytes: number;
   waitsFor = '';
-  /** What is being moved now, and since when, on the monotonic clock. */
+  /** Active streams, with their monotonic start times. */
   readonly #streams = new Map<string, Omit<PlanStream, 'forMs'> & { readonly sinceMs: number }>();
 
-  /** What was done of the step before the plan was paused is done: writes went to all owners meanwhile. */
+  /**
+   * Keeps the step's progress from before a pause. It is still valid, because writes went to all
+   * owners during the pause.
+   */
   constructor({ id, stepEpoch }: TopologyPlan, before: PlanState | undefined) {
     this.plan = id;
     this.stepEpoch = stepEpoch;
@@ -29,7 +32,7 @@ export class PlanState {
     this.rangesDone = known?.rangesDone ?? 0;
   }
 
-  /** Comes when the step is over, or the plan waits. */
+  /** Aborted when the step finishes or the plan is paused. */
   get signal(): AbortSignal {
     return this.#abort.signal;
   }
@@ -50,7 +53,7 @@ export class PlanState {
     this.#done.add(group);
   }
 
-  /** Notes what is being moved of a group, or, with undefined, that it is not any more. */
+  /** Records a group's active stream, or clears it if `stream` is undefined. */
   stream(
     group: string,
     stream: (Omit<PlanStream, 'forMs'> & { readonly sinceMs: number }) | undefined,
@@ -59,7 +62,7 @@ export class PlanState {
     else this.#streams.set(group, stream);
   }
 
-  /** @param slowest who takes least of what is moved, and why */
+  /** @param slowest the node that limits the transfer rate, and why */
   report(nowMs: number, slowest: string): PlanReport {
     const { plan, stepEpoch, isDone, ranges, rangesDone, movedBytes, waitsFor } = this;
     const streams = [...this.#streams.values()].map(({ sinceMs, ...stream }): PlanStream => ({

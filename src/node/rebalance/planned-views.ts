@@ -8,12 +8,12 @@ import { assert } from '../../stdx/assert.js';
 import type { LivenessService } from '../services.js';
 import { leadOf } from './lead.js';
 
-/** What is known of the nodes where a plan is shown. */
+/** The liveness and node reports needed to display a plan. */
 export interface PlanWitness extends Pick<LivenessService, 'stateOf'> {
   readonly reportOf: (nodeId: NodeId) => NodeReport | undefined;
 }
 
-/** What is staged, and the plan that runs, in the words of people. */
+/** Returns the staged changes and the running plan in human-readable form. */
 export function plannedViews(
   state: ClusterMetadata,
   witness: PlanWitness,
@@ -23,7 +23,7 @@ export function plannedViews(
     changes.map((change) => changeView(state, change));
   const lead = leadOf(state, {
     stateOf: (nodeId) => witness.stateOf(nodeId),
-    // As it says itself, to whoever asks it.
+    // Use the node's own report.
     hasFailed: (nodeId) => witness.reportOf(nodeId)?.ready === false,
   });
   const told = lead === undefined ? undefined : witness.reportOf(lead);
@@ -45,7 +45,7 @@ export function plannedViews(
   };
 }
 
-/** So fast is a node that gains ranges given records, at most, in bytes per second. */
+/** Returns the streaming rate limit for each receiving node, in bytes per second. */
 export function streamRateOf({
   streamBytesPerSecond,
 }: Pick<ClusterMetadata, 'streamBytesPerSecond'>): number {
@@ -55,7 +55,7 @@ export function streamRateOf({
 function changeView(state: ClusterMetadata, change: PlannedChange): PlannedChangeView {
   const nameOf = (nodeId: NodeId): string => {
     const member = state.members.find((one) => one.nodeId === nodeId);
-    assert(member !== undefined, 'what changes is a member');
+    assert(member !== undefined, 'a planned change refers to a member');
     return member.name;
   };
   const nothing = { node: '', replaces: '', namespace: '', replication: {} };

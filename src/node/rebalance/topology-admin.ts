@@ -41,9 +41,9 @@ export interface TopologyAdminParts {
   readonly metadata: MetadataService;
   readonly liveness: Pick<LivenessService, 'stateOf'>;
   readonly peers: PeerDirectory;
-  /** The reports of all members that answer. */
+  /** Collects the reports of all members that respond. */
   readonly ask: () => Promise<ReadonlyMap<NodeId, NodeReport>>;
-  /** Gives the log other voters; all of the electorate must agree. */
+  /** Replaces the voters. The whole electorate must agree. */
   readonly recover: (
     order: { readonly electorate: readonly NodeId[]; readonly voters: readonly NodeId[] },
     remainingMs: number,
@@ -52,20 +52,20 @@ export interface TopologyAdminParts {
   readonly name: () => string;
 }
 
-/** An order that is carried out by entries of the log. */
+/** A request that is carried out through ordinary log entries. */
 interface LoggedOrder extends Pick<TopologyOrder, 'commit'> {
   readonly change: LoggedChange;
 }
 
-/** Orders about which nodes there are to be, and what they keep. */
+/** Actions that change membership or data placement. */
 const PLANS: ReadonlySet<TopologyOrder['change']['action']> = new Set([
   ...(['leave', 'remove', 'forget', 'replace', 'replicate', 'rebalance', 'commit'] as const),
 ]);
 
-/** Entries that are tried out before they are proposed need an id; nobody sees it. */
+/** A placeholder id for entries that are applied locally as a trial. It is never exposed. */
 const TRIED = '0000000000000000';
 
-/** Shows how the ring is to change, or changes, and takes orders about it. */
+/** Shows staged and running ring changes, and handles admin requests for them. */
 export class TopologyAdmin {
   readonly #parts: TopologyAdminParts;
 
@@ -73,19 +73,21 @@ export class TopologyAdmin {
     this.#parts = parts;
   }
 
-  /** @throws KvError KV_NOT_READY before the node is in a cluster */
+  /** @throws KvError KV_NOT_READY if the node has not joined a cluster */
   async view(): Promise<TopologyView> {
     return this.#viewOf(this.#current().metadata, await this.#knowledge());
   }
 
   /**
-   * Stages, discards, begins, pauses or cancels, and gives what has come of it.
-   * @throws KvError KV_PLAN_REFUSED, KV_USAGE for a node that nobody has, KV_NAMESPACE_UNKNOWN, KV_EPOCH_CHANGED, KV_NO_VOTER_MAJORITY
+   * Stages, discards, starts, pauses or cancels a change, and returns the resulting view.
+   * @throws KvError KV_PLAN_REFUSED, KV_USAGE for an unknown node, KV_NAMESPACE_UNKNOWN,
+   * KV_EPOCH_CHANGED, KV_NO_VOTER_MAJORITY
    */
   async change(order: TopologyOrder, remainingMs: number): Promise<TopologyView> {
     const { clock } = this.#parts;
     const endMs = clock.monotonicMs() + remainingMs;
-    // Asking all nodes takes a part of it: whoever gave the order is told what became of it before he stops to listen.
+    // Collecting reports uses part of the timeout. Track the remainder so that the caller gets a
+    // result before its deadline.
     const leftMs = (): number => Math.max(1, endMs - clock.monotonicMs());
     const knowledge = await this.#knowledge();
     const before = this.#current().metadata;
@@ -106,7 +108,7 @@ export class TopologyAdmin {
       .filter((change) => !isDone(before, change))
       .reduce(tryOut, before);
     if (PLANS.has(wanted.action)) refuseDeadEnd(tried);
-    // Else a dry run would promise what is refused.
+    // Check this here too, or a dry run would pass for a change that is later refused.
     await refuseUnreadable(this.#parts, before, tried.minFormat);
     if (begins) this.#check(tried, before, { order, knowledge });
     if (order.dryRun) return this.#viewOf(tried, knowledge);
@@ -115,7 +117,7 @@ export class TopologyAdmin {
     const decide = (state: ClusterMetadata, change: MetadataChange): MetadataChange | undefined => {
       if (change.kind === 'begin-plan') {
         refuseUnseen(state, expected);
-        // A namespace may have been made, or a node have been staged, since it was tried.
+        // A namespace may have been created or a node staged since the trial.
         refuseDeadEnd(tryOut(state, change));
       }
       if (wanted.action === 'discard') refuseUnseenDiscard(state, change, order.expected);
@@ -142,7 +144,7 @@ export class TopologyAdmin {
     if (blockers.length === 0 || order.dryRun) return;
     throw new KvError(
       'KV_PLAN_REFUSED',
-      `the plan was not begun: ${blockers.map(({ message }) => message).join('; ')}`,
+      `the plan was not started: ${blockers.map(({ message }) => message).join('; ')}`,
       { hints: ['kv cluster plan', 'kv status'] },
     );
   }
@@ -169,7 +171,7 @@ export class TopologyAdmin {
     };
   }
 
-  /** Of the plan that runs, or of what is staged as if it began now. */
+  /** Previews the running plan, or the staged changes as if they started now. */
   #previewOf(
     state: ClusterMetadata,
     running: number | undefined,
@@ -181,7 +183,7 @@ export class TopologyAdmin {
     const view = this.#viewWith(state, changes);
     const figures = previewOf(view, knowledge);
     const judged = { view, changes, running };
-    // A plan that runs was judged when it began.
+    // A running plan was already checked when it started.
     const checks: readonly PlanCheck[] =
       plan === undefined || plan.id > this.#current().metadata.epoch
         ? checksOf(judged, knowledge)
@@ -189,7 +191,10 @@ export class TopologyAdmin {
     return { ...figures, checks };
   }
 
-  /** As if the changes had begun, unless they have: then it is the view that everything goes by, and costs nothing. */
+  /**
+   * Returns a view in which the changes have started. If they really have, it reuses the current
+   * view.
+   */
   #viewWith(state: ClusterMetadata, changes: TopologyPlan['changes']): ClusterView {
     const current = this.#current();
     if (state.plan !== undefined && state === current.metadata) return current;
@@ -200,7 +205,7 @@ export class TopologyAdmin {
   #current(): ClusterView {
     const view = this.#parts.metadata.current();
     if (view !== undefined) return view;
-    throw new KvError('KV_NOT_READY', 'the node has not entered its cluster yet');
+    throw new KvError('KV_NOT_READY', 'the node has not joined its cluster yet');
   }
 }
 
@@ -208,13 +213,16 @@ function tryOut(state: ClusterMetadata, change: MetadataChange): ClusterMetadata
   return applyEntry(state, { epoch: state.epoch + 1, id: TRIED, change });
 }
 
-/** A plan that would lose data, or never end. @throws KvError KV_PLAN_REFUSED */
+/** Refuses a plan that would lose data or never finish. @throws KvError KV_PLAN_REFUSED */
 function refuseDeadEnd(state: ClusterMetadata): void {
   checkReplicasRemain(state);
   refuseVoterless(state);
 }
 
-/** A pause, or a maintenance, or its end, that somebody has asked for already, by a lost answer or beside us, is not made again. */
+/**
+ * Whether a pause, resume or maintenance change is already in effect, for example after a lost
+ * reply or a concurrent request.
+ */
 function isDone({ plan, maintenance = [] }: ClusterMetadata, change: MetadataChange): boolean {
   if (change.kind === 'maintain') return maintenance.includes(change.nodeId) === change.on;
   return (
@@ -226,8 +234,9 @@ function isDone({ plan, maintenance = [] }: ClusterMetadata, change: MetadataCha
 }
 
 /**
- * The failure of an order of which these entries are in the log already. It says what has become of them, for the same order given again would be refused
- * beside what it has staged.
+ * Builds the error for a request that failed after committing some of its entries. The message
+ * describes their effect, because a plain retry would conflict with the change that is already
+ * staged.
  */
 function halfDone(
   failure: KvError,
@@ -236,12 +245,15 @@ function halfDone(
 ): KvError {
   const { code, message, outcome, replicas } = failure;
   const isStaged = done.at(-1)?.kind !== 'discard';
-  const mayRun = outcome === 'unknown' ? ', unless the plan has begun' : '';
-  const what = isStaged ? `it stays staged${mayRun}` : 'what was staged of it is taken back';
+  const mayRun = outcome === 'unknown' ? ', unless the plan has started' : '';
+  const what = isStaged
+    ? `the change is still staged${mayRun}`
+    : 'the previously staged change was discarded';
   return new KvError(code, `${message}; ${what}`, {
     outcome: 'unknown',
     replicas,
-    // The newcomer that is to replace a node would be no member any more if it were discarded: that order is carried on with.
+    // Suggest committing a staged replacement, because discarding it would also remove the new node
+    // from the cluster.
     hints: [
       'kv cluster plan',
       ...(isStaged && change.action === 'replace' ? ['kv cluster commit'] : []),
@@ -251,8 +263,9 @@ function halfDone(
 }
 
 /**
- * Who is to decide, and to vote from then on, when a majority of the voters is lost for good.
- * @throws KvError KV_PLAN_REFUSED when it is not, when that cannot be told, or when as many nodes are missing as are there, unless that is meant
+ * Chooses the electorate and the new voters after a majority of voters is permanently lost.
+ * @throws KvError KV_PLAN_REFUSED if the majority is not lost, if liveness is uncertain, or if at
+ * most half of the members are up and `isMinorityMeant` is false
  */
 function afterLostVoters(
   { metadata }: ClusterView,
@@ -265,23 +278,28 @@ function afterLostVoters(
   const alive = metadata.voters.filter((id) => stateOf(id) !== 'down');
   if (alive.length >= majority(total))
     throw refused(
-      `${alive.length} of ${total} voters are not down (${alive.map(nameOf).join(' ')}), and ${majority(total)} are enough: nothing is to be recovered`,
+      `${alive.length} of ${total} voters are alive (${alive.map(nameOf).join(' ')}) and a majority is ${majority(total)}: no recovery is needed`,
     );
   const unsure = present.filter(({ nodeId }) => stateOf(nodeId) === 'suspect');
   if (unsure.length > 0)
-    throw refused(`${namesOf(unsure)} may be alive or not: wait until that is known`);
+    throw refused(
+      `${namesOf(unsure)} may still be alive: wait until every node is marked up or down`,
+    );
   const live = present.filter(({ nodeId }) => stateOf(nodeId) === 'up');
   const silent = live.filter(({ nodeId }) => !reports.has(nodeId));
-  if (silent.length > 0) throw refused(`${namesOf(silent)} did not answer, and all have to agree`);
+  if (silent.length > 0)
+    throw refused(`${namesOf(silent)} did not respond, and all live nodes must agree`);
   for (const voter of metadata.voters.filter((id) => !alive.includes(id))) {
     const seers = seersOf(voter, reports);
     if (seers.length > 0)
-      throw refused(`${nameOf(voter)} is alive, as ${seers.join(' ')} say: its vote counts`);
+      throw refused(
+        `${nameOf(voter)} is alive according to ${seers.join(' ')}: its vote still counts`,
+      );
   }
   if (live.length * 2 <= present.length && !isMinorityMeant)
     throw new KvError(
       'KV_PLAN_REFUSED',
-      `only ${live.length} of ${present.length} nodes are up: the others may be alive beyond a broken network, and go on by themselves`,
+      `only ${live.length} of ${present.length} nodes are up: the others may still be running behind a network partition`,
       { hints: ['kv status', '--minority'] },
     );
   return { electorate: live.map(({ nodeId }) => nodeId), voters: targetVoters(live) };
@@ -296,8 +314,9 @@ function refused(message: string): KvError {
 }
 
 /**
- * Refuses what is staged, or a plan, during which no member may be given a vote: whoever leaves has to hand its own on, and whoever joins gets none
- * before the plan is done, so it would never end. As `checkReplicasRemain` it is asked before anything is proposed.
+ * Refuses staged changes or a plan that leaves no member eligible to vote. Leaving nodes must hand
+ * over their votes, and joining nodes cannot vote until the plan finishes, so such a plan would
+ * never finish. Like `checkReplicasRemain`, it runs before proposing.
  * @throws KvError KV_PLAN_REFUSED
  */
 function refuseVoterless(state: ClusterMetadata): void {
@@ -305,7 +324,7 @@ function refuseVoterless(state: ClusterMetadata): void {
   if (members.some((member) => member.state === 'normal')) return;
   throw new KvError(
     'KV_PLAN_REFUSED',
-    'all members would leave at once, with nobody to hand their votes to: let the new nodes join first, then let the old ones leave',
+    'all members would leave in one plan, with no node to take over their votes: add the new nodes first, then retire the old ones',
     { hints: ['kv cluster plan'] },
   );
 }

@@ -2,11 +2,11 @@ import type { TopologyPlan } from '../../core/topology/topology-plan.js';
 import type { PlanReport } from '../../core/views/plan-views.js';
 import type { Metrics } from '../../env/metrics.js';
 
-/** What is told of the plan that runs when somebody looks. */
+/** The sources of the plan metrics, read on each scrape. */
 export interface PlanGauges {
   readonly plan: () => TopologyPlan | undefined;
   readonly report: () => PlanReport | undefined;
-  /** For how long it has not come on, where this node drives it, in ms. */
+  /** Milliseconds without progress, if this node drives the plan. */
   readonly stalledMs: () => number;
 }
 
@@ -19,38 +19,38 @@ export function topologyMetrics(metrics: Metrics, { plan, report, stalledMs }: P
   };
   gauge(
     'kv_plan_step',
-    'Step of the plan that changes the ring: 1 prepare, 2 write-both, 3 read-new; 0 while none runs.',
+    'Step of the running plan: 1 prepare, 2 write-both, 3 read-new; 0 if there is no plan.',
     () => {
       const step = plan()?.step;
       return step === undefined ? 0 : STEPS[step];
     },
   );
-  gauge('kv_plan_paused', '1 while the plan that changes the ring is paused.', () =>
+  gauge('kv_plan_paused', '1 while the running plan is paused.', () =>
     plan()?.paused === true ? 1 : 0,
   );
   gauge(
     'kv_plan_stalled_seconds',
-    'For how long the plan that this node drives has not come on: no step, no range, no byte.',
+    'Time since the plan driven by this node last advanced by a step, range or byte.',
     () => stalledMs() / 1000,
   );
   gauge(
     'kv_plan_streams',
-    'Groups of ranges that are being moved for this node now.',
+    'Groups of ranges that this node is currently moving.',
     () => report()?.streams.length ?? 0,
   );
   gauge(
     'kv_plan_ranges',
-    'Ranges that this node has to see to in the step of the plan that runs.',
+    'Ranges assigned to this node in the current plan step.',
     () => report()?.ranges ?? 0,
   );
   gauge(
     'kv_plan_ranges_done',
-    'Those of the ranges of kv_plan_ranges that are done.',
+    'Ranges that this node has completed in the current plan step.',
     () => report()?.rangesDone ?? 0,
   );
   gauge(
     'kv_plan_moved_bytes',
-    'Bytes of records that were moved by this node for the step of the plan that runs.',
+    'Bytes of records moved by this node in the current plan step.',
     () => report()?.movedBytes ?? 0,
   );
 }

@@ -10,7 +10,7 @@ import { PlanFollower, type PlanFollowerParts } from './plan-follower.js';
 import { TopologyAdmin, type TopologyAdminParts } from './topology-admin.js';
 import { topologyMetrics } from './topology-metrics.js';
 
-/** What the changing of the ring needs of the node. */
+/** The dependencies of the rebalance services. */
 export interface TopologyFoundation {
   readonly env: NodeEnv;
   readonly ownId: NodeId;
@@ -21,14 +21,17 @@ export interface TopologyFoundation {
   readonly repairs: GroupRepairs;
   readonly clear: PlanFollowerParts['clear'];
   readonly recover: TopologyAdminParts['recover'];
-  /** The report of this node. */
+  /** Builds this node's report. */
   readonly report: () => NodeReport;
   readonly stopping: AbortSignal;
 }
 
-/** What carries out plans. */
+/** The services that execute plans. */
 export interface TopologyServices {
-  /** How far this node is with the plan that runs, and why the next step does not come where it drives it. */
+  /**
+   * Returns this node's progress on the running plan and, if it is the driver, what blocks the next
+   * step.
+   */
   report(): {
     readonly report: PlanReport | undefined;
     readonly waitsFor: string;
@@ -36,18 +39,18 @@ export interface TopologyServices {
   };
   readonly admin: TopologyAdmin;
   start(): void;
-  /** Resolves when what is under way has ended; the signal must have come. */
+  /** Resolves when in-flight work has finished. Abort `stopping` first. */
   idle(): Promise<void>;
 }
 
-/** Makes what follows and drives plans; nothing runs yet. */
+/** Creates the plan follower and driver without starting them. */
 export function wireTopology(foundation: TopologyFoundation): TopologyServices {
   const { env, liveness, peers, report } = foundation;
   const { clock } = env;
   const log = env.log.child('topology');
   const epochOf = (nodeId: NodeId): number => liveness.epochOf(nodeId);
   const survey = new ClusterReports({ clock, peers, own: report });
-  // All are asked each time: answers are shared by what asks within a moment.
+  // Always query every member, because concurrent callers share the result.
   const askAll = async (): Promise<ReadonlyMap<NodeId, NodeReport>> => {
     const members = foundation.metadata.current()?.metadata.members ?? [];
     const there = members.filter(({ state }) => state !== 'removed');
