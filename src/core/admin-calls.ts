@@ -15,32 +15,35 @@ import type {
 } from './views/storage-views.js';
 import type { TopologyOrder, TopologyView } from './views/topology-views.js';
 
-/** The administrative questions that any node answers for the whole cluster. */
+/** The admin API, which any node serves for the whole cluster. */
 export interface AdminCalls {
   describe(timeoutMs: number): Promise<DescribeView>;
   status(timeoutMs: number): Promise<StatusView>;
   ring(options: { readonly all: boolean }, timeoutMs: number): Promise<RingView>;
-  /** Plans, begins, shows or ends repairs that the node that is asked drives. */
+  /** Plans, starts, shows or cancels repairs driven by the receiving node. */
   repair(call: RepairCall, timeoutMs: number): Promise<RepairAnswer>;
   owners(key: Uint8Array, options: OwnersQuery, timeoutMs: number): Promise<OwnersView>;
   gossip(timeoutMs: number): Promise<GossipView>;
   node(name: string, timeoutMs: number): Promise<NodeDetailView>;
   events(options: { readonly limit: number }, timeoutMs: number): Promise<readonly EventView[]>;
-  /** Does something with the hints of the node that is asked; an empty target is all nodes that missed writes. */
+  /**
+   * Acts on the hints stored by the receiving node. An empty target selects all nodes that missed
+   * writes.
+   */
   hints(action: HintsAction, target: string, timeoutMs: number): Promise<HintsDone>;
-  /** The store of the node that is asked. */
+  /** Describes the receiving node's store. */
   storage(timeoutMs: number): Promise<StorageView>;
-  /** The deletes that the node that is asked still keeps. */
+  /** Describes the tombstones that the receiving node still stores. */
   tombstones(timeoutMs: number): Promise<TombstonesView>;
-  /** Work on the store of the node that is asked. */
+  /** Controls a job on the receiving node's store. */
   storageJob(request: StorageJobRequest, timeoutMs: number): Promise<StorageJobView>;
   namespaces(timeoutMs: number): Promise<NamespacesView>;
   changeNamespace(change: NamespaceChange, timeoutMs: number): Promise<NamespaceChanged>;
   topology(timeoutMs: number): Promise<TopologyView>;
-  /** Resolves when it is decided; a plan that it begins goes on. */
+  /** Resolves once the change is decided. A plan that it starts keeps running. */
   changeTopology(order: TopologyOrder, timeoutMs: number): Promise<TopologyView>;
-  /** Sends the clients of the node that is asked elsewhere, or takes them again. */
+  /** Makes the receiving node redirect clients, or accept them again. */
   drain(drained: boolean, timeoutMs: number): Promise<DrainView>;
-  /** Ticks until `signal` aborts (then it ends quietly) or the stream breaks (then it throws). */
+  /** Yields ticks until `signal` aborts. Throws if the stream breaks. */
   watch(options: { readonly intervalMs: number }, signal: AbortSignal): AsyncIterable<WatchTick>;
 }

@@ -1,120 +1,118 @@
 /** One row of the table of alerts and warnings. */
 export interface AlertRow {
-  /** What it means, one sentence. */
+  /** The meaning of the code, in one sentence. */
   readonly means: string;
   /** What the reader should do next, one sentence. */
   readonly next: string;
 }
 
 /**
- * Every code of an alert or a warning that is not also the code of an error: nothing has failed that was asked for.
- * `docs/errors.md` is tested against this table.
+ * The alert and warning codes that are not also error codes. None of them means that a request
+ * failed. `docs/errors.md` is tested against this table.
  */
 export const ALERTS = {
   KV_NODE_DOWN: {
-    means: 'Its peers have not heard of a node for so long that they take it for down.',
-    next: 'Look at the node and start it again; what it missed is brought to it.',
+    means: 'A node has been silent for so long that its peers consider it down.',
+    next: 'Check the node and restart it; it catches up on missed writes automatically.',
   },
   KV_NODE_SUSPECT: {
-    means: 'Its peers have not heard of a node for longer than usual.',
-    next: 'Wait a moment; when it does not go away, look at the node and its network.',
+    means: 'A node has been silent for longer than usual.',
+    next: 'Wait a moment; if the alert persists, check the node and its network.',
   },
   KV_NODE_DRAINED: {
-    means: 'An operator has sent the clients of a node elsewhere; it goes on as a replica.',
-    next: 'Stop the node now without a client noticing, or have it take clients again.',
+    means: 'An operator drained a node: it takes no clients but still serves as a replica.',
+    next: 'Stop the node now without affecting clients, or resume it.',
   },
   KV_NODE_MAINTENANCE: {
     means:
-      'An operator works on a node: it takes no clients, and that it is down is no alarm meanwhile.',
-    next: 'When it is up again and well, end the maintenance.',
+      'A node is in maintenance mode: it takes no clients and raises no alarm if it goes down.',
+    next: 'Turn maintenance mode off once the node is up and healthy.',
   },
   KV_PLAN_PAUSED: {
-    means:
-      'The plan that changes the ring waits: an operator has paused it, or a node that is to join is down.',
-    next: 'Resume the plan, or start the node again, or cancel the plan.',
+    means: 'The topology plan is paused, either by an operator or because a joining node is down.',
+    next: 'Resume the plan, restart the node, or cancel the plan.',
   },
   KV_PLAN_STALLED: {
-    means: 'The plan that changes the ring has not come on for five minutes.',
-    next: 'See what it waits for, and bring that back, or cancel the plan.',
+    means: 'The topology plan has made no progress for five minutes.',
+    next: 'Find and fix what blocks the plan, or cancel it.',
   },
   KV_RING_DISAGREES: {
-    means: 'Not all nodes have the same epoch of the cluster metadata.',
-    next: 'Wait some seconds; when it stays, see which nodes are behind.',
+    means: 'The nodes are at different epochs of the cluster metadata.',
+    next: 'Wait a few seconds; if the alert persists, check which nodes are behind.',
   },
   KV_MIXED_RELEASES: {
     means: 'The nodes run different versions of kv.',
-    next: 'Finish the upgrade; the list of nodes names the versions.',
+    next: 'Finish the upgrade; the node list shows the versions.',
   },
   KV_FEWER_COPIES: {
-    means: 'A data centre has fewer nodes than copies asked for.',
-    next: 'Add nodes with --join; until then each node there has a copy of each key.',
+    means: 'A data centre has fewer nodes than its replication factor.',
+    next: 'Add nodes with --join; until then every node in that data centre stores every key.',
   },
   KV_RECOVERING: {
     means:
-      'A node went on without what its damaged store had lost, and the others have not brought all of it back yet.',
-    next: 'Keep all nodes up, and accept no loss on another one, until the cluster is healthy.',
+      'A node accepted data loss in its damaged store and is still recovering the data from other replicas.',
+    next: 'Until the cluster is healthy, keep all nodes up and do not accept data loss on another node.',
   },
   KV_ROTTEN_COPIES: {
-    means: 'A node has met copies on its disk that do not match their checksum.',
-    next: 'Look at the disk of the node (`smartctl`), and plan its end; what is not healed yet is healed by reads and repair.',
+    means: 'A node found records on its disk that fail their checksum.',
+    next: 'Check the disk (`smartctl`) and plan to replace it; reads and repair heal the remaining corrupt records.',
   },
   KV_STORE_UNREADABLE: {
     means:
-      'Part of the store of a node is unreadable. A node with a damaged index stops serving; the other replicas answer.',
-    next: 'Look at its disk, then do what the alert says: start the node again, or replace it.',
+      "Part of a node's store is unreadable. A node with a damaged index stops serving; the other replicas take over.",
+    next: 'Check the disk, then restart or replace the node as the alert advises.',
   },
   KV_SEGMENTS_STUCK: {
     means:
-      'A node cannot free a part of its log of values, because that is damaged; it goes on, and keeps the space.',
-    next: 'Look at the disk of the node (`smartctl`), and plan its end; the space is freed when what is damaged was healed or overwritten.',
+      'A node cannot reclaim a damaged segment of its record log; it keeps serving, but the space stays in use.',
+    next: 'Check the disk (`smartctl`) and plan to replace it; the space is freed once the damaged records are healed or overwritten.',
   },
   KV_REPAIR_LATE: {
     means:
-      'A range was not repaired on all of its owners for too long: a day and a half by default.',
-    next: 'Bring owners that are away back, and see what holds repair up; a repair by hand does it now.',
+      'A range is overdue for a repair across all its owners: by default, after a day and a half.',
+    next: 'Bring back any owners that are down and check what blocks repair, or run a repair now.',
   },
   KV_REPAIR_MARKED: {
-    means: 'Hints were not kept to their end, so a part of the ring waits for a repair.',
-    next: 'Bring all owners back; they repair it by themselves then, and a repair by hand does it now.',
+    means: 'Hints were dropped before delivery, so part of the ring needs a repair.',
+    next: 'Bring all owners back, then wait for the automatic repair or run one now.',
   },
   KV_REPAIR_PARTIAL: {
-    means: 'A repair went over ranges without some of their owners, which were away.',
-    next: 'Repair again when they are back; it is also done by itself.',
+    means: 'A repair skipped some owners because they were unavailable.',
+    next: 'Repair again when they are back, or wait for the automatic repair.',
   },
   KV_REPAIR_FAILED: {
-    means: 'Some ranges of a repair were not repaired.',
-    next: 'Read the problem in the message, look at the cluster, and repair again.',
+    means: 'A repair failed for some ranges.',
+    next: 'Read the cause in the message, check the cluster, and repair again.',
   },
   KV_REPAIR_INTERRUPTED: {
-    means: 'A repair could not go on after the node that drove it was started again.',
-    next: 'Start it again.',
+    means: 'A repair could not resume after the node driving it restarted.',
+    next: 'Start the repair again.',
   },
   KV_REPAIR_ENDED: {
-    means: 'The repair that was to be cancelled had ended already.',
-    next: 'Nothing is needed; the list of repairs says how it ended.',
+    means: 'The repair ended before it could be cancelled.',
+    next: 'No action is needed; the repair list shows the result.',
   },
   KV_HINTS_PAUSED: {
-    means: 'Hints for a node are paused, and are given up when their time is over.',
-    next: 'Resume them when the node may be busy with them.',
+    means: 'Hint delivery to a node is paused; the hints are dropped when they expire.',
+    next: 'Resume delivery when the node can handle the load.',
   },
   KV_HINTS_HELD: {
-    means:
-      'A replay left hints where they are: they are paused, or the node they are for is not up.',
-    next: 'Bring the node back, or resume the hints.',
+    means: 'Some hints were not replayed: delivery is paused, or the target node is not up.',
+    next: 'Bring the node back, or resume hint delivery.',
   },
   KV_HINTED_ONLY: {
-    means: 'A write at level any is kept as a hint, and no replica has it yet.',
-    next: 'Nothing is needed; it cannot be read until a replica is back, and is lost if the node that keeps it is.',
+    means: 'A write at level any is stored as a hint, and no replica has it yet.',
+    next: 'No action is needed; the write is unreadable until a replica is back, and is lost if the node storing the hint is lost.',
   },
   KV_NODES_BEHIND: {
-    means: 'Some nodes have not confirmed a change of a namespace yet.',
-    next: 'Bring those that are down back: they learn it by themselves.',
+    means: 'Some nodes have not confirmed a namespace change yet.',
+    next: 'Bring back any nodes that are down; they catch up automatically.',
   },
 } as const satisfies Readonly<Record<string, AlertRow>>;
 
 export type AlertCode = keyof typeof ALERTS;
 
-/** True when the text is a code of the table. */
+/** Whether the text is a code in `ALERTS`. */
 export function isAlertCode(text: string): text is AlertCode {
   return Object.hasOwn(ALERTS, text);
 }

@@ -1,7 +1,7 @@
 import { nearest, shortened } from '../stdx/nearest.js';
 import { KvError } from './errors.js';
 
-/** Every level there is, in the order they are shown; some are refused where they make no sense. */
+/** All consistency levels, in display order. Not every operation supports every level. */
 export const CONSISTENCY_LEVELS = [
   'one',
   'two',
@@ -18,17 +18,17 @@ export const CONSISTENCY_LEVELS = [
 
 type ConsistencyLevel = (typeof CONSISTENCY_LEVELS)[number];
 
-/** A level that counts the replicas of a plan; the others are not served by this procedure. */
+/** A level that is met by counting replica replies. Plain reads and writes support only these. */
 export type CountedLevel = Exclude<ConsistencyLevel, 'serial' | 'local-serial'>;
 
-/** Levels that exist, and why a plain read or write may not use them here. */
+/** The levels that plain reads and writes reject, with the reason. */
 const REFUSED: Readonly<Record<Exclude<ConsistencyLevel, CountedLevel>, string>> = {
-  serial: 'level serial works in namespaces of mode serial only, and this one is lww; use quorum',
+  serial: 'level serial needs a namespace in serial mode, but this one is lww; use quorum',
   'local-serial':
-    'level local-serial works in namespaces of mode serial only, and this one is lww; use local-quorum',
+    'level local-serial needs a namespace in serial mode, but this one is lww; use local-quorum',
 };
 
-/** The level of that name, if plain reads and writes may use it; else the error to answer with. */
+/** Parses a level for a plain read or write, or returns the error to reply with. */
 export function parseLevel(text: string): CountedLevel | KvError {
   if (!isLevel(text)) return unknownLevel(text);
   return isCounted(text) ? text : new KvError('KV_LEVEL_NOT_HERE', REFUSED[text]);
@@ -39,7 +39,7 @@ function isCounted(level: ConsistencyLevel): level is CountedLevel {
 }
 
 function isLevel(text: string): text is ConsistencyLevel {
-  // Widened so that any text may be looked up; the answer narrows it.
+  // Widen the type so that `includes` accepts any string.
   return (CONSISTENCY_LEVELS as readonly string[]).includes(text);
 }
 

@@ -1,13 +1,13 @@
 import type { Version } from './version/version.js';
 
-/** Whether the operation took effect, as far as the one who answers can know. */
+/** Whether the operation took effect, as far as the responder knows. */
 export type Outcome = 'applied' | 'not_applied' | 'unknown';
 
-/** One row of the error table: everything that depends on the code alone. */
+/** The fixed properties of an error code. */
 export interface ErrorRow {
-  /** Exit status of the command line, after sysexits.h where it has a number. */
+  /** Exit status of the CLI. Follows sysexits.h where that defines one. */
   readonly exit: number;
-  /** Canonical gRPC status name; the client maps back by the code, not by this. */
+  /** Canonical gRPC status name. The client identifies errors by their code, not by this status. */
   readonly grpc:
     | 'CANCELLED'
     | 'INVALID_ARGUMENT'
@@ -21,9 +21,9 @@ export interface ErrorRow {
     | 'DATA_LOSS'
     | 'UNKNOWN'
     | 'INTERNAL';
-  /** True when the same request may be sent again without risk and may then succeed. */
+  /** True if a retry is safe and may succeed. */
   readonly retryable: boolean;
-  /** What it means, one sentence. */
+  /** The meaning of the code, in one sentence. */
   readonly means: string;
   /** What the reader should do next, one sentence. */
   readonly next: string;
@@ -39,8 +39,8 @@ function row([exit, grpc, retryable]: Facts, means: string, next: string): Error
 export const ERRORS = {
   KV_USAGE: row(
     [2, 'INVALID_ARGUMENT', false],
-    'The command line, or a request, is not well formed.',
-    'Read the help of the command; nothing was done.',
+    'The command line or request is malformed.',
+    "See the command's help; nothing was done.",
   ),
   KV_KEY_INVALID: row(
     [2, 'INVALID_ARGUMENT', false],
@@ -54,123 +54,123 @@ export const ERRORS = {
   ),
   KV_LEVEL_UNKNOWN: row(
     [2, 'INVALID_ARGUMENT', false],
-    'The consistency level has no such name.',
+    'The consistency level is unknown.',
     'Use one of: one two three quorum all any local-one local-quorum each-quorum.',
   ),
   KV_LEVEL_NOT_HERE: row(
     [2, 'INVALID_ARGUMENT', false],
-    'The level exists, but not for this operation or namespace.',
+    'This operation or namespace does not support the level.',
     'Use quorum, or a level that the operation supports.',
   ),
   KV_LEVEL_UNREACHABLE: row(
     [2, 'INVALID_ARGUMENT', false],
-    'The level needs more copies than the replication of the namespace keeps.',
+    'The level needs more replicas than the namespace has.',
     'Use a lower level, or raise the replication factor.',
   ),
   KV_NAMESPACE_UNKNOWN: row(
     [2, 'NOT_FOUND', false],
-    'No namespace has that name, or it was dropped.',
-    'Use a namespace that exists, or create this one.',
+    'The namespace does not exist, or was dropped.',
+    'Use an existing namespace, or create this one.',
   ),
   KV_NAMESPACE_EXISTS: row(
     [6, 'ALREADY_EXISTS', false],
-    'A namespace has that name already.',
-    'Use it as it is, or choose another name.',
+    'A namespace with that name already exists.',
+    'Use the existing namespace, or choose another name.',
   ),
   KV_NO_TERMINAL: row(
     [2, 'INVALID_ARGUMENT', false],
     'The dashboard needs a terminal for input and output.',
-    'Watch the status where there is none.',
+    'Without a terminal, watch the status instead.',
   ),
   KV_JOIN_REFUSED: row(
     [6, 'FAILED_PRECONDITION', false],
-    'The cluster does not admit this node now.',
+    'The cluster cannot admit this node now.',
     'Read the reason in the message.',
   ),
   KV_PLAN_REFUSED: row(
     [6, 'FAILED_PRECONDITION', false],
-    'The ring cannot be changed this way now.',
-    'Read the reason in the message; look at what is staged, and at what is under way.',
+    'This topology change is not possible now.',
+    'Read the reason in the message; check the staged changes and the running plan.',
   ),
   KV_NOT_CONFIRMED: row(
     [7, 'FAILED_PRECONDITION', false],
-    'The command asks for a confirmation, and did not get it.',
-    'Answer the question, or give --yes or --confirm NAME, whichever the command takes; nothing was done.',
+    'The command needs confirmation and did not get it.',
+    'Answer the prompt, or pass --yes or --confirm NAME, whichever the command takes; nothing was done.',
   ),
   KV_UNREACHABLE: row(
     [69, 'UNAVAILABLE', true],
-    'No endpoint answered.',
-    'Check the addresses given with -e, and that the nodes run.',
+    'No endpoint responded.',
+    'Check the -e addresses and that the nodes are running.',
   ),
   KV_NOT_A_KV_NODE: row(
     [69, 'UNAVAILABLE', false],
-    'Something answered at the endpoint, but it is not a kv node.',
-    'Give the client address of a node (the peer and HTTP ports are others).',
+    'The endpoint responded, but it is not a kv node.',
+    "Use the node's client address, not its peer or HTTP port.",
   ),
   KV_DATA_DIR_UNUSABLE: row(
     [73, 'FAILED_PRECONDITION', false],
-    'The data directory cannot be made, read or written.',
-    'Give a writable directory with --data-dir, on a disk that has space.',
+    'The data directory cannot be created, read or written.',
+    'Set --data-dir to a writable directory on a disk with free space.',
   ),
   KV_DATA_DIR_LOCKED: row(
     [73, 'FAILED_PRECONDITION', false],
-    'Another process uses the data directory.',
-    'Stop that process, or give this node a directory of its own.',
+    'Another process is using the data directory.',
+    'Stop that process, or give this node its own directory.',
   ),
   KV_ADDRESS_IN_USE: row(
     [73, 'FAILED_PRECONDITION', false],
-    'A port that the node must listen on is taken.',
-    'Stop what listens there, or choose another --listen.',
+    'A port that the node needs is already in use.',
+    'Stop the process using the port, or change --listen.',
   ),
   KV_STORE_FAILED: row(
     [74, 'DATA_LOSS', false],
-    'The disk or the store under the node failed; it stopped acknowledging.',
-    'Look at the log of the node and at its disk, then restart or replace it.',
+    "The node's disk or store failed, so it stopped acknowledging writes.",
+    "Check the node's log and disk, then restart or replace it.",
   ),
   KV_IO_FAILED: row(
     [74, 'INTERNAL', false],
     'A local file, or standard input or output, could not be read or written.',
-    'Look at the file that the message names, and at the space left on its disk.',
+    'Check the file named in the message and the free space on its disk.',
   ),
   KV_CORRUPT: row(
     [74, 'DATA_LOSS', false],
-    'The only copies that answered do not match their checksum.',
-    'Retry at quorum so that a whole copy heals it; look at the disk of the node named.',
+    'The record fails its checksum on every replica that replied.',
+    "Retry at quorum so that an intact replica heals it; check the named node's disk.",
   ),
   KV_UNAVAILABLE: row(
     [75, 'UNAVAILABLE', true],
     'Too few replicas are alive for the level; nothing was sent.',
-    'Retry, or use a lower level if that is right for the data.',
+    'Retry, or use a lower level if the data allows it.',
   ),
   KV_OVERLOADED: row(
     [75, 'RESOURCE_EXHAUSTED', true],
-    'A queue on the way is full; the request was refused before it did anything.',
-    'Slow down and retry with a growing delay.',
+    'A queue is full; the request was rejected before it had any effect.',
+    'Slow down and retry with backoff.',
   ),
   KV_CANCELLED: row(
     [75, 'CANCELLED', true],
     'The program cancelled the operation with its `signal`.',
-    'Look at `outcome`: a write that was under way may still apply.',
+    'Check `outcome`: a write in flight may still apply.',
   ),
   KV_DISK_FULL: row(
     [75, 'RESOURCE_EXHAUSTED', true],
-    'The disk of a replica has less free space than --disk-reserve: it takes no writes, and goes on with reads.',
-    'Make space on the disk of the node named, or start it with a smaller --disk-reserve; a level that does without it can be met meanwhile.',
+    'A replica has less free disk space than --disk-reserve: it rejects writes but still serves reads.',
+    'Free disk space on the named node, or restart it with a smaller --disk-reserve; levels that do not need this replica still work.',
   ),
   KV_READ_TIMEOUT: row(
     [75, 'DEADLINE_EXCEEDED', true],
-    'Too few replicas answered a read in time.',
-    'Retry; look at the replicas named.',
+    'Too few replicas replied to a read in time.',
+    'Retry; check the named replicas.',
   ),
   KV_NOT_READY: row(
     [75, 'UNAVAILABLE', true],
     'The node is starting, draining, or has stopped serving.',
-    'Ask another node, or wait until /readyz answers 200.',
+    'Use another node, or wait until /readyz returns 200.',
   ),
   KV_NO_VOTER_MAJORITY: row(
     [75, 'UNAVAILABLE', true],
-    'A change of cluster metadata needs a majority of voters, and it is not there.',
-    'Bring the voters named back; reads and writes of data go on. When they are lost for good, choose new ones.',
+    'A metadata change needs a majority of the voters, and too few are available.',
+    'Bring the named voters back; reads and writes continue meanwhile. If they are permanently lost, choose new voters.',
   ),
   KV_EPOCH_CHANGED: row(
     [75, 'UNAVAILABLE', true],
@@ -179,84 +179,84 @@ export const ERRORS = {
   ),
   KV_SUPERSEDED: row(
     [75, 'FAILED_PRECONDITION', false],
-    'The key holds a newer version than the one that the write brought, or that one is too old.',
-    'Write again under a version above it, or let the node choose one.',
+    "The key already has a newer version, or the write's version is too old.",
+    'Write again with a higher version, or let the node choose one.',
   ),
   KV_WRITE_TIMEOUT: row(
     [76, 'DEADLINE_EXCEEDED', true],
-    'Fewer replicas than the level needs confirmed the write in time; it may still apply.',
+    'Too few replicas acknowledged the write in time; it may still apply.',
     'Read the key, or write it again; a retry is safe.',
   ),
   KV_ANSWER_LOST: row(
     [76, 'UNKNOWN', false],
-    'A node was given an order, and its answer was lost: the order may have been carried out.',
-    'Look at what it was to change before you give it again.',
+    'A command was sent to a node, but the response was lost; it may have taken effect.',
+    'Check whether the command took effect before you repeat it.',
   ),
   KV_FORBIDDEN: row(
     [77, 'PERMISSION_DENIED', false],
-    'The caller may not do this.',
-    'Ask as somebody who may; nothing was done.',
+    'The caller lacks permission for this operation.',
+    'Use a caller with the required role; nothing was done.',
   ),
   KV_CONFIG_INVALID: row(
     [78, 'INVALID_ARGUMENT', false],
-    'The configuration of the node is wrong.',
-    'Correct the setting that the message names.',
+    "The node's configuration is invalid.",
+    'Correct the setting named in the message.',
   ),
   KV_CLUSTER_MISMATCH: row(
     [78, 'FAILED_PRECONDITION', false],
-    'A data directory, a node or an endpoint belongs to another cluster than the one that is meant, or to another history of it.',
-    'Compare the cluster ids in the message and correct the address, or the directory: two clusters may have one name.',
+    'A data directory, node or endpoint belongs to a different cluster, or to a diverged history of this one.',
+    'Compare the cluster ids in the message, then correct the address or directory; two clusters can share a name.',
   ),
   KV_ALREADY_INITIALIZED: row(
     [78, 'ALREADY_EXISTS', false],
-    '--init names another cluster than the one that the data directory belongs to, or the node there has not finished joining.',
-    'Correct --cluster-name or --data-dir, as the message says; with the right ones --init restarts the node.',
+    'The data directory belongs to a different cluster than --init names, or its node has not finished joining.',
+    'Correct --cluster-name or --data-dir as the message advises; when they match, --init restarts the node.',
   ),
   KV_IDENTITY_REMOVED: row(
     [78, 'FAILED_PRECONDITION', false],
-    'This node was removed from the cluster; its identity is never used again.',
+    'This node was removed from the cluster; its identity cannot be reused.',
     'Start a new node with an empty directory and --join.',
   ),
   KV_ROLLED_BACK: row(
     [78, 'FAILED_PRECONDITION', false],
-    'The disk of this node is older than what its peers have seen of it, or the end of its log is lost.',
-    'Start it from the newest image of its directory, or replace the node; --accept-loss does not help, because it may have forgotten its votes.',
+    "This node's disk is older than the state its peers have seen, or the tail of its log is lost.",
+    'Start from the newest image of the data directory, or replace the node; --accept-loss does not help, because the node may have lost its votes.',
   ),
   KV_CLONE: row(
     [78, 'FAILED_PRECONDITION', false],
-    'Two processes run with the identity of one node.',
-    'Stop both, keep the original directory only, and start it again.',
+    'Two processes are running with the same node identity.',
+    'Stop both, keep only the original directory, and restart the node.',
   ),
   KV_FORMAT_UNKNOWN: row(
     [78, 'FAILED_PRECONDITION', false],
-    'The data, or the cluster metadata, has a format that this version does not know.',
+    'This version of kv does not support the format of the data or cluster metadata.',
     'Use the version of kv that wrote it, or a newer one.',
   ),
   KV_CLOCK_SKEW: row(
     [78, 'FAILED_PRECONDITION', false],
-    'A clock is further off than the cluster allows.',
-    'Set the clock (NTP, chrony) of the node or client named.',
+    "Clock skew exceeds the cluster's limit.",
+    'Synchronise the clock (NTP, chrony) of the named node or client.',
   ),
   KV_INTERNAL: row(
     [1, 'INTERNAL', false],
-    'A defect of kv.',
-    'Run again with KV_DEBUG=1 and report what it prints.',
+    'This is a bug in kv.',
+    'Run again with KV_DEBUG=1 and report the output.',
   ),
 } as const satisfies Readonly<Record<string, ErrorRow>>;
 
 export type ErrorCode = keyof typeof ERRORS;
 
-/** True when the text is a code of the table, as for one that came over the wire. */
+/** Whether the text, such as a code received over the wire, is in `ERRORS`. */
 export function isErrorCode(text: string): text is ErrorCode {
   return Object.hasOwn(ERRORS, text);
 }
 
-/** True for the refusals after which a process must not go on: its identity is another's too, or gone, or out of date. */
+/** Whether the process must stop because its identity is cloned, removed or rolled back. */
 export function refusesIdentity(code: ErrorCode): boolean {
   return code === 'KV_CLONE' || code === 'KV_ROLLED_BACK' || code === 'KV_IDENTITY_REMOVED';
 }
 
-/** What one replica did for an operation, as an operator reads it. */
+/** One replica's result in an operation, for display. */
 export interface ReplicaReport {
   /** Name of the node. */
   readonly node: string;
@@ -269,19 +269,22 @@ export interface ReplicaReport {
 export interface KvErrorOptions {
   readonly outcome?: Outcome | undefined;
   readonly replicas?: readonly ReplicaReport[] | undefined;
-  /** Commands worth trying next, ready to paste. */
+  /** Suggested next commands, ready to paste. */
   readonly hints?: readonly string[] | undefined;
   readonly supersededBy?: Version | undefined;
   readonly cause?: unknown;
 }
 
-/** A failure that may happen in a correct program; carries its code and what the reader needs. */
+/** An expected failure, with its code and the details needed to act on it. */
 export class KvError extends Error {
   readonly code: ErrorCode;
   readonly outcome: Outcome;
   readonly replicas: readonly ReplicaReport[];
   readonly hints: readonly string[];
-  /** With KV_SUPERSEDED: the highest version that the key is known to hold, or the one that a stamp must at least be above. */
+  /**
+   * For KV_SUPERSEDED: the key's highest known version, or the lower bound that a new version must
+   * exceed.
+   */
   readonly supersededBy: Version | undefined;
 
   constructor(code: ErrorCode, message: string, options: KvErrorOptions = {}) {

@@ -1,4 +1,4 @@
-/** Bounds of gossip and of the detection of failures by it. Sizes in bytes, times in milliseconds. */
+/** Limits for gossip and failure detection. Sizes are in bytes, times in milliseconds. */
 export const GOSSIP_LIMITS = {
   intervalMs: 1_000,
   fanout: 3,
@@ -7,33 +7,36 @@ export const GOSSIP_LIMITS = {
   indirectProbes: 3,
   /** Phi over this makes a node suspect (about 3.5 s of silence at the normal rate). */
   suspectPhi: 1.5,
-  /** Nothing heard for this long, and failed probes, make it down. */
+  /** A node is down after this much silence, if probes also fail. */
   downAfterMs: 6_000,
-  /** Rounds of probes in a row without an answer that make it down. */
+  /** Consecutive failed probe rounds needed to mark a node down. */
   failedProbeRounds: 3,
-  /** Fresh heartbeats that bring a suspect or down node up again. */
+  /** New heartbeats needed to mark a suspect or down node up. */
   upAfterHeartbeats: 2,
   /** How long the tombstone of a departed node is gossiped. */
   departedGossipMs: 3 * 24 * 3_600_000,
-  /** One exchange of digests and deltas with one peer. */
+  /** Timeout for one exchange of digests and deltas with a peer. */
   exchangeMs: 2_000,
-  /** Exchanges that a node has begun and not finished; at most one per peer. */
+  /** Outgoing exchanges in flight, at most one per peer. */
   exchanges: 16,
-  /** Rounds for which a change of state is sent ahead of everything else. */
+  /** Rounds for which a state change is sent with priority. */
   hotRounds: 12,
-  /** Facts that one endpoint states, and bytes of the name or the value of one. */
+  /** Facts per endpoint, and the maximum size of a fact's name or value. */
   facts: 32,
   factBytes: 1024,
-  /** How often suspicions are judged; a timer later than `stallMs` means that the own event loop stood still. */
+  /**
+   * Interval between suspicion checks. A timer that fires more than `stallMs` late means that the
+   * local event loop paused.
+   */
   suspicionTickMs: 250,
   stallMs: 250,
-  /** Least time between two probes of one silent node. */
+  /** Minimum interval between probes of a silent node. */
   probeAgainMs: 1_000,
-  /** Rounds of probes under way, and probes made for others. */
+  /** Concurrent probe rounds, and concurrent indirect probes on behalf of peers. */
   probeRounds: 64,
   probesForOthers: 64,
-  /** Peers that a stopping node tells itself; gossip tells the rest. */
+  /** Peers that a stopping node notifies directly. The rest find out through gossip. */
   stoppingTold: 64,
-  /** Nodes whose phi is a metric of its own. */
+  /** Nodes that get their own phi gauge. */
   phiGauges: 64,
 } as const;

@@ -1,11 +1,13 @@
 import { KvError } from './errors.js';
 
-/** The end of a node that has left by a plan: nothing has failed, its identity is of no use any more. */
+/**
+ * Stops a node that has left through a plan. This is not a failure; the identity is simply retired.
+ */
 export class LeftCluster extends KvError {
   constructor(name: string, cluster: string) {
     super(
       'KV_IDENTITY_REMOVED',
-      `${name} has left cluster ${cluster}: all of its data is on the others; its directory can be deleted`,
+      `${name} has left cluster ${cluster}: the other nodes have all its data, and you can delete its directory`,
     );
     this.name = 'LeftCluster';
   }

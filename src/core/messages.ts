@@ -11,50 +11,61 @@ import type { Stamp, Version } from './version/version.js';
 import type { NodeReport } from './views/node-views.js';
 
 /**
- * The range of wire versions this code speaks, sent in every hello: 2 takes part in a recovery of the metadata log, and says which history its log has; 3 answers scans of ranges;
- * 4 answers calls of the admin interface that clients sent to another node.
- * A node is asked for nothing that its own range does not know; fields that an older one passes over are sent to all.
+ * The supported wire versions, sent in every hello.
+ *
+ * - 2 adds metadata log recovery and reports the log's history.
+ * - 3 adds range scans.
+ * - 4 adds forwarded admin calls.
+ *
+ * A node only receives requests that its versions support. Fields that older nodes ignore are sent
+ * to all.
  */
 export const WIRE_VERSION = { min: 1, max: 4 } as const;
 
-/** How a peer introduces itself on every connection; both sides send one. */
+/** The handshake that both peers send on every connection. */
 export interface Hello {
-  /** Empty for a node that has not joined yet and only asks to. */
+  /** Empty for a node that is still asking to join. */
   readonly clusterId: string;
   readonly nodeId: NodeId;
   readonly name: string;
-  /** Times this node has started; its gossip generation. */
+  /** Number of times this node has started; its gossip generation. */
   readonly boot: number;
-  /** 16 hex digits, fresh at each start: the same boot with another nonce is a clone. */
+  /** 16 hex digits, new at each start. The same boot with a different nonce indicates a clone. */
   readonly nonce: string;
-  /** Durable sequence of the store when this start began; one below what an earlier start had means an old disk image. */
+  /**
+   * The store's durable sequence at startup. A value below that of an earlier boot indicates an old
+   * disk image.
+   */
   readonly sequence: number;
   readonly wireMin: number;
   readonly wireMax: number;
   /** Newest metadata format the sender knows. */
   readonly format: number;
-  /** The past of its metadata log; absent for a node that has none. */
+  /** History of the sender's metadata log; absent if it has no log. */
   readonly history?: LogHistory | undefined;
 }
 
-// --- data: the hot path, batched per turn over one stream per peer ---
+// --- data: the hot path, batched per event-loop turn over one stream per peer ---
 
 /** A record for a replica to merge into its store. */
 export interface WriteRequest {
   readonly kind: 'write';
-  /** Epoch of the plan it was routed by. */
+  /** Epoch of the replica plan that routed the write. */
   readonly epoch: number;
   readonly namespace: number;
   readonly key: Uint8Array;
   /** Encoded record: the same bytes as on disk. */
   readonly record: Uint8Array;
-  /** A record that comes from a quorum read; it may replace a corrupt copy, and a newer copy counts as success. */
+  /**
+   * The record comes from a quorum read. It may replace a corrupt record, and finding a newer one
+   * counts as success.
+   */
   readonly repair: boolean;
-  /** It is no news from a client, as a hint: live traffic goes first. */
+  /** Not a live client write (a hint replay, for example), so it has lower priority. */
   readonly background?: boolean | undefined;
 }
 
-/** A question to one replica for its copy, or for the version and checksum of it. */
+/** Asks a replica for its record, or only for the version and checksum. */
 export interface ReadRequest {
   readonly kind: 'read';
   readonly epoch: number;
@@ -65,7 +76,10 @@ export interface ReadRequest {
   readonly stamp: Stamp;
 }
 
-/** A corrupt copy is to go: a quorum of the other replicas has none of the key. A copy that is whole stays. */
+/**
+ * Discards a corrupt record because a quorum of the other replicas lacks the key. An intact record
+ * is left alone.
+ */
 export interface DiscardRequest {
   readonly kind: 'discard';
   readonly epoch: number;
@@ -75,48 +89,51 @@ export interface DiscardRequest {
 
 export type DataRequest = WriteRequest | ReadRequest | DiscardRequest;
 
-/** Identifies one copy without its bytes; two equal digests are equal records. */
+/** Identifies a record without its bytes. Equal digests mean equal records. */
 export interface RecordDigest {
   readonly version: Version;
   /** CRC-32C that the record carries. */
   readonly checksum: number;
   readonly tombstone: boolean;
-  /** Absolute expiry of the record; lets `exists` judge it without the bytes. */
+  /** Absolute expiry time, so that `exists` can check it without the value. */
   readonly expiresAtMs: number | undefined;
   /** Length of the value. */
   readonly sizeBytes: number;
 }
 
-/** Answer of one replica. Stamps are the replica's clock after merging. */
+/** A replica's reply. `stamp` is the replica's clock after merging. */
 export type DataReply =
   | { readonly kind: 'written'; readonly stamp: Stamp }
-  /** The replica holds something newer; the write was not applied and does not count. */
+  /**
+   * The replica has a newer version. The write was not applied and does not count as an
+   * acknowledgement.
+   */
   | { readonly kind: 'superseded'; readonly version: Version; readonly stamp: Stamp }
   | { readonly kind: 'value'; readonly record: Uint8Array | undefined; readonly stamp: Stamp }
   | { readonly kind: 'digest'; readonly digest: RecordDigest | undefined; readonly stamp: Stamp }
-  /** The copy fails its checksum: neither a value nor an absence. */
+  /** The record fails its checksum, so it counts as neither present nor absent. */
   | { readonly kind: 'corrupt' }
-  /** The plan is older than the last change of the range; `epoch` is what the replica has applied. */
+  /** The replica plan predates the range's last change. `epoch` is the replica's applied epoch. */
   | { readonly kind: 'fenced'; readonly epoch: number }
   | { readonly kind: 'failed'; readonly code: ErrorCode | 'timeout'; readonly message: string };
 
-// --- control: gossip and probes, over a connection of their own ---
+// --- control: gossip and probes, over a separate connection ---
 
 export interface EndpointDigest {
   readonly nodeId: NodeId;
   readonly boot: number;
-  /** Highest version known of this endpoint, heartbeat included. */
+  /** Highest known version of this endpoint, including the heartbeat. */
   readonly version: number;
 }
 
-/** One fact a node states about itself. */
+/** A fact that a node publishes about itself. */
 export interface EndpointFact {
   readonly name: string;
   readonly value: string;
   readonly version: number;
 }
 
-/** What has changed of one endpoint since a version the other side named. */
+/** An endpoint's changes since the version that the peer reported. */
 export interface EndpointDelta {
   readonly nodeId: NodeId;
   readonly boot: number;
@@ -129,7 +146,7 @@ export type ControlRequest =
   | {
       readonly kind: 'gossip-digests';
       readonly digests: readonly EndpointDigest[];
-      /** False when `digests` is a rotation of a larger table. */
+      /** False when `digests` is a rotating subset of a larger table. */
       readonly complete: boolean;
       readonly wallMs: number;
     }
@@ -142,7 +159,7 @@ export type ControlReply =
   | {
       readonly kind: 'gossip-deltas';
       readonly deltas: readonly EndpointDelta[];
-      /** What the receiver wants, from these versions on. */
+      /** The endpoints that the receiver wants deltas for, starting from these versions. */
       readonly wanted: readonly EndpointDigest[];
       readonly wallMs: number;
     }
@@ -150,7 +167,7 @@ export type ControlReply =
   | { readonly kind: 'alive'; readonly wallMs: number }
   | { readonly kind: 'probed'; readonly alive: boolean };
 
-// --- meta: the metadata log, joins, and reports for people; unary ---
+// --- meta: the metadata log, joins and status reports; unary ---
 
 /** The last value an acceptor accepted for an epoch. */
 export interface AcceptedEntry {
@@ -163,9 +180,12 @@ export type MetaRequest =
       readonly kind: 'prepare';
       readonly epoch: number;
       readonly ballot: Ballot;
-      /** A majority of the voters is lost: every member is asked, whether it votes or not. */
+      /** Set when a majority of the voters is lost. Every member then takes part, voter or not. */
       readonly recovery?: boolean | undefined;
-      /** Of the log of the sender; here and below, so that no connection outlives a recovery unnoticed. */
+      /**
+       * History of the sender's log. Every log request carries it, so that a recovery is detected
+       * on existing connections too.
+       */
       readonly history?: LogHistory | undefined;
     }
   | {
@@ -190,20 +210,20 @@ export type MetaRequest =
     }
   /** A new node asks to become a member. */
   | { readonly kind: 'join'; readonly member: NodeDescriptor; readonly vnodes: number }
-  /** Asks for what the receiver knows, for a view of the whole cluster. */
+  /** Requests the receiver's report, to build a cluster-wide view. */
   | { readonly kind: 'report' }
-  /** An admin call that a client sent to another node; only for peers that speak `ADMIN_CALLS_SINCE`. */
+  /** A forwarded admin call. Requires wire version `ADMIN_CALLS_SINCE`. */
   | { readonly kind: 'admin'; readonly call: AdminCall };
 
-/** A call of the admin interface of a node, encoded as clients send it. */
+/** An admin API call, in the encoding that clients use. */
 export interface AdminCall {
   readonly method: string;
   readonly request: Uint8Array;
-  /** It changes something: when its answer is lost, it may have been carried out. */
+  /** The call changes state, so it may have taken effect even if the response is lost. */
   readonly order: boolean;
 }
 
-/** The wire version from which on a node answers `admin`. */
+/** The first wire version that supports `admin`. */
 export const ADMIN_CALLS_SINCE = 4;
 
 export type MetaReply =
@@ -211,12 +231,12 @@ export type MetaReply =
   | { readonly kind: 'accepted' }
   /** A higher ballot was promised. */
   | { readonly kind: 'rejected'; readonly ballot: Ballot }
-  /** The receiver has applied another epoch than the request needs: `epoch` is its own. */
+  /** The receiver is not at the epoch that the request needs. `epoch` is its applied epoch. */
   | { readonly kind: 'behind'; readonly epoch: number }
   | { readonly kind: 'decided'; readonly entry: MetadataEntry }
   | {
       readonly kind: 'log';
-      /** Sent when the entries asked for are no longer kept. */
+      /** Sent when the requested entries have been trimmed. */
       readonly snapshot: ClusterMetadata | undefined;
       readonly entries: readonly MetadataEntry[];
     }

@@ -1,7 +1,7 @@
 import type { Version } from './version/version.js';
 import type { TraceView } from './views/trace-views.js';
 
-/** One operation as a client asks it of any node. */
+/** A client operation, which any node can coordinate. */
 export type ClientRequest =
   | {
       readonly kind: 'get';
@@ -24,27 +24,28 @@ export type ClientRequest =
     } & ClientWrite)
   | ({ readonly kind: 'delete' } & ClientWrite);
 
-/** What put and delete share. */
+/** The fields common to put and delete. */
 interface ClientWrite {
   readonly namespace: string;
   readonly key: Uint8Array;
   readonly level: string;
   readonly trace: boolean;
   /**
-   * The stamp of who began the operation, the only one that may stamp it again: a coordinator answers KV_SUPERSEDED when the key
-   * holds something newer. Undefined lets the coordinator begin it (plain unary callers).
+   * The version chosen by the operation's originator. Only the originator may restamp, so a
+   * coordinator replies KV_SUPERSEDED if the key has a newer version. Undefined makes the
+   * coordinator the originator (plain unary callers).
    */
   readonly version: Version | undefined;
 }
 
-/** What a coordinator answers when the operation succeeded. */
+/** The coordinator's response to a successful operation. */
 export type ClientResult =
   | {
       readonly kind: 'read';
       readonly found: boolean;
       /** Absent for `exists` and when not found. */
       readonly value: Uint8Array | undefined;
-      /** Version of the record, or of the tombstone, that answered. */
+      /** Version of the winning record or tombstone. */
       readonly version: Version | undefined;
       readonly expiresAtMs: number | undefined;
       readonly coordinator: string;
@@ -53,13 +54,13 @@ export type ClientResult =
     }
   | {
       readonly kind: 'written';
-      /** The version under which it was acknowledged: the one asked for, if there was one. */
+      /** The acknowledged version. Equals the requested version, if there was one. */
       readonly version: Version;
-      /** Names of the replicas that had acknowledged when the answer was sent. */
+      /** Names of the replicas that had acknowledged when the response was sent. */
       readonly acks: readonly string[];
       readonly coordinator: string;
       readonly tookMs: number;
-      /** Things worth a line on stderr: fewer members than the replication factor. */
+      /** Warnings for stderr, such as fewer members than the replication factor. */
       readonly warnings: readonly string[];
       readonly trace: TraceView | undefined;
     };

@@ -1,4 +1,4 @@
-/** Between what a rate stays, and what it rises by, in one unit per second. */
+/** The minimum, maximum and increment of a rate, all in the same unit per second. */
 export interface RateBounds {
   readonly least: number;
   readonly most: number;
@@ -6,14 +6,14 @@ export interface RateBounds {
 }
 
 /**
- * The rate after something that went well: additive increase, multiplicative decrease (Chiu and Jain, 1989), by which several who do
- * not know of each other come to share what somebody can take.
+ * Returns the rate after a success. Additive increase with multiplicative decrease (Chiu and Jain,
+ * 1989) lets independent senders converge on a fair share of a receiver's capacity.
  */
 export function raisedRate(rate: number, { most, step }: RateBounds): number {
   return Math.min(most, rate + step);
 }
 
-/** The rate after something that was too much. */
+/** Returns the rate after an overload. */
 export function loweredRate(rate: number, { least }: Pick<RateBounds, 'least'>): number {
   return Math.max(least, Math.floor(rate / 2));
 }

@@ -1,17 +1,23 @@
-/** Values that all nodes must agree on; they live in the metadata log and change by an epoch. */
+/**
+ * Settings that all nodes must agree on. They are stored in the metadata log, so a change takes a
+ * new epoch.
+ */
 export interface ClusterSettings {
   readonly valueBytesMax: number;
-  /** Copies per data centre for a namespace that does not say. */
+  /** Replicas per data centre for a namespace that specifies none. */
   readonly defaultReplicationFactor: number;
-  /** A new stamp may run ahead of the coordinator's clock by at most this. */
+  /** How far a new timestamp may be ahead of the coordinator's clock. */
   readonly clockSkewMaxMs: number;
   readonly clockSkewWarnMs: number;
-  /** How long a hint is kept for a replica that is down. */
+  /** How long a hint is stored for a replica that is down. */
   readonly hintWindowMs: number;
-  /** Bytes of hints that a node keeps for one other, and for all; beyond them the slots are marked for repair. */
+  /**
+   * Bytes of hints that a node stores per target, and in total. Above these, slots are marked dirty
+   * for repair.
+   */
   readonly hintTargetBytes: number;
   readonly hintTotalBytes: number;
-  /** Least age of a tombstone before it may be purged. */
+  /** Minimum age of a tombstone before it may be purged. */
   readonly graceMs: number;
 }
 

@@ -1,80 +1,112 @@
-/** Bounds of one store: its queues, its caches, and what its work in the background takes. Sizes in bytes, times in milliseconds. */
+/**
+ * Limits for a store's queues, caches and background work. Sizes are in bytes, times in
+ * milliseconds. A `RestsPerWork` value is the ratio of idle time to working time.
+ */
 export const STORE_LIMITS = {
-  /** One turn of the writer loop takes at most this much, or one larger record. */
+  /** Maximum size of a writer batch, unless it is a single larger record. */
   writerBatchBytes: 1024 * 1024,
   /** Mutations waiting for the writer loop, in bytes, before `overloaded`. */
   writerQueueBytes: 32 * 1024 * 1024,
-  /** The same for sweeps, streams and other background mutations. */
+  /** The queue limit for sweeps, streams and other background mutations. */
   writerBackgroundQueueBytes: 8 * 1024 * 1024,
-  /** What the background gets of each batch while live mutations wait. */
+  /** The share of each batch for background mutations while live ones are waiting. */
   writerBackgroundBatchBytes: 256 * 1024,
-  /** A change of a copy in the background is not done later than this: whoever wanted it looks again. */
+  /**
+   * Deadline for a background change to a record. After it, the caller must check the record again.
+   */
   backgroundSwapMs: 10_000,
-  /** Expired values are swept so often, and all of the index is walked so often; work is followed by so many times its length of rest. */
+  /**
+   * Interval between sweeps of expired values, interval between full index scans, and delay after a
+   * failure.
+   */
   sweepEveryMs: 1_000,
   sweepAgainMs: 60_000,
   sweepAfterFailureMs: 60_000,
-  /** It takes larger steps when what it finds has been due for so long. */
+  /** The sweeper takes larger steps once it is this far behind. */
   sweepBehindMs: 15 * 60_000,
   sweepRestsPerWork: 3,
-  /** The same of values that expired: millions may be due in one second, and nobody waits for their space. Half as much rest is seen in the p99 of others. */
+  /**
+   * Expired values are swept slowly: millions may expire in one second, and their space is not
+   * urgent. Halving this affects the p99 latency of other requests.
+   */
   expiredRestsPerWork: 12,
   sweepBytesPerSecond: 16 * 1024 * 1024,
-  /** How often is looked for records of namespaces that were dropped. */
+  /** Interval between checks for records of dropped namespaces. */
   droppedEveryMs: 15_000,
-  /** Records of ranges of other nodes are looked for so long after the owners have changed, so often anyway, and again after a failure. */
+  /**
+   * When to clean up unowned ranges: after an ownership change, periodically, and after a failure.
+   */
   leftoverAfterMs: 10_000,
   leftoverEveryMs: 3_600_000,
   leftoverAgainMs: 60_000,
-  /** All records are read once in this time, so that rot is found; the first walk waits, the store has other things to do after a start. */
+  /**
+   * The scrub reads every record once per cycle to detect corruption. The first pass is delayed
+   * because the store is busy after startup.
+   */
   scrubCycleMs: 7 * 24 * 3_600_000,
   scrubFirstMs: 10 * 60_000,
-  /** Work is followed by at least so many times its length of rest; so many bytes at once, and per second. */
+  /** Scrub throttle: minimum idle ratio, bytes per page and bytes per second. */
   scrubRestsPerWork: 9,
   scrubPageBytes: 256 * 1024,
   scrubBytesPerSecond: 8 * 1024 * 1024,
   /**
-   * All tables are checked so often while a node runs, with so many times as much rest as work, and at most so many bytes per second: a store that is too
-   * large for that is checked less often. The first check waits like the first scrub.
+   * Interval, idle ratio and rate limit for checking all tables on a running node. A store too
+   * large for these is checked less often. The first check is delayed like the first scrub.
    */
   tableCheckEveryMs: 3_600_000,
   tableCheckRestsPerWork: 9,
   tableCheckBytesPerSecond: 16 * 1024 * 1024,
-  /** Time limit of the table check at a start: about 5 GB of index. */
+  /** Time limit for the table check at startup; enough for about 5 GB of index. */
   tableCheckAtStartMs: 10_000,
-  /** Rotten copies that are not healed yet: how many are remembered, and how often they are looked at again. */
+  /**
+   * Unhealed corrupt records that the scrub tracks, and the interval for rechecking them or
+   * retrying after a failure.
+   */
   scrubOwed: 1_024,
   scrubAgainMs: 60_000,
-  /** Copies that did not match their checksum: how many are remembered, and for how long they are told. */
+  /** Checksum failures tracked, and how long they are reported. */
   corruptRemembered: 4_096,
   corruptReportMs: 24 * 3_600_000,
-  /** The place of the walk is written so often, and after a failure it goes on after so long. */
+  /** How often the scrub position is persisted. */
   scrubNoteMs: 5 * 60_000,
-  /** Bytes of tables that one compaction of an operator takes at once, and its rest in times of its length. */
+  /** Table bytes per step of a manual compaction, and its idle ratio. */
   compactPartBytes: 64 * 1024 * 1024,
   compactRestsPerWork: 1,
-  /** A verification ends when nobody has asked for so long how it is. */
+  /** A verification stops if its status is not polled for this long. */
   verifyLeaseMs: 30_000,
-  /** Tombstones are counted for so long; after that there are at least so many. */
+  /** Time limit for counting tombstones. After it, the count is a lower bound. */
   tombstoneCountMs: 1_500,
-  /** A purge waits for so long when the store has no room for its changes. */
+  /** Delay before a purge retries when the store has no room for its changes. */
   purgeAgainMs: 1_000,
-  /** Pages of the hash grid in memory, of all namespaces; what one batch changes may exceed it, until the next batches have written it. */
+  /**
+   * Cache size for hash tree pages across all namespaces. A batch's dirty pages may exceed it until
+   * later batches write them.
+   */
   treeCacheBytes: 32 * 1024 * 1024,
-  /** Pages of the grid are written so that they are one byte for so many of records, at most so many with one batch. */
+  /**
+   * Throttle for writing hash tree pages: record bytes per page byte, and maximum pages per batch.
+   */
   treeRecordBytesPerPageByte: 64,
   treePagesPerBatch: 16,
-  /** The same when the cache is over its bound. */
+  /** Maximum pages per batch while the cache is over its limit. */
   treePagesPerFullBatch: 256,
-  /** Batches, and bytes, whose changes of the grid are not in its pages yet, before pages are written faster: a start replays them. */
+  /**
+   * Batches and bytes of hash tree deltas not yet written to pages. Startup replays them, so pages
+   * are written faster above these limits.
+   */
   treeDeltas: 16_384,
   treeDeltaBytes: 16 * 1024 * 1024,
-  /** A part of the grid that could not be computed from its records is tried again after so long. */
+  /** Retry delay after failing to compute part of the hash tree from its records. */
   treeAgainMs: 5_000,
   /**
-   * Free bytes of the disk below which nothing more is written, and how often it is looked. The reserve holds what LevelDB needs to go on:
-   * a compaction of a level writes a table and those it overlaps anew before the old ones go (some 13 of 4 MiB), one of level 0 up to five buffers
-   * (320 MiB) where it falls behind, two write buffers wait in memory and lie in logs (128 MiB), and what comes between two looks is some 50 MiB.
+   * Free disk space below which writes stop, and how often it is checked. The reserve covers what
+   * LevelDB needs to keep running:
+   *
+   * - A level compaction rewrites a table and those it overlaps before deleting them (about 13 of 4
+   *   MiB).
+   * - A level 0 compaction that has fallen behind rewrites up to five buffers (320 MiB).
+   * - Two write buffers are held in memory and in logs (128 MiB).
+   * - About 50 MiB can arrive between two checks.
    */
   diskReserveBytes: 512 * 1024 * 1024,
   diskLookMs: 2_000,
@@ -82,6 +114,9 @@ export const STORE_LIMITS = {
   readBatchKeys: 512,
   /** Reads waiting for the store before `overloaded`. */
   readQueueKeys: 65_536,
-  /** `getMany` calls of readers under way at once; each takes a thread of the pool (4 by default, one stays for writes). */
+  /**
+   * Concurrent `getMany` calls for reads. Each uses a pool thread; of the default 4, one is left
+   * for writes.
+   */
   readBatches: 3,
 } as const;

@@ -1,32 +1,37 @@
 /**
- * Every place where the code may as well do the unlikely thing, and what that is.
- * Each is a choice that a slow disk, a late timer or a lost message could have made too: it may cost time, never a promise.
+ * The points at which the simulator can force an unlikely branch, and their effects. A slow disk,
+ * late timer or lost message could have the same effects. They may cost time but never break a
+ * guarantee.
  */
 export const BUGGIFY_POINTS = {
-  'store.short-batch': 'the writer takes one mutation into its batch though more wait',
+  'store.short-batch': 'the writer batches one mutation although more are queued',
   'store.delayed-flush': 'the writer waits before it writes and syncs a batch',
-  'store.short-read': 'the reader asks the storage for one key though more wait',
-  'grid.early-page': 'a batch carries a page of the hash grid though that is not due',
-  'grid.forgotten-page': 'pages of the hash grid are dropped from memory though there is room',
-  'clock.early-reserve': 'the ceiling of the clock is raised though much of the reserve is left',
-  'clock.late-reserve': 'the ceiling of the clock is not raised though it is time',
-  'coordinator.early-silence': 'a read takes replicas for silent that had hardly time to answer',
-  'coordinator.late-spread': 'a read waits before it writes back the winner, or tells the time',
-  'coordinator.late-heal': 'a corrupt copy waits before it is replaced',
-  'gossip.skipped-round': 'a round of gossip talks to nobody',
-  'gossip.small-message': 'a message of gossip holds a few digests and deltas, the rest waits',
-  'gossip.early-probe': 'nodes are probed that nobody doubts',
+  'store.short-read': 'the reader fetches one key although more are queued',
+  'grid.early-page': 'a batch writes a hash tree page before it is due',
+  'grid.forgotten-page': 'hash tree pages are evicted although the cache has room',
+  'clock.early-reserve': 'the clock ceiling is raised early',
+  'clock.late-reserve': 'the clock ceiling is not raised when due',
+  'coordinator.early-silence': 'a read treats replicas as silent almost immediately',
+  'coordinator.late-spread':
+    'a read waits before it writes back the winner or propagates its clock',
+  'coordinator.late-heal': 'healing a corrupt record is delayed',
+  'gossip.skipped-round': 'a gossip round contacts no peers',
+  'gossip.small-message': 'a gossip message carries only a few digests and deltas',
+  'gossip.early-probe': 'nodes are probed although they are not suspect',
   'metadata.slow-persist': 'a vote or an entry waits before it is written and synced',
-  'metadata.impatient-proposer': 'a ballot gives its voters hardly time to answer',
-  'metadata.eager-upkeep': 'a voter does the upkeep of the log though others have precedence',
-  'metadata.short-pull': 'a pull takes over one entry of those that it was sent',
-  'metadata.forgetful-broadcaster': 'a member is not told of a decided entry',
-  'hints.small-batch': 'a replay sends one hint though more wait',
-  'hints.late-forget': 'hints that were delivered are not forgotten, and are delivered again',
-  'store.rebuilt-index': 'a start discards an intact index and rebuilds it from the record log',
+  'metadata.impatient-proposer': 'a ballot times out almost immediately',
+  'metadata.eager-upkeep': 'a voter does log upkeep ahead of higher-ranked voters',
+  'metadata.short-pull': 'a pull applies only one of the entries it received',
+  'metadata.forgetful-broadcaster': 'a decided entry is not sent to a member',
+  'hints.small-batch': 'a replay sends one hint although more are queued',
+  'hints.late-forget': 'delivered hints are not deleted, and are delivered again',
+  'store.rebuilt-index': 'startup discards an intact index and rebuilds it from the record log',
 } as const;
 
 export type BuggifyPoint = keyof typeof BUGGIFY_POINTS;
 
-/** Whether to do the unlikely thing here, this time; always false in production, drawn from the seed in the simulator. */
+/**
+ * Whether to take the unlikely branch this time. Always false in production; seeded in the
+ * simulator.
+ */
 export type Buggify = (point: BuggifyPoint) => boolean;

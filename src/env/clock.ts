@@ -1,15 +1,18 @@
-/** A pending call that can be taken back. */
+/** A scheduled call that can be cancelled. */
 export interface Timer {
-  /** Takes the call back; harmless when it already ran. */
+  /** Cancels the call. Does nothing if it has already run. */
   cancel(): void;
 }
 
-/** The only source of time below the edges; virtual in the simulator. */
+/** The only source of time outside the I/O adapters. Virtual in the simulator. */
 export interface Clock {
   /** Wall time in whole milliseconds since 1970; may jump either way. */
   wallMs(): number;
   /** Milliseconds since an arbitrary start; never goes back; fractions allowed. */
   monotonicMs(): number;
-  /** Calls `run` once, after at least `delayMs`; a throw in `run` is a defect and ends the node. */
+  /**
+   * Calls `run` once, after at least `delayMs`. An exception from `run` is a bug and stops the
+   * node.
+   */
   after(delayMs: number, run: () => void): Timer;
 }

@@ -7,7 +7,7 @@ import type { Random } from './random.js';
 import type { Disk } from './storage.js';
 import type { Transport } from './transport.js';
 
-/** All that a node may ask of the world; a node is constructible from this alone. */
+/** All of a node's external dependencies. A node can be constructed from these alone. */
 export interface NodeEnv {
   readonly clock: Clock;
   readonly random: Random;
@@ -16,11 +16,11 @@ export interface NodeEnv {
   readonly log: Logger;
   readonly metrics: Metrics;
   readonly facts: ProcessFacts;
-  /** Where the simulator may choose the unlikely branch; says no to all of it in production. */
+  /** Lets the simulator force unlikely branches. Always false in production. */
   readonly buggify: Buggify;
   /**
-   * Ends the process, or the simulated node, after a failure that forbids to go on (a removed identity, a clone).
-   * Called at most once; the node has already stopped serving.
+   * Terminates the process or simulated node after a fatal error, such as a removed or cloned
+   * identity. Called at most once, after the node has stopped serving.
    */
   readonly fatal: (error: Error) => void;
 }

@@ -1,7 +1,7 @@
-/** Plain values worth keeping beside a message. */
+/** Structured fields of a log message. */
 export type LogFields = Readonly<Record<string, unknown>>;
 
-/** Structured log lines of one component. */
+/** A structured logger for one component. */
 export interface Logger {
   debug(message: string, fields?: LogFields): void;
   info(message: string, fields?: LogFields): void;

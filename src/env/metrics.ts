@@ -1,4 +1,4 @@
-/** Names of labels and their values; the set of values must be small and bounded. */
+/** Label names and values. The set of values must be small and bounded. */
 export type Labels = Readonly<Record<string, string>>;
 
 export interface Counter {
@@ -10,11 +10,11 @@ interface Gauge {
 }
 
 export interface Observer {
-  /** Durations in seconds, sizes in bytes, as Prometheus wants them. */
+  /** Durations are in seconds and sizes in bytes, following Prometheus conventions. */
   observe(value: number): void;
 }
 
-/** What one metric is called, what it means, and the labels of this instance of it. */
+/** The name, help text and labels of a metric instance. */
 export interface MetricSpec {
   /** Prometheus name, `kv_` first, unit last: `kv_peer_bytes_total`. */
   readonly name: string;
@@ -27,16 +27,21 @@ export interface GaugesSpec extends Pick<MetricSpec, 'name' | 'help'> {
   readonly label: string;
 }
 
-/** Makes metrics; the same name and labels give the same instance, so callers keep what they get. */
+/**
+ * Creates metrics. The same name and labels return the same instance, so callers can hold on to it.
+ */
 export interface Metrics {
   counter(spec: MetricSpec): Counter;
   gauge(spec: MetricSpec): Gauge;
   /** `buckets` in the unit of the name; the default suits request durations in seconds. */
   histogram(spec: MetricSpec, buckets?: readonly number[]): Observer;
-  /** Calls `read` whenever the metrics are collected: for values that already exist elsewhere. */
+  /** Registers a gauge that calls `read` on each collection, for values tracked elsewhere. */
   gaugeFrom(spec: MetricSpec, read: () => number): void;
-  /** As `gaugeFrom` for what only grows, from 0 at the start. */
+  /** Like `gaugeFrom`, for a value that starts at 0 and only increases. */
   counterFrom(spec: Pick<MetricSpec, 'name' | 'help'>, read: () => number): void;
-  /** As `gaugeFrom` for things that come and go: one instance for each value of the label that `read` names, and none for the others. */
+  /**
+   * Like `gaugeFrom`, for a changing set of gauges: exactly one per label value that `read`
+   * returns.
+   */
   gaugesFrom(spec: GaugesSpec, read: () => ReadonlyMap<string, number>): void;
 }

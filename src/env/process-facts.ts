@@ -1,14 +1,14 @@
-/** What a process knows of itself, for people who look at it. */
+/** Process information for diagnostics. */
 export interface ProcessFacts {
   readonly pid: number;
-  /** Version of Node.js, as `20.20.2`. */
+  /** Version of Node.js, such as `20.20.2`. */
   readonly nodeVersion: string;
   /** Version of kv. */
   readonly release: string;
   rssBytes(): number;
   heapBytes(): number;
-  /** 99th percentile of the delay of the event loop since the last call a minute ago, in ms. */
+  /** The p99 event-loop delay in ms. A call resets the window once it is a minute old. */
   eventLoopDelayP99Ms(): number;
-  /** 98th percentile of the delay of the event loop since the last call, in ms. */
+  /** The p98 event-loop delay since the last call, in ms. */
   recentLoopDelayMs(): number;
 }

@@ -1,9 +1,12 @@
-/** The only source of chance below the edges; seeded in the simulator. */
+/** The only source of randomness outside the I/O adapters. Seeded in the simulator. */
 export interface Random {
-  /** A whole number in [0, 2^32). */
+  /** An integer in [0, 2^32). */
   nextU32(): number;
   /** A number in [0, 1). */
   nextFloat(): number;
-  /** `length` fresh bytes; of cryptographic quality in production (identities are made from them). */
+  /**
+   * Returns random bytes. Cryptographically secure in production, because identities are made from
+   * them.
+   */
   bytes(length: number): Uint8Array;
 }

@@ -1,15 +1,15 @@
 import type { LogFigures } from '../core/views/log-views.js';
 
-/** One change of a batch. */
+/** One operation in a batch. */
 export type BatchOperation =
   | { readonly type: 'put'; readonly key: Uint8Array; readonly value: Uint8Array }
   | { readonly type: 'del'; readonly key: Uint8Array };
 
 /** A range of keys, in byte order. */
 export interface KeyRange {
-  /** First key that is in. */
+  /** Inclusive lower bound. */
   readonly gte: Uint8Array;
-  /** First key that is out. */
+  /** Exclusive upper bound. */
   readonly lt: Uint8Array;
   readonly reverse?: boolean | undefined;
   readonly limit?: number | undefined;
@@ -25,61 +25,65 @@ export interface HeadEntry {
   readonly head: ValueHead;
 }
 
-/** A value, or what is kept of it in a second place. */
+/** A value, or the summary of it that is stored separately. */
 export interface ValueHead {
   /** Length of the value. */
   readonly length: number;
-  /** The value; or, when that is longer, its first bytes and its checksum (`RECORD_HEAD`). */
+  /** The whole value if it is short, otherwise its first bytes and checksum (`RECORD_HEAD`). */
   readonly bytes: Uint8Array;
 }
 
 /**
- * An ordered map of bytes that survives a crash (LevelDB in production).
- * A batch is atomic, and batches are applied in the order of the calls; with `sync` it is durable before the promise resolves, though not
- * the unsynced ones before it: of those a crash may take any. After a failed write every later write fails too.
+ * A crash-safe ordered map of bytes (LevelDB in production). Batches are atomic and apply in call
+ * order. A batch with `sync` is durable before its promise resolves, but a crash may still lose any
+ * earlier unsynced batch. After a write fails, every later write fails too.
  */
 export interface Storage {
   get(key: Uint8Array): Promise<Uint8Array | undefined>;
   getMany(keys: readonly Uint8Array[]): Promise<readonly (Uint8Array | undefined)[]>;
   /**
-   * What tells the values of records from others, without reading them; small ones are given whole. `forWrite`: these keys are about to be
-   * written.
+   * Returns the heads that identify records, without reading their values. Small values are
+   * returned whole. `forWrite` signals that these keys are about to be written.
    */
   getHeads(
     keys: readonly Uint8Array[],
     forWrite?: boolean,
   ): Promise<readonly (ValueHead | undefined)[]>;
   write(batch: readonly BatchOperation[], options: { readonly sync: boolean }): Promise<void>;
-  /** Entries in order, from a snapshot taken at the call; read in pages, so that memory stays bounded. */
+  /** Iterates in key order over a snapshot taken at the call. Reads in pages to bound memory. */
   iterate(range: KeyRange): AsyncIterable<StorageEntry>;
-  /** The same with heads in place of values. */
+  /** Like `iterate`, but yields heads instead of values. */
   iterateHeads(range: KeyRange): AsyncIterable<HeadEntry>;
-  /** Bytes on disk of a range, roughly. */
+  /** Estimates a range's size on disk, in bytes. */
   approximateSize(range: KeyRange): Promise<number>;
-  /** Figures of the engine for people: levels, files, bytes. */
+  /** Engine statistics for display: levels, files, bytes. */
   properties(): Promise<Readonly<Record<string, string>>>;
-  /** The same as numbers. */
+  /** Engine statistics as numbers. */
   figures(): Promise<StorageFigures>;
-  /** What the log of its values has and does; undefined when they lie in its tables. */
+  /** Record log statistics; undefined if values are stored in the tables. */
   logFigures(): LogFigures | undefined;
   /** Undefined without a record log. */
   logUpkeep(): LogUpkeep | undefined;
   /**
-   * Writes what is in memory to tables, and the tables of a range anew, without what was replaced and deleted in it. It cannot be
-   * cancelled, and reads and writes go on meanwhile.
+   * Flushes memory to tables and compacts a range, dropping overwritten and deleted entries. It
+   * cannot be cancelled and does not block reads or writes.
    */
   compact(range: Pick<KeyRange, 'gte' | 'lt'>): Promise<void>;
   /**
-   * When it resolves, all that was written before the call is in synced tables: no crash can take it, also what was written without `sync`. Reads
-   * and writes go on meanwhile. @throws KvError KV_STORE_FAILED when that is not certain
+   * Resolves once all earlier writes, including those without `sync`, are durable in synced tables.
+   * Does not block reads or writes.
+   * @throws KvError KV_STORE_FAILED if durability cannot be confirmed
    */
   flush(): Promise<void>;
   close(): Promise<void>;
 }
 
-/** What a store asks of its record log besides reads and writes. */
+/** Maintenance operations on a record log. */
 export interface LogUpkeep {
-  /** Collects the garbage that exists now; resolves early on the signal. @throws KvError KV_STORE_FAILED */
+  /**
+   * Collects the existing garbage. Resolves early if the signal aborts.
+   * @throws KvError KV_STORE_FAILED
+   */
   reclaim(signal: AbortSignal): Promise<void>;
   /** Whether the index can be rebuilt from the log without loss. */
   isRebuildable(): boolean;
@@ -93,103 +97,113 @@ export interface LogUpkeep {
   checkEntry(key: Uint8Array): Promise<void>;
 }
 
-/** A file of a log folder, and its length. */
+/** The name and length of a file in a log folder. */
 export interface LogFile {
   readonly name: string;
   readonly bytes: number;
 }
 
 /**
- * A folder of files that are written at their end and read anywhere.
- * What a call resolved for is durable, names included. Of what was under way in a crash, any part may be there. After a failed change every
- * later change fails too, until the folder is opened again.
+ * A folder of append-only files with random reads. A change is durable once its call resolves,
+ * including file names. A crash may leave any part of a change in flight. After a change fails,
+ * every later change fails until the folder is reopened.
  */
 export interface LogFolder {
   list(): Promise<readonly LogFile[]>;
-  /** Makes a file that is not there yet. */
+  /** Creates a file, which must not exist yet. */
   create(name: string, content: Uint8Array): Promise<void>;
   write(name: string, position: number, content: Uint8Array): Promise<void>;
-  /** The bytes from a position on; fewer when the file ends before. @throws StoreDamage when the file is gone or a part of it cannot be read */
+  /**
+   * Reads up to `length` bytes, stopping at the end of the file.
+   * @throws StoreDamage if the file is missing or partly unreadable
+   */
   read(name: string, position: number, length: number): Promise<Uint8Array>;
-  /** Shortens a file. */
+  /** Truncates a file. */
   cut(name: string, bytes: number): Promise<void>;
-  /** Deletes a file; reads of it that are under way end as usual. */
+  /** Deletes a file. Reads in flight complete normally. */
   remove(name: string): Promise<void>;
   close(): Promise<void>;
 }
 
-/** What an ordered map says of itself; bytes read and written are those since it was opened. */
+/** Statistics of an ordered map. Bytes read and written count from when it was opened. */
 export interface StorageFigures {
   readonly levels: readonly LevelFigures[];
-  /** Bytes in memory: what is not in a table yet, and the cache. */
+  /** Memory used by write buffers and the cache. */
   readonly memoryBytes: number;
 }
 
-/** One level of tables; only levels that hold something, or have been written to. */
+/** One level of tables. Only levels that hold data or have been written to are listed. */
 export interface LevelFigures {
   readonly level: number;
   readonly files: number;
   readonly bytes: number;
-  /** By compactions into it, in whole MiB as LevelDB counts. */
+  /** Counts compactions into this level. LevelDB rounds to whole MiB. */
   readonly readBytes: number;
   readonly writtenBytes: number;
 }
 
-/** How an ordered map is tuned; sizes in bytes. */
+/** Tuning options for an ordered map. */
 export interface StorageOptions {
   readonly cacheBytes: number;
   readonly writeBufferBytes: number;
   readonly maxFileBytes: number;
-  /** Whether an ordered map that is not there is a damaged one, rather than a new one. */
+  /** Treats a missing map as damage instead of creating it. */
   readonly mustExist?: boolean | undefined;
 }
 
-/** What a check has found of one file of an ordered map. */
+/** The result of checking one file of an ordered map. */
 export interface TableCheck {
   readonly name: string;
   readonly bytes: number;
-  /** What is wrong, to go behind the name; undefined when the file is whole. */
+  /** The damage, worded to follow the file name. Undefined if the file is intact. */
   readonly damage: string | undefined;
-  /** Whether the map can be opened and read all the same. Then values have changed, or single keys: whoever reads them checks them. */
+  /**
+   * Whether the map can still be opened and read. If so, only values or individual keys are
+   * damaged, and readers verify those.
+   */
   readonly isReadable: boolean;
 }
 
 /** The data directory of one node: a few small files and the ordered maps in it. */
 export interface Disk {
   /**
-   * Takes the directory for this process, making it when it does not exist.
+   * Locks the directory for this process, creating it if needed.
    * @throws KvError KV_DATA_DIR_UNUSABLE, KV_DATA_DIR_LOCKED
    */
   lock(): Promise<void>;
   unlock(): Promise<void>;
   /** The whole file, or undefined when it does not exist. */
   readFile(name: string): Promise<Uint8Array | undefined>;
-  /** Replaces the file by one synced rename: afterwards it is the old content or the new, whole. */
+  /**
+   * Replaces the file atomically with a synced rename, leaving either the old or the new content.
+   */
   replaceFile(name: string, content: Uint8Array): Promise<void>;
   /**
-   * Opens, making it when it does not exist, the ordered map in a folder of the directory.
-   * @throws KvError KV_DATA_DIR_LOCKED, KV_STORE_FAILED; `StoreDamage` when what is there was damaged
+   * Opens the ordered map in a folder, creating it if needed.
+   * @throws KvError KV_DATA_DIR_LOCKED, KV_STORE_FAILED; `StoreDamage` if the existing map is
+   * damaged
    */
   openStorage(folder: string, options: StorageOptions): Promise<Storage>;
   /**
-   * Makes the ordered map in a folder one that can be opened, with what of it can still be read; what cannot is set aside. The older value
-   * of a key may be what is left of it.
+   * Salvages a damaged map so that it can be opened. Keeps the readable data and sets the rest
+   * aside. A key may revert to an older value.
    * @throws KvError KV_STORE_FAILED
    */
   salvageStorage(folder: string): Promise<void>;
   /** Deletes the ordered map in a folder, whatever state it is in. @throws KvError KV_STORE_FAILED */
   clearStorage(folder: string): Promise<void>;
   /**
-   * Checks the files of the ordered map in a folder, one after the other as they are asked for, those behind the one named `after` first. The map may be
-   * open: a file that goes meanwhile is left out. Opened or read, a map with a damaged file may end the process.
-   * @throws KvError KV_STORE_FAILED when a file cannot be read for a reason that may pass
+   * Lazily checks the files of an ordered map, starting with those after the file `after`. The map
+   * may be open; files deleted meanwhile are skipped. Opening or reading a map with a damaged file
+   * may crash the process.
+   * @throws KvError KV_STORE_FAILED on a read error that may be transient
    */
   checkTables(folder: string, after?: string): AsyncIterable<TableCheck>;
   /**
-   * Opens, making it when it does not exist, a folder of log files of the directory; once at a time.
+   * Opens a log folder, creating it if needed. Only one handle may be open at a time.
    * @throws KvError KV_DATA_DIR_LOCKED, KV_STORE_FAILED
    */
   openLog(folder: string): Promise<LogFolder>;
-  /** Free bytes of the file system, or undefined when it does not say. */
+  /** Free bytes on the file system, or undefined if unknown. */
   freeBytes(): Promise<number | undefined>;
 }

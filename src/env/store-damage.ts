@@ -1,6 +1,9 @@
 import { KvError } from '../core/errors.js';
 
-/** The store on the disk is not what was written there: a part is missing, or cannot be read. Other failures of a disk may pass. */
+/**
+ * Permanent damage to a store: part of it is missing or unreadable. Other disk failures may be
+ * transient.
+ */
 export class StoreDamage extends KvError {
   constructor(message: string, cause?: unknown) {
     super('KV_STORE_FAILED', message, { cause });

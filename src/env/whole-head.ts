@@ -1,11 +1,11 @@
 import type { HeadEntry, StorageEntry, ValueHead } from './storage.js';
 
-/** For a storage that has no heads apart from its values: the value itself. */
+/** Uses a whole value as its head, for a storage that has no separate heads. */
 export function wholeHead(value: Uint8Array | undefined): ValueHead | undefined {
   return value && { length: value.length, bytes: value };
 }
 
-/** The same for the entries of a range. */
+/** Like `wholeHead`, for the entries of a range. */
 export async function* wholeHeads(
   entries: AsyncIterable<StorageEntry>,
 ): AsyncGenerator<HeadEntry, void, undefined> {

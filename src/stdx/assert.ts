@@ -1,9 +1,9 @@
-/** A broken invariant of this program: a bug, never an operating condition. It is not caught, it ends the process. */
+/** A violated invariant, which is always a bug. It is never caught and terminates the process. */
 export class AssertionFailure extends Error {
   override readonly name = 'AssertionFailure';
 }
 
-/** Guarantees that `condition` holds for the code that follows, or throws `AssertionFailure`. */
+/** Throws `AssertionFailure` unless `condition` holds. */
 export function assert(condition: unknown, message: string): asserts condition {
   if (!condition) throw new AssertionFailure(message);
 }

@@ -1,6 +1,7 @@
 /**
- * Does the work for each item in their order, for at most `atOnce` of them at a time. After a failure it begins with no other one, and rejects with the
- * first failure once all that had begun is over: nothing goes on behind the caller's back.
+ * Runs `work` on each item in order, with at most `atOnce` running concurrently. After a failure it
+ * starts no more items, waits for the running ones, and rejects with the first failure. No work
+ * outlives the call.
  */
 export async function eachAtOnce<T>(
   items: Iterable<T>,

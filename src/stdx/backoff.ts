@@ -1,6 +1,6 @@
 import { assert } from './assert.js';
 
-/** The first delay's bound, the greatest delay, and where chance comes from: numbers in [0, 1). */
+/** The initial delay bound, the maximum delay, and a source of random numbers in [0, 1). */
 export interface BackoffOptions {
   readonly baseMs: number;
   readonly maxMs: number;
@@ -8,8 +8,9 @@ export interface BackoffOptions {
 }
 
 /**
- * Delays between attempts: each lies in the upper half of a bound that doubles from `baseMs` up to `maxMs`.
- * The random half keeps many clients from returning in the same instant; the fixed half keeps one from not waiting at all.
+ * Exponential backoff with jitter. Each delay lies in the upper half of a bound that doubles from
+ * `baseMs` to `maxMs`. The random half spreads out clients' retries; the fixed half guarantees a
+ * minimum wait.
  */
 export class Backoff {
   readonly #options: BackoffOptions;
@@ -31,7 +32,7 @@ export class Backoff {
     return bound / 2 + (bound / 2) * this.#options.random();
   }
 
-  /** Begins again at `baseMs`: an attempt has succeeded. */
+  /** Restarts at `baseMs`. Call it after a success. */
   reset(): void {
     this.#boundMs = this.#options.baseMs;
   }

@@ -1,7 +1,10 @@
-/** Bytes that become text in one call: all of a key, while a call has a bounded number of arguments. */
+/** Bytes converted per call: enough for any key, and within the limit on argument count. */
 const PIECE = 4096;
 
-/** Bytes as a string of the same order, one code unit per byte: a key for a Map. */
+/**
+ * Converts bytes to a string for use as a Map key. Uses one code unit per byte, which preserves
+ * order.
+ */
 export function byteText(bytes: Uint8Array): string {
   if (bytes.length <= PIECE) return textOf(bytes);
   let text = '';
@@ -10,6 +13,6 @@ export function byteText(bytes: Uint8Array): string {
 }
 
 function textOf(bytes: Uint8Array): string {
-  // The signature wants an array of numbers; an array-like is all that `apply` needs.
+  // The signature requires a number array, but `apply` accepts any array-like.
   return String.fromCharCode.apply(null, bytes as unknown as number[]);
 }

@@ -16,22 +16,22 @@ export function utf8Encode(text: string): Uint8Array {
   return encoder.encode(text);
 }
 
-/** The text of UTF-8 `bytes`, with U+FFFD for what is not UTF-8: for showing, not for round trips. */
+/** Decodes UTF-8 for display. Invalid bytes become U+FFFD, so the result may not round-trip. */
 export function utf8Decode(bytes: Uint8Array): string {
   return lossyDecoder.decode(bytes);
 }
 
-/** The text of `bytes` if they are valid UTF-8, so that encoding it again gives the same bytes; else `undefined`. */
+/** Decodes UTF-8 losslessly, or returns `undefined` if the bytes are invalid. */
 export function utf8DecodeStrict(bytes: Uint8Array): string | undefined {
   try {
     return strictDecoder.decode(bytes);
   } catch {
-    // The one way a fatal decoder says "not UTF-8"; here it is an answer, not an error.
+    // A fatal decoder can only report invalid input by throwing.
     return undefined;
   }
 }
 
-/** Orders byte strings as LevelDB does: bytewise unsigned, a prefix before what it begins. */
+/** Orders byte strings as LevelDB does: by unsigned bytes, with a prefix first. */
 export function compareBytes(a: Uint8Array, b: Uint8Array): number {
   const shared = Math.min(a.length, b.length);
   for (let i = 0; i < shared; i++) {
@@ -50,7 +50,7 @@ export function equalBytes(a: Uint8Array, b: Uint8Array): boolean {
   return true;
 }
 
-/** A fresh array holding `parts` one after the other. */
+/** Concatenates `parts` into a new array. */
 export function concatBytes(...parts: readonly Uint8Array[]): Uint8Array {
   let length = 0;
   for (const part of parts) length += part.length;
@@ -70,7 +70,7 @@ export function toHex(bytes: Uint8Array): string {
   return text;
 }
 
-/** The bytes that `text` spells in hex digits of either case, or `undefined` if it spells none. */
+/** Parses hex digits of either case. Returns `undefined` for invalid input. */
 export function fromHex(text: string): Uint8Array | undefined {
   if (text.length % 2 !== 0 || !/^[0-9a-f]*$/i.test(text)) return undefined;
   const bytes = new Uint8Array(text.length / 2);
@@ -79,18 +79,18 @@ export function fromHex(text: string): Uint8Array | undefined {
   return bytes;
 }
 
-/** Eight lower-case hex digits of a 32-bit number, as tokens and ring hashes are shown. */
+/** Formats a 32-bit number, such as a token or ring hash, as eight lower-case hex digits. */
 export function hex32(value: number): string {
   return (value >>> 0).toString(16).padStart(8, '0');
 }
 
-/** Reads 16 bits; the caller has checked that they are there. */
+/** Reads 16 bits. The caller must check the bounds. */
 export function readU16be(bytes: Uint8Array, offset: number): number {
   assertRoom(bytes, offset, 2);
   return (bytes[offset]! << 8) | bytes[offset + 1]!;
 }
 
-/** Reads 32 bits; the caller has checked that they are there. */
+/** Reads 32 bits. The caller must check the bounds. */
 export function readU32be(bytes: Uint8Array, offset: number): number {
   assertRoom(bytes, offset, 4);
   return (
@@ -102,7 +102,7 @@ export function readU32be(bytes: Uint8Array, offset: number): number {
   );
 }
 
-/** Reads 48 bits; the caller has checked that they are there. */
+/** Reads 48 bits. The caller must check the bounds. */
 export function readU48be(bytes: Uint8Array, offset: number): number {
   return readU16be(bytes, offset) * U32 + readU32be(bytes, offset + 2);
 }
@@ -133,7 +133,7 @@ export function writeU48be(bytes: Uint8Array, offset: number, value: number): vo
 }
 
 function assertRoom(bytes: Uint8Array, offset: number, length: number): void {
-  assert(offset >= 0 && offset + length <= bytes.length, 'an integer lies outside its bytes');
+  assert(offset >= 0 && offset + length <= bytes.length, 'an integer is out of bounds');
 }
 
 function assertUnsigned(value: number, bound: number): void {

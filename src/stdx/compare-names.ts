@@ -1,4 +1,4 @@
-/** n2 before n10: digits are compared as numbers. */
+/** Compares names in natural order, so that n2 sorts before n10. */
 export function compareNames(a: string, b: string): number {
   const partsA = a.split(/(\d+)/);
   const partsB = b.split(/(\d+)/);

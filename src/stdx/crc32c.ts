@@ -3,12 +3,12 @@ const POLYNOMIAL = 0x82f63b78;
 
 // Slicing by 8 and 16: TABLE[256 * k + b] is the checksum of byte `b` followed by `k` zero bytes.
 const TABLE = buildTable();
-/** From this length on, reading whole words pays for the view that it needs. */
+/** The minimum length at which reading whole words outweighs the cost of a DataView. */
 const WORDS_FROM = 256;
 
 /**
- * The CRC-32C of `bytes`, unsigned, as iSCSI and LevelDB use it.
- * `previous` continues a checksum: `crc32c(b, crc32c(a))` is that of `a` followed by `b`. `length` takes the beginning of `bytes` only.
+ * Computes the unsigned CRC-32C used by iSCSI and LevelDB. `previous` continues a checksum:
+ * `crc32c(b, crc32c(a))` covers `a` followed by `b`. `length` limits it to a prefix of `bytes`.
  */
 export function crc32c(bytes: Uint8Array, previous = 0, length = bytes.length): number {
   const whole = length - (length % 8);
@@ -40,7 +40,7 @@ function sumWords(view: DataView, start: number): number {
     const b = view.getInt32(i + 4, true);
     const c = view.getInt32(i + 8, true);
     const d = view.getInt32(i + 12, true);
-    // `a` comes last: only it waits for the previous round.
+    // `a` comes last because only it depends on the previous round.
     crc =
       table[768 + (d & 0xff)]! ^
       table[512 + ((d >>> 8) & 0xff)]! ^

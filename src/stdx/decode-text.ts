@@ -1,17 +1,17 @@
-/** The text of a file, however it was saved. */
+/** The decoded text of a file. */
 export interface DecodedText {
   /** Without a byte order mark. */
   readonly text: string;
-  /** False when some bytes are in no encoding that can be recognized: they are U+FFFD in the text. */
+  /** False if some bytes could not be decoded and were replaced with U+FFFD. */
   readonly isExact: boolean;
 }
 
-/** How much of a file is looked at to find out whether it is UTF-16. */
+/** Bytes sampled to detect UTF-16. */
 const SAMPLE_BYTES = 4096;
 
 /**
- * Decodes UTF-8 and UTF-16, with and without a byte order mark. Encodings of one byte per character (Windows-1252 and its
- * relatives) cannot be told apart, so they are not guessed.
+ * Decodes UTF-8 or UTF-16, with or without a byte order mark. It does not guess single-byte
+ * encodings such as Windows-1252, because they are indistinguishable.
  */
 export function decodeText(bytes: Uint8Array): DecodedText {
   const encoding = encodingOf(bytes);
@@ -25,7 +25,7 @@ function isValid(bytes: Uint8Array, encoding: string): boolean {
     new TextDecoder(encoding, { fatal: true }).decode(bytes);
     return true;
   } catch {
-    // The one way a fatal decoder says that the bytes are in another encoding.
+    // A fatal decoder can only report invalid input by throwing.
     return false;
   }
 }

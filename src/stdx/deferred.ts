@@ -1,4 +1,4 @@
-/** A promise that is settled from outside, once: later calls change nothing. */
+/** A promise that is settled externally. Only the first call has an effect. */
 export class Deferred<T> {
   readonly promise: Promise<T>;
   #resolve!: (value: T) => void;

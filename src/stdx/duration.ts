@@ -5,7 +5,10 @@ const DESCENDING: readonly Unit[] = ['d', 'h', 'm', 's', 'ms'];
 const WHOLE =
   /^(?:(\d+(?:\.\d+)?)d)?(?:(\d+(?:\.\d+)?)h)?(?:(\d+(?:\.\d+)?)m)?(?:(\d+(?:\.\d+)?)s)?(?:(\d+(?:\.\d+)?)ms)?$/;
 
-/** The milliseconds of a text such as `2s`, `500ms`, `1h30m` or `3d`, or `undefined` if it is no duration. */
+/**
+ * Parses a duration such as `2s`, `500ms`, `1h30m` or `3d` into milliseconds. Returns `undefined`
+ * for invalid input.
+ */
 export function parseDuration(text: string): number | undefined {
   const parts = WHOLE.exec(text);
   if (parts === null || text === '') return undefined;
@@ -15,7 +18,7 @@ export function parseDuration(text: string): number | undefined {
   return Math.round(totalMs);
 }
 
-/** A duration for people, with the two largest units that matter: `0.4ms`, `12ms`, `2.0s`, `3m12s`, `2h56m`, `41d`. */
+/** Formats a duration with at most two units: `0.4ms`, `12ms`, `2.0s`, `3m12s`, `2h56m`, `41d`. */
 export function formatDuration(ms: number): string {
   if (ms < 0) return `-${formatDuration(-ms)}`;
   if (ms < 9.95) return `${ms.toFixed(1)}ms`;
@@ -29,7 +32,7 @@ export function formatDuration(ms: number): string {
   return hours < 10 * 24 ? pair(hours, ['d', 'h'], 24) : `${Math.round(ms / UNIT_MS.d)}d`;
 }
 
-/** `3m12s` of 192 seconds; a part that is zero is left out. */
+/** Formats 192 seconds as `3m12s`, omitting a part that is zero. */
 function pair(count: number, [large, small]: readonly [Unit, Unit], base = 60): string {
   const larger = Math.floor(count / base);
   const rest = count % base;

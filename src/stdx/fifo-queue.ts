@@ -1,6 +1,6 @@
 const COMPACT_FROM = 1024;
 
-/** A first-in first-out queue whose `push` and `shift` cost O(1), amortised; the bound is the owner's. */
+/** A FIFO queue with amortised O(1) `push` and `shift`. The caller must bound its size. */
 export class FifoQueue<T> {
   #items: (T | undefined)[] = [];
   #head = 0;
@@ -13,7 +13,7 @@ export class FifoQueue<T> {
     this.#items.push(item);
   }
 
-  /** The oldest item, left in place. */
+  /** Returns the oldest item without removing it. */
   peek(): T | undefined {
     return this.#items[this.#head];
   }

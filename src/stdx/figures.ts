@@ -1,9 +1,9 @@
 import { formatDuration } from './duration.js';
 
-/** What stands for a figure that is not known. */
+/** The placeholder for an unknown value. */
 export const UNKNOWN = '-';
 
-/** Per second, in five characters: `0`, `4.2`, `312`, `12.4k`, `1.5M`. */
+/** Formats a per-second rate in five characters: `0`, `4.2`, `312`, `12.4k`, `1.5M`. */
 export function formatRate(perSecond: number): string {
   if (perSecond < 0.05) return '0';
   if (perSecond < 9.95) return perSecond.toFixed(1);
@@ -24,12 +24,12 @@ export function formatShare(share: number): string {
   return share > 0.9995 ? '100%' : `${(share * 100).toFixed(1)}%`;
 }
 
-/** How long ago, in tenths of seconds while young: `0.4s`, `12s`, `3m12s`. */
+/** Formats an age, with tenths below ten seconds: `0.4s`, `12s`, `3m12s`. */
 export function formatAge(ms: number): string {
   return ms < 9950 ? `${(Math.max(0, ms) / 1000).toFixed(1)}s` : formatDuration(ms);
 }
 
-/** How long something has lasted, in whole seconds: `4s`, `3m12s`, `41d`. */
+/** Formats an elapsed time in whole seconds: `4s`, `3m12s`, `41d`. */
 export function formatLasting(ms: number): string {
   return formatDuration(Math.max(1000, Math.floor(ms / 1000) * 1000)).replace('.0s', 's');
 }

@@ -1,13 +1,17 @@
-/** A 64-bit number as two unsigned halves: JavaScript's numbers hold 53 bits, and a BigInt is an allocation. */
+/**
+ * A 64-bit number as two unsigned halves, because a JavaScript number holds 53 bits and a BigInt
+ * allocates.
+ */
 export interface Hash64 {
   readonly hi: number;
   readonly lo: number;
 }
 
 /**
- * The HalfSipHash-2-4 of `bytes`, or of so many of them, under a 64-bit `key`: whoever does not know the key cannot make collisions.
- * It is SipHash (Aumasson and Bernstein) over 32-bit words, hence natural to JavaScript; the words of its little-endian
- * output are returned as one number, `lo` first. For digests that nodes compare, not for signatures.
+ * Computes HalfSipHash-2-4 of the first `length` bytes under a 64-bit `key`. Collisions cannot be
+ * constructed without the key. This is SipHash (Aumasson and Bernstein) on 32-bit words, which
+ * suits JavaScript. `lo` is the first word of the little-endian output. Use it for digests that
+ * nodes compare, not for signatures.
  */
 export function hash64(bytes: Uint8Array, key: Hash64, length = bytes.length): Hash64 {
   const words = (length >>> 2) + 1;
@@ -16,8 +20,9 @@ export function hash64(bytes: Uint8Array, key: Hash64, length = bytes.length): H
   let v2 = key.lo ^ 0x6c796765;
   let v3 = key.hi ^ 0x74656462;
   let lo = 0;
-  // One loop for the words (2 rounds each) and the two finishing steps (4 rounds each): the round is written once, and its
-  // state stays in local variables, which makes it five times as fast as passing an array to a function.
+  // One loop handles the words (2 rounds each) and both finalisation steps (4 rounds each). The
+  // round is written once and its state stays in locals, which is five times as fast as passing an
+  // array to a function.
   for (let step = 0; step < words + 2; step++) {
     const word = step < words ? wordAt(bytes, step, length) : 0;
     if (step < words) v3 ^= word;
@@ -43,7 +48,10 @@ export function hash64(bytes: Uint8Array, key: Hash64, length = bytes.length): H
   return { hi: (v1 ^ v3) >>> 0, lo: lo >>> 0 };
 }
 
-/** Word `index`, little-endian; the last one holds the bytes left over, under the low byte of the length. */
+/**
+ * Reads a little-endian word. The last word holds the remaining bytes, with the low byte of the
+ * length on top.
+ */
 function wordAt(bytes: Uint8Array, index: number, length: number): number {
   const at = index * 4;
   if (at + 4 <= length) {

@@ -1,4 +1,4 @@
-/** A priority queue: `pop` returns the least item by `compare`; items that compare equal come in no promised order. */
+/** A min-heap ordered by `compare`. Equal items are popped in unspecified order. */
 export class Heap<T> {
   readonly #compare: (a: T, b: T) => number;
   readonly #items: T[] = [];
@@ -11,7 +11,7 @@ export class Heap<T> {
     return this.#items.length;
   }
 
-  /** The least item, left in place. */
+  /** Returns the smallest item without removing it. */
   peek(): T | undefined {
     return this.#items[0];
   }
@@ -22,7 +22,7 @@ export class Heap<T> {
     this.#rise(this.#items.length - 1);
   }
 
-  /** Removes and returns the least item in O(log n). */
+  /** Removes and returns the smallest item in O(log n). */
   pop(): T | undefined {
     const least = this.#items[0];
     const last = this.#items.pop();
@@ -37,7 +37,7 @@ export class Heap<T> {
     this.#items.length = 0;
   }
 
-  /** Moves the item at `from` up to its place, and what it passes down. */
+  /** Sifts the item at `from` up. */
   #rise(from: number): void {
     const items = this.#items;
     const item = items[from]!;
@@ -51,7 +51,7 @@ export class Heap<T> {
     items[place] = item;
   }
 
-  /** Moves the item at `from` down to its place, and what it passes up. */
+  /** Sifts the item at `from` down. */
   #sink(from: number): void {
     const items = this.#items;
     const item = items[from]!;

@@ -5,7 +5,7 @@ const SUB_BUCKETS = 1 << SUB_BITS;
 const MAX_MICROS = 0xffff_ffff;
 const BUCKETS = (32 - SUB_BITS + 1) * SUB_BUCKETS;
 
-/** What was recorded until now, in milliseconds; all zero when nothing was. */
+/** A summary of the recorded durations, in milliseconds. All zero if there are none. */
 export interface HistogramSnapshot {
   readonly count: number;
   readonly minMs: number;
@@ -17,7 +17,10 @@ export interface HistogramSnapshot {
   readonly maxMs: number;
 }
 
-/** Latencies from 1 us to 71 minutes in fixed memory; percentiles are within 1 % of the truth, extremes exact to 1 us. */
+/**
+ * A fixed-memory histogram of latencies from 1 us to 71 minutes. Percentiles are accurate to 1%,
+ * minimum and maximum to 1 us.
+ */
 export class Histogram {
   readonly #counts = new Float64Array(BUCKETS);
   #count = 0;
@@ -29,7 +32,7 @@ export class Histogram {
     return this.#count;
   }
 
-  /** Records one duration; what is out of range is taken to the nearest bound. */
+  /** Records a duration, clamped to the supported range. */
   record(valueMs: number): void {
     const micros = toMicros(valueMs);
     this.#counts[bucketOf(micros)]! += 1;
@@ -39,7 +42,7 @@ export class Histogram {
     this.#maxMicros = Math.max(this.#maxMicros, micros);
   }
 
-  /** The least recorded duration, in ms, that `percent` of all (0 to 100) do not exceed; 0 when empty. */
+  /** Returns the nearest-rank percentile (0 to 100) in ms, or 0 if the histogram is empty. */
   percentile(percent: number): number {
     if (this.#count === 0) return 0;
     const rank = Math.ceil((percent / 100) * this.#count);
@@ -49,7 +52,7 @@ export class Histogram {
     return Math.min(this.#maxMicros, Math.max(this.#minMicros, middle)) / 1000;
   }
 
-  /** Adds all that `other` has recorded, as if it had been recorded here. */
+  /** Adds all samples from `other`. */
   merge(other: Histogram): void {
     if (other.#count === 0) return;
     const last = bucketOf(other.#maxMicros);
@@ -74,7 +77,7 @@ export class Histogram {
     };
   }
 
-  /** Forgets everything. */
+  /** Discards all samples. */
   reset(): void {
     this.#counts.fill(0);
     this.#count = 0;

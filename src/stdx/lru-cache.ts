@@ -1,6 +1,6 @@
 import { assert } from './assert.js';
 
-/** What a cache may hold; without `maxBytes`, `sizeOf` is not asked. */
+/** Cache limits. `sizeOf` is used only with `maxBytes`. */
 export interface LruLimits<V> {
   readonly maxEntries: number;
   readonly maxBytes?: number;
@@ -12,16 +12,20 @@ interface Entry<V> {
   readonly sizeBytes: number;
 }
 
-/** A map that never exceeds its limits: it forgets what was not used for longest. A value over `maxBytes` is not kept. */
+/**
+ * A bounded map that evicts the least recently used entries. It does not store a value larger than
+ * `maxBytes`.
+ */
 export class LruCache<K, V> {
   readonly #limits: LruLimits<V>;
   readonly #onForgotten: ((key: K) => void) | undefined;
   readonly #maxBytes: number;
-  // A Map iterates in insertion order, and every use inserts again: the first entry is the oldest.
+  // A Map iterates in insertion order and each use reinserts, so the first entry is the least
+  // recently used.
   readonly #entries = new Map<K, Entry<V>>();
   #sizeBytes = 0;
 
-  /** `onForgotten` hears of what did not fit any more, not of what was deleted. */
+  /** `onForgotten` is called for evictions, but not for deletions. */
   constructor(limits: LruLimits<V>, onForgotten?: (key: K) => void) {
     assert(limits.maxEntries > 0, 'a cache needs room for one entry');
     assert(
@@ -41,7 +45,7 @@ export class LruCache<K, V> {
     return this.#sizeBytes;
   }
 
-  /** The value, now the most recently used one. */
+  /** Returns the value and marks it most recently used. */
   get(key: K): V | undefined {
     const entry = this.#entries.get(key);
     if (entry === undefined) return undefined;
@@ -50,16 +54,16 @@ export class LruCache<K, V> {
     return entry.value;
   }
 
-  /** Whether the key is held; this is no use of it. */
+  /** Whether the key is cached. Does not count as a use. */
   has(key: K): boolean {
     return this.#entries.has(key);
   }
 
-  /** Holds `value` as the most recently used one, and forgets what no longer fits. */
+  /** Stores `value` as the most recently used entry, evicting others as needed. */
   set(key: K, value: V): void {
     this.delete(key);
     const sizeBytes = this.#limits.sizeOf?.(value) ?? 0;
-    // Without this, a value that can never fit would empty the cache on its way out.
+    // Otherwise an oversized value would evict everything, and then itself.
     if (sizeBytes > this.#maxBytes) return;
     this.#entries.set(key, { value, sizeBytes });
     this.#sizeBytes += sizeBytes;
@@ -70,7 +74,7 @@ export class LruCache<K, V> {
     }
   }
 
-  /** Forgets the key; says whether it was held. */
+  /** Removes the key and returns whether it was present. */
   delete(key: K): boolean {
     const entry = this.#entries.get(key);
     if (entry === undefined) return false;

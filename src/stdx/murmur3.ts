@@ -2,8 +2,8 @@ const C1 = 0xcc9e2d51;
 const C2 = 0x1b873593;
 
 /**
- * The 32-bit MurmurHash3 (x86 variant, Austin Appleby) of `bytes`, as an unsigned number.
- * Not for adversaries: whoever chooses the keys can choose the hash.
+ * Computes the unsigned 32-bit MurmurHash3 (x86 variant, Austin Appleby). It is not
+ * collision-resistant: an attacker who chooses the keys can choose the hash.
  */
 export function murmur3_x86_32(bytes: Uint8Array, seed: number): number {
   const tail = bytes.length & ~3;

@@ -1,9 +1,12 @@
-/** Characters of the longest word that somebody may have mistyped: to compare a longer one takes too long. */
+/** Maximum word length for suggestions. Longer words are too slow to compare. */
 const WORD_MAX = 64;
-/** Characters of a longer word that are shown. */
+/** Characters shown of a longer word. */
 const SHOWN = 32;
 
-/** The candidate that a mistyped word most likely meant, or undefined when none is close or the word has over 64 characters. */
+/**
+ * Returns the candidate closest to a mistyped word. Undefined if none is close or the word exceeds
+ * 64 characters.
+ */
 export function nearest(word: string, candidates: readonly string[]): string | undefined {
   if (word.length > WORD_MAX) return undefined;
   let best: string | undefined;
@@ -18,12 +21,15 @@ export function nearest(word: string, candidates: readonly string[]): string | u
   return best;
 }
 
-/** A word as a message repeats it: of one with over 64 characters only the beginning. */
+/** Truncates a word longer than 64 characters for use in a message. */
 export function shortened(word: string): string {
   return word.length > WORD_MAX ? `${word.slice(0, SHOWN)}...` : word;
 }
 
-/** Least number of insertions, deletions, replacements and swaps of neighbours between two words. */
+/**
+ * Returns the minimum number of insertions, deletions, substitutions and adjacent swaps between two
+ * words.
+ */
 export function editDistance(a: string, b: string): number {
   let before: number[] = [];
   let last = Array.from({ length: b.length + 1 }, (_, j) => j);

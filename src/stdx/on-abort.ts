@@ -1,4 +1,4 @@
-/** Callbacks of those who wait, by signal. */
+/** Registered callbacks, by signal. */
 const waiting = new WeakMap<AbortSignal, Waiting>();
 
 interface Waiting {
@@ -7,15 +7,15 @@ interface Waiting {
 }
 
 /**
- * Calls back when the signal comes, unless the function that it gives was called before. All who wait for a signal share one listener: Node.js takes more
- * than ten for a leak.
+ * Calls `callback` when the signal aborts, and returns a function that unsubscribes. All callbacks
+ * for a signal share one listener, because Node.js reports more than ten as a leak.
  */
 export function onAbort(signal: AbortSignal, callback: () => void): () => void {
   const { callbacks, listener } = waiting.get(signal) ?? listenTo(signal);
   callbacks.add(callback);
   return () => {
     callbacks.delete(callback);
-    // A signal made of others is kept in memory as long as somebody listens to it.
+    // A composite signal cannot be garbage-collected while it has a listener.
     if (callbacks.size > 0 || waiting.get(signal)?.callbacks !== callbacks) return;
     waiting.delete(signal);
     signal.removeEventListener('abort', listener);

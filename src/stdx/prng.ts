@@ -6,7 +6,9 @@ const TWO_26 = 0x400_0000;
 const TWO_32 = 0x1_0000_0000;
 const TWO_53 = 0x20_0000_0000_0000;
 
-/** A stream of numbers that depends on its seed alone: xoshiro128** (Blackman and Vigna), seeded by splitmix32. */
+/**
+ * A deterministic random number generator: xoshiro128** (Blackman and Vigna), seeded by splitmix32.
+ */
 export class Prng {
   readonly #state: Uint32Array;
 
@@ -19,12 +21,12 @@ export class Prng {
     }
   }
 
-  /** The stream named by a text, for tests and benches whose seeds are words. */
+  /** Seeds a generator from a string, for tests and benchmarks. */
   static named(name: string): Prng {
     return new Prng(murmur3_x86_32(utf8Encode(name), 0));
   }
 
-  /** An integer of 32 uniform bits. */
+  /** A uniform unsigned 32-bit integer. */
   nextU32(): number {
     const s = this.#state;
     const result = Math.imul(rotateLeft(Math.imul(s[1]!, 5), 7), 9) >>> 0;
@@ -49,7 +51,7 @@ export class Prng {
       Number.isInteger(maxExclusive) && maxExclusive > 0 && maxExclusive <= TWO_32,
       'int() needs a bound in 1..2^32',
     );
-    // Draws above the last whole multiple are drawn again: they would favour small results.
+    // Reject draws above the last whole multiple, which would favour small results.
     const limit = TWO_32 - (TWO_32 % maxExclusive);
     for (;;) {
       const draw = this.nextU32();
@@ -57,7 +59,7 @@ export class Prng {
     }
   }
 
-  /** A copy of `items` in an order where every permutation is equally likely (Fisher and Yates). */
+  /** Returns a uniformly shuffled copy of `items` (Fisher-Yates). */
   shuffle<T>(items: readonly T[]): T[] {
     const shuffled = [...items];
     for (let i = shuffled.length - 1; i > 0; i--) {
@@ -67,7 +69,7 @@ export class Prng {
     return shuffled;
   }
 
-  /** An independent stream: what is drawn from it later does not change what this one gives. */
+  /** Returns an independent generator. Drawing from it does not affect this one. */
   fork(): Prng {
     return new Prng(this.nextU32());
   }

@@ -1,12 +1,15 @@
 import { assert } from './assert.js';
 
-/** How far back a rate looks, and in how many steps it forgets. */
+/** The length of a sliding window and its number of buckets. */
 export interface RateWindow {
   readonly windowMs: number;
   readonly slots: number;
 }
 
-/** Events per second over a sliding window, in fixed memory; the time is given by the caller and may not go back. */
+/**
+ * Measures events per second over a sliding window, in fixed memory. The caller supplies the time,
+ * which must be monotonic.
+ */
 export class Rate {
   readonly #slotMs: number;
   readonly #counts: Float64Array;
@@ -26,7 +29,10 @@ export class Rate {
     this.#counts[this.#currentSlot % this.#counts.length]! += events;
   }
 
-  /** Events per second, over the window or over the time since the start while that is shorter (but a slot at least). */
+  /**
+   * Returns the rate over the window, or over the time since creation if that is shorter. The span
+   * is at least one slot.
+   */
   perSecond(nowMs: number): number {
     this.#advance(nowMs);
     let events = 0;

@@ -15,7 +15,7 @@ export class RingBuffer<T> {
     return this.#slots.length;
   }
 
-  /** How many items were pushed out by newer ones. */
+  /** Number of items overwritten by newer ones. */
   get dropped(): number {
     return this.#pushed - this.#slots.length;
   }
@@ -25,7 +25,7 @@ export class RingBuffer<T> {
     this.#pushed += 1;
   }
 
-  /** The held items, oldest first. */
+  /** Returns the items, oldest first. */
   toArray(): T[] {
     const oldest = this.#pushed % this.#capacity;
     if (this.#slots.length < this.#capacity) return [...this.#slots];

@@ -2,18 +2,18 @@ import { assert } from './assert.js';
 import { Deferred } from './deferred.js';
 import { onAbort } from './on-abort.js';
 
-/** How many may hold a permit at once, and how many may wait for one. */
+/** The maximum numbers of permit holders and waiters. */
 export interface SemaphoreLimits {
   readonly permits: number;
   readonly maxWaiting: number;
 }
 
-/** Nobody else may wait: the caller is to shed the work now. */
+/** Thrown when the wait queue is full. The caller should shed the work. */
 export class SemaphoreFull extends Error {
   override readonly name = 'SemaphoreFull';
 }
 
-/** Lets at most `permits` hold it at once, serves waiters in order of arrival, and never queues more than `maxWaiting`. */
+/** A FIFO semaphore with at most `permits` holders and `maxWaiting` waiters. */
 export class Semaphore {
   readonly #maxWaiting: number;
   // A Set keeps the order of arrival and lets a cancelled waiter leave from the middle.
@@ -34,14 +34,17 @@ export class Semaphore {
     return this.#waiting.size;
   }
 
-  /** Takes a permit if one is free and nobody waits. */
+  /** Takes a permit if one is free and there are no waiters. */
   tryAcquire(): boolean {
     if (this.#free === 0) return false;
     this.#free -= 1;
     return true;
   }
 
-  /** Resolves holding a permit; rejects with `SemaphoreFull`, or with the reason of `signal` if that comes first. */
+  /**
+   * Waits for a permit. Rejects with `SemaphoreFull`, or with the reason of `signal` if it aborts
+   * first.
+   */
   async acquire(signal?: AbortSignal): Promise<void> {
     signal?.throwIfAborted();
     if (this.tryAcquire()) return;
@@ -52,7 +55,7 @@ export class Semaphore {
     const stay =
       signal &&
       onAbort(signal, () => {
-        // Once the permit is handed over the waiter is no longer in line, and the abort comes too late.
+        // A waiter that already has its permit has left the queue, so the abort is ignored.
         if (this.#waiting.delete(turn)) turn.reject(signal.reason);
       });
     try {
@@ -62,7 +65,7 @@ export class Semaphore {
     }
   }
 
-  /** Gives a permit back: to the longest waiting, or to whoever comes next. */
+  /** Releases a permit, handing it to the oldest waiter if there is one. */
   release(): void {
     for (const next of this.#waiting) {
       this.#waiting.delete(next);

@@ -2,12 +2,12 @@ const SHELL_SAFE = /^[\w@%+=:,./-]+$/;
 /** A quoted part, an escaped character, white space, or plain text. */
 const PART = /'([^']*)'|\\([^])|(\s+)|([^\s'\\]+)/gy;
 
-/** Text as one word of a POSIX shell. */
+/** Quotes text as one POSIX shell word. */
 export function shellQuote(text: string): string {
   return SHELL_SAFE.test(text) ? text : `'${text.replaceAll("'", String.raw`'\''`)}'`;
 }
 
-/** The words of a line that `shellQuote` could have written; undefined when a quote is left open. */
+/** Splits a line of `shellQuote` output into words. Returns undefined for an unclosed quote. */
 export function shellWords(line: string): readonly string[] | undefined {
   const words: string[] = [];
   let word: string | undefined;

@@ -1,7 +1,7 @@
 import { KvError } from '../errors.js';
 import type { Caller, Role } from './caller.js';
 
-/** What is asked for, as far as permission depends on it. */
+/** The kind of request, for permission checks. */
 export type Action = 'read' | 'write' | 'view-cluster' | 'change-cluster';
 
 const NEEDED: Readonly<Record<Action, Role>> = {
@@ -11,9 +11,12 @@ const NEEDED: Readonly<Record<Action, Role>> = {
   'change-cluster': 'operator',
 };
 
-/** Decides whether the caller may do this: undefined allows, an error is the answer. The only place that decides it. */
+/**
+ * Returns undefined if the caller may perform the action, otherwise the error to reply with. All
+ * permission checks go through here.
+ */
 export function authorize(caller: Caller, action: Action): KvError | undefined {
   const role = NEEDED[action];
   if (caller.roles.includes(role)) return undefined;
-  return new KvError('KV_FORBIDDEN', `${caller.id} may not ${action}: it is no ${role}`);
+  return new KvError('KV_FORBIDDEN', `${caller.id} may not ${action} (missing role: ${role})`);
 }

@@ -1,13 +1,13 @@
-/** What a caller may do, in kinds. */
+/** A set of permissions. */
 export type Role = 'reader' | 'writer' | 'viewer' | 'operator';
 
-/** Who asks a node for something: every handler of the client port receives one. */
+/** The sender of a request. Every handler on the client port receives one. */
 export interface Caller {
   readonly kind: 'client';
-  /** The remote address, until callers have names. */
+  /** The remote address; callers have no names yet. */
   readonly id: string;
   readonly roles: readonly Role[];
 }
 
-/** The roles of a caller that nothing is known of: all, as long as nodes do not ask who somebody is. */
+/** An anonymous caller has every role, because nodes do not authenticate clients. */
 export const ANONYMOUS_ROLES: readonly Role[] = ['reader', 'writer', 'viewer', 'operator'];

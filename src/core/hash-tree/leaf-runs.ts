@@ -2,20 +2,21 @@ import { assert } from '../../stdx/assert.js';
 import { SLOT_COUNT, SLOT_SIZE, type Token } from '../ring/token.js';
 import { leafOf } from './leaf.js';
 
-/** Leaves from `from` up to but not including `to`; never empty, and never over the end of the ring. */
+/** The leaves in [from, to). A run is never empty and never wraps around the ring. */
 export interface LeafRun {
   readonly from: number;
   readonly to: number;
 }
 
 /**
- * The leaves of the tokens in [start, end), in the order of the ring: one run, or two when the range goes over its end.
- * Equal bounds are the whole ring. Both must be multiples of the size of a slot, as tokens of nodes are.
+ * Returns the leaves of the tokens in [start, end), in ring order: one run, or two if the range
+ * wraps. Equal bounds mean the whole ring. Both bounds must be multiples of the slot size, as node
+ * tokens are.
  */
 export function leafRunsOf(start: Token, end: Token): readonly LeafRun[] {
   assert(
     leafOf(start) * SLOT_SIZE === start && leafOf(end) * SLOT_SIZE === end,
-    'a range is whole leaves',
+    'a range is aligned to leaves',
   );
   const [from, to] = [leafOf(start), leafOf(end)];
   if (from < to) return [{ from, to }];
@@ -23,7 +24,7 @@ export function leafRunsOf(start: Token, end: Token): readonly LeafRun[] {
   return to === 0 ? [head] : [head, { from: 0, to }];
 }
 
-/** How many leaves there are in all. */
+/** Counts the leaves in all runs. */
 export function leavesIn(runs: readonly LeafRun[]): number {
   let count = 0;
   for (const { from, to } of runs) count += to - from;
@@ -31,8 +32,8 @@ export function leavesIn(runs: readonly LeafRun[]): number {
 }
 
 /**
- * The same leaves in the same order, cut into `parts` pieces whose sizes differ by one at most; fewer when there are fewer leaves.
- * Two nodes that cut the same range get the same pieces.
+ * Splits the leaves, in order, into `parts` pieces whose sizes differ by at most one. Returns fewer
+ * pieces if there are too few leaves. Two nodes that split the same range get the same pieces.
  */
 export function splitRuns(
   runs: readonly LeafRun[],
@@ -61,7 +62,10 @@ export function splitRuns(
   return pieces;
 }
 
-/** Pieces put together in their order, while they have at most so many leaves; a larger one stays by itself. */
+/**
+ * Merges consecutive pieces into groups of at most `leavesMax` leaves. A larger piece forms its own
+ * group.
+ */
 export function joinRuns(
   pieces: readonly (readonly LeafRun[])[],
   leavesMax: number,

@@ -1,18 +1,18 @@
 import { SLOT_COUNT, slotOf, type Token } from '../ring/token.js';
 
 /**
- * Leaves of a namespace: one per slot of the ring, so that every vnode's range is whole leaves. A namespace that needs a finer grid
- * would have a multiple of it, up to 2^28: everything that names a leaf has room for that.
+ * Leaves per namespace: one per ring slot, so that every vnode range consists of whole leaves. A
+ * finer hash tree could use a multiple of this; every leaf index has room for 2^28.
  */
 export const LEAF_COUNT = SLOT_COUNT;
 
-/** Leaves that are kept together: 4 KiB of hashes, what a disk reads at once anyway. */
+/** Leaves per stored page: 4 KiB of hashes, the size of one disk read. */
 export const PAGE_LEAVES = 512;
 
-/** Pages of a namespace. */
+/** Pages per namespace. */
 export const PAGE_COUNT = LEAF_COUNT / PAGE_LEAVES;
 
-/** The leaf that counts the records of a token. */
+/** Returns the leaf that covers a token. */
 export function leafOf(token: Token): number {
   return slotOf(token);
 }

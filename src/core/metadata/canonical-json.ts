@@ -1,8 +1,9 @@
 import { assert } from '../../stdx/assert.js';
 
 /**
- * The one text of a value: keys sorted, undefined members left out, no white space; equal values give equal texts.
- * Takes what metadata is made of: texts, flags, whole numbers, and lists and plain objects of these.
+ * Serialises a value so that equal values give equal text: sorted keys, no undefined members, no
+ * white space. Accepts only the types used in metadata: strings, booleans, integers, arrays and
+ * plain objects.
  */
 export function canonicalJson(value: unknown): string {
   if (typeof value === 'string' || typeof value === 'boolean') return JSON.stringify(value);

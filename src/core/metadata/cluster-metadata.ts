@@ -1,21 +1,24 @@
 import type { ClusterSettings } from '../settings.js';
 import type { PlannedChange, PlanStep, TopologyPlan } from '../topology/topology-plan.js';
 
-/** 16 hex digits, random, never used again after a removal. */
+/** 16 random hex digits, never reused after a removal. */
 export type NodeId = string;
 
-/** The newest format of metadata that this code knows: 1, 2 with changes of namespaces, 3 with plans, 4 with what came to plans later, maintenance and recoveries. */
+/**
+ * The newest supported metadata format. Format 2 adds namespace changes, 3 adds plans, and 4 adds
+ * plan extensions, maintenance and recoveries.
+ */
 export const METADATA_FORMAT = 4;
 
 export interface NodeAddresses {
-  /** One host for the three ports, as other machines reach it. */
+  /** The advertised host for all three ports. */
   readonly host: string;
   readonly clientPort: number;
   readonly peerPort: number;
   readonly httpPort: number;
 }
 
-/** What a node says of itself when it joins, and again when it comes back elsewhere. */
+/** A node's description of itself, sent when it joins and when it restarts elsewhere. */
 export interface NodeDescriptor {
   readonly nodeId: NodeId;
   readonly name: string;
@@ -36,24 +39,27 @@ export interface Member extends NodeDescriptor {
   readonly joinedEpoch: number;
 }
 
-/** What a namespace is asked to be. */
+/** The requested configuration of a namespace. */
 export interface NamespaceSpec {
   readonly name: string;
   readonly mode: 'lww';
-  /** Copies per data centre; undefined means the cluster default in every data centre there is. */
+  /** Replicas per data centre. Undefined means the cluster default in every data centre. */
   readonly replication: Readonly<Record<string, number>> | undefined;
-  /** Life of a value that is put without one, in ms; undefined means for ever. */
+  /** TTL for a put that specifies none. Undefined means no expiry. */
   readonly defaultTtlMs: number | undefined;
-  /** Level of an operation that names none. */
+  /** Consistency level for an operation that specifies none. */
   readonly defaultLevel: string;
 }
 
-/** A set of keys with its own replication; its id is the epoch that created it, so that one which is dropped and made again is another one. */
+/**
+ * A set of keys with its own replication. Its id is the epoch that created it, so dropping and
+ * recreating a name gives a different namespace.
+ */
 export interface Namespace extends NamespaceSpec {
   readonly id: number;
 }
 
-/** Truth about the cluster at one epoch: the fold of all metadata entries up to it. */
+/** The authoritative cluster state at one epoch: the fold of all metadata entries up to it. */
 export interface ClusterMetadata {
   readonly epoch: number;
   readonly clusterId: string;
@@ -62,44 +68,50 @@ export interface ClusterMetadata {
   readonly minFormat: number;
   readonly members: readonly Member[];
   readonly voters: readonly NodeId[];
-  /** False until the first write: nobody may hold data yet, so nodes may join without streaming. */
+  /** False until the first write. While no node can hold data, nodes join without streaming. */
   readonly opened: boolean;
   readonly settings: ClusterSettings;
   readonly namespaces: readonly Namespace[];
-  /** The last epoch that changed who owns what; older plans are fenced. */
+  /** The last epoch that changed ownership. Older replica plans are fenced. */
   readonly placementEpoch: number;
-  /** Changes that wait to be committed as one plan; absent when there are none. */
+  /** Changes waiting to be committed as one plan; absent if there are none. */
   readonly staged?: readonly PlannedChange[] | undefined;
-  /** The change of the ring that is under way. */
+  /** The topology change in progress. */
   readonly plan?: TopologyPlan | undefined;
-  /** When the log was given other voters, since a majority of them was lost; the newest at the end, absent when it never was. */
+  /** Recoveries from a lost voter majority, oldest first; absent if there are none. */
   readonly recoveries?: readonly LogRecovery[] | undefined;
-  /** Members whose being down is no alarm, and that take no clients; absent when there are none. */
+  /**
+   * Members in maintenance mode, which take no clients and raise no alarm when down; absent if
+   * there are none.
+   */
   readonly maintenance?: readonly NodeId[] | undefined;
-  /** So fast is a node that gains ranges given records, at most; absent for the usual rate. */
+  /** Rate limit for streaming to a node that gains ranges; absent for the default. */
   readonly streamBytesPerSecond?: number | undefined;
-  /** The last plans that have ended, the newest at the end; absent before the first has. */
+  /** The most recently ended plans, oldest first; absent if there are none. */
   readonly ended?: readonly EndedPlan[] | undefined;
 }
 
-/** An epoch that the nodes that were left decided, without the voters of the one before. */
+/** An epoch decided by the surviving nodes instead of the previous epoch's voters. */
 export interface LogRecovery {
   readonly epoch: number;
-  /** Of its entry: it tells two histories of one cluster apart. */
+  /** The entry's id, which distinguishes two histories of one cluster. */
   readonly id: string;
 }
 
-/** How a plan has ended. */
+/** The outcome of a past plan. */
 export interface EndedPlan {
   readonly id: number;
   readonly end: PlanEnd;
-  /** The epoch in which it did. */
+  /** The epoch in which the plan ended. */
   readonly epoch: number;
-  /** What it was about, in words: the nodes may be gone. */
+  /** The changes as text, because the nodes may no longer exist. */
   readonly changes: readonly string[];
 }
 
-/** What an entry does; results, never commands, so that two versions of the code cannot compute two rings. */
+/**
+ * The effect of a log entry. Entries carry results, never commands, so that different releases
+ * cannot compute different rings.
+ */
 export type MetadataChange =
   | {
       readonly kind: 'init';
@@ -115,14 +127,14 @@ export type MetadataChange =
   | { readonly kind: 'voters'; readonly voters: readonly NodeId[] }
   | { readonly kind: 'open' }
   | { readonly kind: 'create-namespace'; readonly namespace: NamespaceSpec }
-  /** The new defaults, whole. */
+  /** Replaces all defaults. */
   | ({ readonly kind: 'alter-namespace'; readonly id: number } & NamespaceDefaults)
   | { readonly kind: 'drop-namespace'; readonly id: number }
   | {
       readonly kind: 'stage-join';
       readonly member: NodeDescriptor;
       readonly tokens: readonly number[];
-      /** The dead member whose tokens these are. */
+      /** The dead member whose tokens are taken over. */
       readonly replaces: NodeId | undefined;
     }
   | {
@@ -140,31 +152,34 @@ export type MetadataChange =
       readonly kind: 'stage-rebalance';
       readonly moves: readonly { readonly token: number; readonly to: NodeId }[];
     }
-  /** Drops what is staged: of one node, or all. */
+  /** Discards the staged changes of one node, or all of them. */
   | { readonly kind: 'discard'; readonly nodeId: NodeId | undefined }
   | { readonly kind: 'begin-plan' }
-  /** Names what it steps from, by the plan, so that two drivers cannot both advance. */
+  /**
+   * Identifies the plan and, implicitly, the previous step, so that two drivers cannot both advance
+   * it.
+   */
   | { readonly kind: 'step-plan'; readonly plan: number; readonly to: PlanStep | PlanEnd }
-  /** Decided by all nodes that were left when a majority of the voters was lost. */
+  /** Decided by all surviving nodes after a majority of the voters was lost. */
   | { readonly kind: 'recover'; readonly voters: readonly NodeId[] }
   | { readonly kind: 'maintain'; readonly nodeId: NodeId; readonly on: boolean }
-  /** How fast records are moved; absent for the usual rate. */
+  /** Sets the streaming rate limit; absent for the default. */
   | { readonly kind: 'limit-streams'; readonly bytesPerSecond?: number | undefined }
   | {
       readonly kind: 'pause-plan';
       readonly plan: number;
       readonly paused: boolean;
-      /** The node that it waits for; absent when somebody asked for it. */
+      /** The node that the plan is waiting for; absent if an operator paused it. */
       readonly pausedFor?: NodeId | undefined;
     };
 
 /** The changes of one kind. */
 export type ChangeOf<K extends MetadataChange['kind']> = Extract<MetadataChange, { kind: K }>;
 
-/** How a plan is over. */
+/** The outcome of a plan. */
 export type PlanEnd = 'done' | 'cancelled';
 
-/** What of a namespace may change while it holds data. */
+/** The namespace settings that can be altered without moving data. */
 export type NamespaceDefaults = Pick<NamespaceSpec, 'defaultTtlMs' | 'defaultLevel'>;
 
 /** One decided step of the log: entry N+1 applies to state N only. */

@@ -1,15 +1,15 @@
 import { utf8DecodeStrict } from '../../stdx/bytes.js';
 import { KvError } from '../errors.js';
 
-/** Longest list or map in metadata; a table of 10,000 members fits. */
+/** Maximum length of a list or map in metadata; enough for 10,000 members. */
 export const MAX_ITEMS = 16_384;
-/** Longest text. */
+/** Maximum string length. */
 const MAX_TEXT = 1024;
 
 /**
- * A cursor over parsed JSON that yields only what was asked for, in the type asked for.
- * Everything else (a wrong type, a missing or an unknown field) is KV_FORMAT_UNKNOWN with the path to it:
- * a field that this version does not know may change what the entry means.
+ * A strict, typed cursor over parsed JSON. A wrong type, missing field or unknown field throws
+ * KV_FORMAT_UNKNOWN with its path. Unknown fields are rejected because they may change the meaning
+ * of an entry.
  */
 export class JsonReader {
   readonly #value: unknown;
@@ -31,7 +31,7 @@ export class JsonReader {
     }
   }
 
-  /** The members of an object that has these fields and no other; an absent one reads as undefined. */
+  /** Reads an object that has no fields other than these. An absent field reads as undefined. */
   object<K extends string>(fields: readonly K[]): Readonly<Record<K, JsonReader>> {
     const value = this.#value;
     if (typeof value !== 'object' || value === null || Array.isArray(value))
@@ -44,11 +44,11 @@ export class JsonReader {
       const member: unknown = Object.hasOwn(value, key) ? Reflect.get(value, key) : undefined;
       return [key, new JsonReader(member, `${this.#path}.${key}`)];
     });
-    // The entries are made from `fields` one by one, so the record has exactly these keys.
+    // The entries are built from `fields`, so the record has exactly these keys.
     return Object.fromEntries(members) as Record<K, JsonReader>;
   }
 
-  /** One field of an object whose other fields are not looked at. */
+  /** Reads one field of an object without checking the others. */
   field(key: string): JsonReader {
     const value = this.#value;
     if (typeof value !== 'object' || value === null) throw this.#wrong('an object');
@@ -58,11 +58,11 @@ export class JsonReader {
 
   text(most = MAX_TEXT): string {
     if (typeof this.#value !== 'string' || this.#value.length > most)
-      throw this.#wrong(`a text of at most ${most} characters`);
+      throw this.#wrong(`a string of at most ${most} characters`);
     return this.#value;
   }
 
-  /** A whole number from 0 on. */
+  /** Reads a non-negative integer. */
   count(): number {
     if (typeof this.#value !== 'number' || !Number.isSafeInteger(this.#value) || this.#value < 0)
       throw this.#wrong('a whole number');
@@ -74,7 +74,7 @@ export class JsonReader {
     return this.#value;
   }
 
-  /** One of a few words. */
+  /** Reads one of the given strings. */
   oneOf<T extends string>(words: readonly T[]): T {
     const word = words.find((candidate) => candidate === this.#value);
     if (word === undefined)
@@ -88,7 +88,7 @@ export class JsonReader {
     return this.#value.map((item, i) => read(new JsonReader(item, `${this.#path}[${i}]`)));
   }
 
-  /** An object whose keys are free. */
+  /** Reads an object with arbitrary keys. */
   map<T>(read: (item: JsonReader) => T): Readonly<Record<string, T>> {
     const value = this.#value;
     if (typeof value !== 'object' || value === null || Array.isArray(value))

@@ -9,22 +9,24 @@ import type {
 import { memberOf } from './member-of.js';
 import { checkDescriptor, checkRoom, checkTokens } from './member-rules.js';
 
-/** Ensures that a node can be a new member: its descriptor, its name, and room for it. @throws KvError */
+/** Checks a new member's descriptor and name, and that the member list has room. @throws KvError */
 export function checkNewcomer(state: ClusterMetadata, member: NodeDescriptor): void {
   checkDescriptor(member);
   checkAdmission(state, member);
   if (memberOf(state, member.nodeId) !== undefined)
-    throw new KvError('KV_JOIN_REFUSED', `${member.name} is a member already`);
+    throw new KvError('KV_JOIN_REFUSED', `${member.name} is already a member`);
   checkRoom(state);
 }
 
-/** Nobody holds data before `open`, so a node that joins is normal at once. */
+/**
+ * Adds a member directly in state `normal`, which is safe because no node holds data before `open`.
+ */
 export function joinAtOnce(state: ClusterMetadata, change: ChangeOf<'join'>): ClusterMetadata {
   checkNewcomer(state, change.member);
   if (state.opened)
     throw new KvError(
       'KV_JOIN_REFUSED',
-      `cluster ${state.clusterName} holds data: ${change.member.name} is staged, and joins by a plan`,
+      `cluster ${state.clusterName} holds data, so ${change.member.name} must be staged and join through a plan`,
     );
   checkTokens(change.tokens, state.members);
   const epoch = state.epoch + 1;
@@ -38,7 +40,7 @@ export function joinAtOnce(state: ClusterMetadata, change: ChangeOf<'join'>): Cl
 }
 
 /**
- * Ensures that the cluster may take this node as a new member now.
+ * Checks that the cluster can admit this node now.
  * @throws KvError KV_JOIN_REFUSED, KV_IDENTITY_REMOVED
  */
 export function checkAdmission(state: ClusterMetadata, joiner: NodeDescriptor): void {
@@ -53,18 +55,22 @@ export function checkAdmission(state: ClusterMetadata, joiner: NodeDescriptor): 
     );
 }
 
-/** The refusal of an identity that the cluster has removed. */
+/** Builds the error for a node that was removed from the cluster. */
 export function removedIdentity(
   state: ClusterMetadata,
   node: Pick<NodeDescriptor, 'nodeId' | 'name'>,
 ): KvError {
   return new KvError(
     'KV_IDENTITY_REMOVED',
-    `${node.name} (${node.nodeId}) was removed from cluster ${state.clusterName}, and an identity never comes back`,
+    `${node.name} (${node.nodeId}) was removed from cluster ${state.clusterName}, and its identity cannot be reused`,
   );
 }
 
-/** What a member says of itself now. @throws KvError KV_CONFIG_INVALID for another name, or another place once there is data */
+/**
+ * Updates a member's descriptor.
+ * @throws KvError KV_CONFIG_INVALID if the name changes, or if the location changes once the
+ * cluster holds data
+ */
 export function updateMember(state: ClusterMetadata, descriptor: NodeDescriptor): ClusterMetadata {
   checkDescriptor(descriptor);
   const before = requireMember(state, descriptor.nodeId);
@@ -74,7 +80,7 @@ export function updateMember(state: ClusterMetadata, descriptor: NodeDescriptor)
   if (moved && state.opened)
     throw new KvError(
       'KV_CONFIG_INVALID',
-      `${before.name} is in ${locationOf(before)} and the cluster holds data: it cannot become ${locationOf(descriptor)}`,
+      `${before.name} cannot move from ${locationOf(before)} to ${locationOf(descriptor)}: the cluster holds data`,
     );
   const member: Member = { ...before, ...descriptor };
   const epoch = state.epoch + 1;
@@ -85,7 +91,7 @@ export function updateMember(state: ClusterMetadata, descriptor: NodeDescriptor)
   };
 }
 
-/** Whether two descriptors place copies alike. */
+/** Whether two descriptors are equivalent for replica placement. */
 export function sameLocation(a: NodeDescriptor, b: NodeDescriptor): boolean {
   return a.host === b.host && a.rack === b.rack && a.dc === b.dc;
 }
@@ -94,7 +100,7 @@ function locationOf(node: NodeDescriptor): string {
   return `host ${node.host}, rack ${node.rack}, data centre ${node.dc}`;
 }
 
-/** A member begins or ends its maintenance; who is no member any more is left out as well. */
+/** Turns a member's maintenance mode on or off. Also drops removed members from the list. */
 export function maintainMember(
   state: ClusterMetadata,
   { nodeId, on }: ChangeOf<'maintain'>,
@@ -106,7 +112,10 @@ export function maintainMember(
   return maintenance.length === 0 ? rest : { ...rest, maintenance };
 }
 
-/** A member whose data is elsewhere goes, and its identity with it. @throws KvError KV_CONFIG_INVALID */
+/**
+ * Removes a member whose data is stored elsewhere, and retires its identity.
+ * @throws KvError KV_CONFIG_INVALID
+ */
 export function removeMember(state: ClusterMetadata, nodeId: NodeId): ClusterMetadata {
   const gone = requireMember(state, nodeId);
   const members = state.members.map((m) =>
@@ -117,16 +126,16 @@ export function removeMember(state: ClusterMetadata, nodeId: NodeId): ClusterMet
   const alive = state.voters.filter((id) =>
     members.some((m) => m.nodeId === id && m.state !== 'removed'),
   );
-  // Else the next change would wait for voters that will never answer again.
+  // Otherwise the next change would wait for voters that will never reply.
   if (alive.length <= state.voters.length / 2)
     throw new KvError(
       'KV_CONFIG_INVALID',
-      `${gone.name} votes, and without it no majority of the voters is left: move its vote first`,
+      `${gone.name} is a voter, and removing it would leave no majority: move its vote first`,
     );
   return { ...state, members, placementEpoch: state.epoch + 1 };
 }
 
-/** The member of this id. @throws KvError KV_CONFIG_INVALID, KV_IDENTITY_REMOVED */
+/** Returns the member with this id. @throws KvError KV_CONFIG_INVALID, KV_IDENTITY_REMOVED */
 export function requireMember(state: ClusterMetadata, nodeId: NodeId): Member {
   const member = memberOf(state, nodeId);
   if (member === undefined)

@@ -1,9 +1,9 @@
 import type { ClusterMetadata, Member, NodeId } from './cluster-metadata.js';
 
-/** By the list that the members are in: lists are never changed, and most epochs share theirs with the one before. */
+/** Cached per member list. Lists are immutable, and most epochs reuse the previous one. */
 const byList = new WeakMap<readonly Member[], ReadonlyMap<NodeId, Member>>();
 
-/** The member with this id in any state, removed included; asked for with every request of a peer. */
+/** Looks up a member in any state, including removed. Runs on every peer request. */
 export function memberOf(
   { members }: Pick<ClusterMetadata, 'members'>,
   nodeId: NodeId,

@@ -29,43 +29,43 @@ import {
   readPlanEntry,
 } from './plan-json.js';
 
-/** The bytes of an entry, on disk and on the wire: canonical JSON, so that equal entries have equal bytes. */
+/** Encodes an entry for disk and wire as canonical JSON, so that equal entries have equal bytes. */
 export function encodeEntry(entry: MetadataEntry): Uint8Array {
   return utf8Encode(canonicalJson({ format: formatOf(entry.change), entry }));
 }
 
-/** The entry in these bytes. @throws KvError KV_FORMAT_UNKNOWN */
+/** @throws KvError KV_FORMAT_UNKNOWN */
 export function decodeEntry(bytes: Uint8Array): MetadataEntry {
   return readEntry(body(bytes, 'metadata entry', 'entry'));
 }
 
-/** The bytes of a whole state. */
+/** Encodes the full metadata state. */
 export function encodeSnapshot(state: ClusterMetadata): Uint8Array {
   return utf8Encode(canonicalJson({ format: state.minFormat, snapshot: state }));
 }
 
-/** The state in these bytes. @throws KvError KV_FORMAT_UNKNOWN */
+/** @throws KvError KV_FORMAT_UNKNOWN */
 export function decodeSnapshot(bytes: Uint8Array): ClusterMetadata {
   return readState(body(bytes, 'metadata snapshot', 'snapshot'));
 }
 
-/** The bytes of what a node says of itself, as a join carries it. */
+/** Encodes a node descriptor for a join request. */
 export function encodeDescriptor(member: NodeDescriptor): Uint8Array {
   return utf8Encode(canonicalJson({ format: 1, member }));
 }
 
-/** The node in these bytes. @throws KvError KV_FORMAT_UNKNOWN */
+/** @throws KvError KV_FORMAT_UNKNOWN */
 export function decodeDescriptor(bytes: Uint8Array): NodeDescriptor {
-  return readNode(body(bytes, 'description of a node', 'member'));
+  return readNode(body(bytes, 'node descriptor', 'member'));
 }
 
-/** The bytes of what a voter must remember of an undecided epoch. */
+/** Encodes the state that a voter must persist for an undecided epoch. */
 export function encodeAcceptor(state: AcceptorState): Uint8Array {
   const format = state.accepted === undefined ? 1 : formatOf(state.accepted.entry.change);
   return utf8Encode(canonicalJson({ format, acceptor: state }));
 }
 
-/** What a voter remembered. @throws KvError KV_FORMAT_UNKNOWN */
+/** @throws KvError KV_FORMAT_UNKNOWN */
 export function decodeAcceptor(bytes: Uint8Array): AcceptorState {
   const { promised, accepted } = body(bytes, 'acceptor state', 'acceptor').object([
     'promised',
@@ -80,15 +80,16 @@ export function decodeAcceptor(bytes: Uint8Array): AcceptorState {
   };
 }
 
-/** The member `name` of the outermost object, once its format is known to be one of ours. */
+/** Checks that the format is supported and returns the top-level member `name`. */
 function body(bytes: Uint8Array, what: string, name: string): JsonReader {
   const reader = JsonReader.parse(bytes, what);
-  // Read alone first: a newer format may have fields that the strict reader would complain about instead.
+  // Check the format first. Otherwise the strict reader would report a newer format as an unknown
+  // field.
   const format = reader.field('format').count();
   if (format < 1 || format > METADATA_FORMAT)
     throw new KvError(
       'KV_FORMAT_UNKNOWN',
-      `the ${what} has format ${format}, and this version of kv knows 1 to ${METADATA_FORMAT}`,
+      `the ${what} has format ${format}, but this version of kv supports 1 to ${METADATA_FORMAT}`,
     );
   const fields = reader.object(['format', name]);
   const member = fields[name];
@@ -199,7 +200,7 @@ function readSettings(reader: JsonReader): ClusterSettings {
     clockSkewMaxMs: fields.clockSkewMaxMs.count(),
     clockSkewWarnMs: fields.clockSkewWarnMs.count(),
     hintWindowMs: fields.hintWindowMs.count(),
-    // A log that was begun before these were settings does not have them.
+    // Logs created by older releases lack these settings.
     hintTargetBytes:
       fields.hintTargetBytes.optional((item) => item.count()) ?? DEFAULT_SETTINGS.hintTargetBytes,
     hintTotalBytes:

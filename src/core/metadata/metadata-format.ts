@@ -23,9 +23,12 @@ const FORMATS: Readonly<Record<MetadataChange['kind'], number>> = {
   recover: 4,
 };
 
-/** The oldest format of metadata that knows such a change; a cluster that never makes one can be read by older releases. */
+/**
+ * Returns the oldest metadata format that supports a change. Older releases can read the log until
+ * the cluster makes such a change.
+ */
 export function formatOf(change: MetadataChange): number {
-  // Fields that older readers refuse, as they refuse all that they do not know.
+  // Older readers reject these fields as unknown.
   const isForgotten = change.kind === 'stage-leave' && change.isForgotten !== undefined;
   const isPausedFor = change.kind === 'pause-plan' && change.pausedFor !== undefined;
   return isForgotten || isPausedFor ? 4 : FORMATS[change.kind];

@@ -3,20 +3,20 @@ import type { ClusterMetadata, MetadataEntry } from './cluster-metadata.js';
 import { applyEntry } from './transformations.js';
 
 /**
- * Every epoch a node has applied: the state before the first entry that it keeps, the entries, the state after the last.
- * A value, replaced at every step.
+ * A node's applied log: a base snapshot, the entries after it, and the resulting state. Immutable;
+ * each step produces a new value.
  */
 export interface MetadataLog {
-  /** Undefined while all entries since the first are kept. */
+  /** Undefined until the log is trimmed or replaced by a snapshot. */
   readonly base: ClusterMetadata | undefined;
   readonly entries: readonly MetadataEntry[];
   /** Undefined before epoch 1. */
   readonly state: ClusterMetadata | undefined;
 }
 
-/** What a node that asks for the log after an epoch is sent. */
+/** The reply to a pull of the log after an epoch. */
 export interface LogPart {
-  /** The state to start from, when the entries asked for are no longer kept. */
+  /** The state to start from, if the requested entries have been trimmed. */
   readonly snapshot: ClusterMetadata | undefined;
   readonly entries: readonly MetadataEntry[];
 }
@@ -24,7 +24,7 @@ export interface LogPart {
 /** The log of a node that belongs to no cluster yet. */
 export const EMPTY_LOG: MetadataLog = { base: undefined, entries: [], state: undefined };
 
-/** The log that a snapshot begins. */
+/** Starts a log from a snapshot. */
 export function logFromSnapshot(base: ClusterMetadata): MetadataLog {
   return { base, entries: [], state: base };
 }
@@ -44,14 +44,14 @@ export function appendEntry(log: MetadataLog, entry: MetadataEntry): MetadataLog
   return { base: log.base, entries: [...log.entries, entry], state };
 }
 
-/** The decided entry of an epoch, or undefined when it is not applied yet or no longer kept. */
+/** Returns an epoch's decided entry, or undefined if it is not yet applied or already trimmed. */
 export function entryAt(log: MetadataLog, epoch: number): MetadataEntry | undefined {
   return log.entries[epoch - epochOf(log) + log.entries.length - 1];
 }
 
 /**
- * The log that keeps at most `maxKept` entries: beyond that, the older half of them is folded into the base.
- * It folds half, not one, so that a snapshot is written once in many epochs.
+ * Trims a log that exceeds `maxKept` entries by folding the older half into the base. Folding half
+ * at a time keeps snapshot writes rare.
  */
 export function trimLog(log: MetadataLog, maxKept: number): MetadataLog {
   if (log.entries.length <= maxKept) return log;
@@ -62,7 +62,10 @@ export function trimLog(log: MetadataLog, maxKept: number): MetadataLog {
   return { base, entries: log.entries.slice(folded), state: log.state };
 }
 
-/** At most `maxEntries` of what follows an epoch, with the snapshot before them if entries in between are gone. */
+/**
+ * Returns up to `maxEntries` entries after an epoch, preceded by the snapshot if some have been
+ * trimmed.
+ */
 export function logAfter(log: MetadataLog, after: number, maxEntries: number): LogPart {
   const base = epochOf(log) - log.entries.length;
   if (after < base) return { snapshot: log.base, entries: log.entries.slice(0, maxEntries) };

@@ -11,7 +11,7 @@ import type {
 import { isName, NAME_RULE } from './member-rules.js';
 import { ringMembers } from './replication.js';
 
-/** The namespace that always exists, and of those that name none. */
+/** The namespace for requests that specify none. It always exists. */
 export const DEFAULT_NAMESPACE: Namespace = {
   id: 1,
   name: 'default',
@@ -21,7 +21,7 @@ export const DEFAULT_NAMESPACE: Namespace = {
   defaultLevel: 'quorum',
 };
 
-/** The namespace of that name. @throws KvError KV_NAMESPACE_UNKNOWN */
+/** Looks up a namespace by name. @throws KvError KV_NAMESPACE_UNKNOWN */
 export function namespaceNamed<N extends Pick<Namespace, 'name'>>(
   namespaces: readonly N[],
   name: string,
@@ -34,17 +34,17 @@ export function namespaceNamed<N extends Pick<Namespace, 'name'>>(
   );
 }
 
-/** The answer for a namespace that is not there. */
+/** Builds the error for a namespace that does not exist. */
 export function unknownNamespace(names: readonly string[], name: string): KvError {
   const near = nearest(name, names);
-  const advice = near === undefined ? `there is ${firstOf(names)}` : `did you mean ${near}?`;
+  const advice = near === undefined ? `the cluster has ${firstOf(names)}` : `did you mean ${near}?`;
   return new KvError(
     'KV_NAMESPACE_UNKNOWN',
-    `no namespace is called ${shortened(name)}: ${advice}`,
+    `namespace ${shortened(name)} does not exist: ${advice}`,
   );
 }
 
-/** Names that are told at once. */
+/** Maximum number of names listed in a message. */
 const NAMES_TOLD = 5;
 
 function firstOf(names: readonly string[]): string {
@@ -53,17 +53,23 @@ function firstOf(names: readonly string[]): string {
   return more > 0 ? `${first} and ${more} more` : first;
 }
 
-/** The state with one more namespace. @throws KvError KV_NAMESPACE_EXISTS, KV_USAGE, KV_LEVEL_UNKNOWN, KV_LEVEL_NOT_HERE */
+/**
+ * Adds a namespace.
+ * @throws KvError KV_NAMESPACE_EXISTS, KV_USAGE, KV_LEVEL_UNKNOWN, KV_LEVEL_NOT_HERE
+ */
 export function createNamespace(state: ClusterMetadata, spec: NamespaceSpec): ClusterMetadata {
   if (!isName(spec.name) || !/^[A-Za-z0-9_]/.test(spec.name) || spec.name === '__proto__')
     throw new KvError(
       'KV_USAGE',
-      `namespace ${JSON.stringify(spec.name)} is not a name: use ${NAME_RULE}, beginning with a letter or a digit`,
+      `namespace ${JSON.stringify(spec.name)} is not a valid name: use ${NAME_RULE}, starting with a letter or digit`,
     );
   if (state.namespaces.some(({ name }) => name === spec.name))
-    throw new KvError('KV_NAMESPACE_EXISTS', `a namespace is called ${spec.name} already`);
+    throw new KvError('KV_NAMESPACE_EXISTS', `namespace ${spec.name} already exists`);
   if (state.namespaces.length >= LIMITS.namespaces)
-    throw new KvError('KV_USAGE', `there are ${LIMITS.namespaces} namespaces already`);
+    throw new KvError(
+      'KV_USAGE',
+      `the cluster has reached the limit of ${LIMITS.namespaces} namespaces`,
+    );
   checkDefaults(spec);
   checkReplication(state, spec);
   checkLevel(state, spec);
@@ -71,7 +77,10 @@ export function createNamespace(state: ClusterMetadata, spec: NamespaceSpec): Cl
   return { ...state, namespaces: [...state.namespaces, namespace] };
 }
 
-/** The state in which a namespace has other defaults; records that are there keep what they were written with. @throws KvError as `createNamespace` */
+/**
+ * Changes a namespace's defaults without affecting existing records.
+ * @throws KvError as `createNamespace` does
+ */
 export function alterNamespace(
   state: ClusterMetadata,
   { id, defaultTtlMs, defaultLevel }: NamespaceDefaults & Pick<Namespace, 'id'>,
@@ -83,32 +92,38 @@ export function alterNamespace(
   return { ...state, namespaces: state.namespaces.map((one) => (one === before ? after : one)) };
 }
 
-/** The state without a namespace; its id is never used again. @throws KvError KV_NAMESPACE_UNKNOWN, KV_USAGE for the default one */
+/**
+ * Removes a namespace; its id is never reused.
+ * @throws KvError KV_NAMESPACE_UNKNOWN, or KV_USAGE for the default namespace
+ */
 export function dropNamespace(state: ClusterMetadata, id: number): ClusterMetadata {
   const gone = namespaceWithId(state, id);
   if (gone.name === DEFAULT_NAMESPACE.name)
-    throw new KvError('KV_USAGE', 'the namespace default is always there');
+    throw new KvError('KV_USAGE', 'the default namespace cannot be dropped');
   return { ...state, namespaces: state.namespaces.filter((one) => one !== gone) };
 }
 
 function namespaceWithId({ namespaces }: ClusterMetadata, id: number): Namespace {
   const found = namespaces.find((one) => one.id === id);
   if (found !== undefined) return found;
-  throw new KvError('KV_NAMESPACE_UNKNOWN', `the namespace with the id ${id} was dropped`);
+  throw new KvError('KV_NAMESPACE_UNKNOWN', `the namespace with id ${id} was dropped`);
 }
 
 function checkDefaults({ defaultTtlMs, defaultLevel }: NamespaceDefaults): void {
   const level = parseLevel(defaultLevel);
   if (level instanceof KvError) throw level;
   if (level === 'any')
-    throw new KvError('KV_LEVEL_NOT_HERE', 'any is for writes only, and no default of a namespace');
+    throw new KvError(
+      'KV_LEVEL_NOT_HERE',
+      'level any is for writes only, so it cannot be a namespace default',
+    );
   if (defaultTtlMs === undefined) return;
   const isLife = Number.isSafeInteger(defaultTtlMs) && defaultTtlMs > 0;
   if (!isLife || defaultTtlMs > LIMITS.defaultTtlMaxMs)
-    throw new KvError('KV_USAGE', `a default time to live of ${defaultTtlMs} ms is not possible`);
+    throw new KvError('KV_USAGE', `a default time to live of ${defaultTtlMs} ms is out of range`);
 }
 
-/** A default level that asks for more copies than are asked for could never be served. */
+/** Rejects a default level that needs more replicas than the namespace is configured with. */
 function checkLevel(
   state: ClusterMetadata,
   { name, replication, defaultLevel }: NamespaceSpec,
@@ -122,11 +137,11 @@ function checkLevel(
   if (copies < needed)
     throw new KvError(
       'KV_USAGE',
-      `${name} has ${copies === 1 ? '1 copy' : `${copies} copies`}: its default level cannot be ${defaultLevel}`,
+      `${name} has ${copies === 1 ? '1 replica' : `${copies} replicas`}: its default level cannot be ${defaultLevel}`,
     );
 }
 
-/** @throws KvError KV_USAGE for copies that nobody could hold */
+/** @throws KvError KV_USAGE for a missing or unknown data centre, or a factor out of range */
 export function checkReplication(
   state: Pick<ClusterMetadata, 'members'>,
   { name, replication }: Pick<NamespaceSpec, 'name' | 'replication'>,
@@ -138,8 +153,9 @@ export function checkReplication(
   const entries = Object.entries(replication);
   if (entries.length === 0) throw bad('names no data centre');
   for (const [dc, copies] of entries) {
-    if (!dcs.includes(dc)) throw bad(`names the data centre ${dc}: there is ${dcs.join(', ')}`);
+    if (!dcs.includes(dc))
+      throw bad(`names an unknown data centre, ${dc}: the cluster has ${dcs.join(', ')}`);
     if (!Number.isInteger(copies) || copies < 1 || copies > LIMITS.replicationMax)
-      throw bad(`asks for ${copies} copies in ${dc}: use 1 to ${LIMITS.replicationMax}`);
+      throw bad(`asks for ${copies} replicas in ${dc}: use 1 to ${LIMITS.replicationMax}`);
   }
 }

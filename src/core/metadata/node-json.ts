@@ -1,7 +1,7 @@
 import type { NodeDescriptor } from './cluster-metadata.js';
 import type { JsonReader } from './json-reader.js';
 
-/** What a node says of itself. */
+/** The fields of a node descriptor. */
 export const NODE_FIELDS = [
   'nodeId',
   'name',
@@ -12,12 +12,12 @@ export const NODE_FIELDS = [
   'release',
 ] as const;
 
-/** What a node says of itself. @throws KvError KV_FORMAT_UNKNOWN */
+/** Reads a node descriptor. @throws KvError KV_FORMAT_UNKNOWN */
 export function readNode(reader: JsonReader): NodeDescriptor {
   return readNodeFields(reader.object(NODE_FIELDS));
 }
 
-/** The same, of fields among others. @throws KvError KV_FORMAT_UNKNOWN */
+/** Reads a node descriptor from the fields of a larger object. @throws KvError KV_FORMAT_UNKNOWN */
 export function readNodeFields(
   fields: Readonly<Record<(typeof NODE_FIELDS)[number], JsonReader>>,
 ): NodeDescriptor {

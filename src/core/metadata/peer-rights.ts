@@ -4,13 +4,16 @@ import type { ClusterMetadata } from './cluster-metadata.js';
 import { removedIdentity } from './member-changes.js';
 import { memberOf } from './member-of.js';
 
-/** What a peer may ask of this node. */
+/** The kinds of peer request. */
 export type Asked = 'data' | 'control' | 'repair' | MetaRequest['kind'];
 
 /**
- * Why an admitted peer may not make a request; undefined lets it. A node that belongs to no cluster yet may only join and pull.
- * One that names this cluster but is unknown here is let through: it joined in an epoch that this node has not applied.
- * A removed node may gossip on over the connections it has, and so hear of its removal.
+ * Returns the error for a request that an admitted peer may not make, or undefined to allow it.
+ *
+ * - A node without a cluster may only join and pull.
+ * - An unknown node with this cluster's id is allowed: it joined in an epoch that this node has not
+ *   applied.
+ * - A removed node may keep gossiping over existing connections, so that it learns of its removal.
  */
 export function refuseRequest(
   from: Hello,
@@ -26,6 +29,6 @@ export function refuseRequest(
   if (member !== undefined || from.clusterId === metadata.clusterId) return undefined;
   return new KvError(
     'KV_CLUSTER_MISMATCH',
-    `${from.name} is no member of ${metadata.clusterName}, and may only join`,
+    `${from.name} is not a member of ${metadata.clusterName} and must join first`,
   );
 }

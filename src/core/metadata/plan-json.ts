@@ -4,7 +4,7 @@ import type { EndedPlan, LogRecovery, MetadataChange } from './cluster-metadata.
 import type { JsonReader } from './json-reader.js';
 import { readIds, readNode, readTokens } from './node-json.js';
 
-/** The kinds of entries that stage, begin and step plans. */
+/** The entry kinds for plans, maintenance and recovery. */
 export const PLAN_KINDS = [
   'stage-join',
   'stage-leave',
@@ -21,12 +21,11 @@ export const PLAN_KINDS = [
 
 type PlanKind = (typeof PLAN_KINDS)[number];
 
-/** Whether an entry of that kind is one of these. */
 export function isPlanKind(kind: string): kind is PlanKind {
   return PLAN_KINDS.some((one) => one === kind);
 }
 
-/** An entry of one of these kinds. @throws KvError KV_FORMAT_UNKNOWN */
+/** Reads an entry of one of the `PLAN_KINDS`. @throws KvError KV_FORMAT_UNKNOWN */
 export function readPlanEntry(kind: PlanKind, reader: JsonReader): MetadataChange {
   switch (kind) {
     case 'stage-join': {
@@ -88,7 +87,7 @@ export function readPlanEntry(kind: PlanKind, reader: JsonReader): MetadataChang
   }
 }
 
-/** A change that is staged, or part of a plan. @throws KvError KV_FORMAT_UNKNOWN */
+/** Reads a change that is staged or part of a plan. @throws KvError KV_FORMAT_UNKNOWN */
 export function readPlannedChange(reader: JsonReader): PlannedChange {
   const kind = reader.field('kind').oneOf(['join', 'leave', 'replication', 'rebalance']);
   switch (kind) {
@@ -139,7 +138,7 @@ function readMoves(reader: JsonReader): Moves {
   });
 }
 
-/** A plan that is under way. @throws KvError KV_FORMAT_UNKNOWN */
+/** Reads a running plan. @throws KvError KV_FORMAT_UNKNOWN */
 export function readPlan(reader: JsonReader): TopologyPlan {
   const fields = reader.object(['id', 'step', 'stepEpoch', 'changes', 'paused', 'pausedFor']);
   return {
@@ -163,7 +162,7 @@ export function readRecovery(reader: JsonReader): LogRecovery {
   return { epoch: epoch.count(), id: id.text() };
 }
 
-/** A plan that has ended. @throws KvError KV_FORMAT_UNKNOWN */
+/** @throws KvError KV_FORMAT_UNKNOWN */
 export function readEndedPlan(reader: JsonReader): EndedPlan {
   const fields = reader.object(['id', 'end', 'epoch', 'changes']);
   return {

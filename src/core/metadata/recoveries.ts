@@ -1,6 +1,6 @@
 import type { ClusterMetadata, LogRecovery } from './cluster-metadata.js';
 
-/** What a node says of the past of its log: how far it is, and the recoveries in it, the newest at the end. */
+/** A summary of a node's log: its epoch and its recoveries, oldest first. */
 export interface LogHistory {
   readonly epoch: number;
   readonly recoveries: readonly LogRecovery[];
@@ -11,14 +11,15 @@ export function historyOf({ epoch, recoveries = [] }: ClusterMetadata): LogHisto
 }
 
 /**
- * Whether two logs are different histories of one cluster: one does not know of a recovery of the other, and is as far as that or further, so what it has
- * decided since is something else. One that is not as far yet only has to learn.
+ * Whether two logs of one cluster have diverged. They have if one lacks a recovery of the other but
+ * has reached that recovery's epoch, because it then decided a different entry. A log that has not
+ * reached the epoch only needs to catch up.
  */
 export function areForked(a: LogHistory, b: LogHistory): boolean {
   return lacks(a, b) || lacks(b, a);
 }
 
-/** Logs that share a recovery share all before it, though one of them may list no more what is long past. */
+/** Logs that share a recovery share all earlier ones, even if one log no longer lists them. */
 function lacks(one: LogHistory, other: LogHistory): boolean {
   const shared = other.recoveries.findLastIndex(({ id }) =>
     one.recoveries.some((known) => known.id === id),

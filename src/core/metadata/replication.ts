@@ -1,20 +1,23 @@
 import type { ClusterSettings } from '../settings.js';
 import type { Member, Namespace } from './cluster-metadata.js';
 
-/** The members that own ranges: a joining node has none yet, a removed one has none any more. */
+/** Returns the members that own ranges, which excludes joining and removed nodes. */
 export function ringMembers<M extends Pick<Member, 'state'>>(state: {
   readonly members: readonly M[];
 }): readonly M[] {
   return state.members.filter((member) => member.state === 'normal' || member.state === 'leaving');
 }
 
-/** As much of a cluster as says how many copies there can be. */
+/** The part of the metadata that determines replica counts. */
 interface ReplicatedState {
   readonly members: readonly Pick<Member, 'state' | 'dc'>[];
   readonly settings: Pick<ClusterSettings, 'defaultReplicationFactor'>;
 }
 
-/** Copies that a namespace really keeps in each data centre that has nodes: min(factor, eligible nodes). */
+/**
+ * Returns a namespace's actual replica count in each data centre that has nodes: min(factor,
+ * eligible nodes).
+ */
 export function effectiveReplication(
   state: ReplicatedState,
   namespace: Pick<Namespace, 'replication'>,
@@ -28,14 +31,19 @@ export function effectiveReplication(
   return Object.fromEntries([...nodes].map(([dc, count]) => [dc, Math.min(wanted(dc), count)]));
 }
 
-/** Copies that a namespace is to keep in a data centre, and those that it keeps: fewer where there are too few nodes. */
+/**
+ * The configured and actual replica counts in a data centre. They differ when it has too few nodes.
+ */
 export interface CentreCopies {
   readonly dc: string;
   readonly wanted: number;
   readonly kept: number;
 }
 
-/** The copies of a namespace in each data centre that has nodes, or is to keep some. */
+/**
+ * Returns a namespace's replica counts for each data centre that has nodes or is configured for
+ * replicas.
+ */
 export function copiesByCentre(
   state: ReplicatedState,
   namespace: Pick<Namespace, 'replication'>,

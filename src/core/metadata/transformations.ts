@@ -31,7 +31,7 @@ import { checkDescriptor, checkId, checkName, checkTokens } from './member-rules
 import { formatOf } from './metadata-format.js';
 import { alterNamespace, createNamespace, DEFAULT_NAMESPACE, dropNamespace } from './namespaces.js';
 
-/** Kinds of change that this version of the code can fold; anything else must stop the node. */
+/** The change kinds that this release can apply. Any other kind must stop the node. */
 const KINDS: ReadonlySet<string> = new Set([
   'init',
   'join',
@@ -56,9 +56,11 @@ const KINDS: ReadonlySet<string> = new Set([
 ] satisfies MetadataChange['kind'][]);
 
 /**
- * The state after an entry, which depends on nothing but the state before it and the entry; neither is changed.
- * A proposer calls it before it proposes and a voter before it accepts, so that a decided entry always applies.
- * @throws KvError KV_FORMAT_UNKNOWN for a kind that this code does not know, else the reason for which the entry is refused
+ * Returns the state after an entry, as a pure function of the previous state and the entry.
+ * Proposers call it before proposing and voters before accepting, so a decided entry always
+ * applies.
+ * @throws KvError KV_FORMAT_UNKNOWN for an unknown kind, otherwise the reason for rejecting the
+ * entry
  */
 export function applyEntry(
   state: ClusterMetadata | undefined,
@@ -103,7 +105,7 @@ function applyChange(
     case 'drop-namespace':
       return dropNamespace(state, change.id);
     case 'stage-join': {
-      // Staged anew it may take another place: what was staged of it before is void.
+      // A node that is staged again may take a different position, so discard its earlier change.
       const isWaiting = memberOf(state, change.member.nodeId)?.state === 'joining';
       const without = isWaiting ? discardStaged(state, change.member.nodeId) : state;
       checkNewcomer(without, change.member);
@@ -134,7 +136,10 @@ function applyChange(
 
 function init(state: ClusterMetadata | undefined, change: ChangeOf<'init'>): ClusterMetadata {
   if (state !== undefined)
-    throw new KvError('KV_ALREADY_INITIALIZED', `cluster ${state.clusterName} has begun already`);
+    throw new KvError(
+      'KV_ALREADY_INITIALIZED',
+      `cluster ${state.clusterName} is already initialised`,
+    );
   checkId('cluster id', change.clusterId);
   checkName('cluster name', change.clusterName);
   checkDescriptor(change.member);
@@ -154,21 +159,27 @@ function init(state: ClusterMetadata | undefined, change: ChangeOf<'init'>): Clu
 }
 
 function open(state: ClusterMetadata): ClusterMetadata {
-  if (state.opened) throw new KvError('KV_EPOCH_CHANGED', 'the cluster is open already');
+  if (state.opened) throw new KvError('KV_EPOCH_CHANGED', 'the cluster is already open');
   return { ...state, opened: true };
 }
 
 function unknownKind(kind: string, epoch: number): KvError {
   return new KvError(
     'KV_FORMAT_UNKNOWN',
-    `metadata entry ${epoch} is of kind ${JSON.stringify(kind)}, which this version of kv does not know`,
+    `metadata entry ${epoch} has kind ${JSON.stringify(kind)}, which this version of kv does not support`,
   );
 }
 
-/** So many recoveries are told apart: a node that knows of earlier ones only, and missed so many, has to be replaced. */
+/**
+ * Recoveries retained in the metadata. A node that knows only earlier ones and missed this many
+ * must be replaced.
+ */
 const RECOVERIES_KEPT = 8;
 
-/** The voters after a majority was lost for good, as people have decided. @throws KvError KV_CONFIG_INVALID */
+/**
+ * Installs the voters chosen in an operator's recovery from a lost majority.
+ * @throws KvError KV_CONFIG_INVALID
+ */
 function recoverVoters(
   state: ClusterMetadata,
   { voters }: ChangeOf<'recover'>,
@@ -176,21 +187,25 @@ function recoverVoters(
 ): ClusterMetadata {
   for (const voter of voters) requireMember(state, voter);
   if (voters.length === 0 || new Set(voters).size < voters.length)
-    throw new KvError('KV_CONFIG_INVALID', 'each voter votes once, and there is one at least');
+    throw new KvError('KV_CONFIG_INVALID', 'the voter list must not be empty or have duplicates');
   const recoveries = [...(state.recoveries ?? []), { epoch, id }].slice(-RECOVERIES_KEPT);
   return { ...state, voters: [...voters].sort(), recoveries };
 }
 
-/** One voter at most comes and one at most goes per entry: a newcomer proves itself before the next one counts on it. */
+/**
+ * Changes the voters, adding at most one and removing at most one. A new voter must be working
+ * before the next change relies on it.
+ */
 function replaceVoters(state: ClusterMetadata, voters: readonly NodeId[]): ClusterMetadata {
-  const bad = (why: string): KvError => new KvError('KV_CONFIG_INVALID', `the new voters ${why}`);
-  if (voters.length === 0) throw bad('are none');
-  if (new Set(voters).size !== voters.length) throw bad('name one node twice');
+  const bad = (why: string): KvError =>
+    new KvError('KV_CONFIG_INVALID', `the new voter list ${why}`);
+  if (voters.length === 0) throw bad('is empty');
+  if (new Set(voters).size !== voters.length) throw bad('names a node twice');
   const added = voters.filter((id) => !state.voters.includes(id));
   const left = state.voters.filter((id) => !voters.includes(id));
-  if (added.length > 1 || left.length > 1) throw bad('differ in more than one node');
-  if (added.length + left.length === 0) throw bad('are the old ones');
+  if (added.length > 1 || left.length > 1) throw bad('adds or removes more than one node');
+  if (added.length + left.length === 0) throw bad('is unchanged');
   if (added.some((id) => memberOf(state, id)?.state !== 'normal'))
-    throw bad('include a node that is not a normal member');
+    throw bad('includes a node that is not a normal member');
   return { ...state, voters };
 }

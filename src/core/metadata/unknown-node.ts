@@ -1,19 +1,22 @@
 import { nearest } from '../../stdx/nearest.js';
 import { KvError } from '../errors.js';
 
-/** Of more nodes than these not all are named. */
+/** The largest cluster whose nodes are all listed in the error. */
 const NAMED_MOST = 16;
 
-/** The refusal of a name that no node has: it says which there are, or in a large cluster which was likely meant. */
+/**
+ * Builds the error for an unknown node name. It lists the nodes, or suggests the closest name in a
+ * large cluster.
+ */
 export function unknownNode(name: string, names: readonly string[]): KvError {
-  return new KvError('KV_USAGE', `no node is called ${name}: ${adviceFor(name, names)}`, {
+  return new KvError('KV_USAGE', `node ${name} does not exist: ${adviceFor(name, names)}`, {
     hints: names.length <= NAMED_MOST ? [] : ['kv node list'],
   });
 }
 
 function adviceFor(name: string, names: readonly string[]): string {
-  if (names.length <= NAMED_MOST) return `there are ${names.join(', ')}`;
+  if (names.length <= NAMED_MOST) return `the cluster has ${names.join(', ')}`;
   const near = nearest(name, names);
   const likely = near === undefined ? '' : `did you mean ${near}? `;
-  return `${likely}there are ${names.length}`;
+  return `${likely}the cluster has ${names.length} nodes`;
 }

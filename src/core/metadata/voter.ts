@@ -6,26 +6,27 @@ import type { MetadataEntry, NodeId } from './cluster-metadata.js';
 import { appendEntry, entryAt, epochOf, type MetadataLog } from './metadata-log.js';
 import { applyEntry } from './transformations.js';
 
-/** A request that a voter answers. */
+/** A Paxos request to a voter. */
 export type VoteRequest = Extract<MetaRequest, { kind: 'prepare' | 'accept' }>;
 
-/** What a node remembers for the log: what is decided, and its part in deciding the epoch after that. */
+/** A node's durable log state: the decided entries and its votes for the next epoch. */
 export interface VoterState {
   readonly log: MetadataLog;
-  /** Of epoch `epochOf(log) + 1`, and of no other. */
+  /** Applies only to epoch `epochOf(log) + 1`. */
   readonly acceptor: AcceptorState;
 }
 
-/** The next state, with the same `acceptor` object when nothing is to be made durable, and the reply. */
+/** The next state and the reply. `acceptor` is the same object if there is nothing to persist. */
 export interface VoterStep {
   readonly state: VoterState;
   readonly reply: MetaReply;
 }
 
 /**
- * Answers a prepare or an accept, for the epoch after the applied one only: the state before names the voters.
- * An earlier epoch is answered with its decision, a later one with `behind`.
- * @throws KvError when this node does not vote there, or when the entry would not apply
+ * Handles a prepare or accept. A node votes only on the epoch after its applied one, because the
+ * previous state defines the voters. It replies with the decision for an earlier epoch, and with
+ * `behind` for a later one.
+ * @throws KvError if this node is not a voter for the epoch, or the entry would not apply
  */
 export function vote(state: VoterState, self: NodeId, request: VoteRequest): VoterStep {
   const applied = epochOf(state.log);
@@ -36,14 +37,14 @@ export function vote(state: VoterState, self: NodeId, request: VoteRequest): Vot
   if (request.epoch !== applied + 1) return { state, reply: { kind: 'behind', epoch: applied } };
   const voters = state.log.state?.voters ?? [];
   if (request.recovery !== true && !voters.includes(self))
-    throw new KvError('KV_EPOCH_CHANGED', `this node does not vote for epoch ${request.epoch}`);
+    throw new KvError('KV_EPOCH_CHANGED', `this node is not a voter for epoch ${request.epoch}`);
   const { state: acceptor, reply } = ask(state, request);
   return { state: { log: state.log, acceptor }, reply };
 }
 
 /**
- * The state after a decided entry. What was accepted for that epoch is forgotten here and not before:
- * from now on the entry itself is the answer.
+ * Applies a decided entry. Only now is it safe to clear the epoch's acceptor state, because later
+ * requests get the entry itself.
  */
 export function learn(state: VoterState, entry: MetadataEntry): VoterState {
   return { log: appendEntry(state.log, entry), acceptor: FRESH_ACCEPTOR };
@@ -55,7 +56,7 @@ function ask(state: VoterState, request: VoteRequest): ReturnType<typeof prepare
     case 'prepare':
       return prepare(state.acceptor, ballot);
     case 'accept':
-      // Nothing that cannot be applied is ever accepted, so nothing such is ever decided.
+      // Never accept an entry that does not apply, so that it can never be decided.
       applyEntry(state.log.state, request.entry);
       return accept(state.acceptor, { ballot, entry: request.entry });
     default:

@@ -1,19 +1,23 @@
 import type { ClusterMetadata, Member, NodeId } from './cluster-metadata.js';
 
-/** How many of so many voters decide: more than half. */
+/** Returns the smallest number that is more than half of `voters`. */
 export function majority(voters: number): number {
   return Math.floor(voters / 2) + 1;
 }
 
-/** How many voters a cluster of so many members should have: one until a third member makes a majority of many useful. */
+/**
+ * Returns the number of voters for a cluster size. Below three members, extra voters add no fault
+ * tolerance.
+ */
 export function voterCountFor(members: number): number {
   if (members >= 5) return 5;
   return members >= 3 ? 3 : 1;
 }
 
 /**
- * The voters that the membership asks for, sorted by id: spread over data centres, then racks, then hosts, elders first.
- * It does not depend on who votes now, so that all nodes aim at the same set and reach it.
+ * Returns the desired voters, sorted by id. They are spread over data centres, then racks, then
+ * hosts, with older members preferred. The result ignores the current voters, so all nodes converge
+ * on the same set.
  */
 export function targetVoters(members: readonly Member[]): readonly NodeId[] {
   const candidates = members.filter((member) => member.state === 'normal');
@@ -27,8 +31,8 @@ export function targetVoters(members: readonly Member[]): readonly NodeId[] {
 }
 
 /**
- * The voters of the next entry on the way to the target, one voter changed; undefined when there is nothing to do, or nothing that can be done yet.
- * Who is not up gets no vote: the target is that of the others until it is. Who votes already may be away for a while.
+ * Returns the voter set one change closer to the target, or undefined if no change is needed or
+ * possible yet. A node that is not up is excluded from the target unless it is already a voter.
  */
 export function nextVoters(
   { members, voters }: Pick<ClusterMetadata, 'members' | 'voters'>,
@@ -41,7 +45,7 @@ export function nextVoters(
   const missing = target.filter((id) => !voters.includes(id)).slice(0, 1);
   const going = goingVoters({ members, voters }, target, isUp);
   if (missing.length + going.length === 0) return undefined;
-  // A newcomer takes the place of one that goes, so that an odd number stays odd.
+  // Swap a new voter for an outgoing one, so that an odd count stays odd.
   const choices =
     going.length === 0 ? [voters] : going.map((gone) => voters.filter((id) => id !== gone));
   return choices
@@ -50,8 +54,9 @@ export function nextVoters(
 }
 
 /**
- * The voters that may be given up, the best choice first: those that are no normal members, then those that are only placed badly. When one of the first
- * cannot go, since too few of the others are up, one of those that are not goes before it.
+ * Returns the voters that may be dropped, best choice first: members that are not `normal`, then
+ * badly placed ones. If a member that is not `normal` cannot be dropped because too few others are
+ * up, a voter that is down is dropped first.
  */
 function goingVoters(
   { members, voters }: Pick<ClusterMetadata, 'members' | 'voters'>,

@@ -1,27 +1,28 @@
 import type { AcceptedEntry, MetaReply } from '../messages.js';
 import { compareBallots, type Ballot } from './ballot.js';
 
-/** All that one voter has to remember of one undecided epoch; it is durable before any reply leaves. */
+/** A voter's state for one undecided epoch. It must be durable before any reply is sent. */
 export interface AcceptorState {
   readonly promised: Ballot | undefined;
   readonly accepted: AcceptedEntry | undefined;
 }
 
-/** What an acceptor says to a prepare or an accept. */
+/** An acceptor's reply to a prepare or accept. */
 type AcceptorReply = Extract<MetaReply, { kind: 'promised' | 'accepted' | 'rejected' }>;
 
-/** The next state, which is the same object when there is nothing to make durable, and the reply. */
+/** The next state and the reply. The state is the same object if there is nothing to persist. */
 export interface AcceptorStep {
   readonly state: AcceptorState;
   readonly reply: AcceptorReply;
 }
 
-/** An acceptor that was never asked. */
+/** The initial acceptor state. */
 export const FRESH_ACCEPTOR: AcceptorState = { promised: undefined, accepted: undefined };
 
 /**
- * Promises a ballot above all promised before, once: the same ballot again is rejected.
- * So a proposer that lost its memory cannot win two promise quorums, and with them two values, for one ballot.
+ * Promises a ballot only if it is strictly above every earlier promise. Rejecting a repeated ballot
+ * stops a restarted proposer from winning two promise quorums, and proposing two values, with one
+ * ballot.
  */
 export function prepare(state: AcceptorState, ballot: Ballot): AcceptorStep {
   if (state.promised !== undefined && compareBallots(ballot, state.promised) <= 0)
@@ -32,7 +33,7 @@ export function prepare(state: AcceptorState, ballot: Ballot): AcceptorStep {
   };
 }
 
-/** Accepts an entry unless a higher ballot was promised; accepting the same again changes nothing. */
+/** Accepts an entry unless a higher ballot was promised. Idempotent. */
 export function accept(state: AcceptorState, proposed: AcceptedEntry): AcceptorStep {
   const { ballot } = proposed;
   if (state.promised !== undefined && compareBallots(ballot, state.promised) < 0)

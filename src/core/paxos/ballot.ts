@@ -1,4 +1,4 @@
-/** A proposal number: rounds first, then the proposer's node id, so that no two proposers share one. */
+/** A proposal number, ordered by round and then by node id, so that no two proposers share one. */
 export interface Ballot {
   readonly round: number;
   readonly nodeId: string;

@@ -2,30 +2,31 @@ import { compareBytes, toHex } from '../../stdx/bytes.js';
 import type { RecordDigest } from '../messages.js';
 import { compareVersions } from '../version/version.js';
 
-/** One copy in a list of what a replica holds. */
+/** One record in a replica's listing. */
 export interface ListedCopy {
   readonly dataKey: Uint8Array;
   readonly digest: RecordDigest;
 }
 
-/** What one replica holds of some slots with one floor, ascending by data key, and how far it is complete. */
+/** A replica's records in slots that share a purge watermark, sorted by data key. */
 export interface ReplicaList {
   readonly copies: readonly ListedCopy[];
   /**
-   * Keys whose copies it holds and cannot read. They get nothing, for what they hide may be newer than what the others hold: putting that in their
-   * place takes a quorum of the others.
+   * Keys whose records the replica cannot read. Repair does not overwrite them, because they may be
+   * newer than the other replicas' records. Replacing one requires a quorum of the others.
    */
   readonly unreadable: ReadonlySet<string>;
   /**
-   * The replica has held everything with a stamp of at most so many ms that was not overwritten or deleted since, and has dropped
-   * tombstones of that age: what it lacks of that age is dead.
+   * The purge watermark. The replica has received every record up to this timestamp that was not
+   * later overwritten or deleted, and has purged tombstones that old. Any such record that it lacks
+   * is therefore dead.
    */
   readonly floorMs: number;
 }
 
-/** What has to be done about one key so that the replicas agree; replicas by their position. */
+/** The action that makes the replicas agree on one key. Replicas are identified by index. */
 export type CopyTask =
-  /** `holder` has the winner; the others get it. */
+  /** Sends the winning record from `holder` to the replicas in `to`. */
   | {
       readonly kind: 'send';
       readonly dataKey: Uint8Array;
@@ -33,7 +34,9 @@ export type CopyTask =
       readonly holder: number;
       readonly to: readonly number[];
     }
-  /** The copies that some still hold were deleted long ago, and the tombstone is gone everywhere else. */
+  /**
+   * Drops records that were deleted long ago and whose tombstone the other replicas have purged.
+   */
   | {
       readonly kind: 'drop';
       readonly dataKey: Uint8Array;
@@ -41,12 +44,14 @@ export type CopyTask =
     };
 
 /**
- * What makes replicas agree that were listed at one time. Tombstones up to `blindMs`, the highest floor of all, count as absent: whoever
- * still has one may have it for ever, and nobody else gets it.
+ * Computes the tasks that reconcile replicas listed at the same time. Tombstones up to `blindMs`,
+ * the highest watermark, count as absent: a replica may keep them indefinitely, but they are never
+ * propagated.
  *
- * A copy at or below the floor of a replica that has nothing of the key is dead, unless a replica that is complete up to it as well
- * still holds it: then the first has lost it. Without that rule a replica that comes back with an old value would bring it to those
- * that have dropped its tombstone.
+ * A record is dead if it is at or below the watermark of a replica that lacks the key. The
+ * exception is when another replica whose watermark also covers the record still holds it; then the
+ * first replica has lost it. Without this rule, a replica returning with an old value would
+ * resurrect it on replicas that have purged its tombstone.
  */
 export function compareCopies(lists: readonly ReplicaList[], blindMs: number): readonly CopyTask[] {
   const tasks: CopyTask[] = [];
@@ -99,7 +104,7 @@ function dead(
   return held.flatMap((digest, replica) => (digest === undefined ? [] : [{ replica, digest }]));
 }
 
-/** The first replica that holds the newest copy; 0 when nobody holds one. */
+/** Returns the first replica with the newest record, or 0 if none has a record. */
 function winnerOf(held: readonly (RecordDigest | undefined)[]): number {
   let winner = 0;
   for (const [replica, digest] of held.entries()) {
@@ -121,7 +126,10 @@ function lowestKey(
   return lowest;
 }
 
-/** The order in which records are reconciled, as far as digests tell it: zero for the same record. */
+/**
+ * Compares digests in reconciliation order, as far as digests allow. Returns zero for the same
+ * record.
+ */
 function orderOf(a: RecordDigest, b: RecordDigest): number {
   return (
     compareVersions(a.version, b.version) ||

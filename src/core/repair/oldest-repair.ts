@@ -1,17 +1,23 @@
 import type { NodeView } from '../views/node-views.js';
 
-/** The range of a cluster whose owners were last equal longest ago. */
+/** The least recently repaired range in the cluster. */
 export interface OldestRepair {
-  /** Name of an owner that says so. */
+  /** Name of an owner that reports it. */
   readonly node: string;
   readonly ageMs: number;
   readonly cycleMs: number;
 }
 
-/** Cycles after which a range is late: in the first one it has its turn, and half a one is for nodes that are away. */
+/**
+ * Cycles after which a repair is overdue: one for the schedule, plus a half to allow for
+ * unavailable nodes.
+ */
 const LATE_CYCLES = 1.5;
 
-/** What is oldest, of the nodes that answered; undefined while nothing is to be repaired. */
+/**
+ * Returns the oldest repair among the nodes that reported, or undefined if there is nothing to
+ * repair.
+ */
 export function oldestRepair(nodes: readonly NodeView[]): OldestRepair | undefined {
   let oldest: OldestRepair | undefined;
   for (const { name, report } of nodes) {

@@ -3,12 +3,12 @@ import type { RecoveryReport } from '../views/repair-views.js';
 
 const NAMES_MOST = 3;
 
-/** What a node has lost and how much of it is back, to go behind its name. */
+/** Describes a node's data loss and recovery progress. The text follows the node's name. */
 export function recoveryText({ forMs, ranges, back }: RecoveryReport): string {
-  return `lost a part of its store, which was accepted ${formatDuration(forMs)} ago, and has ${back} of ${ranges} ranges back`;
+  return `lost part of its store (accepted ${formatDuration(forMs)} ago) and has recovered ${back} of ${ranges} ranges`;
 }
 
-/** What no other node has a copy of: in how many ranges, and in which namespaces; empty when there is none. */
+/** Describes the ranges and namespaces that have no other replica. Empty if there are none. */
 export function lostForGoodText({
   alone,
   aloneIn,
@@ -17,5 +17,5 @@ export function lostForGoodText({
   const more = aloneIn.length - NAMES_MOST;
   const names = aloneIn.slice(0, NAMES_MOST).join(', ') + (more > 0 ? ` and ${more} more` : '');
   const have = alone === 1 ? 'range has' : 'ranges have';
-  return `${alone} ${have} no other owner (namespace${aloneIn.length === 1 ? '' : 's'} ${names}): what is lost of them is lost for good`;
+  return `${alone} ${have} no other owner (namespace${aloneIn.length === 1 ? '' : 's'} ${names}): data lost there cannot be recovered`;
 }

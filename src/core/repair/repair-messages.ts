@@ -6,92 +6,113 @@ import type { ListedCopy } from './compare-copies.js';
 import type { SlotRun, ValuedRun } from './slot-map.js';
 import type { PartRun } from './slot-parts.js';
 
-/** A record on its way from one replica to another. */
+/** A record sent from one replica to another. */
 export interface SentCopy {
   readonly dataKey: Uint8Array;
   /** Encoded: the same bytes as on disk. */
   readonly record: Uint8Array;
 }
 
-/** A copy that is dead, as it was listed. */
+/** A dead record, identified by its listed digest. */
 export interface DroppedCopy {
   readonly dataKey: Uint8Array;
   readonly digest: Pick<RecordDigest, 'version' | 'checksum'>;
 }
 
-/** What the driver of a repair asks of a replica, about slots that both own under one epoch. */
+/** A request from the repair driver to a replica, about slots that both own at one epoch. */
 export type RepairQuestion =
-  /** Whether it can take part, and how far it is complete. */
+  /** Checks that the replica can take part, and fetches its purge watermarks. */
   | { readonly kind: 'begin'; readonly runs: readonly SlotRun[] }
-  /** Drops tombstones up to these floors, as far as the own ones reach: so it mostly makes no difference who has dropped them already. */
+  /**
+   * Purges tombstones up to these watermarks, capped by the replica's own. This removes most
+   * differences caused by purge timing.
+   */
   | {
       readonly kind: 'settle';
       readonly floors: readonly ValuedRun[];
-      /** Where the answer before has ended; undefined begins. */
+      /** Cursor from the previous reply; undefined for the first request. */
       readonly after: Uint8Array | undefined;
     }
-  /** The hashes of so many pieces of the runs, as `splitRuns` cuts them. */
+  /** Requests one hash per piece of the runs, as split by `splitRuns`. */
   | { readonly kind: 'hashes'; readonly runs: readonly LeafRun[]; readonly pieces: number }
-  /** The sums of the first of some slots, as many as it has time for; a release that does not know them answers with hashes. */
+  /**
+   * Requests part sums for as many leading slots as time allows. A release without sums replies
+   * with hashes.
+   */
   | {
       readonly kind: 'sums';
       readonly slots: readonly number[];
-      /** Fresh for each question. */
+      /** New for each request. */
       readonly seed: Hash64;
     }
-  /** Copies of one slot, in the order of their keys, after a key. */
+  /** Lists one slot's records in key order, starting after a key. */
   | {
       readonly kind: 'list';
       readonly slot: number;
       readonly after: Uint8Array | undefined;
-      /** Only of these parts, ascending; none is the whole slot, and so it is for a release that does not know sums. */
+      /**
+       * The parts to list, ascending. Empty means the whole slot, which a release without sums
+       * always lists.
+       */
       readonly parts: readonly PartRun[];
     }
-  /** The records of some keys, as many as fit, from the first on. */
+  /** Fetches the records of as many leading keys as fit. */
   | { readonly kind: 'fetch'; readonly dataKeys: readonly Uint8Array[] }
-  /** All records of some slots, in the order of their keys, after a key: for who has none of them. Since wire version 3. */
+  /**
+   * Streams all records of the slots in key order, after a key, to a node that has none of them.
+   * Requires wire version 3.
+   */
   | {
       readonly kind: 'scan';
       readonly runs: readonly SlotRun[];
       readonly after: Uint8Array | undefined;
-      /** The answer has so many bytes at most, but one record at least. */
+      /** Maximum reply size, except that one record always fits. */
       readonly pageBytes: number;
     }
-  /** Takes copies that it lacks, and gives up dead ones. */
+  /** Writes missing records and drops dead ones. */
   | {
       readonly kind: 'apply';
       readonly copies: readonly SentCopy[];
       readonly drops: readonly DroppedCopy[];
     }
-  /** All owners are equal, since so many ms ago, and complete up to the floor: it may be raised, if it is the process that began. */
+  /**
+   * Reports that all owners were in sync `agoMs` ago and are complete up to `floorMs`. The replica
+   * may raise its watermark if it has not restarted since `begin`.
+   */
   | {
       readonly kind: 'complete';
       readonly runs: readonly SlotRun[];
-      /** 0 raises nothing. */
+      /** 0 leaves the watermark unchanged. */
       readonly floorMs: number;
       readonly boot: number;
       readonly agoMs: number;
     }
-  /** Repairs the slots soon, whoever's turn it is, and says when it has last done so. */
+  /**
+   * Asks the replica to repair the slots soon, regardless of the schedule, and to report when it
+   * last did.
+   */
   | {
       readonly kind: 'mend';
       readonly runs: readonly SlotRun[];
-      /** A repair that began later than an earlier answer will do; undefined asks for one that begins later than this question. */
+      /**
+       * Any repair started after this time, taken from an earlier reply, is enough. Undefined
+       * requires one that starts after this request.
+       */
       readonly since: MendTime | undefined;
     };
 
-/** A moment of one process, on its monotonic clock. */
+/** A time on one process's monotonic clock. */
 export interface MendTime {
   readonly boot: number;
   readonly nowMs: number;
 }
 
-/** Whether a node serves others than repairs, and whether they wait longer than usual. */
+/** Whether a node is serving clients, and whether they wait longer than usual. */
 export type ClientLoad = 'none' | 'served' | 'late';
 
-/** A question, and what it is about. */
+/** A repair query with its epoch and namespace. */
 export interface RepairRequest {
-  /** Epoch by which the driver knows the owners. */
+  /** Epoch at which the driver determined the owners. */
   readonly epoch: number;
   readonly namespace: number;
   readonly question: RepairQuestion;
@@ -102,41 +123,49 @@ export type RepairReply =
       readonly kind: 'begun';
       readonly boot: number;
       readonly floors: readonly ValuedRun[];
-      /** It has lost what it held of them, and not all of that is back; a release before it never says so. */
+      /**
+       * The replica lost data in these slots and has not fully recovered. Older releases never set
+       * this.
+       */
       readonly hasLost: boolean;
     }
   | {
       readonly kind: 'settled';
       readonly dropped: number;
-      /** How far it has come in the time that one question may take; undefined at the end. */
+      /** Cursor at which the request's time budget ran out; undefined when finished. */
       readonly until: Uint8Array | undefined;
     }
   | { readonly kind: 'hashes'; readonly hashes: LeafHashes }
-  /** Of the first of the slots, one at least; undefined for one that has more copies than one question may take. */
+  /**
+   * Sums for one or more leading slots. Undefined for a slot with too many records for one request.
+   */
   | { readonly kind: 'sums'; readonly slots: readonly (LeafHashes | undefined)[] }
   | {
       readonly kind: 'listed';
       readonly copies: readonly ListedCopy[];
-      /** Data keys of copies that are held and cannot be read: neither a value nor an absence. */
+      /** Data keys of unreadable records, which count as neither present nor absent. */
       readonly unreadable: readonly Uint8Array[];
-      /** Of the slot, after it was read. */
+      /** The slot's purge watermark, taken after the slot was read. */
       readonly floorMs: number;
-      /** The key up to which the slot was read; undefined at its end. */
+      /** The last key read; undefined at the end of the slot. */
       readonly until: Uint8Array | undefined;
     }
-  /** Undefined for a copy that is gone or cannot be read; fewer than were asked for when they are large. */
+  /**
+   * Undefined for a missing or unreadable record. Large records may leave the list shorter than
+   * requested.
+   */
   | { readonly kind: 'fetched'; readonly records: readonly (Uint8Array | undefined)[] }
-  /** As many as fit, without those that cannot be read. */
+  /** As many records as fit, skipping unreadable ones. */
   | {
       readonly kind: 'scanned';
       readonly copies: readonly SentCopy[];
-      /** The key up to which the slots were read; undefined at their end. */
+      /** The last key read; undefined at the end of the slots. */
       readonly until: Uint8Array | undefined;
       readonly clients: ClientLoad;
     }
   | {
       readonly kind: 'applied';
-      /** Waiting in the queue of the store after it. */
+      /** Bytes in the store's queue after the request. */
       readonly queuedBytes: number;
       readonly clients: ClientLoad;
     }
@@ -144,8 +173,11 @@ export type RepairReply =
   | {
       readonly kind: 'mended';
       readonly boot: number;
-      /** Monotonic time of this process, when it was asked. */
+      /** This process's monotonic time when it received the request. */
       readonly nowMs: number;
-      /** For each run, when the last repair between all owners began that this process has driven to its end; -1 before the first. */
+      /**
+       * Per run, the start time of the last repair across all owners that this process completed,
+       * or -1 if none.
+       */
       readonly beganMs: readonly number[];
     };

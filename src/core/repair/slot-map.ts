@@ -1,7 +1,7 @@
 import { assert } from '../../stdx/assert.js';
 import { SLOT_COUNT } from '../ring/token.js';
 
-/** Neighbouring slots, the last one excluded; never around the end of the ring. */
+/** The slots in [from, to). A run never wraps around the ring. */
 export interface SlotRun {
   readonly from: number;
   readonly to: number;
@@ -13,19 +13,19 @@ export interface ValuedRun extends SlotRun {
 }
 
 /**
- * A number for each slot of the ring, 0 where none was set; kept as runs, because neighbours mostly share one.
- * What a node knows of the slots of one namespace: how far they are repaired, and when they were.
+ * Maps each ring slot to a number, 0 by default. Run-length encoded, because adjacent slots usually
+ * share a value. Nodes use it for a namespace's repair progress and repair times.
  */
 export class SlotMap {
-  /** Ascending, without gaps, from 0 to SLOT_COUNT; neighbours differ. */
+  /** Covers 0 to SLOT_COUNT in order, without gaps. Adjacent runs have different values. */
   #runs: ValuedRun[];
 
-  /** @param runs ascending and not overlapping; what lies between them is 0 */
+  /** @param runs ascending and non-overlapping; gaps get the value 0 */
   constructor(runs: readonly ValuedRun[] = []) {
     const pieces: ValuedRun[] = [];
     let end = 0;
     for (const run of runs) {
-      assert(run.from >= end && run.to <= SLOT_COUNT, 'slots of the ring, in order');
+      assert(run.from >= end && run.to <= SLOT_COUNT, 'runs are in order and within the ring');
       pieces.push({ from: end, to: run.from, value: 0 }, run);
       end = Math.max(end, run.to);
     }
@@ -37,7 +37,7 @@ export class SlotMap {
     return this.#runs[this.#indexOf(slot)]!.value;
   }
 
-  /** What is set: ascending, neighbours with one value together, without the zeros. */
+  /** Returns the non-zero runs in order, with equal neighbours merged. */
   runs(): readonly ValuedRun[] {
     return this.#runs.filter(({ value }) => value !== 0);
   }
@@ -58,18 +58,18 @@ export class SlotMap {
     return this.within(run).reduce((lowest, { value }) => Math.min(lowest, value), Infinity);
   }
 
-  /** Gives all slots of a run one value. */
+  /** Sets every slot in a run to `value`. */
   set(run: SlotRun, value: number): void {
     this.#change(run, () => value);
   }
 
-  /** Lifts the slots of a run that are below a value to it. */
+  /** Raises every slot in a run to at least `value`. */
   raise(run: SlotRun, value: number): void {
     this.#change(run, (old) => Math.max(old, value));
   }
 
   #change(run: SlotRun, next: (old: number) => number): void {
-    assert(run.from >= 0 && run.to <= SLOT_COUNT, 'slots of the ring');
+    assert(run.from >= 0 && run.to <= SLOT_COUNT, 'the run is within the ring');
     if (run.from >= run.to) return;
     const changed = this.within(run).map(({ from, to, value }) => ({
       from,
@@ -80,7 +80,7 @@ export class SlotMap {
     const last = this.#indexOf(run.to - 1);
     const before = { ...this.#runs[first]!, to: run.from };
     const after = { ...this.#runs[last]!, from: run.to };
-    // A neighbour on each side is taken along: it may have the value by now.
+    // Include one neighbour on each side, because it may now merge with the changed run.
     const start = Math.max(0, first - 1);
     const stop = Math.min(this.#runs.length, last + 2);
     const pieces = [
@@ -93,7 +93,7 @@ export class SlotMap {
     this.#runs.splice(start, stop - start, ...merged(pieces));
   }
 
-  /** Index of the run in which a slot lies. */
+  /** Returns the index of the run that contains a slot. */
   #indexOf(slot: number): number {
     let low = 0;
     let high = this.#runs.length - 1;
@@ -106,7 +106,7 @@ export class SlotMap {
   }
 }
 
-/** Neighbours with one value as one, without what is empty. */
+/** Merges adjacent runs with equal values and drops empty runs. */
 function merged(runs: readonly ValuedRun[]): ValuedRun[] {
   const result: ValuedRun[] = [];
   for (const run of runs) {

@@ -10,17 +10,20 @@ import {
 } from '../hash-tree/leaf-hashes.js';
 import { SLOT_SIZE } from '../ring/token.js';
 
-/** Parts that a slot has, of a few neighbouring tokens each; sums are of that many parts or of a half, a quarter and so on of it. */
+/**
+ * Parts per slot, each covering a few consecutive tokens. A slot has this many sums, or this
+ * divided by a power of two.
+ */
 export const SLOT_PARTS = 1024;
 const PART_TOKENS = SLOT_SIZE / SLOT_PARTS;
 
 /**
- * Copies for each sum, at least. A sum is 8 bytes, and a copy in a list some 60: with one copy in a hundred that differs, fewer sums
- * would list more than they save.
+ * Target number of records per sum. A sum takes 8 bytes and a listed record about 60. If 1% of
+ * records differ, fewer sums would cost more in listings than they save.
  */
 const COPIES_PER_SUM = 4;
 
-/** Neighbouring parts of one slot, the last one excluded. */
+/** The parts of one slot in [from, to). */
 export interface PartRun {
   readonly from: number;
   readonly to: number;
@@ -29,7 +32,7 @@ export interface PartRun {
 /** All parts of a slot. */
 export const WHOLE_SLOT: PartRun = { from: 0, to: SLOT_PARTS };
 
-/** The tokens of a run of parts, the last one excluded. */
+/** Returns the token range [start, end) of a run of parts. */
 export function tokensOfParts(
   slot: number,
   { from, to }: PartRun,
@@ -38,13 +41,13 @@ export function tokensOfParts(
   return { start: first + from * PART_TOKENS, end: first + to * PART_TOKENS };
 }
 
-/** Whether a token of their slot lies in one of these parts. */
+/** Whether one of the parts contains a token, which must be in their slot. */
 export function isInParts(parts: readonly PartRun[], token: number): boolean {
   const part = partOf(token);
   return parts.some(({ from, to }) => from <= part && part < to);
 }
 
-/** The hashes of the copies in each part of one slot: what is equal in two slots has equal sums. */
+/** Accumulates record hashes for each part of a slot. Parts with equal contents have equal sums. */
 export class PartSums {
   readonly #sums = emptyLeaves(SLOT_PARTS);
   #copies = 0;
@@ -54,7 +57,7 @@ export class PartSums {
     xorAt(this.#sums, partOf(token), hash);
   }
 
-  /** As many sums as the copies are worth: a power of two. */
+  /** Returns a power-of-two number of sums, scaled to the record count. */
   sums(): LeafHashes {
     let count = 1;
     while (count < SLOT_PARTS && count * COPIES_PER_SUM < this.#copies) count *= 2;
@@ -62,17 +65,17 @@ export class PartSums {
   }
 }
 
-/** Whether these may be the sums of a slot. */
+/** Whether the number of sums is valid for a slot. */
 export function areSums(sums: LeafHashes): boolean {
   const count = sums.length / 2;
   return count >= 1 && count <= SLOT_PARTS && SLOT_PARTS % count === 0;
 }
 
-/** The parts in which some replicas differ, by the sums of each; ascending, neighbours together. */
+/** Returns the parts in which the replicas' sums differ, in order, with adjacent parts merged. */
 export function differingParts(replicas: readonly LeafHashes[]): readonly PartRun[] {
   const count = Math.min(...replicas.map((sums) => sums.length / 2));
   const [first, ...rest] = replicas.map((sums) => folded(sums, count));
-  assert(first !== undefined, 'somebody takes part');
+  assert(first !== undefined, 'at least one replica takes part');
   const width = SLOT_PARTS / count;
   const runs: PartRun[] = [];
   for (let i = 0; i < count; i++) {
@@ -85,7 +88,7 @@ export function differingParts(replicas: readonly LeafHashes[]): readonly PartRu
   return runs;
 }
 
-/** The same as fewer sums. */
+/** Folds the sums down to `count` sums. */
 function folded(sums: LeafHashes, count: number): LeafHashes {
   const each = sums.length / 2 / count;
   if (each === 1) return sums;

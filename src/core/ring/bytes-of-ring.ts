@@ -1,12 +1,15 @@
-/** What one node says that it keeps. */
+/** A node's reported data size. */
 export interface HeldBytes {
-  /** Share of the keys that it has a copy of, 0..1. */
+  /** Share of the keys that the node replicates, 0..1. */
   readonly holds: number;
-  /** Undefined when it did not say. */
+  /** Undefined if the node did not report. */
   readonly loadBytes: number | undefined;
 }
 
-/** About how many bytes one copy of all data has: what the nodes keep, over how many copies that is; undefined when nobody said. */
+/**
+ * Estimates the size of one copy of all data, as stored bytes divided by replicated share.
+ * Undefined if no node reported.
+ */
 export function bytesOfRing(nodes: Iterable<HeldBytes>): number | undefined {
   let bytes = 0;
   let copies = 0;

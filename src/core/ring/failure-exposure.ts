@@ -1,15 +1,21 @@
 import { Placement, type Replication } from './placement.js';
 import type { Ring } from './ring.js';
 
-/** How the failures of single nodes combine on one ring: fewer sets, fewer combinations that hurt. */
+/**
+ * A ring's exposure to simultaneous node failures. Fewer replica sets mean fewer harmful
+ * combinations.
+ */
 export interface FailureExposure {
-  /** Different sets of nodes that hold some range, whatever their order. */
+  /** Number of distinct replica sets, ignoring order. */
   readonly replicaSets: number;
-  /** Share of all pairs of nodes whose loss together leaves some range without a quorum, 0..1. */
+  /** Share of node pairs whose loss leaves some range without a quorum, 0..1. */
   readonly fatalPairs: number;
 }
 
-/** What losing two nodes at once may cost on this ring; quorums are majorities of all replicas of a range. */
+/**
+ * Computes the exposure to losing two nodes together. A quorum is a majority of all replicas of a
+ * range.
+ */
 export function failureExposureOf(ring: Ring, replication: Replication): FailureExposure {
   const placement = Placement.of(ring, replication);
   const sets = new Map<string, readonly string[]>();
@@ -26,13 +32,13 @@ export function failureExposureOf(ring: Ring, replication: Replication): Failure
   const owners = ring.members.filter((member) => member.tokens.length > 0).length;
   const allPairs = pairsOf(owners);
   if (allPairs === 0) return { replicaSets: sets.size, fatalPairs: 0 };
-  // A node that costs a quorum alone does so together with any other.
+  // If losing one node breaks a quorum, so does losing any pair that includes it.
   const withFragile = allPairs - pairsOf(owners - fragile.size);
   const others = [...pairs].filter((pair) => !pair.split(',').some((id) => fragile.has(id)));
   return { replicaSets: sets.size, fatalPairs: (withFragile + others.length) / allPairs };
 }
 
-/** Whether the loss of so many of these replicas leaves no quorum of them. */
+/** Whether losing `lost` of these replicas breaks their quorum. */
 function isLostWith(lost: number, { length }: readonly string[]): boolean {
   return length - lost < Math.floor(length / 2) + 1;
 }

@@ -3,17 +3,18 @@ import type { TokenChain } from './token-chain.js';
 import type { DataCentre } from './topology.js';
 
 /**
- * How much evenness of primary ranges counts beside evenness of replicated ones. A quarter brings the primary ranges of
- * 100 nodes from 1.18 to 1.04 of their mean, and costs the replicated ones nothing that could be measured.
+ * Weight of primary-range balance relative to replicated-range balance. With 100 nodes, 0.25 lowers
+ * primary imbalance from 1.18 to 1.04 times the mean, at no measurable cost to replicated balance.
  */
 const PRIMARY_WEIGHT = 0.25;
 
 /**
- * What each node of a data centre holds, in slots, while the tokens of a newcomer are tried.
+ * Tracks the slots held by each node of a data centre while candidate tokens for a new node are
+ * evaluated.
  *
- * A token changes the replicas of few ranges: its own, and those before it whose walk still meets it. Each of them gains
- * the newcomer and loses one node. So the effect of a token is found by going back from it until a walk stops short,
- * in time that does not depend on the size of the ring.
+ * A token affects only its own range and the preceding ranges whose replica walk reaches it. Each
+ * of those gains the new node and loses one other. Scanning backwards until a walk stops short of
+ * the token therefore finds its whole effect, in time independent of the ring size.
  */
 export class JoinShares {
   readonly #chain: TokenChain;
@@ -21,15 +22,15 @@ export class JoinShares {
   readonly #newcomer: number;
   readonly #held: Float64Array;
   readonly #primary: Float64Array;
-  /** Change of what each node holds; not zero for the nodes in `#touched` only. */
+  /** Change in slots held per node. Non-zero only for nodes in `#touched`. */
   readonly #change: Float64Array;
   readonly #touched: Uint16Array;
   #touchedCount = 0;
-  /** The number of the examined range of which the node was last found a replica. */
+  /** Per node, the value of `#examined` when it was last seen as a replica. */
   readonly #seenIn: Float64Array;
   #examined = 0;
 
-  /** `dc` counts the newcomer, as its last node. */
+  /** `dc` includes the new node as its last member. */
   constructor(dc: DataCentre, chain: TokenChain, replicationFactor: number) {
     const count = dc.members.length;
     this.#chain = chain;
@@ -43,7 +44,10 @@ export class JoinShares {
     this.#countSettled();
   }
 
-  /** By how much imbalance (a weighted sum of squares of what nodes hold) would change with a token at a free slot. */
+  /**
+   * Returns the change in imbalance (a weighted sum of squared shares) if a token were placed at a
+   * free slot.
+   */
   changeWith(token: number, slot: number): number {
     const entry = this.#chain.settled + token;
     this.#chain.put(entry, slot);
@@ -53,7 +57,7 @@ export class JoinShares {
     return change;
   }
 
-  /** Puts the newcomer's token of this number, counted from 0, at a free slot. */
+  /** Places the new node's token with this index at a free slot. */
   put(token: number, slot: number): void {
     const entry = this.#chain.settled + token;
     this.#chain.put(entry, slot);
@@ -61,7 +65,7 @@ export class JoinShares {
     this.#apply(entry, 1);
   }
 
-  /** Takes the token of this number away again. */
+  /** Removes the token with this index. */
   take(token: number): void {
     const entry = this.#chain.settled + token;
     this.#measure(entry);
@@ -78,7 +82,10 @@ export class JoinShares {
     }
   }
 
-  /** Leaves in `#change` what the entry, which is in the chain, does; returns what that does to imbalance. */
+  /**
+   * Stores an entry's effect in `#change` and returns the change in imbalance. The entry must be in
+   * the chain.
+   */
   #measure(entry: number): number {
     let range = entry;
     do {
@@ -93,14 +100,18 @@ export class JoinShares {
     return imbalance;
   }
 
-  /** Adds what the entry does to one range; false if the range does not meet the entry at all. */
+  /**
+   * Adds the entry's effect on one range. Returns false if the range's walk does not reach the
+   * entry.
+   */
   #measureRange(range: number, entry: number): boolean {
     if (!this.#meets(range, entry)) return false;
     const length = this.#chain.lengthOf(range);
     this.#chain.take(entry);
     this.#walk.from(range === entry ? this.#chain.next[entry]! : range);
     this.#chain.putBack(entry);
-    // By another token the newcomer holds the range already; then nothing changes, as placement is monotone.
+    // The new node already holds the range through another token. Placement is monotone, so nothing
+    // changes.
     if (this.#walk.chose(this.#newcomer)) return true;
     this.#add(this.#newcomer, length);
     for (let i = 0; i < this.#walk.count; i++) {
@@ -110,7 +121,10 @@ export class JoinShares {
     return true;
   }
 
-  /** Whether the replicas of a range include the newcomer because of this entry; marks them in `#seenIn`. */
+  /**
+   * Whether this entry makes the new node a replica of the range. Records the replicas in
+   * `#seenIn`.
+   */
   #meets(range: number, entry: number): boolean {
     this.#walk.from(range);
     this.#examined += 1;
@@ -127,7 +141,7 @@ export class JoinShares {
     this.#change[node]! += slots;
   }
 
-  /** The entry takes its own range from the next node, as far as primaries go. */
+  /** The entry takes primary ownership of its range from the next node. */
   #primaryChange(entry: number): number {
     const loser = this.#chain.owners[this.#chain.next[entry]!]!;
     if (loser === this.#newcomer) return 0;
@@ -154,7 +168,7 @@ export class JoinShares {
   }
 }
 
-/** (value + change)^2 - value^2, without the cancellation. */
+/** (value + change)^2 - value^2, avoiding floating-point cancellation. */
 function growthOfSquare(value: number, change: number): number {
   return (2 * value + change) * change;
 }

@@ -1,13 +1,13 @@
 import type { NodeId } from '../metadata/cluster-metadata.js';
 import { gainersOf, losersOf, type OwnerPiece } from './owner-pieces.js';
 
-/** What a node owns of all tokens, 0..1, on two rings: as the first replica, and as any. */
+/** A node's primary and replicated shares of all tokens, 0..1, on the current and next rings. */
 export interface NodeShares {
   readonly primary: number;
   readonly holds: number;
   readonly primaryNext: number;
   readonly holdsNext: number;
-  /** What it owns on one of them only. */
+  /** The shares that the node owns on only one of the two rings. */
   readonly gains: number;
   readonly loses: number;
 }
@@ -21,7 +21,7 @@ const NOTHING: NodeShares = {
   loses: 0,
 };
 
-/** What each node owns; asked for a node that owns nothing it says so. */
+/** Returns a lookup of each node's shares. A node that owns nothing gets zeros. */
 export function nodeShares(pieces: readonly OwnerPiece[]): (nodeId: NodeId) => NodeShares {
   const sums = new Map<NodeId, { -readonly [K in keyof NodeShares]: number }>();
   const add = (nodeIds: readonly (NodeId | undefined)[], to: keyof NodeShares, share: number) => {

@@ -1,18 +1,18 @@
 import type { NodeId } from '../metadata/cluster-metadata.js';
 import { changesOwners, gainersOf, losersOf, type OwnerPiece } from './owner-pieces.js';
 
-/** Pieces of the ring that the same nodes lose and the same nodes gain. */
+/** Ring pieces grouped by the nodes that lose and gain them. */
 export interface OwnerMovement {
-  /** Sorted; empty where copies are only added. */
+  /** Sorted; empty if replicas are only added. */
   readonly from: readonly NodeId[];
-  /** Sorted; empty where copies are only given up. */
+  /** Sorted; empty if replicas are only removed. */
   readonly to: readonly NodeId[];
   readonly ranges: number;
-  /** Of all tokens, 0..1. */
+  /** Fraction of all tokens, 0..1. */
   readonly share: number;
 }
 
-/** All that changes owners, by who loses and who gains it; the greatest share first. */
+/** Groups ownership changes by losing and gaining nodes, largest share first. */
 export function ownerMovements(pieces: readonly OwnerPiece[]): readonly OwnerMovement[] {
   const groups = new Map<string, OwnerMovement>();
   for (const piece of pieces) {
@@ -26,7 +26,7 @@ export function ownerMovements(pieces: readonly OwnerPiece[]): readonly OwnerMov
   return [...groups.values()].sort((a, b) => b.share - a.share);
 }
 
-/** Copies that are made, in rings of data: one that a node of its own was not an owner of before. */
+/** Returns the amount of data copied to new owners, where 1 is one copy of the whole ring. */
 export function copiesMade(movements: readonly OwnerMovement[]): number {
   return movements.reduce((sum, { share, to }) => sum + share * to.length, 0);
 }

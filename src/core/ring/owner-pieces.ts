@@ -3,20 +3,22 @@ import { cutsOf } from '../topology/owner-ranges.js';
 import type { PlacedRing } from './ring-layout.js';
 import { distanceBetween, RING_SIZE, type Token } from './token.js';
 
-/** A piece of the ring whose tokens have the same owners, on two rings; it may wrap. */
+/** A token range with uniform owners on both the current and the next ring. It may wrap. */
 export interface OwnerPiece {
   readonly start: Token;
-  /** Not included; the whole ring when it is the start. */
+  /** Exclusive. Equal to `start` for the whole ring. */
   readonly end: Token;
-  /** Of all tokens, 0..1. */
+  /** Fraction of all tokens, 0..1. */
   readonly share: number;
   /** In order of preference. */
   readonly now: readonly NodeId[];
-  /** The array `now` when it is not asked about another ring. */
+  /** The same array as `now` if there is no next ring. */
   readonly next: readonly NodeId[];
 }
 
-/** The whole ring in the order of the starts: its ranges, cut at the tokens of the next ring too if there is one. */
+/**
+ * Splits the ring at its own tokens and those of the next ring, if any. Pieces are sorted by start.
+ */
 export function ownerPieces(now: PlacedRing, next?: PlacedRing): readonly OwnerPiece[] {
   return cutsOf({ ring: now.ring, planned: next }).map(([start, end]) => {
     const owners = now.placement.replicaSetOf(start);
@@ -30,17 +32,17 @@ export function ownerPieces(now: PlacedRing, next?: PlacedRing): readonly OwnerP
   });
 }
 
-/** Those that own it next, and do not now. */
+/** Returns the next owners that are not current owners. */
 export function gainersOf({ now, next }: Pick<OwnerPiece, 'now' | 'next'>): readonly NodeId[] {
   return next.filter((nodeId) => !now.includes(nodeId));
 }
 
-/** Those that own it now, and do not next. */
+/** Returns the current owners that are not next owners. */
 export function losersOf({ now, next }: Pick<OwnerPiece, 'now' | 'next'>): readonly NodeId[] {
   return now.filter((nodeId) => !next.includes(nodeId));
 }
 
-/** Whether other nodes own it next; the same ones in another order are not. */
+/** Whether the set of owners changes, ignoring order. */
 export function changesOwners(piece: Pick<OwnerPiece, 'now' | 'next'>): boolean {
   return gainersOf(piece).length > 0 || losersOf(piece).length > 0;
 }

@@ -2,14 +2,16 @@ import { Placement, type Replication } from './placement.js';
 import type { Ring, RingMember } from './ring.js';
 import { distanceBetween, RING_SIZE } from './token.js';
 
-/** What one node owns, as fractions of all tokens: first in the preference list, and anywhere in it. */
+/** The fractions of all tokens for which a node is the primary, and any replica. */
 export interface NodeOwnership {
   readonly member: RingMember;
   readonly primary: number;
   readonly replicated: number;
 }
 
-/** What every node of a ring owns under a replication, in the order of `ring.members`; nodes without tokens own nothing. */
+/**
+ * Computes each node's ownership, in the order of `ring.members`. Nodes without tokens own nothing.
+ */
 export function ownershipOf(ring: Ring, replication: Replication): readonly NodeOwnership[] {
   const placement = Placement.of(ring, replication);
   const primary = new Map<string, number>();
@@ -27,15 +29,18 @@ export function ownershipOf(ring: Ring, replication: Replication): readonly Node
   }));
 }
 
-/** The greatest of some shares divided by their mean: 1 when all are the same, also when all are nothing. */
+/**
+ * Returns the largest share divided by the mean. The result is 1 if all shares are equal, even if
+ * they are zero.
+ */
 export function imbalanceOf(shares: readonly number[]): number {
   const sum = shares.reduce((total, share) => total + share, 0);
   return sum === 0 ? 1 : (Math.max(...shares) * shares.length) / sum;
 }
 
 /**
- * The worst imbalance of replicated ownership inside any rack.
- * It is what an allocation can be judged by where racks of different size hold equal shares, as they must.
+ * Returns the worst imbalance of replicated ownership within any rack. Use it to judge an
+ * allocation when racks of different sizes must hold equal shares.
  */
 export function imbalanceWithinRacks(owners: readonly NodeOwnership[]): number {
   const byRack = new Map<string, number[]>();

@@ -3,29 +3,31 @@ import type { Ring } from './ring.js';
 import type { Token } from './token.js';
 import { type DataCentre, dataCentresOf } from './topology.js';
 
-/** How many copies each data centre keeps, by its name; one that is not named keeps none. */
+/** Replication factor by data centre name. An unlisted data centre has no replicas. */
 export type Replication = Readonly<Record<string, number>>;
 
 /**
- * Which nodes hold a token, on one ring under one replication.
+ * Maps tokens to replicas, for one ring and one replication setting.
  *
- * The rule, for each data centre by itself: walk the ring clockwise from the token. Take the first node of every rack
- * that has none yet; when all racks have one, begin again and take the first node of every host that has none yet; when
- * all hosts have one, begin again and take the nodes that are left; stop at the replication factor, or when the data
- * centre has no more nodes. So racks, then hosts, are preferences, and never a reason to keep fewer copies than there
- * are nodes; and with as many racks as copies there is one copy in each rack.
+ * Each data centre is placed independently, in up to three clockwise walks from the token. The
+ * first takes the first node of each rack. The second takes the first node of each host that has no
+ * replica yet. The third takes the remaining nodes. Selection stops at the replication factor, or
+ * when the nodes run out. Rack and host diversity are therefore preferences and never reduce the
+ * replica count. With as many racks as replicas, each rack gets one.
  *
- * The rule is monotone: the nodes of a set after a node was added are among the old ones and the new one. (It is the
- * greedy choice of a basis of a laminar matroid, racks over hosts over nodes, by walking distance.)
+ * The rule is monotone: after a node is added, a replica set contains only its old nodes and the
+ * new one. (It is the greedy choice, by walking distance, of a basis of the laminar matroid of
+ * racks, hosts and nodes.)
  *
- * A set is in order of preference: that of the choice within a data centre, the owner's data centre first, the others
- * as the walk meets them. Sets are frozen; the same set is the same array.
+ * A set is in preference order. The token owner's data centre comes first, then the others in ring
+ * order; within each, nodes are in selection order. Sets are frozen and interned, so equal sets are
+ * the same array.
  */
 export class Placement {
   readonly #ring: Ring;
   readonly #nodeIds: readonly string[];
   readonly #centres: readonly CentreWalk[];
-  // Sets are made when they are first asked for: a new epoch costs a big cluster nothing at once.
+  // Computed lazily, so that a new epoch has no up-front cost in a large cluster.
   readonly #byRange: (readonly string[] | undefined)[];
   readonly #interned = new Map<string, readonly string[]>();
 
@@ -33,7 +35,7 @@ export class Placement {
     this.#ring = ring;
     this.#nodeIds = ring.members.map((member) => member.nodeId);
     this.#byRange = new Array<undefined>(ring.size).fill(undefined);
-    // Only nodes with tokens are eligible: a node without is met by no walk.
+    // Only nodes with tokens are eligible, because no walk reaches the others.
     const eligible = [...ring.members.keys()].filter((i) => ring.members[i]!.tokens.length > 0);
     const places = eligible.map((i) => ring.members[i]!);
     this.#centres = dataCentresOf(places)
@@ -52,7 +54,7 @@ export class Placement {
     return this.replicaSetAt(this.#ring.rangeIndexOf(token));
   }
 
-  /** The replicas of all tokens in the range of this index. */
+  /** The replicas of the range with this index. */
   replicaSetAt(rangeIndex: number): readonly string[] {
     this.#byRange[rangeIndex] ??= this.#intern(this.#choose(rangeIndex));
     return this.#byRange[rangeIndex];
@@ -87,12 +89,12 @@ export class Placement {
   }
 }
 
-/** The replicas of one token; for many, keep a `Placement`. */
+/** Returns the replicas of one token. For many lookups, reuse a `Placement`. */
 export function replicasOf(ring: Ring, token: Token, replication: Replication): readonly string[] {
   return Placement.of(ring, replication).replicaSetOf(token);
 }
 
-/** One data centre, ready to be walked from any range of the whole ring. */
+/** One data centre, indexed so that a walk can start from any range of the ring. */
 interface CentreWalk {
   readonly dc: DataCentre;
   readonly walk: ReplicaWalk;

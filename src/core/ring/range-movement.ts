@@ -2,13 +2,19 @@ import { Placement, type Replication } from './placement.js';
 import type { Ring } from './ring.js';
 import { distanceBetween, RING_SIZE, type Token } from './token.js';
 
-/** Copies that exist after a change, and those of them that their node did not hold before, both in rings of data. */
+/**
+ * The data stored after a change, and the part that is new to its node. A value of 1 is one copy of
+ * the whole ring.
+ */
 export interface Movement {
   readonly copies: number;
   readonly moved: number;
 }
 
-/** How much data goes to a node that did not hold it when `before` becomes `after`; neither ring is empty. */
+/**
+ * Computes how much data moves to new owners when `before` becomes `after`. Neither ring may be
+ * empty.
+ */
 export function movementBetween(before: Ring, after: Ring, replication: Replication): Movement {
   const old = Placement.of(before, replication);
   const now = Placement.of(after, replication);
@@ -29,7 +35,9 @@ interface Piece {
   readonly end: Token;
 }
 
-/** The ring cut at the tokens of both: each piece lies in one range of either. */
+/**
+ * Splits the token space at the tokens of both rings, so that each piece lies in one range of each.
+ */
 function piecesOf(a: Ring, b: Ring): readonly Piece[] {
   const starts = [...a.ranges(), ...b.ranges()].map((range) => range.start);
   const cuts = [...new Set(starts)].sort((x, y) => x - y);

@@ -4,7 +4,7 @@ import type { Replication } from './placement.js';
 import { Ring, type RingMember } from './ring.js';
 import type { Token } from './token.js';
 
-/** A token that another node is to own, where it is. */
+/** Reassigns a token to another node without changing its position. */
 export interface TokenMove {
   readonly token: Token;
   readonly to: NodeId;
@@ -12,21 +12,21 @@ export interface TokenMove {
 
 export interface RebalanceOptions {
   readonly replication: Replication;
-  /** What the most loaded node of a rack holds over the mean of the rack is no more than this in the end, if that can be had. */
+  /** The goal for the ratio of a rack's largest share to its mean share. It may be unreachable. */
   readonly target: number;
 }
 
-/** Tokens that are moved at most: beyond that it is no adjustment any more. */
+/** Maximum tokens moved, to keep a rebalance a small adjustment. */
 const MOVES_MOST = 256;
 /** Tokens of the most loaded node that are tried for each move. */
 const TRIALS = 24;
-/** Tokens that are looked at in all, so that it ends within seconds on the largest rings. */
+/** Total tokens examined, bounded so that the search takes seconds on the largest rings. */
 const WORK_MOST = 8_000_000;
 
 /**
- * Few tokens to hand from the most loaded nodes to the least loaded ones of their racks, so that what nodes hold is even inside each rack; no token
- * changes its place, so that little is moved. Empty when the ring is even enough, or no move makes it more even. Racks of different size force
- * different shares, which nothing here can change. The same ring gives the same moves.
+ * Chooses a few tokens to reassign from the most to the least loaded nodes within each rack. Tokens
+ * keep their positions, so little data moves. The result is deterministic, and empty if the ring is
+ * balanced enough or no move helps. It cannot fix the imbalance between racks of different sizes.
  */
 export function rebalanceMoves(
   ring: Ring,
@@ -62,12 +62,12 @@ export function rebalanceMoves(
   );
 }
 
-/** The ring with some tokens in other hands. */
+/** Returns the ring after the moves. */
 export function withMoves(ring: Ring, moves: readonly TokenMove[]): Ring {
   return Ring.of(afterMoves(ring.members, moves));
 }
 
-/** The members with some tokens in other hands; who has none in hand of what is to be handed on loses nothing. */
+/** Returns the members after the moves. Unaffected members are returned unchanged. */
 export function afterMoves<M extends Pick<RingMember, 'nodeId' | 'tokens'>>(
   members: readonly M[],
   moves: readonly TokenMove[],
@@ -91,7 +91,10 @@ interface UnevenRack {
   readonly least: NodeOwnership;
 }
 
-/** The rack in which the most loaded node is furthest above the mean; undefined when all are even enough. */
+/**
+ * Returns the rack whose most loaded node is furthest above the mean, or undefined if all meet the
+ * target.
+ */
 function unevenest(
   owners: readonly NodeOwnership[],
   target: number,
@@ -113,7 +116,9 @@ function unevenest(
   return worst;
 }
 
-/** Some of the tokens of the most loaded node, spread over all of them; it keeps one at least. */
+/**
+ * Returns an evenly spaced sample of the most loaded node's tokens. The node keeps at least one.
+ */
 function triedMoves({ most, least }: UnevenRack): readonly TokenMove[] {
   const { tokens } = most.member;
   if (tokens.length < 2) return [];
@@ -125,7 +130,7 @@ function triedMoves({ most, least }: UnevenRack): readonly TokenMove[] {
   return tried.map((token) => ({ token, to: least.member.nodeId }));
 }
 
-/** The sum of squares of what nodes hold: of shares with the same sum it is least when they are even. */
+/** Returns the sum of squared shares, which is smallest when the shares are equal. */
 function unevenness(owners: readonly NodeOwnership[]): number {
   return owners.reduce((sum, { replicated }) => sum + replicated * replicated, 0);
 }

@@ -1,15 +1,19 @@
 import type { DataCentre } from './topology.js';
 
-/** Tokens of one data centre as a circle: `owners` are node numbers in it, `next` leads clockwise. */
+/**
+ * A data centre's tokens as a circular list. `owners` holds node numbers and `next` points
+ * clockwise.
+ */
 export interface TokenCircle {
   readonly owners: Uint16Array;
   readonly next: Int32Array;
 }
 
 /**
- * Chooses the replicas of a range in one data centre, by the rule of `placement.ts`.
- * It is a reusable cursor without allocation, for a ring has tens of thousands of ranges: `from(start)` leaves the
- * choice in the first `count` places of `nodes`, and in `entries` the tokens by which they were met.
+ * Chooses the replicas of a range in one data centre, by the rule in `placement.ts`. The cursor is
+ * reusable and does not allocate, because a ring has tens of thousands of ranges. `from(start)`
+ * stores the replicas in the first `count` elements of `nodes`, and the tokens that selected them
+ * in `entries`.
  */
 export class ReplicaWalk {
   readonly nodes: Uint16Array;
@@ -17,7 +21,8 @@ export class ReplicaWalk {
   count = 0;
   readonly #dc: DataCentre;
   readonly #circle: TokenCircle;
-  // A thing is taken in this walk when its stamp is the walk's number: nothing has to be cleared in between.
+  // An item is taken if its element equals the current walk number, so nothing needs clearing
+  // between walks.
   readonly #rackTaken: Float64Array;
   readonly #hostTaken: Float64Array;
   readonly #nodeTaken: Float64Array;
@@ -52,8 +57,8 @@ export class ReplicaWalk {
     return this.#nodeTaken[node] === this.#walk;
   }
 
-  // Each of the three goes round once at most: a node of the data centre may have no token in the circle (a newcomer in
-  // the making), and then what is left is never found.
+  // Each pass stops after one lap. A new node may have no token in the circle yet, and would never
+  // be found.
 
   #takeNewRacks(start: number): void {
     let entry = start;

@@ -3,17 +3,20 @@ import { Ring } from './ring.js';
 import { allocateTokens, type Allocation } from './token-allocation.js';
 import type { Place } from './topology.js';
 
-/** Nodes that join one after the other, each with `tokensEach` tokens; node ids are numbered in the order of joining. */
+/**
+ * Nodes that join one at a time, with `tokensEach` tokens each. Node ids are numbered in join
+ * order.
+ */
 export interface Growth {
   readonly places: readonly Place[];
   readonly tokensEach: number;
   readonly replication: Replication;
   readonly random: () => number;
-  /** How a newcomer gets its tokens; by default as in a real cluster. */
+  /** The token allocator. Defaults to the one a real cluster uses. */
   readonly allocate?: (allocation: Allocation) => readonly number[];
 }
 
-/** The ring after each join, as a cluster that grew this way would have it. */
+/** Yields the ring after each join. */
 export function* growingRing(growth: Growth): Generator<Ring, void, undefined> {
   const { tokensEach: count, replication, random, allocate = allocateTokens } = growth;
   let ring = Ring.of([]);

@@ -4,31 +4,31 @@ import type { ClusterSettings } from '../settings.js';
 import { Placement } from './placement.js';
 import { Ring, type RingMember } from './ring.js';
 
-/** As much of a member as says what it owns. */
+/** The member fields that determine ownership. */
 export type LayoutMember = RingMember & Pick<Member, 'name' | 'state'>;
 
-/** As much of a namespace as says who owns its keys. */
+/** The namespace fields that determine ownership. */
 export type LayoutNamespace = Pick<Namespace, 'id' | 'name' | 'replication'>;
 
-/** As much of a cluster as says who owns what; the metadata of a cluster is one. */
+/** The subset of `ClusterMetadata` that determines ownership. */
 export interface RingLayout {
   readonly members: readonly LayoutMember[];
   readonly namespaces: readonly LayoutNamespace[];
   readonly settings: Pick<ClusterSettings, 'defaultReplicationFactor'>;
 }
 
-/** A ring, and where the copies of one namespace are on it. */
+/** A ring with one namespace's replica placement. */
 export interface PlacedRing {
   readonly ring: Ring;
   readonly placement: Placement;
 }
 
-/** The members that own ranges, as a ring. */
+/** Builds the ring from the members that own ranges. */
 export function ringOf(layout: Pick<RingLayout, 'members'>): Ring {
   return Ring.of(ringMembers(layout));
 }
 
-/** Where the copies of a namespace are. */
+/** Builds the ring and the replica placement for a namespace. */
 export function placedRing(layout: RingLayout, namespace: LayoutNamespace): PlacedRing {
   const ring = ringOf(layout);
   return { ring, placement: Placement.of(ring, effectiveReplication(layout, namespace)) };

@@ -3,7 +3,7 @@ import { hex32, utf8Encode, writeU32be } from '../../stdx/bytes.js';
 import { crc32c } from '../../stdx/crc32c.js';
 import { SLOT_SIZE, type Token } from './token.js';
 
-/** One node as the ring sees it: where it stands, and the tokens that it owns, sorted. */
+/** A node's location and sorted tokens. */
 export interface RingMember {
   readonly nodeId: string;
   readonly tokens: readonly Token[];
@@ -12,7 +12,7 @@ export interface RingMember {
   readonly dc: string;
 }
 
-/** The tokens from `start` up to, not including, `end`; it may wrap, and is the whole ring when both are the same. */
+/** The tokens in [start, end). The range may wrap; equal bounds mean the whole ring. */
 export interface TokenRange {
   readonly index: number;
   readonly start: Token;
@@ -20,8 +20,8 @@ export interface TokenRange {
 }
 
 /**
- * Who owns which range, at one epoch: frozen, and the same for the same members in any order.
- * A token belongs to the node of the first token strictly greater than it, round the end of the ring.
+ * Range ownership at one epoch. Immutable, and independent of member order. A token belongs to the
+ * node with the first strictly greater token, wrapping around the ring.
  */
 export class Ring {
   /** Sorted by node id. */
@@ -39,7 +39,10 @@ export class Ring {
     this.#fill();
   }
 
-  /** The ring of these members; node ids and tokens are distinct, tokens are multiples of a slot. */
+  /**
+   * Builds a ring. Node ids and tokens must be distinct, and tokens must be multiples of the slot
+   * size.
+   */
   static of(members: readonly RingMember[]): Ring {
     return new Ring(members.toSorted((a, b) => compareText(a.nodeId, b.nodeId)));
   }
@@ -49,13 +52,16 @@ export class Ring {
     return this.#tokens.length;
   }
 
-  /** Eight hex digits that two nodes with the same ring share, and with other tokens, places or members hardly ever. */
+  /**
+   * A fingerprint of the members, tokens and locations, as eight hex digits. Different rings rarely
+   * collide.
+   */
   get hash(): string {
     this.#hash ??= hashOf(this.members);
     return this.#hash;
   }
 
-  /** All ranges in the order of their starts; the last one wraps. */
+  /** All ranges, sorted by start. The last one wraps. */
   ranges(): readonly TokenRange[] {
     this.#ranges ??= Object.freeze(
       Array.from(this.#tokens, (start, index) =>
@@ -65,13 +71,13 @@ export class Ring {
     return this.#ranges;
   }
 
-  /** The range that a token lies in, in O(log n). */
+  /** Finds the range that contains a token, in O(log n). */
   rangeOf(token: Token): TokenRange {
     const index = this.rangeIndexOf(token);
     return { index, start: this.#tokens[index]!, end: this.#end(index) };
   }
 
-  /** The index of the range that a token lies in, in O(log n). */
+  /** Finds the index of the range that contains a token, in O(log n). */
   rangeIndexOf(token: Token): number {
     assert(this.size > 0, 'a ring without tokens has no ranges');
     let low = 0;
@@ -81,7 +87,8 @@ export class Ring {
       if (this.#tokens[middle]! > token) high = middle;
       else low = middle + 1;
     }
-    // `low` is the first token above; the range before it holds the token, and what precedes the first one wraps.
+    // `low` is the first greater token, so the previous range is the match. Index 0 wraps to the
+    // last range.
     return (low === 0 ? this.size : low) - 1;
   }
 
@@ -90,17 +97,17 @@ export class Ring {
     return this.ownerOfRange(this.rangeIndexOf(token));
   }
 
-  /** The index, in `members`, of the node that owns the range of this index. */
+  /** The index, in `members`, of the node that owns this range. */
   ownerOfRange(rangeIndex: number): number {
     return this.ownerAt((rangeIndex + 1) % this.size);
   }
 
-  /** The tokens in ascending order. */
+  /** Returns the token at this index, in ascending order. */
   tokenAt(index: number): Token {
     return this.#tokens[index]!;
   }
 
-  /** The index, in `members`, of the node whose token `tokenAt(index)` is. */
+  /** The index, in `members`, of the node that has `tokenAt(index)`. */
   ownerAt(index: number): number {
     return this.#owners[index]!;
   }
@@ -110,8 +117,9 @@ export class Ring {
   }
 
   #fill(): void {
-    assert(this.members.length < 0x1_0000, 'owners are kept in 16 bits');
-    // Token and owner are sorted as one number, which is several times faster than sorting pairs by a function.
+    assert(this.members.length < 0x1_0000, 'owner indexes fit in 16 bits');
+    // Packing token and owner into one number sorts several times faster than using a comparator on
+    // pairs.
     const keyed = new Float64Array(this.size);
     let at = 0;
     for (const [owner, member] of this.members.entries()) {
@@ -120,7 +128,7 @@ export class Ring {
         'a member occurs once',
       );
       for (const token of member.tokens) {
-        assert(token % SLOT_SIZE === 0, 'tokens of nodes are multiples of a slot');
+        assert(token % SLOT_SIZE === 0, 'node tokens are multiples of the slot size');
         keyed[at++] = token * 0x1_0000 + owner;
       }
     }
@@ -136,7 +144,7 @@ export class Ring {
 function hashOf(members: readonly RingMember[]): string {
   let hash = 0;
   for (const { nodeId, host, rack, dc, tokens } of members) {
-    // JSON keeps the four texts apart, whatever they contain.
+    // JSON delimits the four strings unambiguously.
     hash = crc32c(utf8Encode(JSON.stringify([nodeId, host, rack, dc, tokens.length])), hash);
     const bytes = new Uint8Array(4 * tokens.length);
     tokens.forEach((token, i) => writeU32be(bytes, 4 * i, token));
@@ -145,7 +153,7 @@ function hashOf(members: readonly RingMember[]): string {
   return hex32(hash);
 }
 
-/** By UTF-16 code units: the same order everywhere, whatever the locale. */
+/** Compares UTF-16 code units, so the order does not depend on the locale. */
 function compareText(a: string, b: string): number {
   if (a === b) return 0;
   return a < b ? -1 : 1;

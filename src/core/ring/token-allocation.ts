@@ -6,10 +6,10 @@ import { type SettledSlots, TokenChain } from './token-chain.js';
 import { SLOT_COUNT, SLOT_SIZE, slotOf, type Token } from './token.js';
 import { dataCentreOf, type Place } from './topology.js';
 
-/** A node that is to join `ring` with `count` tokens; `random` gives numbers in [0, 1). */
+/** A request for `count` tokens for a node joining `ring`. `random` returns numbers in [0, 1). */
 export interface Allocation {
   readonly ring: Ring;
-  /** More tokens that it must not get. */
+  /** Additional tokens to avoid. */
   readonly taken?: readonly Token[];
   readonly newcomer: Place;
   readonly count: number;
@@ -17,22 +17,26 @@ export interface Allocation {
   readonly random: () => number;
 }
 
-/** How often each token is reconsidered, given all the others. */
+/** Number of times each token is re-evaluated with the others fixed. */
 const PASSES = 4;
-/** Places tried in each pass, over all tokens: fewer tokens each get more, for each matters more. */
+/**
+ * Positions tried per pass, across all tokens. With fewer tokens, each matters more and gets more
+ * trials.
+ */
 const TRIALS_PER_PASS = 2048;
 
 /**
- * Tokens for a newcomer, sorted, that leave the replicated ownership of its data centre as even as it can be made.
+ * Allocates sorted tokens for a new node, balancing replicated ownership in its data centre.
  *
- * The tokens are drawn at random, one in each part of the ring; then each is reconsidered a few times: among random free
- * slots it takes the one that lowers imbalance most, given all the others. Imbalance is the sum of squares of what the
- * nodes hold (so that where racks of different size force different shares, they are even inside a rack), with the primary
- * ranges at a lower weight. Starting from a draw matters: tokens chosen greedily one by one take the widest ranges first
- * and leave later newcomers a ring that they cannot even out.
+ * It starts with one random token in each part of the ring. Then, over a few passes, it moves each
+ * token to whichever of some random free slots lowers imbalance most. Imbalance is the sum of
+ * squared shares, with primary ranges at a lower weight. This measure still balances nodes within a
+ * rack when rack sizes force unequal shares. The random start matters: greedy allocation takes the
+ * widest ranges first and leaves a ring that later nodes cannot balance.
  *
- * While there are no more nodes than copies, every node holds everything and there is nothing to even out. Then the
- * tokens are chosen as for one copy less than there will be nodes, so that the next newcomer finds a ring it can share fairly.
+ * While there are no more nodes than replicas, every node holds everything and there is nothing to
+ * balance. Tokens are then chosen for a replication factor one below the new node count, so that
+ * the next node can get a fair share.
  */
 export function allocateTokens(allocation: Allocation): readonly Token[] {
   const { ring, count, newcomer } = allocation;
@@ -47,7 +51,7 @@ export function allocateTokens(allocation: Allocation): readonly Token[] {
   return [...slots].sort((a, b) => a - b).map((slot) => slot * SLOT_SIZE);
 }
 
-/** The ledger of the newcomer's data centre, before it has any token there. */
+/** Returns the shares in the new node's data centre before it has any tokens. */
 function sharesWith(allocation: Allocation, peers: readonly number[]): JoinShares {
   const { ring, newcomer, count, replication } = allocation;
   const places = [...peers.map((i) => ring.members[i]!), newcomer];
@@ -69,7 +73,7 @@ function settledSlots(ring: Ring, peers: readonly number[]): SettledSlots {
   return { slots: Int32Array.from(slots), nodes: Uint16Array.from(nodes) };
 }
 
-/** One free slot in each of `count` equal parts of the ring, so that no part is left out; they become taken. */
+/** Draws and occupies one free slot in each of `count` equal parts of the ring. */
 function drawSlots(count: number, free: FreeSlots): Int32Array {
   const slots = new Int32Array(count);
   for (let i = 0; i < count; i++) {
@@ -79,7 +83,9 @@ function drawSlots(count: number, free: FreeSlots): Int32Array {
   return slots;
 }
 
-/** Moves each slot to the best of some, given all the others, until a pass moves none or the passes are over. */
+/**
+ * Moves each token to its best candidate slot, until a pass changes nothing or the passes run out.
+ */
 function improve(slots: Int32Array, free: FreeSlots, shares: JoinShares): void {
   const trials = Math.max(1, Math.ceil(TRIALS_PER_PASS / slots.length));
   for (const [token, slot] of slots.entries()) shares.put(token, slot);
@@ -119,7 +125,7 @@ function bestSlot(token: number, current: number, { free, shares, trials }: Sear
   return best;
 }
 
-/** The slots of the whole ring in which no node, of any data centre, has a token, and that are not taken otherwise. */
+/** The slots that are neither reserved nor used by a token in any data centre. */
 class FreeSlots {
   readonly #taken = new Uint8Array(SLOT_COUNT);
   readonly #random: () => number;
@@ -138,7 +144,7 @@ class FreeSlots {
     this.#taken[slot] = 0;
   }
 
-  /** A free slot in [start, end), or the nearest one above if the one drawn is taken. */
+  /** Draws a slot in [start, end). If it is taken, returns the next free one. */
   drawBetween(start: number, end: number): number {
     let slot = Math.floor(start + (end - start) * this.#random()) % SLOT_COUNT;
     while (this.#taken[slot] === 1) slot = (slot + 1) % SLOT_COUNT;

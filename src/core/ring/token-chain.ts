@@ -2,16 +2,16 @@ import { assert } from '../../stdx/assert.js';
 import type { TokenCircle } from './replica-walk.js';
 import { SLOT_COUNT } from './token.js';
 
-/** Slots that hold a token, ascending, and for each the node that owns it, by its number in the data centre. */
+/** The occupied slots in ascending order, with each owner's number in the data centre. */
 export interface SettledSlots {
   readonly slots: Int32Array;
   readonly nodes: Uint16Array;
 }
 
 /**
- * The tokens of one data centre in a circle, where those of one newcomer are put in and taken out in O(1).
- * Entries 0..settled-1 are the tokens of the others, in order; the entries after them belong to the newcomer, whose number
- * is the greatest, and are in the circle only between `put` and `take`.
+ * A circular list of a data centre's tokens, in which a new node's tokens are linked and unlinked
+ * in O(1). Entries 0..settled-1 are the existing tokens, in order. Later entries belong to the new
+ * node, which has the highest node number. They are linked only between `put` and `take`.
  */
 export class TokenChain implements TokenCircle {
   readonly owners: Uint16Array;
@@ -20,7 +20,7 @@ export class TokenChain implements TokenCircle {
   readonly #previous: Int32Array;
   readonly #slots: Int32Array;
 
-  /** `settled` is not empty; `room` is the number of tokens that the newcomer may have. */
+  /** `settled` must not be empty. `room` is the new node's maximum token count. */
   constructor(settled: SettledSlots, newcomer: number, room: number) {
     const count = settled.slots.length;
     assert(count > 0, 'the first tokens of a data centre need no chain');
@@ -50,13 +50,13 @@ export class TokenChain implements TokenCircle {
     return clockwise(this.#slots[this.#previous[entry]!]!, this.#slots[entry]!);
   }
 
-  /** Puts an entry of the newcomer into the circle, at a free slot. */
+  /** Links one of the new node's entries at a free slot. */
   put(entry: number, slot: number): void {
     this.#slots[entry] = slot;
     this.#link(entry, this.#after(slot));
   }
 
-  /** Takes an entry out of the circle. */
+  /** Unlinks an entry. */
   take(entry: number): void {
     const before = this.#previous[entry]!;
     const after = this.next[entry]!;
@@ -64,7 +64,7 @@ export class TokenChain implements TokenCircle {
     this.#previous[after] = before;
   }
 
-  /** Undoes the `take` just made. */
+  /** Undoes the last `take`. */
   putBack(entry: number): void {
     this.#link(entry, this.next[entry]!);
   }
@@ -87,7 +87,7 @@ export class TokenChain implements TokenCircle {
       else low = middle + 1;
     }
     let entry = low % this.settled;
-    // The settled entry found may have the newcomer's before it: go back while that brings us nearer.
+    // The new node's entries may precede this settled entry, so step back while that gets closer.
     for (;;) {
       const before = this.#previous[entry]!;
       if (this.#distance(slot, before) >= this.#distance(slot, entry)) return entry;
@@ -100,7 +100,7 @@ export class TokenChain implements TokenCircle {
   }
 }
 
-/** Slots from one to the other, going up; the whole ring when they are the same. */
+/** Returns the clockwise distance in slots. Equal slots are a full ring apart. */
 function clockwise(from: number, to: number): number {
   const distance = to - from;
   return distance > 0 ? distance : distance + SLOT_COUNT;

@@ -6,7 +6,7 @@ export type Token = number;
 /** The number of tokens: the ring wraps here. */
 export const RING_SIZE = 0x1_0000_0000;
 
-/** Tokens of nodes are multiples of this, so that each slot lies in exactly one range. */
+/** Node tokens are multiples of this, so that each slot lies in exactly one range. */
 export const SLOT_SIZE = 4096;
 
 export const SLOT_COUNT = RING_SIZE / SLOT_SIZE;
@@ -14,25 +14,28 @@ export const SLOT_COUNT = RING_SIZE / SLOT_SIZE;
 const OPEN_BRACE = 0x7b;
 const CLOSE_BRACE = 0x7d;
 
-/** The token of a key: the Murmur3 of its bytes, or of its hash tag alone, so that keys with one tag share their replicas. */
+/**
+ * Hashes a key to its token with Murmur3. If the key has a hash tag, only the tag is hashed, so
+ * keys with the same tag share replicas.
+ */
 export function tokenOf(key: Uint8Array): Token {
   return murmur3_x86_32(hashTagOf(key) ?? key, 0);
 }
 
-/** The slot that a token lies in. */
+/** Returns the slot that contains a token. */
 export function slotOf(token: Token): number {
   return token >>> 12;
 }
 
-/** How many tokens lie in [start, end), which may wrap; all of them when both are the same. */
+/** Counts the tokens in [start, end), which may wrap. Equal bounds mean the whole ring. */
 export function distanceBetween(start: Token, end: Token): number {
   const distance = end - start;
   return distance > 0 ? distance : distance + RING_SIZE;
 }
 
 /**
- * What stands between the first `{` and the first `}` after it, unless that is nothing: the rule of Redis Cluster,
- * so `{user:1}:name` has one and `{}x`, `a}{b` and `{{` have none.
+ * Returns the bytes between the first `{` and the next `}`, if there are any, as Redis Cluster
+ * does. `{user:1}:name` has a hash tag; `{}x`, `a}{b` and `{{` do not.
  */
 function hashTagOf(key: Uint8Array): Uint8Array | undefined {
   const open = key.indexOf(OPEN_BRACE);

@@ -1,4 +1,4 @@
-/** Where a node stands. */
+/** A node's location. */
 export interface Place {
   readonly host: string;
   readonly rack: string;
@@ -6,13 +6,13 @@ export interface Place {
 }
 
 /**
- * The nodes of one data centre by number, with numbers for their racks and hosts.
- * A host lies in one rack: the same host name in two racks counts as two hosts. So hosts divide racks and nodes divide
- * hosts, which is what makes placement monotone (see `placement.ts`).
+ * A data centre with its nodes, racks and hosts numbered. The same host name in two racks counts as
+ * two hosts. Nodes therefore nest in hosts and hosts in racks, which makes placement monotone (see
+ * `placement.ts`).
  */
 export interface DataCentre {
   readonly name: string;
-  /** For each node its index in the list of places. */
+  /** Each node's index in the list of places. */
   readonly members: readonly number[];
   readonly rackOf: Uint16Array;
   readonly hostOf: Uint16Array;
@@ -20,13 +20,13 @@ export interface DataCentre {
   readonly hostCount: number;
 }
 
-/** The data centres of these places, by name; `members` of each are in the order of the places. */
+/** Groups places into data centres, sorted by name. `members` keeps the order of the places. */
 export function dataCentresOf(places: readonly Place[]): readonly DataCentre[] {
   const names = [...new Set(places.map((place) => place.dc))].sort();
   return names.map((name) => dataCentreOf(name, places));
 }
 
-/** The nodes among `places` that stand in the data centre of this name. */
+/** Builds the named data centre from its nodes in `places`. */
 export function dataCentreOf(name: string, places: readonly Place[]): DataCentre {
   const members = [...places.keys()].filter((i) => places[i]!.dc === name);
   const racks = numbered(members.map((i) => places[i]!.rack));
@@ -41,7 +41,7 @@ export function dataCentreOf(name: string, places: readonly Place[]): DataCentre
   };
 }
 
-/** The same number for the same text, counted from 0. */
+/** Numbers distinct strings from 0. */
 function numbered(texts: readonly string[]): {
   readonly numbers: Uint16Array;
   readonly count: number;

@@ -4,17 +4,18 @@ import { type LayoutMember, ringOf, type RingLayout } from './ring-layout.js';
 import { allocateTokens } from './token-allocation.js';
 import type { Place } from './topology.js';
 
-/** A change of the members that nobody has made. */
+/** A hypothetical membership change. */
 export interface WhatIf {
   readonly remove: readonly NodeId[];
   readonly add: readonly (Place & { readonly name: string })[];
-  /** Tokens of each node that is added. */
+  /** Tokens per added node. */
   readonly vnodes: number;
 }
 
 /**
- * The cluster as it would be: some leave, then others join one after the other, with tokens that are chosen as in a real cluster.
- * The name of a node that joins is its id; `random` gives numbers in [0, 1).
+ * Returns the layout after a hypothetical change. Removals come first; then nodes join one at a
+ * time, with tokens allocated as in a real cluster. A new node's name is also its id. `random`
+ * returns numbers in [0, 1).
  */
 export function layoutAfter(
   layout: RingLayout,

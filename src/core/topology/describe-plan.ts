@@ -2,12 +2,15 @@ import { unreachable } from '../../stdx/unreachable.js';
 import type { ClusterMetadata, PlanEnd } from '../metadata/cluster-metadata.js';
 import type { PlannedChange, PlanStep } from './topology-plan.js';
 
-/** What the plan of a state changes, in one line: `n4 joins, n2 leaves`. */
+/** Summarises the running plan in one line: `n4 joins, n2 leaves`. */
 export function describePlan(state: ClusterMetadata): string {
   return (state.plan?.changes ?? []).map((change) => describePlanned(state, change)).join(', ');
 }
 
-/** One change, in a few words: `n4 joins`. */
+/**
+ * Summarises one change: `n4 joins`. The text is stored in metadata snapshots and compared on
+ * commit, so it must stay the same across releases.
+ */
 export function describePlanned(
   { members, namespaces }: Pick<ClusterMetadata, 'members' | 'namespaces'>,
   change: PlannedChange,
@@ -33,19 +36,19 @@ export function describePlanned(
   }
 }
 
-/** What a step of a plan, or its end, means. */
+/** Explains a plan's step or outcome. */
 export function describeStep(step: PlanStep | PlanEnd): string {
   switch (step) {
     case 'prepare':
-      return 'those that gain ranges make room';
+      return 'new owners clear stale data';
     case 'write-both':
-      return 'writes go to the old owners and to the new ones, reads to the old ones';
+      return 'writes go to old and new owners, reads to the old owners';
     case 'read-new':
       return 'reads go to the new owners';
     case 'done':
       return 'the ring has changed';
     case 'cancelled':
-      return 'cancelled, the ring is as before';
+      return 'cancelled, the ring is unchanged';
     default:
       return unreachable(step);
   }

@@ -1,20 +1,25 @@
 import type { NodeId } from '../metadata/cluster-metadata.js';
 import type { Owners } from './owners.js';
 
-/** Where members stand, and what is known of each. */
+/** The per-node facts that the fencing checks need. */
 export interface OwnerFacts {
   readonly dcOf: (nodeId: NodeId) => string;
-  /** Whether a node fulfils what is asked: has applied an epoch, or takes part in a repair. */
+  /**
+   * Whether a node meets the condition being checked: it has applied an epoch, or takes part in a
+   * repair.
+   */
   readonly does: (nodeId: NodeId) => boolean;
   /** Whether a node is dead and forgotten by the plan. */
   readonly isForgotten: (nodeId: NodeId) => boolean;
 }
 
 /**
- * Whether no quorum of the owners is left that does not: of the old ones and of the next ones, in each data centre, all but fewer than a quorum do.
- * Asked whether they have applied an epoch, it is the barrier of a step: a request that was planned before finds no quorum any more that would
- * take it, neither of all owners nor of those of one data centre. Where only dead nodes do not that are forgotten, there is nobody left to ask: what they
- * would still do is given up.
+ * Whether the owners that fail `does` are too few to form a quorum. Checked separately for the old
+ * and next owners, in each data centre.
+ *
+ * When `does` means "has applied the epoch", this is a step's barrier: a request planned earlier
+ * can no longer reach a global or local quorum. The check also passes if only forgotten dead nodes
+ * fail `does`, because the plan gives up whatever they might still do.
  */
 export function isFenced(owners: Owners, facts: OwnerFacts): boolean {
   return [owners.old, owners.next].every((set) =>
@@ -26,19 +31,23 @@ export function isFenced(owners: Owners, facts: OwnerFacts): boolean {
 }
 
 /**
- * Whether a repair among those that do leaves a moving range such that any quorum of the next owners has all that any quorum of the old
- * ones has acknowledged: all that gain the range take part; of the old ones so many that every quorum has one among them, for then their union
- * holds every write that was acknowledged; and of the next ones so many that those which do not take part make no quorum among themselves.
+ * Whether a repair among the nodes that satisfy `does` gives every quorum of next owners all writes
+ * acknowledged by a quorum of old owners. This requires that:
  *
- * The last one is for fewer copies: of five that become three, two that were away make a quorum of the three, and a write that was acknowledged by the
- * other three is on neither.
+ * - Every node that gains the range takes part.
+ * - Every quorum of old owners includes a participant, so the participants together hold every
+ *   acknowledged write.
+ * - The next owners that do not take part cannot form a quorum.
+ *
+ * The last condition matters when replication is reduced. If five owners become three, two absent
+ * ones form a quorum, and neither has a write acknowledged by the other three.
  */
 export function isCovered(owners: Owners, facts: OwnerFacts): boolean {
   const gainers = owners.next.filter((nodeId) => !owners.old.includes(nodeId));
   return gainers.every(facts.does) && isFenced(owners, facts);
 }
 
-/** Owners, apart by data centre. */
+/** Groups owners by data centre. */
 export function byCentre(
   set: readonly NodeId[],
   { dcOf }: Pick<OwnerFacts, 'dcOf'>,

@@ -1,7 +1,10 @@
 import type { NodeId } from '../metadata/cluster-metadata.js';
 import type { PlannedChange } from './topology-plan.js';
 
-/** The dead nodes that a plan does without where too few of the others are left: what only they had is lost. */
+/**
+ * Returns the dead nodes that a plan proceeds without, even where too few owners remain. Data that
+ * only they held is lost.
+ */
 export function forgottenIn(changes: readonly PlannedChange[] = []): ReadonlySet<NodeId> {
   return new Set(
     changes.flatMap((one) =>

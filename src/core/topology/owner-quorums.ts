@@ -4,22 +4,24 @@ import { byCentre } from './fencing.js';
 import { forgottenIn } from './forgotten.js';
 import type { Owners } from './owners.js';
 
-/** Owners of which so many must serve. */
+/** A group of owners and how many of them must be available. */
 export interface OwnerQuorum {
   readonly nodeIds: readonly NodeId[];
-  /** These, and those in other data centres: the old owners or the next ones. */
+  /** The full old or next owner set, across all data centres. */
   readonly owners: readonly NodeId[];
   readonly needed: number;
 }
 
-/** Whether a namespace is as a rule asked for a quorum in a data centre, not for one of all owners. */
+/** Whether a namespace's default level counts quorums per data centre. */
 export function isCountedByCentre({ defaultLevel }: Pick<Namespace, 'defaultLevel'>): boolean {
   return defaultLevel === 'local-quorum' || defaultLevel === 'each-quorum';
 }
 
 /**
- * Tells what must serve of the owners of a token for reads and writes to go on everywhere: a quorum of them, or one in each data centre where the namespace is
- * asked for that. While the token moves, it is needed of the old owners and of the next ones, without those that the plan forgets.
+ * Returns a function that lists the quorums a token needs to stay readable and writable everywhere.
+ * That is one quorum of all owners, or one per data centre if the default level requires it. A
+ * moving token needs quorums of both old and next owners, capped at the owners that the plan does
+ * not forget.
  */
 export function ownerQuorums({
   members,

@@ -4,22 +4,22 @@ import type { Token } from '../ring/token.js';
 import type { Owners } from './owners.js';
 import { perView } from './per-view.js';
 
-/** A piece of the ring whose tokens have the same owners, now and after the plan; it may wrap. */
+/** A token range with uniform owners, both now and after the plan. It may wrap. */
 export interface OwnedRange {
   readonly start: Token;
-  /** Not included; the whole ring when it is the start. */
+  /** Exclusive. Equal to `start` for the whole ring. */
   readonly end: Token;
   readonly owners: Owners;
 }
 
-/** What the pieces of a ring follow from. */
+/** The inputs for splitting a ring into owned ranges. */
 export interface RangeView {
   readonly ring: Ring;
   readonly planned: { readonly ring: Ring } | undefined;
   readonly ownersOf: (namespace: Namespace, token: Token) => Owners;
 }
 
-/** The whole ring, cut at the tokens that are and at those of the plan, in the order of the starts. */
+/** Splits the ring at the current and planned tokens. Ranges are sorted by start. */
 export const ownedRanges = perView((view: RangeView, namespace): readonly OwnedRange[] =>
   cutsOf(view).map(([start, end]) => ({
     start,
@@ -28,7 +28,7 @@ export const ownedRanges = perView((view: RangeView, namespace): readonly OwnedR
   })),
 );
 
-/** Where the ring is cut: pieces [start, end) that each lie in one range of both rings. */
+/** Returns pieces [start, end) that each lie within one range of both rings. */
 export function cutsOf({
   ring,
   planned,

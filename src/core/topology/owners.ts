@@ -3,34 +3,34 @@ import type { Placement } from '../ring/placement.js';
 import type { Token } from '../ring/token.js';
 import type { PlanStep } from './topology-plan.js';
 
-/** Who holds a token; frozen, and the same object for the same sets. All are in order of preference. */
+/** The owners of a token, each list in preference order. Frozen and interned. */
 export interface Owners {
-  /** Those of the ring as it is. */
+  /** Owners on the current ring. */
   readonly old: readonly NodeId[];
-  /** Those of the ring after the plan; the array `old` when the token does not move. */
+  /** Owners after the plan; the same array as `old` if the token does not move. */
   readonly next: readonly NodeId[];
-  /** Whom a write goes to: while the token moves, a level must be met among the old ones and among the next ones. */
+  /** Write targets. While the token moves, both the old and the next owners must meet the level. */
   readonly write: readonly NodeId[];
-  /** Whom a read asks: the old ones, or the next ones in the step `read-new`. */
+  /** Read targets: the old owners, or the next owners in step `read-new`. */
   readonly read: readonly NodeId[];
 }
 
-/** Whether its owners are others after the plan. */
+/** Whether the plan changes the token's owners. */
 export function isMovingToken(owners: Owners): boolean {
   return owners.old !== owners.next;
 }
 
-/** The placement of one namespace after a plan, and how far that is. */
+/** A namespace's placement after a plan, and the plan's current step. */
 export interface PlannedPlacement {
   readonly placement: Placement;
   readonly step: PlanStep;
 }
 
-/** The owners of every token of one namespace, now and after the plan that runs. */
+/** Maps a namespace's tokens to their owners, now and after the running plan. */
 export class OwnerMap {
   readonly #now: Placement;
   readonly #planned: PlannedPlacement | undefined;
-  // A placement gives the same array for the same set, so that pairs of arrays are pairs of sets.
+  // A placement interns its replica sets, so array identity works as the key.
   readonly #pairs = new WeakMap<readonly NodeId[], WeakMap<readonly NodeId[], Owners>>();
 
   constructor(now: Placement, planned: PlannedPlacement | undefined) {
@@ -58,7 +58,7 @@ export class OwnerMap {
   }
 
   #make(old: readonly NodeId[], next: readonly NodeId[]): Owners {
-    // The same nodes in another order of preference are the same owners.
+    // A change in preference order alone is not a move.
     const gained = next.filter((nodeId) => !old.includes(nodeId));
     if (gained.length === 0 && old.length === next.length)
       return Object.freeze({ old, next: old, write: old, read: old });

@@ -1,6 +1,9 @@
 import type { Namespace } from '../metadata/cluster-metadata.js';
 
-/** What follows from the view of an epoch and a namespace, neither of which ever changes: made when it is first asked for, and kept with them. */
+/**
+ * Memoises a function of an epoch's view and a namespace, both immutable. The result lives as long
+ * as they do.
+ */
 export function perView<View extends object, T extends object>(
   make: (view: View, namespace: Namespace) => T,
 ): (view: View, namespace: Namespace) => T {

@@ -1,6 +1,6 @@
 import type { PlanCheck, PlanChecks } from '../views/topology-views.js';
 
-/** The checks that failed and hold a plan back, at this strictness. */
+/** Returns the failed checks that block a plan at this strictness. */
 export function blockersOf(
   checks: readonly PlanCheck[],
   strictness: PlanChecks,

@@ -17,7 +17,10 @@ import { describePlanned } from './describe-plan.js';
 import { stateAfter } from './planned-state.js';
 import { jobOf, type PlannedChange, type PlanStep, type TopologyPlan } from './topology-plan.js';
 
-/** The state in which a new node waits for a plan that lets it in; whoever calls has found it fit to be a member. @throws KvError KV_JOIN_REFUSED, KV_CONFIG_INVALID */
+/**
+ * Stages a join. The caller must have validated the new member.
+ * @throws KvError KV_JOIN_REFUSED, KV_CONFIG_INVALID
+ */
 export function stageJoin(
   state: ClusterMetadata,
   { member, tokens, replaces }: ChangeOf<'stage-join'>,
@@ -25,7 +28,7 @@ export function stageJoin(
   if (!state.opened)
     throw new KvError(
       'KV_JOIN_REFUSED',
-      `cluster ${state.clusterName} holds no data: ${member.name} joins at once`,
+      `cluster ${state.clusterName} holds no data, so ${member.name} can join without a plan`,
     );
   const others = afterStaged(state).members;
   if (replaces === undefined) checkTokens(tokens, others);
@@ -40,12 +43,12 @@ function checkReplaced(state: ClusterMetadata, nodeId: NodeId, tokens: readonly 
   if (dead?.state !== 'normal')
     throw new KvError('KV_JOIN_REFUSED', `only a member that owns ranges can be replaced`);
   if (isStaged(state, nodeId))
-    throw new KvError('KV_JOIN_REFUSED', `${dead.name} leaves, or is replaced, already`);
+    throw new KvError('KV_JOIN_REFUSED', `${dead.name} is already staged to leave or be replaced`);
   if (dead.tokens.length !== tokens.length || dead.tokens.some((token, i) => token !== tokens[i]))
-    throw new KvError('KV_CONFIG_INVALID', `the tokens are not those of ${dead.name}`);
+    throw new KvError('KV_CONFIG_INVALID', `the tokens do not match those of ${dead.name}`);
 }
 
-/** The state in which a member waits for a plan that lets it go. @throws KvError KV_PLAN_REFUSED */
+/** Stages a member's departure. @throws KvError KV_PLAN_REFUSED */
 export function stageLeave(
   state: ClusterMetadata,
   member: Member,
@@ -55,26 +58,29 @@ export function stageLeave(
     throw refused(`${member.name} is ${member.state}: ${whyNot(state, member)}`);
   const { isDead, isForgotten } = how;
   if (isStaged(state, member.nodeId))
-    throw refused(`${member.name} leaves, or is replaced, already`);
+    throw refused(`${member.name} is already staged to leave or be replaced`);
   const change: PlannedChange = {
     ...{ kind: 'leave', nodeId: member.nodeId, isDead },
     ...(isForgotten === true ? { isForgotten } : {}),
   };
   const after = stage(state, change);
   if (ringMembers(afterStaged(after)).length === 0)
-    throw refused(`${member.name} is the last member: nobody would keep the data`);
+    throw refused(`${member.name} is the last member: no node would be left to store the data`);
   return after;
 }
 
 function whyNot({ plan }: ClusterMetadata, { state, name }: Member): string {
-  if (state === 'removed') return 'it is no member any more';
-  if (plan !== undefined) return `plan p-${plan.id} is about it, and can be cancelled`;
+  if (state === 'removed') return 'it is no longer a member';
+  if (plan !== undefined) return `it is part of plan p-${plan.id}, which you can cancel`;
   return state === 'joining'
     ? `discard ${name} instead`
     : 'only a member that owns ranges can leave';
 }
 
-/** The state in which a namespace waits for a plan that gives it other copies. @throws KvError KV_NAMESPACE_UNKNOWN, KV_PLAN_REFUSED */
+/**
+ * Stages a replication change for a namespace.
+ * @throws KvError KV_NAMESPACE_UNKNOWN, KV_PLAN_REFUSED
+ */
 export function stageReplication(
   state: ClusterMetadata,
   { namespace, replication }: ChangeOf<'stage-replication'>,
@@ -85,18 +91,21 @@ export function stageReplication(
   const isThere = (one: PlannedChange): boolean =>
     one.kind === 'replication' && one.namespace === namespace;
   if (state.staged?.some(isThere) === true)
-    throw refused(`the replication of ${found.name} is staged already`);
+    throw refused(`a replication change for ${found.name} is already staged`);
   checkReplication(afterStaged(state), { name: found.name, replication });
   return stage(state, { kind: 'replication', namespace, replication });
 }
 
-/** The state in which vnodes wait for a plan that hands them on; it was computed for the ring as it is, so nothing else may be staged. @throws KvError KV_PLAN_REFUSED */
+/**
+ * Stages vnode moves. They were computed for the current ring, so nothing else may be staged.
+ * @throws KvError KV_PLAN_REFUSED
+ */
 export function stageRebalance(
   state: ClusterMetadata,
   { moves }: ChangeOf<'stage-rebalance'>,
 ): ClusterMetadata {
   if (state.staged !== undefined)
-    throw refused('another change is staged, and vnodes are handed on in the ring as it is');
+    throw refused('cannot rebalance while another change is staged; commit or discard it first');
   const normal = state.members.filter(({ state: is }) => is === 'normal');
   for (const { token, to } of moves) {
     const from = normal.find(({ tokens }) => tokens.includes(token));
@@ -104,9 +113,9 @@ export function stageRebalance(
       throw refused('the ring has changed since these vnodes were chosen');
   }
   if (moves.length === 0 || new Set(moves.map(({ token }) => token)).size < moves.length)
-    throw refused('each vnode is handed on once, and one of them at least');
+    throw refused('a rebalance must move at least one vnode, and each only once');
   const bare = afterMoves(normal, moves).find(({ tokens }) => tokens.length === 0);
-  if (bare !== undefined) throw refused(`${bare.name} would own nothing: let it leave instead`);
+  if (bare !== undefined) throw refused(`${bare.name} would own no vnodes: have it leave instead`);
   return stage(state, { kind: 'rebalance', moves });
 }
 
@@ -115,7 +124,11 @@ function stage(state: ClusterMetadata, change: PlannedChange): ClusterMetadata {
   return { ...state, staged: [...(state.staged ?? []), change] };
 }
 
-/** The state without what is staged of one node, or of all; those that wanted to join are no members, and may ask again. @throws KvError KV_PLAN_REFUSED */
+/**
+ * Discards the staged changes of one node, or all of them. Nodes staged to join lose their
+ * membership and may ask again.
+ * @throws KvError KV_PLAN_REFUSED
+ */
 export function discardStaged(state: ClusterMetadata, nodeId: NodeId | undefined): ClusterMetadata {
   const staged = state.staged ?? [];
   const dropped = nodeId === undefined ? staged : staged.filter((one) => nodeOf(one) === nodeId);
@@ -130,7 +143,7 @@ export function discardStaged(state: ClusterMetadata, nodeId: NodeId | undefined
   };
 }
 
-/** The state in which all that is staged is a plan that is prepared. @throws KvError KV_PLAN_REFUSED */
+/** Starts a plan from all staged changes, in step `prepare`. @throws KvError KV_PLAN_REFUSED */
 export function beginPlan(state: ClusterMetadata): ClusterMetadata {
   if (state.plan !== undefined) throw refusedBeside(state.plan);
   const { staged: changes, ...rest } = state;
@@ -139,7 +152,7 @@ export function beginPlan(state: ClusterMetadata): ClusterMetadata {
   const going = goingIn(changes);
   return {
     ...rest,
-    // Whoever leaves gives its vote away from now on.
+    // The `leaving` state triggers the handover of a node's vote.
     members: state.members.map((member) =>
       going.has(member.nodeId) ? { ...member, state: 'leaving' } : member,
     ),
@@ -153,7 +166,10 @@ const FOLLOWS: Readonly<Record<PlanStep, PlanStep | 'done'>> = {
   'read-new': 'done',
 };
 
-/** The state of the next step, or after the end of the plan. @throws KvError KV_EPOCH_CHANGED when the plan is elsewhere, KV_PLAN_REFUSED */
+/**
+ * Advances, completes or cancels the plan.
+ * @throws KvError KV_EPOCH_CHANGED if the plan is at another step, KV_PLAN_REFUSED
+ */
 export function stepPlan(
   state: ClusterMetadata,
   { plan: id, to }: ChangeOf<'step-plan'>,
@@ -163,23 +179,27 @@ export function stepPlan(
   if (FOLLOWS[plan.step] !== to)
     throw new KvError(
       'KV_EPOCH_CHANGED',
-      `plan ${id} is in step ${plan.step}: ${to} does not follow`,
+      `plan ${id} is in step ${plan.step} and cannot advance to ${to}`,
     );
   const epoch = state.epoch + 1;
   if (to !== 'done')
     return { ...state, plan: { ...plan, step: to, stepEpoch: epoch }, placementEpoch: epoch };
   const going = goingIn(plan.changes);
   if (state.voters.some((voter) => going.has(voter)))
-    throw refused('a node that leaves has not given its vote away yet');
+    throw refused('a leaving node has not handed over its vote yet');
   const { plan: _, ...rest } = state;
   const ended = endedWith(state, plan, 'done');
   return { ...stateAfter(rest, plan.changes), placementEpoch: epoch, ended };
 }
 
-/** Who was to join never comes back, for it may hold records by now; who was to leave stays. */
+/**
+ * Joining nodes are removed permanently, because they may already hold records. Leaving nodes stay.
+ */
 function cancelPlan(state: ClusterMetadata, plan: TopologyPlan): ClusterMetadata {
   if (plan.step === 'read-new')
-    throw refused(`plan ${plan.id} is nearly done: all data is moved and reads ask the new owners`);
+    throw refused(
+      `plan ${plan.id} can no longer be cancelled: all data has moved and reads go to the new owners`,
+    );
   const joiners = new Set(plan.changes.flatMap((one) => (one.kind === 'join' ? [one.nodeId] : [])));
   const going = goingIn(plan.changes);
   const { plan: _, ...rest } = state;
@@ -194,7 +214,7 @@ function cancelPlan(state: ClusterMetadata, plan: TopologyPlan): ClusterMetadata
   };
 }
 
-/** So many plans are remembered after their end, for those who come to ask how it was. */
+/** Ended plans retained so that clients can look up their outcome. */
 const ENDED_KEPT = 8;
 
 function endedWith(
@@ -207,19 +227,20 @@ function endedWith(
   return [...(state.ended ?? []), ended].slice(-ENDED_KEPT);
 }
 
-/** The state in which the plan waits, or goes on. @throws KvError KV_EPOCH_CHANGED, KV_PLAN_REFUSED */
+/** Pauses or resumes the plan. @throws KvError KV_EPOCH_CHANGED, KV_PLAN_REFUSED */
 export function pausePlan(
   state: ClusterMetadata,
   { plan: id, paused, pausedFor }: ChangeOf<'pause-plan'>,
 ): ClusterMetadata {
   const { pausedFor: before, ...plan } = requirePlan(state, id);
-  // What somebody has paused stays so until somebody resumes it; what waits for a node may be paused for longer.
+  // An operator's pause may replace an automatic pause, but not the reverse: only an operator
+  // resumes it.
   if (plan.paused === paused && (before === undefined || pausedFor !== undefined))
-    throw refused(`plan ${id} ${paused ? 'is paused already' : 'is not paused'}`);
+    throw refused(`plan ${id} ${paused ? 'is already paused' : 'is not paused'}`);
   return { ...state, plan: { ...plan, paused, ...(pausedFor === undefined ? {} : { pausedFor }) } };
 }
 
-/** The state in which records are moved at another rate. @throws KvError KV_CONFIG_INVALID */
+/** Sets the streaming rate limit. @throws KvError KV_CONFIG_INVALID */
 export function limitStreams(
   state: ClusterMetadata,
   { bytesPerSecond }: ChangeOf<'limit-streams'>,
@@ -230,17 +251,17 @@ export function limitStreams(
   if (bytesPerSecond < least || bytesPerSecond > most)
     throw new KvError(
       'KV_CONFIG_INVALID',
-      `records are moved at ${formatSize(least)}/s to ${formatSize(most)}/s, not at ${formatSize(bytesPerSecond)}/s`,
+      `the stream limit must be ${formatSize(least)}/s to ${formatSize(most)}/s, not ${formatSize(bytesPerSecond)}/s`,
     );
   return { ...rest, streamBytesPerSecond: bytesPerSecond };
 }
 
 function requirePlan({ plan }: ClusterMetadata, id: number): TopologyPlan {
   if (plan?.id === id) return plan;
-  throw new KvError('KV_EPOCH_CHANGED', `plan ${id} is not under way`);
+  throw new KvError('KV_EPOCH_CHANGED', `plan ${id} is not running`);
 }
 
-/** The state as all that is staged would leave it. */
+/** Returns the state after all staged changes. */
 export function afterStaged(state: ClusterMetadata): ClusterMetadata {
   return stateAfter(state, state.staged ?? []);
 }
@@ -249,7 +270,7 @@ function isStaged(state: ClusterMetadata, nodeId: NodeId): boolean {
   return goingIn(state.staged ?? []).has(nodeId);
 }
 
-/** Those that own ranges before and none after: they leave, or are replaced. */
+/** Returns the nodes that leave or are replaced. */
 function goingIn(changes: readonly PlannedChange[]): ReadonlySet<NodeId> {
   const ids = changes.flatMap((one) => {
     if (one.kind === 'leave') return [one.nodeId];
@@ -264,7 +285,7 @@ function nodeOf(change: PlannedChange): NodeId | undefined {
 
 function refusedBeside(plan: TopologyPlan): KvError {
   const job = jobOf(plan);
-  return new KvError('KV_PLAN_REFUSED', `plan ${job} is under way, and there is one at a time`, {
+  return new KvError('KV_PLAN_REFUSED', `plan ${job} is running, and only one can run at a time`, {
     hints: [`kv job watch ${job}`],
   });
 }

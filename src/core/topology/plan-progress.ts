@@ -1,15 +1,15 @@
 import type { PlanReport } from '../views/plan-views.js';
 
-/** How far all nodes together are with the step of a plan that they are in. */
+/** Cluster-wide progress in a plan's current step. */
 export interface PlanProgress {
   readonly ranges: number;
   readonly rangesDone: number;
   readonly movedBytes: number;
-  /** Of the ranges, 0..1; undefined while nobody has said how many there are. */
+  /** Fraction of ranges done, 0..1. Undefined until a node reports a range count. */
   readonly share: number | undefined;
 }
 
-/** Adds up what nodes say of a plan; those that are in a step before count for nothing. */
+/** Sums the nodes' plan reports, ignoring those from an earlier step. */
 export function planProgress(
   plan: number,
   reports: readonly (PlanReport | undefined)[],

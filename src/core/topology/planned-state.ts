@@ -9,7 +9,10 @@ interface Planned {
   readonly namespaces: readonly Pick<Namespace, 'id' | 'replication'>[];
 }
 
-/** The members and namespaces as they are once these changes are made: who has joined owns its tokens, who has left is removed. */
+/**
+ * Returns the members and namespaces after the changes. Joined nodes own their tokens, and departed
+ * nodes are removed.
+ */
 export function stateAfter<S extends Planned>(state: S, changes: readonly PlannedChange[]): S {
   return changes.reduce(afterChange, state);
 }

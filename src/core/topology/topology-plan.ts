@@ -1,22 +1,25 @@
-/** One thing that a plan changes; what it comes to is written down, so that nobody has to choose again. */
+/** One change in a plan. It records the result, so that no node has to recompute it. */
 export type PlannedChange =
   | {
       readonly kind: 'join';
       readonly nodeId: string;
-      /** Those that it owns in the ring after the plan. */
+      /** The node's tokens after the plan. */
       readonly tokens: readonly number[];
-      /** The dead member that it takes the place of, and whose tokens these are. */
+      /** The dead member whose tokens the node takes over. */
       readonly replaces: string | undefined;
     }
   | {
       readonly kind: 'leave';
       readonly nodeId: string;
-      /** Its copies come from others, for it will not answer any more. */
+      /** The node will not respond again, so its data comes from other replicas. */
       readonly isDead: boolean;
-      /** Whatever only it has, alone or with others that are dead, is given up: where too few owners are left, those that are left are enough. */
+      /**
+       * Gives up data that only this and other dead nodes hold. Where too few owners remain, the
+       * survivors are enough.
+       */
       readonly isForgotten?: boolean | undefined;
     }
-  /** Vnodes that other members are to own, where they are. */
+  /** Reassigns vnodes to other members without changing their tokens. */
   | {
       readonly kind: 'rebalance';
       readonly moves: readonly { readonly token: number; readonly to: string }[];
@@ -24,31 +27,38 @@ export type PlannedChange =
   | {
       readonly kind: 'replication';
       readonly namespace: number;
-      /** Copies per data centre from then on. */
+      /** The new replica count per data centre. */
       readonly replication: Readonly<Record<string, number>>;
     };
 
 /**
- * How far a plan is. `prepare`: nothing has changed yet; those that gain ranges remove what they may hold of them. `write-both`: writes need the
- * old owners and the new ones, reads ask the old ones, and the new ones are given the data. `read-new`: reads ask the new ones.
+ * The steps of a plan.
+ *
+ * - `prepare`: routing is unchanged. Nodes delete any stale data in the ranges they gain.
+ * - `write-both`: writes need old and new owners, reads go to the old ones, and data streams to the
+ *   new ones.
+ * - `read-new`: reads go to the new owners.
  */
 export type PlanStep = 'prepare' | 'write-both' | 'read-new';
 
-/** A change of the ring that is under way; there is one at most. */
+/** A topology change in progress. At most one runs at a time. */
 export interface TopologyPlan {
-  /** The epoch that began it. */
+  /** The epoch that started the plan. */
   readonly id: number;
   readonly step: PlanStep;
-  /** The epoch that began the step: a node that has applied it does as the step says. */
+  /** The epoch that started the step. A node follows the step once it has applied this epoch. */
   readonly stepEpoch: number;
   readonly changes: readonly PlannedChange[];
-  /** Nothing is moved and no step is made until somebody resumes it. */
+  /** A paused plan moves no data and does not advance. */
   readonly paused: boolean;
-  /** The node it is paused for: one that is to join and is down. It goes on by itself when that is back. Absent when somebody has paused it. */
+  /**
+   * The joining node whose outage paused the plan, which resumes when the node returns. Absent if
+   * an operator paused it.
+   */
   readonly pausedFor?: string | undefined;
 }
 
-/** The name of a plan as a job: `p-12`. */
+/** Returns a plan's job id: `p-12`. */
 export function jobOf({ id }: { readonly id: number }): string {
   return `p-${id}`;
 }

@@ -4,7 +4,7 @@ import { readU32be, writeU32be } from '../../stdx/bytes.js';
 /** First byte of every data key: `d`. */
 export const DATA_PREFIX = 0x64;
 
-/** All data keys, as a range of the store. */
+/** The store range that covers all data keys. */
 export const DATA_KEYS = {
   gte: Uint8Array.of(DATA_PREFIX),
   lt: Uint8Array.of(DATA_PREFIX + 1),
@@ -12,14 +12,17 @@ export const DATA_KEYS = {
 /** Bytes before the user's key: prefix, namespace, token. */
 export const DATA_KEY_HEADER = 9;
 
-/** What a data key says. */
+/** The parts of a data key. */
 export interface DataKey {
   readonly namespace: number;
   readonly token: number;
   readonly key: Uint8Array;
 }
 
-/** The key under which the store keeps a record: `d | namespace u32be | token u32be | key`, so that a range of tokens is one scan. */
+/**
+ * Encodes a record's storage key as `d | namespace u32be | token u32be | key`, so that a token
+ * range is one scan.
+ */
 export function encodeDataKey(parts: DataKey): Uint8Array {
   const bytes = new Uint8Array(DATA_KEY_HEADER + parts.key.length);
   bytes[0] = DATA_PREFIX;
@@ -29,7 +32,7 @@ export function encodeDataKey(parts: DataKey): Uint8Array {
   return bytes;
 }
 
-/** The parts of a data key; its `key` is a view of `bytes`. Other keys are a defect of the caller. */
+/** Decodes a data key; `key` is a view of `bytes`. Passing any other kind of key is a bug. */
 export function decodeDataKey(bytes: Uint8Array): DataKey {
   assert(bytes.length >= DATA_KEY_HEADER && bytes[0] === DATA_PREFIX, 'not a data key');
   return {
@@ -39,12 +42,12 @@ export function decodeDataKey(bytes: Uint8Array): DataKey {
   };
 }
 
-/** The namespace of a data key, without taking it apart. */
+/** Reads only the namespace of a data key. */
 export function namespaceOfData(bytes: Uint8Array): number {
   return readU32be(bytes, 1);
 }
 
-/** The token of a data key, without taking it apart. */
+/** Reads only the token of a data key. */
 export function tokenOfData(bytes: Uint8Array): number {
   return readU32be(bytes, 5);
 }

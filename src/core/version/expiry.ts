@@ -1,10 +1,13 @@
 import type { StoredRecord } from './record.js';
 import type { Stamp } from './version.js';
 
-/** What a reader is shown of a record that the store holds. */
+/** How a stored record appears to a reader. */
 export type EffectiveView = 'found' | 'tombstone';
 
-/** How a record reads at a time: an expired one is a tombstone with the same version, and shadows what is older. */
+/**
+ * Returns how a record appears at a given time. An expired record acts as a tombstone with the same
+ * version, and shadows older records.
+ */
 export function effectiveView(
   record: Pick<StoredRecord, 'tombstone' | 'expiresAtMs'>,
   at: Stamp,

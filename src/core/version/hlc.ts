@@ -1,26 +1,28 @@
 import { assert } from '../../stdx/assert.js';
 import { compareStamps, type Stamp, type Version } from './version.js';
 
-/** The largest counter inside one millisecond; the next stamp carries into the milliseconds. */
+/** The largest counter within one millisecond. The next timestamp carries into the milliseconds. */
 export const LOGICAL_MAX = 0xffff;
 const MS_END = 0x1_0000_0000_0000;
 
 /**
- * A hybrid logical clock: every stamp it issues is above all that it issued, observed or read before, whatever the wall
- * clock does, and is at least the wall time (Kulkarni et al., "Logical Physical Clocks", 2014).
+ * A hybrid logical clock (Kulkarni et al., "Logical Physical Clocks", 2014). Each issued timestamp
+ * is at least the wall time, and above every timestamp issued, observed or read before, even if the
+ * wall clock jumps.
  *
- * Differences from the paper: the logical part is bounded to 16 bits and carries into the milliseconds, and sending is
- * split from receiving (`observe` does not advance the clock beyond what it saw; the next `issue` does).
+ * Differences from the paper: the logical part is limited to 16 bits and carries into the
+ * milliseconds. Sending is separate from receiving: `observe` advances the clock only to the
+ * observed value, and the next `issue` moves past it.
  */
 export class Hlc {
   #last: Stamp;
 
-  /** `above` is a stamp below all that will be issued: the durable ceiling of an earlier life. */
+  /** All issued timestamps will exceed `above`, the durable ceiling from before the restart. */
   constructor(above: Stamp) {
     this.#last = above;
   }
 
-  /** The stamp that `issue` would give at this wall time. */
+  /** Returns the timestamp that `issue` would return at this wall time. */
   peek(wallMs: number): Stamp {
     if (wallMs > this.#last.ms) return { ms: wallMs, logical: 0 };
     if (this.#last.logical < LOGICAL_MAX)
@@ -28,12 +30,15 @@ export class Hlc {
     return { ms: this.#last.ms + 1, logical: 0 };
   }
 
-  /** Whether the next stamp lies under a ceiling, that is, may be issued without outliving a crash. */
+  /**
+   * Whether the next timestamp is below the ceiling, so that the clock restarts above it after a
+   * crash.
+   */
   issuable(wallMs: number, ceilingMs: number): boolean {
     return this.peek(wallMs).ms < ceilingMs;
   }
 
-  /** A stamp above everything issued, observed or read so far. */
+  /** Issues a timestamp above everything issued, observed or read so far. */
   issue(wallMs: number): Stamp {
     const next = this.peek(wallMs);
     assert(next.ms < MS_END, 'the clock passed 48 bits of milliseconds');
@@ -41,19 +46,22 @@ export class Hlc {
     return next;
   }
 
-  /** Merges a stamp seen elsewhere: later stamps are above it. */
+  /** Merges a remote timestamp, so that later ones are above it. */
   observe(stamp: Stamp): void {
     if (compareStamps(stamp, this.#last) > 0) this.#last = { ms: stamp.ms, logical: stamp.logical };
   }
 
-  /** The time now: not unique, but never behind an earlier reading, an issued or an observed stamp. */
+  /**
+   * Returns the current time. It is not unique, but is never behind a timestamp already read,
+   * issued or observed.
+   */
   read(wallMs: number): Stamp {
     if (wallMs > this.#last.ms) this.#last = { ms: wallMs, logical: 0 };
     return this.#last;
   }
 }
 
-/** The version above all stamps of that millisecond. */
+/** Returns the highest possible version in a millisecond. */
 export function highestOf(ms: number): Version {
   return { ms, logical: LOGICAL_MAX, writerHi: 0xffff_ffff, writerLo: 0xffff_ffff };
 }

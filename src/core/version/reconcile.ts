@@ -3,16 +3,21 @@ import type { RecordHead, StoredRecord } from './record.js';
 import { compareVersions } from './version.js';
 
 /**
- * Orders the copies of one key totally: zero only for equal bytes, positive when `a` wins.
- * The version decides. Copies that share a version differ only by accident (or by a swept value), and then any order will
- * do that all nodes share: a tombstone first, because an expired value and its tombstone have one version; then the
- * checksum, then the bytes. The clock is not asked: an expired record is a tombstone for readers, never for reconcile.
+ * Totally orders the records of one key: positive if `a` wins, zero only for equal bytes.
+ *
+ * The version decides. Records with the same version differ only by accident or after an expiry
+ * sweep, so any tie-break works if all nodes share it. A tombstone wins first, because an expired
+ * value and its tombstone have the same version. Then the checksum decides, then the bytes. The
+ * order ignores the clock: only readers treat an expired record as a tombstone.
  */
 export function compareRecords(a: StoredRecord, b: StoredRecord): number {
   return compareHeads(a, b) || compareBytes(a.encoded, b.encoded);
 }
 
-/** As `compareRecords`, where only the head of one is known: copies with one version and one checksum are taken for equal. */
+/**
+ * Like `compareRecords`, but for record heads. Records with the same version and checksum count as
+ * equal.
+ */
 export function compareHeads(a: RecordHead, b: RecordHead): number {
   return (
     compareVersions(a.version, b.version) ||
@@ -21,7 +26,10 @@ export function compareHeads(a: RecordHead, b: RecordHead): number {
   );
 }
 
-/** The copy that all nodes keep of two: commutative, associative and idempotent; no copy loses to any. */
+/**
+ * Returns the winner of two records. Commutative, associative and idempotent; any record beats an
+ * absent one.
+ */
 export function reconcile(
   a: StoredRecord | undefined,
   b: StoredRecord | undefined,

@@ -26,15 +26,21 @@ const CHECKSUM = 4;
 export const RECORD_OVERHEAD = { plain: HEADER + CHECKSUM, expiring: HEADER + EXPIRY + CHECKSUM };
 
 /**
- * `corrupt`: the bytes are not what was written under this key.
- * `unknown-format`: they are, but a newer version of kv wrote them (KV_FORMAT_UNKNOWN).
+ * A decoded record, or the reason that decoding failed.
+ *
+ * - `corrupt`: the bytes differ from those written under this key.
+ * - `unknown-format`: the bytes are intact, but a newer release wrote them (KV_FORMAT_UNKNOWN).
  */
 export type DecodedRecord = StoredRecord | 'corrupt' | 'unknown-format';
 
 /**
- * The bytes of a record, on disk and on the wire:
- * `format u8 | flags u8 | ms u48be | logical u16be | writer u64be | [expiry u48be] | value | crc32c u32be`.
- * The checksum covers the data key and all before it, so a record under a wrong key is corrupt as well.
+ * Encodes a record for disk and wire.
+ *
+ *     format u8 | flags u8 | ms u48be | logical u16be | writer u64be |
+ *     [expiry u48be] | value | crc32c u32be
+ *
+ * The checksum covers the data key and all preceding bytes, so a record under the wrong key is also
+ * corrupt.
  */
 export function encodeRecord(dataKey: Uint8Array, content: RecordContent): Uint8Array {
   const { version, tombstone, expiresAtMs, value } = content;
@@ -53,7 +59,7 @@ export function encodeRecord(dataKey: Uint8Array, content: RecordContent): Uint8
   return bytes;
 }
 
-/** A record as if it had been encoded and decoded again. */
+/** Builds the record that encoding and then decoding the content would give. */
 export function makeRecord(dataKey: Uint8Array, content: RecordContent): StoredRecord {
   const encoded = encodeRecord(dataKey, content);
   const checksumAt = encoded.length - CHECKSUM;
@@ -73,8 +79,9 @@ export function makeRecord(dataKey: Uint8Array, content: RecordContent): StoredR
 }
 
 /**
- * The record that `bytes` hold under `dataKey`, verified; its views share the memory of `bytes`.
- * Every format keeps its checksum in the last four bytes, so a damaged format byte is told from a newer format.
+ * Decodes a record and verifies it against `dataKey`. The result shares memory with `bytes`. Every
+ * format ends in a four-byte checksum, which distinguishes a damaged format byte from a newer
+ * format.
  */
 export function decodeRecord(dataKey: Uint8Array, bytes: Uint8Array): DecodedRecord {
   if (bytes.length < HEADER + CHECKSUM) return 'corrupt';
@@ -97,13 +104,19 @@ export function decodeRecord(dataKey: Uint8Array, bytes: Uint8Array): DecodedRec
   };
 }
 
-/** A copy of which at least the head was read, or why it says nothing. */
+/** A decoded record head, or the reason that decoding failed. */
 export type DecodedHead = RecordHead | 'corrupt' | 'unknown-format';
 
-/** Bytes at the beginning of a record that say everything but its value, and those of its checksum at the end. */
+/**
+ * The size of a record head: the leading bytes with the header and expiry, and the trailing
+ * checksum.
+ */
 export const RECORD_HEAD = { start: HEADER + EXPIRY, end: CHECKSUM } as const;
 
-/** What a record of `encodedBytes` says in its first and its last bytes, put together; whoever kept them has verified them. */
+/**
+ * Decodes the concatenated leading and trailing bytes of a record of length `encodedBytes`. The
+ * storage must already have verified them.
+ */
 export function decodeRecordHead(
   head: Uint8Array,
   encodedBytes: number,
@@ -120,14 +133,17 @@ export function decodeRecordHead(
   };
 }
 
-/** Bytes of the value of a record. */
+/** Returns the length of a record's value. */
 export function valueBytesOf({ encodedBytes, expiresAtMs }: RecordHead): number {
   return (
     encodedBytes - (expiresAtMs === undefined ? RECORD_OVERHEAD.plain : RECORD_OVERHEAD.expiring)
   );
 }
 
-/** Identifies a copy without its bytes, whatever the time: expiry never makes two digests differ. */
+/**
+ * Returns a record's digest. It does not depend on the time, so expiry never makes two digests
+ * differ.
+ */
 export function digestOf(record: RecordHead): RecordDigest {
   return {
     version: record.version,
@@ -138,7 +154,7 @@ export function digestOf(record: RecordHead): RecordDigest {
   };
 }
 
-/** The version in the header of a record that was verified before; nothing is checked. */
+/** Reads the version of an already verified record, without any checks. */
 export function versionOfRecord(bytes: Uint8Array): Version {
   return {
     ms: readU48be(bytes, 2),

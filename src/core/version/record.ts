@@ -1,22 +1,22 @@
 import type { Version } from './version.js';
 
-/** What a writer decides about a key: a value or its deletion, at a version. */
+/** The content of a write: a value or a deletion, at a version. */
 export interface RecordContent {
   readonly version: Version;
   /** True for a deletion; its value is empty. */
   readonly tombstone: boolean;
-  /** Absolute milliseconds since 1970; from then on the record counts as a tombstone. */
+  /** The time, in ms since 1970, from which the record counts as a tombstone. */
   readonly expiresAtMs?: number | undefined;
   readonly value: Uint8Array;
 }
 
-/** What tells one copy from another, without its value. */
+/** The fields that identify a record, without its value. */
 export interface RecordHead extends Omit<RecordContent, 'value'> {
   /** The CRC-32C at the end of the record, over data key and record. */
   readonly checksum: number;
   /** Length of the whole record. */
   readonly encodedBytes: number;
-  /** Begins with the bytes before the value, as they are encoded. */
+  /** Starts with the encoded bytes that precede the value. */
   readonly header: Uint8Array;
 }
 

@@ -1,7 +1,7 @@
 import type { MembershipState } from '../metadata/cluster-metadata.js';
 import type { LivenessState } from './node-views.js';
 
-/** What `Describe` tells anybody who may connect: enough to join, and to route. */
+/** The `Describe` response, open to any caller. It has enough information to join and to route. */
 export interface DescribeView {
   readonly clusterId: string;
   readonly cluster: string;
@@ -16,14 +16,14 @@ export interface DescribeView {
   readonly namespaces: readonly DescribedNamespace[];
 }
 
-/** A namespace as a routing client needs it. */
+/** The namespace details that a routing client needs. */
 interface DescribedNamespace {
   readonly name: string;
-  /** Copies of each key in each data centre, by the nodes that there are. */
+  /** Replicas per data centre, capped by its node count. */
   readonly copies: Readonly<Record<string, number>>;
 }
 
-/** A member as a routing client or a joining node needs it. */
+/** The member details that a routing client or joining node needs. */
 export interface DescribedNode {
   readonly nodeId: string;
   readonly name: string;
@@ -37,11 +37,11 @@ export interface DescribedNode {
   readonly peerPort: number;
   readonly httpPort: number;
   readonly tokens: readonly number[];
-  /** Of a node that is to join, or to hand vnodes on or get some: those that it is going to own. */
+  /** The future tokens of a node that is joining or part of a rebalance. */
   readonly plannedTokens: readonly number[];
 }
 
-/** The cluster of one endpoint. */
+/** The cluster that an endpoint belongs to. */
 export interface EndpointCluster extends Pick<DescribeView, 'clusterId' | 'cluster'> {
   /** `host:port` */
   readonly address: string;

@@ -2,12 +2,12 @@ import type { GossipView } from './gossip-views.js';
 import type { RingView } from './ring-views.js';
 import type { StatusView } from './status-views.js';
 
-/** Something that happened to a node, with its reason. */
+/** An entry in a node's event log. */
 export interface EventView {
-  /** Grows by one per event of a node; gaps mean that events were dropped. */
+  /** Increases by one per event on a node. Gaps mean that events were dropped. */
   readonly sequence: number;
   readonly atMs: number;
-  /** Node that saw it. */
+  /** The node that recorded the event. */
   readonly node: string;
   readonly kind:
     'gossip' | 'metadata' | 'store' | 'node' | 'clock' | 'transport' | 'hint' | 'repair';
@@ -15,11 +15,14 @@ export interface EventView {
   readonly message: string;
 }
 
-/** One tick of the live view: a whole state, so that a dropped tick costs nothing; events are never dropped silently. */
+/**
+ * One tick of the live view. It carries the full state, so a dropped tick is harmless. Events are
+ * never dropped silently.
+ */
 export interface WatchTick {
   readonly status: StatusView;
   readonly ring: RingView;
   readonly gossip: GossipView;
-  /** Events since the tick before. */
+  /** Events since the previous tick. */
   readonly events: readonly EventView[];
 }

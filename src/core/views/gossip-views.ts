@@ -3,7 +3,7 @@ import type { LivenessState, ShownState, SightingView } from './node-views.js';
 export interface GossipNodeView extends SightingView {
   readonly state: ShownState;
   readonly self: boolean;
-  /** How many of the nodes that answered see it up, and how many answered. */
+  /** How many responding nodes see this node as up, and how many responded. */
   readonly upIn: number;
   readonly askedIn: number;
 }
@@ -16,7 +16,7 @@ export interface GossipView {
   readonly suspectPhi: number;
   readonly ring: { readonly hash: string; readonly agreed: number; readonly asked: number };
   readonly nodes: readonly GossipNodeView[];
-  /** One row per node: what it sees; undefined `sees` when it did not answer. */
+  /** Each node's liveness view. `sees` is undefined if the node did not respond. */
   readonly observers: readonly ObserverView[];
 }
 

@@ -2,29 +2,29 @@ import type { HintReport } from './hint-views.js';
 import type { NodeView } from './node-views.js';
 import type { StatusView } from './status-views.js';
 
-/** What one node keeps for another, by the names that people use. */
+/** One holder's hints for a target, with the holder's name. */
 interface HolderView extends Omit<HintReport, 'target'> {
   readonly node: string;
 }
 
-/** All that is kept for one node, by whomever. */
+/** The hints for one target, across all holders. */
 export interface TargetHints {
   readonly target: string;
   readonly nodeId: string;
-  /** `removed` for one that is no member any more: its successors are sent its hints. */
+  /** `removed` if the target is no longer a member; its hints then go to its successors. */
   readonly targetState: NodeView['state'] | 'removed';
   readonly count: number;
   readonly bytes: number;
   readonly oldestAgeMs: number;
-  /** Of the holder whose window closes first. */
+  /** The shortest remaining hint window among the holders. */
   readonly windowLeftMs: number;
   readonly bytesPerSecond: number;
-  /** `replaying` when any holder does, `paused` when all are. */
+  /** `replaying` if any holder is replaying, `paused` if all are paused. */
   readonly state: HintReport['state'];
   readonly holders: readonly HolderView[];
 }
 
-/** Hints by the node that missed writes, the most of them first; of the nodes that answered. */
+/** Groups the reported hints by target, largest backlog first. */
 export function hintsByTarget({ nodes }: Pick<StatusView, 'nodes'>): readonly TargetHints[] {
   const holders = new Map<string, HolderView[]>();
   for (const { name, report } of nodes)
@@ -37,7 +37,7 @@ export function hintsByTarget({ nodes }: Pick<StatusView, 'nodes'>): readonly Ta
     .sort((a, b) => b.bytes - a.bytes || (a.target < b.target ? -1 : 1));
 }
 
-/** Slots of the ring that any node has marked for repair. */
+/** Sums the dirty slots of all nodes. */
 export function repairMarks({ nodes }: Pick<StatusView, 'nodes'>): number {
   return nodes.reduce((sum, { report }) => sum + (report?.repairMarkedSlots ?? 0), 0);
 }

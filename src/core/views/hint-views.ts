@@ -1,23 +1,23 @@
-/** What one node keeps for another that missed writes. */
+/** The hints that one node stores for one target. */
 export interface HintReport {
-  /** Id of the node that missed them. */
+  /** Id of the node that missed the writes. */
   readonly target: string;
   readonly count: number;
   readonly bytes: number;
   readonly oldestAgeMs: number;
-  /** How long the oldest is still kept. */
+  /** Time until the oldest hint expires. */
   readonly windowLeftMs: number;
-  /** Bytes per second that are replayed now. */
+  /** Current replay rate. */
   readonly bytesPerSecond: number;
   readonly state: 'waiting' | 'replaying' | 'paused';
 }
 
-/** What may be done with hints: a purge gives them up, and marks their slots for repair. */
+/** An operator action on hints. `purge` drops them and marks their slots dirty for repair. */
 export type HintsAction = 'pause' | 'resume' | 'replay' | 'purge';
 
-/** What one node has done with its hints. */
+/** The result of a hints action on one node. */
 export interface HintsDone {
   readonly node: string;
-  /** Hints concerned: that are kept, or were purged. */
+  /** Number of hints affected, whether still stored or purged. */
   readonly hints: number;
 }

@@ -1,53 +1,56 @@
 import { formatSize } from '../../stdx/size.js';
 
-/** What a log of values says of itself; what was done counts since it was opened. */
+/** Record log statistics. Counters start when the log is opened. */
 export interface LogFigures {
   readonly segments: number;
   readonly bytes: number;
-  /** Bytes of it that are needed; the rest is garbage. */
+  /** Live bytes; the rest is garbage. */
   readonly neededBytes: number;
-  /** Bytes that were written to it, moves included. */
+  /** Bytes written, including moved records. */
   readonly writtenBytes: number;
-  /** Bytes of keys and values that its index was given for that. */
+  /** Key and value bytes written to the index for those records. */
   readonly indexedBytes: number;
-  /** Bytes that were written again so that their segments could be deleted. */
+  /** Bytes rewritten so that their segments could be deleted. */
   readonly movedBytes: number;
   readonly freedSegments: number;
   readonly freedBytes: number;
-  /** Segments that cannot be deleted: copies in them cannot be read, or the index does not agree with the counts. */
+  /**
+   * Segments that cannot be deleted, because they hold unreadable records or the index disagrees
+   * with the counts.
+   */
   readonly stuckSegments: number;
   readonly stuckBytes: number;
-  /** Undefined when all values are in the log, so that its index can be made from it. */
+  /** Undefined once all values are in the log, so that the index can be rebuilt from it. */
   readonly migration: MigrationFigures | undefined;
-  /** Why the index was made again from the log when it was opened; nothing was lost by that. */
+  /** Why the index was rebuilt from the log on open. A rebuild loses no data. */
   readonly rebuilt: string | undefined;
 }
 
-/** How far the values of a store from before the log are moved into it. */
+/** Progress of migrating an older store's values into the record log. */
 export interface MigrationFigures {
-  /** Bytes of tables that are to be gone over yet, roughly. */
+  /** Approximate table bytes left to scan. */
   readonly leftBytes: number;
-  /** What it waits for, to go behind "waits for"; empty while it goes on. */
+  /** What blocks the migration, worded to follow "waiting for". Empty while it runs. */
   readonly waitsFor: string;
 }
 
-/** What of a log cannot be freed, and what to do about it, to go behind the name of a node. */
+/** Describes stuck segments and what to do. The text follows a node name. */
 export function stuckText({
   stuckSegments,
   stuckBytes,
 }: Pick<LogFigures, 'stuckSegments' | 'stuckBytes'>): string {
   const segments = stuckSegments === 1 ? '1 segment' : `${stuckSegments} segments`;
-  return `cannot free ${segments} of its log (${formatSize(stuckBytes)}), because a part is damaged: check its disk, and replace it if more come`;
+  return `cannot free ${segments} of its log (${formatSize(stuckBytes)}) because of damage: check its disk, and replace it if this recurs`;
 }
 
-/** How far the values of an older version are moved into a log, to go behind the name of a node. */
+/** Describes migration progress. The text follows a node name. */
 export function migrationText({ leftBytes, waitsFor }: MigrationFigures): string {
   const left = `about ${formatSize(leftBytes)} left`;
-  const waits = waitsFor === '' ? '' : `; it waits for ${waitsFor}`;
-  return `moves the values of an older version into its log: ${left}${waits}`;
+  const waits = waitsFor === '' ? '' : `; waiting for ${waitsFor}`;
+  return `is migrating older values into its record log: ${left}${waits}`;
 }
 
-/** That an index was made again, to go behind the name of a node, or "this node". */
+/** Describes an index rebuild. The text follows a node name or "this node". */
 export function rebuiltText(why: string): string {
   return `rebuilt its index from the record log: check the disk (${why})`;
 }

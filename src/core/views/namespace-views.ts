@@ -1,14 +1,14 @@
 import type { NamespaceDefaults, NamespaceSpec } from '../metadata/cluster-metadata.js';
 
-/** A namespace, and the copies that it really has. */
+/** A namespace with its actual replica counts. */
 export interface NamespaceView extends NamespaceSpec {
-  /** The epoch that created it; never used again. */
+  /** The epoch that created the namespace; never reused. */
   readonly id: number;
-  /** Copies of each key in each data centre, by the nodes that there are. */
+  /** Replicas per data centre, capped by its node count. */
   readonly copies: Readonly<Record<string, number>>;
 }
 
-/** All namespaces of a cluster, as one node knows them. */
+/** One node's view of all namespaces. */
 export interface NamespacesView {
   readonly viewedFrom: string;
   readonly cluster: string;
@@ -16,26 +16,26 @@ export interface NamespacesView {
   readonly namespaces: readonly NamespaceView[];
 }
 
-/** What may be asked of the namespaces; what an `alter` does not name stays as it is. */
+/** A request to change a namespace. `alter` leaves omitted settings unchanged. */
 export type NamespaceChange =
   | { readonly action: 'create'; readonly namespace: NamespaceSpec }
   | {
       readonly action: 'alter';
       readonly name: string;
-      /** `none`: values live for ever unless their put says otherwise. */
+      /** `none`: values do not expire unless the put sets a TTL. */
       readonly defaultTtlMs: NamespaceDefaults['defaultTtlMs'] | 'none';
       readonly defaultLevel: string | undefined;
     }
   | { readonly action: 'drop'; readonly name: string };
 
-/** What became of a change. */
+/** The result of a namespace change. */
 export interface NamespaceChanged {
   readonly node: string;
   readonly cluster: string;
-  /** The epoch in which it holds. */
+  /** The epoch in which the change applies. */
   readonly epoch: number;
-  /** As it is now, or as it was when it was dropped. */
+  /** The namespace after the change, or just before it was dropped. */
   readonly namespace: NamespaceView;
-  /** Nodes that have not said within some seconds that they know it; they learn it when they can. */
+  /** Nodes that did not confirm the change within a few seconds. They catch up later. */
   readonly behind: readonly string[];
 }

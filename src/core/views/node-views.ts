@@ -6,29 +6,29 @@ import type { PlanReport } from './plan-views.js';
 import type { RepairReport } from './repair-views.js';
 
 /**
- * What people and programs are shown of a cluster: the same facts for tables, JSON and the dashboard.
- * Fractions are 0..1, sizes bytes, durations milliseconds, rates per second; undefined means not known.
+ * Views of a cluster, shared by tables, JSON output and the dashboard. Fractions are 0..1, sizes
+ * are in bytes, durations in milliseconds and rates per second. Undefined means unknown.
  */
 
 export type LivenessState = 'up' | 'suspect' | 'down';
 
-/** One word for a node: its liveness, unless it is alive and joins or leaves, or was removed. */
+/** A node's display state: its liveness, unless it is removed, or alive and joining or leaving. */
 export type ShownState = LivenessState | Exclude<MembershipState, 'normal'>;
 
-/** That a node is down matters more than that it joins or leaves. */
+/** Returns the display state. `down` takes precedence over `joining` and `leaving`. */
 export function shownStateOf(membership: MembershipState, liveness: LivenessState): ShownState {
   if (membership === 'removed') return membership;
   return membership === 'normal' || liveness === 'down' ? liveness : membership;
 }
 
-/** What one node sees of another through gossip. */
+/** One node's liveness view of a peer, from gossip. */
 export interface SightingView {
   readonly nodeId: string;
   readonly name: string;
   readonly liveness: LivenessState;
-  /** How long it has been so. */
+  /** Time spent in this state. */
   readonly forMs: number;
-  /** Why: `phi 1.6`, `no answer to 1 direct and 3 indirect probes`. */
+  /** The reason for the state, such as `phi 1.6` or failed probes. */
   readonly reason: string;
   readonly boot: number;
   readonly heartbeat: number;
@@ -46,14 +46,14 @@ export interface OperationView {
   readonly p99Ms: number | undefined;
 }
 
-/** Whether a node sends its clients elsewhere, and the bytes of what it still answers them. */
+/** Whether a node is drained, and the bytes of client requests still in flight. */
 export interface DrainView {
   readonly node: string;
   readonly drained: boolean;
   readonly queuedBytes: number;
 }
 
-/** What a node says of itself and of the others when another node asks. */
+/** A node's report on itself and its peers. */
 export interface NodeReport extends RepairReport {
   readonly nodeId: string;
   readonly name: string;
@@ -64,13 +64,13 @@ export interface NodeReport extends RepairReport {
   readonly ready: boolean;
   /** Why it is not ready, or empty. */
   readonly notReadyReason: string;
-  /** An operator has sent its clients elsewhere; it goes on as a replica. */
+  /** An operator drained the node of clients. It still serves as a replica. */
   readonly drained: boolean;
-  /** Why it takes no writes while it answers reads, or empty. */
+  /** Why the node is read-only, or empty. */
   readonly writesRefused: string;
   /** Bytes of all records, with their keys. */
   readonly loadBytes: number;
-  /** What these take on the disk, roughly; undefined for a node that does not say it. */
+  /** Approximate size of the records on disk; undefined if not reported. */
   readonly diskBytes: number | undefined;
   /** Client operations that this node coordinated. */
   readonly reads: OperationView;
@@ -88,21 +88,24 @@ export interface NodeReport extends RepairReport {
   readonly queuedBytes: number;
   readonly gossipRound: number;
   readonly sightings: readonly SightingView[];
-  /** What it keeps for others. */
+  /** Hints stored for other nodes. */
   readonly hints: readonly HintReport[];
-  /** False while hints of earlier starts are not counted yet: it may keep more than these. Undefined of an older release. */
+  /**
+   * False until hints from before the restart are counted, so `hints` may be incomplete. Undefined
+   * for older releases.
+   */
   readonly hintsRecovered?: boolean | undefined;
-  /** Slots of the ring that need a repair, because hints for them could not be kept to their end. */
+  /** Dirty slots, which need repair because their hints were dropped. */
   readonly repairMarkedSlots: number;
-  /** What it has found that it cannot read of its store. */
+  /** Damage found in the node's store. */
   readonly damage: DamageReport;
-  /** The log of its values; undefined for a node that does not say it. */
+  /** Record log statistics; undefined if not reported. */
   readonly log?: LogFigures | undefined;
-  /** How far it is with the plan that runs; undefined while none does. */
+  /** Progress in the running plan; undefined if there is none. */
   readonly planReport?: PlanReport | undefined;
-  /** Why the next step of the plan does not come, where this node drives it; else empty. */
+  /** What blocks the plan's next step. Empty unless this node is the driver. */
   readonly planWaitsFor?: string | undefined;
-  /** For how long the plan has not come on, where this node drives it; else 0. */
+  /** Time since the plan last made progress. 0 unless this node is the driver. */
   readonly planStalledMs?: number | undefined;
 }
 
@@ -120,7 +123,7 @@ export interface NodeView {
   readonly membership: MembershipState;
   readonly forMs: number;
   readonly reason: string;
-  /** True for the node that answers. */
+  /** True for the node that built this view. */
   readonly viewing: boolean;
   readonly address: string;
   readonly peerAddress: string;
@@ -130,20 +133,20 @@ export interface NodeView {
   readonly dc: string;
   readonly vnodes: number;
   readonly voter: boolean;
-  /** Share of the keys it is the first replica of. */
+  /** Share of the keys for which the node is the primary. */
   readonly primary: number;
-  /** Share of the keys it holds a copy of. */
+  /** Share of the keys that the node replicates. */
   readonly holds: number;
   readonly phi: number | undefined;
   readonly heartbeatAgeMs: number | undefined;
-  /** What the node said when asked; undefined when it did not answer. */
+  /** Undefined if the node did not respond. */
   readonly report: NodeReport | undefined;
   readonly error: AskError | undefined;
-  /** An operator works on it: its being down is no alarm, and it takes no clients. */
+  /** In maintenance mode, the node takes no clients and raises no alarm when down. */
   readonly maintenance: boolean;
 }
 
-/** `kv node show N`: the row, and what only the node itself can say. */
+/** The view for `kv node show N`: the node's row, plus details that only it can report. */
 export interface NodeDetailView {
   readonly viewedFrom: string;
   readonly cluster: string;

@@ -1,31 +1,34 @@
-/** How far one node is with what a plan asks of it. */
+/** One node's progress in a plan. */
 export interface PlanReport {
-  /** The plan, and the epoch that began the step this is about. */
+  /** The plan id, and the epoch that started the reported step. */
   readonly plan: number;
   readonly stepEpoch: number;
-  /** All that the step asks of this node is done. */
+  /** This node has finished its work for the step. */
   readonly isDone: boolean;
-  /** Ranges of the ring that this node has to see to in this step, and those of them that are done. */
+  /** Ranges assigned to this node in this step, and how many are done. */
   readonly ranges: number;
   readonly rangesDone: number;
-  /** Bytes of records that were moved for it since this process started. */
+  /** Record bytes moved for the plan since this process started. */
   readonly movedBytes: number;
-  /** Why it does not go on, or empty. */
+  /** What blocks progress, or empty. */
   readonly waitsFor: string;
-  /** What is being moved for it now. */
+  /** Active streams. */
   readonly streams: readonly PlanStream[];
-  /** Who takes less than might be moved, and why: `n1 keeps clients waiting`; or empty. */
+  /** The node that throttles streaming and the reason, or empty. */
   readonly slowedBy: string;
 }
 
 /** Ranges that are being moved together. */
 export interface PlanStream {
   readonly namespace: string;
-  /** Names of those that have them, and of those that get them; nobody gets any where owners are only made equal. */
+  /**
+   * Names of the source and destination nodes. `to` is empty if existing owners are only being
+   * synchronised.
+   */
   readonly from: readonly string[];
   readonly to: readonly string[];
   readonly ranges: number;
-  /** Bytes of records that were moved of them, in both directions. */
+  /** Record bytes moved, in both directions. */
   readonly movedBytes: number;
   readonly forMs: number;
 }

@@ -13,16 +13,16 @@ import type {
 } from './topology-views.js';
 
 /**
- * What is said of a plan, on the command line and in the dashboard. The names in it are as others gave them: whoever shows it takes out what would
- * move a cursor.
+ * Plan texts shared by the CLI and the dashboard. Names are untrusted, so callers must strip
+ * control characters before display.
  */
 
-/** All that changes, in one line: `n4 joins, n2 leaves`. */
+/** Summarises the changes in one line: `n4 joins, n2 leaves`. */
 export function changesText(changes: readonly PlannedChangeView[]): string {
   return changes.map(({ text }) => text).join(', ');
 }
 
-/** What waits to change the ring: `n4 waits to join`. */
+/** Summarises the staged changes: `n4 waits to join`. */
 export function waitingText(changes: readonly PlannedChangeView[]): string {
   return changes.map(waiting).join(', ');
 }
@@ -45,9 +45,9 @@ function waiting({
     case 'remove':
       return `${node} waits to be removed`;
     case 'rebalance':
-      return `once it is begun ${text}`;
+      return `${text} on commit`;
     case 'replication':
-      return `namespace ${namespace} waits for ${copiesText(replication)} copies`;
+      return `namespace ${namespace} waits for ${copiesText(replication)} replicas`;
     default:
       return unreachable(kind);
   }
@@ -59,7 +59,10 @@ function copiesText(replication: Readonly<Record<string, number>>): string {
   return entries.map(([dc, copies]) => `${dc}=${copies}`).join(',');
 }
 
-/** Where a plan is, in parts of one sentence: `plan p-12`, `write-both`, `62% of ranges`, `waits for n4`. */
+/**
+ * Returns the parts of a plan's status line: `plan p-12`, `write-both`, `62% of ranges`, `waiting
+ * for n4`.
+ */
 export function planParts(
   plan: PlanView,
   reports: readonly (PlanReport | undefined)[],
@@ -73,71 +76,71 @@ export function planParts(
   ];
 }
 
-/** `paused`, or for which node. */
+/** Returns `paused`, with the node that caused the pause, if any. */
 export function pausedText({ pausedFor }: PlanView): string {
   return pausedFor === '' ? 'paused' : `paused: ${pausedFor} is down`;
 }
 
-/** A share of what is to be done; all of it only when nothing is left. */
+/** Formats progress, rounding down so that 100% means finished. */
 export function percent(share: number): string {
   return `${Math.floor(100 * share)}%`;
 }
 
 function waitsParts({ waitsFor }: PlanView): readonly string[] {
-  return waitsFor === '' ? [] : [`waits for ${waitsFor}`];
+  return waitsFor === '' ? [] : [`waiting for ${waitsFor}`];
 }
 
-/** What may be typed about a plan that runs; nothing of it stops the plan. */
+/** Suggests commands for a running plan. None of them stops it. */
 export function planCommands(plan: PlanView): readonly string[] {
   const job = jobOf(plan);
-  // What waits for a node goes on by itself.
+  // A plan paused for a node resumes automatically.
   if (plan.pausedFor !== '') return [`kv node show ${plan.pausedFor}`, `kv job watch ${job}`];
   return [...(plan.paused ? [`kv job resume ${job}`] : []), `kv job watch ${job}`];
 }
 
 /**
- * The strictest way below the usual one in which a plan may begin; undefined when some reason holds in any, and when owners are missing:
- * a plan that begins without those that it needs would only wait.
+ * Returns the strictest check level below `strict` that lets the plan start. Returns undefined if
+ * there is none, or if a quorum of owners is missing, because the plan would only stall.
  */
 export function laxerChecks(found: readonly PlanCheck[]): PlanChecks | undefined {
   if (found.some(({ name, passed }) => name === 'quorum' && !passed)) return undefined;
   return (['enabled', 'skip'] as const).find((checks) => blockersOf(found, checks).length === 0);
 }
 
-/** The command that commits what is staged, with the checks that the user chose; undefined when it would be refused. */
+/** Returns the commit command for the chosen check level, or undefined if it would be refused. */
 export function commitCommand(found: readonly PlanCheck[], checks: PlanChecks): string | undefined {
   if (blockersOf(found, checks).length > 0) return undefined;
   return checks === 'strict' ? 'kv cluster commit' : `kv cluster commit --checks ${checks}`;
 }
 
-/** What may be typed about what is staged; nothing of it takes it back. */
+/** Suggests commands for the staged changes. None of them discards anything. */
 export function stagedCommands(found: readonly PlanCheck[], checks: PlanChecks): readonly string[] {
   return [commitCommand(found, checks) ?? 'kv status'];
 }
 
-/** What one node says of a plan. */
+/** A plan report with its node's name. */
 export interface PlanTold {
   readonly node: string;
   readonly report: PlanReport | undefined;
 }
 
-/** Why a plan does not come on: what its driver says, else what nodes say. */
+/** Returns what blocks a plan, as reported by its driver or else by the nodes. */
 export function planWaits(plan: PlanView, nodes: readonly PlanTold[]): readonly string[] {
   if (plan.paused)
     return [
       plan.pausedFor === ''
-        ? 'paused until somebody resumes it'
-        : `paused: ${plan.pausedFor} joins and is down; start it, or cancel the plan`,
+        ? 'paused by an operator'
+        : `paused: joining node ${plan.pausedFor} is down; start it or cancel the plan`,
     ];
-  if (plan.waitsFor !== '') return plan.waitsFor.split('; ').map((text) => `waits for ${text}`);
+  if (plan.waitsFor !== '') return plan.waitsFor.split('; ').map((text) => `waiting for ${text}`);
   return nodes.flatMap(({ node, report }) =>
     report?.plan === plan.id && report.waitsFor !== ''
-      ? [`waits for ${node}: ${report.waitsFor}`]
+      ? [`waiting for ${node}: ${report.waitsFor}`]
       : [],
   );
 }
 
-/** How much a plan copies; of other namespaces than the first it is not known how much they hold. */
+/** Describes how much a plan copies. Sizes are known only for the first namespace. */
 export function copiedText({
   copiedRanges,
   movedBytes,

@@ -1,7 +1,7 @@
 import type { RangesView } from './status-views.js';
 
-/** Says that full disks keep a cluster from taking writes, or some of them; empty when it takes them all. */
+/** Describes whether full disks block all or some writes. Empty if they block none. */
 export function refusedWritesText({ readOnly, total }: RangesView): string {
   if (readOnly === 0) return '';
-  return readOnly === total ? 'writes refused' : 'writes refused in part';
+  return readOnly === total ? 'writes refused' : 'some writes refused';
 }

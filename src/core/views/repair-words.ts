@@ -3,14 +3,14 @@ import { formatSize } from '../../stdx/size.js';
 import type { RepairJobView } from './repair-views.js';
 
 /**
- * What is said of a repair, on the command line and in the dashboard. The names in it are as others gave them: whoever shows it takes out what would
- * move a cursor.
+ * Repair texts shared by the CLI and the dashboard. Names are untrusted, so callers must strip
+ * control characters before display.
  */
 
-/** A repair that has not come on for so long says why. */
+/** A repair without progress for this long is reported as stuck. */
 const STUCK_MS = 60_000;
 
-/** `resumed` is one that runs, and was begun by an earlier run of its node. */
+/** Returns the display state: `resumed` for a job that is running after a restart of its driver. */
 export function repairState({
   state,
   restarts,
@@ -18,23 +18,23 @@ export function repairState({
   return state === 'running' && restarts > 0 ? 'resumed' : state;
 }
 
-/** What it does now, and where. */
+/** Describes the current step and position. */
 export function repairStep({ step, at }: Pick<RepairJobView, 'step' | 'at'>): string {
   return `${STEPS[step] ?? step}${at === '' ? '' : `: ${at}`}`;
 }
 
 const STEPS: Readonly<Record<string, string>> = {
-  members: 'waits for the other nodes after a restart',
-  begin: 'asks the owners',
-  settle: 'drops tombstones that may go',
-  hash: 'compares hashes',
-  wait: 'waits, and looks again at what differs',
-  retry: 'waits, and tries again',
-  sync: 'moves what differs',
-  complete: 'tells the owners',
+  members: 'waiting for other nodes after a restart',
+  begin: 'contacting owners',
+  settle: 'purging tombstones',
+  hash: 'comparing hashes',
+  wait: 'waiting to recheck differences',
+  retry: 'waiting to retry',
+  sync: 'syncing records',
+  complete: 'notifying owners',
 };
 
-/** Why it does not come on, or what went wrong; undefined while nothing is in its way. */
+/** Describes why a repair is stuck or failed. Undefined if there is no problem. */
 export function repairProblem({
   state,
   idleMs,
@@ -44,18 +44,21 @@ export function repairProblem({
 }: RepairJobView): string | undefined {
   if (problem !== '') return problem;
   if (state !== 'running' || idleMs < STUCK_MS) return undefined;
-  const what = step === 'sync' ? 'moves what differs' : `is at ${step || 'its beginning'}`;
+  const what = step === 'sync' ? 'syncing records' : `at ${step || 'the start'}`;
   const where = at === '' ? '' : ` of ${at}`;
-  return `no progress for ${formatDuration(idleMs)}: it ${what}${where}`;
+  return `no progress for ${formatDuration(idleMs)}: stuck ${what}${where}`;
 }
 
-/** Why it moves less than it might; undefined at the full rate. */
+/** Describes why a repair is throttled. Undefined at full rate. */
 export function repairSlowness({ bytesPerSecond, slowedBy }: RepairJobView): string | undefined {
   if (slowedBy === '') return undefined;
-  return `slowed down to ${formatSize(bytesPerSecond)}/s: ${slowedBy}`;
+  return `throttled to ${formatSize(bytesPerSecond)}/s: ${slowedBy}`;
 }
 
-/** That it has gone on after restarts of its node, `at` saying when last: ` at 2026-11-23 12:00 UTC`, or empty; undefined when it never had to. */
+/**
+ * Describes a job's restarts, or returns undefined if it had none. `at` is the time of the last one
+ * (` at 2026-11-23 12:00 UTC`), or empty.
+ */
 export function repairRestarts(
   { node, restarts }: Pick<RepairJobView, 'node' | 'restarts'>,
   at: string,

@@ -16,7 +16,7 @@ export interface RingNodeView {
   readonly vnodes: number;
   readonly primary: number;
   readonly holds: number;
-  /** Share of each 1/40 of the token space that it is the first replica of. */
+  /** The node's primary share of each 1/40 of the token space. */
   readonly strip: readonly number[];
 }
 
@@ -24,7 +24,7 @@ export interface BalanceView {
   readonly dc: string;
   /** Undefined for the whole data centre. */
   readonly rack: string | undefined;
-  /** Largest replicated share over the mean. */
+  /** Largest replicated share divided by the mean. */
   readonly maxOverMean: number;
 }
 
@@ -44,7 +44,7 @@ export interface RingView {
     readonly spanningHosts: number;
     readonly total: number;
   };
-  /** Every range, when asked for; empty otherwise. */
+  /** Every range, if requested; otherwise empty. */
   readonly ranges: readonly RangeView[];
 }
 
@@ -54,16 +54,19 @@ export interface OwnerView {
   readonly role: 'primary' | 'replica';
   readonly state: ShownState;
   readonly forMs: number;
-  /** `present`, `tombstone`, `missing`, `corrupt`, or `unknown` when it did not answer. */
+  /** `unknown` if the owner did not respond. */
   readonly copy: 'present' | 'tombstone' | 'missing' | 'corrupt' | 'unknown';
   readonly sizeBytes: number | undefined;
   readonly version: string | undefined;
-  /** From then on the copy counts as deleted, in ms since 1970. */
+  /** The time, in ms since 1970, from which the record counts as deleted. */
   readonly expiresAtMs: number | undefined;
   readonly error: AskError | undefined;
 }
 
-/** What is held of a key at a time: a value that has expired is neither present nor deleted by anybody. */
+/**
+ * Returns the state of an owner's record at a given time, distinguishing expired from present and
+ * deleted.
+ */
 export function heldCopy(
   { copy, expiresAtMs }: OwnerView,
   atMs: number,
@@ -71,9 +74,9 @@ export function heldCopy(
   return copy === 'present' && expiresAtMs !== undefined && expiresAtMs <= atMs ? 'expired' : copy;
 }
 
-/** What is wanted to know about a key. */
+/** Options for looking up a key's owners. */
 export interface OwnersQuery {
-  /** From the ring alone: no replica is asked for its copy. */
+  /** Uses only the ring, without querying the replicas. */
   readonly offline: boolean;
   /** The namespace of the key; `default` when left out. */
   readonly namespace?: string | undefined;
@@ -81,13 +84,16 @@ export interface OwnersQuery {
 
 export interface OwnersView {
   readonly viewedFrom: string;
-  /** The time of the node that was asked, in ms since 1970. */
+  /** The responding node's time, in ms since 1970. */
   readonly atMs: number;
   readonly namespace: string;
   readonly key: Uint8Array;
   readonly token: number;
   readonly range: { readonly start: number; readonly end: number };
-  /** So many must serve, and so many do: of all owners, or of those in the data centre that is off worst where a quorum is asked for in each. */
+  /**
+   * Owners required and available. With per-data-centre quorums, these describe the worst data
+   * centre.
+   */
   readonly quorum: number;
   readonly alive: number;
   readonly replicas: readonly OwnerView[];

@@ -9,19 +9,22 @@ export interface AlertView {
   readonly code: string;
   readonly node: string | undefined;
   readonly message: string;
-  /** Commands worth trying. */
+  /** Suggested commands. */
   readonly hints: readonly string[];
 }
 
-/** Ranges of the ring by how many of their copies are alive; while a plan runs, the pieces that lie in one range of the ring as it is, and of the next one. */
+/**
+ * Range counts by replica availability. While a plan runs, ranges are split at the tokens of both
+ * rings.
+ */
 export interface RangesView {
   readonly total: number;
   readonly full: number;
   readonly degraded: number;
   readonly noQuorum: number;
-  /** Names of the namespaces in which these have none; empty where it is all of them. */
+  /** The namespaces that have ranges without a quorum; empty if all namespaces do. */
   readonly noQuorumIn: readonly string[];
-  /** Those that have a quorum, but none that takes writes, because disks are full. */
+  /** Ranges that have a read quorum but no write quorum, because disks are full. */
   readonly readOnly: number;
 }
 
@@ -32,9 +35,11 @@ export interface StatusView {
   readonly viewedFrom: string;
   readonly atMs: number;
   readonly opened: boolean;
-  /** Copies that the namespace `default` is to have in the data centre that lacks most of them. */
+  /**
+   * Replication factor of the `default` namespace in the data centre with the largest shortfall.
+   */
   readonly replicationFactor: number;
-  /** Copies that it really has there: min(RF, eligible nodes). */
+  /** The actual replica count there: min(RF, eligible nodes). */
   readonly effectiveReplication: number;
   readonly ring: {
     readonly hash: string;
@@ -49,10 +54,10 @@ export interface StatusView {
   readonly loadBytes: number;
   readonly nodes: readonly NodeView[];
   readonly alerts: readonly AlertView[];
-  /** What waits to change the ring. */
+  /** Staged topology changes. */
   readonly staged: readonly PlannedChangeView[];
-  /** The plan that changes the ring; undefined while none runs. */
+  /** The running plan, if any. */
   readonly plan: PlanView | undefined;
-  /** So fast is a node that gains ranges given records, at most. */
+  /** Rate limit for streaming to a node that gains ranges. */
   readonly streamBytesPerSecond: number;
 }

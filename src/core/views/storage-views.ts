@@ -2,33 +2,36 @@ import type { CorruptionReport } from './damage-views.js';
 import type { LogFigures } from './log-views.js';
 import type { RecoveryReport } from './repair-views.js';
 
-/** The store of one node, as it says itself. */
+/** A node's report on its store. */
 export interface StorageView {
   readonly node: string;
   readonly shards: readonly ShardView[];
   readonly diskFreeBytes: number | undefined;
   readonly diskReserveBytes: number;
-  /** Why it takes no writes while it answers reads, or empty. */
+  /** Why the node is read-only, or empty. */
   readonly writesRefused: string;
   readonly jobs: readonly StorageJobView[];
-  /** Undefined unless a loss was accepted, and not all of it is back. */
+  /** Set only while the node is recovering from an accepted data loss. */
   readonly recovery: RecoveryReport | undefined;
 }
 
 export interface ShardView {
   readonly name: string;
-  /** Where the values lie; undefined for a node of a release without it. */
+  /** Record log statistics; undefined for a release without a record log. */
   readonly log: LogFigures | undefined;
-  /** The tables: of the index, where there is a log. */
+  /** The table levels. With a record log, the tables hold the index. */
   readonly levels: readonly LevelView[];
   readonly memoryBytes: number;
   /** Bytes of all records, with their keys. */
   readonly loadBytes: number;
-  /** Bytes of keys and values put since the start. */
+  /** Key and value bytes written since startup. */
   readonly writtenBytes: number;
-  /** Bytes written to the disk for each of them; undefined until enough was written to tell. */
+  /** Disk bytes written per byte of `writtenBytes`. Undefined until there is enough data. */
   readonly writeAmplification: number | undefined;
-  /** What part of the records are tombstones, by the bytes of the index of tombstones; undefined while there are no tables. */
+  /**
+   * Share of records that are tombstones, estimated from the size of the tombstone index. Undefined
+   * while there are no tables.
+   */
   readonly tombstoneShare: number | undefined;
   readonly sequence: number;
   readonly gridComplete: boolean;
@@ -36,7 +39,7 @@ export interface ShardView {
   readonly rotten: CorruptionReport;
 }
 
-/** One level of tables; bytes read and written are those of compactions since the start. */
+/** One level of tables. Bytes read and written count compactions since startup. */
 interface LevelView {
   readonly level: number;
   readonly files: number;
@@ -45,18 +48,18 @@ interface LevelView {
   readonly writtenBytes: number;
 }
 
-/** How far the slow reading of all records is, and what it has found. */
+/** Progress and findings of the scrub, which slowly reads every record. */
 export interface ScrubView {
-  /** How much of the ring the walk under way has read, from 0 to 1. */
+  /** Share of the ring read in the current pass, 0..1. */
   readonly progress: number;
   readonly beganAtMs: number;
-  /** In what time all records are read once. */
+  /** Target duration of one pass. */
   readonly cycleMs: number;
-  /** When the last whole walk ended; undefined before the first. */
+  /** When the last full pass ended; undefined before the first. */
   readonly endedAtMs: number | undefined;
-  /** How many records that one has read. */
+  /** Records read in that pass. */
   readonly endedRecords: number;
-  /** Since the start of the process. */
+  /** Counted since the process started. */
   readonly records: number;
   readonly rotten: number;
   /** Parts of the store that could not be read at all. */
@@ -65,10 +68,10 @@ export interface ScrubView {
 
 export type StorageJobKind = 'flush' | 'compact' | 'verify';
 
-/** What may be done with a job; a start of one that runs gives the one that runs. */
+/** An action on a storage job. Starting a job that is already running returns that job. */
 type StorageJobAction = 'start' | 'status' | 'stop';
 
-/** Tokens from `start` to below `end`; it wraps when `end` is not above `start`. */
+/** The tokens in [start, end). Wraps if `end` is not above `start`. */
 export interface TokenSpan {
   readonly start: number;
   readonly end: number;
@@ -77,23 +80,23 @@ export interface TokenSpan {
 export interface StorageJobRequest {
   readonly kind: StorageJobKind;
   readonly action: StorageJobAction;
-  /** All of the store, if absent. */
+  /** Undefined means the whole store. */
   readonly range: TokenSpan | undefined;
 }
 
-/** Work on the store of one node: what it is at, or how it ended; it is forgotten when the node restarts. */
+/** The progress or result of a storage job on one node. It does not survive a restart. */
 export interface StorageJobView {
   readonly node: string;
   readonly kind: StorageJobKind;
-  /** `none`: there was none since the start of the node. */
+  /** `none`: no such job has run since startup. */
   readonly state: 'none' | 'running' | 'done' | 'stopped' | 'failed';
   readonly range: TokenSpan | undefined;
   readonly beganAtMs: number;
   readonly tookMs: number;
-  /** Of these bytes, roughly, so many are done; both are 0 when the store is too small to tell. */
+  /** Approximate total and completed bytes. Both are 0 if the store is too small to estimate. */
   readonly totalBytes: number;
   readonly doneBytes: number;
-  /** Parts of the work, and those that are done. */
+  /** Total and completed parts of the job. */
   readonly parts: number;
   readonly doneParts: number;
   /** Bytes before and after the job: tables, and for a compaction the record log too. */
@@ -104,11 +107,11 @@ export interface StorageJobView {
   readonly verdict: VerdictView | undefined;
 }
 
-/** How the hash grid compares with the records. */
+/** The result of verifying the hash tree against the records. */
 export interface VerdictView {
-  /** Pages of 512 slots that were compared; those without records need not be. */
+  /** Pages of 512 slots that were compared. Pages without records may be skipped. */
   readonly pages: number;
-  /** Slots whose hash is not that of their records, and the first of them. */
+  /** The number of slots whose hash does not match their records, and the first few of them. */
   readonly differing: number;
   readonly slots: readonly number[];
   /** Slots with records that cannot be read. */
@@ -117,7 +120,7 @@ export interface VerdictView {
   readonly unknown: number;
 }
 
-/** The tombstones that one node keeps, and why they are still there. */
+/** A node's tombstones, and why they have not been purged. */
 export interface TombstonesView {
   readonly node: string;
   readonly atMs: number;
@@ -128,34 +131,39 @@ export interface TombstonesView {
 export interface NamespaceTombstones {
   readonly namespace: string;
   readonly tombstones: number;
-  /** False when there was no time to count all: there are at least so many. */
+  /** False if counting timed out, which makes `tombstones` a lower bound. */
   readonly isCounted: boolean;
-  /** Stamp of the oldest one that was counted; undefined when there is none. */
+  /** Timestamp of the oldest counted tombstone, if any. */
   readonly oldestMs: number | undefined;
-  /** Slots that the node owns, and those of them whose floor is 0. */
+  /** Slots that the node owns, and how many have a purge watermark of 0. */
   readonly slots: number;
   readonly slotsAtZero: number;
-  /** The lowest floor of all these slots: tombstones stamped up to then are purged; 0 when there is none yet. */
+  /**
+   * The lowest watermark of these slots, or 0 if there is none yet. Tombstones up to it are purged.
+   */
   readonly floorMs: number;
-  /** The ranges with the lowest floors first. */
+  /** Sorted by watermark, lowest first. */
   readonly ranges: readonly HeldRange[];
 }
 
-/** Ranges with the same owners, and what keeps their floor where it is. */
+/** Ranges with the same owners, and what holds back their purge watermark. */
 export interface HeldRange {
   readonly start: number;
   readonly end: number;
-  /** Ranges of the ring that have these owners. */
+  /** Number of ranges with these owners. */
   readonly ranges: number;
   readonly owners: readonly string[];
   readonly floorMs: number;
   /**
-   * `owner-away`: an owner does not answer, and a floor rises only when all are there. `not-repaired`: the owners have not been
-   * made equal yet. `grace`: they have, and younger deletes are kept until their time has passed.
+   * Why the watermark cannot advance.
+   *
+   * - `owner-away`: an owner is not responding, and advancing needs all owners.
+   * - `not-repaired`: the owners have not been synchronised yet.
+   * - `grace`: the owners are in sync, but newer tombstones are within the grace period.
    */
   readonly heldBy: 'owner-away' | 'not-repaired' | 'grace';
-  /** Owners that are away. */
+  /** Unavailable owners. */
   readonly away: readonly string[];
-  /** When its owners were last equal, or first known to this node; undefined when that is not known. */
+  /** When the owners were last in sync, or first known to this node. Undefined if unknown. */
   readonly repairedAtMs: number | undefined;
 }

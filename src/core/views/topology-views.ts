@@ -3,41 +3,43 @@ import type { PlanStep } from '../topology/topology-plan.js';
 import type { LivenessState } from './node-views.js';
 import type { PlanReport } from './plan-views.js';
 
-/** One thing that is staged, or that a plan changes. */
+/** One change that is staged or part of a plan. */
 export interface PlannedChangeView {
   readonly kind: 'join' | 'replace' | 'leave' | 'remove' | 'replication' | 'rebalance';
-  /** Name of the node, empty for a replication and where vnodes are handed on. */
+  /** Name of the node; empty for a replication change or rebalance. */
   readonly node: string;
-  /** Name of the dead node whose place it takes, or empty. */
+  /** Name of the dead node being replaced, or empty. */
   readonly replaces: string;
-  /** Name of the namespace, empty for nodes. */
+  /** Name of the namespace; empty for a node change. */
   readonly namespace: string;
-  /** Copies that the namespace is to have in each data centre; empty for nodes. */
+  /** The new replica count per data centre; empty for a node change. */
   readonly replication: Readonly<Record<string, number>>;
-  /** In a few words: `n4 joins`. */
+  /** A summary: `n4 joins`. */
   readonly text: string;
 }
 
-/** What one node has to do with a plan. Shares are of the ring, 0..1, in the namespace `default`. */
+/**
+ * How a plan affects one node. Shares are fractions of the ring, 0..1, in the `default` namespace.
+ */
 export interface PlanNodeView {
   readonly node: string;
   readonly membership: MembershipState;
   readonly liveness: LivenessState;
-  /** Share of the keys that it holds a copy of, now and after the plan. */
+  /** Share of the keys that the node replicates, now and after the plan. */
   readonly holds: number;
   readonly holdsAfter: number;
-  /** Share of the keys that it gets a copy of. */
+  /** Share of the keys that the node gains. */
   readonly gains: number;
-  /** Bytes of records that come with it, as far as can be told from what the nodes hold now. */
+  /** Record bytes that the node gains, estimated from current loads. */
   readonly gainsBytes: number;
-  /** Bytes that it holds now, and that are free on its disk; undefined when it did not answer. */
+  /** Stored bytes and free disk space; undefined if the node did not respond. */
   readonly loadBytes: number | undefined;
   readonly diskFreeBytes: number | undefined;
-  /** How far it is with the plan that runs; undefined when it has not said. */
+  /** Progress in the running plan; undefined if not reported. */
   readonly report: PlanReport | undefined;
 }
 
-/** One thing that must hold before a plan begins; `maintenance` and `nodes` only warn. */
+/** A precondition for starting a plan. `maintenance` and `nodes` only warn. */
 export interface PlanCheck {
   readonly name:
     'running' | 'dead' | 'maintenance' | 'quorum' | 'up' | 'copies' | 'nodes' | 'disk' | 'release';
@@ -45,55 +47,64 @@ export interface PlanCheck {
   readonly message: string;
 }
 
-/** What would move, or moves. */
+/** The data movement of a staged or running plan. */
 export interface PlanPreview {
-  /** Pieces of the ring, all of them and those that move, over all namespaces. */
+  /** Total and moving ring pieces, across all namespaces. */
   readonly ranges: number;
   readonly movingRanges: number;
-  /** Those of which records are copied to another owner: none where copies are only given up, or there is no data yet. Older nodes do not say it. */
+  /**
+   * Ranges copied to a new owner. 0 if replicas are only removed or there is no data yet. Older
+   * nodes omit it.
+   */
   readonly copiedRanges?: number | undefined;
-  /** Bytes that are moved in all, as far as can be told, and how long that takes at the highest rate. */
+  /** Estimated bytes to move, and the time that takes at the maximum rate. */
   readonly movedBytes: number;
   readonly movedMs: number;
   readonly nodes: readonly PlanNodeView[];
   readonly checks: readonly PlanCheck[];
 }
 
-/** The plan that runs. */
+/** The running plan. */
 export interface PlanView {
   readonly id: number;
   readonly step: PlanStep;
   readonly paused: boolean;
-  /** Name of the node that is to join and is down, for which it is paused; empty when somebody has paused it, or it is not paused. */
+  /**
+   * Name of the joining node whose outage paused the plan. Empty if the plan is running or an
+   * operator paused it.
+   */
   readonly pausedFor: string;
   readonly changes: readonly PlannedChangeView[];
-  /** Why the next step does not come, as whoever drives it says; empty when nothing is in the way. */
+  /** What blocks the next step according to the driver, or empty. */
   readonly waitsFor: string;
-  /** Name of the node that drives it, as the node that answers sees it; empty while no voter is up. */
+  /** Name of the driver, as seen by the responding node. Empty while no voter is up. */
   readonly driver: string;
-  /** For how long it has not come on, as whoever drives it says; 0 while it is paused. */
+  /** Time since the last progress according to the driver; 0 while paused. */
   readonly stalledMs: number;
 }
 
-/** What changes, or is to change, of the ring. */
+/** Staged and running topology changes. */
 export interface TopologyView {
   readonly viewedFrom: string;
   readonly cluster: string;
   readonly epoch: number;
   readonly staged: readonly PlannedChangeView[];
   readonly plan: PlanView | undefined;
-  /** Of the plan that runs, else of what is staged; undefined when there is neither. */
+  /** Describes the running plan, or else the staged changes. Undefined if there are neither. */
   readonly preview: PlanPreview | undefined;
-  /** The last plans that have ended, the newest at the end. */
+  /** The most recently ended plans, oldest first. */
   readonly ended: readonly EndedPlan[];
-  /** So fast is a node that gains ranges given records, at most. */
+  /** Rate limit for streaming to a node that gains ranges. */
   readonly streamBytesPerSecond: number;
 }
 
-/** How strictly it is looked whether a plan may begin: `enabled` asks only for what keeps data, `skip` only that no other plan runs, and that who is called dead is down. */
+/**
+ * The strictness of the checks before a plan starts. `enabled` requires only those that protect
+ * data. `skip` requires only that no other plan is running and that nodes declared dead are down.
+ */
 export type PlanChecks = 'strict' | 'enabled' | 'skip';
 
-/** What is asked to change. Nodes and namespaces by name. */
+/** A requested topology change. Nodes and namespaces are identified by name. */
 export type TopologyChange =
   | { readonly action: 'leave' | 'remove' | 'forget'; readonly node: string }
   | { readonly action: 'replace'; readonly node: string; readonly by: string }
@@ -108,21 +119,27 @@ export type TopologyChange =
     }
   | { readonly action: 'discard'; readonly node: string | undefined }
   | { readonly action: 'commit' }
-  /** Gives the cluster other voters when a majority is lost for good; without most of the nodes only when that is meant. */
+  /**
+   * Chooses new voters after a majority is permanently lost. Recovering with a minority of the
+   * nodes requires `isMinorityMeant`.
+   */
   | { readonly action: 'recover'; readonly isMinorityMeant: boolean }
   | { readonly action: 'maintain' | 'serve'; readonly node: string }
-  /** How fast records are moved; undefined for the usual rate. */
+  /** Sets the streaming rate limit; undefined for the default. */
   | { readonly action: 'limit'; readonly bytesPerSecond: number | undefined }
   | { readonly action: 'pause' | 'resume' | 'cancel'; readonly plan: number };
 
-/** How it is to be changed. */
+/** A topology change with its options. */
 export interface TopologyOrder {
   readonly change: TopologyChange;
   readonly checks: PlanChecks;
-  /** What is staged by it is begun at once; refused when something else is staged. */
+  /** Starts the change immediately. Refused if other changes are staged. */
   readonly commit: boolean;
-  /** Nothing is changed; the view is as if it had been. */
+  /** Returns the resulting view without changing anything. */
   readonly dryRun: boolean;
-  /** The texts of all changes that are to be begun, as they were shown to whoever begins them; otherwise it is refused. Absent: those that are checked. */
+  /**
+   * The change summaries that the operator saw. The commit is refused if the changes differ.
+   * Defaults to the changes that were checked.
+   */
   readonly expected?: readonly string[] | undefined;
 }

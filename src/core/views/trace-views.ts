@@ -9,7 +9,7 @@ export interface TraceStep {
   readonly note: string;
 }
 
-/** How one operation went, hop by hop, in ms since the coordinator received it. */
+/** The hop-by-hop trace of one operation. Times are in ms since the coordinator received it. */
 export interface TraceView {
   readonly operation: string;
   readonly coordinator: string;
