@@ -1,6 +1,6 @@
 /**
- * What is due first comes first, and of what is due at one time what was added first.
- * A binary heap whose times lie side by side: each comparison reads two numbers, and no event.
+ * A queue of events ordered by due time, then by insertion order. The binary heap keeps times in a
+ * separate array, so comparisons never load an event.
  */
 export class EventQueue<T> {
   readonly #times: number[] = [];
@@ -8,12 +8,12 @@ export class EventQueue<T> {
   readonly #events: T[] = [];
   #added = 0;
 
-  /** When the next event is due, in ms; undefined when there is none. */
+  /** Due time of the next event, or undefined if the queue is empty. */
   nextMs(): number | undefined {
     return this.#times[0];
   }
 
-  /** The next event, left in place. */
+  /** Returns the next event without removing it. */
   peek(): T | undefined {
     return this.#events[0];
   }

@@ -9,7 +9,7 @@ import type { FolderView, MemoryDisk } from './memory-disk.js';
 import { MemoryTable } from './memory-table.js';
 import { replacing } from './run/replacing.js';
 
-/** The disk of a process whose store has a log, followed by the view through which that disk is looked at. */
+/** Wraps a process's disk session so that the disk's `LogView` tracks the store's writes. */
 export function followedLog(disk: MemoryDisk, session: Disk): Disk {
   const known = disk.viewOf(SHARD_FOLDER);
   const view = known instanceof LogView ? known : new LogView(disk);
@@ -20,8 +20,9 @@ export function followedLog(disk: MemoryDisk, session: Disk): Disk {
 const EVERYTHING = { gte: new Uint8Array(0), lt: Uint8Array.of(0xff) };
 
 /**
- * What the store on a disk holds, for whoever looks from outside: its values lie in a log, and after a crash its index is behind that. So this
- * follows what the node acknowledges, and is read from the disk when that starts.
+ * The logical contents of a store, for tests and checkers. The raw index is not enough, because
+ * values live in the record log and the index lags behind it after a crash. The view loads from
+ * disk when the store opens, then tracks acknowledged writes.
  */
 class LogView implements FolderView {
   readonly #disk: MemoryDisk;
@@ -31,7 +32,7 @@ class LogView implements FolderView {
     this.#disk = disk;
   }
 
-  /** The disk of a process, whose store is followed. */
+  /** Wraps a disk session to track its store. */
   follow(disk: Disk): Disk {
     return replacing(disk, {
       openStorage: async (folder, options) => {
@@ -52,8 +53,9 @@ class LogView implements FolderView {
   }
 
   /**
-   * Changes a value where it lies: in the log, and in the index when it is small, or the next move would bring the whole one back from the
-   * log. Undefined has the index forget it.
+   * Changes a value in the log, and also in the index if it is stored inline. Changing only the
+   * index would let the next move restore the intact value from the log. Returning undefined
+   * removes the index entry.
    */
   damage(key: Uint8Array, change: (value: Uint8Array) => Uint8Array | undefined): void {
     const value = change(this.#shown.get(key)?.slice() ?? new Uint8Array());

@@ -1,12 +1,15 @@
 /** Virtual time zero as wall time: 2026-01-01T00:00:00Z. */
 const WALL_START_MS = 1_767_225_600_000;
 
-/** The clocks of one machine, which outlive its processes: they may run fast or slow, and the wall clock may be stepped. */
+/**
+ * A machine's clocks, which outlive its processes. Both can drift, and the wall clock can be
+ * stepped.
+ */
 export class MachineClock {
   readonly #nowMs: () => number;
   #offsetMs = 0;
   #rate = 1;
-  /** What the monotonic clock showed at `sinceMs`, when the rate was last set. */
+  /** The monotonic reading at `sinceMs`, when the rate last changed. */
   #shownMs = 0;
   #sinceMs = 0;
 
@@ -23,23 +26,23 @@ export class MachineClock {
     return this.#shownMs + (this.#nowMs() - this.#sinceMs) * this.#rate;
   }
 
-  /** How long something takes in true time that takes `durationMs` by this clock. */
+  /** Converts a duration on this clock to true time. */
   trueDurationMs(durationMs: number): number {
     return durationMs / this.#rate;
   }
 
-  /** Steps the wall clock; the monotonic one goes on. */
+  /** Steps the wall clock without affecting the monotonic clock. */
   jump(byMs: number): void {
     this.#offsetMs += byMs;
   }
 
-  /** The wall clock shows true time again, and both clocks go at the right rate. */
+  /** Resets the wall clock to true time and ends any drift. */
   setRight(): void {
     this.drift(0);
     this.#offsetMs = this.#nowMs() - this.#shownMs;
   }
 
-  /** From now on both clocks go faster, or slower when negative, by so many parts per million. */
+  /** Makes both clocks run fast from now on, or slow if the argument is negative. */
   drift(partsPerMillion: number): void {
     this.#shownMs = this.monotonicMs();
     this.#sinceMs = this.#nowMs();

@@ -32,7 +32,7 @@ interface Log {
   open: MemoryLogFolder | undefined;
 }
 
-/** What a folder holds, for whoever looks from outside, where that is not what its map has. */
+/** The logical contents of a folder, for inspection when they differ from its raw table. */
 export interface FolderView {
   valueOf(key: Uint8Array): Uint8Array | undefined;
   keys(range: Pick<KeyRange, 'gte' | 'lt'>): readonly Uint8Array[];
@@ -45,23 +45,23 @@ export interface MemoryDiskOptions {
 }
 
 /**
- * A data directory in memory: it outlives the node that uses it, loses what was not synced when that node crashes,
- * and fails where a test tells it to. Two nodes over one instance are two processes on one directory.
+ * An in-memory data directory with fault injection. It outlives its node and loses unsynced data in
+ * a crash. Two nodes that share an instance behave like two processes that share a directory.
  */
 export class MemoryDisk implements Disk {
   readonly #hold: DiskHold;
   readonly #files = new Map<string, Uint8Array>();
   readonly #folders = new Map<string, Folder>();
   readonly #logs = new Map<string, Log>();
-  /** By the name of the folder, whichever of the two it is. */
+  /** Keyed by folder name, for both storage and log folders. */
   readonly #faults = new Map<string, FolderFaults>();
   readonly #views = new Map<string, FolderView>();
   #locked = false;
   #filesFail = false;
   #freeBytes: number | undefined;
-  /** Bytes of log files when the free space was set: as they grow and go, so does it. */
+  /** Log size when the free space was set. Free space then follows changes in log size. */
   #filledBytes = 0;
-  /** Counts crashes; a call that began in an earlier life never ends. */
+  /** Counts crashes. A call that started before a crash never settles. */
   #life = 0;
 
   constructor(options: MemoryDiskOptions = {}) {
@@ -70,7 +70,10 @@ export class MemoryDisk implements Disk {
 
   async lock(): Promise<void> {
     if (this.#locked)
-      throw new KvError('KV_DATA_DIR_LOCKED', 'Another process uses the data directory in memory.');
+      throw new KvError(
+        'KV_DATA_DIR_LOCKED',
+        'Another process is using the in-memory data directory.',
+      );
     this.#locked = true;
   }
 
@@ -114,7 +117,10 @@ export class MemoryDisk implements Disk {
     this.#faultsOf(folder).unreadable.clear();
   }
 
-  /** The disk as one process has it: its steps take the time of `hold`, and once it has crashed nothing is answered. */
+  /**
+   * One process's handle on the disk. `hold` delays its operations, and no call settles after a
+   * crash.
+   */
   session(hold: DiskHold): Disk {
     const life = this.#life;
     const silent = (): boolean => life !== this.#life;
@@ -143,12 +149,13 @@ export class MemoryDisk implements Disk {
     return this.#freeBytes === undefined ? undefined : Math.max(0, this.#roomBytes());
   }
 
-  // --- what a test does to the disk ---
+  // --- fault injection and inspection ---
 
   /**
-   * The process dies: its calls never answer, the lock is free, and all that was not durable is gone; a function says for each piece
-   * whether it got to the disk. With `kept` the machine goes on: the next process finds everything, also what was under way, but of the log
-   * files a later crash may take it still.
+   * Crashes the process: pending calls never settle, the lock is released and unsynced data is
+   * lost. A `Survivors` function chooses which unsynced pieces reached the disk. With `kept` the
+   * machine stays up and the next process sees all writes, including those in flight. A later crash
+   * can still lose the unsynced parts of log files.
    */
   crash(left: 'lost' | 'kept' | Survivors = 'lost'): void {
     this.#life += 1;
@@ -166,7 +173,7 @@ export class MemoryDisk implements Disk {
     }
   }
 
-  /** A second disk with what is durable on this one: an old image, or a clone. */
+  /** Copies the durable contents to a new disk, for use as a stale image or a clone. */
   copy(): MemoryDisk {
     const copy = new MemoryDisk({ hold: this.#hold });
     for (const [name, content] of this.#files) copy.#files.set(name, content);
@@ -177,7 +184,7 @@ export class MemoryDisk implements Disk {
     return copy;
   }
 
-  /** From now on writes to the folder fail, until it is opened again, or even then. */
+  /** Fails writes to the folder until it is reopened or, with `healed`, until `healWrites`. */
   failWrites(
     folder: string,
     how: 'write' | 'sync' = 'sync',
@@ -190,7 +197,7 @@ export class MemoryDisk implements Disk {
     this.#faultsOf(folder).failing = undefined;
   }
 
-  /** Reads of the key fail until `healReads`, as in a bad block. */
+  /** Simulates a bad block: reads of the key fail until `healReads`. */
   failReads(folder: string, key: Uint8Array): void {
     this.#faultsOf(folder).unreadable.add(byteText(key));
   }
@@ -199,12 +206,12 @@ export class MemoryDisk implements Disk {
     this.#faultsOf(folder).unreadable.clear();
   }
 
-  /** The files of a log folder, to look at and to damage. */
+  /** The files of a log folder, for inspection and fault injection. */
   logFiles(folder: string): MemoryFiles {
     return this.#log(folder).files;
   }
 
-  /** From now on a folder is looked at, and damaged, through a view. */
+  /** Routes inspection and corruption of a folder through a view. */
   setView(folder: string, view: FolderView): void {
     this.#views.set(folder, view);
   }
@@ -213,7 +220,9 @@ export class MemoryDisk implements Disk {
     return this.#views.get(folder);
   }
 
-  /** Changes a value behind the back of the node, durably; undefined deletes the entry. */
+  /**
+   * Durably changes a value without the node's knowledge. Returning undefined deletes the entry.
+   */
   damage(
     folder: string,
     key: Uint8Array,
@@ -224,7 +233,7 @@ export class MemoryDisk implements Disk {
     else view.damage(key, change);
   }
 
-  /** The same in the map itself. */
+  /** Like `damage`, but bypasses the view. */
   damageRaw(
     folder: string,
     key: Uint8Array,
@@ -236,10 +245,10 @@ export class MemoryDisk implements Disk {
     table.sync();
   }
 
-  /** A folder is gone with all that was in it; it must not be open. */
+  /** Deletes a folder and its contents. The folder must be closed. */
   loseFolder(folder: string): void {
     const open = this.#folders.get(folder)?.open ?? this.#logs.get(folder)?.open;
-    assert(open === undefined, 'a folder is lost between two runs');
+    assert(open === undefined, 'only a closed folder can be lost');
     this.#folders.delete(folder);
     this.#logs.delete(folder);
     this.#faults.delete(folder);
@@ -256,7 +265,7 @@ export class MemoryDisk implements Disk {
       .map(({ key }) => key);
   }
 
-  /** A value as it lies on the disk. */
+  /** The stored value of a key. */
   valueOf(folder: string, key: Uint8Array): Uint8Array | undefined {
     const view = this.#views.get(folder);
     return view === undefined ? this.rawValue(folder, key) : view.valueOf(key);
@@ -266,7 +275,7 @@ export class MemoryDisk implements Disk {
     return this.#folder(folder).table.get(key);
   }
 
-  /** Whether the replacement of files fails. */
+  /** Sets whether `replaceFile` fails. */
   failFiles(fail: boolean): void {
     this.#filesFail = fail;
   }
@@ -303,7 +312,7 @@ export class MemoryDisk implements Disk {
       throw new StoreDamage(`The folder ${name} is missing`);
     const folder = this.#folder(name);
     if (folder.open !== undefined)
-      throw new KvError('KV_DATA_DIR_LOCKED', `The folder ${name} is open already.`);
+      throw new KvError('KV_DATA_DIR_LOCKED', `The folder ${name} is already open.`);
     const { table } = folder;
     const faults = this.#openedFaults(name);
     table.recover();
@@ -318,7 +327,7 @@ export class MemoryDisk implements Disk {
     const log = this.#log(name);
     const { files } = log;
     if (log.open !== undefined)
-      throw new KvError('KV_DATA_DIR_LOCKED', `The log folder ${name} is open already.`);
+      throw new KvError('KV_DATA_DIR_LOCKED', `The log folder ${name} is already open.`);
     const faults = this.#openedFaults(name);
     files.syncNames();
     const closed = (): void => {

@@ -1,12 +1,12 @@
 import type { Survivors } from './survivors.js';
 
-/** What a disk writes as a whole. */
+/** The unit that a disk writes atomically. */
 const PAGE_BYTES = 4096;
 const ZEROS = new Uint8Array(PAGE_BYTES);
 
 /**
- * A file as its readers see it, which remembers what the disk has in its place. After a failed sync the two differ until a page is
- * written again: the system takes it for written, and no later sync writes it.
+ * A file with separate cached and on-disk contents. After a failed sync they differ until the page
+ * is rewritten, because the OS marks the page clean and later syncs skip it.
  */
 export class MemoryFile {
   /** Copied on write, because copies of the file share them. Bytes past the end of the file are zeros. */
@@ -14,10 +14,10 @@ export class MemoryFile {
   /** The last page that was written, until a copy of the file shares it. */
   #unshared: Uint8Array | undefined;
   #bytes = 0;
-  /** What the disk has of the pages that did not get there. */
+  /** The on-disk contents of unsynced pages. */
   readonly #onDisk = new Map<number, Uint8Array>();
   #bytesOnDisk = 0;
-  /** A shorter length that may have got to the disk. */
+  /** An unsynced truncation that may have reached the disk. */
   #cutOnDisk: number | undefined;
 
   get bytes(): number {
@@ -35,7 +35,7 @@ export class MemoryFile {
     return content;
   }
 
-  /** With `durable` it is on the disk; else nobody knows which part of it is. */
+  /** Without `durable`, any part of the write may or may not reach the disk. */
   write(position: number, content: Uint8Array, durable: boolean): void {
     for (let written = 0; written < content.length;) {
       const [index, from] = placeOf(position + written);
@@ -55,7 +55,7 @@ export class MemoryFile {
     if (durable) this.#cutOnDisk = undefined;
   }
 
-  /** Shortens the file; without `durable` it may be found short after a crash. */
+  /** Truncates the file. Without `durable`, the truncation can show only after a crash. */
   cut(bytes: number, durable: boolean): void {
     if (!durable) {
       this.#cutOnDisk = bytes;
@@ -66,13 +66,13 @@ export class MemoryFile {
     this.#cutOnDisk = undefined;
   }
 
-  /** The memory of the machine is gone: what is left is on the disk, and part of what may have got there. */
+  /** Simulates power loss: keeps the durable contents and some of the unsynced changes. */
   crash(survives: Survivors): void {
     for (const [index, page] of this.#onDisk) if (!survives('page')) this.#pages[index] = page;
     this.#onDisk.clear();
     let bytes = this.#bytesOnDisk;
     if (bytes < this.#bytes && survives('length')) bytes = this.#bytes;
-    // The length may also have grown with some of the pages.
+    // The length may also cover only some of the new pages.
     while (bytes < this.#bytes && survives('length'))
       bytes = Math.min(this.#bytes, (placeOf(bytes)[0] + 1) * PAGE_BYTES);
     if (this.#cutOnDisk !== undefined && survives('length')) bytes = this.#cutOnDisk;
@@ -106,12 +106,12 @@ export class MemoryFile {
   }
 }
 
-/** The page of a position, and the place in it. */
+/** The page index and offset of a position. */
 function placeOf(position: number): readonly [page: number, from: number] {
   return [Math.floor(position / PAGE_BYTES), position % PAGE_BYTES];
 }
 
-/** A page of which only the beginning is left. */
+/** A copy of the page, zeroed from `from` onward. */
 function ended(page: Uint8Array, from: number): Uint8Array {
   return page.slice().fill(0, from);
 }

@@ -4,7 +4,7 @@ import { assert } from '../stdx/assert.js';
 import { MemoryFile } from './memory-file.js';
 import type { Survivors } from './survivors.js';
 
-/** A part of a log file. */
+/** A byte range of a log file. */
 export interface FilePart {
   readonly name: string;
   readonly position: number;
@@ -23,12 +23,12 @@ export type FileChange =
   | { readonly kind: 'remove'; readonly name: string };
 
 /**
- * The files of a log folder in memory. They outlive the processes that open the folder; what they have that is not on the disk, a
- * crash may take.
+ * The in-memory files of a log folder. They outlive the processes that open the folder, but a crash
+ * may lose unsynced changes.
  */
 export class MemoryFiles {
   readonly #files = new Map<string, MemoryFile>();
-  /** What the disk has under each name whose change may not have got there. */
+  /** The on-disk directory entry for each name with an unsynced change. */
   readonly #namesOnDisk = new Map<string, MemoryFile | undefined>();
   #unreadable: readonly FilePart[] = [];
 
@@ -46,13 +46,13 @@ export class MemoryFiles {
       : file.read(position, length);
   }
 
-  /** Why a change is none that can be made. */
+  /** The reason a change is invalid, or undefined if it is valid. */
   refusal({ kind, name }: FileChange): string | undefined {
-    if (kind === 'create') return this.#files.has(name) ? `${name} is there already` : undefined;
+    if (kind === 'create') return this.#files.has(name) ? `${name} already exists` : undefined;
     return this.#files.has(name) ? undefined : `${name} is missing`;
   }
 
-  /** Bytes that the files have more after a change. */
+  /** The number of bytes that a change adds. */
   growthBytes(change: FileChange): number {
     if (change.kind === 'create') return change.content.length;
     if (change.kind !== 'write') return 0;
@@ -80,7 +80,7 @@ export class MemoryFiles {
     }
   }
 
-  /** One sync of the folder makes all its names durable. */
+  /** Syncs the folder, which makes all directory entries durable. */
   syncNames(): void {
     this.#namesOnDisk.clear();
   }
@@ -91,7 +91,7 @@ export class MemoryFiles {
     for (const file of this.#files.values()) file.crash(survives);
   }
 
-  /** The files as the disk has them. */
+  /** Copies the durable contents of the files. */
   copyOfDisk(): MemoryFiles {
     const copy = new MemoryFiles();
     for (const [name, file] of this.#files) copy.#files.set(name, file.copy());
@@ -100,15 +100,15 @@ export class MemoryFiles {
     return copy;
   }
 
-  // --- what a test does to the files ---
+  // --- fault injection ---
 
-  /** Changes a part of a file behind the back of the node, durably. */
+  /** Durably changes part of a file without the node's knowledge. */
   damage(part: FilePart, change: (content: Uint8Array) => Uint8Array): void {
     const file = this.#file(part.name);
     file.write(part.position, change(file.read(part.position, part.length)), true);
   }
 
-  /** Reads that touch this part fail until `healReads`, as in a bad block. */
+  /** Simulates a bad block: reads that overlap this range fail until `healReads`. */
   failReads(part: FilePart): void {
     this.#unreadable = [...this.#unreadable, part];
   }
@@ -131,7 +131,7 @@ export class MemoryFiles {
 
   #file(name: string): MemoryFile {
     const file = this.#files.get(name);
-    assert(file !== undefined, `the log file ${name} is there`);
+    assert(file !== undefined, `the log file ${name} exists`);
     return file;
   }
 }

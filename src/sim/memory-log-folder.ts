@@ -7,15 +7,15 @@ export interface MemoryLogFolderParts {
   readonly files: MemoryFiles;
   readonly faults: FolderFaults;
   readonly hold: DiskHold;
-  /** Bytes that the disk has room for. */
+  /** Free space on the disk. */
   readonly roomBytes: () => number;
   readonly closed: () => void;
 }
 
-/** A log folder in memory, as one process has it open. */
+/** One process's handle on an in-memory log folder. */
 export class MemoryLogFolder implements LogFolder {
   readonly #parts: MemoryLogFolderParts;
-  /** Settles with the last change of each file that was asked for. */
+  /** Per file, a promise that settles with its last queued change. */
   readonly #changing = new Map<string, Promise<void>>();
   readonly #underWay = new Set<FileChange>();
   #failed: KvError | undefined;
@@ -62,17 +62,20 @@ export class MemoryLogFolder implements LogFolder {
     this.#parts.closed();
   }
 
-  /** The process died: nothing of it ever answers again, and any part of what was under way may be on the disk. */
+  /**
+   * Crashes the process. No call settles afterwards, and any part of an in-flight change may be on
+   * disk.
+   */
   crash(): void {
     this.#state = 'crashed';
     for (const change of this.#underWay) this.#parts.files.apply(change, false);
   }
 
-  /** Changes of one file come one after the other, and none after one that failed. */
+  /** Changes to one file run sequentially. After a failure, all later changes fail. */
   async #change(change: FileChange): Promise<void> {
     if (this.#state !== 'open') return await this.#refuse();
     const changed = this.#changeAfter(this.#changing.get(change.name), change);
-    // Whoever asked is told below; the next one begins all the same.
+    // The caller gets the error below. The queue continues regardless.
     const settled = changed.catch(() => undefined);
     this.#changing.set(change.name, settled);
     try {
@@ -97,7 +100,7 @@ export class MemoryLogFolder implements LogFolder {
     }
     const isFull = files.growthBytes(change) > this.#parts.roomBytes();
     if (faults.failing === 'write' || isFull) {
-      // What was written before the disk refused more.
+      // Leave a partial write behind.
       if ('content' in change)
         files.apply({ ...change, content: firstHalf(change.content) }, false);
       throw this.#fail(isFull ? 'no space left on device' : 'input/output error');

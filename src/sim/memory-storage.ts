@@ -12,19 +12,24 @@ import { wholeHead, wholeHeads } from '../env/whole-head.js';
 import { byteText } from '../stdx/byte-text.js';
 import type { MemoryTable } from './memory-table.js';
 
-/** What a storage is about to finish; `file` is a whole-file replacement of the disk. */
+/** A kind of disk operation. `file` replaces a whole file. */
 export type DiskStep = 'read' | 'write' | 'sync' | 'file';
 
-/** Delays a step until the promise resolves; undefined lets it go at once. For latency and for interleavings. */
+/**
+ * Delays a disk operation until the promise resolves, to simulate latency or force an interleaving.
+ * Undefined means no delay.
+ */
 export type DiskHold = (step: DiskStep) => Promise<void> | undefined;
 
-/** What can go wrong with one folder of a memory disk. */
+/** The active faults of one folder on a memory disk. */
 export interface FolderFaults {
-  /** `write`: nothing of the batch gets to the disk. `sync`: it does, but is not known to be durable. */
+  /**
+   * With `write`, none of the batch reaches the disk. With `sync`, it does but may not be durable.
+   */
   failing: 'write' | 'sync' | undefined;
-  /** Whether they go on to fail when the folder was opened again. */
+  /** Whether writes keep failing after the folder is reopened. */
   lasting: boolean;
-  /** Texts of the keys whose reads fail. */
+  /** The keys whose reads fail, as text. */
   readonly unreadable: Set<string>;
 }
 
@@ -35,7 +40,10 @@ export interface MemoryStorageParts {
   readonly closed: () => void;
 }
 
-/** The storage contract in memory: what is not synced is lost in a crash, and a failed write sticks until the reopen. */
+/**
+ * In-memory `Storage`. A crash loses unsynced writes, and a write failure persists until the
+ * storage is reopened.
+ */
 export class MemoryStorage implements Storage {
   readonly #parts: MemoryStorageParts;
   readonly #pending: (readonly BatchOperation[])[] = [];
@@ -73,7 +81,7 @@ export class MemoryStorage implements Storage {
     if (this.#state !== 'open') return await this.#refuse();
     this.#pending.push(batch);
     const write = this.#writeAfter(this.#lastWrite, options.sync);
-    // Whoever asked is told below; the next one begins all the same.
+    // The caller gets the error below. The queue continues regardless.
     this.#lastWrite = write.catch(() => undefined);
     await write;
   }
@@ -125,7 +133,7 @@ export class MemoryStorage implements Storage {
     const written = table.applied();
     await this.#step('sync');
     if (this.#failed !== undefined || faults.failing !== undefined)
-      throw new KvError('KV_STORE_FAILED', 'The storage cannot write what is in memory to tables.');
+      throw new KvError('KV_STORE_FAILED', 'The storage cannot flush its memtable.');
     table.flush(written);
   }
 
@@ -136,7 +144,7 @@ export class MemoryStorage implements Storage {
     this.#parts.closed();
   }
 
-  /** The process died: nothing of it ever answers again, and the batch that was under way may be in the log. */
+  /** Crashes the process. No call settles afterwards, and the in-flight batch may be in the log. */
   crash(): void {
     this.#state = 'crashed';
     const [underWay] = this.#pending;
@@ -178,7 +186,7 @@ export class MemoryStorage implements Storage {
   }
 }
 
-/** What a dead process gets for an answer. */
+/** A promise that never settles, for calls from a crashed process. */
 export function silence(): Promise<never> {
   return new Promise<never>(() => undefined);
 }

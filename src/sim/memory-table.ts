@@ -7,13 +7,13 @@ interface Batch {
   synced: boolean;
 }
 
-/** How many entries of a range, and from which end. */
+/** The limit and direction of a range scan. */
 export interface RangeCut {
   readonly limit?: number | undefined;
   readonly reverse?: boolean | undefined;
 }
 
-/** What a batch did to a key. */
+/** A batch's change to one key. */
 interface Change {
   readonly text: string;
   readonly before: StorageEntry | undefined;
@@ -21,20 +21,20 @@ interface Change {
 }
 
 /**
- * An ordered map of bytes that remembers how to forget what was never synced.
- * Keys are kept sorted lazily: batches note what is new, the next range puts it into its place.
+ * An ordered byte map that can roll back unsynced batches. New keys are sorted lazily, by the next
+ * range scan.
  */
 export class MemoryTable {
   readonly #entries = new Map<string, StorageEntry>();
-  /** In order, with some that are gone: `range` looks every key up. */
+  /** Sorted keys. May include deleted ones, so `range` looks up each key. */
   #sorted: string[] = [];
-  /** New since the last range, and in no order yet. */
+  /** Unsorted keys added since the last range scan. */
   #added: string[] = [];
-  /** Those of `#sorted` and `#added` that are gone. */
+  /** Deleted keys that are still in `#sorted` or `#added`. */
   readonly #gone = new Set<string>();
-  /** The batches from the first one on that a crash may take. */
+  /** All batches from the oldest one that a crash may lose. */
   readonly #batches: Batch[] = [];
-  /** Batches that were before these. */
+  /** Number of batches before `#batches`. */
   #settled = 0;
   #orphans: (readonly BatchOperation[])[] = [];
 
@@ -57,20 +57,23 @@ export class MemoryTable {
     }
   }
 
-  /** A batch whose sync failed: invisible now, there after a reopen, gone after a crash. */
+  /**
+   * Records a batch whose sync failed. It is invisible now, appears after a reopen and is lost in a
+   * crash.
+   */
   orphan(batch: readonly BatchOperation[]): void {
     this.#orphans.push(batch);
   }
 
-  /** Replays what lies in the log, as an open does. */
+  /** Replays the log, as opening the storage does. */
   recover(): void {
     for (const batch of this.#orphans.splice(0)) this.apply(batch);
     this.flush();
   }
 
   /**
-   * The last batch survives a crash. Those before it may not: LevelDB closes a log that is full without a sync, and then syncs
-   * the next one only.
+   * Makes the last batch durable. Earlier batches may still be lost, because LevelDB closes a full
+   * log without syncing it and then syncs only the next log.
    */
   sync(): void {
     const last = this.#batches.at(-1);
@@ -79,19 +82,19 @@ export class MemoryTable {
     this.flush(unsynced < 0 ? this.applied() : this.#settled + unsynced);
   }
 
-  /** Counts the batches that were ever applied. */
+  /** Total number of batches applied. */
   applied(): number {
     return this.#settled + this.#batches.length;
   }
 
-  /** The first `count` batches are in synced tables: no crash takes them. */
+  /** Marks the first `count` batches as flushed to synced tables, which survive any crash. */
   flush(count = this.applied()): void {
     this.#settled += this.#batches.splice(0, Math.max(0, count - this.#settled)).length;
   }
 
   /**
-   * Forgets the batches that were not synced, but for those that got to the disk: any of them, since the system writes the pages of a log in
-   * the order that it likes, and LevelDB skips what it cannot read.
+   * Rolls back the unsynced batches that did not reach the disk. Any subset can survive, because
+   * the OS writes log pages in any order and LevelDB skips unreadable records.
    */
   crash(survives: Survivors): void {
     this.#orphans = [];
@@ -103,7 +106,7 @@ export class MemoryTable {
     this.flush();
   }
 
-  /** The entries from `gte` up to `lt`, in order, or those at its end and backwards. */
+  /** The entries in [`gte`, `lt`), in ascending or reverse order. */
   range(
     gte: Uint8Array,
     lt: Uint8Array,
@@ -125,7 +128,7 @@ export class MemoryTable {
     return found;
   }
 
-  /** A table with the synced content of this one, as an image of the disk would have it. */
+  /** Copies the synced contents, as a disk image would. */
   copySynced(): MemoryTable {
     const copy = new MemoryTable();
     for (const [text, entry] of this.#entries) copy.#set(text, entry);
@@ -156,9 +159,9 @@ export class MemoryTable {
   }
 }
 
-/** Keys that are gone and stay in the list at least. */
+/** The key list is rebuilt when deleted keys outnumber live ones by more than this. */
 const GONE_KEPT = 64;
-/** So many new keys are cheaper to insert one by one. */
+/** Up to this many new keys are cheaper to insert individually than to merge. */
 const INSERTED_SINGLY = 16;
 
 function inOrder(a: string, b: string): number {
@@ -166,7 +169,7 @@ function inOrder(a: string, b: string): number {
   return a < b ? -1 : 1;
 }
 
-/** Two ordered lists as one. */
+/** Merges two sorted lists. */
 function merged(some: readonly string[], others: readonly string[]): string[] {
   const all: string[] = [];
   let next = 0;

@@ -7,18 +7,20 @@ import type { SimProcess } from './sim-process.js';
 import { TrafficRules } from './traffic-rules.js';
 import type { Connection, Listener, Parcel, SimWire } from './wire.js';
 
-/** How messages travel; all may differ per direction of a link. */
+/** Link behaviour. Latency, loss and duplication can differ per direction. */
 export interface NetworkOptions {
   readonly latencyMs: (from: string, to: string) => number;
-  /** Chance that one message is lost, in [0, 1). A lost message breaks nothing: its request times out. */
+  /**
+   * Probability of losing a message, in [0, 1). The connection survives and the request times out.
+   */
   readonly loss: (from: string, to: string) => number;
-  /** Chance that one message arrives twice, in [0, 1). */
+  /** Probability of delivering a message twice, in [0, 1). */
   readonly duplicates?: (from: string, to: string) => number;
-  /** Bytes that a link carries in a ms, one message after the other; undefined sets no bound. */
+  /** Bandwidth of each link, which sends messages one at a time. Undefined means unlimited. */
   readonly bytesPerMs?: number | undefined;
 }
 
-/** What became of the messages so far. */
+/** Message counts by outcome. */
 export interface Traffic {
   readonly delivered: number;
   readonly lost: number;
@@ -28,7 +30,7 @@ export interface Traffic {
 }
 
 const CALM_NETWORK: NetworkOptions = { latencyMs: () => 0.2, loss: () => 0 };
-/** A message that was on its way when its connection broke has been received already, or not. */
+/** Probability that an in-flight message still arrives when its connection is reset. */
 const RECEIVED_BEFORE_RESET = 0.5;
 
 /** The network between simulated processes: addresses, delays, losses, cuts and clogs. */
@@ -56,7 +58,7 @@ export class SimNetwork implements SimWire {
     return { ...this.#traffic };
   }
 
-  /** The transport of one process, listening at `address` once it is started. */
+  /** Creates a process's transport, which listens at `address` once started. */
   transportOf(process: SimProcess, address: PeerAddress): Transport {
     const key = keyOf(address);
     const own: SimLink[] = [];
@@ -68,7 +70,7 @@ export class SimNetwork implements SimWire {
         this.#listeners.set(key, listener);
       },
       link: (to) => {
-        assert(listener !== undefined, 'a transport links after it was started');
+        assert(listener !== undefined, 'a transport starts before it opens links');
         const link = new SimLink(this, listener, to);
         own.push(link);
         this.#connections.add(link);
@@ -83,7 +85,7 @@ export class SimNetwork implements SimWire {
     };
   }
 
-  /** Ends a process as SIGKILL does: its peers see their connections reset. */
+  /** Kills a process like SIGKILL. Its peers see their connections reset. */
   kill(process: SimProcess): void {
     process.kill();
     for (const [key, listener] of this.#listeners)
@@ -93,7 +95,7 @@ export class SimNetwork implements SimWire {
     this.#breakConnectionsTo(process);
   }
 
-  /** Stops messages from one machine to another, in this direction only; as often as it is cut, it must be healed. */
+  /** Drops messages in one direction. Each `cut` needs a matching `heal`. */
   cut(from: string, to: string): void {
     this.rules.cut(from, to);
   }
@@ -106,7 +108,7 @@ export class SimNetwork implements SimWire {
     this.rules.clear();
   }
 
-  /** Breaks the connections between two machines; half of what is on its way is lost. */
+  /** Resets the connections between two machines, losing about half of the in-flight messages. */
   reset(one: string, other: string): void {
     this.rules.reset(one, other, this.scheduler.nowMs());
     for (const connection of [...this.#connections]) {
@@ -130,7 +132,7 @@ export class SimNetwork implements SimWire {
     this.#connections.delete(connection);
   }
 
-  /** Runs `deliver` in the process `to`, some latency from now, unless the message is lost. */
+  /** Runs `deliver` in the target process after the link's latency, unless the message is lost. */
   send(parcel: Parcel): void {
     const { from, to } = parcel;
     if (!from.alive()) return;

@@ -2,7 +2,7 @@ import { decodeDataKey } from '../core/version/data-key.js';
 import type { ClusterView } from '../node/services.js';
 import type { SimCluster } from './sim-cluster.js';
 
-/** The newest state of the cluster that any node which runs has applied. */
+/** The newest cluster view that any running node has applied. */
 export function newestViewOf(cluster: SimCluster): ClusterView | undefined {
   let newest: ClusterView | undefined;
   for (const { node } of cluster.running()) {
@@ -12,7 +12,10 @@ export function newestViewOf(cluster: SimCluster): ClusterView | undefined {
   return newest;
 }
 
-/** The names of the nodes that a write of this record goes to, as the newest state has it; undefined when there is none, or no such namespace. */
+/**
+ * Names of a record's write replicas in the newest view. Undefined if there is no view or no such
+ * namespace.
+ */
 export function ownersOfData(
   cluster: SimCluster,
   dataKey: Uint8Array,

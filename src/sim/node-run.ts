@@ -10,7 +10,7 @@ export interface NodeRunParts {
   readonly metrics: MetricsRecorder;
 }
 
-/** One run of a node on its machine: it starts, may come up, and ends, by itself or by a fault. */
+/** One run of a node on its machine, from launch until it exits or is killed. */
 export class NodeRun {
   readonly machine: SimMachine;
   readonly process: SimProcess;
@@ -35,12 +35,15 @@ export class NodeRun {
     return this.#node !== undefined && this.process.alive();
   }
 
-  /** Why it ended itself, or did not start, when that is so. */
+  /** The error that stopped the node or prevented it from starting, if any. */
   ended(): Error | undefined {
     return this.#error;
   }
 
-  /** Resolves when it serves. @throws the error with which it did not start, or ended itself */
+  /**
+   * Resolves when the node is serving.
+   * @throws the error that stopped the node or prevented it from starting
+   */
   up(): Promise<void> {
     return new Promise((resolve, reject) => {
       const settle = (): void => {
@@ -52,13 +55,13 @@ export class NodeRun {
     });
   }
 
-  /** It serves. */
+  /** Records that the node is serving. */
   cameUp(node: KvNode): void {
     this.#node = node;
     this.#tell();
   }
 
-  /** It ended itself. */
+  /** Records that the node exited with an error. */
   failed(error: Error): void {
     this.#error ??= error;
     this.#tell();

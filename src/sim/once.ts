@@ -1,4 +1,4 @@
-/** A function that does something the first time it is called, and nothing later. */
+/** Wraps a function so that only the first call runs it. */
 export function once<A extends unknown[]>(run: (...args: A) => void): (...args: A) => void {
   let called = false;
   return (...args) => {

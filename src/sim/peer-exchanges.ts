@@ -3,16 +3,16 @@ import { once } from './once.js';
 import type { SimProcess } from './sim-process.js';
 import type { Listener } from './wire.js';
 
-/** A request that waits for its answer: exactly one of the two ends is called. */
+/** A request that awaits its reply. Exactly one of the callbacks is called. */
 export interface Pending<Reply> {
   readonly answer: (reply: Reply) => void;
   readonly fail: (error: KvError) => void;
 }
 
-/** Sends a request to the other side, once it is known. */
+/** Sends a request once the peer is connected. */
 export type Send<Reply> = (server: Listener, settle: Pending<Reply>) => void;
 
-/** One request, and who is told how it ends. */
+/** A request and its completion callbacks. */
 interface Exchange<Reply> {
   readonly remainingMs: number;
   readonly settle: Pending<Reply>;
@@ -24,7 +24,9 @@ interface Waiting {
   readonly fail: (error: KvError) => void;
 }
 
-/** The requests of one link that wait for the connection, or for their answer: each ends once, at its deadline at the latest. */
+/**
+ * The requests on one link that await a connection or a reply. Each settles once, by its deadline.
+ */
 export class PeerExchanges {
   readonly #process: SimProcess;
   readonly #waiting = new Set<Waiting>();
@@ -34,7 +36,7 @@ export class PeerExchanges {
     this.#process = process;
   }
 
-  /** Sends at once if the other side is there. */
+  /** Sends the request immediately if connected, and otherwise queues it. */
   begin<Reply>(server: Listener | undefined, { remainingMs, settle, send }: Exchange<Reply>): void {
     const finish = once((end: () => void) => {
       timer.cancel();
@@ -62,20 +64,20 @@ export class PeerExchanges {
       fail: pending.fail,
     };
     const timer = this.#process.after(remainingMs, () => {
-      pending.fail(new KvError('KV_READ_TIMEOUT', `no answer in ${remainingMs} ms`));
+      pending.fail(new KvError('KV_READ_TIMEOUT', `no reply in ${remainingMs} ms`));
     });
     if (server === undefined) this.#waiting.add(entry);
     else entry.start(server);
   }
 
-  /** The connection is there. */
+  /** Sends the queued requests once the connection is up. */
   startAll(server: Listener): void {
     const waiting = [...this.#waiting];
     this.#waiting.clear();
     for (const entry of waiting) entry.start(server);
   }
 
-  /** The connection is gone, or never came. */
+  /** Fails all requests when the connection breaks or cannot be established. */
   failAll(error: KvError): void {
     for (const entry of [...this.#waiting, ...this.#open]) entry.fail(error);
   }

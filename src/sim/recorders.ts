@@ -8,7 +8,7 @@ export interface LogLine {
   readonly fields: LogFields;
 }
 
-/** Keeps the last lines of a simulated node, for stories and tests. */
+/** Keeps the most recent log lines of a simulated node, for timelines and tests. */
 export class LogRecorder {
   readonly lines: LogLine[] = [];
   readonly #capacity: number;
@@ -35,13 +35,13 @@ export class LogRecorder {
   }
 }
 
-/** Metrics kept as plain numbers, readable by name and labels. */
+/** Stores metrics as plain numbers, readable by name and labels. */
 export class MetricsRecorder implements Metrics {
   readonly #cells = new Map<string, { value: number }>();
   readonly #readers = new Map<string, () => number>();
   readonly #families = new Map<string, (labels: Labels) => number | undefined>();
 
-  /** The sum of a counter or histogram, or the value of a gauge; zero when it was never touched. */
+  /** The sum of a counter or histogram, or the value of a gauge. Zero if never recorded. */
   value(name: string, labels: Labels = {}): number {
     const key = keyOf(name, labels);
     const read = this.#readers.get(key)?.() ?? this.#families.get(name)?.(labels);

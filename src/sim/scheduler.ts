@@ -4,8 +4,8 @@ import { EventQueue } from './event-queue.js';
 import { Trace } from './trace.js';
 
 /**
- * Calls `run` until it returns false, each time after all microtasks of the time before.
- * It is injected, because only the real event loop knows when no microtask is left.
+ * Calls `run` until it returns false, draining all microtasks between calls. It is injected because
+ * only the real event loop knows when the microtask queue is empty.
  */
 export type Turns = (run: () => boolean) => Promise<void>;
 
@@ -15,12 +15,15 @@ interface ScheduledEvent {
   run: (() => void) | undefined;
 }
 
-/** What time moves on by, at least, when it moves: a nanosecond. */
+/** The step used when a delay would round to zero: one nanosecond. */
 const TICK_MS = 1e-6;
 
-/** Virtual time: events run one by one in the order (time, sequence), and all microtasks of one run before the next begins. */
+/**
+ * Runs events in virtual time, ordered by time and then sequence. All microtasks of one event
+ * finish before the next event starts.
+ */
 export class Scheduler {
-  /** What has happened, as a hash: each event adds its time and its place. */
+  /** A hash of the run, to which each event adds its time and sequence number. */
   readonly trace = new Trace();
   readonly #events = new EventQueue<ScheduledEvent>();
   readonly #turns: Turns;
@@ -42,7 +45,7 @@ export class Scheduler {
     return this.#executed;
   }
 
-  /** Runs `run` once, `delayMs` of virtual time from now, after everything that is due earlier. */
+  /** Schedules `run` once, `delayMs` of virtual time from now. */
   after(delayMs: number, run: () => void): Timer {
     const atMs = laterThan(this.#nowMs, delayMs);
     const event: ScheduledEvent = { atMs, sequence: this.#sequence++, run };
@@ -54,20 +57,20 @@ export class Scheduler {
     };
   }
 
-  /** Lets `durationMs` of virtual time pass. */
+  /** Advances virtual time by `durationMs`. */
   async advance(durationMs: number): Promise<void> {
     const endMs = this.#nowMs + durationMs;
     await this.#turns(() => this.#stepUntil(endMs));
     this.#nowMs = endMs;
   }
 
-  /** Runs until `condition` holds; fails when that takes more than `limitMs` of virtual time. */
+  /** Runs until `condition` holds. Throws after `limitMs` of virtual time. */
   async until(condition: () => boolean, limitMs: number): Promise<void> {
     const met = await this.reached(condition, limitMs);
     assert(met, `the condition did not come true within ${limitMs} ms of virtual time`);
   }
 
-  /** Runs until `condition` holds, for at most `limitMs` of virtual time; says whether it does. */
+  /** Runs until `condition` holds or `limitMs` of virtual time passes. Returns whether it holds. */
   async reached(condition: () => boolean, limitMs: number): Promise<boolean> {
     const endMs = this.#nowMs + limitMs;
     let met = false;
@@ -78,7 +81,9 @@ export class Scheduler {
     return met;
   }
 
-  /** Runs until the promise settles, and gives its value; fails when that takes more than `limitMs` of virtual time. */
+  /**
+   * Runs until the promise settles and returns its value. Throws after `limitMs` of virtual time.
+   */
   async settle<T>(promise: Promise<T>, limitMs: number): Promise<T> {
     let settled = false;
     const mark = (): void => {
@@ -89,7 +94,7 @@ export class Scheduler {
     return await promise;
   }
 
-  /** Runs the next event; false when none is due by `endMs`. */
+  /** Runs the next event. Returns false if none is due by `endMs`. */
   #stepUntil(endMs: number): boolean {
     for (let next = this.#events.peek(); next !== undefined; next = this.#events.peek()) {
       if (next.run !== undefined && next.atMs > endMs) return false;
@@ -106,7 +111,10 @@ export class Scheduler {
   }
 }
 
-/** A delay that is lost in rounding would be no delay: whoever waits for the rest of a span would wait for ever, at one time. */
+/**
+ * Ensures that a positive delay advances time. If rounding swallowed it, code that waits for the
+ * remainder of a duration would loop forever at one instant.
+ */
 function laterThan(nowMs: number, delayMs: number): number {
   const atMs = nowMs + Math.max(0, delayMs);
   return delayMs > 0 && atMs === nowMs ? nowMs + TICK_MS : atMs;

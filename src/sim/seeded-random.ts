@@ -1,7 +1,7 @@
 import type { Random } from '../env/random.js';
 import { Prng } from '../stdx/prng.js';
 
-/** Chance that depends on a seed alone. */
+/** Randomness determined entirely by a seed. */
 export class SeededRandom implements Random {
   readonly #prng: Prng;
 

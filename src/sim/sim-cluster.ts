@@ -24,55 +24,58 @@ import { addressesOf, clientAddressOf, peerAddressOf, type SimMachine } from './
 import { SimProcess } from './sim-process.js';
 import type { Survivors } from './survivors.js';
 
-/** How long one step of the disk of a machine takes, in ms; zero lets it go at once. */
+/** Duration of one disk operation on a machine, in ms. Zero means no delay. */
 export type DiskDelay = (machine: string, step: DiskStep) => number;
 
-/** What somebody who watches the cluster is told. */
+/** Callbacks for node lifecycle events. */
 export interface ClusterObserver {
-  /** Before the process has done anything; what it is given of the world may be wrapped. */
+  /** Called before the process runs. May return a wrapped env. */
   launched(run: NodeRun, env: NodeEnv): NodeEnv;
   up(run: NodeRun): void;
-  /** It did not start, or ended itself. */
+  /** Called when the node fails to start or exits with an error. */
   failed(run: NodeRun, error: Error): void;
 }
 
 export interface SimClientOptions extends Partial<
   Pick<ClientOptions, 'endpoints' | 'routing' | 'timeoutMs'>
 > {
-  /** Sees each request before it is sent. */
+  /** Called before each request is sent. */
   readonly onRequest?: ((request: ClientRequest) => void) | undefined;
 }
 
 const START_MS = 60_000;
-/** Every range is repaired many times within a run, and within the time that deletes are kept. */
+/** Short enough to repair every range many times per run, and within the grace period. */
 const REPAIR_CYCLE_MS = 60_000;
 const VNODES = 16;
 
-/** Whole nodes and clients over virtual time: the production code, an env in memory. */
+/** Runs production nodes and clients in virtual time on an in-memory env. */
 export class SimCluster {
   readonly scheduler: Scheduler;
   readonly network: SimNetwork;
   readonly random: SeededRandom;
-  /** Slow disks; may be changed while they are in use. */
+  /** Disk latency. Can be changed while nodes are running. */
   diskDelayMs: DiskDelay = () => 0;
-  /** Whether the unlikely branch is taken, in all nodes. */
+  /** Decides buggify points for all nodes. */
   buggify: Buggify = () => false;
   observer: ClusterObserver | undefined;
-  /** Where a machine stands: each on a host of its own. */
+  /** A machine's location. By default each has a separate host. */
   locationOf: (name: string) => NodeOptions['location'] = (name) => ({
     host: name,
     rack: 'rack1',
     dc: 'dc1',
   });
-  /** Of the cluster that `boot` makes. */
+  /** Settings for the cluster that `boot` creates. */
   settings: ClusterSettings = DEFAULT_SETTINGS;
   readonly #machines = new Map<string, SimMachine>();
   readonly #runs = new Map<string, NodeRun>();
 
-  /** Whether stores keep their values in a log, as in production; a test that looks into a store may do without. */
+  /**
+   * Whether stores use the record log, as in production. Tests that inspect a store can leave it
+   * off.
+   */
   hasRecordLog = false;
 
-  /** How nodes are started from now on, when not as usual. */
+  /** Option overrides for nodes started from now on. */
   startOptions: Partial<
     Pick<NodeOptions, 'acceptLoss' | 'answerAdmin' | 'repairCycleMs' | 'scrubCycleMs' | 'vnodes'>
   > = {};
@@ -83,7 +86,7 @@ export class SimCluster {
     this.network = new SimNetwork(scheduler, this.random);
   }
 
-  /** A cluster of `count` nodes n1, n2 ..., all of which know each other. */
+  /** Starts `count` nodes (n1, n2, ...) and waits until they all see each other. */
   async boot(count: number): Promise<readonly NodeRun[]> {
     const first = await this.start('n1', {
       kind: 'init',
@@ -106,7 +109,7 @@ export class SimCluster {
     return [...this.#runs.values()].filter((run) => run.isUp());
   }
 
-  /** The processes that run: up, or about to be. */
+  /** The nodes that are up or starting. */
   processes(): readonly NodeRun[] {
     return [...this.#runs.values()];
   }
@@ -118,7 +121,7 @@ export class SimCluster {
     return run;
   }
 
-  /** The run of a node that is up, or about to be; undefined when no process runs. */
+  /** The run of a node that is up or starting, or undefined if it has no process. */
   find(name: string): NodeRun | undefined {
     return this.#runs.get(name);
   }
@@ -131,7 +134,10 @@ export class SimCluster {
     return [...this.#machines.values()];
   }
 
-  /** A machine with a disk of before: a clone, or an old image. Replaces the machine of that name, but for its clock. */
+  /**
+   * Adds a machine with the given disk, such as a clone or stale image. Replaces any machine of
+   * that name, but keeps its clock and log.
+   */
   addMachine(name: string, disk: MemoryDisk): SimMachine {
     const known = this.#machines.get(name);
     const clock = known?.clock ?? new MachineClock(() => this.scheduler.nowMs());
@@ -141,15 +147,15 @@ export class SimCluster {
     return machine;
   }
 
-  /** Takes a machine away on which nothing runs. */
+  /** Removes a machine that has no running process. */
   removeMachine(name: string): void {
-    assert(!this.#runs.has(name), `${name} still runs`);
+    assert(!this.#runs.has(name), `${name} is still running`);
     this.#machines.delete(name);
   }
 
   /**
-   * Starts a node on its machine, and waits until it serves.
-   * @throws KvError as KvNode.start, or that with which it ended itself meanwhile
+   * Starts a node on its machine and waits until it is serving.
+   * @throws KvError from `KvNode.start`, or the fatal error that stopped the node during start-up
    */
   async start(name: string, intent: NodeIntent = { kind: 'restart' }): Promise<NodeRun> {
     const run = this.launch(name, intent);
@@ -157,9 +163,9 @@ export class SimCluster {
     return run;
   }
 
-  /** Starts a node on its machine, and leaves it to itself. */
+  /** Starts a node on its machine without waiting for it. */
   launch(name: string, intent: NodeIntent = { kind: 'restart' }): NodeRun {
-    assert(!this.#runs.has(name), `${name} runs already`);
+    assert(!this.#runs.has(name), `${name} is already running`);
     const machine = this.machine(name);
     const process = new SimProcess(name, this.scheduler, machine.clock);
     const run = new NodeRun({ machine, process, metrics: new MetricsRecorder() });
@@ -169,7 +175,8 @@ export class SimCluster {
     };
     KvNode.start({
       env: this.#envOf(run, failed),
-      // A directory knows the name of its node: the machine of a copy has another.
+      // On restart the name comes from the data directory, because a clone's machine has a
+      // different name.
       name: intent.kind === 'restart' ? undefined : name,
       location: this.locationOf(name),
       addresses: machine.addresses,
@@ -185,26 +192,26 @@ export class SimCluster {
     return run;
   }
 
-  /** As SIGKILL and loss of power: the process is gone, and with it all that was not synced. */
+  /** Simulates SIGKILL or power loss. `left` decides which unsynced writes survive. */
   kill(name: string, left: 'lost' | 'kept' | Survivors = 'lost'): void {
     const run = this.#runs.get(name);
-    assert(run !== undefined, `${name} does not run`);
+    assert(run !== undefined, `${name} is not running`);
     this.#end(run, left);
   }
 
-  /** As SIGTERM: it drains, and its process ends when `drained` resolves. */
+  /** Simulates SIGTERM: the node drains, then its process exits. */
   async drain(name: string): Promise<void> {
     const run = this.at(name);
     await run.node.drain();
     if (this.#runs.get(name) === run) this.#end(run, 'lost');
   }
 
-  /** Steps the wall clock of a machine, now and for its later starts. */
+  /** Steps a machine's wall clock. The offset survives restarts. */
   stepClock(name: string, byMs: number): void {
     this.machine(name).clock.jump(byMs);
   }
 
-  /** Cuts a machine off all the others, in both directions, until the network is healed. */
+  /** Isolates a machine in both directions until the network is healed. */
   isolate(name: string): void {
     for (const other of this.#machines.keys()) {
       if (other === name) continue;
@@ -213,7 +220,7 @@ export class SimCluster {
     }
   }
 
-  /** True when `count` nodes run, at one epoch, and each believes all the others up. */
+  /** True if `count` nodes are running at the same epoch and all consider each other up. */
   isSettled(count: number): boolean {
     const nodes = this.running();
     if (nodes.length !== count) return false;
@@ -226,7 +233,7 @@ export class SimCluster {
     });
   }
 
-  /** A client on a machine of its own, whose clock may be wrong. */
+  /** Creates a client on a separate machine with an independent clock. */
   client(
     name: string,
     options: SimClientOptions = {},
@@ -305,7 +312,7 @@ export class SimCluster {
   }
 }
 
-/** Small enough that segments are begun, collected and dropped all the time. */
+/** Small enough that segments are constantly created, collected and deleted. */
 const SMALL_LOG: LogLimits = {
   segmentBytes: { most: 64 * 1024, least: 8 * 1024 },
   checkpoint: { bytes: 32 * 1024, operations: 300, ms: 30_000 },

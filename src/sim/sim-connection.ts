@@ -28,7 +28,7 @@ import type { SimNetwork } from './network.js';
 import type { SimProcess } from './sim-process.js';
 import { SMALL_BYTES, type Connection } from './wire.js';
 
-/** A node that runs, as a client's connection finds it. */
+/** The running node behind a client connection. */
 interface SimTarget {
   readonly process: SimProcess;
   readonly node: KvNode;
@@ -38,19 +38,19 @@ export interface SimConnectionParts {
   readonly endpoint: Endpoint;
   readonly process: SimProcess;
   readonly network: SimNetwork;
-  /** The node that runs at the endpoint now. */
+  /** The node currently running at the endpoint. */
   readonly target: () => SimTarget | undefined;
-  /** Sees each request before it is sent. */
+  /** Called before each request is sent. */
   readonly onRequest?: ((request: ClientRequest) => void) | undefined;
 }
 
 type Done<T> = (result: T | KvError) => void;
 
-/** One question, and what its asker is told when there is no answer. */
+/** A request, and the error to report if it gets no response. */
 interface Exchange<T> {
   readonly remainingMs: number;
   readonly bytes: number;
-  /** Once it was sent nobody knows whether it arrived: a broken connection says no more than a late answer. */
+  /** The error for a timeout or a broken connection. In both cases the request may have arrived. */
   readonly late: (why: string) => KvError;
   readonly serve: (target: SimTarget, reply: Done<T>) => void;
   readonly bytesOf: (result: T) => number;
@@ -60,7 +60,7 @@ interface Exchange<T> {
 export class SimConnection implements ClientConnection, Connection {
   readonly endpoint: Endpoint;
   readonly #parts: SimConnectionParts;
-  /** What is under way, and the process that it was sent to. */
+  /** Pending requests and their target processes. */
   readonly #open = new Map<(why: string) => void, SimProcess>();
   #broken = false;
   #closed = false;
@@ -221,7 +221,7 @@ export class SimConnection implements ClientConnection, Connection {
           late: (why) => this.#unreachable(why),
           serve: (target, reply) => {
             question(target.node.admin).then(reply, (error: unknown) => {
-              // A defect ends the run, instead of looking like an answer.
+              // A bug must stop the run instead of looking like an error response.
               if (!(error instanceof KvError)) throw error;
               reply(error);
             });
@@ -257,7 +257,7 @@ export class SimConnection implements ClientConnection, Connection {
     };
     this.#open.set(lose, target.process);
     const timer = process.after(exchange.remainingMs, () => {
-      lose('the node did not answer');
+      lose('the node did not respond');
     });
     const request = { from: process, to: target.process, bytes: exchange.bytes };
     const serve = (): void => {

@@ -19,13 +19,16 @@ import { PeerExchanges, type Pending, type Send } from './peer-exchanges.js';
 import type { SimProcess } from './sim-process.js';
 import { SMALL_BYTES, type Connection, type Listener, type SimWire } from './wire.js';
 
-/** What a call weighs on a link beside the usual, in bytes. */
+/** A call's payload sizes in bytes, on top of `SMALL_BYTES`. */
 interface CallWeight<Reply> {
   readonly sent: number;
   readonly received: (reply: Reply) => number;
 }
 
-/** A PeerLink over the simulated network: one hello per connection, then requests by function call with latency. */
+/**
+ * A `PeerLink` over the simulated network. Each connection exchanges hellos, then carries requests
+ * as delayed function calls.
+ */
 export class SimLink implements PeerLink, Connection {
   readonly address: PeerAddress;
   readonly #network: SimWire;
@@ -34,7 +37,7 @@ export class SimLink implements PeerLink, Connection {
   readonly #exchanges: PeerExchanges;
   #state: LinkState = 'idle';
   #server: Listener | undefined;
-  /** What this side said of itself when the connection was made. */
+  /** The hello that this side sent when it connected. */
   #sent: Hello | undefined;
   #remote: Hello | undefined;
   #lastError: KvError;
@@ -74,7 +77,7 @@ export class SimLink implements PeerLink, Connection {
 
   data(request: DataRequest, remainingMs: number, done: (reply: DataReply) => void): void {
     const bytes = request.key.length + (request.kind === 'write' ? request.record.length : 0);
-    // One request may be larger than the bound by itself: it goes when it is alone.
+    // An empty queue accepts even a request that exceeds the bound.
     if (this.#queuedBytes > 0 && this.#queuedBytes + bytes > LIMITS.peerQueueBytes) {
       done({ kind: 'failed', code: 'KV_OVERLOADED', message: 'the queue to the peer is full' });
       return;
@@ -150,7 +153,7 @@ export class SimLink implements PeerLink, Connection {
   resetBy(process: SimProcess): void {
     const server = this.#server;
     if (server?.process !== process) return;
-    // The machine tells of it, though the process is gone.
+    // The peer's OS sends the reset even though the process is gone.
     const latencyMs = this.#network.latencyMs(process.name, this.#own.process.name);
     this.#own.process.after(latencyMs, () => {
       if (this.#server === server) this.broken('the connection was reset');
@@ -189,7 +192,8 @@ export class SimLink implements PeerLink, Connection {
               }, weight.received(reply));
             },
             (error: unknown) => {
-              // Production tells a defect to the peer; here it ends the run, instead of looking like an answer.
+              // Production reports a bug to the peer. Here it must stop the run instead of looking
+              // like a reply.
               if (!(error instanceof KvError)) throw error;
               back(() => {
                 if (refusesIdentity(error.code)) this.#own.handler.refused(this.address, error);
@@ -217,7 +221,7 @@ export class SimLink implements PeerLink, Connection {
     if (this.#state === 'idle') this.#state = 'connecting';
     const deadline = this.#own.process.after(LIMITS.dialMs, () => {
       if (attempt === this.#attempt && this.#state !== 'ready')
-        this.#break(this.#unreachable('no answer to the dial'));
+        this.#break(this.#unreachable('the connection attempt timed out'));
     });
     const server = this.#network.listenerAt(this.address);
     if (server === undefined) {
@@ -249,7 +253,8 @@ export class SimLink implements PeerLink, Connection {
       this.#break(problem);
       return;
     }
-    // It ended while its hello was on the way: its machine resets what nobody listens to.
+    // The peer exited while its hello was in flight, so its OS resets the connection. Otherwise the
+    // link would stay ready forever, and hints and repairs over it would never finish.
     if (this.#network.listenerAt(this.address) !== server) {
       this.#break(this.#unreachable('the connection was reset'));
       return;

@@ -3,7 +3,7 @@ import type { MachineClock } from './machine-clock.js';
 import type { MemoryDisk } from './memory-disk.js';
 import type { LogRecorder } from './recorders.js';
 
-/** Where a simulated node is, and what outlives its restarts. */
+/** A simulated node's addresses and the state that survives its restarts. */
 export interface SimMachine {
   readonly name: string;
   readonly disk: MemoryDisk;
@@ -21,12 +21,12 @@ export function addressesOf(host: string): NodeAddresses {
   return { host, clientPort: CLIENT_PORT, peerPort: PEER_PORT, httpPort: HTTP_PORT };
 }
 
-/** Where its peers reach the node of a machine. */
+/** A machine's address for peers. */
 export function peerAddressOf(host: string): { readonly host: string; readonly port: number } {
   return { host, port: PEER_PORT };
 }
 
-/** Where clients reach the node of a machine. */
+/** A machine's address for clients. */
 export function clientAddressOf(host: string): { readonly host: string; readonly port: number } {
   return { host, port: CLIENT_PORT };
 }

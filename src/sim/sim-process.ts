@@ -3,8 +3,8 @@ import { MachineClock } from './machine-clock.js';
 import type { Scheduler } from './scheduler.js';
 
 /**
- * One run of a simulated process: its timers die with it, and wait while it is paused; time is that of its machine.
- * A restart is a new SimProcess.
+ * A simulated process that uses its machine's clock. Its timers wait while it is paused and never
+ * fire after it is killed. A restart creates a new `SimProcess`.
  */
 export class SimProcess implements Clock {
   readonly name: string;
@@ -45,31 +45,31 @@ export class SimProcess implements Clock {
     });
     return {
       cancel: () => {
-        // It may be due already, and wait for the resume.
+        // The timer may already be due and queued for the resume.
         cancelled = true;
         timer.cancel();
       },
     };
   }
 
-  /** Runs something in this process: at once, at the resume when it is paused, never when it is dead. */
+  /** Runs `work` immediately, or on resume if the process is paused. A dead process drops it. */
   run(work: () => void): void {
     if (!this.#alive) return;
     if (this.#paused) this.#deferred.push(work);
     else work();
   }
 
-  /** Steps the wall clock of its machine; the monotonic one goes on. */
+  /** Steps the machine's wall clock without affecting the monotonic clock. */
   jumpClock(byMs: number): void {
     this.clock.jump(byMs);
   }
 
-  /** As SIGSTOP: nothing runs until `resume`. */
+  /** Like SIGSTOP: nothing runs until `resume`. */
   pause(): void {
     this.#paused = true;
   }
 
-  /** As SIGCONT: what was due meanwhile runs now, in order, each in a turn of its own. */
+  /** Like SIGCONT: deferred work runs in order, each item as a separate event. */
   resume(): void {
     this.#paused = false;
     const due = this.#deferred;
@@ -77,7 +77,7 @@ export class SimProcess implements Clock {
     for (const work of due) this.after(0, work);
   }
 
-  /** As SIGKILL: nothing of it ever runs again. */
+  /** Like SIGKILL: nothing in this process runs again. */
   kill(): void {
     this.#alive = false;
     this.#deferred.length = 0;

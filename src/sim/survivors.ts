@@ -1,12 +1,18 @@
 import type { Random } from '../env/random.js';
 
-/** A batch of an ordered map, a page or the length of a log file, or the name that a file gets or loses. */
+/**
+ * A unit that a crash keeps or loses: a storage batch, or a log file's page, length or directory
+ * entry.
+ */
 export type CrashPiece = 'batch' | 'page' | 'length' | 'name';
 
-/** Whether a piece of what was not yet durable got to the disk before a crash; asked for one after the other, in the order of the changes. */
+/**
+ * Decides whether an unsynced piece reached the disk before a crash. Called for each piece in the
+ * order of the changes.
+ */
 export type Survivors = (piece: CrashPiece) => boolean;
 
-/** Leaves any part of what was not durable: nearly all, nearly nothing, or anything between. */
+/** Keeps a random fraction of the unsynced pieces, from almost none to almost all. */
 export function drawnSurvivors(random: Random): Survivors {
   const share = random.nextFloat();
   return () => random.nextFloat() < share;

@@ -1,18 +1,19 @@
 /**
- * A running hash of all that happens in a simulated world: two runs with equal hashes did the same, step by step.
- * Two lanes of 32 bits, each the mixing step of Murmur3; no step depends on an engine's floating-point library.
+ * A running hash of a simulation's events. Runs with equal hashes executed the same steps. It uses
+ * two 32-bit lanes of the Murmur3 mixing step and does not depend on the engine's floating-point
+ * library.
  */
 export class Trace {
   #low = 0x9747b28c;
   #high = 0x5bd1e995;
 
-  /** Takes in a whole number; only its low 32 bits count. */
+  /** Adds the low 32 bits of an integer. */
   number(value: number): void {
     this.#low = mix(this.#low, value | 0, 0xcc9e2d51);
     this.#high = mix(this.#high, value | 0, 0x85ebca6b);
   }
 
-  /** Takes in a time in ms with its fraction, to a 2^20th of a ms. */
+  /** Adds a time with a resolution of 2^-20 ms. */
   time(ms: number): void {
     const whole = Math.floor(ms);
     this.number(whole);

@@ -1,4 +1,4 @@
-/** A message's way and weight. */
+/** A message's route and size. */
 export interface Freight {
   readonly from: string;
   readonly to: string;
@@ -7,14 +7,14 @@ export interface Freight {
 
 type Waiting = (() => void)[];
 
-/** What stops or delays messages between machines: cuts, clogs, resets, and links that are busy. */
+/** Tracks the cuts, clogs, resets and bandwidth queues that drop or delay messages. */
 export class TrafficRules {
   readonly #cuts = new Map<string, number>();
   readonly #clogs = new Map<string, { depth: number; readonly waiting: Waiting }>();
   readonly #resets = new Map<string, number>();
   readonly #freeAtMs = new Map<string, number>();
 
-  /** Cuts one direction, once more. */
+  /** Cuts one direction. Cuts nest. */
   cut(from: string, to: string): void {
     const way = wayOf(from, to);
     this.#cuts.set(way, (this.#cuts.get(way) ?? 0) + 1);
@@ -39,7 +39,7 @@ export class TrafficRules {
     for (const { waiting } of clogs) for (const arrive of waiting) arrive();
   }
 
-  /** What arrives in this direction waits from now on. */
+  /** Starts holding messages in this direction. */
   clog(from: string, to: string): void {
     const way = wayOf(from, to);
     const clog = this.#clogs.get(way);
@@ -47,7 +47,7 @@ export class TrafficRules {
     else clog.depth += 1;
   }
 
-  /** Ends one clog of this direction; with the last of them all that waits arrives, in order. */
+  /** Ends one clog in this direction. Ending the last one delivers the held messages in order. */
   unclog(from: string, to: string): void {
     const way = wayOf(from, to);
     const clog = this.#clogs.get(way);
@@ -58,12 +58,12 @@ export class TrafficRules {
     for (const arrive of clog.waiting) arrive();
   }
 
-  /** Where a message of this direction must wait; undefined lets it through. */
+  /** The queue of held messages, or undefined if this direction is not clogged. */
   clogOf(from: string, to: string): Waiting | undefined {
     return this.#clogs.size === 0 ? undefined : this.#clogs.get(wayOf(from, to))?.waiting;
   }
 
-  /** Notes that the connections between two machines broke now. */
+  /** Records a reset of the connections between two machines. */
   reset(one: string, other: string, atMs: number): void {
     this.#resets.set(wayOf(one, other), atMs);
     this.#resets.set(wayOf(other, one), atMs);
@@ -75,7 +75,7 @@ export class TrafficRules {
     return (this.#resets.get(wayOf(from, to)) ?? Number.NEGATIVE_INFINITY) > sentMs;
   }
 
-  /** How long a message waits, and takes, to get onto its link. */
+  /** Queues a message on its link and returns its queueing and transmission delay. */
   queue({ from, to, bytes }: Freight, nowMs: number, bytesPerMs: number | undefined): number {
     if (bytesPerMs === undefined) return 0;
     const way = wayOf(from, to);

@@ -10,37 +10,37 @@ export interface Listener {
   readonly hello: () => Hello;
 }
 
-/** One message on its way. */
+/** A message in flight. */
 export interface Parcel {
   readonly from: SimProcess;
   readonly to: SimProcess;
-  /** What it weighs on a link of limited bandwidth. */
+  /** Size, for bandwidth limits. */
   readonly bytes: number;
-  /** Runs in the process `to` when it arrives; perhaps twice, perhaps never. */
+  /** Runs in the target process on arrival, which may happen twice or never. */
   readonly deliver: () => void;
 }
 
-/** One side's end of a connection. */
+/** One end of a connection. */
 export interface Connection {
   belongsTo(process: SimProcess): boolean;
-  /** True when it goes from one of the machines to the other. */
+  /** True if it connects these two machines, in either direction. */
   joins(one: string, other: string): boolean;
-  /** The process at the other end is gone: it breaks, some latency from now, if that is its other end. */
+  /** Breaks the connection after the link's latency if `process`, now gone, was its peer. */
   resetBy(process: SimProcess): void;
-  /** It breaks now. */
+  /** Breaks the connection immediately. */
   broken(why: string): void;
 }
 
-/** What a link asks of the network it runs over. */
+/** The network operations that a link needs. */
 export interface SimWire {
   readonly random: Random;
-  /** Latency of one message, drawn now. */
+  /** Draws the latency of one message. */
   latencyMs(from: string, to: string): number;
   listenerAt(address: PeerAddress): Listener | undefined;
-  /** Delivers some latency from now, unless the message is lost. */
+  /** Delivers a message after the link's latency, unless it is lost. */
   send(parcel: Parcel): void;
   forget(connection: Connection): void;
 }
 
-/** What a message without a payload of note weighs. */
+/** Size of a message without a significant payload. */
 export const SMALL_BYTES = 128;

@@ -5,14 +5,16 @@ import { lostWrites } from './lost-writes.js';
 import { expiredValues, neverWritten } from './read-values.js';
 import { versionsBack } from './versions-back.js';
 
-/** Violations of one rule by one key that are told: the first show what is wrong. */
+/** Maximum violations reported per rule and key. The first few are enough to show the problem. */
 const TOLD = 3;
 
-/** What a history shows. */
 export interface HistoryCheck {
-  /** In the order in which they were noticed. */
+  /** In order of detection. */
   readonly violations: readonly Violation[];
-  /** What was held against a register: keys, operations on them, and keys whose search was given up. */
+  /**
+   * Linearizability coverage: keys checked, their operations, and keys whose search hit the step
+   * limit.
+   */
   readonly linearized: {
     readonly keys: number;
     readonly operations: number;
@@ -20,7 +22,7 @@ export interface HistoryCheck {
   };
 }
 
-/** The rules that hold for each key; each yields its violations in the order in which the operations began. */
+/** Per-key rules. Each yields its violations in order of operation start. */
 const RULES: readonly ((key: KeyHistory) => Generator<Violation>)[] = [
   neverWritten,
   expiredValues,
@@ -28,7 +30,7 @@ const RULES: readonly ((key: KeyHistory) => Generator<Violation>)[] = [
   versionsBack,
 ];
 
-/** Holds a history against all rules about what was read and written, in time that grows hardly faster than its length. */
+/** Checks a history against all read and write rules, in near-linear time. */
 export function checkHistory(history: readonly HistoryOperation[]): HistoryCheck {
   const violations: Violation[] = [];
   const linearized = { keys: 0, operations: 0, undecided: 0 };

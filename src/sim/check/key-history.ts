@@ -6,18 +6,17 @@ import type {
   HistoryVersion,
 } from '../workload/history.js';
 
-/** What was done to one key, split into what the rules ask for; both lists in the order in which the operations began. */
+/** The reads and writes of one key, each in start order. */
 export interface KeyHistory {
   readonly key: string;
-  /** Those that were answered: one that failed, or still runs, says nothing. */
+  /** Successful reads only. A failed or pending read proves nothing. */
   readonly reads: readonly AnsweredRead[];
-  /** All that may have had an effect, and those that must not have. */
+  /** All writes, including those that must not have taken effect. */
   readonly writes: readonly AttemptedWrite[];
 }
 
 type ReadAnswer = Extract<HistoryResult, { readonly kind: 'read' }>;
 
-/** A read that was answered. */
 export interface AnsweredRead {
   readonly operation: HistoryOperation;
   readonly strong: boolean;
@@ -25,29 +24,32 @@ export interface AnsweredRead {
   readonly answer: ReadAnswer;
 }
 
-/** A write, and what its client knows of its fate. */
+/** A write and its outcome as the client saw it. */
 export interface AttemptedWrite {
   readonly operation: HistoryOperation;
   readonly strong: boolean;
-  /** One that has not ended is `unknown`. */
+  /** A pending write is `unknown`. */
   readonly outcome: 'acknowledged' | 'not_applied' | 'unknown';
-  /** Under which it was acknowledged. */
+  /** The acknowledged version. */
   readonly version: HistoryVersion | undefined;
-  /** Place at which its client heard; Infinity for one that still runs. */
+  /** History position at which the client got the result, or Infinity while pending. */
   readonly endAt: number;
-  /** From here on it has taken effect, and never does again: the end of one acknowledged at a strong level, or Infinity. */
+  /**
+   * Position by which the write has taken effect and cannot do so again: its end if acknowledged at
+   * a strong level, otherwise Infinity.
+   */
   readonly settledAt: number;
-  /** No version of it expires before; Infinity without a time to live. */
+  /** Earliest expiry of any of its versions, or Infinity without a TTL. */
   readonly expiresFromMs: number;
 }
 
-/** An acknowledged write at a strong level: what the promises of the store are about. */
+/** A write acknowledged at a strong level, which the store's guarantees cover. */
 export interface SettledWrite extends AttemptedWrite {
   readonly end: HistoryEnd;
   readonly version: HistoryVersion;
 }
 
-/** The history of each key, in the order in which the keys were first used. */
+/** Splits a history by key, in order of first use. */
 export function byKey(history: readonly HistoryOperation[]): readonly KeyHistory[] {
   const keys = new Map<string, { reads: AnsweredRead[]; writes: AttemptedWrite[] }>();
   for (const operation of [...history].sort((a, b) => a.startAt - b.startAt)) {
@@ -68,7 +70,7 @@ export function settledWrites(key: KeyHistory): readonly SettledWrite[] {
   return key.writes.flatMap((write) => {
     const { operation, strong, version } = write;
     if (!strong || version === undefined) return [];
-    assert(operation.end !== undefined, 'a write with an answer has ended');
+    assert(operation.end !== undefined, 'an acknowledged write has ended');
     return [{ ...write, version, end: operation.end }];
   });
 }
@@ -83,7 +85,7 @@ function attempted(operation: HistoryOperation): AttemptedWrite {
   const { end } = operation;
   const strong = isStrong(operation.level);
   const result = end?.result;
-  assert(result?.kind !== 'read', 'a write is not answered as a read');
+  assert(result?.kind !== 'read', 'a write has no read result');
   const version = result?.kind === 'written' ? result.version : undefined;
   const endAt = end?.at ?? Infinity;
   return {
@@ -101,19 +103,24 @@ function outcomeOf(result: HistoryResult | undefined): 'not_applied' | 'unknown'
   return result?.kind === 'failed' ? result.outcome : 'unknown';
 }
 
-/** A write is stamped again only upward, and its expiry moves along: the first stamp tells the earliest. */
+/**
+ * Restamping only raises the timestamp and the expiry, so the first timestamp gives the earliest
+ * expiry.
+ */
 function expiresFromMs(operation: HistoryOperation, version: HistoryVersion | undefined): number {
   if (operation.ttlMs === undefined) return Infinity;
   const stamp = operation.stamped ?? version;
-  // Stamped by its coordinator, and never heard of: it may have expired whenever it is looked for.
+  // The coordinator chose the timestamp and the client never learned it, so the write may expire at
+  // any time.
   return stamp === undefined ? -Infinity : stamp.ms + operation.ttlMs;
 }
 
 const STRONG: ReadonlySet<string> = new Set(['quorum', 'all', 'local-quorum', 'each-quorum']);
 
 /**
- * True for the levels that promise something when both the write and the read have one: any two of them share a replica,
- * as long as there is one data centre. `two` of three copies would too, but not while fewer nodes exist.
+ * True for levels that guarantee consistency when both the write and the read use one. Within one
+ * data centre, any two of them share a replica. `two` of three replicas would qualify too, but not
+ * while the cluster has fewer nodes.
  */
 function isStrong(level: string): boolean {
   return STRONG.has(level);

@@ -14,10 +14,13 @@ import { standIns } from './stand-ins.js';
 import { Sweep } from './sweep.js';
 
 /**
- * Reads at a strong level that miss a write acknowledged at one before they began (`acknowledged-write-lost`): what they
- * found had ended before that write began, or has a lower version. The order is that of real time: operations that overlap
- * may have happened in either, and a write that was not acknowledged at a strong level may happen at any time from its start. An absence
- * without a version stands for the newest delete that may have been forgotten by then.
+ * Finds strong reads that miss a strong write acknowledged before they started
+ * (`acknowledged-write-lost`).
+ *
+ * A read misses a write if it returns a lower version, or the result of a write that ended before
+ * the missed one started. Order means real time: overlapping operations may happen in either order,
+ * and a write not acknowledged at a strong level may happen at any time after its start. An absent
+ * result without a version stands for the newest delete that may have been purged by then.
  */
 export function* lostWrites(key: KeyHistory): Generator<Violation> {
   const settled = settledWrites(key);
@@ -44,17 +47,20 @@ export function* lostWrites(key: KeyHistory): Generator<Violation> {
   }
 }
 
-/** What may have put there what a read found: the write that settled last, or nobody. */
+/** The last write to settle that could have produced a read's result, if any. */
 interface Explanation {
   readonly settledAt: number;
   readonly write: AttemptedWrite | undefined;
 }
 
 const NOBODY: Explanation = { settledAt: -Infinity, write: undefined };
-/** What was forgotten is judged by its version alone. */
+/** A possibly purged record is checked only by its version. */
 const UNTOLD: Explanation = { settledAt: Infinity, write: undefined };
 
-/** The latest explanation of each strong read; undefined for values that nobody wrote, which another rule reports. */
+/**
+ * The latest explanation of each strong read. Undefined for values that were never written, which
+ * another rule reports.
+ */
 function explain({
   reads,
   writes,
@@ -103,11 +109,11 @@ function overwritten(
   lost: SettledWrite,
   found: AttemptedWrite | undefined,
 ): Violation {
-  const acknowledged = `${describeOperation(lost.operation)}, acknowledged before the read began`;
+  const acknowledged = `${describeOperation(lost.operation)}, acknowledged before the read started`;
   const stale =
     found === undefined
-      ? 'and no write that began in time explains that'
-      : `and ${describeOperation(found.operation)} had ended before that write began`;
+      ? 'and no write started early enough to explain that'
+      : `and ${describeOperation(found.operation)} ended before that write started`;
   return lostWrite(read, {
     message: `${describeAnswer(read)}, not ${acknowledged}, ${stale}`,
     operations: [...(found === undefined ? [] : [found.operation.id]), lost.operation.id],
@@ -115,7 +121,7 @@ function overwritten(
 }
 
 function behind(read: AnsweredRead, lost: SettledWrite): Violation {
-  const acknowledged = `${describeOperation(lost.operation)}, acknowledged before the read began`;
+  const acknowledged = `${describeOperation(lost.operation)}, acknowledged before the read started`;
   return lostWrite(read, {
     message: `${describeAnswer(read)}, below the version of ${acknowledged}`,
     operations: [lost.operation.id],

@@ -6,8 +6,9 @@ import type { AnsweredRead, AttemptedWrite, KeyHistory } from './key-history.js'
 import { writersByVersion } from './writers-by-version.js';
 
 /**
- * Reads, at any level, of what nobody wrote to the key (`value-never-written`): an unknown value, one whose put had not begun or
- * said that it was not applied, and a value or an absence under the version of a write that wrote something else.
+ * Finds reads, at any level, whose result was never written to the key (`value-never-written`).
+ * This covers unknown values, values whose put had not started or was reported as not applied, and
+ * results that carry the version of a different write.
  */
 export function* neverWritten(key: KeyHistory): Generator<Violation> {
   const puts = new Map(key.writes.map((write) => [write.operation.value, write]));
@@ -20,13 +21,16 @@ export function* neverWritten(key: KeyHistory): Generator<Violation> {
       const reason = impossibleValue(read, put);
       if (reason !== undefined) yield unwritten(read, put, reason);
       else if (writers !== undefined && put !== undefined && !writers.includes(put))
-        yield unwritten(read, writers[0], 'whose version that is');
+        yield unwritten(read, writers[0], 'which wrote that version');
     } else if (writers?.every((writer) => !leaves(writer, read)) === true)
-      yield unwritten(read, writers[0], 'whose version that is');
+      yield unwritten(read, writers[0], 'which wrote that version');
   }
 }
 
-/** Reads, at any level, of a value that had expired on the slowest clock when they began (`expired-value-returned`). */
+/**
+ * Finds reads, at any level, of a value that had expired on the slowest clock when they started
+ * (`expired-value-returned`).
+ */
 export function* expiredValues(key: KeyHistory): Generator<Violation> {
   const puts = new Map(key.writes.map((write) => [write.operation.value, write.operation]));
   for (const read of key.reads) {
@@ -51,13 +55,13 @@ function impossibleValue(
   { operation, end, answer }: AnsweredRead,
   put: AttemptedWrite | undefined,
 ): string | undefined {
-  if (answer.value === undefined) return 'a get that finds something has its value';
-  if (put === undefined) return `nobody wrote that to ${operation.key}`;
+  if (answer.value === undefined) return 'a get that finds a key must return its value';
+  if (put === undefined) return `that value was never written to ${operation.key}`;
   if (put.outcome === 'not_applied') return 'which was not applied';
-  return put.operation.startAt > end.at ? 'which began after the read had ended' : undefined;
+  return put.operation.startAt > end.at ? 'which started after the read ended' : undefined;
 }
 
-/** Whether a read may find what it did where this write came last. */
+/** Whether the read's result is possible if this write was the latest. */
 function leaves({ operation, outcome }: AttemptedWrite, { answer, end }: AnsweredRead): boolean {
   if (outcome === 'not_applied') return false;
   if (operation.kind === 'delete' || answer.version === undefined) return !answer.found;

@@ -5,8 +5,9 @@ import type { AnsweredRead, AttemptedWrite, KeyHistory } from './key-history.js'
 import { Sweep } from './sweep.js';
 
 /**
- * For each strong read of nothing without a version: the highest version of what nodes may have forgotten when it ended, a delete or a value that had
- * expired; undefined when that was nothing. It is at or above the version that is missing, or something is lost.
+ * Maps each strong read that found nothing, with no version, to the highest version that may have
+ * been purged when it ended. Candidates are deletes and expired values; the entry is undefined if
+ * there is none. If that version is below the missing one, a write was lost.
  */
 export function standIns(key: KeyHistory): ReadonlyMap<AnsweredRead, HistoryVersion | undefined> {
   const found = new Map<AnsweredRead, HistoryVersion | undefined>();
@@ -40,13 +41,16 @@ function expiresFromMs({ operation, expiresFromMs: fromMs }: AttemptedWrite): nu
   return operation.kind === 'delete' ? -Infinity : fromMs;
 }
 
-/** The time of the earliest stamp under which it may be what a quorum holds. */
+/** The earliest timestamp under which a quorum may hold the write. */
 function stampMs({ operation: { stamped }, strong, version }: AttemptedWrite): number {
   const earliest = strong ? (version ?? stamped) : (stamped ?? version);
   return earliest?.ms ?? -Infinity;
 }
 
-/** The highest version that it may have; what its coordinator has stamped, and nobody heard of, may have any. */
+/**
+ * The write's highest possible version. Unbounded if the coordinator chose it and the client never
+ * learned it.
+ */
 function highestOf({ operation, version }: AttemptedWrite): HistoryVersion {
   return version ?? operation.lastStamped ?? ANY;
 }

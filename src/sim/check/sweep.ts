@@ -1,4 +1,4 @@
-/** Hands out items once each, in the order of a place of theirs, as a front moves up. */
+/** Visits each item once, in position order, as a front advances. */
 export class Sweep<T> {
   readonly #items: readonly T[];
   readonly #placeOf: (item: T) => number;
@@ -9,7 +9,7 @@ export class Sweep<T> {
     this.#placeOf = placeOf;
   }
 
-  /** Calls `visit` with each item whose place is below `front` and that was not handed out before. */
+  /** Calls `visit` for each unvisited item whose position is below `front`. */
   below(front: number, visit: (item: T) => void): void {
     for (; this.#next < this.#items.length; this.#next += 1) {
       const item = this.#items[this.#next]!;

@@ -10,23 +10,26 @@ import { settledWrites, type KeyHistory } from './key-history.js';
 import { standIns } from './stand-ins.js';
 import { Sweep } from './sweep.js';
 
-/** An operation at a strong level that showed its client a version. */
+/** A strong operation that returned a version to its client. */
 interface Shown {
   readonly operation: HistoryOperation;
   readonly end: HistoryEnd;
-  /** It is not below this one; undefined when nothing is known of it. */
+  /** Lower bound of the version, or undefined if unknown. */
   readonly version: HistoryVersion | undefined;
-  /** It is not above this one: another than `version` only for a read of nothing without a version. */
+  /** Upper bound. Differs from `version` only for an absent result without a version. */
   readonly most: HistoryVersion | undefined;
-  /** Of a read: whether there was a value. */
+  /** For a read, whether it found a value. */
   readonly found: boolean | undefined;
 }
 
 /**
- * Versions of one key that go back in real time (`read-went-back`), among operations at strong levels: a read is not behind
- * a read that ended before it began, and an acknowledged write is not behind whatever ended before it began. A read behind
- * a write is a lost write, of another rule. Equal versions are fine, but for a value found where nothing was: it had expired. Nothing
- * without a version is a delete that was forgotten: above all that was seen before, and at most as new as what may be forgotten by then.
+ * Finds strong operations on one key whose versions go backwards in real time (`read-went-back`).
+ *
+ * A read must not be behind a read that ended before it started. An acknowledged write must not be
+ * behind any operation that ended before it started. A read behind a write is a lost write, which
+ * another rule reports. Equal versions are allowed, unless a value reappears after it was seen as
+ * expired. An absent result without a version counts as a purged delete: above every version seen
+ * before, and no newer than the newest that may have been purged.
  */
 export function* versionsBack(key: KeyHistory): Generator<Violation> {
   const writes = settledWrites(key).map((write): Shown => ({
@@ -45,7 +48,7 @@ export function* versionsBack(key: KeyHistory): Generator<Violation> {
   yield* goneBack(writes, [...reads, ...writes]);
 }
 
-/** Those that are behind one that ended before they began. */
+/** Reports each operation that is behind one that ended before it started. */
 function* goneBack(later: readonly Shown[], earlier: readonly Shown[]): Generator<Violation> {
   const ended = new Sweep(earlier, ({ end }) => end.at);
   let highest: Shown | undefined;
@@ -58,7 +61,7 @@ function* goneBack(later: readonly Shown[], earlier: readonly Shown[]): Generato
   }
 }
 
-/** The reads; one of nothing without a version is not below what had been seen before it began. */
+/** Gives each read without a version a lower bound: the highest version seen before it started. */
 function withLeast(reads: readonly Shown[], earlier: readonly Shown[]): readonly Shown[] {
   const ended = new Sweep(earlier, ({ end }) => end.at);
   let highest: Shown | undefined;
@@ -80,8 +83,8 @@ function wentBack(later: Shown, earlier: Shown): Violation {
   const { operation, end } = later;
   const before = describeOperation(earlier.operation);
   const message =
-    `${describeOperation(operation)} has ${shownText(later)}, though ${before}, which had ended ` +
-    `before it began, has ${shownText(earlier)}`;
+    `${describeOperation(operation)} has ${shownText(later)}, but ${before}, which ended ` +
+    `before it started, has ${shownText(earlier)}`;
   const operations = [earlier.operation.id, operation.id];
   return { rule: 'read-went-back', message, key: operation.key, operations, atMs: end.ms };
 }
@@ -89,6 +92,6 @@ function wentBack(later: Shown, earlier: Shown): Violation {
 function shownText({ version, most, found }: Shown): string {
   if (most === undefined) return 'no version';
   if (version === undefined || version !== most)
-    return `no version, and nothing above ${formatVersion(most)} may be forgotten`;
+    return `no version, and nothing above ${formatVersion(most)} can have been purged`;
   return `${found === false ? 'nothing at ' : ''}version ${formatVersion(version)}`;
 }

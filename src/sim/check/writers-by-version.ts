@@ -5,8 +5,9 @@ import type { AttemptedWrite, KeyHistory } from './key-history.js';
 export type WritersByVersion = ReadonlyMap<string, readonly AttemptedWrite[]>;
 
 /**
- * The writes known to have had each version, by its text: from their stamps, from their answers, and from reads of their values.
- * More than one only if a version was given twice.
+ * Maps each formatted version to the writes known to have used it. The sources are client
+ * timestamps, acknowledgements and reads. A version has several writers only if it was issued
+ * twice.
  */
 export function writersByVersion({ reads, writes }: KeyHistory): WritersByVersion {
   const puts = new Map(writes.map((write) => [write.operation.value, write]));
@@ -24,7 +25,7 @@ export function writersByVersion({ reads, writes }: KeyHistory): WritersByVersio
   }
   for (const { answer } of reads) {
     const name = answer.version === undefined ? undefined : formatVersion(answer.version);
-    // A read is no witness against what the writers say.
+    // A version reported by a writer takes precedence over a read.
     if (name !== undefined && answer.value !== undefined && !writers.has(name))
       add(answer.version, puts.get(answer.value));
   }

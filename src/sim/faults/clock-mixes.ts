@@ -1,22 +1,22 @@
 import type { SchedulePlan } from './schedule-plan.js';
 
 /**
- * How far a node's clock is set wrong while the node must go on serving: with the reserve of 4 s by which its stamps
- * may run ahead after a crash, and the step of another node, it stays below the bound of 10 s.
+ * Largest clock step that a node must keep serving through. The skew stays below the 10 s bound
+ * even with another node's step and the 4 s by which timestamps may run ahead after a crash.
  */
 const NODE_STEP_MS = 4_000;
 const HOUR_MS = 3_600_000;
 const CLIENT_STEP_MS = 2_000;
-/** Beyond the bound: writes with such stamps must be refused. */
+/** Exceeds the skew bound, so these writes must be rejected. */
 const CLIENT_FAR_MS = 30_000;
 const DRIFT_PPM = 500;
 
-/** A node's clock is wrong for a while, by no more than it may serve with. */
+/** Skews a node's clock temporarily, within the tolerated bound. */
 export function nodeClockOff(plan: SchedulePlan, atMs: number): boolean {
   return step(plan, { among: plan.nodes, atMs, byMs: eitherWay(plan, [50, NODE_STEP_MS]) });
 }
 
-/** The clock of one node, the only one in a run, is an hour ahead: it must stop coordinating. */
+/** Sets a node's clock an hour ahead, at most once per run. The node must stop coordinating. */
 export function nodeClockHourAhead(plan: SchedulePlan, atMs: number): boolean {
   if (!plan.free('hour', atMs)) return false;
   if (!step(plan, { among: plan.nodes, atMs, byMs: HOUR_MS })) return false;
@@ -24,12 +24,12 @@ export function nodeClockHourAhead(plan: SchedulePlan, atMs: number): boolean {
   return true;
 }
 
-/** A client stamps its writes up to two seconds ahead, or behind. */
+/** Skews a client's clock by up to two seconds in either direction. */
 export function clientClockOff(plan: SchedulePlan, atMs: number): boolean {
   return step(plan, { among: plan.clients, atMs, byMs: eitherWay(plan, [20, CLIENT_STEP_MS]) });
 }
 
-/** A client's clock is off by more than the cluster takes stamps from. */
+/** Skews a client's clock by more than the cluster accepts. */
 export function clientClockFarOff(plan: SchedulePlan, atMs: number): boolean {
   return step(plan, {
     among: plan.clients,
@@ -38,7 +38,7 @@ export function clientClockFarOff(plan: SchedulePlan, atMs: number): boolean {
   });
 }
 
-/** The clocks of a node or a client run too fast, or too slow, for a while. */
+/** Makes the clocks of a node or client run fast or slow for a while. */
 export function clockDrifts(plan: SchedulePlan, atMs: number): boolean {
   const machines = [...plan.nodes, ...plan.clients];
   const steady = machines.filter((machine) => plan.free(`drift ${machine}`, atMs));
@@ -52,7 +52,7 @@ export function clockDrifts(plan: SchedulePlan, atMs: number): boolean {
   return true;
 }
 
-/** Steps a clock now, and steps it back later: one step of a machine at a time. */
+/** Steps a clock and later steps it back. Steps on one machine never overlap. */
 function step(
   plan: SchedulePlan,
   {

@@ -11,32 +11,41 @@ import type { FaultOf } from './fault-parts.js';
 import type { Fault, ScheduledFault } from './fault.js';
 
 /**
- * A clone starts from a copy this old: what its original wrote since is known to its peers by then, so they can tell. A copy that starts
- * at once may lack writes that nobody has heard of; no store can tell that one.
+ * Age of the image that a clone starts from. By then the peers know about the original's later
+ * writes and can detect the clone. A fresh copy may lack writes that no peer knows about yet, which
+ * no store could detect.
  */
 const CLONE_AGE_MS = 5_000;
 
-/** What is left of a disk that is full: less than any reserve, and enough that nothing fails before a node notices. */
+/**
+ * Free space on a full disk: below any reserve, but enough that no write fails before the node
+ * notices.
+ */
 const LEFT_BYTES = 1024 * 1024;
 
-/** A copy of a disk, and the members that were up when it was made: they know how its node went on. */
+/**
+ * A disk image and the members that were up when it was taken, which saw the node's later progress.
+ */
 interface Image {
   readonly disk: MemoryDisk;
   readonly witnesses: readonly string[];
 }
 
-/** Ends the process of a node, if it runs. */
+/** Kills a node's process if it is running. */
 type Kill = (node: string) => void;
 
 export interface DiskFaultParts {
   readonly world: World;
   readonly random: Random;
-  /** What a step of a disk takes when nothing is wrong, in ms. */
+  /** Duration of one operation on a healthy disk. */
   readonly stepMs: () => number;
   readonly kill: Kill;
 }
 
-/** What goes wrong with disks: slow, failing, full and rotten ones, and nodes that start from a disk that is not theirs. */
+/**
+ * Injects slow, failing and full disks and corrupt records, and starts nodes from stale or cloned
+ * disks.
+ */
 export class DiskFaults {
   readonly #world: World;
   readonly #parts: DiskFaultParts;
@@ -52,17 +61,17 @@ export class DiskFaults {
       parts.stepMs() + (this.#slowMs.get(machine) ?? 0);
   }
 
-  /** True when the process runs from a disk that it must not run from. */
+  /** True if the process runs from a stale or cloned disk. */
   isImpostor(process: SimProcess): boolean {
     return this.#impostors.has(process);
   }
 
-  /** True for an old image, or a copy: what lies on it is not what its node has. */
+  /** True for a stale image or a clone, which does not hold the node's current data. */
   isWrongDisk(disk: MemoryDisk): boolean {
     return this.#wrongDisks.has(disk);
   }
 
-  /** Takes the image in time from which a node will be started, if the fault needs one. */
+  /** Schedules taking the disk image that the fault will need, if any. */
   prepare(scheduled: ScheduledFault): void {
     const { atMs, fault } = scheduled;
     const ageMs = imageAgeOf(fault);
@@ -75,7 +84,7 @@ export class DiskFaults {
     });
   }
 
-  /** Disks are as fast as ever. */
+  /** Restores normal disk speed. */
   heal(): void {
     this.#slowMs.clear();
   }
@@ -94,7 +103,7 @@ export class DiskFaults {
     const { disk } = cluster.machine(node);
     for (const folder of [SHARD_FOLDER, LOG_FOLDER]) disk.failWrites(folder, how);
     this.#after(forMs, () => {
-      this.#tell(node, 'gets a disk that works, and is started again');
+      this.#tell(node, 'restarts with a working disk');
       for (const folder of [SHARD_FOLDER, LOG_FOLDER]) disk.healWrites(folder);
       this.#parts.kill(node);
       supervisor.ensure(node);
@@ -105,26 +114,27 @@ export class DiskFaults {
     const { disk } = this.#world.cluster.machine(node);
     disk.setFreeBytes(LEFT_BYTES);
     this.#after(forMs, () => {
-      this.#tell(node, 'has space on its disk again');
+      this.#tell(node, 'has free disk space again');
       disk.setFreeBytes(undefined);
     });
   }
 
-  /** Says whether there was a record that could rot. */
+  /** Returns whether there was a record to corrupt. */
   rot({ node }: FaultOf<'rot'>): boolean {
-    // Until recovery has run, the index may name places that the log has left.
+    // Until recovery has run, the index may point to positions that are no longer in the log.
     if (this.#world.cluster.find(node)?.isUp() !== true) return false;
     const key = damageOneRecord(this.#world.cluster.machine(node).disk, this.#parts.random);
     this.#tell(
       node,
-      key === undefined ? 'has no record that could rot' : `a bit of ${key} flips on its disk`,
+      key === undefined ? 'has no record to corrupt' : `a bit of ${key} flips on its disk`,
     );
     return key !== undefined;
   }
 
   /**
-   * Says whether there was an old image. Of a node that is down the image may be as new as its disk: what it then says is true, and
-   * nobody can tell that another disk will take its place.
+   * Starts a node from a stale image, and returns whether it did. Skips a node that is down,
+   * because the image may be as recent as its disk. The node would then make valid promises, and
+   * swapping the disk back would lose them undetectably.
    */
   rollBack(scheduled: ScheduledFault, { node, forMs }: FaultOf<'rollback'>): boolean {
     const { cluster, supervisor } = this.#world;
@@ -137,7 +147,7 @@ export class DiskFaults {
     cluster.addMachine(node, image);
     this.#impostors.add(cluster.launch(node).process);
     this.#after(forMs, () => {
-      this.#tell(node, 'has its right disk again');
+      this.#tell(node, 'gets its current disk back');
       this.#parts.kill(node);
       cluster.addMachine(node, right);
       supervisor.release(node);
@@ -145,7 +155,7 @@ export class DiskFaults {
     return true;
   }
 
-  /** Says whether there was a node to copy. */
+  /** Returns whether there was a node to clone. */
   clone(scheduled: ScheduledFault, { node, forMs }: FaultOf<'clone'>): boolean {
     const { cluster, supervisor } = this.#world;
     const image = this.#takeImage(scheduled);
@@ -159,11 +169,12 @@ export class DiskFaults {
     cluster.addMachine(copy, image);
     this.#impostors.add(cluster.launch(copy).process);
     this.#after(forMs, () => {
-      // If nothing was written since the copy was made, the later start wins, and its disk is the right one.
+      // If nothing was written after the image was taken, the later start wins and its disk becomes
+      // the current one.
       const took = cluster.find(copy)?.isUp() === true && !original.process.alive();
       this.#tell(
         node,
-        took ? 'goes on with the disk of its copy' : 'its copy is gone, and it is started again',
+        took ? 'continues with the disk of its clone' : 'restarts after its clone is removed',
       );
       this.#parts.kill(copy);
       cluster.removeMachine(copy);
@@ -177,7 +188,10 @@ export class DiskFaults {
     return true;
   }
 
-  /** The image for a fault, unless all who could tell that it is old are gone: no node knows it of itself. */
+  /**
+   * Returns the fault's image only if a peer that can recognise it as stale is up. A node cannot
+   * detect that alone.
+   */
   #takeImage(scheduled: ScheduledFault): MemoryDisk | undefined {
     const image = this.#images.get(scheduled);
     this.#images.delete(scheduled);
@@ -203,13 +217,13 @@ function isMember({ node }: NodeRun): boolean {
   );
 }
 
-/** How old the disk is from which a node is started that must not be; undefined when the fault has none. */
+/** Age of the disk image that the fault needs, or undefined if it needs none. */
 function imageAgeOf(fault: Fault): number | undefined {
   if (fault.kind === 'rollback') return fault.ageMs;
   return fault.kind === 'clone' ? CLONE_AGE_MS : undefined;
 }
 
-/** Flips one bit of one stored record; gives its key, or undefined when nothing is stored. */
+/** Flips one bit in a stored record. Returns its key, or undefined if the store is empty. */
 function damageOneRecord(disk: MemoryDisk, random: Random): string | undefined {
   const keys = disk.keys(SHARD_FOLDER, DATA_KEYS);
   const key = keys[Math.floor(random.nextFloat() * keys.length)];

@@ -1,16 +1,18 @@
 import type { SchedulePlan } from './schedule-plan.js';
 
-/** How long after a damage is over another node may be damaged: the node must be back, and read repair at work. */
+/** Minimum gap between data faults, so that the node is back and read repair is running. */
 const HEAL_MS = 20_000;
-/** The same for a rotten record, which only a read of its key heals. */
+/** The gap after corrupting a record, which only a read of its key repairs. */
 const ROT_HEAL_MS = 60_000;
-/** A record older than this is lost with an old image, and the node has told its peers so much since. */
+/** Minimum age of a rollback image, so that the node has reported later progress to its peers. */
 const LEAST_AGE_MS = 20_000;
-/** Around the start of an impostor nothing stops, cuts or slows the machines that know it. */
+/**
+ * Quiet period around an impostor's start, in which no fault stops, partitions or slows its peers.
+ */
 const WITNESS_MS = 10_000;
 const START_MS = 2_000;
 
-/** Every step of one disk takes longer, now and then so long that the node seems dead. */
+/** Slows one disk, sometimes so much that the node appears dead. */
 export function slowDisk(plan: SchedulePlan, atMs: number): boolean {
   const quick = plan.up(atMs).filter((node) => plan.free(`slow ${node}`, atMs));
   if (quick.length === 0) return false;
@@ -22,7 +24,7 @@ export function slowDisk(plan: SchedulePlan, atMs: number): boolean {
   return true;
 }
 
-/** Writes to one disk fail; the node stops serving, and comes back with a disk that works. */
+/** Fails writes on one disk. The node stops serving and later restarts with a working disk. */
 export function failDisk(plan: SchedulePlan, atMs: number): boolean {
   const hurt = damage(plan, { atMs, lengthMs: [3_000, 25_000] });
   if (hurt === undefined) return false;
@@ -30,7 +32,7 @@ export function failDisk(plan: SchedulePlan, atMs: number): boolean {
   return true;
 }
 
-/** One disk is nearly full for a while: its node takes no writes. */
+/** Nearly fills one disk for a while, so that its node rejects writes. */
 export function fillDisk(plan: SchedulePlan, atMs: number): boolean {
   const hurt = damage(plan, { atMs, lengthMs: [3_000, 25_000] });
   if (hurt === undefined) return false;
@@ -38,7 +40,7 @@ export function fillDisk(plan: SchedulePlan, atMs: number): boolean {
   return true;
 }
 
-/** A bit flips in a record of the one node whose records rot in this run. */
+/** Flips a bit in a record, always on the same node within a run. */
 export function rotRecord(plan: SchedulePlan, atMs: number): boolean {
   const node = plan.rotting;
   if (!plan.free('damage', atMs) || !plan.up(atMs).includes(node)) return false;
@@ -47,9 +49,9 @@ export function rotRecord(plan: SchedulePlan, atMs: number): boolean {
   return true;
 }
 
-/** One node is started from an old image of its disk, as soon as the cluster is calm enough to know it. */
+/** Starts a node from a stale disk image once the cluster is stable enough to detect it. */
 export function rollBack(plan: SchedulePlan, atMs: number): boolean {
-  // Also from before deletes that are forgotten by now.
+  // Include images that predate deletes which have since been purged.
   const mostMs = plan.graceMs < Infinity ? 3 * plan.graceMs : 0;
   const ageMs = plan.between(LEAST_AGE_MS, Math.max(mostMs, 2 * LEAST_AGE_MS));
   const strikeMs = Math.max(atMs, plan.disturbedUntilMs() + WITNESS_MS);
@@ -60,7 +62,7 @@ export function rollBack(plan: SchedulePlan, atMs: number): boolean {
   return true;
 }
 
-/** A copy of one node runs beside it, from a moment on at which the cluster is calm enough to tell the two apart. */
+/** Runs a clone next to a node once the cluster is stable enough to tell them apart. */
 export function cloneNode(plan: SchedulePlan, atMs: number): boolean {
   const strikeMs = Math.max(atMs, plan.disturbedUntilMs() + WITNESS_MS);
   const hurt = damage(plan, { atMs: strikeMs, lengthMs: [3_000, 20_000], upForMs: WITNESS_MS });
@@ -70,7 +72,7 @@ export function cloneNode(plan: SchedulePlan, atMs: number): boolean {
   return true;
 }
 
-/** Chooses the one node whose data are damaged, for how long; undefined when none may be now. */
+/** Picks the node and duration of a data fault, or returns undefined if none is allowed now. */
 function damage(
   plan: SchedulePlan,
   {

@@ -4,16 +4,19 @@ import * as network from './network-mixes.js';
 import * as processes from './process-mixes.js';
 import type { SchedulePlan } from './schedule-plan.js';
 
-/** One thing that a random schedule may do next. */
+/** A fault pattern that a random schedule can choose. */
 export interface Mix {
-  /** How often it is chosen, against the others, in a light and in a heavy schedule. */
+  /** Relative weights in light and heavy schedules. */
   readonly light: number;
   readonly heavy: number;
-  /** Adds it to the plan, at that moment or soon after; false, and nothing added, when it cannot be now. */
+  /**
+   * Adds the faults at or soon after `atMs`. Returns false and adds nothing if they are not allowed
+   * now.
+   */
   readonly strike: (plan: SchedulePlan, atMs: number) => boolean;
 }
 
-/** Everything that random schedules are made of; the place to tune how often what happens. */
+/** The patterns of random schedules. Tune fault frequencies here. */
 export const MIXES: readonly Mix[] = [
   { light: 3, heavy: 8, strike: processes.crashOne },
   { light: 0, heavy: 3, strike: processes.crashDuringStart },

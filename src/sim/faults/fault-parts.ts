@@ -4,25 +4,28 @@ import type { Fault, ScheduledFault } from './fault.js';
 /** A fault of one kind. */
 export type FaultOf<K extends Fault['kind']> = Extract<Fault, { readonly kind: K }>;
 
-/** A fault that lasts a while, and is over then. */
+/** A fault with a duration. */
 export type LastingFault = Extract<Fault, { readonly forMs: number }>;
 
-/** True for a fault that lasts a while; the others are a moment, or stay until another one undoes them. */
+/**
+ * True if the fault has a duration. Other faults are instantaneous or last until another fault
+ * undoes them.
+ */
 export function isLasting(fault: Fault): fault is LastingFault {
   return 'forMs' in fault;
 }
 
-/** The moment from which a fault is over, as far as time alone undoes it. */
+/** When the fault's duration ends, or its start time if it has none. */
 export function endOf({ atMs, fault }: ScheduledFault): number {
   return isLasting(fault) ? atMs + fault.forMs : atMs;
 }
 
-/** The last moment at which a fault of the schedule strikes or is over; 0 when there is none. */
+/** The latest start or end of any fault, or 0 for an empty schedule. */
 export function lastEndOf(faults: readonly ScheduledFault[]): number {
   return faults.reduce((last, one) => Math.max(last, endOf(one)), 0);
 }
 
-/** The names of the machines that a fault concerns, some of them more than once. */
+/** Names of the machines that a fault affects, possibly with duplicates. */
 export function machinesOf(fault: Fault): readonly string[] {
   switch (fault.kind) {
     case 'crash':

@@ -1,30 +1,39 @@
-/** One thing that goes wrong. Nodes and clients are named as `n1`, `c1`; times are virtual milliseconds, shares in [0, 1]. */
+/**
+ * A fault to inject. Nodes and clients have names such as `n1` and `c1`. Times are virtual
+ * milliseconds, and rates are in [0, 1].
+ */
 export type Fault =
-  /** As loss of power: what was not synced is lost, or the batch under way gets through (`kept`); it starts again after `forMs`. */
+  /**
+   * A crash, then a start after `forMs`. `lost` drops unsynced data like a power loss; `kept` lets
+   * the in-flight batch through.
+   */
   | {
       readonly kind: 'crash';
       readonly node: string;
       readonly forMs: number;
       readonly underWay: 'lost' | 'kept';
     }
-  /** A drained stop, and a start `forMs` later. */
+  /** A graceful stop, then a start after `forMs`. */
   | { readonly kind: 'restart'; readonly node: string; readonly forMs: number }
-  /** The event loop of a node, or of a client, stands still. */
+  /** Pauses the event loop of a node or client. */
   | { readonly kind: 'pause'; readonly machine: string; readonly forMs: number }
-  /** Nothing passes between machines of different sides. `one-way`: from the first side to the second only is nothing heard. */
+  /**
+   * Drops all traffic between sides. `one-way` drops only traffic from the first side to the
+   * second.
+   */
   | {
       readonly kind: 'partition';
       readonly sides: readonly (readonly string[])[];
       readonly direction: 'both' | 'one-way';
       readonly forMs: number;
     }
-  /** What is sent over these directed links waits until the end, and then arrives. */
+  /** Holds messages on these directed links and delivers them when the fault ends. */
   | {
       readonly kind: 'clog';
       readonly links: readonly (readonly [from: string, to: string])[];
       readonly forMs: number;
     }
-  /** The whole network gets worse: loss, duplicates, latency times a factor, bytes per ms on each link. */
+  /** Degrades every link with loss, duplicates, multiplied latency and a bandwidth limit. */
   | {
       readonly kind: 'network';
       readonly loss: number;
@@ -33,10 +42,10 @@ export type Fault =
       readonly bytesPerMs: number | undefined;
       readonly forMs: number;
     }
-  /** The connections between two nodes break; what is under way on them is cut off. */
+  /** Resets the connections between two nodes, cutting off in-flight messages. */
   | { readonly kind: 'reset'; readonly from: string; readonly to: string }
   | { readonly kind: 'clock-jump'; readonly machine: string; readonly byMs: number }
-  /** From now on its clocks go faster, or slower, by so many parts per million. */
+  /** Makes the machine's clocks run fast or slow from now on. */
   | { readonly kind: 'clock-drift'; readonly machine: string; readonly partsPerMillion: number }
   | {
       readonly kind: 'disk-slow';
@@ -44,28 +53,34 @@ export type Fault =
       readonly stepMs: number;
       readonly forMs: number;
     }
-  /** Writes fail from now on; the node is started again `forMs` later, with a disk that works. */
+  /** Fails writes. After `forMs` the node restarts with a working disk. */
   | {
       readonly kind: 'disk-fail';
       readonly node: string;
       readonly how: 'write' | 'sync';
       readonly forMs: number;
     }
-  /** Nothing more can be written, until space is made after `forMs`, and the node is started again. */
+  /** Leaves too little free space for writes until `forMs` has passed. */
   | { readonly kind: 'disk-full'; readonly node: string; readonly forMs: number }
-  /** A bit flips in one stored record. */
+  /** Flips a bit in one stored record. */
   | { readonly kind: 'rot'; readonly node: string }
-  /** The node is stopped and started from an image of its disk taken `ageMs` before; the right disk comes back after `forMs`. */
+  /**
+   * Restarts the node from a disk image taken `ageMs` earlier. Restores the current disk after
+   * `forMs`.
+   */
   | {
       readonly kind: 'rollback';
       readonly node: string;
       readonly ageMs: number;
       readonly forMs: number;
     }
-  /** A copy of the disk of a running node is started as another process for `forMs`; then both stop and the node starts again. */
+  /**
+   * Runs a second process from a copy of a running node's disk. After `forMs` both stop and the
+   * node restarts.
+   */
   | { readonly kind: 'clone'; readonly node: string; readonly forMs: number };
 
-/** A fault, and when it strikes. */
+/** A fault and its start time. */
 export interface ScheduledFault {
   readonly atMs: number;
   readonly fault: Fault;

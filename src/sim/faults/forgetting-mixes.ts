@@ -1,9 +1,9 @@
 import type { Mix } from './fault-mixes.js';
 import type { SchedulePlan } from './schedule-plan.js';
 
-/** Of the faults of a heavy schedule, one in so many is about what is forgotten. */
+/** One in this many faults of a heavy schedule targets tombstone purging. */
 const ONE_IN = 5;
-/** After a crash a node needs so long until it serves again. */
+/** Time that a node needs to serve again after a crash. */
 const START_MS = 2_000;
 
 const MIXES: readonly Mix['strike'][] = [
@@ -14,13 +14,16 @@ const MIXES: readonly Mix['strike'][] = [
   clientBehind,
 ];
 
-/** Now and then, where deletes are kept for a minute or less: something that lasts longer; false, and nothing added, when it cannot be now. */
+/**
+ * Occasionally adds a fault that outlasts the grace period, in runs where that period is short.
+ * Returns whether it added one.
+ */
 export function strikeForgetting(plan: SchedulePlan, atMs: number): boolean {
   if (plan.graceMs === Infinity || !plan.oneIn(ONE_IN)) return false;
   return plan.pick(MIXES)(plan, atMs);
 }
 
-/** One node is down for longer than deletes are kept. */
+/** Keeps one node down for longer than the grace period. */
 function crashedLong(plan: SchedulePlan, atMs: number): boolean {
   const up = plan.up(atMs);
   const forMs = longSpan(plan, atMs);
@@ -31,17 +34,19 @@ function crashedLong(plan: SchedulePlan, atMs: number): boolean {
   return true;
 }
 
-/** One node is cut off from the other nodes for longer than deletes are kept; clients may reach it. */
+/**
+ * Isolates one node from its peers for longer than the grace period. Clients can still reach it.
+ */
 function isolatedLong(plan: SchedulePlan, atMs: number): boolean {
   return cutLong(plan, atMs, 'both');
 }
 
-/** One node hears the others, and is not heard, for longer than deletes are kept. */
+/** Drops one node's messages to its peers for longer than the grace period. */
 function unheardLong(plan: SchedulePlan, atMs: number): boolean {
   return cutLong(plan, atMs, 'one-way');
 }
 
-/** What one node sends to another arrives when deletes of that time are forgotten. */
+/** Delays the messages on one link for longer than the grace period. */
 function lateMessages(plan: SchedulePlan, atMs: number): boolean {
   const forMs = longSpan(plan, atMs);
   const [from, to] = plan.chance.shuffle(plan.nodes);
@@ -50,7 +55,7 @@ function lateMessages(plan: SchedulePlan, atMs: number): boolean {
   return true;
 }
 
-/** A client stamps its writes as if they were about as old as deletes that are forgotten. */
+/** Sets a client's clock back by about the grace period. */
 function clientBehind(plan: SchedulePlan, atMs: number): boolean {
   const right = plan.clients.filter((client) => plan.free(`clock ${client}`, atMs));
   if (right.length === 0) return false;
@@ -73,7 +78,7 @@ function cutLong(plan: SchedulePlan, atMs: number, direction: 'both' | 'one-way'
   return true;
 }
 
-/** Longer than deletes are kept, and then some; undefined when there is no time left for it. */
+/** A duration well above the grace period, or undefined if too little of the run remains. */
 function longSpan(plan: SchedulePlan, atMs: number): number | undefined {
   const leastMs = Math.round(plan.graceMs * 1.2);
   const mostMs = Math.min(plan.graceMs * 3, plan.endMs - atMs);

@@ -14,7 +14,7 @@ const UNITS = [
 const KIB = 1024;
 const MIB = 1024 * 1024;
 
-/** The text of a scenario file, from which `parseScenario` makes the same scenario again. */
+/** Formats a scenario as a file that `parseScenario` reads back unchanged. */
 export function formatScenario(scenario: Scenario): string {
   const { name, description, nodes, minutes, clients, graceMs, faults } = scenario;
   const settings = [`name ${name}`, `nodes ${nodes}`, `minutes ${minutes}`, `clients ${clients}`];
@@ -25,7 +25,7 @@ export function formatScenario(scenario: Scenario): string {
   return `${parts.join('\n')}\n`;
 }
 
-/** A fault as a line of a scenario file says it, without when. */
+/** Formats a fault in scenario-file syntax, without its start time. */
 export function formatFault(fault: Fault): string {
   switch (fault.kind) {
     case 'crash':
@@ -97,7 +97,7 @@ function bandwidth(bytesPerMs: number): string {
   return perSecond % KIB === 0 ? `${perSecond / KIB}KiB/s` : `${perSecond}B/s`;
 }
 
-/** A share as percent with four decimals, as many as the parser takes: binary fractions would show more. */
+/** Formats a fraction as a percentage, rounded to the four decimals that the parser accepts. */
 function percent(share: number): string {
   return `${Math.round(share * 1_000_000) / 10_000}%`;
 }
@@ -110,7 +110,7 @@ function sign(value: number): '+' | '-' {
   return value < 0 ? '-' : '+';
 }
 
-/** A duration with all its units, where `formatDuration` would round: `1h0m3s`. */
+/** Formats a duration without the rounding of `formatDuration`, such as `1h3s`. */
 function exact(ms: number): string {
   let restMs = ms;
   let text = '';

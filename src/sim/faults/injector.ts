@@ -9,7 +9,7 @@ import type { Fault, ScheduledFault } from './fault.js';
 import { formatFault } from './format-scenario.js';
 import { NetworkFaults } from './network-faults.js';
 
-/** Does to a world what a schedule says, and takes it back in time. */
+/** Injects scheduled faults into a simulated world and reverts them when they end. */
 export class FaultInjector {
   readonly #world: World;
   readonly #random: Random;
@@ -17,7 +17,7 @@ export class FaultInjector {
   readonly #disks: DiskFaults;
   readonly #injected = new Map<Fault['kind'], number>();
 
-  /** `diskMs` is what a step of a disk takes when nothing is wrong. */
+  /** `diskMs` returns the duration of one operation on a healthy disk. */
   constructor(world: World, random: Random, diskMs: () => number) {
     this.#world = world;
     this.#random = random;
@@ -28,22 +28,22 @@ export class FaultInjector {
     this.#disks = new DiskFaults({ world, random, stepMs: diskMs, kill });
   }
 
-  /** Faults that struck, by kind. */
+  /** Number of faults that took effect, by kind. */
   injected(): ReadonlyMap<Fault['kind'], number> {
     return this.#injected;
   }
 
-  /** True when the process runs from a disk that it must not run from. */
+  /** True if the process runs from a stale or cloned disk. */
   isImpostor(process: SimProcess): boolean {
     return this.#disks.isImpostor(process);
   }
 
-  /** True for the disk of an impostor: what lies on it is not what its node has. */
+  /** True for an impostor's disk, which does not hold the node's current data. */
   isWrongDisk(disk: MemoryDisk): boolean {
     return this.#disks.isWrongDisk(disk);
   }
 
-  /** Sets the faults up, counted from now. */
+  /** Schedules the faults relative to the current time. */
   schedule(faults: readonly ScheduledFault[]): void {
     for (const scheduled of faults) {
       this.#disks.prepare(scheduled);
@@ -53,7 +53,7 @@ export class FaultInjector {
     }
   }
 
-  /** All faults are over: the network is calm, clocks are right, whatever was down is started. */
+  /** Ends all faults: heals the network, corrects clocks and starts stopped nodes. */
   healAll(): void {
     const { cluster, clients, clocks, supervisor } = this.#world;
     this.#network.heal();
@@ -77,10 +77,10 @@ export class FaultInjector {
     );
     if (this.#strike(fault, scheduled))
       this.#injected.set(fault.kind, (this.#injected.get(fault.kind) ?? 0) + 1);
-    else this.#tell(who, `is spared: there was nothing for ${fault.kind} to strike`);
+    else this.#tell(who, `is unaffected: ${fault.kind} had no target`);
   }
 
-  /** Says whether there was anything to strike. */
+  /** Returns whether the fault had a target. */
   #strike(fault: Fault, scheduled: ScheduledFault): boolean {
     switch (fault.kind) {
       case 'crash':
@@ -137,7 +137,8 @@ export class FaultInjector {
     const { cluster } = this.#world;
     if (cluster.find(node)?.isUp() !== true) return false;
     this.#down(node, forMs);
-    // It may be killed meanwhile, and then never answers; what it throws is a defect, and ends the simulation.
+    // The drain never settles if the node is killed first. A rejection is a bug and stops the
+    // simulation.
     void cluster.drain(node).then(() => {
       this.#tell(node, 'has drained and stopped');
       this.#world.supervisor.ensure(node);
@@ -161,7 +162,7 @@ export class FaultInjector {
     this.#world.clocks.look();
   }
 
-  /** Keeps a node down for a while, from when it ends. */
+  /** Prevents the supervisor from starting a node for `forMs`. */
   #down(node: string, forMs: number): void {
     const { supervisor } = this.#world;
     supervisor.hold(node);
@@ -170,7 +171,7 @@ export class FaultInjector {
     });
   }
 
-  /** Ends the process of a node, if it runs; of its last writes some or all survive. */
+  /** Kills a node's process if it is running. Some or all of its unsynced writes survive. */
   #kill(node: string, underWay: 'lost' | 'kept'): void {
     if (this.#world.cluster.find(node) === undefined) return;
     this.#world.cluster.kill(node, underWay === 'kept' ? 'kept' : drawnSurvivors(this.#random));

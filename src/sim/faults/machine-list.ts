@@ -1,22 +1,22 @@
 import type { ScenarioLine } from './scenario-line.js';
 
-/** How many machines of each sort a scenario has; they are called n1, n2 ..., and c1, c2 ... */
+/** The number of nodes (n1, n2, ...) and clients (c1, c2, ...) in a scenario. */
 export interface Roster {
   readonly nodes: number;
   readonly clients: number;
 }
 
-/** Which machines a fault may concern. */
+/** The machines that a fault can target. */
 export type MachineSort = 'node' | 'machine';
 
 const NAME = /^([nc])([1-9]\d{0,5})$/;
 
-/** The names n1 ... of all nodes, or c1 ... of all clients. */
+/** The names of all nodes (n1, ...) or all clients (c1, ...). */
 export function namesOf(letter: 'n' | 'c', count: number): readonly string[] {
   return Array.from({ length: count }, (_, i) => `${letter}${i + 1}`);
 }
 
-/** Takes a list such as `n1,n2`, `nodes` or `c1`: machines that the scenario has, none of them twice. */
+/** Parses a list such as `n1,n2`, `nodes` or `c1`. Rejects unknown and repeated machines. */
 export function readMachines(
   line: ScenarioLine,
   roster: Roster,
@@ -35,7 +35,7 @@ export function readMachines(
   return names;
 }
 
-/** Takes a list of directed links such as `n1->n2,n2->c1`. */
+/** Parses a list of directed links such as `n1->n2,n2->c1`. */
 export function readLinks(
   line: ScenarioLine,
   roster: Roster,
@@ -61,7 +61,10 @@ function expand(word: string, { nodes, clients }: Roster): readonly string[] {
   return [word];
 }
 
-/** Why this is no machine of the scenario: `name` when it is no name at all, else what was expected. */
+/**
+ * Validates a machine name. Returns `name` if it is malformed, the expected input if it is not
+ * allowed, or undefined.
+ */
 function refuse(name: string, { nodes, clients }: Roster, sort: MachineSort): string | undefined {
   const [, letter, index = ''] = NAME.exec(name) ?? [];
   if (letter === undefined) return 'name';

@@ -2,10 +2,10 @@ import type { NetworkOptions } from '../network.js';
 import type { World } from '../run/world.js';
 import type { FaultOf } from './fault-parts.js';
 
-/** What a whole network suffers while a fault lasts. */
+/** A fault that degrades the whole network. */
 type Weather = FaultOf<'network'>;
 
-/** What goes wrong between machines: partitions, clogs, and weather that all links suffer. */
+/** Injects partitions, clogged links and network-wide degradation. */
 export class NetworkFaults {
   readonly #world: World;
   readonly #calm: NetworkOptions;
@@ -42,7 +42,7 @@ export class NetworkFaults {
     });
   }
 
-  /** Everything arrives again. */
+  /** Ends all network faults. */
   heal(): void {
     this.#world.cluster.network.healAll();
     this.#weather.clear();

@@ -1,6 +1,9 @@
 import type { SchedulePlan } from './schedule-plan.js';
 
-/** All links get much worse: loss up to 20 %, duplicates, latency up to ten times, sometimes little bandwidth. */
+/**
+ * Degrades all links: up to 20 % loss, duplicates, up to ten times the latency, and sometimes low
+ * bandwidth.
+ */
 export function badNetwork(plan: SchedulePlan, atMs: number): boolean {
   return worsen(plan, atMs, {
     loss: plan.between(0, 200) / 1000,
@@ -10,7 +13,7 @@ export function badNetwork(plan: SchedulePlan, atMs: number): boolean {
   });
 }
 
-/** One or two messages in a hundred are lost. */
+/** Drops 1 to 2 % of messages. */
 export function slightLoss(plan: SchedulePlan, atMs: number): boolean {
   return worsen(plan, atMs, {
     loss: plan.between(10, 20) / 1000,
@@ -37,30 +40,30 @@ function worsen(
   return true;
 }
 
-/** The nodes fall apart into two or three groups of any size. */
+/** Partitions the nodes into two or three groups of any size. */
 export function splitNodes(plan: SchedulePlan, atMs: number): boolean {
   const sides = deal(plan, plan.nodes, plan.oneIn(4) ? 3 : 2);
   return cut(plan, atMs, { sides, direction: 'both' });
 }
 
-/** One node cannot reach the other nodes, nor they it; clients may still reach it. */
+/** Isolates one node from its peers in both directions. Clients may still reach it. */
 export function isolateOne(plan: SchedulePlan, atMs: number): boolean {
   return cut(plan, atMs, { sides: oneAgainstTheRest(plan), direction: 'both' });
 }
 
-/** One group, often a single node, is not heard by the others, or does not hear them. */
+/** Cuts traffic either to or from one group, often a single node. */
 export function cutOneWay(plan: SchedulePlan, atMs: number): boolean {
   const sides = plan.oneIn(2) ? oneAgainstTheRest(plan) : deal(plan, plan.nodes, 2);
   return cut(plan, atMs, { sides: plan.chance.shuffle(sides), direction: 'one-way' });
 }
 
-/** Two groups that do not see each other, and one node that both see. */
+/** Partitions the nodes into two groups, with one node that both can reach. */
 export function bridgeNodes(plan: SchedulePlan, atMs: number): boolean {
   const [, ...others] = plan.chance.shuffle(plan.nodes);
   return cut(plan, atMs, { sides: deal(plan, others, 2), direction: 'both' });
 }
 
-/** One node comes and goes, faster than the others can make up their minds about it. */
+/** Isolates and reconnects one node faster than the failure detector can settle. */
 export function flapOne(plan: SchedulePlan, atMs: number): boolean {
   if (plan.nodes.length < 2 || !plan.free('partition', atMs)) return false;
   const sides = oneAgainstTheRest(plan);
@@ -75,7 +78,9 @@ export function flapOne(plan: SchedulePlan, atMs: number): boolean {
   return true;
 }
 
-/** The links of some nodes are clogged one after the other, and freed in another order (a swizzle). */
+/**
+ * Clogs the links of several nodes one by one and releases them in a different order (a swizzle).
+ */
 export function swizzle(plan: SchedulePlan, atMs: number): boolean {
   if (plan.nodes.length < 2) return false;
   const clogged = plan.chance.shuffle(plan.nodes).slice(0, plan.between(1, plan.nodes.length));
@@ -88,12 +93,12 @@ export function swizzle(plan: SchedulePlan, atMs: number): boolean {
   return true;
 }
 
-/** Single directed links are clogged, each for a while of its own. */
+/** Clogs individual directed links, each for a different duration. */
 export function clogLinks(plan: SchedulePlan, atMs: number): boolean {
   const machines = [...plan.nodes, ...plan.clients];
   if (machines.length < 2) return false;
   for (let left = plan.between(1, 5); left > 0; left--) {
-    // A client talks to nodes only: one end at least is a node.
+    // Clients talk only to nodes, so at least one end must be a node.
     const to = plan.pick(plan.nodes);
     const from = plan.pick(machines.filter((machine) => machine !== to));
     const link = plan.oneIn(2) ? ([from, to] as const) : ([to, from] as const);
@@ -103,7 +108,7 @@ export function clogLinks(plan: SchedulePlan, atMs: number): boolean {
   return true;
 }
 
-/** Connections between nodes break, in the middle of what is under way. */
+/** Resets connections between nodes while messages are in flight. */
 export function resetLinks(plan: SchedulePlan, atMs: number): boolean {
   if (plan.nodes.length < 2) return false;
   for (let left = plan.between(1, 4); left > 0; left--) {
@@ -131,7 +136,9 @@ function cut(
   return true;
 }
 
-/** Half of the time clients reach all nodes; else each of them sees one side only. */
+/**
+ * In half of the partitions, clients reach all nodes. In the rest, each client reaches one side.
+ */
 function withClients(
   plan: SchedulePlan,
   sides: readonly (readonly string[])[],
@@ -148,7 +155,7 @@ function oneAgainstTheRest(plan: SchedulePlan): readonly (readonly string[])[] {
   return others.length === 0 ? [] : [[one], others];
 }
 
-/** Deals the nodes out to so many sides, none of them empty; no sides when there are too few. */
+/** Splits the nodes into `count` non-empty sides. Returns no sides if there are too few nodes. */
 function deal(
   plan: SchedulePlan,
   nodes: readonly string[],

@@ -2,10 +2,13 @@ import { GOSSIP_LIMITS } from '../../core/gossip-limits.js';
 import { LIMITS } from '../../core/limits.js';
 import type { SchedulePlan } from './schedule-plan.js';
 
-/** After a crash a node needs so long until it serves again; what strikes before is meant to strike a start. */
+/**
+ * Time that a node needs to serve again after a crash. Only faults that target start-up hit it
+ * sooner.
+ */
 const START_MS = 2_000;
 
-/** One node loses its power, and is back after a while. */
+/** Crashes one node and starts it again later. */
 export function crashOne(plan: SchedulePlan, atMs: number): boolean {
   const up = plan.up(atMs);
   if (up.length === 0) return false;
@@ -13,7 +16,7 @@ export function crashOne(plan: SchedulePlan, atMs: number): boolean {
   return true;
 }
 
-/** One node crashes, and again while it starts, up to three times. */
+/** Crashes one node, then up to three more times during start-up. */
 export function crashDuringStart(plan: SchedulePlan, atMs: number): boolean {
   const up = plan.up(atMs);
   if (up.length === 0) return false;
@@ -26,7 +29,7 @@ export function crashDuringStart(plan: SchedulePlan, atMs: number): boolean {
   return true;
 }
 
-/** Some nodes, more than one, lose their power within a moment; each is back after a while of its own. */
+/** Crashes two or more nodes at nearly the same time, each for a different duration. */
 export function crashSeveral(plan: SchedulePlan, atMs: number): boolean {
   const up = plan.up(atMs);
   if (up.length < 2) return false;
@@ -37,7 +40,7 @@ export function crashSeveral(plan: SchedulePlan, atMs: number): boolean {
   return true;
 }
 
-/** The power of all nodes fails at once. */
+/** Crashes all nodes simultaneously. */
 export function crashAll(plan: SchedulePlan, atMs: number): boolean {
   const up = plan.up(atMs);
   if (up.length < plan.nodes.length) return false;
@@ -45,7 +48,7 @@ export function crashAll(plan: SchedulePlan, atMs: number): boolean {
   return true;
 }
 
-/** One node is stopped in good order, and started again. */
+/** Restarts one node gracefully. */
 export function restartOne(plan: SchedulePlan, atMs: number): boolean {
   const up = plan.up(atMs);
   const leftMs = plan.endMs - atMs - LIMITS.drainMs;
@@ -57,7 +60,7 @@ export function restartOne(plan: SchedulePlan, atMs: number): boolean {
   return true;
 }
 
-/** A node stands still for longer than it takes to be suspected, and to be held for dead. */
+/** Pauses a node long enough for its peers to declare it down. */
 export function pauseLong(plan: SchedulePlan, atMs: number): boolean {
   return pause(plan, {
     among: plan.up(atMs),
@@ -66,12 +69,12 @@ export function pauseLong(plan: SchedulePlan, atMs: number): boolean {
   });
 }
 
-/** A node stands still for a moment, as in a long garbage collection. */
+/** Pauses a node briefly, like a long garbage collection. */
 export function pauseShort(plan: SchedulePlan, atMs: number): boolean {
   return pause(plan, { among: plan.up(atMs), atMs, lengthMs: [100, 3_000] });
 }
 
-/** A client stands still: its deadlines pass meanwhile, and the answers wait. */
+/** Pauses a client, so that its deadlines pass while responses queue up. */
 export function pauseClient(plan: SchedulePlan, atMs: number): boolean {
   return pause(plan, { among: plan.clients, atMs, lengthMs: [500, 10_000] });
 }
@@ -97,7 +100,7 @@ function pause(
   return true;
 }
 
-/** Gives the moment at which the node starts again. */
+/** Returns the time at which the node starts again. */
 function crash(
   plan: SchedulePlan,
   {

@@ -4,50 +4,55 @@ import type { ScheduledFault } from './fault.js';
 import { strikeForgetting } from './forgetting-mixes.js';
 import { SchedulePlan } from './schedule-plan.js';
 
-/** How much goes wrong in a random schedule. */
+/** The fault intensity of a random schedule. */
 export type Intensity = 'none' | 'light' | 'heavy';
 
 export interface RandomScheduleOptions {
-  /** One number is drawn from it, whatever the schedule. */
+  /** Every schedule draws exactly one number from it. */
   readonly random: Pick<Random, 'nextU32'>;
   readonly intensity: Intensity;
   readonly nodes: number;
   readonly clients: number;
   readonly durationMs: number;
-  /** How long deletes are kept: where that is not long, heavy schedules have absences that are longer. */
+  /** Tombstone grace period. If it is short, heavy schedules include outages that outlast it. */
   readonly graceMs?: number | undefined;
 }
 
-/** Nothing goes wrong for so long at the beginning. */
+/** Fault-free period at the start of a run. */
 export const CALM_START_MS = 10_000;
-/** The same at the end, for runs that are long enough for it. */
+/** Fault-free period at the end of a long run. */
 const CALM_END_MS = 60_000;
 
 const LONG_RUN_MS = 180_000;
-/** Beyond this, no run is long enough to see deletes go. */
+/** With a longer grace period, runs are too short to purge tombstones. */
 const SHORT_GRACE_MS = 60_000;
-/** Mixes that are tried for one moment, when those drawn first cannot be just then. */
+/** How many mixes to try at one point in time if the first ones drawn are not allowed. */
 const TRIES = 8;
 
 /**
- * A schedule that depends on the seed alone, and after which every promise of the store can be checked:
+ * Generates a fault schedule from the seed alone, within limits that keep every guarantee
+ * checkable.
  *
- * - It begins and ends calm: nothing for 10 s; all faults are over 60 s before the end of a run of three minutes and
- *   more, after 60 % of a shorter one. What was cut off must find its way back before it is judged.
- * - Clocks are set right again, drift ends: they undo themselves, so that the end is calm for clocks too.
- * - Data of one node at most are damaged at a time (disk failing or full, an old image, a clone, a rotten record), and
- *   the next damage waits for 20 s, after rot for 60 s: of three copies two keep what they acknowledged. Meanwhile
- *   others may crash: that loses nothing that was acknowledged.
- * - Rot strikes one and the same node all the run: only a read heals it, so a second copy of a key that nobody reads
- *   must never rot as well.
- * - An old image is at least 20 s old, and its node has been up since then: it must have written, and told its peers
- *   how far it was. An old image and a clone start only after 10 s, and before 10 s, in which nothing stops or cuts a
- *   machine: what peers know of a node they know since their own start, so if all who know it were away, nobody could.
- * - Clocks of nodes are off by 4 s at most, below the bound of 10 s whatever a crash adds, but for one node in a run
- *   that is an hour ahead and must stop coordinating; clients by 2 s, or by 30 s, and are refused then.
- * - Where deletes are kept for a minute or less, one node is now and then away, or a message on its way, for longer than that.
- * - Only one partition, and one bad quality of the network, at a time: the parts of one are varied enough, and the end
- *   of one would end them all. A node that is down, or just starts, is not stopped again, but on purpose.
+ * - The first 10 s are fault-free. Faults end 60 s before the end of a run of three minutes or
+ *   more, and after 60 % of a shorter run. The cluster needs time to recover before it is checked.
+ * - Every clock step and drift is reverted, so the end is free of clock faults too.
+ * - At most one node at a time has a data fault: a failing or full disk, a stale image, a clone or
+ *   a corrupt record. The next one waits 20 s, or 60 s after corruption, so two of three replicas
+ *   keep their acknowledged writes. Other nodes may crash meanwhile, because a crash loses no
+ *   acknowledged write.
+ * - Corruption hits the same node throughout a run. Only a read repairs it, so a second replica of
+ *   an unread key must stay intact.
+ * - A stale image is at least 20 s old, and its node has been up since it was taken. The node has
+ *   therefore written data and reported its progress to its peers.
+ * - No fault stops or partitions a machine within 10 s of the start of a stale image or clone. Only
+ *   peers that know the node's progress can detect an impostor, so they must be reachable.
+ * - Node clocks are off by at most 4 s, which stays below the 10 s bound even after a crash. One
+ *   node per run may be an hour ahead and must stop coordinating. Client clocks are off by up to 2
+ *   s, or by 30 s, in which case their writes are rejected.
+ * - If the grace period is a minute or less, an outage or a message delay sometimes outlasts it.
+ * - At most one partition and one network degradation are active at a time. Each is varied enough,
+ *   and ending one would end them all.
+ * - A node that is down or starting is stopped again only by a mix that targets start-up.
  */
 export function randomSchedule(options: RandomScheduleOptions): readonly ScheduledFault[] {
   const { random, intensity, nodes, clients, durationMs, graceMs } = options;
@@ -73,12 +78,12 @@ export function randomSchedule(options: RandomScheduleOptions): readonly Schedul
   return plan.schedule();
 }
 
-/** The moment at which all faults of a random schedule are over. */
+/** The time by which all faults of a random schedule have ended. */
 export function faultsEndMs(durationMs: number): number {
   return durationMs >= LONG_RUN_MS ? durationMs - CALM_END_MS : Math.floor(durationMs * 0.6);
 }
 
-/** Lets the next mix strike, or another one when that cannot be now. */
+/** Adds a random mix, drawing again if it is not allowed now. */
 function strike(plan: SchedulePlan, intensity: 'light' | 'heavy', atMs: number): void {
   if (intensity === 'heavy' && strikeForgetting(plan, atMs)) return;
   const total = MIXES.reduce((sum, mix) => sum + mix[intensity], 0);

@@ -5,7 +5,7 @@ import type { ScenarioLine } from './scenario-line.js';
 
 type Reader = (line: ScenarioLine, roster: Roster) => readonly Fault[];
 
-/** How long a node stays away in a restart that does not say. */
+/** Default downtime of a restart. */
 const RESTART_MS = 5_000;
 
 const SIGNED = /^([+-])(.+)$/;
@@ -33,7 +33,7 @@ const READERS: ReadonlyMap<string, Reader> = new Map<string, Reader>([
   ['clone', lastingOnNodes('clone')],
 ]);
 
-/** What the rest of a line says goes wrong: one fault for each machine of its list, in the order of the list. */
+/** Parses the rest of a line into one fault per listed machine, in list order. */
 export function readFault(line: ScenarioLine, roster: Roster): readonly Fault[] {
   const expected = `a fault: ${[...READERS.keys()].join(', ')}`;
   const verb = line.take(expected);
@@ -64,11 +64,12 @@ function readPause(line: ScenarioLine, roster: Roster): readonly Fault[] {
   return machines.map((machine) => ({ kind: 'pause', machine, forMs }));
 }
 
-/** Cuts nodes off all the other nodes; the clients still reach them. */
+/** Isolates nodes from all other nodes. Clients can still reach them. */
 function readIsolate(line: ScenarioLine, roster: Roster): readonly Fault[] {
   const cutOff = readMachines(line, roster, 'node');
   const others = namesOf('n', roster.nodes).filter((name) => !cutOff.includes(name));
-  if (others.length === 0) throw line.wrong(cutOff.join(','), 'at least one node less');
+  if (others.length === 0)
+    throw line.wrong(cutOff.join(','), 'at least one node left on the other side');
   const forMs = line.lasting();
   const direction = line.accept('one-way') ? 'one-way' : 'both';
   return [{ kind: 'partition', sides: [cutOff, others], direction, forMs }];
@@ -102,7 +103,7 @@ function readReset(line: ScenarioLine, roster: Roster): readonly Fault[] {
 function readClock(line: ScenarioLine, roster: Roster): readonly Fault[] {
   line.expect('of');
   const machines = readMachines(line, roster, 'machine');
-  const expected = 'a step with its sign, such as +1h or -400ms';
+  const expected = 'a signed duration, such as +1h or -400ms';
   const word = line.take(expected);
   const [, sign, duration = ''] = SIGNED.exec(word) ?? [];
   if (sign === undefined) throw line.wrong(word, expected);
@@ -114,7 +115,7 @@ function readClock(line: ScenarioLine, roster: Roster): readonly Fault[] {
 function readDrift(line: ScenarioLine, roster: Roster): readonly Fault[] {
   line.expect('of');
   const machines = readMachines(line, roster, 'machine');
-  const expected = 'parts per million with their sign, such as +300ppm';
+  const expected = 'signed parts per million, such as +300ppm';
   const word = line.take(expected);
   const [, sign, digits] = PPM.exec(word) ?? [];
   if (sign === undefined) throw line.wrong(word, expected);

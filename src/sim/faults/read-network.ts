@@ -16,7 +16,7 @@ const PERCENT = /^(\d{1,3}(?:\.\d{1,4})?)%$/;
 const FACTOR = /^x(\d{1,4}(?:\.\d{1,3})?)$/;
 const BANDWIDTH = /^(.+)\/s$/;
 
-/** Takes what a line says of the whole network: one property at least, each once, in any order; then for how long. */
+/** Parses a network fault: one or more distinct properties in any order, then a duration. */
 export function readNetwork(line: ScenarioLine): FaultOf<'network'> {
   const quality: Quality = { loss: 0, duplicates: 0, latencyFactor: 1, bytesPerMs: undefined };
   const given = new Set<Property>();
@@ -41,9 +41,9 @@ function readProperty(line: ScenarioLine, property: Property, quality: Quality):
   else quality.bytesPerMs = readBandwidth(line);
 }
 
-/** A share in [0, 1], of a percentage with four decimals at most. */
+/** Parses a percentage with up to four decimals into a fraction in [0, 1]. */
 function readShare(line: ScenarioLine): number {
-  const expected = 'a share such as 5% or 0.5%';
+  const expected = 'a percentage such as 5% or 0.5%';
   const word = line.take(expected);
   const percent = Number(PERCENT.exec(word)?.[1] ?? Number.NaN);
   if (!(percent <= 100)) throw line.wrong(word, expected);

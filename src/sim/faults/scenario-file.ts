@@ -10,7 +10,10 @@ import { durationOf, type Scenario, SCENARIO_DEFAULTS, SCENARIO_LIMITS } from '.
 
 type Draft = { -readonly [Key in keyof Scenario]: Scenario[Key] } & { faults: ScheduledFault[] };
 
-/** What a write and the clocks of nodes may take together, and a second: what is younger must not be forgotten. */
+/**
+ * The longest write plus the maximum clock skew, plus a second. Younger tombstones must not be
+ * purged.
+ */
 const LEAST_GRACE_MS = LIMITS.clientTotalMs + DEFAULT_SETTINGS.clockSkewMaxMs + 1_000;
 const NAME = /^[a-z0-9][a-z0-9-]{0,63}$/;
 const ABOUT = /^\s*about(?:\s|$)/;
@@ -19,8 +22,9 @@ const MINUTES = /^\d{1,4}(?:\.\d{1,2})?$/;
 const LINE_START = 'a setting (name, about, nodes, minutes, clients, grace), or at, or every';
 
 /**
- * The scenario that a text says: settings, then one fault a line; `docs/scenarios.md` has the whole format.
- * @throws KvError KV_USAGE with the line, the word that does not fit, and what was expected
+ * Parses a scenario file: settings, then one fault per line. See `docs/scenarios.md` for the
+ * format.
+ * @throws KvError KV_USAGE with the line number, the invalid word and the expected input
  */
 export function parseScenario(text: string): Scenario {
   const draft: Draft = { ...SCENARIO_DEFAULTS, faults: [] };
@@ -37,14 +41,14 @@ export function parseScenario(text: string): Scenario {
     else readSetting(line, draft, given);
   }
   draft.description = draft.description.replaceAll(/\s+/g, ' ').trim();
-  // Stable: faults of one moment stay in the order of their lines.
+  // The sort is stable, so simultaneous faults stay in line order.
   draft.faults.sort((a, b) => a.atMs - b.atMs);
   return draft;
 }
 
 function readSetting(line: ScenarioLine, draft: Draft, given: Set<string>): void {
   const setting = line.take(LINE_START);
-  if (given.has(setting)) throw line.refusal(`${setting} was set before: once is enough`);
+  if (given.has(setting)) throw line.refusal(`${setting} is already set: remove one of the lines`);
   if (setting === 'name') draft.name = readName(line);
   else if (setting === 'nodes')
     draft.nodes = readCount(line, { least: 1, most: SCENARIO_LIMITS.nodes });
@@ -53,9 +57,8 @@ function readSetting(line: ScenarioLine, draft: Draft, given: Set<string>): void
   else if (setting === 'minutes') draft.minutes = readMinutes(line);
   else if (setting === 'grace') draft.graceMs = readGrace(line);
   else throw line.wrong(setting, LINE_START);
-  // The lines of faults above would have been read with another number of machines in mind.
-  if (draft.faults.length > 0)
-    throw line.refusal(`${setting} stands below a fault: settings come first`);
+  // Earlier faults were parsed against the previous settings, such as the number of machines.
+  if (draft.faults.length > 0) throw line.refusal(`${setting} follows a fault: put settings first`);
   given.add(setting);
   line.end();
 }
@@ -93,7 +96,7 @@ function readGrace(line: ScenarioLine): number {
   if (graceMs < LEAST_GRACE_MS)
     throw line.wrong(
       word,
-      `at least ${formatDuration(LEAST_GRACE_MS)}: younger deletes are still needed`,
+      `at least ${formatDuration(LEAST_GRACE_MS)}: younger tombstones are still needed`,
     );
   return graceMs;
 }
@@ -108,13 +111,13 @@ function readFaults(line: ScenarioLine, draft: Draft): void {
   line.expect('every');
   const every = line.peek() ?? '';
   const everyMs = line.duration();
-  if (everyMs === 0) throw line.wrong(every, 'more than no time');
+  if (everyMs === 0) throw line.wrong(every, 'an interval greater than zero');
   line.expect('from');
   const fromMs = line.duration();
   line.expect('to');
   const to = line.peek() ?? '';
   const toMs = line.duration();
-  if (toMs < fromMs) throw line.wrong(to, 'an end that is not before the beginning');
+  if (toMs < fromMs) throw line.wrong(to, 'an end at or after the start');
   const inTurn = line.cut(['in', 'turn']);
   const faults = readFault(line, draft);
   for (let round = 0, atMs = fromMs; atMs <= toMs; round++, atMs += everyMs) {
@@ -122,7 +125,7 @@ function readFaults(line: ScenarioLine, draft: Draft): void {
   }
 }
 
-/** The one fault whose turn it is. */
+/** Picks one fault per round, in rotation. */
 function turnOf(faults: readonly Fault[], round: number): readonly Fault[] {
   const at = round % faults.length;
   return faults.slice(at, at + 1);
@@ -132,7 +135,7 @@ function add(line: ScenarioLine, draft: Draft, scheduled: ScheduledFault): void 
   const endMs = durationOf(draft);
   if (scheduled.atMs >= endMs || endOf(scheduled) > endMs) {
     const what = `at ${formatDuration(scheduled.atMs)} ${formatFault(scheduled.fault)}`;
-    throw line.refusal(`"${what}" is not over within the ${draft.minutes} minutes of the scenario`);
+    throw line.refusal(`"${what}" does not end within the scenario's ${draft.minutes} minutes`);
   }
   if (draft.faults.length >= SCENARIO_LIMITS.faults)
     throw line.refusal(`there are more than ${SCENARIO_LIMITS.faults} faults`);

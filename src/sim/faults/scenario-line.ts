@@ -1,12 +1,12 @@
 import { KvError } from '../../core/errors.js';
 import { parseDuration } from '../../stdx/duration.js';
 
-/** Beyond this, milliseconds would still be exact, and nobody means it. */
+/** Sanity limit: a longer duration would still be exact, but is certainly a mistake. */
 const LONGEST_MS = 36_500 * 86_400_000;
 
 /**
- * The words of one line of a scenario file, read from left to right.
- * A word that does not fit is a `KvError` KV_USAGE that names the line, the word, and what was expected.
+ * A cursor over the words of one line of a scenario file. An invalid word causes a KV_USAGE error
+ * with the line number, the word and the expected input.
  */
 export class ScenarioLine {
   readonly number: number;
@@ -18,12 +18,12 @@ export class ScenarioLine {
     this.#words = wordsOf(text);
   }
 
-  /** The next word, which stays the next one; undefined at the end. */
+  /** Returns the next word without consuming it, or undefined at the end. */
   peek(): string | undefined {
     return this.#words[this.#next];
   }
 
-  /** Takes the next word, whatever it is. */
+  /** Consumes the next word, or throws at the end of the line. */
   take(expected: string): string {
     const word = this.peek();
     if (word === undefined) throw this.#wrong('the line ends', expected);
@@ -31,19 +31,19 @@ export class ScenarioLine {
     return word;
   }
 
-  /** Takes the next word if it is this one. */
+  /** Consumes the next word if it matches. */
   accept(word: string): boolean {
     if (this.peek() !== word) return false;
     this.#next += 1;
     return true;
   }
 
-  /** Takes the next word, which must be this one. */
+  /** Consumes the next word, which must match. */
   expect(word: string): void {
     if (!this.accept(word)) throw this.wrongNext(word);
   }
 
-  /** Takes words out of the rest of the line, wherever they are; false when they are not there. */
+  /** Removes a phrase from anywhere in the rest of the line. Returns whether it was found. */
   cut(words: readonly string[]): boolean {
     const rest = this.#words.slice(this.#next);
     const at = rest.findIndex((_word, i) => words.every((word, j) => rest[i + j] === word));
@@ -52,18 +52,18 @@ export class ScenarioLine {
     return true;
   }
 
-  /** Makes sure that nothing is left of the line. */
+  /** Throws if any words remain. */
   end(): void {
     if (this.peek() !== undefined) throw this.wrongNext('the end of the line');
   }
 
-  /** A duration such as 30s, in ms. */
+  /** Parses a duration such as 30s into ms. */
   duration(): number {
     const expected = 'a duration such as 30s, 2m or 400ms';
     return this.durationOf(this.take(expected), expected);
   }
 
-  /** The duration that a word that was taken, or a part of it, says; in ms. */
+  /** Parses an already consumed word, or part of one, as a duration in ms. */
   durationOf(word: string, expected: string): number {
     const ms = parseDuration(word);
     if (ms === undefined) throw this.wrong(word, expected);
@@ -71,28 +71,28 @@ export class ScenarioLine {
     return ms;
   }
 
-  /** `for 30s`, in ms. */
+  /** Parses `for 30s` into ms. */
   lasting(): number {
     this.expect('for');
     return this.duration();
   }
 
-  /** What is wrong with a word that was taken. */
+  /** The error for a consumed word. */
   wrong(word: string, expected: string): KvError {
-    return this.#wrong(`${JSON.stringify(word)} does not fit`, expected);
+    return this.#wrong(`${JSON.stringify(word)} is not valid`, expected);
   }
 
-  /** What is wrong with the line as a whole. */
+  /** The error for the whole line. */
   refusal(what: string): KvError {
     return new KvError('KV_USAGE', `line ${this.number}: ${what}`);
   }
 
-  /** What is wrong with the next word, or with its absence. */
+  /** The error for an invalid or missing next word. */
   wrongNext(expected: string): KvError {
     const word = this.peek();
     return word === undefined
       ? this.#wrong('the line ends', expected)
-      : this.#wrong(`${JSON.stringify(word)} does not fit`, expected);
+      : this.#wrong(`${JSON.stringify(word)} is not valid`, expected);
   }
 
   #wrong(what: string, expected: string): KvError {
@@ -100,7 +100,7 @@ export class ScenarioLine {
   }
 }
 
-/** Lists and arrows are one word each, with or without spaces inside; `|` is a word of its own. */
+/** A list or link is one word, even with spaces inside. `|` is always a separate word. */
 function wordsOf(text: string): string[] {
   return text
     .replace(/(^|\s)#.*$/, '')

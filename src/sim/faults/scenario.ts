@@ -1,20 +1,20 @@
 import type { ScheduledFault } from './fault.js';
 
-/** What a simulated cluster is, and what goes wrong with it, in the order of time: the content of one scenario file. */
+/** The content of a scenario file: a simulated cluster and its faults in time order. */
 export interface Scenario {
   readonly name: string;
-  /** What it shows, one line; may be empty. */
+  /** One line, possibly empty. */
   readonly description: string;
   readonly nodes: number;
-  /** How long it lasts, in virtual minutes, with two decimals at most. */
+  /** Duration in virtual minutes, with up to two decimals. */
   readonly minutes: number;
   readonly clients: number;
-  /** How long deletes are kept for those that are away; undefined leaves it to the seed. */
+  /** Tombstone grace period. If undefined, the seed chooses it. */
   readonly graceMs: number | undefined;
   readonly faults: readonly ScheduledFault[];
 }
 
-/** What a scenario is when it does not say. */
+/** Defaults for settings that a scenario file omits. */
 export const SCENARIO_DEFAULTS: Scenario = {
   name: 'unnamed',
   description: '',
@@ -25,7 +25,7 @@ export const SCENARIO_DEFAULTS: Scenario = {
   faults: [],
 };
 
-/** The most that a scenario may ask for. */
+/** Upper limits on the size of a scenario. */
 export const SCENARIO_LIMITS = {
   nodes: 100,
   clients: 100,
@@ -35,7 +35,7 @@ export const SCENARIO_LIMITS = {
 
 const MINUTE_MS = 60_000;
 
-/** The virtual milliseconds that a scenario lasts, a whole number. */
+/** The scenario's duration in whole virtual milliseconds. */
 export function durationOf(scenario: Pick<Scenario, 'minutes'>): number {
   return Math.round(scenario.minutes * MINUTE_MS);
 }

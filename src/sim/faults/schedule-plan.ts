@@ -8,15 +8,15 @@ export interface SchedulePlanOptions {
   readonly seed: number;
   readonly nodes: number;
   readonly clients: number;
-  /** All faults are over at this moment. */
+  /** All faults end by this time. */
   readonly endMs: number;
-  /** How long deletes are kept; Infinity where no run is long enough to see them go. */
+  /** Tombstone grace period, or Infinity if runs are too short to purge any. */
   readonly graceMs: number;
 }
 
-/** What only one fault may hold at a time: of a machine, or of the whole cluster. */
+/** A per-machine or cluster-wide resource that only one fault can hold at a time. */
 export type Hold =
-  /** The process of a node is, or soon will be, down, and its start is not sure to be over. */
+  /** The node is down, about to stop, or possibly still starting. */
   | `away ${string}`
   | `pause ${string}`
   | `clock ${string}`
@@ -24,20 +24,22 @@ export type Hold =
   | `slow ${string}`
   | 'partition'
   | 'network'
-  /** Some node has lost, or hides, data. */
+  /** A node has lost data or cannot serve it. */
   | 'damage'
-  /** A node whose clock is so wrong that it must not coordinate; one in a run. */
+  /** A node's clock is too far off for it to coordinate. Allowed once per run. */
   | 'hour';
 
-/** A schedule while it is made: what was decided, what that rules out until when, and the chance that decides. */
+/** A schedule under construction: the faults so far, their holds and the random generator. */
 export class SchedulePlan {
   readonly chance: Prng;
   readonly nodes: readonly string[];
   readonly clients: readonly string[];
   readonly endMs: number;
-  /** How long deletes are kept; Infinity where no run is long enough to see them go. */
+  /** Tombstone grace period, or Infinity if runs are too short to purge any. */
   readonly graceMs: number;
-  /** The only node whose records rot: never two copies of one key, however long nobody reads it. */
+  /**
+   * The only node that gets corrupt records, so that an unread key never has two corrupt replicas.
+   */
   readonly rotting: string;
   readonly #faults: ScheduledFault[] = [];
   readonly #heldUntil = new Map<Hold, number>();
@@ -54,12 +56,12 @@ export class SchedulePlan {
     this.rotting = this.pick(this.nodes);
   }
 
-  /** A whole number from `least` to `most`, both possible. */
+  /** A random integer from `least` to `most`, inclusive. */
   between(least: number, most: number): number {
     return least + this.chance.int(most - least + 1);
   }
 
-  /** True once in `count` times. */
+  /** True with probability 1 / `count`. */
   oneIn(count: number): boolean {
     return this.chance.int(count) === 0;
   }
@@ -70,12 +72,12 @@ export class SchedulePlan {
     return item;
   }
 
-  /** How long something that begins at `atMs` lasts: as given, and not beyond the end of all faults. */
+  /** A random duration in the range, capped so that a fault starting at `atMs` ends by `endMs`. */
   span(atMs: number, [leastMs, mostMs]: readonly [least: number, most: number]): number {
     return Math.min(this.between(leastMs, mostMs), this.endMs - atMs);
   }
 
-  /** A moment at `atMs` or up to so much later, before the end of all faults. */
+  /** A random time up to `withinMs` after `atMs`, and before `endMs`. */
   soon(atMs: number, withinMs: number): number {
     return atMs + this.between(0, Math.min(withinMs, Math.max(0, this.endMs - 1 - atMs)));
   }
@@ -88,7 +90,7 @@ export class SchedulePlan {
       this.#disturbedUntilMs = Math.max(this.#disturbedUntilMs, endOf(scheduled));
   }
 
-  /** True when nothing holds this at the moment. */
+  /** True if no fault holds the resource at `atMs`. */
   free(what: Hold, atMs: number): boolean {
     return (this.#heldUntil.get(what) ?? 0) <= atMs;
   }
@@ -97,17 +99,20 @@ export class SchedulePlan {
     this.#heldUntil.set(what, Math.max(this.#heldUntil.get(what) ?? 0, untilMs));
   }
 
-  /** The nodes whose process runs at this moment, and has run for so long. */
+  /** The nodes that have been running for at least `forMs` at `atMs`. */
   up(atMs: number, forMs = 0): readonly string[] {
     return this.nodes.filter((node) => this.free(`away ${node}`, atMs - forMs));
   }
 
-  /** From this moment on, all that stops, cuts or slows machines is over; clocks may still be wrong. */
+  /**
+   * When the last fault that stops, partitions or slows a machine ends. Clock faults may last
+   * longer.
+   */
   disturbedUntilMs(): number {
     return Math.max(this.#disturbedUntilMs, this.#quietUntilMs);
   }
 
-  /** No further fault strikes before this moment. */
+  /** Prevents further faults from starting before `ms`. */
   keepQuietUntil(ms: number): void {
     this.#quietUntilMs = Math.max(this.#quietUntilMs, ms);
   }
@@ -116,12 +121,12 @@ export class SchedulePlan {
     return this.#quietUntilMs;
   }
 
-  /** The moment from which nothing that was decided lasts any more. */
+  /** When the last planned fault ends. */
   lastEndMs(): number {
     return this.#lastEndMs;
   }
 
-  /** All that was decided, in the order of time. */
+  /** The planned faults in time order. */
   schedule(): readonly ScheduledFault[] {
     return [...this.#faults].sort((a, b) => a.atMs - b.atMs);
   }

@@ -3,35 +3,40 @@ import type { Fault, ScheduledFault } from './fault.js';
 import { formatScenario } from './format-scenario.js';
 import { durationOf, type Scenario } from './scenario.js';
 
-/** What is left of a scenario that fails. */
+/** The result of minimising a failing scenario. */
 export interface Minimized {
-  /** The smallest one found that still fails. */
+  /** The smallest scenario found that still fails. */
   readonly scenario: Scenario;
-  /** How many candidates were run for it. */
+  /** Number of candidates run. */
   readonly tried: number;
 }
 
-/** Whether a scenario still shows the failure that is looked for; another failure should not count. */
+/**
+ * Whether a scenario still reproduces the original failure. A different failure should not count.
+ */
 export type StillFails = (candidate: Scenario) => Promise<boolean>;
 
-/** Fewer nodes could not keep three copies. */
+/** Three replicas need three nodes. */
 const LEAST_NODES = 3;
-/** A shorter fault would be none. */
+/** A shorter fault would have no effect. */
 const LEAST_FAULT_MS = 100;
-/** Nothing goes wrong before this moment, as in a random schedule. */
+/** Earliest fault time, as in a random schedule. */
 const FIRST_FAULT_MS = 10_000;
-/** Faults that need not strike at once, or long after each other, strike so far apart. */
+/** Target gap between faults when the schedule is compressed. */
 const APART_MS = 1_000;
 const HUNDREDTH_MINUTE_MS = 600;
-/** `kv sim run` takes no shorter one. */
+/** The shortest run that `kv sim run` accepts. */
 const LEAST_RUN_MS = 6_000;
 
 /**
- * The smallest scenario found that still fails, given one that does, after at most `budget` runs of `stillFails`:
- * fewer faults, then less time, fewer clients and nodes, shorter faults, and again from the beginning until nothing
- * helps. If the budget was enough, and failing depends on the scenario alone, no single fault can be left out of it.
+ * Shrinks a failing scenario, calling `stillFails` at most `budget` times.
  *
- * After "Simplifying and Isolating Failure-Inducing Input" (Zeller and Hildebrandt, 2002), with complements only.
+ * Tries fewer faults, a shorter run, fewer clients and nodes, and shorter faults, and repeats until
+ * nothing helps. If the budget suffices and the failure depends only on the scenario, no single
+ * fault can be removed from the result.
+ *
+ * Follows "Simplifying and Isolating Failure-Inducing Input" (Zeller and Hildebrandt, 2002), with
+ * complements only.
  */
 export async function minimize(
   start: Scenario,
@@ -46,7 +51,9 @@ export async function minimize(
 class Shrinker {
   readonly #stillFails: StillFails;
   readonly #budget: number;
-  /** Texts of what was tried: different ways may lead to the same scenario. */
+  /**
+   * Formatted candidates already tried, because different reductions can produce the same scenario.
+   */
   readonly #seen = new Set<string>();
   #best: Scenario;
   #tried = 0;
@@ -78,7 +85,10 @@ class Shrinker {
     } while (this.#best !== before);
   }
 
-  /** Makes the candidate the best one if it still fails; false when it does not, was tried, or the budget is spent. */
+  /**
+   * Keeps the candidate if it still fails. Returns false if it passes, was already tried or exceeds
+   * the budget.
+   */
   async #take(change: Partial<Scenario>): Promise<boolean> {
     const candidate = { ...this.#best, ...change };
     const text = formatScenario(candidate);
@@ -90,14 +100,17 @@ class Shrinker {
     return true;
   }
 
-  /** Leaves out all faults, then halves of them, quarters ... and at last single ones. */
+  /** Tries removing all faults, then halves, quarters and so on, down to single faults. */
   async #fewerFaults(): Promise<void> {
     for (let size = faultUnits(this.#best.faults).length; size > 1; size = Math.ceil(size / 2))
       await this.#withoutParts(size);
     await this.#withoutParts(1);
   }
 
-  /** Leaves out parts of so many faults, the last ones first: what strikes after the failure cannot have caused it. */
+  /**
+   * Tries removing chunks of `size` faults, last first, because a fault after the failure cannot
+   * have caused it.
+   */
   async #withoutParts(size: number): Promise<void> {
     const { faults } = this.#best;
     let units = faultUnits(faults);
@@ -109,7 +122,10 @@ class Shrinker {
     }
   }
 
-  /** Lets the faults strike early and soon after each other, and ends the run with the last, or as soon as still fails. */
+  /**
+   * Moves faults earlier and closer together, then ends the run as soon after the last fault as
+   * possible.
+   */
   async #lessTime(): Promise<void> {
     for (const i of this.#best.faults.keys()) {
       const { faults } = this.#best;
@@ -121,7 +137,7 @@ class Shrinker {
           atMs: j < i ? atMs : atMs - earlierMs,
           fault,
         })),
-        // What strikes before may last longer than what is moved.
+        // An earlier fault may outlast the moved ones.
         minutes: Math.max(
           minutesOf(durationOf(this.#best) - earlierMs),
           minutesOf(lastEndOf(faults.slice(0, i))),
@@ -136,7 +152,7 @@ class Shrinker {
     }
   }
 
-  /** As few machines of one sort as still fail, and none fewer than the faults name. */
+  /** Reduces the number of nodes or clients, keeping every machine that a fault names. */
   async #fewer(sort: 'nodes' | 'clients'): Promise<void> {
     const letter = sort === 'nodes' ? 'n' : 'c';
     const least = Math.max(
@@ -154,7 +170,7 @@ class Shrinker {
     }
   }
 
-  /** Halves how long each fault lasts, as often as it still fails. */
+  /** Halves each fault's duration for as long as the scenario still fails. */
   async #shorterFaults(): Promise<void> {
     for (const i of this.#best.faults.keys())
       for (let halves = true; halves;)
@@ -162,7 +178,7 @@ class Shrinker {
   }
 }
 
-/** The schedule with one fault half as long; as it is when that fault has no length, or hardly any. */
+/** Halves one fault's duration, unless it has none or is already very short. */
 function withHalf(faults: readonly ScheduledFault[], place: number): readonly ScheduledFault[] {
   return faults.map((scheduled, i) => {
     const { atMs, fault } = scheduled;
@@ -171,20 +187,21 @@ function withHalf(faults: readonly ScheduledFault[], place: number): readonly Sc
   });
 }
 
-/** The highest number of a machine of that sort in a fault; 0 when there is none. */
+/** The highest node or client number in a fault, or 0 if there is none. */
 function highestOf(fault: Fault, letter: string): number {
   const named = machinesOf(fault).filter((name) => name.startsWith(letter));
   return Math.max(0, ...named.map((name) => Number(name.slice(1))));
 }
 
-/** The fewest hundredths of minutes that are not shorter than this. */
+/** Converts to minutes, rounding up to two decimals. */
 function minutesOf(ms: number): number {
   return Math.ceil(ms / HUNDREDTH_MINUTE_MS) / 100;
 }
 
 /**
- * The places of the faults of a schedule, those together that are left out together: a step of a clock and the step
- * back, a drift and its end. Without the second, a clock would stay wrong, and that is another story.
+ * Groups fault indexes into units that must be removed together. A clock step pairs with its
+ * reversal, and a drift with its end. Removing only the second would leave the clock wrong and test
+ * something else.
  */
 export function faultUnits(faults: readonly ScheduledFault[]): readonly (readonly number[])[] {
   const units: number[][] = [];

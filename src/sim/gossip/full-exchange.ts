@@ -17,12 +17,12 @@ export interface ExchangeBytes {
   readonly last: number;
 }
 
-/** Rounds after which a change of state is no longer sent ahead of everything else. */
+/** A round late enough that the initial state changes no longer have priority. */
 const COLD_ROUND = 100;
 
 /**
- * Two nodes with full tables that exchange once in a round, by production code. Each round one side has heard the newest
- * heartbeats of one half of all others, the other side those of the other half.
+ * Two nodes with full tables that run one production gossip exchange per round. In each round, each
+ * side knows the newest heartbeats of a different half of the cluster.
  */
 export class FullExchange {
   readonly #tables: readonly [EndpointTable, EndpointTable];
@@ -34,7 +34,7 @@ export class FullExchange {
     this.#tables = [this.#table(0), this.#table(1)];
   }
 
-  /** Lets a round pass for everybody, before the next exchange. */
+  /** Advances every node by one round before the next exchange. */
   pass(): void {
     this.#round += 1;
     this.#states = this.#states.map((state) => oneRoundLater(state, this.#round));
@@ -45,7 +45,7 @@ export class FullExchange {
     }
   }
 
-  /** One exchange, and what its messages weigh. */
+  /** Runs one exchange and returns its message sizes. */
   exchange(rotation: number): ExchangeBytes {
     const [a, b] = this.#tables;
     const turn = { rotation, round: this.#round };

@@ -10,18 +10,18 @@ import { formatAddresses } from '../../node/membership/address-fact.js';
 const BOOT = 12;
 const VOTERS = 5;
 
-/** Node id of the node of this number. */
+/** The node id for a node number. */
 export function idOf(node: number): string {
   return node.toString(16).padStart(16, '0');
 }
 
-/** Where a node is; its host is its own. */
+/** A node's addresses. Each node has a separate host. */
 export function addressesOf(node: number): NodeAddresses {
   const host = `10.${node >>> 16}.${(node >>> 8) & 255}.${node & 255}`;
   return { host, clientPort: 7400, peerPort: 8400, httpPort: 9400 };
 }
 
-/** The facts that a node states at its start, besides its epoch. */
+/** The facts that a node publishes at start-up, other than its epoch. */
 export function factsOf(node: number): readonly (readonly [name: string, value: string])[] {
   return [
     ['address', formatAddresses(addressesOf(node))],
@@ -43,7 +43,7 @@ export function helloOf(node: number): Hello {
   };
 }
 
-/** A cluster of so many nodes, at its first epoch. */
+/** Metadata for a cluster of this size at epoch 1. */
 export function metadataOf(nodes: number): ClusterMetadata {
   const members = Array.from({ length: nodes }, (_, node) => memberOf(node));
   return {

@@ -1,29 +1,32 @@
-/** Nodes that gossip and watch each other over virtual time; none of them ever fails, so every suspicion is false. */
+/**
+ * Nodes that gossip and monitor each other in virtual time. No node fails, so every suspicion is
+ * false.
+ */
 export interface LivenessRun {
-  /** Lets virtual time pass. */
+  /** Advances virtual time. */
   advance(durationMs: number): Promise<void>;
-  /** What was counted since the start. */
+  /** Totals since the start. */
   figures(): LivenessFigures;
 }
 
 export interface LivenessFigures {
-  /** Times that a node became suspect, or was judged down, in the eyes of another. */
+  /** How often one node suspected another, or declared it down. */
   readonly suspicions: number;
   readonly deaths: number;
-  /** Bytes of digests and deltas, over all nodes, never less than on the wire. */
+  /** Digest and delta bytes from all nodes, as an upper bound on the wire size. */
   readonly sentBytes: number;
-  /** Since the very start, also after `since`. */
+  /** Covers the whole run, even in the result of `figuresBetween`. */
   readonly largestMessageBytes: number;
 }
 
 export interface LivenessScene {
   readonly nodes: number;
-  /** Chance that one message is lost, in [0, 1). */
+  /** Probability of losing a message, in [0, 1). */
   readonly loss: number;
   readonly seed: number;
 }
 
-/** What was counted between two moments. */
+/** The difference between two snapshots. */
 export function figuresBetween(before: LivenessFigures, after: LivenessFigures): LivenessFigures {
   return {
     suspicions: after.suspicions - before.suspicions,

@@ -3,7 +3,7 @@ import type { Prng } from '../../stdx/prng.js';
 const LEAST_LATENCY_MS = 1;
 const MOST_LATENCY_MS = 20;
 
-/** What becomes of messages: each is lost with the same chance, or under way for 1 to 20 ms. */
+/** Drops each message with a fixed probability, or delays it by 1 to 20 ms. */
 export class MessageFate {
   readonly #loss: number;
   readonly #prng: Prng;
@@ -21,7 +21,7 @@ export class MessageFate {
     return LEAST_LATENCY_MS + this.#prng.nextFloat() * (MOST_LATENCY_MS - LEAST_LATENCY_MS);
   }
 
-  /** How long so many messages take one after the other; undefined when one of them is lost. */
+  /** Total latency of consecutive messages, or undefined if one is lost. */
   relayMs(messages: number): number | undefined {
     let totalMs = 0;
     let arrives = true;

@@ -14,19 +14,22 @@ import { idOf } from './gossip-members.js';
 import type { LivenessScene } from './liveness-run.js';
 import { standingEndpoint } from './standing-endpoint.js';
 
-/** What an exchange brings to both sides, applied at the end of the round. */
+/** The result of an exchange for both sides, applied at the end of the round. */
 type Effect = () => void;
 
 const NEWS = '2';
 const ORIGIN = 0;
-/** Far beyond any cluster that hears of it at all. */
+/** Far more rounds than any update needs if it spreads at all. */
 const ROUNDS_MOST = 1_000;
 
 /**
- * Rounds until an update of one node has reached every node, with the digests, the deltas and the choice of peers of
- * production. In a round all nodes at once exchange with three peers each on what they knew when it began, which real nodes,
- * whose rounds begin at different moments, improve on. Each of the three messages of an exchange may be lost.
- * Tables hold the updated node and the own one: a change of state goes ahead of all else, so the rest makes no difference.
+ * Counts the rounds until one node's update reaches every node, using production digests, deltas
+ * and peer selection.
+ *
+ * Rounds are synchronous: each node exchanges with three peers, using its state from the start of
+ * the round. Real nodes stagger their rounds and are faster. Any of an exchange's three messages
+ * may be lost. Each table holds only its own node and the updated one. State changes have priority,
+ * so other entries would not affect the result.
  */
 export function roundsToReachAll({ nodes, loss, seed }: LivenessScene): number {
   const prng = Prng.named(`gossip ${nodes} ${loss} ${seed}`);
@@ -50,12 +53,12 @@ export function roundsToReachAll({ nodes, loss, seed }: LivenessScene): number {
   return ROUNDS_MOST;
 }
 
-/** Tables that know themselves and the first node, which has just changed its epoch. */
+/** Tables that hold only their own node and node 0, which has just changed its epoch. */
 function sparseTables(nodes: number): readonly EndpointTable[] {
   const before = standingEndpoint(ORIGIN, 1);
   const tables = Array.from({ length: nodes }, (_, node) => {
     const table = new EndpointTable(standingEndpoint(node, 0));
-    // Its own state is not news to anybody here: nobody else admits it.
+    // Tables admit only the origin, so no other node's state spreads.
     table.admitOnly(new Set([before.nodeId]));
     if (node !== ORIGIN) applyDeltas(table, [before], -Infinity);
     return table;

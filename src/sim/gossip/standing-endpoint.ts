@@ -7,7 +7,10 @@ import {
 import { FACT } from '../../node/membership/fact-names.js';
 import { factsOf, helloOf } from './gossip-members.js';
 
-/** A node as the others know it some rounds after its start: all its facts stated, as many heartbeats as rounds. */
+/**
+ * A node's gossip state after `rounds` rounds, with all facts published and one heartbeat per
+ * round.
+ */
 export function standingEndpoint(node: number, rounds: number): EndpointState {
   let state = newEndpoint(helloOf(node));
   for (const [name, value] of [...factsOf(node), [FACT.epoch, '1'] as const])
@@ -16,7 +19,7 @@ export function standingEndpoint(node: number, rounds: number): EndpointState {
   return state;
 }
 
-/** The state after one more round of a node that takes writes. */
+/** The state of a node that accepts writes, one round later. */
 export function oneRoundLater(state: EndpointState, round: number): EndpointState {
   return beat(stateFact(state, FACT.sequence, String(1_000_000 + round)));
 }

@@ -1,6 +1,8 @@
 import { EventQueue } from '../event-queue.js';
 
-/** Virtual time for code without promises: events run one by one in the order (time, sequence). */
+/**
+ * Virtual time for synchronous code. Events run one at a time, ordered by time and then sequence.
+ */
 export class Timeline {
   readonly #events = new EventQueue<() => void>();
   #nowMs: number;
@@ -13,12 +15,12 @@ export class Timeline {
     return this.#nowMs;
   }
 
-  /** Runs `run` once, `delayMs` from now, after everything that is due earlier. */
+  /** Schedules `run` once, `delayMs` from now. */
   after(delayMs: number, run: () => void): void {
     this.#events.add(this.#nowMs + delayMs, run);
   }
 
-  /** Lets `durationMs` pass. */
+  /** Advances time by `durationMs`, running the events that fall due. */
   advance(durationMs: number): void {
     const endMs = this.#nowMs + durationMs;
     for (let atMs = this.#events.nextMs(); atMs !== undefined; atMs = this.#events.nextMs()) {

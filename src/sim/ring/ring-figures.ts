@@ -4,24 +4,26 @@ import { movementBetween } from '../../core/ring/range-movement.js';
 import { Ring } from '../../core/ring/ring.js';
 import { replicationOf, type RingLayout } from './ring-layout.js';
 
-/** How evenly a ring is shared, and what failures of two nodes at once may cost. */
+/** A ring's balance and its exposure to two simultaneous node failures. */
 export interface RingFigures {
-  /** Replicated ownership of the fullest node over the mean; with racks, the worst inside any rack. */
+  /**
+   * Highest replicated ownership divided by the mean. With racks, the worst ratio within any rack.
+   */
   readonly replicated: number;
-  /** The same of primary ranges, over the whole ring. */
+  /** The same ratio for primary ranges, over the whole ring. */
   readonly primary: number;
   readonly replicaSets: number;
-  /** Share of the pairs of nodes whose loss together costs some range its quorum, 0..1. */
+  /** Fraction of node pairs whose failure leaves some range without a quorum. */
   readonly fatalPairs: number;
 }
 
-/** What one change of membership moves. */
+/** The data movement caused by one membership change. */
 export interface MoveFigures {
-  /** Share of all copies that go to a node that did not hold them, 0..1. */
+  /** Fraction of all replicas that move to a new node. */
   readonly moved: number;
-  /** The same in fair shares: 1 is what one node of the greater ring holds on average. */
+  /** The same amount in fair shares, where 1 is the mean load of a node in the larger ring. */
   readonly fairShares: number;
-  /** Replicated max over mean after the change, as in `RingFigures`. */
+  /** `RingFigures.replicated` after the change. */
   readonly replicated: number;
 }
 
@@ -35,7 +37,7 @@ export function ringFiguresOf(ring: Ring, layout: RingLayout): RingFigures {
   };
 }
 
-/** What it takes to come from one ring to another that has one node more or less. */
+/** Measures data movement between two rings that differ by one node. */
 export function moveFiguresOf(before: Ring, after: Ring, layout: RingLayout): MoveFigures {
   const replication = replicationOf(layout);
   const { copies, moved } = movementBetween(before, after, replication);
@@ -47,7 +49,7 @@ export function moveFiguresOf(before: Ring, after: Ring, layout: RingLayout): Mo
   };
 }
 
-/** The ring without the node of this index. */
+/** The ring without the node at this index. */
 export function without(ring: Ring, index: number): Ring {
   return Ring.of(ring.members.filter((_, i) => i !== index));
 }

@@ -5,10 +5,10 @@ import { allocateTokens, type Allocation } from '../../core/ring/token-allocatio
 import { SLOT_COUNT, SLOT_SIZE, type Token } from '../../core/ring/token.js';
 import { Prng } from '../../stdx/prng.js';
 
-/** How the nodes of a simulated ring get their tokens: as in a real cluster, or by chance alone. */
+/** Whether tokens come from the production allocator or are random. */
 export type TokenChoice = 'allocated' | 'random';
 
-/** Nodes in one data centre, spread evenly over its racks, each on a host of its own. */
+/** One data centre, with nodes spread evenly over its racks and one node per host. */
 export interface RingLayout {
   readonly vnodes: number;
   readonly replicationFactor: number;
@@ -22,7 +22,10 @@ export function replicationOf({ replicationFactor }: RingLayout): Replication {
   return { [DC]: replicationFactor };
 }
 
-/** The ring after each of so many joins, one node after the other; `around` surrounds each choice of tokens. */
+/**
+ * Adds nodes one at a time and yields the ring after each join. `around` wraps each token
+ * allocation.
+ */
 export function growRing(
   layout: RingLayout,
   { nodes, seed }: { readonly nodes: number; readonly seed: string },
@@ -44,7 +47,7 @@ export function growRing(
   });
 }
 
-/** Free tokens drawn at random, sorted: the naive oracle that allocation is compared with. */
+/** Draws unused tokens at random and sorts them. This is the baseline for the allocator. */
 export function drawTokens({
   ring,
   count,

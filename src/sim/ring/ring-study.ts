@@ -17,14 +17,17 @@ export interface RingStudyOptions {
   readonly seed: number;
 }
 
-/** A ring of so many nodes, and what one node more or one less makes of it. */
+/** Figures for a ring, and for adding or removing one node. */
 export interface RingStudy extends RingFigures {
   readonly added: MoveFigures;
-  /** The one that leaves is drawn from the seed; undefined when it would leave nobody. */
+  /** The seed picks the node to remove. Undefined for a single-node ring. */
   readonly removed: MoveFigures | undefined;
 }
 
-/** Grows a ring node by node and studies it; yields the number of nodes after each join, so that long work can tell how far it is. */
+/**
+ * Grows a ring node by node and measures it. Yields the node count after each join, for progress
+ * reports.
+ */
 export function* studyRing({
   layout,
   nodes,
@@ -36,7 +39,7 @@ export function* studyRing({
     [ring, next] = [next, grown];
     yield grown.members.length;
   }
-  assert(ring.members.length === nodes, 'the last node but one makes the ring whole');
+  assert(ring.members.length === nodes, 'the ring has the requested size before the extra join');
   const leaver = Prng.named(`${name}, leaver`).int(nodes);
   return {
     ...ringFiguresOf(ring, layout),
@@ -45,7 +48,7 @@ export function* studyRing({
   };
 }
 
-/** Each figure as the median over several studies of one layout. */
+/** The median of each figure over several studies of one layout. */
 export function medianStudy(studies: readonly RingStudy[]): RingStudy {
   const of = (figure: (study: RingStudy) => number): number => medianOf(studies.map(figure));
   const moveOf = (move: (study: RingStudy) => MoveFigures): MoveFigures => ({
@@ -54,14 +57,14 @@ export function medianStudy(studies: readonly RingStudy[]): RingStudy {
     replicated: of((study) => move(study).replicated),
   });
   const [first] = studies;
-  assert(first !== undefined, 'a median is of one value at least');
+  assert(first !== undefined, 'a median needs at least one value');
   return {
     replicated: of((study) => study.replicated),
     primary: of((study) => study.primary),
     replicaSets: of((study) => study.replicaSets),
     fatalPairs: of((study) => study.fatalPairs),
     added: moveOf((study) => study.added),
-    // All studies have it, or none.
+    // Either every study has `removed` or none does.
     removed:
       first.removed === undefined ? undefined : moveOf((study) => study.removed ?? study.added),
   };

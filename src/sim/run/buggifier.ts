@@ -1,11 +1,11 @@
 import { BUGGIFY_POINTS, type Buggify, type BuggifyPoint } from '../../env/buggify.js';
 import type { Random } from '../../env/random.js';
 
-/** Half of the points are on in a run, so that rare branches also meet usual ones. */
+/** A run enables about half of the points, so that rare branches also combine with normal ones. */
 const ON_SHARE = 0.5;
 const CHANCE_MAX = 0.2;
 
-/** Draws which unlikely branches are taken in one run, and how often each. */
+/** Chooses which buggify points a run enables, and the probability of each. */
 export class Buggifier {
   readonly #random: Random;
   readonly #chances = new Map<BuggifyPoint, number>();
@@ -13,7 +13,7 @@ export class Buggifier {
 
   constructor(random: Random) {
     this.#random = random;
-    // The keys of a literal object come in the order in which they are written.
+    // Object keys keep their source order, so the draws are deterministic.
     for (const point of Object.keys(BUGGIFY_POINTS) as BuggifyPoint[]) {
       const on = random.nextFloat() < ON_SHARE;
       const chance = random.nextFloat() * CHANCE_MAX;
@@ -28,7 +28,7 @@ export class Buggifier {
     return true;
   };
 
-  /** How often each point was taken. */
+  /** How often each point fired. */
   taken(): ReadonlyMap<BuggifyPoint, number> {
     return this.#taken;
   }

@@ -1,17 +1,17 @@
-/** One line of what happened. */
+/** One entry of the event log. */
 export interface ChronicleLine {
   /** Virtual time. */
   readonly atMs: number;
-  /** The machine concerned, or `all`. */
+  /** The affected machine, or `all`. */
   readonly who: string;
   readonly what: string;
-  /** Until when it lasts; undefined for a moment. */
+  /** End time, or undefined for an instantaneous event. */
   readonly untilMs?: number | undefined;
 }
 
 const LINES_MAX = 50_000;
 
-/** What was done to a world, and what it did, in order; the first lines, when there are too many. */
+/** The ordered log of a run's faults and node events. Drops new entries when full. */
 export class Chronicle {
   readonly #lines: ChronicleLine[] = [];
   readonly #nowMs: () => number;
@@ -20,7 +20,7 @@ export class Chronicle {
     this.#nowMs = nowMs;
   }
 
-  /** `forMs` is how long it lasts. */
+  /** `forMs` is the event's duration. */
   add(who: string, what: string, forMs?: number): void {
     if (this.#lines.length >= LINES_MAX) return;
     const atMs = this.#nowMs();

@@ -11,17 +11,26 @@ import type { Findings } from './findings.js';
 import { watermarkOnDisk } from './watermark-on-disk.js';
 import type { World } from './world.js';
 
-/** After the last fault all nodes must see all nodes up, and hold one epoch and one ring, within this time. */
+/**
+ * Time allowed after the last fault for all nodes to see each other up and agree on the epoch and
+ * ring.
+ */
 const SETTLE_MS = 90_000;
-/** Then all copies must become equal without being read within this time: a cycle of repair, and what it takes to go on after a failure. */
+/**
+ * Further time allowed for replicas to converge without reads: one repair cycle plus a retry after
+ * a failure.
+ */
 const REPAIR_MS = 120_000;
-/** To look at all nodes costs more than what they do meanwhile. */
+/** Polling interval. Inspecting all nodes costs more than simulating them in between. */
 const LOOK_MS = 500;
-/** Reads of one key at `all` before it is said not to converge, and the time between two of them. */
+/** Attempts to read a key at `all` before reporting it, and the delay between attempts. */
 const READS = 5;
 const READ_AGAIN_MS = 3_000;
 
-/** After all faults: the nodes agree, every key can be read from all of its replicas, and then they hold the same bytes. */
+/**
+ * Checks, after all faults, that the nodes agree, every key is readable at `all` and its replicas
+ * are equal.
+ */
 export async function checkConvergence(
   world: World,
   auditor: SimClient,
@@ -48,7 +57,7 @@ export async function checkConvergence(
   }
 }
 
-/** Repair makes all copies equal by itself, also those that nobody reads. */
+/** Checks that background repair converges all replicas without the help of reads. */
 async function repaired(world: World, keys: readonly string[], findings: Findings): Promise<void> {
   let differing = keys;
   for (let waitedMs = 0; waitedMs < REPAIR_MS; waitedMs += LOOK_MS) {
@@ -74,7 +83,7 @@ async function settles({ cluster }: World): Promise<boolean> {
   return isSettled(cluster);
 }
 
-/** Whether all members that were not removed run, and agree. */
+/** Whether all members that were not removed are running and in agreement. */
 function isSettled(cluster: SimCluster): boolean {
   const members = newestViewOf(cluster)?.metadata.members ?? [];
   return cluster.isSettled(members.filter(({ state }) => state !== 'removed').length);
@@ -93,7 +102,7 @@ async function readAll(world: World, auditor: SimClient, key: string): Promise<s
   return failure;
 }
 
-/** Two owners that hold different copies of a key. */
+/** Names two owners whose replicas of a key differ, if any. */
 function differenceOf(world: World, key: string): string | undefined {
   const { dataKey, copies } = copiesOf(world, key);
   const [first] = copies;
@@ -103,7 +112,10 @@ function differenceOf(world: World, key: string): string | undefined {
   return first === undefined || other === undefined ? undefined : `${first.name} and ${other.name}`;
 }
 
-/** Whether a copy has rotted since it was written: repair compares what was written, so the next one who reads it finds it. */
+/**
+ * Whether a replica was corrupted after it was written. Repair compares hashes computed at write
+ * time, so the next read finds the damage instead.
+ */
 function isCorrupt(world: World, key: string): boolean {
   const { dataKey, copies } = copiesOf(world, key);
   return copies.some(({ copy }) => copy.length > 0 && decodeRecord(dataKey, copy) === 'corrupt');
@@ -111,7 +123,7 @@ function isCorrupt(world: World, key: string): boolean {
 
 interface Copies {
   readonly dataKey: Uint8Array;
-  /** Of the owners that run; empty when one has none. */
+  /** One entry per running owner. `copy` is empty if the owner has no record. */
   readonly copies: readonly { readonly name: string; readonly copy: Uint8Array }[];
 }
 
@@ -141,7 +153,9 @@ function copiesOf(world: World, key: string): Copies {
 
 const NONE = new Uint8Array(0);
 
-/** Whether it makes no difference if it is there: a tombstone that any owner may have purged, or a value that may be one by now. */
+/**
+ * Whether a record counts as absent: a tombstone or expired value that an owner may have purged.
+ */
 function mayGo(
   dataKey: Uint8Array,
   copy: Uint8Array,
@@ -152,7 +166,10 @@ function mayGo(
   return record.tombstone || (record.expiresAtMs ?? Infinity) <= wallMs;
 }
 
-/** Whether two copies are equal, or differ only by the value that one node has swept before the other. */
+/**
+ * Whether two records are equal, or differ only because one node has already swept the expired
+ * value.
+ */
 function isSameCopy(dataKey: Uint8Array, a: Uint8Array, b: Uint8Array): boolean {
   if (equalBytes(a, b)) return true;
   const [one, other] = [decodeRecord(dataKey, a), decodeRecord(dataKey, b)];

@@ -1,4 +1,4 @@
-/** An error in one line: what it says, and where it was thrown. */
+/** Formats an error's message and top stack frames as one line. */
 export function describeError(error: unknown): string {
   if (!(error instanceof Error)) return String(error);
   const at = error.stack

@@ -3,10 +3,10 @@ import type { Random } from '../../env/random.js';
 import type { Transport } from '../../env/transport.js';
 import { delegating, withHandler } from './handler-tap.js';
 
-/** The share of questions that are refused, in the runs in which any are. */
+/** Maximum fraction of repair requests to reject. */
 const SHARE_MAX = 0.15;
 
-/** Repairs of a run in which a part of their questions is refused, before or after it was answered: they end early, half done. */
+/** Rejects some repair requests, before or after handling them, so that repairs abort partway. */
 export class FailingRepairs {
   readonly #random: Random;
   #share: number;
@@ -16,12 +16,12 @@ export class FailingRepairs {
     this.#share = random.nextFloat() < 0.5 ? 0 : random.nextFloat() * SHARE_MAX;
   }
 
-  /** From now on every question is answered. */
+  /** Stops rejecting requests. */
   stop(): void {
     this.#share = 0;
   }
 
-  /** The transport of one run of a node. */
+  /** Wraps a node's transport. */
   watch(transport: Transport): Transport {
     return withHandler(transport, (handler) => ({
       ...delegating(handler),
@@ -37,5 +37,5 @@ export class FailingRepairs {
 }
 
 function refused(): KvError {
-  return new KvError('KV_OVERLOADED', 'this question of a repair is not answered');
+  return new KvError('KV_OVERLOADED', 'the simulator rejected this repair request');
 }

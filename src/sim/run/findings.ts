@@ -1,9 +1,9 @@
 import type { RuleName, Violation } from '../workload/history.js';
 
-/** Violations of one rule that are kept: the first tell the story, the rest repeats it. */
+/** Violations kept per rule. Later ones usually repeat the first. */
 const PER_RULE = 5;
 
-/** Collects what was found to be wrong. */
+/** Collects rule violations. */
 export class Findings {
   readonly #found: Violation[] = [];
   readonly #nowMs: () => number;
@@ -32,7 +32,7 @@ export class Findings {
     return this.#found.length > 0;
   }
 
-  /** In the order in which they were noticed, in virtual time: the first is the one to look at. */
+  /** All violations by virtual time of detection. Investigate the first one first. */
   all(): readonly Violation[] {
     return this.#found.toSorted((a, b) => a.atMs - b.atMs);
   }

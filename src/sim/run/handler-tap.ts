@@ -1,6 +1,6 @@
 import type { PeerHandler, Transport } from '../../env/transport.js';
 
-/** The transport, with its handler wrapped. */
+/** Wraps a transport's handler. */
 export function withHandler(
   transport: Transport,
   wrap: (handler: PeerHandler) => PeerHandler,
@@ -14,7 +14,7 @@ export function withHandler(
   };
 }
 
-/** A handler that hands everything on: a base for one that changes a part. */
+/** A handler that forwards every call, as a base for overriding some of them. */
 export function delegating(handler: PeerHandler): PeerHandler {
   return {
     admit: (remote) => handler.admit(remote),

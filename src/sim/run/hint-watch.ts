@@ -16,12 +16,12 @@ import type { Findings } from './findings.js';
 import { replacing } from './replacing.js';
 import { watermarkOnDisk } from './watermark-on-disk.js';
 
-/** Once all faults are over and all nodes are up, every hint is delivered, or its slot marked, within this time. */
+/** Time allowed, once the cluster is healthy, to deliver every hint or mark its slot dirty. */
 const END_MS = 60_000;
 
 /**
- * Watches what becomes of hints: when one is forgotten, its target holds what it brought, or something newer, on its disk, or its slot is
- * marked for repair; and when all is well again, none is left.
+ * Checks hint delivery. When a hint is deleted, the target's disk must hold that version or a newer
+ * one, or the slot must be dirty. No hints may remain after the cluster recovers.
  */
 export class HintWatch {
   readonly #cluster: SimCluster;
@@ -32,7 +32,7 @@ export class HintWatch {
     this.#findings = findings;
   }
 
-  /** The world of one run of a node, watched. */
+  /** Wraps a node's env to observe hint deletions. */
   watch({ machine }: NodeRun, env: NodeEnv): NodeEnv {
     const { disk } = env;
     const openStorage: NodeEnv['disk']['openStorage'] = async (folder, options) => {
@@ -42,7 +42,7 @@ export class HintWatch {
     return { ...env, disk: replacing(disk, { openStorage }) };
   }
 
-  /** At the end, when the nodes are up and agree. */
+  /** Runs the final check, after the cluster has converged. */
   async judge(): Promise<void> {
     const cluster = this.#cluster;
     const left = (): readonly NodeRun[] =>
@@ -51,7 +51,7 @@ export class HintWatch {
     for (const { machine, node } of left())
       this.#findings.add(
         'hint-never-ends',
-        `${machine.name} keeps ${node.hints.count} hints after ${END_MS} ms of peace`,
+        `${machine.name} still stores ${node.hints.count} hints after ${END_MS} ms without faults`,
       );
   }
 
@@ -78,16 +78,16 @@ export class HintWatch {
     };
   }
 
-  /** A hint is about to be forgotten. */
+  /** Checks a hint that is about to be deleted. */
   #lookAt(machine: SimMachine, hintKey: Uint8Array, batch: readonly BatchOperation[]): void {
     const id = decodeHintKey(hintKey);
     if (isMarked(machine, id, batch)) return;
     const stored = machine.disk.valueOf(SHARD_FOLDER, hintKey);
     const hint = stored === undefined ? undefined : decodeHint(hintKey, stored);
-    // The disk of one that has gone meanwhile may be another by now.
+    // Skip a target that has stopped, because its disk may have been swapped.
     const target = this.#cluster.running().find(({ node }) => node.nodeId === id.target)?.machine;
     if (hint === undefined || target === undefined) return;
-    // One that does not own it any more needs no hint: it went to those that do.
+    // A former owner does not need the hint, which went to the current owners.
     if (
       ownersOfData(this.#cluster, encodeDataKey({ ...id, key: hint.key }))?.includes(
         target.name,
@@ -97,11 +97,14 @@ export class HintWatch {
     const key = utf8Decode(hint.key);
     const missing = missingOn(target, { ...id, ...hint });
     if (missing === undefined || this.#isHandedOver(machine, { ...id, ...hint })) return;
-    const message = `${machine.name} forgets a hint of ${key} for ${target.name}, which ${missing}`;
+    const message = `${machine.name} deletes a hint of ${key} for ${target.name}, which ${missing}`;
     this.#findings.add('hint-forgotten', message, { key });
   }
 
-  /** Whether its keeper leaves, and has given it to another owner: repair brings it to the target then. */
+  /**
+   * Whether a leaving node has handed the hint to another owner. Repair then delivers it to the
+   * target.
+   */
   #isHandedOver(keeper: SimMachine, hint: Brought): boolean {
     const run = this.#cluster.find(keeper.name);
     const state = run?.node.metadata.current()?.metadata;
@@ -121,26 +124,26 @@ export class HintWatch {
 
 type Brought = HintId & { readonly key: Uint8Array; readonly record: Uint8Array };
 
-/** Whether the slot of a hint is marked for repair, by the same batch at the latest. */
+/** Whether the hint's slot is already dirty or this batch marks it dirty. */
 function isMarked(machine: SimMachine, id: HintId, batch: readonly BatchOperation[]): boolean {
   const mark = encodeMarkKey({ namespace: id.namespace, slot: slotOf(id.token) });
   if (machine.disk.valueOf(SHARD_FOLDER, mark) !== undefined) return true;
   return batch.some(({ type, key }) => type === 'put' && equalBytes(key, mark));
 }
 
-/** What the target lacks of what a hint says, in words. */
+/** Describes how the target is behind the hint, or returns undefined if it is not. */
 function missingOn(target: SimMachine, hint: Brought): string | undefined {
   const dataKey = encodeDataKey(hint);
   const brought = decodeRecord(dataKey, hint.record);
   if (typeof brought !== 'object') return undefined;
-  // What is that old is no news: the target is complete up to its floor, whatever became of the record since.
+  // The target is complete up to its purge watermark, whatever happened to the record later.
   if (brought.version.ms <= watermarkOnDisk(target.disk, dataKey)) return undefined;
   const stored = target.disk.valueOf(SHARD_FOLDER, dataKey);
-  // What is deleted, or has expired, may have been purged since.
+  // A tombstone or expired value may have been purged.
   if (stored === undefined)
     return brought.tombstone || brought.expiresAtMs !== undefined ? undefined : 'holds nothing';
   const held = decodeRecord(dataKey, stored);
-  // A copy that is damaged cannot be judged.
+  // A corrupt record cannot be compared.
   if (typeof held !== 'object' || compareVersions(held.version, brought.version) >= 0)
     return undefined;
   return `holds ${formatVersion(held.version)}, older than ${formatVersion(brought.version)}`;

@@ -17,8 +17,9 @@ import type { World } from './world.js';
 const TOMBSTONES = { gte: Uint8Array.of(0x74), lt: Uint8Array.of(0x75) };
 
 /**
- * Compares the indexes of a node with its records, both as they lie on its disk: after every start, and at the end. Each record has the
- * entries that it must have, and each entry of a tombstone has one. An entry by expiry may be left over from a copy that had rotted.
+ * Compares a node's on-disk indexes with its records, after every start and at the end. Every
+ * record must have its index entries, and every tombstone entry must have its tombstone. A corrupt
+ * record may leave a stale expiry entry.
  */
 export class IndexWatch {
   readonly #findings: Findings;
@@ -27,12 +28,12 @@ export class IndexWatch {
     this.#findings = findings;
   }
 
-  /** A node has started. */
+  /** Checks a node that has just started. */
   follow({ machine }: NodeRun): void {
     this.#judge(machine.name, machine.disk, 'after its start');
   }
 
-  /** At the end, of all nodes. */
+  /** Checks all nodes at the end of the run. */
   judge({ cluster }: World): void {
     for (const { machine } of cluster.running())
       this.#judge(machine.name, machine.disk, 'at the end');
@@ -50,16 +51,16 @@ function firstWrong(disk: MemoryDisk): string | undefined {
     if (typeof copy !== 'object') continue;
     const expiresAtMs = valueExpiresAtMs(copy);
     if (expiresAtMs !== undefined && !has(disk, expiryKey({ expiresAtMs, dataKey })))
-      return `has no entry by expiry for ${toHex(dataKey)}`;
+      return `has no expiry index entry for ${toHex(dataKey)}`;
     if (copy.tombstone && !has(disk, tombstoneKey(dataKey), stampValue(copy.version)))
-      return `has no entry for the tombstone of ${toHex(dataKey)}`;
+      return `has no tombstone index entry for ${toHex(dataKey)}`;
   }
   for (const key of disk.keys(SHARD_FOLDER, TOMBSTONES)) {
     const dataKey = readTombstoneKey(key);
     const copy = dataKey && copyOf(disk, dataKey);
-    // What cannot be read may have been one.
+    // An unreadable record may have been a tombstone.
     if (typeof copy !== 'string' && copy?.tombstone !== true)
-      return `has an entry for a tombstone that is not there, ${toHex(key)}`;
+      return `has an index entry for a missing tombstone, ${toHex(key)}`;
   }
   return undefined;
 }

@@ -11,11 +11,11 @@ import type { Chronicle } from './chronicle.js';
 import { delegating, withHandler } from './handler-tap.js';
 import { replacing } from './replacing.js';
 
-/** Tells in the chronicle what every node is asked about one key, what it answers, and what it writes of it. */
+/** Logs every node's requests, replies and writes for one key to the event log. */
 export class KeyWatch {
   readonly #key: Uint8Array;
   readonly #chronicle: Chronicle;
-  /** Requests of peers about the key that are not answered yet, by node. */
+  /** Pending peer requests for the key, by node. */
   readonly #asked = new Map<string, number>();
 
   constructor(key: string, chronicle: Chronicle) {
@@ -23,10 +23,10 @@ export class KeyWatch {
     this.#chronicle = chronicle;
   }
 
-  /** The world of one run of a node, watched. */
+  /** Wraps a node's env to observe the key. */
   watch(run: NodeRun, env: NodeEnv): NodeEnv {
     const { name } = run.machine;
-    // What an earlier process of it left unanswered stays so.
+    // Requests to an earlier process will never get a reply.
     this.#asked.set(name, 0);
     const transport = withHandler(env.transport, (handler) => ({
       ...delegating(handler),
@@ -68,7 +68,7 @@ export class KeyWatch {
     });
   }
 
-  /** What a node finds for itself; what it finds for a peer is told as its answer. */
+  /** Logs a local read. A read for a peer is logged with the reply instead. */
   #tellRead(name: string, key: Uint8Array, value: Uint8Array | undefined): void {
     if (!this.#isWatched(key) || (this.#asked.get(name) ?? 0) > 0) return;
     const found = value === undefined ? 'nothing' : describeRecord(decodeRecord(key, value));
@@ -89,8 +89,8 @@ export class KeyWatch {
 
 function askedOf(request: DataRequest): string {
   if (request.kind === 'read') return `for its ${request.mode}`;
-  if (request.kind === 'discard') return 'to drop a damaged record';
-  return request.repair ? 'to take a repair' : 'to write';
+  if (request.kind === 'discard') return 'to drop a corrupt record';
+  return request.repair ? 'to apply a repair' : 'to write';
 }
 
 function answerOf(reply: DataReply): string {
@@ -112,7 +112,7 @@ function answerOf(reply: DataReply): string {
 }
 
 function describeRecord(record: ReturnType<typeof decodeRecord>): string {
-  if (typeof record !== 'object') return 'a record that is damaged';
+  if (typeof record !== 'object') return 'a corrupt record';
   const what = record.tombstone ? 'a tombstone' : valueText(record.value);
   return `${what} at ${formatVersion(record.version)}`;
 }
@@ -123,7 +123,10 @@ function valueText(value: Uint8Array): string {
   return end < 0 ? text : text.slice(0, end);
 }
 
-/** Returns the same promise: one more `await` would reorder the node's microtasks and change the trace. The node handles a rejection. */
+/**
+ * Observes a promise and returns it unchanged, because an extra `await` would reorder the node's
+ * microtasks and change the trace. The node handles rejections.
+ */
 function observed<T>(promise: Promise<T>, see: (value: T) => void): Promise<T> {
   promise.then(see, () => undefined);
   return promise;

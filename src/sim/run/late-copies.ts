@@ -9,23 +9,24 @@ import type { NodeRun } from '../node-run.js';
 import type { SimProcess } from '../sim-process.js';
 import { delegating, withHandler } from './handler-tap.js';
 
-/** The share of purges after which something older comes. */
+/** Fraction of purges that are followed by an older write. */
 const SHARE = 0.7;
 const WITHIN_MS = 15_000;
 
-/** A write that a node has confirmed. */
+/** A write that a node has acknowledged. */
 interface Confirmed {
   readonly from: Hello;
   readonly call: DataCall;
 }
 
 /**
- * Lets writes come to a node again after it has purged the delete that buried them, as they were, as a hint, or as a read repair: as if they had been
- * on their way, or kept by somebody who stood still, for that long. Nothing must come of it.
+ * Replays an old write to a node after it purges the tombstone that covered it. The write arrives
+ * as a normal write, a hint or a read repair, as if the network or a paused sender had delayed it.
+ * It must have no effect.
  */
 export class LateCopies {
   readonly #random: Random;
-  /** By machine and key: the last value. */
+  /** The last value written, by machine and key. */
   readonly #confirmed = new Map<string, Confirmed>();
   readonly #running = new Map<string, { readonly process: SimProcess; handler: PeerHandler }>();
 
@@ -33,7 +34,7 @@ export class LateCopies {
     this.#random = random;
   }
 
-  /** The transport of one run of a node, whose confirmed writes are remembered. */
+  /** Wraps a node's transport to record the writes it acknowledges. */
   watch({ machine: { name }, process }: NodeRun, transport: Transport): Transport {
     return withHandler(transport, (handler) => {
       this.#running.set(name, { process, handler });
@@ -49,7 +50,7 @@ export class LateCopies {
     });
   }
 
-  /** A node has purged a tombstone of this key. */
+  /** Called when a node purges a tombstone for this key. */
   purged(name: string, key: Uint8Array): void {
     const confirmed = this.#confirmed.get(nameOf(name, key));
     const running = this.#running.get(name);

@@ -6,12 +6,12 @@ import type { NodeRun } from '../node-run.js';
 import type { Findings } from './findings.js';
 import type { World } from './world.js';
 
-/** Once the ring is at rest, a node has removed what is not its own within this time. */
+/** Time allowed for nodes to remove unowned data once the ring is stable. */
 const CLEAR_MS = 120_000;
-/** To look at all disks costs more than what the nodes do meanwhile. */
+/** Polling interval. Scanning all disks costs more than simulating the nodes in between. */
 const LOOK_MS = 2_000;
 
-/** At the end: no node holds a record that the ring gives to others. */
+/** Checks at the end of a run that no node holds a record that it does not own. */
 export async function checkLeftovers({ cluster }: World, findings: Findings): Promise<void> {
   for (let waitedMs = 0; waitedMs < CLEAR_MS; waitedMs += LOOK_MS) {
     if (cluster.running().every((run) => leftoverOn(run) === undefined)) return;
@@ -20,7 +20,7 @@ export async function checkLeftovers({ cluster }: World, findings: Findings): Pr
   for (const run of cluster.running()) {
     const key = leftoverOn(run);
     if (key !== undefined)
-      findings.add('left-over', `${run.machine.name} still holds ${key}, which is not its own`, {
+      findings.add('left-over', `${run.machine.name} still holds ${key}, which it does not own`, {
         key,
       });
   }

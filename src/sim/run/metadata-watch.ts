@@ -7,13 +7,13 @@ import type { SimProcess } from '../sim-process.js';
 import type { Findings } from './findings.js';
 import { delegating, withHandler } from './handler-tap.js';
 
-/** What the first node that applied an epoch had then. */
+/** An epoch's metadata on the first node that applied it. */
 interface Seen {
   readonly metadata: ClusterView['metadata'];
   readonly text: string;
 }
 
-/** Sees every epoch that any node applies, and every vote: one value per epoch, in order, and no vote of an impostor. */
+/** Checks that each epoch has one value, nodes apply epochs in order and impostors never vote. */
 export class MetadataWatch {
   readonly #findings: Findings;
   readonly #isImpostor: (process: SimProcess) => boolean;
@@ -24,12 +24,12 @@ export class MetadataWatch {
     this.#isImpostor = isImpostor;
   }
 
-  /** Epochs that were seen. */
+  /** Number of epochs seen. */
   epochs(): number {
     return this.#values.size;
   }
 
-  /** Follows what a node applies from now on. */
+  /** Starts checking the epochs that a node applies. */
   follow(run: NodeRun): void {
     const { metadata } = run.node;
     let last = 0;
@@ -44,7 +44,7 @@ export class MetadataWatch {
     if (current !== undefined) see(current);
   }
 
-  /** The transport of a process, with its votes watched. */
+  /** Wraps a node's transport to observe its votes. */
   watchVotes(run: NodeRun, transport: Transport): Transport {
     return withHandler(transport, (handler) => ({
       ...delegating(handler),
@@ -60,7 +60,10 @@ export class MetadataWatch {
     if (reply.kind !== 'promised' && reply.kind !== 'accepted') return;
     if (!this.#isImpostor(run.process)) return;
     const { name } = run.machine;
-    this.#findings.add('impostor-voted', `${name} ${reply.kind} from a disk that is not its own`);
+    this.#findings.add(
+      'impostor-voted',
+      `${name} ${reply.kind} while running from a stale or cloned disk`,
+    );
   }
 
   #judge(run: NodeRun, { metadata }: ClusterView): void {
@@ -70,14 +73,11 @@ export class MetadataWatch {
       this.#values.set(epoch, { metadata, text: JSON.stringify(metadata) });
       return;
     }
-    // All nodes fold the same entries in the same way, so the order of fields hardly ever differs.
+    // Fast path: all nodes apply the same entries the same way, so field order rarely differs.
     if (known.text === JSON.stringify(metadata)) return;
     const [one, other] = [canonicalJson(known.metadata), canonicalJson(metadata)];
     if (one !== other)
-      this.#report(
-        run,
-        `holds another epoch ${epoch} than a node before it: ${differing(one, other)}`,
-      );
+      this.#report(run, `disagrees with another node on epoch ${epoch}: ${differing(one, other)}`);
   }
 
   #report(run: NodeRun, what: string): void {
@@ -85,7 +85,7 @@ export class MetadataWatch {
   }
 }
 
-/** Where two texts begin to differ, and how each goes on. */
+/** Shows both texts around their first difference. */
 function differing(one: string, other: string): string {
   let at = 0;
   while (at < one.length && one[at] === other[at]) at += 1;

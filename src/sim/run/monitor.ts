@@ -9,20 +9,23 @@ import type { Findings } from './findings.js';
 import type { World } from './world.js';
 
 const LOOK_MS = 1_000;
-/** A node that nothing has troubled for this long must be seen up by those that nothing has troubled either. */
+/** Two nodes that have both been fault-free for this long must not consider each other down. */
 const CALM_MS = 30_000;
-/** What an operation may take over its time-out: a timer of a busy node, and the way of the answer. */
+/**
+ * Allowance beyond an operation's timeout, for a late timer on a busy node and the response's
+ * latency.
+ */
 const LATE_MS = 3_000;
-/** Loss and latency up to here trouble nobody. */
+/** Loss and latency up to these levels do not excuse a false death. */
 const CALM_LOSS = 0.05;
 const CALM_LATENCY = 5;
 
-/** Looks at a whole world once a second of virtual time, for what must not be even while faults last. */
+/** Checks, once per virtual second, the invariants that must hold even during faults. */
 export class Monitor {
   readonly #world: World;
   readonly #findings: Findings;
   readonly #clients: readonly SimClient[];
-  /** Until when each machine is troubled. */
+  /** When the last fault on each machine ends. */
   readonly #troubledUntilMs = new Map<string, number>();
   #allTroubledUntilMs = 0;
   readonly #clientPausedMs = new Map<string, number>();
@@ -34,7 +37,7 @@ export class Monitor {
     this.#clients = clients;
   }
 
-  /** Looks from now on; the faults, counted from now, say when a silence is not false. */
+  /** Starts checking. The faults, timed from now, determine when a node may be considered down. */
   start(faults: readonly ScheduledFault[]): void {
     for (const { atMs, fault } of faults) {
       this.#world.cluster.scheduler.after(atMs, () => {
@@ -48,7 +51,7 @@ export class Monitor {
     this.#stopped = true;
   }
 
-  /** A node has begun, or ended: the others may take their time to notice. */
+  /** Records that a node started or stopped, which its peers need time to notice. */
   touched(run: NodeRun): void {
     this.#troubleMachine(run.machine.name, this.#nowMs());
   }
@@ -95,20 +98,20 @@ export class Monitor {
     if (open === undefined) return;
     const sinceMs = Math.max(open.startMs, this.#clientPausedMs.get(client.name) ?? 0);
     if (nowMs - sinceMs <= LIMITS.clientTotalMs + LATE_MS) return;
-    const message = `${client.name} waits for its ${open.kind} of ${open.key} since ${nowMs - sinceMs} ms`;
+    const message = `${client.name} has waited for its ${open.kind} of ${open.key} for ${nowMs - sinceMs} ms`;
     this.#findings.add('waits-for-ever', message, { key: open.key, operations: [open.id] });
   }
 
   #lookAtSight(run: NodeRun, calm: ReadonlySet<string>): void {
     const members = newestViewOf(this.#world.cluster)?.metadata.members ?? [];
     for (const other of run.node.admin.describe().nodes) {
-      // One that was removed ends as soon as it hears of it.
+      // A removed node exits as soon as it learns of its removal.
       if (other.membership === 'removed') continue;
-      // That it was removed is heard before the epoch in which it was.
+      // A node can notice the exit before it applies the epoch of the removal.
       if (members.some(({ nodeId, state }) => nodeId === other.nodeId && state === 'removed'))
         continue;
       if (other.liveness !== 'down' || !calm.has(other.name)) continue;
-      const message = `${run.machine.name} holds ${other.name} for down, and nothing has troubled either for ${CALM_MS} ms`;
+      const message = `${run.machine.name} considers ${other.name} down, but neither has had a fault for ${CALM_MS} ms`;
       this.#findings.add('false-death', message);
     }
   }
@@ -125,7 +128,7 @@ export class Monitor {
       this.#allTroubledUntilMs = Math.max(this.#allTroubledUntilMs, untilMs);
       return;
     }
-    // A link has two ends, and the quiet one may be either's fault.
+    // A fault at either end of a link can explain the silence.
     for (const machine of machinesOf(fault)) this.#troubleMachine(machine, untilMs);
   }
 

@@ -5,16 +5,16 @@ import type { NodeRun } from '../node-run.js';
 import type { SimCluster } from '../sim-cluster.js';
 import { pick } from '../workload/key-space.js';
 
-/** Mean time between two bursts of changes: one run in ten is a restless one. */
+/** Mean time between bursts of changes. One run in ten uses the shorter interval. */
 const CALM_MS = 30_000;
 const RESTLESS_MS = 3_000;
 const RESTLESS_SHARE = 1 / 10;
-/** So many nodes propose a change at the same moment at most. */
+/** Maximum concurrent proposals in a burst. */
 const AT_ONCE_MAX = 3;
-/** Time for one change, and what it may take beyond that. */
+/** Timeout for one change, and the allowance beyond it. */
 const CHANGE_MS = 5_000;
 const LATE_MS = 5_000;
-/** Of five changes one moves a vote away; the upkeep of the log brings it back. */
+/** One change in five removes a voter, which metadata log maintenance then restores. */
 const VOTE_SHARE = 0.2;
 const VOTERS_MIN = 4;
 
@@ -24,8 +24,9 @@ interface Waiting {
 }
 
 /**
- * Somebody who changes cluster metadata all the time, on several nodes at once: deciding them is what voters must agree on.
- * The changes move no data, and the nodes concerned take them back by themselves.
+ * Proposes metadata changes throughout a run, concurrently on several nodes. Without it, metadata
+ * would be decided only at start-up and voters would have no conflicts to resolve. The changes move
+ * no data, and the affected nodes revert them automatically.
  */
 export class Operator {
   readonly #cluster: SimCluster;
@@ -45,12 +46,12 @@ export class Operator {
     this.#next();
   }
 
-  /** Begins nothing more; what is under way goes on. */
+  /** Stops proposing changes. Pending ones continue. */
   stop(): void {
     this.#stopped = true;
   }
 
-  /** Nodes that run, and owe an answer to a change for longer than any may take. */
+  /** Running nodes that are overdue in responding to a change. */
   forgottenBy(): readonly string[] {
     const beforeMs = this.#cluster.scheduler.nowMs() - CHANGE_MS - LATE_MS;
     return [...this.#waiting]
@@ -86,7 +87,7 @@ export class Operator {
           votes ? withoutOne(voters, place) : renamed(members[place % members.length]!, release),
         CHANGE_MS,
       );
-      // A change fails by KvError only; anything else is a defect, and ends the simulation as one.
+      // Any error other than a KvError is a bug and stops the simulation.
       void change
         .catch((error: unknown) => {
           if (!(error instanceof KvError)) throw error;
@@ -96,7 +97,7 @@ export class Operator {
   }
 }
 
-/** Says of a member that it runs another release, until it says itself which. */
+/** Sets a false release for a member, which the member later corrects. */
 function renamed(member: Member, release: string): MetadataChange | undefined {
   if (member.release === release) return undefined;
   const { state: _state, tokens: _tokens, joinedEpoch: _joinedEpoch, ...descriptor } = member;

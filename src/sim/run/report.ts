@@ -5,20 +5,20 @@ import type { ChronicleLine } from './chronicle.js';
 import type { RingChanges } from './ring-operator.js';
 import type { Forgotten } from './watermark-watch.js';
 
-/** What one run of the simulator did, and found. */
+/** The statistics and violations of one simulator run. */
 export interface SimReport {
   readonly seed: number;
   readonly nodes: number;
   readonly clients: number;
   /** Virtual time of the workload. */
   readonly minutes: number;
-  /** How long deletes were kept for those that are away. */
+  /** Tombstone grace period. */
   readonly graceMs: number;
   /** Virtual time of the whole run. */
   readonly virtualMs: number;
-  /** Events of the virtual clock. */
+  /** Number of scheduler events executed. */
   readonly events: number;
-  /** Hash of all that happened. */
+  /** Hash of all events in the run. */
   readonly traceHash: string;
   readonly operations: {
     readonly total: number;
@@ -26,24 +26,24 @@ export interface SimReport {
     readonly failed: number;
     readonly unknown: number;
   };
-  /** Faults that struck, by kind. */
+  /** Number of faults that took effect, by kind. */
   readonly faults: Readonly<Partial<Record<Fault['kind'], number>>>;
   readonly schedule: readonly ScheduledFault[];
-  /** How often each unlikely branch was taken. */
+  /** How often each buggify point fired. */
   readonly buggified: Readonly<Record<string, number>>;
   readonly traffic: Traffic;
-  /** Starts of nodes after the first. */
+  /** Node starts after the initial boot. */
   readonly restarts: number;
   readonly epochs: number;
-  /** What the checker of linearizability went through. */
+  /** Coverage of the linearizability checker. */
   readonly linearized: {
     readonly keys: number;
     readonly operations: number;
     readonly undecided: number;
   };
-  /** What was ordered about the ring, by kind. */
+  /** Ring changes requested, by kind. */
   readonly ringChanges: RingChanges;
-  /** What the nodes have forgotten for good. */
+  /** Counts of data that nodes removed permanently. */
   readonly forgotten: Forgotten;
   readonly violations: readonly Violation[];
   readonly history: readonly HistoryOperation[];

@@ -12,26 +12,28 @@ import { pick } from '../workload/key-space.js';
 import type { Findings } from './findings.js';
 import type { World } from './world.js';
 
-/** Mean time between two looks at what could be changed next. */
+/** Mean time between operator actions. */
 const TURN_MS = 12_000;
 const ORDER_MS = 5_000;
-/** Members that own ranges: never fewer, never more by an order of this operator. */
+/** The operator keeps the number of range owners within these bounds. */
 const LEAST = 4;
 const MOST = 7;
-/** A node that has just come is killed now and then, for at most so long. */
+/** Maximum downtime when the operator kills a newly joined node. */
 const KILL_MOST_MS = 15_000;
-/** Once all is well again a plan ends within this time. */
+/** Time allowed for a plan to finish after the last fault. */
 const END_MS = 180_000;
 const LOOK_MS = 1_000;
-/** A node that starts is up, or has ended, within this time. */
+/** Time allowed for a starting node to come up or exit. */
 const START_MS = 30_000;
 
-/** What was ordered, by kind. */
+/** Ring changes requested, by kind. */
 export type RingChanges = Readonly<Record<string, number>>;
 
 /**
- * Somebody who changes the ring while clients work and faults strike: nodes join, leave, and namespaces get other copies, one or several in a plan;
- * plans are paused and given up, nodes that join are killed, and now and then one dies for good, and is removed or replaced. Data that is acknowledged must survive all of it.
+ * Changes the ring during the workload and its faults. Each plan has one or more joins, departures
+ * or replication changes. The operator also pauses and cancels plans and kills joining nodes.
+ * Occasionally it kills a node permanently, then removes or replaces it. Acknowledged data must
+ * survive all of this.
  */
 export class RingOperator {
   readonly #world: World;
@@ -40,13 +42,13 @@ export class RingOperator {
   readonly #hasRot: boolean;
   readonly #counts = new Map<string, number>();
   #nextNode: number;
-  /** A node that was killed for good, and is to be removed or replaced. */
+  /** A permanently killed node that awaits removal or replacement. */
   #dead: string | undefined;
-  /** Why the last order was refused. */
+  /** Why the last command was rejected. */
   #refusal = '';
   #stopped = false;
 
-  /** `hasRot`: disks flip bits in this run. */
+  /** `hasRot` is true if this run corrupts records. */
   constructor(
     world: World,
     random: Random,
@@ -59,13 +61,13 @@ export class RingOperator {
     this.#nextNode = 0;
   }
 
-  /** Begins, in a cluster of so many nodes. */
+  /** Starts the operator on a cluster of this size. */
   start(nodes: number): void {
     this.#nextNode = nodes + 1;
     this.#next();
   }
 
-  /** Begins nothing more; what is under way goes on. */
+  /** Stops making changes. Running plans continue. */
   stop(): void {
     this.#stopped = true;
   }
@@ -74,11 +76,11 @@ export class RingOperator {
     return Object.fromEntries(this.#counts);
   }
 
-  /** Sees to it that what is staged or under way comes to its end. */
+  /** Drives staged changes and the running plan to completion. */
   async finish(): Promise<void> {
     const { cluster } = this.#world;
     await this.#finish();
-    // One that starts just now has not shown yet what it knows.
+    // Wait for starting nodes, whose metadata is not available yet.
     const isUp = (run: NodeRun): boolean => run.isUp();
     await cluster.scheduler.reached(() => cluster.processes().every(isUp), START_MS);
     for (const run of cluster.running())
@@ -86,7 +88,10 @@ export class RingOperator {
     for (const run of cluster.running()) if (this.#isStranded(run)) cluster.kill(run.machine.name);
   }
 
-  /** A node that was removed while it was down, and knows nobody any more who could tell it, has to be stopped by its operator. */
+  /**
+   * Whether a node was removed while down and knows no remaining member that could inform it. An
+   * operator must stop such a node.
+   */
   #isStranded({ node, machine }: NodeRun): boolean {
     const { cluster } = this.#world;
     const now = newestViewOf(cluster)?.metadata.members ?? [];
@@ -158,7 +163,7 @@ export class RingOperator {
     } else this.#stage(view);
   }
 
-  /** Something about the plan that runs. */
+  /** Randomly interferes with the running plan. */
   #meddle({ metadata: { plan } }: ClusterView): void {
     if (plan === undefined) return;
     const chance = this.#random.nextFloat();
@@ -176,7 +181,7 @@ export class RingOperator {
       else this.#join();
       return;
     }
-    // With another copy that cannot be read, too few would be left of some key.
+    // A dead node plus a corrupt record could leave a key with too few replicas.
     if (owners.length > LEAST && chance > 0.9 && !this.#hasRot) {
       this.#bury(owners);
       return;
@@ -204,13 +209,13 @@ export class RingOperator {
   }
 
   #replicate(): void {
-    // Of two copies one that cannot be read leaves no quorum to heal it.
+    // With two replicas, one corrupt record leaves no quorum to repair it from.
     const least = this.#hasRot ? 3 : 2;
     const copies = least + Math.floor(this.#random.nextFloat() * 3);
     this.#order({ action: 'replicate', namespace: 'default', replication: { dc1: copies } });
   }
 
-  /** Kills a node that nobody starts again. */
+  /** Kills a node permanently. */
   #bury(owners: readonly Member[]): void {
     const { cluster, supervisor } = this.#world;
     const { name } = pick(owners, this.#random);
@@ -221,10 +226,10 @@ export class RingOperator {
     cluster.kill(name);
   }
 
-  /** Who was to be removed, and is not, runs again: all must be well in the end. */
+  /** Restarts the dead node unless its removal is in progress, so that the run can end healthy. */
   #raise({ members, plan, staged = [] }: ClusterMetadata): void {
     const dead = members.find(({ name }) => name === this.#dead);
-    // One that is only staged to leave has to be there for it.
+    // A node staged for a graceful departure must be running.
     const isGoing = [...(plan?.changes ?? []), ...staged.filter(needsNobody)].some(
       (one) =>
         (one.kind === 'leave' && one.nodeId === dead?.nodeId) ||
@@ -236,7 +241,7 @@ export class RingOperator {
     this.#dead = undefined;
   }
 
-  /** The schedule of faults knows only the nodes of the beginning. */
+  /** Kills a node that joined later, because the fault schedule covers only the initial nodes. */
   #killNewcomer(): void {
     const { cluster, supervisor } = this.#world;
     const newcomers = cluster
@@ -252,7 +257,10 @@ export class RingOperator {
     });
   }
 
-  /** Asks any node that runs; refusals are expected, and anything but a coded error is a defect. */
+  /**
+   * Sends a command to a random running node. Rejections are expected, but an error without a code
+   * is a bug.
+   */
   #order(change: TopologyChange): void {
     const running = this.#world.cluster.running();
     if (running.length === 0) return;

@@ -3,14 +3,17 @@ import { describeError } from './describe-error.js';
 import type { Findings } from './findings.js';
 import type { SimHost } from './sim-options.js';
 
-/** Events that a run may have: a busy cluster of five has one in four ms of virtual time, one of a hundred twenty in a ms. */
+/**
+ * The event budget of a run. A busy cluster has about 0.25 events per virtual ms with five nodes,
+ * and 20 with a hundred.
+ */
 const EVENTS_AT_ONCE = 1_000_000;
 const EVENTS_PER_MS = 100;
 
-/** A run that was ended because of what was found: the finding says why. */
+/** Thrown to abort a run. The recorded violation gives the reason. */
 export class EndedByGuard extends Error {}
 
-/** Ends a run that has no end, or in which something was thrown that nobody caught: what follows would only hide it. */
+/** Aborts a run on a livelock or an unhandled error, which later events would only obscure. */
 export class RunGuard {
   readonly #scheduler: Scheduler;
   readonly #findings: Findings;
@@ -22,21 +25,24 @@ export class RunGuard {
     this.#takeDefects = takeDefects;
   }
 
-  /** Looks at what the last event has done. @throws EndedByGuard */
+  /**
+   * Checks the outcome of the last event.
+   * @throws EndedByGuard
+   */
   check(): void {
     this.#boundEvents();
-    if (this.noteDefects()) throw new EndedByGuard('nobody handled an error');
+    if (this.noteDefects()) throw new EndedByGuard('unhandled error');
   }
 
-  /** Writes down what was rejected and nobody handled; says whether there was any. */
+  /** Records unhandled rejections as violations. Returns whether there were any. */
   noteDefects(): boolean {
     const defects = this.#takeDefects();
     for (const defect of defects)
-      this.#findings.add('assertion', `nobody handled ${describeError(defect)}`);
+      this.#findings.add('assertion', `unhandled ${describeError(defect)}`);
     return defects.length > 0;
   }
 
-  /** Work that feeds on itself takes no virtual time to speak of: it would never end. */
+  /** A livelock barely advances virtual time, so without this bound the run would never finish. */
   #boundEvents(): void {
     const executed = this.#scheduler.executed();
     const nowMs = this.#scheduler.nowMs();

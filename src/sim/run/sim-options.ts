@@ -2,30 +2,30 @@ import type { ScheduledFault } from '../faults/fault.js';
 import type { Intensity } from '../faults/random-schedule.js';
 import type { Turns } from '../scheduler.js';
 
-/** What is simulated; equal options give equal runs. */
+/** The inputs of a simulation. Equal options produce identical runs. */
 export interface SimOptions {
   readonly seed: number;
   readonly nodes: number;
   readonly clients: number;
   /** Virtual minutes of workload. */
   readonly minutes: number;
-  /** Drawn from the seed, or said. */
+  /** The intensity of a random schedule, or an explicit schedule. */
   readonly faults: Intensity | readonly ScheduledFault[];
-  /** How long deletes are kept for those that are away; undefined leaves it to the seed. */
+  /** Tombstone grace period. If undefined, the seed chooses it. */
   readonly graceMs?: number | undefined;
-  /** Whether nodes join and leave meanwhile. */
+  /** Whether nodes join and leave during the run. */
   readonly ringChanges?: boolean | undefined;
-  /** A key whose copies are followed in the chronicle; following changes nothing else. */
+  /** A key to follow in the event log. Following it does not affect the run. */
   readonly follow?: string | undefined;
 }
 
-/** What a simulation needs of the real world. */
+/** The services that a simulation needs from its host process. */
 export interface SimHost {
   readonly turns: Turns;
-  /** Promises that were rejected, and nobody cared, since the last call. */
+  /** Returns the unhandled rejections since the last call. */
   readonly takeDefects: () => readonly unknown[];
-  /** Called now and then with the virtual time that has passed, of all that will. */
+  /** Called periodically with the elapsed and total virtual time. */
   readonly tell?: ((passedMs: number, ofMs: number) => Promise<void>) | undefined;
-  /** True when nobody wants the rest: the simulation ends with what its turns throw. */
+  /** True if the run was cancelled. The simulation then rethrows the error from `turns`. */
   readonly interrupted?: (() => boolean) | undefined;
 }

@@ -38,14 +38,17 @@ import { WatermarkWatch } from './watermark-watch.js';
 import { chanceOf, type World } from './world.js';
 
 const MINUTE_MS = 60_000;
-/** Mean time between two operations of a client. */
+/** Mean time between a client's operations. */
 const THINK_MS = 500;
-/** Operations that are under way at the end must end within this time. */
+/** Time allowed for pending operations to finish after the workload stops. */
 const LAST_ANSWER_MS = 15_000;
-/** Virtual time between two words on how far it is. */
+/** Virtual time between progress reports. */
 const SLICE_MS = 5_000;
 
-/** Runs one seed: boots a cluster, lets clients work while faults strike, heals it, and checks all that was seen. */
+/**
+ * Runs one seed: boots a cluster, runs the workload under faults, heals the cluster and checks the
+ * rules.
+ */
 export async function simulate(options: SimOptions, host: SimHost): Promise<SimReport> {
   return await new Simulation(options, host).run();
 }
@@ -180,7 +183,7 @@ class Simulation {
     await this.#grids.judge(this.#world);
     this.#indexes.judge(this.#world);
     for (const name of this.#operator.forgottenBy())
-      this.#findings.add('waits-for-ever', `${name} never answered to a change of metadata`);
+      this.#findings.add('waits-for-ever', `${name} never responded to a metadata change`);
     this.#monitor.stop();
   }
 
@@ -197,7 +200,7 @@ class Simulation {
     for (const client of this.#clients) {
       const open = client.open();
       if (open === undefined) continue;
-      const message = `${client.name} never heard of its ${open.kind} of ${open.key}`;
+      const message = `${client.name} never got a result for its ${open.kind} of ${open.key}`;
       this.#findings.add('waits-for-ever', message, { key: open.key, operations: [open.id] });
     }
   }
@@ -218,7 +221,7 @@ class Simulation {
       thinkMs: THINK_MS,
     });
     this.#clients.push(simClient);
-    // The set is the world's; clients are added to it here alone.
+    // The world exposes this map as read-only. Only this method adds to it.
     (this.#world.clients as Map<string, SimProcess>).set(name, process);
     return simClient;
   }
@@ -230,7 +233,7 @@ class Simulation {
         this.#chronicle.add(run.machine.name, 'starts');
         const voting = this.#metadata.watchVotes(run, env.transport);
         const transport = this.#repairs.watch(this.#lateCopies.watch(run, voting));
-        // Each start is one of another release: the node has something to tell the cluster.
+        // Use a new release on each start, so that the node has a metadata change to propose.
         const release = `0.0.0-start${this.#world.supervisor.starts()}`;
         const told = { ...env, transport, facts: { ...env.facts, release } };
         const watched = this.#floors.watch(run, this.#hints.watch(run, told));
@@ -239,15 +242,16 @@ class Simulation {
       up: (run) => {
         this.#monitor.touched(run);
         const { length } = run.node.admin.describe().nodes;
-        this.#chronicle.add(run.machine.name, `is up, boot ${length}`);
+        this.#chronicle.add(run.machine.name, `is up, cluster size ${length}`);
         this.#metadata.follow(run);
         this.#grids.follow(run);
         this.#indexes.follow(run);
       },
       failed: (run, error) => {
         this.#monitor.touched(run);
-        this.#chronicle.add(run.machine.name, `ends: ${error.message}`);
-        // What a node refuses, or finds on its disk, has a code; the rest is a mistake, though the next start may go well.
+        this.#chronicle.add(run.machine.name, `exits: ${error.message}`);
+        // Refusals and disk problems have error codes. Any other error is a bug, even if the next
+        // start succeeds.
         if (!(error instanceof KvError)) this.#findings.add('assertion', describeError(error));
         this.#world.supervisor.failed(run, error);
       },
@@ -293,15 +297,18 @@ function scheduleOf(
   return randomSchedule({ random, intensity: faults, nodes, clients, durationMs, graceMs });
 }
 
-/** Once nobody asks for anything, all that was asked is answered, and no queue holds a byte, within this time. */
+/** Time allowed for all requests to finish and all queues to empty once the workload stops. */
 const IDLE_MS = 10_000;
 const QUEUES = ['kv_node_queue_bytes', 'kv_store_queue_bytes'] as const;
 
-/** After the last operation: nothing is kept of what was done, as of a request that was forgotten, or never given back. */
+/**
+ * Checks that all queues empty after the last operation. No simulated load reaches the queue
+ * bounds, so a leaked request or byte budget would otherwise go unnoticed.
+ */
 async function checkIdle(world: World, findings: Findings): Promise<void> {
   if (await world.cluster.scheduler.reached(() => busyQueues(world).length === 0, IDLE_MS)) return;
   for (const queue of busyQueues(world))
-    findings.add('queue-over-bound', `${queue} bytes, though nothing was asked for ${IDLE_MS} ms`);
+    findings.add('queue-over-bound', `${queue} bytes after ${IDLE_MS} ms without requests`);
 }
 
 function busyQueues({ cluster }: World): readonly string[] {
@@ -313,7 +320,7 @@ function busyQueues({ cluster }: World): readonly string[] {
   );
 }
 
-/** How the operations of clients ended; one that never ended is in the total only. */
+/** Counts client operations by outcome. Unfinished ones count only towards the total. */
 function operationTally(history: readonly HistoryOperation[]): SimReport['operations'] {
   let acknowledged = 0;
   let failed = 0;
@@ -327,7 +334,7 @@ function operationTally(history: readonly HistoryOperation[]): SimReport['operat
   return { total: history.length, acknowledged, failed, unknown };
 }
 
-/** Each link has a latency of its own, with a tail: one message in a hundred takes up to 20 ms more. */
+/** Gives each link its own base latency. One message in a hundred takes up to 20 ms longer. */
 function networkOf(random: Random): NetworkOptions {
   const bases = new Map<string, Map<string, number>>();
   const baseOf = (from: string, to: string): number => {
@@ -348,7 +355,7 @@ function networkOf(random: Random): NetworkOptions {
   };
 }
 
-/** A step of a disk takes less than a millisecond, but for one in two hundred. */
+/** A disk operation takes under a millisecond, except that one in two hundred takes up to 30 ms. */
 function diskMs(random: Random): number {
   const lot = random.nextFloat();
   return lot > 0.995 ? random.nextFloat() * 30 : 0.05 + lot * 0.5;

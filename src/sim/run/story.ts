@@ -4,18 +4,18 @@ import type { HistoryOperation, Violation } from '../workload/history.js';
 import type { ChronicleLine } from './chronicle.js';
 import type { SimReport } from './report.js';
 
-/** One line of a story, in the order of time. */
+/** One line of a violation's timeline. */
 export type StoryLine = Pick<ChronicleLine, 'atMs' | 'who' | 'what'>;
 
-/** How far before the first operation concerned a story begins. */
+/** How long before the first relevant operation the timeline starts. */
 const BEFORE_MS = 1_000;
-/** What is told of the time before a violation that concerns no operation. */
+/** Length of the timeline for a violation that involves no operation. */
 const WITHOUT_KEY_MS = 60_000;
 const LINES_MAX = 80;
 
 /**
- * What happened around a violation: the operations on its key, what nodes did, and the faults, between the first operation
- * concerned and the moment it was noticed. The middle is left out when it is long.
+ * Builds a violation's timeline from the operations on its key, node events and faults. It runs
+ * from the first relevant operation until detection. The middle of a long timeline is omitted.
  */
 export function storyOf(report: SimReport, violation: Violation): readonly StoryLine[] {
   const concerned = violation.operations.flatMap((id) => report.history[id] ?? []);
@@ -24,7 +24,7 @@ export function storyOf(report: SimReport, violation: Violation): readonly Story
       ? violation.atMs - WITHOUT_KEY_MS
       : Math.min(...concerned.map(({ startMs }) => startMs)) - BEFORE_MS;
   const endMs = Math.max(violation.atMs, ...concerned.map(({ end }) => end?.ms ?? 0));
-  // What began before and still lasts is part of it.
+  // Include events that started earlier and are still active.
   const within = ({ atMs, untilMs }: ChronicleLine): boolean =>
     (untilMs ?? atMs) >= beginMs && atMs <= endMs;
   const operations =
@@ -32,18 +32,18 @@ export function storyOf(report: SimReport, violation: Violation): readonly Story
       ? []
       : report.history.filter(({ key }) => key === violation.key).flatMap(linesOf);
   const lines = [...operations, ...report.chronicle].filter(within);
-  // Equal times keep the order in which they were written: operations first, as they cause the rest.
+  // The sort is stable, so at equal times operations precede the events that they cause.
   return shortened(lines.sort((a, b) => a.atMs - b.atMs));
 }
 
 function linesOf(operation: HistoryOperation): readonly StoryLine[] {
   const { client: who, startMs, level, stamped, end, ttlMs } = operation;
-  const stamp = stamped === undefined ? '' : `, stamped ${formatVersion(stamped)}`;
-  const life = ttlMs === undefined ? '' : `, for ${ttlMs} ms`;
+  const stamp = stamped === undefined ? '' : `, version ${formatVersion(stamped)}`;
+  const life = ttlMs === undefined ? '' : `, ttl ${ttlMs} ms`;
   const what = describeOperation(operation).replace(` by ${who}`, '');
-  const begin = { atMs: startMs, who, what: `begins ${what} at ${level}${life}${stamp}` };
+  const begin = { atMs: startMs, who, what: `starts ${what} at ${level}${life}${stamp}` };
   if (end === undefined) return [begin];
-  return [begin, { atMs: end.ms, who, what: `ends #${operation.id}: ${endText(end.result)}` }];
+  return [begin, { atMs: end.ms, who, what: `finishes #${operation.id}: ${endText(end.result)}` }];
 }
 
 function endText(result: NonNullable<HistoryOperation['end']>['result']): string {
@@ -63,6 +63,6 @@ function shortened(lines: readonly StoryLine[]): readonly StoryLine[] {
   if (lines.length <= LINES_MAX) return lines;
   const half = LINES_MAX / 2;
   const left = lines.length - LINES_MAX;
-  const gap = { atMs: lines[half]!.atMs, who: '...', what: `${left} lines left out` };
+  const gap = { atMs: lines[half]!.atMs, who: '...', what: `${left} lines omitted` };
   return [...lines.slice(0, half), gap, ...lines.slice(-half)];
 }

@@ -4,15 +4,17 @@ import type { NodeRun } from '../node-run.js';
 import type { Scheduler } from '../scheduler.js';
 import type { SimCluster } from '../sim-cluster.js';
 
-/** How long a service manager waits before it starts a node again that ended itself. */
+/** Delay before restarting a node that exited. */
 const RESTART_MS = 2_000;
 
-/** What keeps the nodes of a simulated cluster running, as a service manager does; a fault may hold a node down for a while. */
+/**
+ * Keeps simulated nodes running, like a service manager. A fault can hold a node down temporarily.
+ */
 export class Supervisor {
   readonly #cluster: SimCluster;
   readonly #scheduler: Scheduler;
   readonly #holds = new Map<string, number>();
-  /** How those that joined later are started. */
+  /** Start intents of the nodes that joined later. */
   readonly #intents = new Map<string, NodeIntent>();
   #starts = 0;
 
@@ -21,12 +23,12 @@ export class Supervisor {
     this.#scheduler = cluster.scheduler;
   }
 
-  /** Starts made so far. */
+  /** Number of starts so far. */
   starts(): number {
     return this.#starts;
   }
 
-  /** From now on it is kept running too, and started in this way. */
+  /** Supervises an additional node, which starts with this intent. */
   adopt(name: string, intent: NodeIntent): void {
     this.#intents.set(name, intent);
   }
@@ -35,12 +37,12 @@ export class Supervisor {
     return this.#intents.has(name);
   }
 
-  /** Keeps a node down once it ends; as often as it is held it must be released. */
+  /** Prevents a node from restarting. Each `hold` needs a matching `release`. */
   hold(name: string): void {
     this.#holds.set(name, (this.#holds.get(name) ?? 0) + 1);
   }
 
-  /** Ends one hold; the last one starts the node, when it does not run. */
+  /** Releases one hold. Releasing the last one starts the node if it is not running. */
   release(name: string): void {
     const holds = (this.#holds.get(name) ?? 0) - 1;
     if (holds > 0) this.#holds.set(name, holds);
@@ -52,14 +54,14 @@ export class Supervisor {
     return this.#holds.has(name);
   }
 
-  /** Starts a node that should run and does not. */
+  /** Starts a node unless it is running or held. */
   ensure(name: string): void {
     if (this.isHeld(name) || this.#cluster.find(name) !== undefined) return;
     this.#starts += 1;
     this.#cluster.launch(name, this.#intents.get(name));
   }
 
-  /** A node ended itself: it is started again, unless it said that it must not be. */
+  /** Restarts a node that exited, unless its identity was rejected. */
   failed(run: NodeRun, error: Error): void {
     if (error instanceof KvError && refusesIdentity(error.code)) return;
     this.#scheduler.after(RESTART_MS, () => {

@@ -3,7 +3,7 @@ import type { SimReport } from './report.js';
 import type { RingChanges } from './ring-operator.js';
 import type { Forgotten } from './watermark-watch.js';
 
-/** What many runs did together. */
+/** Statistics summed over several runs. */
 export interface Totals {
   readonly seeds: number;
   /** Seeds with a violation. */
@@ -44,7 +44,7 @@ export const NO_TOTALS: Totals = {
   forgotten: { rises: 0, purged: 0, dropped: 0, swept: 0, cleared: 0 },
 };
 
-/** The totals with one run more. */
+/** Adds one run to the totals. */
 export function withRun(totals: Totals, report: SimReport): Totals {
   return {
     seeds: totals.seeds + 1,
@@ -62,12 +62,12 @@ export function withRun(totals: Totals, report: SimReport): Totals {
   };
 }
 
-/** Counters added name by name. */
+/** Sums counters by name. */
 function summed<T extends Readonly<Record<string, number | undefined>>>(a: T, b: T): T {
   const sums: Record<string, number> = {};
   for (const counters of [a, b])
     for (const [name, count] of Object.entries(counters))
       sums[name] = (sums[name] ?? 0) + (count ?? 0);
-  // Both have the names of T, and the sums have the names of both.
+  // The result has the keys of both inputs, so it is a T.
   return sums as unknown as T;
 }

@@ -4,12 +4,13 @@ import type { NodeRun } from '../node-run.js';
 import type { Findings } from './findings.js';
 import type { World } from './world.js';
 
-/** Once all faults are over, every page of a grid is known, and has been compared, within this time. */
+/** Time allowed after the last fault to compute and verify every hash tree page. */
 const KNOWN_MS = 60_000;
 
 /**
- * Compares the hash grid of a node with its records, read from its disk while it works: after every start, so that what a crash left was
- * recovered exactly, and at the end. Leaves with rot are excused: what the records say there, nobody can read.
+ * Compares a running node's hash tree with the records on its disk. The check runs after every
+ * start, to verify crash recovery, and at the end. It skips leaves with corrupt records, which
+ * cannot be read.
  */
 export class TreeWatch {
   readonly #findings: Findings;
@@ -18,16 +19,21 @@ export class TreeWatch {
     this.#findings = findings;
   }
 
-  /** A node has started; it may be gone before the comparison ends, and that is no finding. */
+  /**
+   * Checks a node that has just started. It is not a violation if the node stops during the check.
+   */
   follow(run: NodeRun): void {
     void this.#compare(run, 'after its start');
   }
 
-  /** At the end, of all nodes. */
+  /** Checks all nodes at the end of the run. */
   async judge({ cluster }: World): Promise<void> {
     const complete = (): boolean => cluster.running().every(({ node }) => node.grid.isComplete());
     if (!(await cluster.scheduler.reached(complete, KNOWN_MS)))
-      this.#findings.add('grid-differs', `a grid is not complete after ${KNOWN_MS} ms of peace`);
+      this.#findings.add(
+        'grid-differs',
+        `a hash tree is incomplete after ${KNOWN_MS} ms without faults`,
+      );
     for (const run of cluster.running())
       await cluster.scheduler.settle(this.#compare(run, 'at the end'), KNOWN_MS);
   }
@@ -36,7 +42,7 @@ export class TreeWatch {
     try {
       this.#judge(run, await run.node.grid.verify(), when);
     } catch (error) {
-      // The store failed or was closed: nothing can be compared any more.
+      // A KvError means that the store failed or closed, so there is nothing to compare.
       if (!(error instanceof KvError)) this.#findings.add('assertion', String(error));
     }
   }

@@ -6,11 +6,14 @@ import { SHARD_FOLDER } from '../../node/store/store.js';
 import { watermarkKey } from '../../node/store/system-keys.js';
 import type { MemoryDisk } from '../memory-disk.js';
 
-/** What was read from bytes on a disk, which nobody changes: each write brings new ones. */
+/**
+ * Caches decoded watermarks by buffer. Stored buffers never change, because each write creates a
+ * new one.
+ */
 const seen = new WeakMap<Uint8Array, SlotMap>();
 const NOTHING = new SlotMap();
 
-/** The floors of a namespace as they were written; none where they cannot be read. */
+/** Decodes a namespace's purge watermarks. The map is empty if they are unreadable. */
 export function watermarksIn(key: Uint8Array, value: Uint8Array | undefined): SlotMap {
   if (value === undefined) return NOTHING;
   let floors = seen.get(value);
@@ -21,7 +24,9 @@ export function watermarksIn(key: Uint8Array, value: Uint8Array | undefined): Sl
   return floors;
 }
 
-/** The floor of the slot of a data key as it lies on a disk, in ms of stamps; 0 where there is none. */
+/**
+ * The persisted purge watermark of a data key's slot, as a timestamp in ms, or 0 if there is none.
+ */
 export function watermarkOnDisk(disk: MemoryDisk, dataKey: Uint8Array): number {
   const { namespace, token } = decodeDataKey(dataKey);
   const key = watermarkKey(namespace);

@@ -19,29 +19,32 @@ import type { World } from './world.js';
 export interface WatermarkWatchParts {
   readonly world: World;
   readonly findings: Findings;
-  /** Whether the node that has this disk is one that must not run. */
+  /** Whether the disk is a stale image or a clone. */
   readonly isWrongDisk: (disk: MemoryDisk) => boolean;
-  /** Told of each tombstone that a node purges. */
+  /** Called for each tombstone that a node purges. */
   readonly purged: (machine: string, key: Uint8Array) => void;
 }
 
-/** How much all nodes have forgotten. */
+/** Counts of removed data across all nodes. */
 export interface Forgotten {
-  /** Times that a node has lifted floors. */
+  /** How often a node raised its watermarks. */
   readonly rises: number;
-  /** Tombstones that went for good, counted on each node. */
+  /** Purged tombstones, counted once per node. */
   readonly purged: number;
-  /** Copies of values that went because their tombstone had gone everywhere else. */
+  /** Values dropped because all other replicas had purged their tombstone. */
   readonly dropped: number;
   /** Expired values whose bytes were dropped. */
   readonly swept: number;
-  /** Copies that a node removed because it does not own them. */
+  /** Records removed from nodes that do not own them. */
   readonly cleared: number;
 }
 
 /**
- * Watches on the disks what nodes forget (`floor-broken`): a floor stays below the time by the grace; a copy that goes is at or below a floor; when a
- * tombstone goes nobody has an older copy of its key; and a node takes over nothing that is at or below its own floor.
+ * Checks disk writes against the purge watermark rules (`floor-broken`).
+ * - A watermark trails the current time by at least the grace period.
+ * - A removed record is at or below some owner's watermark.
+ * - When a tombstone is purged, no owner has an older record for its key.
+ * - A node accepts no record at or below its own watermark.
  */
 export class WatermarkWatch {
   readonly #parts: WatermarkWatchParts;
@@ -55,7 +58,7 @@ export class WatermarkWatch {
     return { ...this.#counts };
   }
 
-  /** The world of one run of a node, watched. */
+  /** Wraps a node's env to observe its writes. */
   watch({ machine }: NodeRun, env: NodeEnv): NodeEnv {
     const { disk } = env;
     const openStorage: NodeEnv['disk']['openStorage'] = async (folder, options) => {
@@ -74,7 +77,7 @@ export class WatermarkWatch {
     });
   }
 
-  /** A batch is about to be written. */
+  /** Checks a batch before it is written. */
   #lookAt(machine: SimMachine, batch: readonly BatchOperation[]): void {
     const isBelowWatermark = batch.some(({ key }) => isFloor(key));
     for (const operation of batch) {
@@ -83,7 +86,7 @@ export class WatermarkWatch {
         this.#checkWatermarks(machine, key, operation.value);
       if (key[0] !== DATA_KEYS.gte[0]) continue;
       const held = copyOf(machine.disk, key);
-      // Of a copy that is damaged nobody knows what it was.
+      // The version of a corrupt record is unknown.
       if (held === 'damaged') continue;
       if (operation.type === 'del') this.#lookAtRemoval(machine, key, held);
       else if (!isBelowWatermark) this.#lookAtPut(machine, operation, held);
@@ -99,13 +102,13 @@ export class WatermarkWatch {
     const high = runs.find((run) => run.value > mostMs);
     if (high === undefined) return;
     const aboveMs = Math.round(high.value - mostMs);
-    this.#tell(`${name} lifts a floor to ${aboveMs} ms above the time less the grace`);
+    this.#tell(`${name} raises a watermark ${aboveMs} ms into the grace period`);
   }
 
   #lookAtRemoval(machine: SimMachine, key: Uint8Array, held: StoredRecord | undefined): void {
     if (held === undefined) return;
     const owners = ownersOfData(this.#parts.world.cluster, key);
-    // What is not its own a node may remove as it likes; nobody asks it for that.
+    // A node may remove unowned data at any time, because no request reads it.
     if (owners?.includes(machine.name) === false) {
       this.#counts.cleared += 1;
       return;
@@ -115,7 +118,7 @@ export class WatermarkWatch {
     const floorMs = Math.max(...others.map(({ disk }) => watermarkOnDisk(disk, key)));
     const what = `${held.tombstone ? 'a tombstone' : 'a value'} at ${formatVersion(held.version)}`;
     if (held.version.ms > floorMs)
-      this.#tell(`${machine.name} removes ${what}, above every floor`, key);
+      this.#tell(`${machine.name} removes ${what}, above every watermark`, key);
     if (!held.tombstone) return;
     this.#parts.purged(machine.name, decodeDataKey(key).key);
     for (const { name, disk } of others) {
@@ -137,10 +140,10 @@ export class WatermarkWatch {
     if (order === 0 && record.tombstone && held?.tombstone === false) this.#counts.swept += 1;
     if (order >= 0 || record.version.ms > watermarkOnDisk(disk, key)) return;
     const what = `a copy at ${formatVersion(record.version)}`;
-    this.#tell(`${name} takes over ${what}, at or below its floor`, key);
+    this.#tell(`${name} accepts ${what}, at or below its watermark`, key);
   }
 
-  /** Those whose disk is the one that it must be. */
+  /** The machines whose disk is neither stale nor cloned. */
   #machines(): readonly SimMachine[] {
     const { cluster } = this.#parts.world;
     return cluster.machines().filter(({ disk }) => !this.#parts.isWrongDisk(disk));

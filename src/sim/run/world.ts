@@ -6,18 +6,21 @@ import type { ClockWatch } from '../workload/clock-watch.js';
 import type { Chronicle } from './chronicle.js';
 import type { Supervisor } from './supervisor.js';
 
-/** A simulated cluster with its clients, and what acts upon it. */
+/** A simulated cluster with its clients, supervisor and observers. */
 export interface World {
   readonly cluster: SimCluster;
   readonly supervisor: Supervisor;
   readonly clocks: ClockWatch;
-  /** The processes of the clients, by name. */
+  /** Client processes by name. */
   readonly clients: ReadonlyMap<string, SimProcess>;
-  /** What happens to nodes; the story of a failure is told from it. */
+  /** The event log, from which violation timelines are built. */
   readonly chronicle: Chronicle;
 }
 
-/** A stream of chance of its own for one part of a world, so that one part may change without moving the others. */
+/**
+ * An independent random stream for one component, so that changing it does not shift the others'
+ * draws.
+ */
 export function chanceOf(seed: number, part: string): Random {
   const prng = Prng.named(`${seed} ${part}`);
   return {

@@ -1,26 +1,35 @@
 /**
- * How far clocks may be ahead of every wall clock: a node that crashed begins above its durable ceiling, and the
- * hybrid clock carries a burst of stamps into the milliseconds.
+ * How far a hybrid clock can be ahead of every wall clock. A crashed node restarts above its
+ * persisted ceiling, and a burst of timestamps carries over into the milliseconds.
  */
 const HYBRID_AHEAD_MS = 15_000;
 
-/** A clock that is further ahead of the others than this is not followed by anybody: the bound of the cluster is half of it. */
+/**
+ * No node follows a clock that is further than this ahead of the median. This is twice the
+ * cluster's skew bound.
+ */
 const FOLLOWED_MS = 20_000;
 
-/** What a node knows of the clocks of others is as old as the message that told it. */
+/**
+ * Allowance for a node's estimate of a peer's clock, which is as old as the message that carried
+ * it.
+ */
 const ESTIMATE_MS = 2_000;
 
-/** Where a watch finds the clocks of a world. */
+/** Sources of wall clock readings. */
 export interface WatchedClocks {
-  /** Wall clocks of the machines of nodes, also of those that are down. */
+  /** All node machines, including those that are down. */
   readonly nodes: () => readonly number[];
-  /** Of every machine. */
+  /** All machines, including clients. */
   readonly all: () => readonly number[];
-  /** Of nodes that have heard no other clock: for what they alone are asked they have nothing else to go by. */
+  /**
+   * Nodes that have not compared clocks with a peer, and so rely on the local clock for requests
+   * that they serve alone.
+   */
   readonly lonely: () => readonly number[];
 }
 
-/** What the clocks of a world have shown: the bounds between which a checker lets a value expire. */
+/** Tracks the range of clock readings, which bounds when the checkers allow a value to expire. */
 export class ClockWatch {
   readonly #clocks: WatchedClocks;
   #highestMs = 0;
@@ -29,7 +38,7 @@ export class ClockWatch {
     this.#clocks = clocks;
   }
 
-  /** Looks at all clocks; to be called before one of them is stepped back. */
+  /** Samples all clocks. Call this before stepping one back. */
   look(): void {
     const clocks = Float64Array.from(this.#clocks.all()).sort();
     const middleMs = clocks[clocks.length >> 1] ?? 0;
@@ -37,7 +46,10 @@ export class ClockWatch {
     this.#highestMs = Math.max(this.#highestMs, followedMs, ...this.#clocks.lonely());
   }
 
-  /** No node judges expiry by an earlier time from now on, unless a clock is stepped back. */
+  /**
+   * A lower bound on the time that nodes use for expiry from now on, unless a clock is stepped
+   * back.
+   */
   lowestMs(): number {
     return this.#clocks
       .nodes()
@@ -45,8 +57,8 @@ export class ClockWatch {
   }
 
   /**
-   * What no node has gone beyond so far: `expiryMs` when it judged expiry, `wallMs` when it took the time of a wall clock, its own or
-   * that of its peers.
+   * Upper bounds on the times that any node has used so far. `expiryMs` covers expiry checks, and
+   * `wallMs` covers local and peer wall clock readings.
    */
   highest(): { readonly expiryMs: number; readonly wallMs: number } {
     this.look();

@@ -1,27 +1,33 @@
-/** What a client asked of the cluster, and what it was told; everything a checker may know of one operation. */
+/** A client operation and its result, as the checkers see them. */
 export interface HistoryOperation {
-  /** Place in the order in which the operations began, from 0. */
+  /** Index in start order, from 0. */
   readonly id: number;
   readonly client: string;
   readonly kind: 'put' | 'delete' | 'get' | 'exists';
   readonly key: string;
-  /** A consistency level by name. */
+  /** The name of the consistency level. */
   readonly level: string;
-  /** Of a put: the value, which no other operation of the history writes. */
+  /** A put's value, which is unique in the history. */
   readonly value: string | undefined;
-  /** Of a put that expires: its life from the stamp on, in ms. */
+  /** A put's TTL, counted from its timestamp. */
   readonly ttlMs: number | undefined;
-  /** Of a write: the stamp that the client gave it. Another one in the answer means that it was stamped again. */
+  /**
+   * The first version that the client gave a write. A different version in the response means that
+   * it was restamped.
+   */
   readonly stamped: HistoryVersion | undefined;
-  /** The last stamp that the client gave it: no attempt of it has a higher one. */
+  /** The last and highest version that the client gave the write. */
   readonly lastStamped: HistoryVersion | undefined;
-  /** Place among all beginnings and ends: a total order, while many of them may share one millisecond. */
+  /** Position among all starts and ends. This is a total order, even within one millisecond. */
   readonly startAt: number;
   /** Virtual time. */
   readonly startMs: number;
-  /** Lowest wall clock of a node that ran when it began: what had expired by then must not be read. */
+  /**
+   * Lowest node wall clock at the start. The operation must not read a value that had expired by
+   * then.
+   */
   readonly lowestWallMs: number;
-  /** Undefined while it runs, and for good when the run ended before it did. */
+  /** Undefined while pending, including when the run ends first. */
   readonly end: HistoryEnd | undefined;
 }
 
@@ -29,9 +35,11 @@ export interface HistoryOperation {
 export interface HistoryEnd {
   readonly at: number;
   readonly ms: number;
-  /** Highest wall clock that any node or client has shown so far: what expires later must not be missing. */
+  /**
+   * Upper bound on node and client clocks so far. A value that expires later must not be missing.
+   */
   readonly highestWallMs: number;
-  /** Deletes, and values that had expired, of up to then may have been forgotten; nothing that is younger. */
+  /** Only tombstones and expired values up to this timestamp may have been purged. */
   readonly forgottenMs: number;
   readonly result: HistoryResult;
 }
@@ -43,18 +51,21 @@ export type HistoryResult =
       readonly found: boolean;
       /** Undefined when nothing was found, and for `exists`. */
       readonly value: string | undefined;
-      /** Of the record, or the tombstone, that answered; undefined when there was none. */
+      /** Version of the record or tombstone that was read, or undefined if there was none. */
       readonly version: HistoryVersion | undefined;
       readonly expiresAtMs: number | undefined;
     }
   | {
       readonly kind: 'failed';
-      /** `not_applied`: it had no effect and never will. `unknown`: a write that may take effect at any time from its start. */
+      /**
+       * `not_applied` never takes effect. An `unknown` write may take effect at any time after its
+       * start.
+       */
       readonly outcome: 'not_applied' | 'unknown';
       readonly code: string;
     };
 
-/** A version as the store orders them: by ms, then logical, then writer. */
+/** A version, ordered as in the store: by ms, then logical counter, then writer. */
 export interface HistoryVersion {
   readonly ms: number;
   readonly logical: number;
@@ -62,17 +73,17 @@ export interface HistoryVersion {
   readonly writerLo: number;
 }
 
-/** A rule that a history, or a cluster, broke. */
+/** A rule violation in a history or a cluster. */
 export interface Violation {
-  /** Name of the rule, as `docs/testing.md` lists them. */
+  /** The rule's name, as listed in `docs/scenarios.md`. */
   readonly rule: RuleName;
-  /** One sentence: what was seen, and why it must not be. */
+  /** One sentence on what happened and why it is wrong. */
   readonly message: string;
-  /** The key concerned, when there is one. */
+  /** The affected key, if any. */
   readonly key: string | undefined;
-  /** The operations concerned, by id, in the order of the story. */
+  /** Ids of the operations involved, in timeline order. */
   readonly operations: readonly number[];
-  /** Virtual time at which it was noticed. */
+  /** Virtual time of detection. */
   readonly atMs: number;
 }
 
@@ -83,7 +94,7 @@ export type RuleName =
   | 'expired-value-returned'
   | 'not-linearizable'
   | 'not-converged'
-  /** A node holds what is not its own, long after the ring has changed. */
+  /** A node still holds unowned data long after a ring change. */
   | 'left-over'
   | 'false-death'
   | 'queue-over-bound'

@@ -1,15 +1,17 @@
 import type { Random } from '../../env/random.js';
 
 /**
- * What clients do to a key. `register`: one client writes it, all read it, at quorum. `hot`: few keys, everybody, at quorum and above.
- * `mixed`: everything, at any level, with deletes and lives.
+ * A key's access pattern.
+ * - `register`: one client writes and all clients read, at quorum or above.
+ * - `hot`: all clients read and write a few keys, at quorum or above.
+ * - `mixed`: any operation at any level, including deletes and TTLs.
  */
 type KeyClass = 'register' | 'hot' | 'mixed';
 
 export interface SimKey {
   readonly name: string;
   readonly class: KeyClass;
-  /** Of a register: the only client that writes it. */
+  /** A register's only writer. */
   readonly writer: string | undefined;
 }
 
@@ -20,7 +22,7 @@ export interface KeySpaceOptions {
   readonly mixed: number;
 }
 
-/** The keys of a workload, and the chance with which each is chosen. */
+/** The keys of a workload and their access distribution. */
 export class KeySpace {
   readonly #registers: readonly SimKey[];
   readonly #hot: readonly SimKey[];
@@ -44,7 +46,7 @@ export class KeySpace {
     return [...this.#registers, ...this.#hot, ...this.#mixed];
   }
 
-  /** Registers and hot keys uniformly, mixed ones by Zipf: a few are chosen most of the time. */
+  /** Picks registers and hot keys uniformly, and mixed keys from a Zipf distribution. */
   choose(random: Random): SimKey {
     const lot = random.nextFloat();
     if (lot < 0.4) return pick(this.#registers, random);
@@ -55,7 +57,7 @@ export class KeySpace {
   }
 }
 
-/** Upper bounds of the shares of [0, 1) that go to each of `count` things, the i-th with a weight of 1 / i. */
+/** Cumulative probabilities for `count` items, where item i has weight 1 / i. */
 function zipfShares(count: number): readonly number[] {
   const weights = numbered(count, (i) => 1 / i);
   const total = weights.reduce((sum, weight) => sum + weight, 0);
@@ -67,7 +69,7 @@ function numbered<T>(count: number, make: (i: number) => T): readonly T[] {
   return Array.from({ length: count }, (_, i) => make(i + 1));
 }
 
-/** One of them, all equally likely. */
+/** Picks an item uniformly at random. */
 export function pick<T>(items: readonly T[], random: Random): T {
   return items[Math.floor(random.nextFloat() * items.length)]!;
 }

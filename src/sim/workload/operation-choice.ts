@@ -46,12 +46,12 @@ const ANY_LEVEL: Weighted<string> = [
   [4, 'local-quorum'],
 ];
 
-/** Share of the puts of mixed keys that expire, and how long they live at most. */
+/** Fraction of puts to mixed keys that have a TTL, and the TTL range. */
 const WITH_TTL = 0.3;
 const TTL_MIN_MS = 500;
 const TTL_MAX_MS = 60_000;
 
-/** What a client does next; `number` makes the value unique. */
+/** Chooses a client's next operation. `number` makes the value unique. */
 export function chooseOperation(
   {
     keys,
@@ -80,7 +80,7 @@ function levelOf(key: SimKey, kind: Intent['kind'], random: Random): string {
   const level = choose(key.class === 'mixed' ? ANY_LEVEL : STRONG, random);
   const isRead = kind === 'get' || kind === 'exists';
   if (!isRead) return level;
-  // Each data centre, and a hint, are matters of writes only.
+  // `any` and `each-quorum` apply only to writes.
   if (level === 'any') return 'one';
   return level === 'each-quorum' ? 'quorum' : level;
 }

@@ -2,7 +2,7 @@ import type { Scheduler } from '../scheduler.js';
 import type { ClockWatch } from './clock-watch.js';
 import type { HistoryEnd, HistoryOperation, HistoryResult, HistoryVersion } from './history.js';
 
-/** What is known of an operation when it begins. */
+/** The fields of an operation that are known at its start. */
 export type Intent = Pick<
   HistoryOperation,
   'client' | 'kind' | 'key' | 'level' | 'value' | 'ttlMs'
@@ -15,7 +15,7 @@ export interface OpenOperation extends Omit<HistoryOperation, 'stamped' | 'lastS
   end: HistoryEnd | undefined;
 }
 
-/** Writes down what all clients ask and are told, in one order. */
+/** Records the operations and results of all clients in one total order. */
 export class HistoryRecorder {
   readonly #operations: OpenOperation[] = [];
   readonly #scheduler: Scheduler;
@@ -29,7 +29,7 @@ export class HistoryRecorder {
     this.#graceMs = graceMs;
   }
 
-  /** What was recorded so far, in the order of beginnings. */
+  /** The operations so far, in start order. */
   operations(): readonly HistoryOperation[] {
     return this.#operations;
   }

@@ -20,17 +20,17 @@ export interface SimClientParts {
   readonly thinkMs: number;
 }
 
-/** Now and then a value is large enough to fill a message or a batch of its own. */
+/** Some values are large enough to fill a whole message or batch. */
 const LARGE_BYTES = 20_000;
 const LARGE_SHARE = 0.02;
 const BURST_SHARE = 0.1;
 
-/** One client that does one operation after the other, as its seed says, until it is stopped. */
+/** A client that runs seeded random operations, one at a time, until stopped. */
 export class SimClient {
   readonly #parts: SimClientParts;
   #operations = 0;
   #stopped = false;
-  /** The operation that is under way. */
+  /** The pending operation. */
   #open: OpenOperation | undefined;
 
   constructor(parts: SimClientParts) {
@@ -49,24 +49,24 @@ export class SimClient {
     this.#next();
   }
 
-  /** Begins nothing more; what is under way goes on. */
+  /** Stops issuing operations. A pending one continues. */
   stop(): void {
     this.#stopped = true;
   }
 
-  /** Undefined when nothing is under way. */
+  /** The pending operation, if any. */
   open(): OpenOperation | undefined {
     return this.#open;
   }
 
-  /** Sees each request as it is sent: it tells the stamp of the client. */
+  /** Records the version that the client library gives each outgoing write. */
   onRequest(request: ClientRequest): void {
     if (request.kind === 'get' || request.kind === 'exists' || this.#open === undefined) return;
     this.#open.stamped ??= request.version;
     this.#open.lastStamped = request.version ?? this.#open.lastStamped;
   }
 
-  /** Runs one operation, and writes it down. */
+  /** Runs and records one operation. */
   async run(intent: Intent): Promise<HistoryResult> {
     const { recorder } = this.#parts;
     const open = recorder.begin(intent);
@@ -85,7 +85,7 @@ export class SimClient {
       const { keys, name } = this.#parts;
       this.#operations += 1;
       const intent = chooseOperation({ keys, client: name, number: this.#operations }, random);
-      // A client fails by KvError only, and `run` takes these; anything else ends the simulation as a defect.
+      // `run` handles KvError. Any other error is a bug and stops the simulation.
       void this.run(intent).then(() => {
         this.#next();
       });
@@ -132,7 +132,7 @@ export class SimClient {
     }
   }
 
-  /** The value, and after a bar a padding that makes it as long as it should be, and begins with its own length. */
+  /** Appends `|` and padding of random length. The padding starts with its own length. */
   #payload(value: string): Uint8Array {
     const { random } = this.#parts;
     const large = random.nextFloat() < LARGE_SHARE;
@@ -145,7 +145,10 @@ function paddingOf(length: number): string {
   return String(length).padEnd(length, '.');
 }
 
-/** The value without its padding; with what is there when that is not whole: nobody has written such a value. */
+/**
+ * Strips the padding. If the padding is damaged, returns the whole text, which the checker reports
+ * as never written.
+ */
 function valueIn(payload: Uint8Array): string {
   const text = utf8Decode(payload);
   const bar = text.indexOf('|');

@@ -2,15 +2,16 @@ import type { Call } from './model.js';
 
 /** The call of an operation, or its return. */
 export interface Entry {
-  /** Number of the call in the order of the starts. */
+  /** Index of the call in start order. */
   readonly call: number;
   readonly kind: 'call' | 'return';
   readonly at: number;
 }
 
 /**
- * The calls and returns of a history in the order of time, as a doubly linked list of which a call and its return are lifted
- * out, and put back in the reverse order, in O(1). Those that begin and end at one place overlap.
+ * The calls and returns of a history in time order, as a doubly linked list. A call and its return
+ * are removed together and restored in reverse order, in O(1). A call that starts where another
+ * ends overlaps with it.
  */
 export class CallList {
   /** The position before the first entry. */
@@ -18,11 +19,11 @@ export class CallList {
   readonly #entries: readonly Entry[];
   readonly #next: Int32Array;
   readonly #previous: Int32Array;
-  /** Of each call, its position and that of its return. */
+  /** List positions of each call and of its return. */
   readonly #calls: Int32Array;
   readonly #returns: Int32Array;
 
-  /** `calls` in the order of their starts. */
+  /** `calls` must be in start order. */
   constructor(calls: readonly Call<unknown>[]) {
     this.#entries = calls
       .flatMap(({ startAt, endAt }, call): Entry[] => [
@@ -40,7 +41,7 @@ export class CallList {
       (kind === 'call' ? this.#calls : this.#returns)[call] = i;
   }
 
-  /** The position after this one; after the last, the head again. */
+  /** The next position, wrapping to the head after the last entry. */
   after(position: number): number {
     return this.#next[position]!;
   }
@@ -54,7 +55,7 @@ export class CallList {
     this.#unlink(this.#returns[call]!);
   }
 
-  /** Undoes the last `lift`, which was of this call. */
+  /** Undoes the last `lift`, which must have removed this call. */
   restore(call: number): void {
     this.#link(this.#returns[call]!);
     this.#link(this.#calls[call]!);

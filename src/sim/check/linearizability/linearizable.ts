@@ -6,22 +6,25 @@ import { linearize } from './linearize.js';
 import { isEligible, registerHistory, type RegisterHistory } from './register-history.js';
 import { registerModel } from './register-model.js';
 
-/** Steps of the model for one key; a long legal history needs a few per operation. */
+/** Limit on model steps per key. A long valid history needs a few per operation. */
 const STEPS_MAX = 200_000;
 
-/** What became of one key. */
+/** The result for one key. */
 export type LinearizableCheck =
   | { readonly kind: 'not-eligible' }
   | {
       readonly kind: 'checked';
-      /** Operations that were put in order. */
+      /** Number of operations checked. */
       readonly operations: number;
-      /** False when the search was given up. */
+      /** False if the search hit the step limit. */
       readonly decided: boolean;
       readonly violation: Violation | undefined;
     };
 
-/** Whether the strong operations of a key with one writer at a time are those of a register (`not-linearizable`). */
+/**
+ * Checks that the strong operations on a key with one writer at a time behave like a register
+ * (`not-linearizable`).
+ */
 export function checkLinearizable(key: KeyHistory): LinearizableCheck {
   if (!isEligible(key)) return { kind: 'not-eligible' };
   const history = registerHistory(key);

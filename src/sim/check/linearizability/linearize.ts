@@ -4,33 +4,38 @@ import type { ConcurrentHistory, Model } from './model.js';
 import { Taken } from './taken.js';
 
 /**
- * Whether there is an order of all calls, and of some of the possible effects, that the model allows and that keeps to real time:
- * what ended before another began comes first.
- * `undecided`: the steps allowed were used up before an order was found, or all were excluded.
+ * Whether the model allows an order of all calls, and some of the possible effects, that respects
+ * real time. An operation that ended before another started must come first. `undecided` means that
+ * the search ran out of steps.
  */
 export type Linearization =
   | { readonly kind: 'linearizable' }
   | {
       readonly kind: 'not-linearizable';
-      /** The call that stands in the way of the longest order, and the calls that this order took last. */
+      /** The call that blocks the longest order found, and the last calls of that order. */
       readonly stuck: number;
       readonly before: readonly number[];
     }
   | { readonly kind: 'undecided' };
 
-/** Calls of the longest order that are told about. */
+/** How many calls of the longest order to report. */
 const TOLD = 4;
 
 /**
- * Decides exactly whether a history is linearizable, in about `maxSteps` steps of the model and looks at the cache.
+ * Decides exactly whether a history is linearizable, within about `maxSteps` model steps and cache
+ * lookups.
  *
- * After Wing and Gong, "Testing and verifying concurrent objects" (1993), with the cache of Lowe, "Testing for linearizability"
- * (2017), on a linked list with an undo stack as in Porcupine. Differences, none of which changes the verdict:
- * - A read that may come next does come next, unless it would exclude an effect that had ended before it began: in any order it
- *   can be moved there. So only writes and effects are choices.
- * - A choice that lets the call go on which must return first is tried first.
- * - An effect is tried only directly before a call that it changes: else it can be left out of any order.
- * - A partial order is given up when another had the same calls, the same state and no more of the effects used up.
+ * Follows Wing and Gong, "Testing and verifying concurrent objects" (1993), with the cache from
+ * Lowe, "Testing for linearizability" (2017), and Porcupine's linked list and undo stack. These
+ * differences do not change the verdict:
+ * - A read that can come next is taken immediately, unless that would exclude an effect that ended
+ *   before the read started. Any valid order can be rearranged this way, so the search branches
+ *   only on writes and effects.
+ * - Options that unblock the call with the earliest return are tried first.
+ * - An effect is tried only directly before a call whose result it changes. Anywhere else it can be
+ *   omitted.
+ * - A partial order is pruned if an earlier one reached the same calls and state without using more
+ *   effects.
  */
 export function linearize<State extends string | number, Operation>(
   model: Model<State, Operation>,
@@ -40,31 +45,31 @@ export function linearize<State extends string | number, Operation>(
   return new Search(model, history).run(maxSteps);
 }
 
-/** What may come next. */
+/** A candidate for the next step. */
 interface Option<State> {
   readonly kind: 'call' | 'effect';
-  /** Of the call, or of the effect. */
+  /** Index of the call or effect. */
   readonly number: number;
   readonly startAt: number;
   readonly next: State;
 }
 
-/** A point of the search to come back to. */
+/** A backtracking point. */
 interface Choice<State> {
   readonly options: readonly Option<State>[];
-  /** Of the options, the one that is tried now; before the first, -1. */
+  /** Index of the current option, or -1 before the first. */
   tried: number;
-  /** Calls in the order before, and what it had led to. */
+  /** Length of the order, and the search position, before this choice. */
   readonly length: number;
   readonly before: Position<State>;
 }
 
-/** Where the order has led to, beside what it has taken. */
+/** Search state other than the set of calls and effects taken. */
 interface Position<State> {
   readonly state: State;
   /** The state before the last move, if that was an effect. */
   readonly beforeEffect: State | undefined;
-  /** Latest start of all that was taken. */
+  /** Latest start of any call or effect taken. */
   readonly front: number;
   /** Highest call taken. */
   readonly highest: number;
@@ -73,14 +78,14 @@ interface Position<State> {
 class Search<State extends string | number, Operation> {
   readonly #model: Model<State, Operation>;
   readonly #history: ConcurrentHistory<Operation>;
-  /** Effects that are not possible for ever. */
+  /** Effects with a finite `endAt`. */
   readonly #ending: readonly number[];
   readonly #everyEffect: readonly number[];
   readonly #list: CallList;
   readonly #taken: Taken;
-  /** By calls and state: the effects that were used up whenever these were reached. */
+  /** For each set of calls and state, the effect counts with which the search reached it. */
   readonly #seen = new Map<string, Uint16Array[]>();
-  /** The calls taken, in the order of the order. */
+  /** The calls taken, in linearization order. */
   readonly #order: number[] = [];
   readonly #choices: Choice<State>[] = [];
   #at: Position<State>;
@@ -93,7 +98,7 @@ class Search<State extends string | number, Operation> {
     const { calls, effects } = history;
     assert(
       calls.every(({ startAt }, i) => i === 0 || calls[i - 1]!.startAt <= startAt),
-      'calls are given in the order of their starts',
+      'calls are sorted by start',
     );
     this.#model = model;
     this.#history = history;
@@ -118,7 +123,7 @@ class Search<State extends string | number, Operation> {
     return { kind: 'undecided' };
   }
 
-  /** Takes the reads that may come next; the first return of what is left then, or undefined when nothing is. */
+  /** Takes every read that can come next. Returns the earliest remaining return entry, if any. */
   #takeReads(): Entry | undefined {
     let left = this.#list.head;
     for (;;) {
@@ -136,7 +141,7 @@ class Search<State extends string | number, Operation> {
     }
   }
 
-  /** All that may come next and begins before this return; first what lets its call come after it. */
+  /** Lists the candidates that start before this return. Those that unblock its call come first. */
   #options({ call: blocked, at }: Entry): readonly Option<State>[] {
     const { calls, effects } = this.#history;
     const options: Option<State>[] = [];
@@ -166,7 +171,10 @@ class Search<State extends string | number, Operation> {
     return [...helpful, ...options.filter((option) => !helpful.includes(option))];
   }
 
-  /** The state after an operation that is possible now, and not after an effect that makes no difference to it. */
+  /**
+   * The state after an operation, or undefined if it is impossible or the preceding effect makes no
+   * difference to it.
+   */
   #leadsTo(operation: Operation): State | undefined {
     const next = this.#step(this.#at.state, operation);
     const { beforeEffect } = this.#at;
@@ -174,7 +182,10 @@ class Search<State extends string | number, Operation> {
     return this.#step(beforeEffect, operation) === next ? undefined : next;
   }
 
-  /** Goes back to the last choice with an option that leads to something new, and takes that; false when there is none. */
+  /**
+   * Backtracks to the last choice with an unexplored option and takes it. Returns false if there is
+   * none.
+   */
   #tryNext(): boolean {
     for (let choice = this.#choices.at(-1); choice; choice = this.#choices.at(-1)) {
       this.#undo(choice);
@@ -215,7 +226,7 @@ class Search<State extends string | number, Operation> {
     };
   }
 
-  /** Takes back all that came since a choice, and the option of it that was tried. */
+  /** Undoes a choice's current option and everything after it. */
   #undo({ options, tried, length, before }: Choice<State>): void {
     for (const call of this.#order.splice(length).reverse()) {
       this.#list.restore(call);
@@ -231,7 +242,9 @@ class Search<State extends string | number, Operation> {
     return this.#model.step(state, operation);
   }
 
-  /** Whether an effect that is still possible would not be after something that began here. */
+  /**
+   * Whether taking a call that starts at `startAt` would rule out an effect that is still possible.
+   */
   #endsEffect(startAt: number): boolean {
     return this.#ending.some((effect) => {
       const { startsAt, endAt } = this.#history.effects[effect]!;
@@ -240,7 +253,10 @@ class Search<State extends string | number, Operation> {
     });
   }
 
-  /** Whether these calls led to this state before, with no other effects used up than now; if not, they have now. */
+  /**
+   * Whether the search already reached these calls and this state with a subset of the current
+   * effects. If not, records the visit.
+   */
   #isSeen(): boolean {
     const name = `${this.#taken.nameOfCalls(this.#at.highest)} ${this.#at.state}`;
     const uses = this.#seen.get(name);

@@ -1,13 +1,16 @@
-/** What a sequential object does: the specification against which a concurrent history is held. */
+/** The sequential specification that a concurrent history is checked against. */
 export interface Model<State extends string | number, Operation> {
   readonly initial: State;
-  /** The state after the operation; undefined when, in this state, it cannot have been answered as it was. States compare by `===`. */
+  /**
+   * Returns the next state, or undefined if the operation's result is impossible in this state.
+   * States compare with `===`.
+   */
   readonly step: (state: State, operation: Operation) => State | undefined;
-  /** True only for operations that leave every state in which they are possible as it is. */
+  /** True only for operations that never change the state. */
   readonly isRead: (operation: Operation) => boolean;
 }
 
-/** An operation that did happen, at one moment between its start and its end. */
+/** An operation that took effect at one point between its start and its end. */
 export interface Call<Operation> {
   readonly operation: Operation;
   readonly startAt: number;
@@ -15,8 +18,8 @@ export interface Call<Operation> {
 }
 
 /**
- * Something that may have happened, as often as it has starts: for the first time not before the first of them, for the second not before the
- * second, ... and never after `endAt`. So writes of unknown outcome are one of these, with as many starts as they may have effects.
+ * An operation that may have taken effect, at most once per entry of `startsAt`. The nth occurrence
+ * lies between the nth start and `endAt`. This models writes with an unknown outcome.
  */
 export interface PossibleEffect<Operation> {
   readonly operation: Operation;
@@ -26,12 +29,12 @@ export interface PossibleEffect<Operation> {
 }
 
 export interface ConcurrentHistory<Operation> {
-  /** In the order of their starts. */
+  /** In start order. */
   readonly calls: readonly Call<Operation>[];
   readonly effects: readonly PossibleEffect<Operation>[];
   /**
-   * The effects, by number, directly before which a call may do what it would not have done without; undefined: any.
-   * All other pairs the search skips, so that it need not try each effect at each call.
+   * Indexes of the effects that can change a call's result when placed directly before it. Defaults
+   * to all effects. The search skips every other pair of effect and call.
    */
   readonly effectsBefore?: (call: number) => readonly number[];
 }

@@ -5,26 +5,30 @@ import { writersByVersion, type WritersByVersion } from '../writers-by-version.j
 import type { Call, ConcurrentHistory, PossibleEffect } from './model.js';
 import { shows, type Content, type RegisterOperation } from './register-model.js';
 
-/** The history of one key as a register has it. */
+/** The history of one key as register operations. */
 export interface RegisterHistory extends ConcurrentHistory<RegisterOperation> {
-  /** By number; 0 is nothing. */
+  /** Index 0 is the empty register. */
   readonly contents: readonly Content[];
   readonly calls: readonly RegisterCall[];
 }
 
-/** A call, and the operation of the history that it stands for. */
+/** A call and the history operation it represents. */
 interface RegisterCall extends Call<RegisterOperation> {
   readonly source: HistoryOperation;
 }
 
-/** It may have been stamped again before it was given up, and both stamps may come to light, with another write in between. */
+/**
+ * A write with an unknown outcome may have been restamped. Both versions can become visible, with
+ * another write in between.
+ */
 const EFFECTS_OF_UNKNOWN = 2;
 
 const NOTHING: Content = { value: undefined, expiresFromMs: -Infinity };
 
 /**
- * True when the key had one writer at a time, at strong levels: then its strong reads and its writes are those of a register, as `registerHistory`
- * weakens it. A write that was given up has ended in this sense, though it may take effect later; one that still runs has not.
+ * True if the key had one writer at a time, always at strong levels. Its writes and strong reads
+ * must then behave like a register, as relaxed by `registerHistory`. An abandoned write counts as
+ * ended here, although it may take effect later. A pending write does not.
  */
 export function isEligible({ writes }: KeyHistory): boolean {
   let endAt = -Infinity;
@@ -37,10 +41,13 @@ export function isEligible({ writes }: KeyHistory): boolean {
 }
 
 /**
- * What strong reads and writes of an eligible key were, and what may have happened besides:
- * - A write of unknown outcome takes effect at any time from its start, up to twice, or never.
- * - An acknowledged one that was stamped again may take effect under its first stamp as well, while it runs.
- * - One that was not applied never does. Reads below the strong levels prove nothing, and are left out.
+ * Converts the writes and strong reads of an eligible key into calls and possible effects.
+ * - A write with an unknown outcome takes effect up to twice, at any time after its start, or
+ *   never.
+ * - An acknowledged write that was restamped may also take effect under its first version while it
+ *   runs.
+ * - A write that was not applied never takes effect.
+ * - Reads at weaker levels prove nothing and are omitted.
  */
 export function registerHistory(key: KeyHistory): RegisterHistory {
   const { reads, writes } = key;
@@ -72,7 +79,7 @@ export function registerHistory(key: KeyHistory): RegisterHistory {
         endAt: Infinity,
       });
   }
-  // One deletion is like another: of those that began, it does not matter which took effect.
+  // Deletes are interchangeable: it does not matter which of the started ones took effect.
   if (deletions.length > 0)
     effects.push({ operation: write(NOTHING), startsAt: deletions, endAt: Infinity });
   calls.sort((a, b) => a.startAt - b.startAt);
@@ -80,7 +87,7 @@ export function registerHistory(key: KeyHistory): RegisterHistory {
   return { ...history, effectsBefore: effectsBefore(history) };
 }
 
-/** The effects that each call may be the first to show; a write shows none. */
+/** The effects that each call could be the first to observe. A write observes none. */
 function effectsBefore({
   contents,
   calls,
@@ -110,7 +117,10 @@ function valueIsTold(
   return operation.kind === 'value' || operation.kind === 'expired';
 }
 
-/** Also when the client left the stamping to the coordinator: it cannot know how often that did. */
+/**
+ * Also true if the coordinator chose the version, because the client cannot know how often it
+ * restamped.
+ */
 function isRestamped({ operation: { stamped }, version }: AttemptedWrite): boolean {
   return stamped === undefined || version === undefined || compareVersions(stamped, version) !== 0;
 }
@@ -134,7 +144,7 @@ function callOfRead(read: AnsweredRead, versions: WritersByVersion): RegisterCal
   };
 }
 
-/** What a read does not say by a value, it may tell by its version. */
+/** When a read returns no value, its version may still identify the write. */
 function readOf(
   { operation, end: { highestWallMs }, answer }: AnsweredRead,
   versions: WritersByVersion,

@@ -1,33 +1,33 @@
 import type { Model } from './model.js';
 
-/** What a write leaves in a register. */
+/** The register's content after a write. */
 export interface Content {
   readonly value: string | undefined;
-  /** Earliest time at which it may be gone by itself. */
+  /** Earliest possible expiry. */
   readonly expiresFromMs: number;
 }
 
 export type RegisterOperation =
-  /** `content`: its number; 0 is nothing. */
+  /** `content` is an index into the contents, where 0 means empty. */
   | { readonly kind: 'write'; readonly content: number }
   /** A read that found this value. */
   | { readonly kind: 'value'; readonly value: string | undefined }
-  /** A read that found that there is one. */
+  /** A read that found that a value exists. */
   | { readonly kind: 'present' }
-  /** A read that found the tombstone of a deletion. */
+  /** A read that found a tombstone. */
   | { readonly kind: 'deleted' }
-  /** A read that found this value expired, when no clock showed more than this. */
+  /** A read that found this value expired while no clock was past `highestWallMs`. */
   | {
       readonly kind: 'expired';
       readonly value: string | undefined;
       readonly highestWallMs: number;
     }
-  /** A read that found nothing, for one reason or the other. */
+  /** A read that found nothing, for any reason. */
   | { readonly kind: 'absent'; readonly highestWallMs: number };
 
 /**
- * A register that holds one of `contents`, by number, or nothing: 0. What may have expired may be read as nothing; that it is
- * not found again after that is left to the versions.
+ * A register whose state is an index into `contents`, where 0 means empty. A value that may have
+ * expired can be read as absent. The version rules check that it does not reappear.
  */
 export function registerModel(contents: readonly Content[]): Model<number, RegisterOperation> {
   return {
@@ -40,7 +40,7 @@ export function registerModel(contents: readonly Content[]): Model<number, Regis
   };
 }
 
-/** Whether a read may have found what it did where this was. */
+/** Whether this content can explain the read's result. */
 export function shows(
   { value, expiresFromMs }: Content,
   read: Exclude<RegisterOperation, { readonly kind: 'write' }>,

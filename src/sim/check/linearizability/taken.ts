@@ -1,13 +1,13 @@
 const BITS = 16;
 
 /**
- * The calls and effects that a partial order has used. Its name is equal for equal sets and short, because nearly all
- * calls before the first missing one are in it.
+ * The calls and effects used by a partial order. Equal sets have equal names. Names are short
+ * because they encode only the calls from the first missing one onward.
  */
 export class Taken {
   readonly #calls: Uint8Array;
   readonly #effects: Uint16Array;
-  /** No call before it is missing. */
+  /** Index of the first missing call. */
   #first = 0;
   #size = 0;
 
@@ -16,7 +16,7 @@ export class Taken {
     this.#effects = new Uint16Array(effects);
   }
 
-  /** Calls in it. */
+  /** Number of calls taken. */
   get size(): number {
     return this.#size;
   }
@@ -33,7 +33,7 @@ export class Taken {
     if (call < this.#first) this.#first = call;
   }
 
-  /** How often the effect is in it. */
+  /** How many times the effect was used. */
   uses(effect: number): number {
     return this.#effects[effect]!;
   }
@@ -42,7 +42,7 @@ export class Taken {
     this.#effects[effect]! += times;
   }
 
-  /** The set of calls as text: the first that is missing, and in which pattern others follow it. */
+  /** Encodes the set of calls as the first missing index and a bitmap of the later calls. */
   nameOfCalls(highest: number): string {
     let name = `${this.#first}:`;
     for (let from = this.#first + 1; from <= highest; from += BITS) {
@@ -53,12 +53,12 @@ export class Taken {
     return name;
   }
 
-  /** A copy of how often each effect was used. */
+  /** A copy of the effects' use counts. */
   usedEffects(): Uint16Array {
     return this.#effects.slice();
   }
 
-  /** Whether each effect was used as often as in `other`, or oftener. */
+  /** Whether every effect was used at least as often as in `other`. */
   usesAll(other: Uint16Array): boolean {
     for (let i = 0; i < other.length; i += 1) if (this.#effects[i]! < other[i]!) return false;
     return true;

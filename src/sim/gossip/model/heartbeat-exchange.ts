@@ -9,12 +9,12 @@ import { helloOf } from '../gossip-members.js';
 import type { HeartbeatList } from './heartbeat-list.js';
 import type { PairTable } from './pair-table.js';
 
-/** A heartbeat after a day: numbers on the wire are longer when they are greater. */
+/** A heartbeat after a day of uptime, because larger numbers take more bytes on the wire. */
 const LATE_HEARTBEAT = 100_000;
 const BUDGET_BYTES = GOSSIP_LIMITS.messageBytes - GOSSIP_ENVELOPE_BYTES;
 
 const { nodeId, boot, nonce } = helloOf(1);
-/** Bytes of one digest, and of one delta of a node that states the sequence of its store every second. */
+/** Sizes of one digest and one delta, for a node that publishes its store sequence every second. */
 const DIGEST_BYTES = digestBytes({ nodeId, boot, version: LATE_HEARTBEAT });
 const DELTA_BYTES = deltaBytes({
   nodeId,
@@ -27,23 +27,26 @@ const DELTA_BYTES = deltaBytes({
 /** Digests that fit in one message. */
 const DIGESTS_MOST = Math.floor(BUDGET_BYTES / DIGEST_BYTES);
 
-/** One side of an exchange: whose row, and where its messages begin, as a `GossipTurn` says. */
+/** One side of an exchange: its node and the rotation of its messages, as in `GossipTurn`. */
 export interface Side {
   readonly node: number;
   readonly rotation: number;
 }
 
-/** How many digests and deltas a message may hold for so many nodes. */
+/** Maximum digests or deltas per message in a cluster of this size. */
 export function listCapacity(nodes: number): number {
   return Math.min(nodes, DIGESTS_MOST);
 }
 
-/** Bytes of a message that holds so many digests and deltas. */
+/** Size of a message with this many digests and deltas. */
 export function messageBytes(digests: number, deltas: number): number {
   return GOSSIP_ENVELOPE_BYTES + digests * DIGEST_BYTES + deltas * DELTA_BYTES;
 }
 
-/** What `makeDigests` does, for a cluster in which nothing but heartbeats is new: all of the table, or itself and a part that rotates. */
+/**
+ * Models `makeDigests` when only heartbeats change. Lists the whole table, or the sender and a
+ * rotating subset.
+ */
 export function putDigests(pairs: PairTable, { node, rotation }: Side, into: HeartbeatList): void {
   const { nodes, heartbeats } = pairs;
   const row = node * nodes;
@@ -58,13 +61,19 @@ export function putDigests(pairs: PairTable, { node, rotation }: Side, into: Hea
   }
 }
 
-/** The node that stands at a place of the table of `self`: itself first, then the others by number. */
+/**
+ * The node at a position in the table of `self`, which lists `self` first and then the others by
+ * number.
+ */
 function atPlace(place: number, self: number): number {
   if (place === 0) return self;
   return place <= self ? place - 1 : place;
 }
 
-/** What `answerDigests` does: deltas of what is newer here, and what is newer there and wanted, both in one message. */
+/**
+ * Models `answerDigests`. One message carries deltas for entries that are newer here and requests
+ * for those that are newer on the peer.
+ */
 export function putAnswer(
   pairs: PairTable,
   { node, rotation }: Side,
@@ -73,7 +82,7 @@ export function putAnswer(
   const { nodes, heartbeats } = pairs;
   const row = node * nodes;
   wishes.count = 0;
-  const lacking = deltas; // Filled for good below, once it is known how much is wanted.
+  const lacking = deltas; // `deltas` is scratch space here. It is filled below, once the number of requests is known.
   for (let i = 0; i < heard.count; i++) {
     const other = heard.nodes[i]!;
     const known = heartbeats[row + other]!;
@@ -95,13 +104,13 @@ export function putAnswer(
 
 export interface AnswerLists {
   readonly heard: HeartbeatList;
-  /** Room to work in. */
+  /** Scratch space. */
   readonly wishes: HeartbeatList;
   readonly deltas: HeartbeatList;
   readonly wanted: HeartbeatList;
 }
 
-/** What `deltasFor` does: deltas of what the other side asked for, as far as it is newer here. */
+/** Models `deltasFor`: deltas for the requested entries that are newer here. */
 export function putWanted(
   pairs: PairTable,
   { node, rotation }: Side,
@@ -117,7 +126,7 @@ export function putWanted(
   pack(wishes, { node, rotation }, { left: BUDGET_BYTES, into: deltas });
 }
 
-/** What `packDeltas` does: the own heartbeat first, then the others by rotation, as many as fit. */
+/** Models `packDeltas`: the sender's heartbeat first, then as many others as fit, in rotation. */
 function pack(
   wishes: HeartbeatList,
   { node, rotation }: Side,

@@ -1,4 +1,4 @@
-/** Nodes and their heartbeats, as a message carries them; made once for as many as a message may hold, and used again. */
+/** The nodes and heartbeats of one message, in a reusable fixed-capacity buffer. */
 export class HeartbeatList {
   readonly nodes: Uint32Array;
   readonly heartbeats: Uint32Array;
@@ -16,7 +16,7 @@ export class HeartbeatList {
   }
 }
 
-/** Lists that wait for their next message: thousands are under way at once, and millions in a run. */
+/** Reuses lists, because a run sends millions of messages with thousands in flight. */
 export class ListPool {
   readonly #capacity: number;
   readonly #free: HeartbeatList[] = [];

@@ -13,42 +13,42 @@ import type { PairTable } from './pair-table.js';
 const UP: Suspicion = { kind: 'up', sinceMs: 0 };
 const LEAST_SILENCE_MS = leastSilenceMs(GOSSIP_LIMITS.suspectPhi);
 
-/** One pair: what `observer` believes of `other`. */
+/** Identifies the view that `observer` has of `other`. */
 export interface Pair {
   readonly observer: number;
   readonly other: number;
 }
 
-/** A round of probes that begins: for whom, and when. */
+/** The target and start time of a probe round. */
 export interface Probing extends Pair {
   readonly startedMs: number;
-  /** True for the round that the suspicion begins with: its direct probe has already failed. */
+  /** True for the first round of a suspicion, whose direct probe has already failed. */
   readonly first: boolean;
 }
 
 /**
- * What every node believes of every other, judged by the rules of production: `FailureDetector` over columns of numbers.
- * Only beliefs other than up are kept as such; whoever is up costs no more than its numbers.
+ * Models `FailureDetector` for every pair of nodes, with the production rules over numeric columns.
+ * Only suspect and down peers need an object.
  */
 export class ModelBeliefs {
   readonly #pairs: PairTable;
-  /** For each observer, its beliefs that are not up. */
+  /** For each observer, the peers that it does not consider up. */
   readonly #doubts: readonly Map<number, Suspicion>[];
   readonly #changed: (to: LivenessState) => void;
 
-  /** `changed` hears of every change of liveness. */
+  /** Calls `changed` on every liveness change. */
   constructor(pairs: PairTable, changed: (to: LivenessState) => void) {
     this.#pairs = pairs;
     this.#doubts = Array.from({ length: pairs.nodes }, () => new Map<number, Suspicion>());
     this.#changed = changed;
   }
 
-  /** Others that are not believed up, with what is believed of them. */
+  /** The suspicion state of each peer that `observer` does not consider up. */
   doubtsOf(observer: number): ReadonlyMap<number, Suspicion> {
     return this.#doubts[observer]!;
   }
 
-  /** A heartbeat newer than all before; `direct` when the node itself brought it. */
+  /** Records a new heartbeat. `direct` means that it came from the node itself. */
   heartbeat({ observer, other }: Pair, direct: boolean, nowMs: number): void {
     const { nodes, heardMs, doubted } = this.#pairs;
     const at = observer * nodes + other;
@@ -63,7 +63,7 @@ export class ModelBeliefs {
     this.#weigh(pair, { kind: 'heartbeat' }, nowMs);
   }
 
-  /** It was probed and answered. */
+  /** Records a reply to a probe. */
   answered(pair: Pair, nowMs: number): void {
     const belief = this.#beliefOf(pair);
     if (belief.kind !== 'down')
@@ -71,7 +71,7 @@ export class ModelBeliefs {
     this.#weigh(pair, { kind: 'answered' }, nowMs);
   }
 
-  /** A round of probes ended without an answer. */
+  /** Records a probe round without a reply. */
   unanswered({ startedMs, observer, other }: Probing, indirect: number, nowMs: number): void {
     const pair = { observer, other };
     const silentMs = nowMs - this.#heardMs(pair);
@@ -79,8 +79,9 @@ export class ModelBeliefs {
   }
 
   /**
-   * Judges all silences of one node. A suspicion begins with a probe in the same moment: where `answersAtOnce` says that the
-   * direct one is answered, the suspicion is counted and is over before anything else can happen, and leaves nothing behind.
+   * Evaluates how long each of the observer's peers has been silent. A new suspicion triggers an
+   * immediate direct probe. If `answersAtOnce` reports a reply, the suspicion is counted but never
+   * stored.
    */
   tick(observer: number, nowMs: number, answersAtOnce: () => boolean): void {
     const { nodes, heardMs, doubted, sumMs, counts } = this.#pairs;
@@ -106,7 +107,7 @@ export class ModelBeliefs {
     }
   }
 
-  /** Begins at most `room` rounds of probes, for those that have been silent the longest. */
+  /** Starts up to `room` probe rounds, for the peers that have been silent longest. */
   beginProbes(observer: number, room: number, nowMs: number): readonly Probing[] {
     const doubts = this.#doubts[observer]!;
     if (doubts.size === 0) return [];

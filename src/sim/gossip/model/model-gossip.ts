@@ -22,15 +22,21 @@ export interface ModelWorld {
   readonly beliefs: ModelBeliefs;
 }
 
-/** Peers drawn for a place in a round before it stays empty; only a node that believes nearly all down needs so many. */
+/**
+ * Maximum draws when choosing a round's peers. Only a node that considers nearly all peers down
+ * needs this many.
+ */
 const DRAWS = 50;
 
-/** Rounds and exchanges as `Gossiper` does them: three messages, at most one exchange per peer, a bounded number in all. */
+/**
+ * Models `Gossiper`: three messages per exchange, at most one exchange per peer, and a bounded
+ * total.
+ */
 export class ModelGossip {
   readonly #world: ModelWorld;
   readonly #lists: ListPool;
   readonly #wishes: HeartbeatList;
-  /** For each node, the peers with whom it has an exchange under way. */
+  /** For each node, the peers with an exchange in progress. */
   readonly #talkingTo: readonly Set<number>[];
   #sentBytes = 0;
   #largestMessageBytes = 0;
@@ -51,7 +57,7 @@ export class ModelGossip {
     return this.#largestMessageBytes;
   }
 
-  /** Begins the rounds of all nodes, each at its own moment. */
+  /** Starts every node's rounds at a random offset. */
   start(): void {
     const { timeline, prng, pairs } = this.#world;
     for (let node = 0; node < pairs.nodes; node++) {
@@ -74,7 +80,10 @@ export class ModelGossip {
     }
   }
 
-  /** Distinct peers that are not believed down; the down one and the seed of `selectPeers` are left out. */
+  /**
+   * Picks distinct peers that are not considered down. Omits the extra down peer and seed that
+   * `selectPeers` adds.
+   */
   #choosePeers(node: number): ReadonlySet<number> {
     const { prng, pairs, beliefs } = this.#world;
     const doubts = beliefs.doubtsOf(node);
@@ -143,7 +152,7 @@ export class ModelGossip {
     timeline.after(latencyMs, () => {
       this.#hear(peer, node, deltas);
     });
-    // That it arrived is told as well, and that may be lost.
+    // The acknowledgement can be lost too.
     const told = fate.isLost() ? GOSSIP_LIMITS.exchangeMs : latencyMs + fate.latencyMs();
     this.#endAfter(told, [node, peer]);
   }
@@ -178,5 +187,5 @@ export class ModelGossip {
   }
 }
 
-/** Who began an exchange, and with whom. */
+/** The initiator of an exchange and its peer. */
 type Talk = readonly [node: number, peer: number];

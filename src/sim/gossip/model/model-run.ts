@@ -7,14 +7,18 @@ import { ModelGossip } from './model-gossip.js';
 import { ModelWatch } from './model-watch.js';
 import { PairTable, START_MS } from './pair-table.js';
 
-/** Nodes gossip for so long before they begin to judge each other: arrival windows fill, heartbeats get their usual ages. */
+/**
+ * Warm-up before failure detection starts, so that arrival windows fill and heartbeat ages settle.
+ */
 const QUIET_MS = 20_000;
 
 /**
- * Gossip and liveness of thousands of nodes as columns of numbers. What is of production: the rules of belief, phi and its
- * windows, when to probe, every limit, and the sizes of digests and deltas. What is modelled: the exchange (for clusters in
- * which nothing but heartbeats and the sequences of stores is new), the choice of peers, rounds, ticks and probes. A test
- * holds the exchange against production, message by message, and another the figures against whole nodes.
+ * Models gossip and liveness for thousands of nodes as numeric columns.
+ *
+ * Production code supplies the suspicion rules, phi and its windows, probe timing, all limits, and
+ * digest and delta sizes. The model replaces peer selection, rounds, ticks, probes and the
+ * exchange, and assumes that only heartbeats and store sequences change. Tests compare the exchange
+ * with production message by message, and the results with `WholeRun`.
  */
 export class ModelRun implements LivenessRun {
   readonly #timeline = new Timeline(START_MS);

@@ -2,15 +2,18 @@ import { GOSSIP_LIMITS } from '../../../core/gossip-limits.js';
 import type { Probing } from './model-beliefs.js';
 import type { ModelWorld } from './model-gossip.js';
 
-/** A probe through another node: there, on to the one that is silent, and back. */
+/** An indirect probe takes two hops in each direction. */
 const RELAYED_MESSAGES = 4;
-/** What a `Prober` waits for a helper. */
+/** The `Prober` timeout for an indirect probe. */
 const RELAY_LIMIT_MS = GOSSIP_LIMITS.probeMs + 100;
 
-/** Ticks and probes as `LivenessWatch` and `Prober` do them; whoever is probed is alive, so only lost messages make a probe fail. */
+/**
+ * Models the ticks and probes of `LivenessWatch` and `Prober`. Every target is alive, so only
+ * message loss fails a probe.
+ */
 export class ModelWatch {
   readonly #world: ModelWorld;
-  /** For each node, its rounds of probes under way. */
+  /** Probe rounds in progress, per node. */
   readonly #running: Uint16Array;
 
   constructor(world: ModelWorld) {
@@ -18,7 +21,7 @@ export class ModelWatch {
     this.#running = new Uint16Array(world.pairs.nodes);
   }
 
-  /** Begins to judge, each node at its own moment. */
+  /** Starts failure detection on every node at a random offset. */
   start(): void {
     const { timeline, prng, pairs } = this.#world;
     for (let node = 0; node < pairs.nodes; node++) {
@@ -39,7 +42,7 @@ export class ModelWatch {
     for (const probing of beliefs.beginProbes(node, room, nowMs)) this.#probe(probing);
   }
 
-  /** True when there is room for a probe, and neither it nor its answer is lost. */
+  /** True if the node has capacity for a probe and neither the probe nor its reply is lost. */
   #answersAtOnce(node: number): boolean {
     const room = GOSSIP_LIMITS.probeRounds - this.#running[node]!;
     return room > 0 && this.#world.fate.relayMs(2) !== undefined;
@@ -60,7 +63,9 @@ export class ModelWatch {
     });
   }
 
-  /** The direct probe has failed: the others are asked all at once, and all their answers are waited for. */
+  /**
+   * After a failed direct probe, sends the indirect probes concurrently and waits for all of them.
+   */
   #throughOthers(): { readonly tookMs: number; readonly alive: boolean } {
     let longestMs = 0;
     let alive = false;

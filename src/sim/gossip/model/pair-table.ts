@@ -1,23 +1,23 @@
 import type { Prng } from '../../../stdx/prng.js';
 
-/** The heartbeat that every node has given before the first event, and when that is. */
+/** Every node's heartbeat, and the time, at the start of a run. */
 const START_HEARTBEAT = 100;
 export const START_MS = 60_000;
 
 /**
- * What every node of a run knows of every other, as columns of numbers: 14 bytes a pair, so that the hundred million pairs
- * of 10,000 nodes fit in memory. The row of a node begins at `node * nodes`; `row + other` is a pair.
+ * Every node's view of every other node, as numeric columns. At 14 bytes per pair, the hundred
+ * million pairs of 10,000 nodes fit in memory. A pair's index is `node * nodes + other`.
  */
 export class PairTable {
   readonly nodes: number;
-  /** Newest heartbeat known; of the node itself, its own. */
+  /** Newest known heartbeat. The diagonal holds each node's own. */
   readonly heartbeats: Uint32Array;
-  /** When it was last heard, in whole ms. */
+  /** When the peer was last heard from, in whole ms. */
   readonly heardMs: Uint32Array;
-  /** The arrival window (`core/membership/phi-accrual.ts`). */
+  /** The arrival window (`node/membership/phi-accrual.ts`). */
   readonly sumMs: Float32Array;
   readonly counts: Uint8Array;
-  /** 1 for a pair whose belief is another than up. */
+  /** 1 if the observer does not consider the peer up. */
   readonly doubted: Uint8Array;
 
   constructor(nodes: number) {
@@ -30,7 +30,10 @@ export class PairTable {
     this.doubted = new Uint8Array(pairs);
   }
 
-  /** The table of nodes that have met: all up, heard of a moment ago, with heartbeats as old as they are when they have spread. */
+  /**
+   * A steady-state table: all nodes are up and were heard from recently, and heartbeats lag by the
+   * usual propagation delay.
+   */
   static ofNodesThatMet(nodes: number, prng: Prng): PairTable {
     const table = new PairTable(nodes);
     const hops = Math.round((32 - Math.clz32(nodes)) / 3);

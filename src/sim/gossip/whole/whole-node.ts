@@ -11,7 +11,7 @@ import { factsOf, helloOf } from '../gossip-members.js';
 import type { WholeTally } from './whole-tally.js';
 import type { Answering, WholeWire } from './whole-wire.js';
 
-/** What the nodes of a run have in common. */
+/** State shared by the nodes of a run. */
 export interface WholeWorld {
   readonly clock: Clock;
   readonly wire: WholeWire;
@@ -27,7 +27,7 @@ const SILENT_LOG: Logger = {
   child: () => SILENT_LOG,
 };
 
-/** The whole membership of a real node, over the wire of a run. */
+/** A node's production membership subsystem on a simulated network. */
 export class WholeNode implements Answering {
   readonly hello: Hello;
   readonly #membership: Membership;
@@ -60,17 +60,17 @@ export class WholeNode implements Answering {
     return this.#membership.handleControl(from, request, remainingMs);
   }
 
-  /** All that it says of itself, with the heartbeat of its first round. */
+  /** The node's own gossip state, with its first heartbeat. */
   async introduction(): Promise<EndpointState> {
     const nothing = { kind: 'gossip-digests', digests: [], complete: true, wallMs: 0 } as const;
     const reply = await this.control(this.hello, nothing, 1);
-    assert(reply.kind === 'gossip-deltas', 'digests are answered with deltas');
+    assert(reply.kind === 'gossip-deltas', 'the reply to digests contains deltas');
     const [state] = reply.deltas;
     assert(state !== undefined, 'a node always knows itself');
     return { ...state, heartbeat: versionOf(state) + 1 };
   }
 
-  /** Hears others for the first time, each from itself. */
+  /** Receives each peer's initial state directly from that peer. */
   async meet(introductions: readonly EndpointState[]): Promise<void> {
     for (const state of introductions) {
       const told = { kind: 'gossip-deltas', deltas: [state] } as const;
@@ -79,12 +79,12 @@ export class WholeNode implements Answering {
     }
   }
 
-  /** Begins to gossip and to watch. */
+  /** Starts gossip and failure detection. */
   start(): void {
     this.#membership.start();
   }
 
-  /** States the sequence of its store, as a node that takes writes does every second. */
+  /** Publishes the store sequence, as a node that accepts writes does every second. */
   stateSequence(sequence: number): void {
     this.#membership.setFact(FACT.sequence, String(sequence));
   }

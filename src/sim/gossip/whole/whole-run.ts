@@ -12,12 +12,12 @@ import { WholeWire } from './whole-wire.js';
 
 /** Virtual time zero as wall time: 2026-01-01T00:00:00Z. */
 const WALL_START_MS = 1_767_225_600_000;
-/** A node states the sequence of its store so often (`node.ts`). */
+/** How often a real node publishes its store sequence. */
 const SEQUENCE_MS = 1_000;
-/** A number of seven digits: the store of a node that is not quite new. */
+/** A seven-digit sequence, typical of a store that has been in use. */
 const FIRST_SEQUENCE = 1_000_000;
 
-/** The whole membership of every node, over a wire that loses messages: nothing between the nodes is modelled but the wire. */
+/** Runs the production membership subsystem on every node. Only the lossy network is modelled. */
 export class WholeRun implements LivenessRun {
   readonly #scheduler: Scheduler;
   readonly #prng: Prng;
@@ -42,7 +42,7 @@ export class WholeRun implements LivenessRun {
     });
   }
 
-  /** Nodes that have met, each about to begin its rounds at its own moment. */
+  /** Creates nodes that already know each other and start their rounds at random offsets. */
   static async of(scene: LivenessScene, scheduler: Scheduler): Promise<WholeRun> {
     const run = new WholeRun(scene, scheduler);
     const introductions = await Promise.all(run.#nodes.map((node) => node.introduction()));

@@ -4,7 +4,7 @@ const SENT_BYTES = 'kv_gossip_sent_bytes_total';
 const SUSPICIONS = 'kv_gossip_suspicions_total';
 const DEATHS = 'kv_gossip_deaths_total';
 
-/** The metrics of all nodes of a run as one: sums of their counters, and the largest message that any of them sent. */
+/** Aggregates the metrics of all nodes: counter sums and the largest message sent. */
 export class WholeTally implements Metrics {
   readonly #sums = new Map<string, number>();
   #largestMessageBytes = 0;
@@ -29,7 +29,7 @@ export class WholeTally implements Metrics {
     return {
       inc: (amount = 1) => {
         this.#sums.set(name, (this.#sums.get(name) ?? 0) + amount);
-        // One message at a time is counted.
+        // Each increment is one message.
         if (name === SENT_BYTES)
           this.#largestMessageBytes = Math.max(this.#largestMessageBytes, amount);
       },
@@ -45,14 +45,14 @@ export class WholeTally implements Metrics {
   }
 
   gaugeFrom(): void {
-    // Gauges are for those who look while it runs.
+    // The run does not read gauges.
   }
 
   counterFrom(): void {
-    // None of the gossip is told so.
+    // Gossip has no callback counters.
   }
 
   gaugesFrom(): void {
-    // So are these.
+    // The run does not read gauges.
   }
 }

@@ -5,7 +5,7 @@ import type { LinkState, PeerAddress, PeerLink } from '../../../env/transport.js
 import { assert } from '../../../stdx/assert.js';
 import type { MessageFate } from '../message-fate.js';
 
-/** A node that answers control requests. */
+/** A node that handles control requests. */
 export interface Answering {
   readonly hello: Hello;
   control(from: Hello, request: ControlRequest, remainingMs: number): Promise<ControlReply>;
@@ -17,8 +17,9 @@ interface Call {
 }
 
 /**
- * Control requests between nodes by function call. Connections stand from the beginning and never break: what is measured
- * is gossip over messages that may not arrive. A request whose message or answer is lost fails at its deadline.
+ * Delivers control requests between nodes as function calls. Connections are always up, so a run
+ * measures only the effect of message loss. If a request or its reply is lost, the call fails at
+ * its deadline.
  */
 export class WholeWire {
   readonly #clock: Clock;
@@ -30,7 +31,7 @@ export class WholeWire {
     this.#fate = fate;
   }
 
-  /** Makes a node reachable; every node has a host of its own. */
+  /** Makes a node reachable at its unique host. */
   listen(host: string, node: Answering): void {
     this.#nodes.set(host, node);
   }
@@ -72,7 +73,7 @@ export class WholeWire {
     });
   }
 
-  /** Runs `arrive` when the message is there; or fails at the deadline when it is lost, or would be late. */
+  /** Calls `arrive` on delivery, or `fail` at the deadline if the message is lost or late. */
   #deliver(deadlineMs: number, arrive: () => void, fail: (error: KvError) => void): void {
     const nowMs = this.#clock.monotonicMs();
     const latencyMs = this.#fate.latencyMs();
@@ -81,7 +82,7 @@ export class WholeWire {
       return;
     }
     this.#clock.after(Math.max(0, deadlineMs - nowMs), () => {
-      fail(new KvError('KV_READ_TIMEOUT', 'no answer in time'));
+      fail(new KvError('KV_READ_TIMEOUT', 'the request timed out'));
     });
   }
 }
@@ -120,11 +121,11 @@ class WholeLink implements PeerLink {
   }
 
   data(): void {
-    assert(false, 'only control requests travel here');
+    assert(false, 'this link carries only control requests');
   }
 
   meta(): Promise<never> {
-    return Promise.reject(new KvError('KV_NOT_READY', 'only control requests travel here'));
+    return Promise.reject(new KvError('KV_NOT_READY', 'this link carries only control requests'));
   }
 
   repair(): Promise<never> {

@@ -54,7 +54,7 @@ describe('the page about scenarios', () => {
 
   it('says what a scenario is that does not say', () => {
     const scenario: Record<string, unknown> = { ...parseScenario('') };
-    scenario.graceMs ??= 'of the seed';
+    scenario.graceMs ??= 'set by the seed';
     const named: Record<string, string> = { about: 'description', grace: 'graceMs' };
     for (const [[form = ''], byDefault] of rowsUnder('Settings')) {
       const setting = form.split(' ')[0] ?? '';
