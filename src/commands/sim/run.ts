@@ -62,6 +62,11 @@ for the rules and docs/scenarios.md for scenario files.`);
       helpValue: 'none|light|heavy|FILE',
       default: 'heavy',
     }),
+    mode: Flags.option({
+      summary: 'namespace mode of the workload',
+      options: ['lww', 'serial', 'siblings'] as const,
+      default: 'lww',
+    })(),
     'ring-changes': Flags.boolean({
       summary: 'add, remove and kill nodes and change replication during the run',
     }),
@@ -82,7 +87,8 @@ for the rules and docs/scenarios.md for scenario files.`);
     const size = sizeOf(flags, scenario === undefined ? undefined : { file, scenario });
     const ringChanges = flags['ring-changes'];
     const schedule = typeof faults === 'string' ? faults : faults.faults;
-    const options = { ...size, faults: schedule, graceMs: scenario?.graceMs, ringChanges };
+    const mode = flags.mode === 'lww' ? undefined : flags.mode;
+    const options = { ...size, mode, faults: schedule, graceMs: scenario?.graceMs, ringChanges };
     if (isCalm(schedule, size.minutes))
       await this.note(
         scenario === undefined
@@ -92,9 +98,9 @@ for the rules and docs/scenarios.md for scenario files.`);
     const plan = { seeds, options, minimize: flags.minimize, jobs };
     const campaign = await this.#runSeeds(plan, flags.quiet);
     const sizes = `--nodes ${size.nodes} --clients ${size.clients} --minutes ${size.minutes}`;
-    const changes = ringChanges ? ' --ring-changes' : '';
+    const changes = `${mode ? ` --mode ${mode}` : ''}${ringChanges ? ' --ring-changes' : ''}`;
     const replay = {
-      of: `${size.nodes} nodes  ${size.clients} clients  ${size.minutes} virtual minutes  faults ${file}${ringChanges ? '  ring changes' : ''}${jobs > 1 ? `  ${jobs} parallel jobs` : ''}`,
+      of: `${size.nodes} nodes  ${size.clients} clients  ${size.minutes} virtual minutes  faults ${file}${mode ? `  mode ${mode}` : ''}${ringChanges ? '  ring changes' : ''}${jobs > 1 ? `  ${jobs} parallel jobs` : ''}`,
       about: scenario?.description ?? '',
       command: (seed: number): string =>
         `kv sim run --seed ${seed} ${sizes} --faults ${shellWord(file)}${changes}`,

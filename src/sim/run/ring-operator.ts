@@ -42,6 +42,7 @@ export class RingOperator {
   readonly #hasRot: boolean;
   readonly #counts = new Map<string, number>();
   #nextNode: number;
+  #namespace = '';
   /** A permanently killed node that awaits removal or replacement. */
   #dead: string | undefined;
   /** Why the last command was rejected. */
@@ -61,8 +62,9 @@ export class RingOperator {
     this.#nextNode = 0;
   }
 
-  /** Starts the operator on a cluster of this size. */
-  start(nodes: number): void {
+  /** Starts the operator on a cluster of this size. Replication changes apply to `namespace`. */
+  start(nodes: number, namespace = 'default'): void {
+    this.#namespace = namespace;
     this.#nextNode = nodes + 1;
     this.#next();
   }
@@ -212,7 +214,7 @@ export class RingOperator {
     // With two replicas, one corrupt record leaves no quorum to repair it from.
     const least = this.#hasRot ? 3 : 2;
     const copies = least + Math.floor(this.#random.nextFloat() * 3);
-    this.#order({ action: 'replicate', namespace: 'default', replication: { dc1: copies } });
+    this.#order({ action: 'replicate', namespace: this.#namespace, replication: { dc1: copies } });
   }
 
   /** Kills a node permanently. */

@@ -2,6 +2,9 @@ import type { ScheduledFault } from '../faults/fault.js';
 import type { Intensity } from '../faults/random-schedule.js';
 import type { Turns } from '../scheduler.js';
 
+/** The namespace modes that have a workload of their own. */
+export type SimMode = 'serial' | 'siblings';
+
 /** The inputs of a simulation. Equal options produce identical runs. */
 export interface SimOptions {
   readonly seed: number;
@@ -13,6 +16,8 @@ export interface SimOptions {
   readonly faults: Intensity | readonly ScheduledFault[];
   /** Tombstone grace period. If undefined, the seed chooses it. */
   readonly graceMs?: number | undefined;
+  /** The mode of the namespace that the clients use. Undefined means `lww`. */
+  readonly mode?: SimMode | undefined;
   /** Whether nodes join and leave during the run. */
   readonly ringChanges?: boolean | undefined;
   /** A key to follow in the event log. Following it does not affect the run. */

@@ -36,6 +36,7 @@ import { Supervisor } from './supervisor.js';
 import { TreeWatch } from './tree-watch.js';
 import { WatermarkWatch } from './watermark-watch.js';
 import { chanceOf, type World } from './world.js';
+import { type ModeClient, type ModeWorkload, modeWorkloadOf } from './mode-workload.js';
 
 const MINUTE_MS = 60_000;
 /** Mean time between a client's operations. */
@@ -79,6 +80,8 @@ class Simulation {
   readonly #ring: RingOperator;
   readonly #schedule: readonly ScheduledFault[];
   readonly #keyWatch: KeyWatch | undefined;
+  readonly #modeClients: ModeClient[] = [];
+  #mode: ModeWorkload | undefined;
 
   constructor(options: SimOptions, host: SimHost) {
     const { seed, clients, graceMs } = options;
@@ -145,6 +148,13 @@ class Simulation {
   }
 
   async run(): Promise<SimReport> {
+    const options = this.#options;
+    if (options.mode !== undefined)
+      this.#mode = modeWorkloadOf(options.mode, {
+        world: this.#world,
+        findings: this.#findings,
+        options,
+      });
     try {
       await this.#play();
     } catch (error) {
@@ -154,29 +164,36 @@ class Simulation {
     this.#guard.noteDefects();
     const checked = checkHistory(this.#recorder.operations());
     for (const violation of checked.violations) this.#findings.take(violation);
-    return this.#report(checked.linearized);
+    const ofMode = this.#mode?.check();
+    return { ...this.#report(checked.linearized), ...ofMode };
   }
 
   async #play(): Promise<void> {
     const { nodes, minutes } = this.#options;
     await this.#cluster.boot(nodes);
     this.#cluster.buggify = this.#buggifier.decide;
-    for (let i = 1; i <= this.#options.clients; i++) this.#addClient(`c${i}`).start();
+    for (let i = 1; i <= this.#options.clients; i++) {
+      const client = this.#addClient(`c${i}`);
+      if (this.#mode === undefined) client.start();
+    }
+    if (this.#mode !== undefined) await this.#mode.start([...this.#modeClients]);
     this.#injector.schedule(this.#schedule);
     this.#monitor.start(this.#schedule);
     this.#operator.start();
-    if (this.#options.ringChanges === true) this.#ring.start(nodes);
+    if (this.#options.ringChanges === true) this.#ring.start(nodes, this.#options.mode);
     await this.#work(minutes * MINUTE_MS);
     this.#operator.stop();
     this.#ring.stop();
     for (const client of this.#clients) client.stop();
+    this.#mode?.stop();
     this.#injector.healAll();
     this.#repairs.stop();
     await this.#awaitAnswers();
     await this.#ring.finish();
     const auditor = this.#addClient('auditor');
-    const keys = this.#keys.all().map(({ name }) => name);
+    const keys = this.#mode === undefined ? this.#keys.all().map(({ name }) => name) : [];
     await checkConvergence(this.#world, auditor, { keys, findings: this.#findings });
+    if (this.#mode !== undefined) await this.#mode.audit(this.#modeClients[this.#options.clients]!);
     if (this.#options.ringChanges === true) await checkLeftovers(this.#world, this.#findings);
     await this.#hints.judge();
     await checkIdle(this.#world, this.#findings);
@@ -221,6 +238,7 @@ class Simulation {
       thinkMs: THINK_MS,
     });
     this.#clients.push(simClient);
+    this.#modeClients.push({ name, client, process });
     // The world exposes this map as read-only. Only this method adds to it.
     (this.#world.clients as Map<string, SimProcess>).set(name, process);
     return simClient;
