@@ -2,9 +2,7 @@ import type { AdminCalls } from '../core/admin-calls.js';
 import { KvError } from '../core/errors.js';
 import { LIMITS } from '../core/limits.js';
 import type { ClientRequest, ClientResult } from '../core/operations.js';
-import { keyRefusal, valueRefusal } from '../core/size-refusals.js';
 import { Hlc } from '../core/version/hlc.js';
-import { ttlRefusal } from '../core/version/time-to-live.js';
 import type { Version } from '../core/version/version.js';
 import type { DescribeView, EndpointCluster } from '../core/views/describe-views.js';
 import type { EventView, WatchTick } from '../core/views/event-views.js';
@@ -15,8 +13,6 @@ import type { NodeDetailView } from '../core/views/node-views.js';
 import type { RepairAnswer, RepairCall, RepairScope } from '../core/views/repair-views.js';
 import type { OwnersQuery, OwnersView, RingView } from '../core/views/ring-views.js';
 import type { StatusView } from '../core/views/status-views.js';
-import type { Clock } from '../env/clock.js';
-import type { Random } from '../env/random.js';
 import { readU32be } from '../stdx/bytes.js';
 import { AnswerOrder } from './answer-order.js';
 import {
@@ -42,62 +38,30 @@ import {
   ENDPOINT,
   HINTS_ACTION,
   OPERATION_OPTIONS,
-  type ConsistencyLevel,
+  PUT_OPTIONS,
+  TRANSACT_OPTIONS,
+  type ClientOptions,
+  type DeleteOptions,
+  type PutOptions,
+  type ReadOptions,
+  type TransactOptions,
+  type WriteOptions,
 } from './options.js';
-import { allRoutes, isLocal, type RouteSources, type Routing } from './policies/route-policy.js';
+import { allRoutes, isLocal, type RouteSources } from './policies/route-policy.js';
+import { requestRefusal, transactRequest, writeRequest } from './requests.js';
 import { RetryBudget } from './retry-budget.js';
 import { RingCopy } from './ring-copy.js';
-import type { ClientTransport, Endpoint } from './transport.js';
+import { transactionOf, type TransactionInput } from './transaction-input.js';
+import type { Endpoint } from './transport.js';
 
 // Lets programs with an older `lib` setting compile `Symbol.asyncDispose` below.
 
-export interface ClientOptions {
-  /** Initial nodes to contact. The client discovers the rest from them. */
-  readonly endpoints: readonly Endpoint[];
-  readonly transport: ClientTransport;
-  readonly clock: Clock;
-  readonly random: Random;
-  /** Total timeout per operation, including retries, in ms. */
-  readonly timeoutMs?: number | undefined;
-  /** `token` caches the ring; `any` suits a program that runs a single operation. */
-  readonly routing?: Routing | undefined;
-  /**
-   * The preferred data centre, and the only one used at `local-` levels. Defaults to that of the
-   * first endpoint to reply.
-   */
-  readonly dc?: string | undefined;
-  /** Default consistency level. If unset, the namespace's level applies. */
-  readonly level?: ConsistencyLevel | undefined;
-  /** Namespace for operations that do not specify one. Defaults to `default`. */
-  readonly namespace?: string | undefined;
-  /** Reject unknown options, as clients from `connect()` do. By default they are ignored. */
-  readonly strict?: boolean | undefined;
-}
-
-export interface ReadOptions {
-  /**
-   * How many replicas must reply, such as `one`, `quorum` or `all`. Defaults to the client's level,
-   * then the namespace's.
-   */
-  readonly level?: ConsistencyLevel | undefined;
-  readonly namespace?: string | undefined;
-  readonly trace?: boolean | undefined;
-  /** Timeout in ms, including retries. It starts when the operation is sent. */
-  readonly timeoutMs?: number | undefined;
-  /**
-   * Cancels the operation. It fails with KV_CANCELLED, and `outcome` shows whether a write may have
-   * been applied.
-   */
-  readonly signal?: AbortSignal | undefined;
-}
-
-export interface WriteOptions extends ReadOptions {
-  /** Time to live, in ms from now. If unset, the namespace's setting applies. */
-  readonly ttlMs?: number | undefined;
-}
-
+export type { ClientOptions, ReadOptions, WriteOptions };
 export type ReadResult = Extract<ClientResult, { readonly kind: 'read' }>;
 export type WriteResult = Extract<ClientResult, { readonly kind: 'written' }>;
+
+/** The result of `add`. `value` is the counter after the addition. */
+export type AddResult = WriteResult & { readonly value: bigint };
 
 const ANYWHERE = { key: new Uint8Array(0), namespace: '', level: '' };
 
@@ -181,22 +145,53 @@ export class KvClient {
    * Writes a value. Strings are stored as UTF-8. To store an object, pass `JSON.stringify(object)`.
    * @throws KvError; `outcome` shows whether the write may have been applied
    */
-  async put(key: BytesLike, value: BytesLike, options: WriteOptions = {}): Promise<WriteResult> {
+  async put(key: BytesLike, value: BytesLike, options: PutOptions = {}): Promise<WriteResult> {
     const [keyBytes, valueBytes] = [bytesOf('key', key), bytesOf('value', value)];
-    this.#check<WriteOptions>(options, OPERATION_OPTIONS);
+    this.#check<PutOptions>(options, PUT_OPTIONS);
     const ttlMs = options.ttlMs ?? undefined;
-    if (ttlMs !== undefined) {
-      const refusal = ttlRefusal(ttlMs, this.#options.clock.wallMs());
-      if (refusal !== undefined) throw refusal;
-    }
-    return await this.#write({ kind: 'put', value: valueBytes, ttlMs }, keyBytes, options);
+    const write = { kind: 'put', key: keyBytes, value: valueBytes, ttlMs } as const;
+    return await this.#write(writeRequest(write, options, this.#options), options);
   }
 
-  /** Deletes a key, whether or not it exists. @throws KvError as for `put` */
-  async delete(key: BytesLike, options: ReadOptions = {}): Promise<WriteResult> {
-    const keyBytes = bytesOf('key', key);
-    this.#check<WriteOptions>(options, OPERATION_OPTIONS);
-    return await this.#write({ kind: 'delete' }, keyBytes, options);
+  /**
+   * Deletes a key, whether or not it exists. A `siblings` namespace requires `context`.
+   * @throws KvError as for `put`
+   */
+  async delete(key: BytesLike, options: DeleteOptions = {}): Promise<WriteResult> {
+    const write = { kind: 'delete', key: bytesOf('key', key) } as const;
+    this.#check<PutOptions>(options, PUT_OPTIONS);
+    return await this.#write(writeRequest(write, options, this.#options), options);
+  }
+
+  /**
+   * Adds to a counter in a `serial` namespace. A missing key counts as 0.
+   * @throws KvError; if `outcome` is `unknown`, only a call with the same `id` is safe to repeat
+   */
+  async add(
+    key: BytesLike,
+    amount: number | bigint,
+    options: TransactOptions = {},
+  ): Promise<AddResult> {
+    checkOptions<TransactOptions>(options, TRANSACT_OPTIONS);
+    const result = await this.transact({ writes: [{ kind: 'add', key, amount }] }, options);
+    const value = result.sums?.[0];
+    if (value !== undefined) return { value, ...result };
+    throw new KvError('KV_INTERNAL', 'the response to an addition has no sum', {
+      outcome: 'applied',
+    });
+  }
+
+  /**
+   * Applies all writes if all conditions hold, in a `serial` namespace. The keys must share a hash
+   * tag. The `ttlMs` option applies to writes that have none.
+   * @throws KvError KV_CONDITION_FAILED with the key's state in `condition`; otherwise as for `add`
+   */
+  async transact(input: TransactionInput, options: TransactOptions = {}): Promise<WriteResult> {
+    checkOptions<TransactOptions>(options, TRANSACT_OPTIONS);
+    return await this.#write(
+      transactRequest(transactionOf(input), options, this.#options),
+      options,
+    );
   }
 
   /**
@@ -423,25 +418,8 @@ export class KvClient {
     if (doubt !== undefined) throw doubt;
   }
 
-  async #write(
-    what:
-      | { readonly kind: 'put'; readonly value: Uint8Array; readonly ttlMs: number | undefined }
-      | { readonly kind: 'delete' },
-    key: Uint8Array,
-    options: ReadOptions,
-  ): Promise<WriteResult> {
-    const result = await this.#run(
-      {
-        key,
-        namespace: options.namespace ?? this.#options.namespace ?? 'default',
-        level: options.level ?? this.#options.level ?? '',
-        trace: options.trace ?? false,
-        // The version is assigned when the write is sent.
-        version: undefined,
-        ...what,
-      },
-      options,
-    );
+  async #write(request: ClientRequest, options: ReadOptions): Promise<WriteResult> {
+    const result = await this.#run(request, options);
     if (result.kind !== 'written')
       throw new KvError('KV_INTERNAL', 'received a read response to a write request');
     return result;
@@ -449,8 +427,7 @@ export class KvClient {
 
   async #run(request: ClientRequest, options: ReadOptions): Promise<ClientResult> {
     if (this.#closed) throw new KvError('KV_UNREACHABLE', 'the client is closed');
-    const refusal =
-      keyRefusal(request.key) ?? (request.kind === 'put' ? valueRefusal(request.value) : undefined);
+    const refusal = requestRefusal(request, this.#options.clock);
     if (refusal !== undefined) throw refusal;
     const { clock, routing } = this.#options;
     let timeoutMs = options.timeoutMs ?? this.#options.timeoutMs ?? LIMITS.clientTotalMs;

@@ -1,8 +1,9 @@
+import { KvError } from '../core/errors.js';
 import type { ClientResult } from '../core/operations.js';
+import { quoteBytes } from '../core/quote-bytes.js';
 import type { Version } from '../core/version/version.js';
 import type { TraceView } from '../core/views/trace-views.js';
-import { toHex, utf8DecodeStrict } from '../stdx/bytes.js';
-import { shortened } from '../stdx/nearest.js';
+import { utf8DecodeStrict } from '../stdx/bytes.js';
 
 /** The raw result of a read: whether the key has a value, and which node coordinated. */
 type ReadResult = Extract<ClientResult, { readonly kind: 'read' }>;
@@ -29,6 +30,7 @@ class ReadAnswer {
   readonly tookMs: number;
   /** Per-replica trace, if the `trace` option was set. */
   readonly trace: TraceView | undefined;
+  readonly #context: Uint8Array | undefined;
 
   constructor(result: ReadResult) {
     this.version = result.version;
@@ -36,26 +38,46 @@ class ReadAnswer {
     this.coordinator = result.coordinator;
     this.tookMs = result.tookMs;
     this.trace = result.trace;
+    this.#context = result.context;
+  }
+
+  /** In a `siblings` namespace, pass this to `put` or `delete` to replace the values just read. */
+  get context(): Uint8Array | undefined {
+    return this.#context;
   }
 }
 
 /** The result for a key that has a value. */
 export class FoundValue extends ReadAnswer {
   readonly found = true;
+  /** With several siblings, this is the newest; see `values`. */
   readonly value: Uint8Array;
+  readonly #siblings: ReadResult['siblings'];
   readonly #key: Uint8Array;
 
   constructor(key: Uint8Array, value: Uint8Array, result: ReadResult) {
     super(result);
     this.value = value;
     this.#key = key;
+    this.#siblings = result.siblings;
+  }
+
+  /** All concurrent values, oldest first. Only a `siblings` namespace can have more than one. */
+  get values(): readonly FoundValue[] {
+    const { kind, found, coordinator, tookMs, trace } = this;
+    return (
+      this.#siblings?.map(
+        (one) =>
+          new FoundValue(this.#key, one.value, { kind, found, coordinator, tookMs, trace, ...one }),
+      ) ?? [this]
+    );
   }
 
   /** Returns the value as a string. @throws TypeError if it is not UTF-8 */
   text(): string {
-    const text = utf8DecodeStrict(this.value);
+    const text = utf8DecodeStrict(this.bytes());
     if (text !== undefined) return text;
-    throw new TypeError(`the value of ${shown(this.#key)} is not UTF-8 text: use bytes()`);
+    throw new TypeError(`the value of ${quoteBytes(this.#key)} is not UTF-8 text: use bytes()`);
   }
 
   /**
@@ -68,15 +90,23 @@ export class FoundValue extends ReadAnswer {
       return JSON.parse(this.text().replace(/^\uFEFF/, '')) as T;
     } catch (cause) {
       if (!(cause instanceof SyntaxError)) throw cause;
-      throw new SyntaxError(`the value of ${shown(this.#key)} is not JSON: ${cause.message}`, {
+      throw new SyntaxError(`the value of ${quoteBytes(this.#key)} is not JSON: ${cause.message}`, {
         cause,
       });
     }
   }
 
-  /** Returns the stored bytes. */
+  /**
+   * Returns the stored bytes.
+   * @throws KvError KV_SIBLINGS if the key has several values, as do `text()` and `json()`
+   */
   bytes(): Uint8Array {
-    return this.value;
+    const count = this.#siblings?.length ?? 1;
+    if (count <= 1) return this.value;
+    throw new KvError(
+      'KV_SIBLINGS',
+      `${quoteBytes(this.#key)} has ${count} siblings: read them from values, or merge them with update()`,
+    );
   }
 }
 
@@ -84,6 +114,11 @@ export class FoundValue extends ReadAnswer {
 export class NoValue extends ReadAnswer {
   readonly found = false;
   readonly value = undefined;
+
+  /** Always empty: the key has no value. */
+  get values(): readonly FoundValue[] {
+    return [];
+  }
 
   /** Always `undefined`: the key has no value. */
   text(): undefined {
@@ -105,10 +140,4 @@ export class NoValue extends ReadAnswer {
 export function getResult(key: Uint8Array, result: ReadResult): GetResult {
   if (!result.found) return new NoValue(result);
   return new FoundValue(key, result.value ?? new Uint8Array(0), result);
-}
-
-/** Formats a key for an error message. */
-function shown(key: Uint8Array): string {
-  const text = utf8DecodeStrict(key);
-  return text === undefined ? `0x${shortened(toHex(key))}` : JSON.stringify(shortened(text));
 }

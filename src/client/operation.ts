@@ -1,6 +1,13 @@
 import { KvError } from '../core/errors.js';
 import { LIMITS } from '../core/limits.js';
-import type { ClientRequest, ClientResult } from '../core/operations.js';
+import {
+  isWrite,
+  payloadBytes,
+  resultValueBytes,
+  type ClientRequest,
+  type ClientResult,
+  type WriteRequest,
+} from '../core/operations.js';
 import { formatVersion, type Version } from '../core/version/version.js';
 import type { TraceStep } from '../core/views/trace-views.js';
 import type { Clock, Timer } from '../env/clock.js';
@@ -106,7 +113,7 @@ class Operation implements Sendable {
     this.#request = call.request;
     this.#done = done;
     this.#place = new WindowPlace(this, {
-      requestBytes: sizeOf(call.request),
+      requestBytes: payloadBytes(call.request),
       timeoutMs: call.timeoutMs,
       awaitsValue: call.request.kind === 'get',
     });
@@ -191,7 +198,9 @@ class Operation implements Sendable {
       const nowMs = this.#context.clock.monotonicMs();
       if (isAnswer(result)) {
         watch.answered(nowMs);
-        this.#context.window.heard(valueBytesOf(result));
+        this.#context.window.heard(
+          result instanceof KvError ? undefined : resultValueBytes(result),
+        );
       } else {
         watch.expired();
       }
@@ -366,31 +375,16 @@ class Operation implements Sendable {
   }
 }
 
-type WriteRequest = Extract<ClientRequest, { readonly kind: 'put' | 'delete' }>;
-
-function isWrite(request: ClientRequest): request is WriteRequest {
-  return request.kind === 'put' || request.kind === 'delete';
-}
-
 /**
  * Copies the write with a new version. Lists each field, because object spread is slow on this hot
  * path.
  */
 function stamped(request: WriteRequest, version: Version): WriteRequest {
+  if (request.kind === 'transact' || request.context !== undefined) return { ...request, version };
   const { namespace, key, level, trace } = request;
   if (request.kind === 'delete') return { kind: 'delete', namespace, key, level, trace, version };
   const { value, ttlMs } = request;
   return { kind: 'put', namespace, key, value, ttlMs, level, trace, version };
-}
-
-function sizeOf(request: ClientRequest): number {
-  return request.key.length + (request.kind === 'put' ? request.value.length : 0);
-}
-
-/** Returns the size of the value in a read result, otherwise undefined. */
-function valueBytesOf(result: ClientResult | KvError): number | undefined {
-  if (result instanceof KvError || result.kind !== 'read') return undefined;
-  return result.value?.length;
 }
 
 /**

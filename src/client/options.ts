@@ -1,4 +1,6 @@
 import type { CONSISTENCY_LEVELS } from '../core/consistency-level.js';
+import type { Clock } from '../env/clock.js';
+import type { Random } from '../env/random.js';
 import {
   FLAG,
   MILLISECONDS,
@@ -9,6 +11,9 @@ import {
   objectWith,
   oneOf,
 } from './arguments.js';
+import type { Routing } from './policies/route-policy.js';
+import type { ConditionOptions } from './transaction-input.js';
+import type { ClientTransport, Endpoint } from './transport.js';
 
 /**
  * How many replicas must reply. Editors suggest the known levels. Other strings compile, but the
@@ -16,6 +21,66 @@ import {
  */
 export type ConsistencyLevel =
   (typeof CONSISTENCY_LEVELS)[number] | (string & Record<never, never>);
+
+export interface ClientOptions {
+  /** Initial nodes to contact. The client discovers the rest from them. */
+  readonly endpoints: readonly Endpoint[];
+  readonly transport: ClientTransport;
+  readonly clock: Clock;
+  readonly random: Random;
+  /** Total timeout per operation, including retries, in ms. */
+  readonly timeoutMs?: number | undefined;
+  /** `token` caches the ring; `any` suits a program that runs a single operation. */
+  readonly routing?: Routing | undefined;
+  /**
+   * The preferred data centre, and the only one used at `local-` levels. Defaults to that of the
+   * first endpoint to reply.
+   */
+  readonly dc?: string | undefined;
+  /** Default consistency level. If unset, the namespace's level applies. */
+  readonly level?: ConsistencyLevel | undefined;
+  /** Namespace for operations that do not specify one. Defaults to `default`. */
+  readonly namespace?: string | undefined;
+  /** Reject unknown options, as clients from `connect()` do. By default they are ignored. */
+  readonly strict?: boolean | undefined;
+}
+
+export interface ReadOptions {
+  /**
+   * How many replicas must reply, such as `one`, `quorum` or `all`. Defaults to the client's level,
+   * then the namespace's.
+   */
+  readonly level?: ConsistencyLevel | undefined;
+  readonly namespace?: string | undefined;
+  readonly trace?: boolean | undefined;
+  /** Timeout in ms, including retries. It starts when the operation is sent. */
+  readonly timeoutMs?: number | undefined;
+  /**
+   * Cancels the operation. It fails with KV_CANCELLED, and `outcome` shows whether a write may have
+   * been applied.
+   */
+  readonly signal?: AbortSignal | undefined;
+}
+
+export interface WriteOptions extends ReadOptions {
+  /** Time to live, in ms from now. If unset, the namespace's setting applies. */
+  readonly ttlMs?: number | undefined;
+}
+
+export interface TransactOptions extends WriteOptions {
+  /**
+   * `serial` only: makes the write safe to repeat, even from another process. For 24 hours, the
+   * same write with the same id returns the first result and changes nothing.
+   */
+  readonly id?: string | undefined;
+}
+
+export interface PutOptions extends TransactOptions, ConditionOptions {
+  /** `siblings` only: the context of a read. The write replaces the values that the read saw. */
+  readonly context?: Uint8Array | undefined;
+}
+
+export type DeleteOptions = Omit<PutOptions, 'ttlMs'>;
 
 const ABORT_SIGNAL = check(
   'an AbortSignal, such as controller.signal',
@@ -34,6 +99,20 @@ export const OPERATION_OPTIONS = {
   timeoutMs: MILLISECONDS,
   signal: ABORT_SIGNAL,
   ttlMs: NUMBER,
+};
+
+export const TRANSACT_OPTIONS = { ...OPERATION_OPTIONS, id: TEXT };
+
+const isTextOrObject = (given: unknown): boolean =>
+  typeof given === 'string' || typeof given === 'object';
+
+/** The options of `put` and `delete`. */
+export const PUT_OPTIONS = {
+  ...TRANSACT_OPTIONS,
+  context: check('the context from a read', (given) => ArrayBuffer.isView(given)),
+  ifAbsent: FLAG,
+  ifVersion: check('the version from a read or write', isTextOrObject),
+  ifValue: check('a string or bytes', isTextOrObject),
 };
 
 /**

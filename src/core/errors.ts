@@ -77,6 +77,46 @@ export const ERRORS = {
     'A namespace with that name already exists.',
     'Use the existing namespace, or choose another name.',
   ),
+  KV_WRONG_MODE: row(
+    [2, 'FAILED_PRECONDITION', false],
+    "The namespace's mode does not support this operation.",
+    'Use a namespace with the mode named in the message; a mode is chosen at creation.',
+  ),
+  KV_CONDITION_FAILED: row(
+    [4, 'FAILED_PRECONDITION', false],
+    'A condition does not hold, so nothing was written.',
+    'Check the current value and version in the error, then decide whether to write again.',
+  ),
+  KV_NOT_A_COUNTER: row(
+    [2, 'FAILED_PRECONDITION', false],
+    'An addition or comparison found a value that is not a decimal 64-bit integer.',
+    'Put a number in the key, or use another key; nothing was written.',
+  ),
+  KV_COUNTER_OVERFLOW: row(
+    [2, 'FAILED_PRECONDITION', false],
+    'The result of an addition does not fit a signed 64-bit integer.',
+    'Add a smaller amount, or count in a larger unit; nothing was written.',
+  ),
+  KV_ID_REUSED: row(
+    [2, 'ALREADY_EXISTS', false],
+    'The id was already used for a request with different content.',
+    'Repeat the first request exactly, or choose a new id; nothing was written.',
+  ),
+  KV_CONTEXT_INVALID: row(
+    [2, 'INVALID_ARGUMENT', false],
+    'The context is missing or damaged, or belongs to another key.',
+    'Read the key and pass its context unchanged; nothing was written.',
+  ),
+  KV_SIBLINGS: row(
+    [4, 'FAILED_PRECONDITION', false],
+    'The key has several concurrent values where one was expected.',
+    'Merge the values and write the result with the context of the read.',
+  ),
+  KV_TOO_MANY_SIBLINGS: row(
+    [6, 'FAILED_PRECONDITION', false],
+    'The key has reached the limit on the number or total size of its siblings.',
+    'Merge the values and write the result with the context of the read; nothing was written.',
+  ),
   KV_NO_TERMINAL: row(
     [2, 'INVALID_ARGUMENT', false],
     'The dashboard needs a terminal for input and output.',
@@ -266,12 +306,24 @@ export interface ReplicaReport {
   readonly detail?: string | undefined;
 }
 
+/** A condition that did not hold, and the state of its key at that moment. */
+export interface FailedCondition {
+  /** Position in the request's conditions, from 0. */
+  readonly index: number;
+  readonly key: Uint8Array;
+  readonly found: boolean;
+  /** Undefined if the key has no value, or if the value is larger than 1 KiB. */
+  readonly value: Uint8Array | undefined;
+  readonly version: Version | undefined;
+}
+
 export interface KvErrorOptions {
   readonly outcome?: Outcome | undefined;
   readonly replicas?: readonly ReplicaReport[] | undefined;
   /** Suggested next commands, ready to paste. */
   readonly hints?: readonly string[] | undefined;
   readonly supersededBy?: Version | undefined;
+  readonly condition?: FailedCondition | undefined;
   readonly cause?: unknown;
 }
 
@@ -286,6 +338,8 @@ export class KvError extends Error {
    * exceed.
    */
   readonly supersededBy: Version | undefined;
+  /** For KV_CONDITION_FAILED: the first condition that did not hold. */
+  readonly condition: FailedCondition | undefined;
 
   constructor(code: ErrorCode, message: string, options: KvErrorOptions = {}) {
     super(message, options.cause === undefined ? undefined : { cause: options.cause });
@@ -295,6 +349,7 @@ export class KvError extends Error {
     this.replicas = options.replicas ?? [];
     this.hints = options.hints ?? [];
     this.supersededBy = options.supersededBy;
+    this.condition = options.condition;
   }
 
   get row(): ErrorRow {

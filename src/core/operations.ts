@@ -1,3 +1,4 @@
+import { transactionBytes, type Transaction } from './transaction.js';
 import type { Version } from './version/version.js';
 import type { TraceView } from './views/trace-views.js';
 
@@ -21,10 +22,24 @@ export type ClientRequest =
       readonly kind: 'put';
       readonly value: Uint8Array;
       readonly ttlMs: number | undefined;
-    } & ClientWrite)
-  | ({ readonly kind: 'delete' } & ClientWrite);
+    } & PlainWrite)
+  | ({ readonly kind: 'delete' } & PlainWrite)
+  | TransactRequest;
 
-/** The fields common to put and delete. */
+/** A conditional write, addition or transaction. `key` is its first key, which routes it. */
+export interface TransactRequest extends ClientWrite, Transaction {
+  readonly kind: 'transact';
+  /** An id chosen by the user, which identifies the request within its partition for 24 hours. */
+  readonly id: string | undefined;
+}
+
+/** A put or delete. */
+interface PlainWrite extends ClientWrite {
+  /** `siblings` only: the context of a read. The write replaces the values that the read saw. */
+  readonly context?: Uint8Array | undefined;
+}
+
+/** The fields common to all writes. */
 interface ClientWrite {
   readonly namespace: string;
   readonly key: Uint8Array;
@@ -34,6 +49,9 @@ interface ClientWrite {
    * The version chosen by the operation's originator. Only the originator may restamp, so a
    * coordinator replies KV_SUPERSEDED if the key has a newer version. Undefined makes the
    * coordinator the originator (plain unary callers).
+   *
+   * In `serial` and `siblings` namespaces the cluster chooses the version. This field is then the
+   * request id: it is unique, equal in every retry, and holds the time of the first attempt.
    */
   readonly version: Version | undefined;
 }
@@ -48,13 +66,20 @@ export type ClientResult =
       /** Version of the winning record or tombstone. */
       readonly version: Version | undefined;
       readonly expiresAtMs: number | undefined;
+      /**
+       * `siblings` only: the live values of a `get`, oldest first. `value`, `version` and
+       * `expiresAtMs` describe the last one.
+       */
+      readonly siblings?: readonly Sibling[] | undefined;
+      /** `siblings` only: the opaque context, which is never empty, even if nothing was found. */
+      readonly context?: Uint8Array | undefined;
       readonly coordinator: string;
       readonly tookMs: number;
       readonly trace: TraceView | undefined;
     }
   | {
       readonly kind: 'written';
-      /** The acknowledged version. Equals the requested version, if there was one. */
+      /** The acknowledged version. In `lww` it equals the requested version, if there was one. */
       readonly version: Version;
       /** Names of the replicas that had acknowledged when the response was sent. */
       readonly acks: readonly string[];
@@ -62,5 +87,43 @@ export type ClientResult =
       readonly tookMs: number;
       /** Warnings for stderr, such as fewer members than the replication factor. */
       readonly warnings: readonly string[];
+      /** `siblings` only: the context for the next write, if this one left no other sibling. */
+      readonly context?: Uint8Array | undefined;
+      /** `serial` only: the counter after each addition, in the order of the writes. */
+      readonly sums?: readonly bigint[] | undefined;
+      /** `serial` only: true if the id had already been applied, and this is the first result. */
+      readonly repeated?: boolean | undefined;
+      /** `serial` only: when the user's id is forgotten, in ms since the Unix epoch. */
+      readonly idExpiresAtMs?: number | undefined;
       readonly trace: TraceView | undefined;
     };
+
+/** One of the concurrent values of a key. */
+export interface Sibling {
+  readonly value: Uint8Array;
+  /** The dot of the write. */
+  readonly version: Version;
+  readonly expiresAtMs: number | undefined;
+}
+
+/** A request that may change data. */
+export type WriteRequest = Exclude<ClientRequest, { readonly kind: 'get' | 'exists' }>;
+
+/** Whether the request may change data. */
+export function isWrite(request: ClientRequest): request is WriteRequest {
+  return request.kind !== 'get' && request.kind !== 'exists';
+}
+
+/** Counts the bytes of a request's keys, values and context. */
+export function payloadBytes(request: ClientRequest): number {
+  if (!isWrite(request)) return request.key.length;
+  if (request.kind === 'transact') return transactionBytes(request);
+  const valueBytes = request.kind === 'put' ? request.value.length : 0;
+  return request.key.length + valueBytes + (request.context?.length ?? 0);
+}
+
+/** Counts the bytes of the values in a result. Returns undefined if it has none. */
+export function resultValueBytes(result: ClientResult): number | undefined {
+  if (result.kind !== 'read') return undefined;
+  return result.siblings?.reduce((sum, { value }) => sum + value.length, 0) ?? result.value?.length;
+}

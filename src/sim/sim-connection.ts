@@ -1,7 +1,13 @@
 import type { ClientConnection, Endpoint } from '../client/transport.js';
 import { KvError } from '../core/errors.js';
 import { LIMITS } from '../core/limits.js';
-import type { ClientRequest, ClientResult } from '../core/operations.js';
+import {
+  isWrite,
+  payloadBytes,
+  resultValueBytes,
+  type ClientRequest,
+  type ClientResult,
+} from '../core/operations.js';
 import type { DescribeView } from '../core/views/describe-views.js';
 import type { EventView, WatchTick } from '../core/views/event-views.js';
 import type { GossipView } from '../core/views/gossip-views.js';
@@ -103,7 +109,7 @@ export class SimConnection implements ClientConnection, Connection {
 
   operate(request: ClientRequest, remainingMs: number, done: Done<ClientResult>): void {
     this.#parts.onRequest?.(request);
-    const write = request.kind === 'put' || request.kind === 'delete';
+    const write = isWrite(request);
     const late = (why: string): KvError =>
       write
         ? new KvError('KV_WRITE_TIMEOUT', why, { outcome: 'unknown' })
@@ -111,14 +117,12 @@ export class SimConnection implements ClientConnection, Connection {
     this.#exchange<ClientResult>(
       {
         remainingMs,
-        bytes:
-          SMALL_BYTES + request.key.length + (request.kind === 'put' ? request.value.length : 0),
+        bytes: SMALL_BYTES + payloadBytes(request),
         late,
         serve: (target, reply) => {
           target.node.execute(request, remainingMs, reply);
         },
-        bytesOf: (result) =>
-          SMALL_BYTES + (result.kind === 'read' ? (result.value?.length ?? 0) : 0),
+        bytesOf: (result) => SMALL_BYTES + (resultValueBytes(result) ?? 0),
       },
       done,
     );

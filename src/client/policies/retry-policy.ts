@@ -62,6 +62,14 @@ export function decideRetry(error: KvError, attempts: number): RetryDecision {
     case 'KV_LEVEL_UNREACHABLE':
     case 'KV_NAMESPACE_UNKNOWN':
     case 'KV_NAMESPACE_EXISTS':
+    case 'KV_WRONG_MODE':
+    case 'KV_CONDITION_FAILED':
+    case 'KV_NOT_A_COUNTER':
+    case 'KV_COUNTER_OVERFLOW':
+    case 'KV_ID_REUSED':
+    case 'KV_CONTEXT_INVALID':
+    case 'KV_SIBLINGS':
+    case 'KV_TOO_MANY_SIBLINGS':
     case 'KV_NO_TERMINAL':
     case 'KV_IO_FAILED':
     case 'KV_JOIN_REFUSED':

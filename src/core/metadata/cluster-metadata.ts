@@ -5,10 +5,10 @@ import type { PlannedChange, PlanStep, TopologyPlan } from '../topology/topology
 export type NodeId = string;
 
 /**
- * The newest supported metadata format. Format 2 adds namespace changes, 3 adds plans, and 4 adds
- * plan extensions, maintenance and recoveries.
+ * The newest supported metadata format. Format 2 adds namespace changes, 3 adds plans, 4 adds
+ * plan extensions, maintenance and recoveries, and 5 adds the modes `serial` and `siblings`.
  */
-export const METADATA_FORMAT = 4;
+export const METADATA_FORMAT = 5;
 
 export interface NodeAddresses {
   /** The advertised host for all three ports. */
@@ -39,10 +39,16 @@ export interface Member extends NodeDescriptor {
   readonly joinedEpoch: number;
 }
 
+/** How a namespace handles concurrent writes: keep the last, order them, or keep them all. */
+export const NAMESPACE_MODES = ['lww', 'serial', 'siblings'] as const;
+export type NamespaceMode = (typeof NAMESPACE_MODES)[number];
+
 /** The requested configuration of a namespace. */
 export interface NamespaceSpec {
   readonly name: string;
-  readonly mode: 'lww';
+  readonly mode: NamespaceMode;
+  /** `serial` only: the data centre whose majority decides. If absent, all replicas vote. */
+  readonly home?: string | undefined;
   /** Replicas per data centre. Undefined means the cluster default in every data centre. */
   readonly replication: Readonly<Record<string, number>> | undefined;
   /** TTL for a put that specifies none. Undefined means no expiry. */

@@ -7,6 +7,7 @@ import { DEFAULT_SETTINGS, type ClusterSettings } from '../settings.js';
 import { canonicalJson } from './canonical-json.js';
 import {
   METADATA_FORMAT,
+  NAMESPACE_MODES,
   type ClusterMetadata,
   type Member,
   type MetadataChange,
@@ -209,7 +210,14 @@ function readSettings(reader: JsonReader): ClusterSettings {
   };
 }
 
-const SPEC_FIELDS = ['name', 'mode', 'replication', 'defaultTtlMs', 'defaultLevel'] as const;
+const SPEC_FIELDS = [
+  'name',
+  'mode',
+  'home',
+  'replication',
+  'defaultTtlMs',
+  'defaultLevel',
+] as const;
 
 type SpecFields = Readonly<Record<(typeof SPEC_FIELDS)[number], JsonReader>>;
 
@@ -219,9 +227,11 @@ function readNamespace(reader: JsonReader): Namespace {
 }
 
 function readSpec(fields: SpecFields): NamespaceSpec {
+  const home = fields.home.optional((item) => item.text());
   return {
     name: fields.name.text(),
-    mode: fields.mode.oneOf(['lww']),
+    mode: fields.mode.oneOf(NAMESPACE_MODES),
+    ...(home === undefined ? {} : { home }),
     replication: fields.replication.optional((item) => item.map((copies) => copies.count())),
     ...readDefaults(fields),
   };

@@ -1,7 +1,7 @@
 import { nearest, shortened } from '../../stdx/nearest.js';
-import { parseLevel } from '../consistency-level.js';
 import { KvError } from '../errors.js';
 import { LIMITS } from '../limits.js';
+import { levelRefusal } from '../mode-rules.js';
 import type {
   ClusterMetadata,
   Namespace,
@@ -9,7 +9,7 @@ import type {
   NamespaceSpec,
 } from './cluster-metadata.js';
 import { isName, NAME_RULE } from './member-rules.js';
-import { ringMembers } from './replication.js';
+import { effectiveReplication, ringMembers } from './replication.js';
 
 /** The namespace for requests that specify none. It always exists. */
 export const DEFAULT_NAMESPACE: Namespace = {
@@ -72,6 +72,7 @@ export function createNamespace(state: ClusterMetadata, spec: NamespaceSpec): Cl
     );
   checkDefaults(spec);
   checkReplication(state, spec);
+  checkHome(state, spec);
   checkLevel(state, spec);
   const namespace: Namespace = { ...spec, id: state.epoch + 1 };
   return { ...state, namespaces: [...state.namespaces, namespace] };
@@ -85,9 +86,9 @@ export function alterNamespace(
   state: ClusterMetadata,
   { id, defaultTtlMs, defaultLevel }: NamespaceDefaults & Pick<Namespace, 'id'>,
 ): ClusterMetadata {
-  checkDefaults({ defaultTtlMs, defaultLevel });
   const before = namespaceWithId(state, id);
   const after: Namespace = { ...before, defaultTtlMs, defaultLevel };
+  checkDefaults(after);
   checkLevel(state, after);
   return { ...state, namespaces: state.namespaces.map((one) => (one === before ? after : one)) };
 }
@@ -109,10 +110,11 @@ function namespaceWithId({ namespaces }: ClusterMetadata, id: number): Namespace
   throw new KvError('KV_NAMESPACE_UNKNOWN', `the namespace with id ${id} was dropped`);
 }
 
-function checkDefaults({ defaultTtlMs, defaultLevel }: NamespaceDefaults): void {
-  const level = parseLevel(defaultLevel);
-  if (level instanceof KvError) throw level;
-  if (level === 'any')
+function checkDefaults(spec: NamespaceSpec): void {
+  const { defaultTtlMs, defaultLevel } = spec;
+  const refusal = levelRefusal(spec, defaultLevel);
+  if (refusal !== undefined) throw refusal;
+  if (defaultLevel === 'any')
     throw new KvError(
       'KV_LEVEL_NOT_HERE',
       'level any is for writes only, so it cannot be a namespace default',
@@ -158,4 +160,22 @@ export function checkReplication(
     if (!Number.isInteger(copies) || copies < 1 || copies > LIMITS.replicationMax)
       throw bad(`asks for ${copies} replicas in ${dc}: use 1 to ${LIMITS.replicationMax}`);
   }
+}
+
+/** @throws KvError KV_USAGE unless the home, if any, holds replicas of a serial namespace */
+function checkHome(state: ClusterMetadata, spec: NamespaceSpec): void {
+  const { name, mode, home } = spec;
+  if (home === undefined) return;
+  if (mode !== 'serial')
+    throw new KvError(
+      'KV_USAGE',
+      `a home data centre needs serial mode, but ${name} is in ${mode} mode`,
+    );
+  const copies = Object.entries(effectiveReplication(state, spec));
+  const dcs = copies.filter(([, count]) => count > 0).map(([dc]) => dc);
+  if (!dcs.includes(home))
+    throw new KvError(
+      'KV_USAGE',
+      `${JSON.stringify(shortened(home))} cannot be the home of ${name}, because it holds no replicas: use ${dcs.sort().join(' or ')}`,
+    );
 }

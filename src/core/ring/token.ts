@@ -19,7 +19,12 @@ const CLOSE_BRACE = 0x7d;
  * keys with the same tag share replicas.
  */
 export function tokenOf(key: Uint8Array): Token {
-  return murmur3_x86_32(hashTagOf(key) ?? key, 0);
+  return murmur3_x86_32(partitionOf(key), 0);
+}
+
+/** Returns the bytes that are hashed, so `bob` and `{bob}:savings` are in the same partition. */
+export function partitionOf(key: Uint8Array): Uint8Array {
+  return hashTagOf(key) ?? key;
 }
 
 /** Returns the slot that contains a token. */

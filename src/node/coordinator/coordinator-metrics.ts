@@ -8,7 +8,7 @@ import { Histogram } from '../../stdx/histogram.js';
 
 type OperationKind = ClientRequest['kind'];
 
-const KINDS: readonly OperationKind[] = ['get', 'exists', 'put', 'delete'];
+const KINDS: readonly OperationKind[] = ['get', 'exists', 'put', 'delete', 'transact'];
 
 /** Metrics for coordinated operations. Each counter is created once and reused. */
 export class CoordinatorMetrics {

@@ -2,13 +2,14 @@ import { KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import type { DataReply, DataRequest } from '../../core/messages.js';
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
-import type { ClientRequest, ClientResult } from '../../core/operations.js';
+import { isWrite, type ClientRequest, type ClientResult } from '../../core/operations.js';
 import { tokenOf } from '../../core/ring/token.js';
 import type { OperationView } from '../../core/views/node-views.js';
 import type { Buggify } from '../../env/buggify.js';
 import type { Clock } from '../../env/clock.js';
 import type { Logger } from '../../env/log.js';
 import type { Metrics } from '../../env/metrics.js';
+import { assert } from '../../stdx/assert.js';
 import type { ByteBudget } from '../admission/byte-budget.js';
 import type {
   HintKeeper,
@@ -129,8 +130,7 @@ export class Coordinator {
       this.#parts.budget.release(sizeBytes);
       this.#end(running, result);
     };
-    if (request.kind === 'put' || request.kind === 'delete') this.#write(running, request, release);
-    else this.#read(running, release);
+    this.#dispatch(running, release);
   }
 
   /** Rates and latencies of client reads and writes over the last 5 seconds. */
@@ -180,6 +180,30 @@ export class Coordinator {
   close(): void {
     this.#missed.close();
     this.#context.timers.close();
+  }
+
+  /** Starts a validated request with the protocol of its namespace's mode. */
+  #dispatch(running: Running, done: Done): void {
+    const { request } = running;
+    const namespace = this.#currentPlans()?.namespace(request.namespace);
+    assert(namespace !== undefined, 'only a node with metadata admits requests');
+    if (namespace instanceof KvError) {
+      done(namespace);
+      return;
+    }
+    switch (namespace.mode) {
+      case 'serial':
+        done(new KvError('KV_WRONG_MODE', 'this node cannot serve serial namespaces'));
+        return;
+      case 'lww':
+        if (request.kind === 'put' || request.kind === 'delete')
+          this.#write(running, request, done);
+        else this.#read(running, done);
+        return;
+      case 'siblings':
+        done(new KvError('KV_WRONG_MODE', 'this node cannot serve siblings namespaces'));
+        return;
+    }
   }
 
   #write(running: Running, request: WriteClientRequest, done: Done): void {
@@ -258,7 +282,7 @@ export class Coordinator {
     const tookMs = this.#tookMs(running);
     const outcome = result instanceof KvError ? result.code : 'ok';
     this.#metrics.ended(request, outcome, tookMs);
-    const stats = request.kind === 'put' || request.kind === 'delete' ? this.#writes : this.#reads;
+    const stats = isWrite(request) ? this.#writes : this.#reads;
     stats.record(running.startMs + tookMs, tookMs);
     done(result);
   }

@@ -1,9 +1,16 @@
 import { KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
-import type { ClusterMetadata } from '../../core/metadata/cluster-metadata.js';
-import type { ClientRequest } from '../../core/operations.js';
+import type { Namespace } from '../../core/metadata/cluster-metadata.js';
+import { modeRefusal } from '../../core/mode-rules.js';
+import {
+  isWrite,
+  payloadBytes,
+  type ClientRequest,
+  type TransactRequest,
+} from '../../core/operations.js';
 import type { ClusterSettings } from '../../core/settings.js';
 import { keyRefusal, valueRefusal } from '../../core/size-refusals.js';
+import { transactionRefusal } from '../../core/transaction.js';
 import { highestOf } from '../../core/version/hlc.js';
 import { ttlRefusal } from '../../core/version/time-to-live.js';
 import type { Clock } from '../../env/clock.js';
@@ -38,12 +45,16 @@ export class RequestValidator {
     if (metadata === undefined)
       return new KvError('KV_NOT_READY', 'the node has not joined its cluster yet');
     const { settings } = metadata;
+    const namespace = metadata.namespaces.find(({ name }) => name === request.namespace);
     return (
       this.#ownClockRefusal(settings) ??
       expiredRefusal(request, remainingMs) ??
-      keyRefusal(request.key) ??
+      (request.kind === 'transact'
+        ? this.#transactionRefusal(request, settings)
+        : keyRefusal(request.key)) ??
+      (namespace === undefined ? undefined : modeRefusal(namespace, request)) ??
       this.#writeRefusal(request, settings) ??
-      this.#shortLifeRefusal(request, metadata)
+      this.#shortLifeRefusal(request, namespace)
     );
   }
 
@@ -62,13 +73,20 @@ export class RequestValidator {
   }
 
   #writeRefusal(request: ClientRequest, settings: ClusterSettings): KvError | undefined {
-    if (request.kind !== 'put' && request.kind !== 'delete') return undefined;
+    if (!isWrite(request)) return undefined;
     const skew = this.#versionRefusal(request.version?.ms, settings);
-    if (skew !== undefined || request.kind === 'delete') return skew;
+    if (skew !== undefined || request.kind !== 'put') return skew;
     return (
       valueRefusal(request.value, settings.valueBytesMax) ??
       this.#ttlRefusal(request.ttlMs, settings)
     );
+  }
+
+  #transactionRefusal(request: TransactRequest, settings: ClusterSettings): KvError | undefined {
+    let refusal = transactionRefusal(request, settings.valueBytesMax);
+    for (const write of request.writes)
+      if (write.kind !== 'delete') refusal ??= this.#ttlRefusal(write.ttlMs, settings);
+    return refusal;
   }
 
   #versionRefusal(
@@ -92,9 +110,10 @@ export class RequestValidator {
    * Small losses are accepted because a long-running operation also has an old timestamp. After an
    * unanswered attempt it must keep that timestamp, so a rejection would fail it.
    */
-  #shortLifeRefusal(request: ClientRequest, { namespaces }: ClusterMetadata): KvError | undefined {
+  #shortLifeRefusal(request: ClientRequest, namespace: Namespace | undefined): KvError | undefined {
     if (request.kind !== 'put' || request.version === undefined) return undefined;
-    const namespace = namespaces.find(({ name }) => name === request.namespace);
+    // In the other modes the TTL counts from a version that the cluster chooses.
+    if (namespace !== undefined && namespace.mode !== 'lww') return undefined;
     const lifeMs = request.ttlMs ?? namespace?.defaultTtlMs;
     if (lifeMs === undefined) return undefined;
     // The wall clock may not have been compared with peers yet, so use the HLC. Cap it at the wall
@@ -117,12 +136,11 @@ export class RequestValidator {
 
 /** Returns the bytes charged to the node's budget while a request runs. */
 export function sizeOfRequest(request: ClientRequest): number {
-  const valueBytes = request.kind === 'put' ? request.value.length : 0;
-  return REQUEST_OVERHEAD_BYTES + request.key.length + valueBytes;
+  return REQUEST_OVERHEAD_BYTES + payloadBytes(request);
 }
 
-function expiredRefusal({ kind }: ClientRequest, remainingMs: number): KvError | undefined {
+function expiredRefusal(request: ClientRequest, remainingMs: number): KvError | undefined {
   if (remainingMs > 0) return undefined;
-  const code = kind === 'put' || kind === 'delete' ? 'KV_WRITE_TIMEOUT' : 'KV_READ_TIMEOUT';
+  const code = isWrite(request) ? 'KV_WRITE_TIMEOUT' : 'KV_READ_TIMEOUT';
   return new KvError(code, 'the request expired before it started; nothing was sent');
 }

@@ -22,7 +22,7 @@ export interface ClientFrame {
 /** The field number for a Chunk in ClientFrame and ServerFrame. */
 export const SESSION_CHUNK_FIELD = 2;
 
-const KINDS = ['unspecified', 'get', 'exists', 'put', 'delete'] as const;
+const KINDS = ['unspecified', 'get', 'exists', 'put', 'delete', 'transact'] as const;
 const EMPTY = new Uint8Array(0);
 /** Maximum size of an Op's fixed fields. */
 const FIXED_BYTES = 128;
@@ -154,6 +154,7 @@ function requestOf(fields: OpFields): ClientRequest {
     }
     case 'delete':
       return { kind, namespace, key, level, trace, version };
+    case 'transact':
     case 'unspecified':
     case undefined:
       throw new BadFrame(`an operation of unknown kind ${fields.kind}`);

@@ -1,0 +1,223 @@
+import { equalBytes, toHex, utf8Decode, utf8Encode } from '../stdx/bytes.js';
+import { formatSize } from '../stdx/size.js';
+import { KvError } from './errors.js';
+import { quoteBytes } from './quote-bytes.js';
+import { partitionOf } from './ring/token.js';
+import { keyRefusal, valueRefusal } from './size-refusals.js';
+import { compareVersions, formatVersion, type Version } from './version/version.js';
+
+/** The operators that compare a counter with a number. */
+export const COMPARISONS = ['==', '!=', '<', '<=', '>', '>='] as const;
+export type Comparison = (typeof COMPARISONS)[number];
+
+/** A test of one key. If the key is missing, deleted or expired, only `absent` holds. */
+export type Condition = { readonly key: Uint8Array } & (
+  | { readonly kind: 'absent' }
+  | { readonly kind: 'present' }
+  | { readonly kind: 'version'; readonly version: Version }
+  | { readonly kind: 'value'; readonly value: Uint8Array }
+  | { readonly kind: 'number'; readonly comparison: Comparison; readonly operand: bigint }
+);
+
+/**
+ * A change of one key. `add` counts a missing key as 0. Without `ttlMs`, it keeps the expiry of an
+ * existing counter and gives a new one the namespace's default.
+ */
+export type TransactionWrite = { readonly key: Uint8Array } & (
+  | { readonly kind: 'put'; readonly value: Uint8Array; readonly ttlMs: number | undefined }
+  | { readonly kind: 'delete' }
+  | { readonly kind: 'add'; readonly amount: bigint; readonly ttlMs: number | undefined }
+);
+
+/**
+ * Writes to one partition that all apply if every condition holds beforehand. Each key is written
+ * at most once. Without writes, it only checks that the conditions hold at the same instant.
+ */
+export interface Transaction {
+  readonly conditions: readonly Condition[];
+  readonly writes: readonly TransactionWrite[];
+}
+
+/** The value of a key that is neither deleted nor expired. */
+export interface LiveValue {
+  readonly value: Uint8Array;
+  readonly version: Version;
+}
+
+/** Limits that keep a transaction, with its encoding overhead, within one frame. */
+const CONDITIONS_MAX = 128;
+const WRITES_MAX = 128;
+const BYTES_MAX = 4 * 1024 * 1024;
+const ID_BYTES_MAX = 128;
+/** An error must fit a gRPC trailer, so it carries only small values. */
+const REPORTED_VALUE_BYTES = 1024;
+/** The length of -9223372036854775808. */
+const COUNTER_LENGTH_MAX = 20;
+
+/** Parses a decimal signed 64-bit integer. Returns undefined for any other text. */
+export function parseCounter(text: string): bigint | undefined {
+  if (!/^[+-]?\d{1,19}$/.test(text)) return undefined;
+  const number = BigInt(text);
+  return isCounter(number) ? number : undefined;
+}
+
+/** Whether the number is a signed 64-bit integer. */
+export function isCounter(number: bigint): boolean {
+  return BigInt.asIntN(64, number) === number;
+}
+
+/** Returns the key that routes a transaction. It is empty if the transaction is. */
+export function firstKeyOf({ conditions, writes }: Transaction): Uint8Array {
+  return (conditions[0] ?? writes[0])?.key ?? new Uint8Array(0);
+}
+
+/** Counts the bytes of a transaction's keys and values. */
+export function transactionBytes({ conditions, writes }: Transaction): number {
+  let bytes = 0;
+  for (const part of [...conditions, ...writes])
+    bytes += part.key.length + ('value' in part ? part.value.length : 0);
+  return bytes;
+}
+
+/** Returns the error for a transaction that is invalid whatever its keys hold. */
+export function transactionRefusal(
+  transaction: Transaction & { readonly id: string | undefined },
+  valueBytesMax?: number,
+): KvError | undefined {
+  const { conditions, writes, id } = transaction;
+  const parts = [...conditions, ...writes];
+  const [first] = parts;
+  if (first === undefined) return usage('the transaction is empty: add a condition or a write');
+  if (conditions.length > CONDITIONS_MAX || writes.length > WRITES_MAX)
+    return usage(
+      `a transaction can have at most ${CONDITIONS_MAX} conditions and ${WRITES_MAX} writes; this one has ${conditions.length} and ${writes.length}`,
+    );
+  for (const part of parts) {
+    const refusal =
+      keyRefusal(part.key) ??
+      partitionRefusal(first.key, part.key) ??
+      ('value' in part ? valueRefusal(part.value, valueBytesMax) : undefined);
+    if (refusal !== undefined) return refusal;
+  }
+  const bytes = transactionBytes(transaction);
+  if (bytes > BYTES_MAX)
+    return new KvError(
+      'KV_VALUE_TOO_LARGE',
+      `a transaction can have at most ${formatSize(BYTES_MAX)} of keys and values; this one has ${bytes} bytes`,
+    );
+  return duplicateRefusal(writes) ?? idRefusal(id);
+}
+
+/** Returns the error for two keys that cannot be in one transaction. */
+export function partitionRefusal(a: Uint8Array, b: Uint8Array): KvError | undefined {
+  if (equalBytes(partitionOf(a), partitionOf(b))) return undefined;
+  return usage(
+    `${quoteBytes(a)} and ${quoteBytes(b)} do not share a hash tag: give all keys of a transaction the same {tag}`,
+  );
+}
+
+function duplicateRefusal(writes: readonly TransactionWrite[]): KvError | undefined {
+  if (writes.length < 2) return undefined;
+  const seen = new Set<string>();
+  for (const { key } of writes) {
+    const name = toHex(key);
+    if (seen.has(name))
+      return usage(`the transaction writes ${quoteBytes(key)} twice: combine the two writes`);
+    seen.add(name);
+  }
+  return undefined;
+}
+
+function idRefusal(id: string | undefined): KvError | undefined {
+  if (id === undefined) return undefined;
+  // UTF-8 would turn different unpaired surrogates into the same bytes.
+  if (!id.isWellFormed()) return usage('an id must be valid Unicode text');
+  const { length } = utf8Encode(id);
+  if (length > 0 && length <= ID_BYTES_MAX) return undefined;
+  return usage(`an id must have 1 to ${ID_BYTES_MAX} bytes; this one has ${length}`);
+}
+
+function usage(message: string): KvError {
+  return new KvError('KV_USAGE', message);
+}
+
+/**
+ * Returns KV_CONDITION_FAILED for the first condition that does not hold, or KV_NOT_A_COUNTER if it
+ * compares a number with some other value.
+ */
+export function conditionsRefusal(
+  conditions: readonly Condition[],
+  valueOf: (key: Uint8Array) => LiveValue | undefined,
+): KvError | undefined {
+  for (const [index, condition] of conditions.entries()) {
+    const { key } = condition;
+    const live = valueOf(key);
+    const mismatch = mismatchOf(condition, live);
+    if (mismatch === undefined) continue;
+    if (mismatch instanceof KvError) return mismatch;
+    const isSmall = live !== undefined && live.value.length <= REPORTED_VALUE_BYTES;
+    const value = isSmall ? live.value : undefined;
+    return new KvError('KV_CONDITION_FAILED', `${quoteBytes(key)} ${mismatch}`, {
+      condition: { index, key, found: live !== undefined, value, version: live?.version },
+    });
+  }
+  return undefined;
+}
+
+function mismatchOf(
+  condition: Condition,
+  live: LiveValue | undefined,
+): string | KvError | undefined {
+  if (live === undefined) return condition.kind === 'absent' ? undefined : 'does not exist';
+  switch (condition.kind) {
+    case 'absent':
+      return 'already exists';
+    case 'present':
+      return undefined;
+    case 'version':
+      if (compareVersions(live.version, condition.version) === 0) return undefined;
+      return `is not at version ${formatVersion(condition.version)}`;
+    case 'value':
+      if (equalBytes(live.value, condition.value)) return undefined;
+      return `is ${quoteBytes(live.value)}, not ${quoteBytes(condition.value)}`;
+    case 'number': {
+      const { key, comparison, operand } = condition;
+      const number = counterIn(key, live.value);
+      if (number instanceof KvError) return number;
+      if (COMPARE[comparison](number, operand)) return undefined;
+      return `is ${number}, but must be ${comparison} ${operand}`;
+    }
+  }
+}
+
+const COMPARE: Readonly<Record<Comparison, (a: bigint, b: bigint) => boolean>> = {
+  '==': (a, b) => a === b,
+  '!=': (a, b) => a !== b,
+  '<': (a, b) => a < b,
+  '<=': (a, b) => a <= b,
+  '>': (a, b) => a > b,
+  '>=': (a, b) => a >= b,
+};
+
+/** Returns the counter after an addition, or KV_NOT_A_COUNTER or KV_COUNTER_OVERFLOW. */
+export function sumOf(
+  { key, amount }: { readonly key: Uint8Array; readonly amount: bigint },
+  value: Uint8Array | undefined,
+): bigint | KvError {
+  const before = value === undefined ? 0n : counterIn(key, value);
+  if (before instanceof KvError) return before;
+  if (isCounter(before + amount)) return before + amount;
+  return new KvError(
+    'KV_COUNTER_OVERFLOW',
+    `${quoteBytes(key)} is ${before}: adding ${amount} would overflow a 64-bit integer`,
+  );
+}
+
+function counterIn(key: Uint8Array, value: Uint8Array): bigint | KvError {
+  const number = value.length > COUNTER_LENGTH_MAX ? undefined : parseCounter(utf8Decode(value));
+  if (number !== undefined) return number;
+  return new KvError(
+    'KV_NOT_A_COUNTER',
+    `${quoteBytes(key)} holds ${quoteBytes(value)}, which is not a 64-bit integer: put a number first, or use another key`,
+  );
+}
