@@ -16,8 +16,9 @@ import { wholeHead, wholeHeads } from '../../../env/whole-head.js';
 import { compareBytes } from '../../../stdx/bytes.js';
 import { fullDiskAdvice } from '../files/full-disk.js';
 import { flushLog } from './flush-log.js';
+import { offHeap, WriteBuffer, type Level } from './write-buffer.js';
 
-type Level = ClassicLevel<Uint8Array, Uint8Array>;
+type LevelIterator = Iterator<Level, Uint8Array, Uint8Array>;
 
 /** An iterator page ends at whichever of these limits it reaches first. */
 const PAGE_ENTRIES = 1000;
@@ -53,17 +54,12 @@ export class LevelStorage implements Storage {
       await iterator.close();
     }
   });
-  /**
-   * The first write failure. LevelDB remembers a failed sync but not every failure, so a later
-   * write could land after a gap.
-   */
-  #failed: KvError | undefined;
-  /** Settles when the last requested write finishes. */
-  #writing: Promise<void> = Promise.resolve();
+  readonly #writes: WriteBuffer;
 
   private constructor(path: string, level: Level) {
     this.#path = path;
     this.#level = level;
+    this.#writes = new WriteBuffer(level, (cause) => failed('write a batch', cause));
   }
 
   /** @throws KvError KV_STORE_FAILED, KV_DATA_DIR_LOCKED */
@@ -80,6 +76,7 @@ export class LevelStorage implements Storage {
   }
 
   async get(key: Uint8Array): Promise<Uint8Array | undefined> {
+    if (this.#writes.isBehind([key])) await this.#writes.submit();
     try {
       return plain(await this.#level.get(key));
     } catch (error) {
@@ -88,11 +85,11 @@ export class LevelStorage implements Storage {
   }
 
   async getMany(keys: readonly Uint8Array[]): Promise<readonly (Uint8Array | undefined)[]> {
+    if (this.#writes.isBehind(keys)) await this.#writes.submit();
     try {
       const few = await this.#sparse.find(keys);
       if (few !== undefined) return few.map(plain);
-      // The signature omits `readonly`, but the array is not modified.
-      const values = await this.#level.getMany(keys as Uint8Array[]);
+      const values = await this.#level.getMany(keys.map(offHeap));
       for (let i = 0; i < values.length; i++) values[i] = plain(values[i]);
       return values;
     } catch (error) {
@@ -104,48 +101,22 @@ export class LevelStorage implements Storage {
     return (await this.getMany(keys)).map(wholeHead);
   }
 
-  /**
-   * Serialises writes. Concurrent writes run on separate threads, so LevelDB could reorder them.
-   */
   write(operations: readonly BatchOperation[], options: { readonly sync: boolean }): Promise<void> {
-    return this.#inTurn(() => this.#write(operations, options));
-  }
-
-  #inTurn(step: () => Promise<void>): Promise<void> {
-    const done = this.#writing.then(step);
-    // The caller gets the error from `done`. The next step still runs.
-    this.#writing = done.catch(() => undefined);
-    return done;
-  }
-
-  async #write(
-    operations: readonly BatchOperation[],
-    options: { readonly sync: boolean },
-  ): Promise<void> {
-    if (this.#failed !== undefined) throw this.#failed;
-    try {
-      // A chained batch passes operations straight to LevelDB. An array batch clones them and looks
-      // up their properties by name, which takes five times as long.
-      const batch = this.#level.batch();
-      for (const operation of operations) {
-        if (operation.type === 'put') batch.put(operation.key, operation.value);
-        else batch.del(operation.key);
-      }
-      await batch.write(options);
-    } catch (error) {
-      this.#failed ??= failed('write a batch', error);
-      throw this.#failed;
-    }
+    return this.#writes.write(operations, options);
   }
 
   iterate({ gte, lt, reverse = false, limit = -1 }: KeyRange): AsyncIterable<StorageEntry> {
-    const options = { gte, lt, reverse, limit, highWaterMarkBytes: PAGE_BYTES };
-    try {
-      // The snapshot is taken here, not on the first read.
-      return pages(this.#level.iterator(options));
-    } catch (error) {
-      throw failed('iterate', error);
-    }
+    const snapshot = (): LevelIterator => {
+      try {
+        return this.#level.iterator({ gte, lt, reverse, limit, highWaterMarkBytes: PAGE_BYTES });
+      } catch (error) {
+        throw failed('iterate', error);
+      }
+    };
+    if (!this.#writes.isBehind()) return pages(snapshot());
+    // Later writes queue behind the snapshot, so it shows the state at this call.
+    const submitted = this.#writes.submit();
+    return pages(this.#writes.inTurn(() => submitted.then(snapshot)));
   }
 
   iterateHeads(range: KeyRange): AsyncIterable<HeadEntry> {
@@ -190,6 +161,11 @@ export class LevelStorage implements Storage {
   }
 
   async compact({ gte, lt }: Pick<KeyRange, 'gte' | 'lt'>): Promise<void> {
+    if (this.#writes.isBehind()) await this.#writes.submit();
+    await this.#compact(gte, lt);
+  }
+
+  async #compact(gte: Uint8Array, lt: Uint8Array): Promise<void> {
     try {
       await this.#level.compactRange(gte, lt);
     } catch (error) {
@@ -198,23 +174,23 @@ export class LevelStorage implements Storage {
   }
 
   async flush(): Promise<void> {
-    await this.#writing;
-    if (this.#failed !== undefined) throw this.#failed;
+    await this.#writes.submit();
     await flushLog(this.#path, {
-      switchLog: () => this.compact({ gte: NOTHING, lt: NOTHING }),
-      betweenWrites: (step) => this.#inTurn(step),
+      switchLog: () => this.#compact(NOTHING, NOTHING),
+      betweenWrites: (step) => this.#writes.inTurn(step),
     });
   }
 
   async close(): Promise<void> {
-    await this.#writing;
+    await this.#writes.drained();
     await this.#level.close();
   }
 }
 
 async function* pages(
-  iterator: Iterator<Level, Uint8Array, Uint8Array>,
+  snapshot: LevelIterator | Promise<LevelIterator>,
 ): AsyncGenerator<StorageEntry, void, undefined> {
+  const iterator = await snapshot;
   try {
     for (;;) {
       const page = await iterator.nextv(PAGE_ENTRIES);
