@@ -109,6 +109,9 @@ export const STORE_LIMITS = {
    * - About 50 MiB can arrive between two checks.
    */
   diskReserveBytes: 512 * 1024 * 1024,
+  /** The default and maximum sizes of the record cache. */
+  recordCacheBytes: 96 * 1024 * 1024,
+  recordCacheBytesMax: 32 * 1024 * 1024 * 1024,
   diskLookMs: 2_000,
   /** Reads gathered into one `getMany`. */
   readBatchKeys: 512,

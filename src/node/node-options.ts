@@ -23,6 +23,8 @@ export interface NodeOptions {
   readonly scrubCycleMs?: number | undefined;
   /** Writes are rejected when free disk space falls below this many bytes. */
   readonly diskReserveBytes?: number | undefined;
+  /** Size of the record cache. 0 or undefined disables it. */
+  readonly cacheBytes?: number | undefined;
   /** Returns the number of open client sessions. */
   readonly clientStreams?: (() => number) | undefined;
   /** Handles admin calls forwarded by other nodes. If absent, such calls are refused. */

@@ -45,6 +45,7 @@ export async function openNode(
     const { store, grid } = await openStore({
       ...{ env, readiness, refuses },
       options: options.storage,
+      cacheBytes: options.cacheBytes,
       isExpected: directory.plan.kind === 'member',
       acceptLoss: options.acceptLoss === true ? (what): void => tellLoss(events, what) : undefined,
     });

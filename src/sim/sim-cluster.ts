@@ -77,7 +77,10 @@ export class SimCluster {
 
   /** Option overrides for nodes started from now on. */
   startOptions: Partial<
-    Pick<NodeOptions, 'acceptLoss' | 'answerAdmin' | 'repairCycleMs' | 'scrubCycleMs' | 'vnodes'>
+    Pick<
+      NodeOptions,
+      'acceptLoss' | 'answerAdmin' | 'cacheBytes' | 'repairCycleMs' | 'scrubCycleMs' | 'vnodes'
+    >
   > = {};
 
   constructor(scheduler: Scheduler, seed: number) {

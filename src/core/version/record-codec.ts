@@ -87,6 +87,12 @@ export function decodeRecord(dataKey: Uint8Array, bytes: Uint8Array): DecodedRec
   if (bytes.length < HEADER + CHECKSUM) return 'corrupt';
   const checksum = readU32be(bytes, bytes.length - CHECKSUM);
   if (checksum !== checksumOf(dataKey, bytes)) return 'corrupt';
+  return decodeVerifiedRecord(bytes);
+}
+
+/** Decodes a record whose checksum this process has already verified. */
+export function decodeVerifiedRecord(bytes: Uint8Array): DecodedRecord {
+  const checksum = readU32be(bytes, bytes.length - CHECKSUM);
   const flags = bytes[1]!;
   if (bytes[0] !== RECORD_FORMAT || (flags & ~KNOWN_FLAGS) !== 0) return 'unknown-format';
   const expiring = (flags & FLAG_EXPIRY) !== 0;
@@ -165,5 +171,5 @@ export function versionOfRecord(bytes: Uint8Array): Version {
 }
 
 function checksumOf(dataKey: Uint8Array, bytes: Uint8Array): number {
-  return crc32c(bytes.subarray(0, bytes.length - CHECKSUM), crc32c(dataKey));
+  return crc32c(bytes, crc32c(dataKey), bytes.length - CHECKSUM);
 }

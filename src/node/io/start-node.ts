@@ -104,6 +104,7 @@ export async function startNode(config: NodeConfig, context: StartContext): Prom
       addresses: listeners.addresses,
       vnodes: config.vnodes,
       diskReserveBytes: config.diskReserveBytes,
+      cacheBytes: config.cacheBytes,
       acceptLoss: context.acceptLoss,
       intent: await intentOf(config, {
         ...{ env, known },

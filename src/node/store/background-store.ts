@@ -30,7 +30,7 @@ export function readCopy(
   deadlineMs: number,
 ): Promise<ReadOutcome> {
   return new Promise((resolve) => {
-    store.read({ deadlineMs, ...key }, resolve);
+    store.read({ deadlineMs, skipsCache: true, ...key }, resolve);
   });
 }
 

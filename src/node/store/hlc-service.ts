@@ -97,8 +97,9 @@ export class DurableHlc implements HlcService {
 
   read(): Stamp {
     // A ceiling behind the newly sampled clocks holds time back until it is raised.
-    if (this.#timeMs() >= this.#ceilingMs) this.#raise();
-    return this.#hlc.read(this.#heldMs());
+    const timeMs = this.#timeMs();
+    if (timeMs >= this.#ceilingMs) this.#raise();
+    return this.#hlc.read(this.#heldMs(timeMs));
   }
 
   ownMs(): number {
@@ -150,8 +151,8 @@ export class DurableHlc implements HlcService {
   /**
    * The time to follow, capped below the ceiling. Before `start`, this is lower than any reading.
    */
-  #heldMs(): number {
-    return Math.min(this.#timeMs(), this.#ceilingMs - 1);
+  #heldMs(timeMs = this.#timeMs()): number {
+    return Math.min(timeMs, this.#ceilingMs - 1);
   }
 
   #refuseSkew(): void {

@@ -82,6 +82,8 @@ type CopyIdentity = Pick<StoredRecord, 'version' | 'checksum'>;
 
 /** The record to read, with a deadline in monotonic time. */
 export interface RecordQuery {
+  /** Reads the value from disk, so that corruption there is noticed. */
+  readonly skipsCache?: boolean | undefined;
   readonly namespace: number;
   readonly token: number;
   readonly key: Uint8Array;

@@ -60,8 +60,9 @@ export class StoreReader {
     this.#parts = parts;
   }
 
-  /** Queues a read. Calls `done` exactly once, immediately if the queue is full. */
-  enqueue(pending: Pending): void {
+  /** Queues a read. Calls `done` exactly once, immediately on a cache hit or a full queue. */
+  enqueue(pending: Pending, skipsCache = false): void {
+    if (!skipsCache && this.#answerFromCache(pending)) return;
     if (this.#queue.size >= STORE_LIMITS.readQueueKeys) {
       pending.done({ kind: 'overloaded' });
       return;
@@ -73,6 +74,19 @@ export class StoreReader {
       this.#scheduled = false;
       this.#advance();
     });
+  }
+
+  #answerFromCache(pending: Pending): boolean {
+    const { cache } = this.#parts.rules;
+    const { dataKey } = pending;
+    if (pending.headOnly === true) {
+      const head = cache?.head(dataKey);
+      if (head !== undefined) pending.done(this.#outcome(dataKey, head));
+      return head !== undefined;
+    }
+    const record = cache?.record(dataKey);
+    if (record !== undefined) pending.done(this.#outcome(dataKey, record));
+    return record !== undefined;
   }
 
   #advance(): void {
@@ -103,15 +117,21 @@ export class StoreReader {
       if (read.headOnly === true) heads.push(read);
       else values.push(read);
     }
-    const { storage } = this.#parts;
+    const { storage, rules } = this.#parts;
+    const { cache } = rules;
+    const batches = cache?.batches ?? 0;
     if (values.length > 0)
-      this.#answer(values, readMany(storage, keysOf(values)), (dataKey, copy) =>
-        this.#outcome(dataKey, copy === 'unreadable' ? 'corrupt' : decodeRecord(dataKey, copy)),
-      );
+      this.#answer(values, readMany(storage, keysOf(values)), (dataKey, copy) => {
+        const record = copy === 'unreadable' ? 'corrupt' : decodeRecord(dataKey, copy);
+        if (typeof record === 'object') cache?.offerRecord(dataKey, record, batches);
+        return this.#outcome(dataKey, record);
+      });
     if (heads.length > 0)
-      this.#answer(heads, readHeads(storage, keysOf(heads), false), (dataKey, copy) =>
-        this.#outcome(dataKey, copy === 'unreadable' ? 'corrupt' : decodeHead(dataKey, copy)),
-      );
+      this.#answer(heads, readHeads(storage, keysOf(heads), false), (dataKey, copy) => {
+        const head = copy === 'unreadable' ? 'corrupt' : decodeHead(dataKey, copy);
+        if (typeof head === 'object') cache?.offerHead(dataKey, head, batches);
+        return this.#outcome(dataKey, head);
+      });
   }
 
   #answer<T, R extends RecordHead>(

@@ -192,7 +192,8 @@ export class StoreWriter {
       return;
     }
     this.#syncing = batch;
-    const { buggify, clock } = this.#parts;
+    const { buggify, clock, rules } = this.#parts;
+    for (const { dataKey } of batch.changes()) rules.cache?.invalidate(dataKey);
     const sync = (): void => {
       this.#sync(operations, ceilings);
     };
@@ -235,6 +236,7 @@ export class StoreWriter {
   #synced(ceilings: readonly Ceiling[]): void {
     const batch = this.#syncing;
     this.#syncing = undefined;
+    this.#parts.rules.cache?.written(batch?.changes() ?? []);
     for (const ceiling of ceilings) ceiling.durable.resolve();
     for (const run of this.#atRest.splice(0)) run(undefined);
     // Start the next batch before acknowledging this one, so that the disk works while replies are

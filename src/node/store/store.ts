@@ -24,6 +24,7 @@ import type {
 } from './mutation.js';
 import { PurgeWatermarks } from './purge-watermarks.js';
 import { RecordBytes } from './record-bytes.js';
+import { RecordCache } from './record-cache.js';
 import type { Derivation } from './record-change.js';
 import { SequenceMarkers, markerWindowBytes } from './sequence-markers.js';
 import type { RecoveredShard, WriterId } from './shard-recovery.js';
@@ -44,6 +45,8 @@ export interface StoreParts {
   readonly acceptLoss?: ShardParts['acceptLoss'];
   readonly isExpected?: ShardParts['isExpected'];
   readonly options?: StorageOptions | undefined;
+  /** Size of the record cache. 0 or undefined disables it. */
+  readonly cacheBytes?: number | undefined;
   /**
    * Returns an error while new records must be rejected. Operations that free space are still
    * accepted.
@@ -115,10 +118,14 @@ export class Store {
     void upkeep?.indexDamage().then((detail) => {
       this.reportIndexDamage(detail);
     });
+    const { cacheBytes = 0 } = parts;
+    const cache = cacheBytes === 0 ? undefined : new RecordCache(cacheBytes, parts.env.metrics);
     const rules: BatchRules = {
+      cache,
       watermarkMsOf: (dataKey) => floors.ofKey(dataKey),
       onCorrupt: (dataKey) => {
         metrics.corrupt.inc();
+        cache?.invalidate(dataKey);
         this.rotten.note(dataKey);
         this.#distrust(dataKey);
         upkeep?.checkEntry(dataKey).catch((error: unknown) => {
@@ -233,11 +240,14 @@ export class Store {
     const error = this.#refusal();
     if (error !== undefined) done({ kind: 'failed', error });
     else
-      this.#reader.enqueue({
-        dataKey: encodeDataKey(query),
-        deadlineMs: query.deadlineMs,
-        done: this.#checkingAbsence(query, done),
-      });
+      this.#reader.enqueue(
+        {
+          dataKey: encodeDataKey(query),
+          deadlineMs: query.deadlineMs,
+          done: this.#checkingAbsence(query, done),
+        },
+        query.skipsCache,
+      );
   }
 
   /**

@@ -18,6 +18,7 @@ import type {
   PendingSystem,
 } from './mutation.js';
 import { decodeHead, type Raw } from './read-many.js';
+import type { RecordCache } from './record-cache.js';
 import type { RecordChange } from './record-change.js';
 import { newerFormat } from './store-refusals.js';
 
@@ -26,6 +27,7 @@ type Copy = StoredRecord | DecodedHead | 'unread' | undefined;
 
 /** The store callbacks that a batch uses. */
 export interface BatchRules {
+  readonly cache?: RecordCache | undefined;
   /**
    * Returns the purge watermark of the key's slot. Records with timestamps up to it are not
    * applied.
@@ -117,7 +119,10 @@ export class WriteBatch implements BatchLoad {
     let slot = this.#slots.get(text);
     if (slot === undefined) {
       const earlier = before === undefined ? undefined : before.#slots.get(text);
-      const held = earlier === undefined ? 'unread' : earlier.held;
+      const held =
+        earlier === undefined
+          ? (this.#rules.cache?.head(pending.dataKey) ?? 'unread')
+          : earlier.held;
       const { dataKey } = pending;
       slot = { dataKey, before: held, held, changed: false, needsValue: false, waiting: [] };
       this.#slots.set(text, slot);

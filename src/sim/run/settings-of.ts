@@ -21,3 +21,10 @@ export function settingsOf(random: Random, graceMs: number | undefined): Cluster
   const windowMs = Math.min(hintWindowMs, Math.round((chosenMs * 2) / 3));
   return { ...DEFAULT_SETTINGS, graceMs: chosenMs, hintWindowMs: windowMs };
 }
+
+/** No record cache, one that evicts constantly, and one that holds every key. */
+const CACHE_BYTES = [0, 32 * 1024, 1024 * 1024] as const;
+
+export function cacheBytesOf(seed: number): number {
+  return CACHE_BYTES[seed % CACHE_BYTES.length]!;
+}

@@ -16,6 +16,8 @@ export interface SimOptions {
   readonly faults: Intensity | readonly ScheduledFault[];
   /** Tombstone grace period. If undefined, the seed chooses it. */
   readonly graceMs?: number | undefined;
+  /** Size of each node's record cache. If undefined, the seed chooses it. */
+  readonly cacheBytes?: number | undefined;
   /** The mode of the namespace that the clients use. Undefined means `lww`. */
   readonly mode?: SimMode | undefined;
   /** Whether nodes join and leave during the run. */

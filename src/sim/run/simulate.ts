@@ -30,7 +30,7 @@ import { Operator } from './operator.js';
 import type { SimReport } from './report.js';
 import { RingOperator } from './ring-operator.js';
 import { EndedByGuard, RunGuard } from './run-guard.js';
-import { settingsOf } from './settings-of.js';
+import { cacheBytesOf, settingsOf } from './settings-of.js';
 import type { SimHost, SimOptions } from './sim-options.js';
 import { Supervisor } from './supervisor.js';
 import { TreeWatch } from './tree-watch.js';
@@ -99,6 +99,7 @@ class Simulation {
     this.#chronicle = new Chronicle(nowMs);
     this.#cluster = new SimCluster(this.#scheduler, chanceOf(seed, 'cluster').nextU32());
     this.#cluster.hasRecordLog = true;
+    this.#cluster.startOptions = { cacheBytes: options.cacheBytes ?? cacheBytesOf(options.seed) };
     this.#cluster.settings = settingsOf(chanceOf(seed, 'settings'), graceMs);
     this.#cluster.network.options = networkOf(chanceOf(seed, 'network'));
     this.#buggifier = new Buggifier(chanceOf(seed, 'buggify'));

@@ -35,6 +35,7 @@ export async function describeSettings(raw: RawSettings): Promise<readonly Descr
     dc: config.dc,
     vnodes: String(config.vnodes),
     'disk-reserve': formatSize(config.diskReserveBytes),
+    'cache-size': formatSize(config.cacheBytes),
     'ready-file': config.readyFile === undefined ? '' : resolve(config.readyFile),
     'log-level': config.logLevel,
     'log-format': config.logFormat,

@@ -32,6 +32,7 @@ export interface NodeConfig {
   readonly dc: string;
   readonly vnodes: number;
   readonly diskReserveBytes: number;
+  readonly cacheBytes: number;
   readonly readyFile: string | undefined;
   readonly logLevel: LogLevel;
   readonly logFormat: 'auto' | 'json' | 'pretty';
@@ -64,6 +65,7 @@ export function nodeConfig(raw: RawSettings): NodeConfig {
     dc: raw.dc?.value ?? 'dc1',
     vnodes: raw.vnodes?.value ?? 128,
     diskReserveBytes: raw['disk-reserve']?.value ?? STORE_LIMITS.diskReserveBytes,
+    cacheBytes: raw['cache-size']?.value ?? STORE_LIMITS.recordCacheBytes,
     readyFile: raw['ready-file']?.value,
     logLevel: raw['log-level']?.value ?? 'info',
     logFormat: raw['log-format']?.value ?? 'auto',

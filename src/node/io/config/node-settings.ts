@@ -107,6 +107,13 @@ export const NODE_SETTINGS = [
     help: 'reject writes when free disk space falls below this; 0 disables',
   },
   {
+    name: 'cache-size',
+    value: 'text',
+    helpValue: 'SIZE',
+    fallback: '96MiB',
+    help: 'memory for frequently read records, up to 32GiB; 0 disables',
+  },
+  {
     name: 'ready-file',
     value: 'text',
     helpValue: 'FILE',

@@ -1,5 +1,6 @@
+import { STORE_LIMITS } from '../../../core/store-limits.js';
 import { LIMITS } from '../../../core/limits.js';
-import { parseSize } from '../../../stdx/size.js';
+import { formatSize, parseSize } from '../../../stdx/size.js';
 import { isWildcard, parseAddress, splitList, type HostPort } from './host-port.js';
 import type { NodeSettingName } from './node-settings.js';
 import { parsePath } from './paths.js';
@@ -101,6 +102,7 @@ const PARSERS = {
   dc: parseName,
   vnodes: parseVnodes,
   'disk-reserve': parseBytes,
+  'cache-size': parseCacheSize,
   'ready-file': parsePath,
   'log-level': oneOf(LOG_LEVELS),
   'log-format': oneOf(['auto', 'json', 'pretty'] as const),
@@ -119,4 +121,10 @@ export function parseSetting<N extends NodeSettingName>(
   // TypeScript infers the union of all parsers, not the one for this setting.
   const parse = PARSERS[name] as Parse<SettingValue<N>>;
   return parse(text);
+}
+
+function parseCacheSize(text: string): ReturnType<typeof parseBytes> {
+  const { recordCacheBytesMax: mostBytes } = STORE_LIMITS;
+  if ((parseSize(text) ?? 0) > mostBytes) return { wanted: `use at most ${formatSize(mostBytes)}` };
+  return parseBytes(text);
 }

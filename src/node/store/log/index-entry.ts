@@ -1,6 +1,7 @@
 import { RECORD_HEAD } from '../../../core/version/record-codec.js';
 import { readU32be, writeU32be } from '../../../stdx/bytes.js';
 import { crc32c } from '../../../stdx/crc32c.js';
+import { transientBytes } from '../../../stdx/transient-bytes.js';
 
 /** The location of a value in the log. */
 export interface Place {
@@ -45,7 +46,7 @@ export const INLINE_BYTES = 2048;
 /** Encodes an index entry. For a large value, it uses `place.head` and ignores `value`. */
 export function encodeIndexEntry(key: Uint8Array, value: Uint8Array, place: Place): Uint8Array {
   const content = place.head ?? value;
-  const entry = new Uint8Array(ENTRY + content.length);
+  const entry = transientBytes(ENTRY + content.length);
   entry[0] = place.head === undefined ? INLINE : HEAD;
   writeU32be(entry, 1, place.segment);
   writeU32be(entry, 5, place.position);
@@ -58,8 +59,8 @@ export function encodeIndexEntry(key: Uint8Array, value: Uint8Array, place: Plac
 /** Returns the part of a large value that the index stores. */
 export function headOf(value: Uint8Array): Uint8Array {
   const head = new Uint8Array(HEAD_BYTES);
-  head.set(value.subarray(0, RECORD_HEAD.start));
-  head.set(value.subarray(value.length - RECORD_HEAD.end), RECORD_HEAD.start);
+  const skipped = value.length - HEAD_BYTES;
+  for (let i = 0; i < HEAD_BYTES; i++) head[i] = value[i < RECORD_HEAD.start ? i : skipped + i]!;
   return head;
 }
 

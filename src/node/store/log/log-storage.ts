@@ -14,7 +14,6 @@ import type {
 } from '../../../env/storage.js';
 import { StoreDamage } from '../../../env/store-damage.js';
 import { asError } from '../../../stdx/as-error.js';
-import { assert } from '../../../stdx/assert.js';
 import { byteText } from '../../../stdx/byte-text.js';
 import { Deferred } from '../../../stdx/deferred.js';
 import { sizeOf } from '../store-writer.js';
@@ -38,7 +37,7 @@ import {
   WHOLE_KEY,
   type Checkpoint,
 } from './own-keys.js';
-import { PlaceCache, type KnownPlace } from './place-cache.js';
+import { PlaceCache, type KnownPlace, type Located } from './place-cache.js';
 import { isDataKey, isRecordKey, isWholeValue } from './record-keys.js';
 import type { RecordLog } from './record-log.js';
 import type { SegmentTable } from './segment-table.js';
@@ -67,8 +66,6 @@ export interface LogStorageParts {
  */
 const KEYS_WITHOUT_LARGE = 4096;
 
-const NOTHING: ReadonlySet<string> = new Set();
-
 type LargeValue = Place & { readonly head: Uint8Array };
 
 interface Write extends BackgroundWrite {
@@ -89,8 +86,6 @@ export class LogStorage implements Storage, LogUpkeep {
   readonly #places = new PlaceCache();
   readonly #values: ValueReader;
   readonly #queue: Write[] = [];
-  /** The keys in the frame being written, as text. */
-  #writing = NOTHING;
   #keysSinceLarge = 0;
   #isWorking = false;
   #indexedBytes = 0;
@@ -144,7 +139,7 @@ export class LogStorage implements Storage, LogUpkeep {
     const stored = await this.#lookUp(keys);
     return await this.#values.values(keys, stored, (key, place) => {
       this.#keysSinceLarge = 0;
-      note(byteText(key), place);
+      note(key, place);
     });
   }
 
@@ -158,7 +153,7 @@ export class LogStorage implements Storage, LogUpkeep {
       const key = keys[at]!;
       if (held !== undefined && !(held instanceof Uint8Array))
         return { length: held.length, bytes: held.head };
-      if (forWrite && isRecordKey(key)) note(byteText(key), placeOf(key, held));
+      if (forWrite && isRecordKey(key)) note(key, placeOf(key, held));
       return held && headOf(key, held);
     });
   }
@@ -179,14 +174,10 @@ export class LogStorage implements Storage, LogUpkeep {
     return known.map((value) => value ?? held[next++]);
   }
 
-  /**
-   * Returns the cached location of a large value. Skips keys being written, because reads must not
-   * see data that a crash could undo.
-   */
+  /** Returns the cached location of a large value. */
   #largeAt(key: Uint8Array): LargeValue | undefined {
     if (!isRecordKey(key)) return undefined;
-    const name = byteText(key);
-    const value = this.#writing.has(name) ? undefined : this.#places.get(name);
+    const value = this.#places.get(key);
     if (typeof value !== 'object' || value.head === undefined) return undefined;
     this.#keysSinceLarge = 0;
     return value as LargeValue;
@@ -415,18 +406,16 @@ export class LogStorage implements Storage, LogUpkeep {
 
   async #commit(writes: readonly Write[]): Promise<void> {
     const { index, log, table } = this.#parts;
-    const operations = await this.#movesOf(writes);
+    const located = new Map<string, Located>();
+    const operations = await this.#movesOf(writes, located);
     for (const write of writes) for (const one of write.operations) operations.push(one);
     if (operations.length === 0) return;
-    const names = operations.map(nameOf);
-    await this.#learn(operations, names);
-    this.#writing = new Set(names);
+    const records = await this.#locate(operations, located);
     const entries: BatchOperation[] = [];
     let next = 0;
     await log.append(operations, (operation, place) => {
-      const isRecord = operation.kind === 'put' || operation.kind === 'remove';
-      const name = names[next++]!;
-      const replaced = isRecord ? this.#replace(operation.key, name, place) : NOTHING_REPLACED;
+      const record = records[next++];
+      const replaced = record === undefined ? NOTHING_REPLACED : this.#replace(record, place);
       const entry = applyOperation(table, log.end.segment, { operation, replaced, place });
       if (entry !== undefined) entries.push(entry);
       this.#parts.carried.apply(operation);
@@ -435,9 +424,8 @@ export class LogStorage implements Storage, LogUpkeep {
     const value = sealU48(APPLIED_KEY, log.end.number);
     entries.push({ type: 'put', key: APPLIED_KEY, value });
     await index.write(entries, { sync: false });
-    this.#writing = NOTHING;
     this.#indexedBytes += sizeOf(entries);
-    this.#places.age();
+    this.#places.written(located.values());
     this.#since.operations += operations.length;
     this.#collector.wake();
   }
@@ -446,14 +434,16 @@ export class LogStorage implements Storage, LogUpkeep {
    * Converts moves to puts, skipping records whose location has changed. These puts go first in the
    * frame, so another write to the same key in that frame wins.
    */
-  async #movesOf(writes: readonly Write[]): Promise<FrameOperation[]> {
+  async #movesOf(
+    writes: readonly Write[],
+    located: Map<string, Located>,
+  ): Promise<FrameOperation[]> {
     const moves = writes.flatMap((write) => write.moves);
     if (moves.length === 0) return [];
     const puts = moves.map(({ key, value }): FrameOperation => ({ kind: 'put', key, value }));
-    const names = puts.map(nameOf);
-    await this.#learn(puts, names);
+    const records = await this.#locate(puts, located);
     return puts.filter((_, at) => {
-      const place = this.#places.get(names[at]!);
+      const place = records[at]?.place;
       const { from } = moves[at]!;
       return typeof place === 'object' && typeof from === 'object'
         ? isSamePlace(place, from)
@@ -462,28 +452,37 @@ export class LogStorage implements Storage, LogUpkeep {
   }
 
   /**
-   * Looks up the uncached locations of the records to be replaced. No write is in flight, so the
-   * index is current.
+   * Finds the record that each operation replaces. Operations on the same key share an entry of
+   * `located`. No write is in flight, so the index is current.
    */
-  async #learn(operations: readonly FrameOperation[], names: readonly string[]): Promise<void> {
-    const unknown = new Map<string, Uint8Array>();
-    for (const [at, operation] of operations.entries()) {
-      const name = names[at]!;
-      if (name !== '' && operation.kind !== 'drop' && this.#places.get(name) === undefined)
-        unknown.set(name, operation.key);
-    }
-    if (unknown.size === 0) return;
-    const keys = [...unknown.values()];
-    const held = await this.#parts.index.getMany(keys);
-    for (const [at, name] of [...unknown.keys()].entries())
-      this.#places.set(name, placeOf(keys[at]!, held[at]));
+  async #locate(
+    operations: readonly FrameOperation[],
+    located: Map<string, Located>,
+  ): Promise<readonly (Located | undefined)[]> {
+    const uncached: Located[] = [];
+    const records = operations.map((operation) => {
+      if (operation.kind !== 'put' && operation.kind !== 'remove') return undefined;
+      const { key } = operation;
+      const name = byteText(key);
+      const known = located.get(name);
+      if (known !== undefined) return known;
+      const place = this.#places.get(key);
+      const record: Located = { key, place: place ?? 'none' };
+      if (place === undefined) uncached.push(record);
+      located.set(name, record);
+      return record;
+    });
+    if (uncached.length === 0) return records;
+    const held = await this.#parts.index.getMany(uncached.map(({ key }) => key));
+    for (const [at, record] of uncached.entries()) record.place = placeOf(record.key, held[at]);
+    return records;
   }
 
-  /** Caches a key's new location and returns the record that it replaces. */
-  #replace(key: Uint8Array, name: string, place: Place | undefined): Replaced {
-    const before = this.#places.get(name);
-    this.#places.set(name, place ?? 'none');
-    assert(before !== undefined, 'the location of the replaced record is cached');
+  /** Notes a key's new location and returns the record that it replaces. */
+  #replace(record: Located, place: Place | undefined): Replaced {
+    const { key, place: before } = record;
+    record.place = place ?? 'none';
+    this.#places.invalidate(key);
     if (typeof before === 'string') return NOTHING_REPLACED;
     this.#collector.replaced(key, before);
     return { segment: before.segment, bytes: logBytesOf(key, before) };
@@ -548,12 +547,6 @@ export class LogStorage implements Storage, LogUpkeep {
       if (value !== undefined) resolved.push({ key: keys[at]!, value });
     return resolved;
   }
-}
-
-/** Returns the record key as text, or an empty string if the operation replaces no record. */
-function nameOf(operation: FrameOperation): string {
-  const isRecord = operation.kind === 'put' || operation.kind === 'remove';
-  return isRecord ? byteText(operation.key) : '';
 }
 
 function frameOperation(operation: BatchOperation): FrameOperation {

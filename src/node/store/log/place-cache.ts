@@ -1,53 +1,80 @@
-import type { Place } from './index-entry.js';
+import { ByteCache, cacheHash, ChangeMarks } from '../../../stdx/byte-cache.js';
+import { readU32be, writeU32be } from '../../../stdx/bytes.js';
+import { HEAD_BYTES, type Place } from './index-entry.js';
 
-/** Keys per generation. The cache holds two generations. */
-const GENERATION_KEYS = 32_768;
-/** Reads stop adding to a generation at this size, because only a write may start the next one. */
-const MOST_KEYS = 2 * GENERATION_KEYS;
+/** Enough for about 100,000 keys. */
+const CAPACITY_BYTES = 8 * 1024 * 1024;
+
+/** `segment u32 | position u32 | length u32`, followed by the head of a large value. */
+const FIXED = 12;
+const large = new Uint8Array(FIXED + HEAD_BYTES);
+const small = new Uint8Array(FIXED);
+const WORDS = { none: new Uint8Array(0), index: new Uint8Array(1) };
 
 /** A record's location: `none` if it does not exist, `index` if it is a format 1 value. */
 export type KnownPlace = Place | 'none' | 'index';
 
 /**
  * Caches the locations of recently used records, which saves an index lookup for overwrites and for
- * reads of large values. It is never stale: every write updates it, and a read result is cached
- * only if no write intervened.
+ * reads of large values. It is never stale and never ahead of the disk: a key is absent while its
+ * frame is being written, and the result of a read that overlapped that frame is not cached.
  */
 export class PlaceCache {
-  #young = new Map<string, KnownPlace>();
-  #old = new Map<string, KnownPlace>();
-  #generation = 0;
+  readonly #cache = new ByteCache(CAPACITY_BYTES, 48);
+  readonly #marks = new ChangeMarks();
+  #frames = 0;
 
-  get(key: string): KnownPlace | undefined {
-    return this.#young.get(key) ?? this.#old.get(key);
+  get(key: Uint8Array): KnownPlace | undefined {
+    const bytes = this.#cache.get(key, cacheHash(key));
+    if (bytes === undefined) return undefined;
+    if (bytes.length < FIXED) return bytes.length === 0 ? 'none' : 'index';
+    return {
+      segment: readU32be(bytes, 0),
+      position: readU32be(bytes, 4),
+      length: readU32be(bytes, 8),
+      head: bytes.length === FIXED ? undefined : bytes.subarray(FIXED),
+    };
   }
 
-  /** Records a key's location after a write. */
-  set(key: string, place: KnownPlace): void {
-    this.#young.set(key, place);
+  /** Removes a key that the next frame changes. */
+  invalidate(key: Uint8Array): void {
+    const hash = cacheHash(key);
+    this.#marks.mark(hash, this.#frames + 1);
+    this.#cache.delete(hash);
   }
 
-  /**
-   * Evicts the old generation when the young one is full. Call it only between batches, so that a
-   * batch keeps every location it looked up.
-   */
-  age(): void {
-    if (this.#young.size < GENERATION_KEYS) return;
-    this.#old = this.#young;
-    this.#young = new Map();
-    this.#generation += 1;
+  /** Caches the locations of a frame's keys, once the frame is durable and in the index. */
+  written(located: Iterable<Located>): void {
+    this.#frames += 1;
+    for (const { key, place } of located) this.#cache.set(key, cacheHash(key), encode(place));
   }
 
   /**
    * Returns a callback that caches read results. Call this before reading the index, then call the
    * callback for each key read.
    */
-  reading(): (key: string, place: KnownPlace) => void {
-    const generation = this.#generation;
+  reading(): (key: Uint8Array, place: KnownPlace) => void {
+    const frames = this.#frames;
     return (key, place) => {
-      if (this.#young.size >= MOST_KEYS) return;
-      // Any intervening write is still cached, unless its generation has been evicted.
-      if (this.#generation <= generation + 1 && this.get(key) === undefined) this.set(key, place);
+      const hash = cacheHash(key);
+      if (!this.#marks.isChangedAfter(hash, frames)) this.#cache.set(key, hash, encode(place));
     };
   }
+}
+
+/** A key of the frame being built, and the location of its latest record. */
+export interface Located {
+  readonly key: Uint8Array;
+  place: KnownPlace;
+}
+
+/** The result is valid until the next call. */
+function encode(place: KnownPlace): Uint8Array {
+  if (typeof place === 'string') return WORDS[place];
+  const bytes = place.head === undefined ? small : large;
+  writeU32be(bytes, 0, place.segment);
+  writeU32be(bytes, 4, place.position);
+  writeU32be(bytes, 8, place.length);
+  if (place.head !== undefined) bytes.set(place.head, FIXED);
+  return bytes;
 }

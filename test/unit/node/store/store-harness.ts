@@ -119,6 +119,7 @@ export class StoreUnderTest {
   openDerivations: NonNullable<StoreParts['derivations']> = async () => this.derivations;
   disk = new MemoryDisk({ hold: this.gate.hold });
   store!: Store;
+  recordCacheBytes = 0;
   #seed = 1;
 
   static async open(): Promise<StoreUnderTest> {
@@ -140,7 +141,12 @@ export class StoreUnderTest {
       log: this.log.logger('store'),
     };
     const readiness = { fail: (error: KvError) => void this.failures.push(error) };
-    this.store = await Store.open({ env, readiness, derivations: this.openDerivations });
+    this.store = await Store.open({
+      env,
+      readiness,
+      derivations: this.openDerivations,
+      cacheBytes: this.recordCacheBytes,
+    });
     return this.store;
   }
 
