@@ -27,7 +27,7 @@ async function cruise(cwd: string, ...folders: readonly string[]): Promise<Cruis
   const config = join(root, '.dependency-cruiser.cjs');
   const args = [depcruise, '--config', config, '--output-type', 'json', ...folders];
   const { stdout } = await run(process.execPath, args, { cwd, maxBuffer: 64 * 1024 * 1024 });
-  // The reporter's own format: what is used of it is declared above.
+  // `Cruise` declares the part of the reporter's format that the tests use.
   return JSON.parse(stdout) as Cruise;
 }
 
@@ -40,8 +40,8 @@ async function filesUnder(folder: string): Promise<string[]> {
 }
 
 describe('layers', () => {
-  // It reads some 1,500 modules: a busy machine takes minutes for that.
-  it('are kept by every import in the tree', { timeout: 300_000 }, async () => {
+  // This reads about 1,500 modules, which takes minutes on a busy machine.
+  it('are respected by every import in the tree', { timeout: 300_000 }, async () => {
     const { summary } = await cruise(root, 'src', 'test');
 
     expect(
@@ -96,7 +96,7 @@ const breaches: readonly Breach[] = [
   ['src/node/io/l.ts', './missing.js', 'resolvable'],
 ];
 
-/** What is allowed, though it looks like one of the above. */
+/** Imports that look like breaches but are allowed. */
 const allowed: readonly (readonly [path: string, imports: string])[] = [
   ['src/node/io/level/ok.ts', 'classic-level'],
   ['src/node/io/grpc/ok.ts', '@grpc/grpc-js'],
@@ -109,7 +109,7 @@ const allowed: readonly (readonly [path: string, imports: string])[] = [
 
 const packages = ['classic-level', 'zod', 'ink', 'react', '@oclif/core', '@grpc/grpc-js'];
 
-/** Writes a project that breaks every rule, and nothing that is not in the table. */
+/** Writes a project that contains exactly the breaches in the table. */
 async function plant(folder: string): Promise<void> {
   const write = async (path: string, text: string) => {
     await mkdir(dirname(join(folder, path)), { recursive: true });
@@ -159,17 +159,17 @@ describe('layer rules', () => {
     await rm(folder, { recursive: true, force: true });
   });
 
-  it.each(breaches)('%s importing %s breaks %s', (path, _imports, rule) => {
+  it.each(breaches)('reject %s importing %s (%s)', (path, _imports, rule) => {
     expect(found).toContain(`${path} ${rule}`);
   });
 
-  it.each(allowed)('%s may import %s', (path) => {
+  it.each(allowed)('allow %s to import %s', (path) => {
     expect(found.filter((line) => line.startsWith(path))).toEqual([]);
   });
 
-  it('are all broken by something above', async () => {
+  it('each have a failing example', async () => {
     const config: unknown = createRequire(import.meta.url)('../.dependency-cruiser.cjs');
-    // The schema of the configuration is the cruiser's; it has refused anything else by now.
+    // dependency-cruiser has already validated the configuration against its schema.
     const { forbidden } = config as { readonly forbidden: readonly { readonly name: string }[] };
     const proven = new Set(breaches.map(([, , rule]) => rule));
 
@@ -178,7 +178,7 @@ describe('layer rules', () => {
 });
 
 describe('source files', () => {
-  it('are named in kebab-case, components in PascalCase, and for what they hold', async () => {
+  it('have descriptive names in kebab-case, or PascalCase for components', async () => {
     const wrong = [...(await filesUnder('src')), ...(await filesUnder('test'))]
       .filter((path) => /\.tsx?$/.test(path) && !path.startsWith('src/generated/'))
       .filter((path) => {
@@ -193,7 +193,7 @@ describe('source files', () => {
     expect(wrong).toEqual([]);
   });
 
-  it('hold no skipped, focused or unwritten test', async () => {
+  it('contain no skipped, focused or todo tests', async () => {
     const marked: string[] = [];
     for (const path of (await filesUnder('test')).filter((name) => name.endsWith('.test.ts'))) {
       const text = await readFile(join(root, path), 'utf8');
@@ -206,7 +206,7 @@ describe('source files', () => {
 });
 
 describe('the command manifest', () => {
-  it('lists every command, and nothing else, in the version of the package', async () => {
+  it('lists exactly the existing commands and has the package version', async () => {
     const json = async (path: string): Promise<unknown> =>
       JSON.parse(await readFile(join(root, path), 'utf8'));
     const ids = (await filesUnder('src/commands')).map((path) =>

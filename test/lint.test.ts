@@ -12,7 +12,7 @@ describe('lint rules', () => {
     return (result?.messages ?? []).map(({ line, ruleId }) => `${line} ${ruleId ?? 'parser'}`);
   };
 
-  it('keep time, chance and the process out of the deterministic layers', async () => {
+  it('keep time, randomness and process state out of the deterministic layers', async () => {
     const lines = [
       'Date.now()',
       'Math.random()',
@@ -50,7 +50,7 @@ describe('lint rules', () => {
     );
   });
 
-  it('leave alone what comes out the same every time', async () => {
+  it('allow deterministic built-ins', async () => {
     const lines = [
       'queueMicrotask(() => undefined);',
       'export const first = Promise.race([Promise.resolve(1), Promise.resolve(2)]);',
@@ -70,29 +70,29 @@ describe('lint rules', () => {
     'src/node/node.ts',
     'src/sim/wire.ts',
     'src/client/client.ts',
-  ])('keep a loop over the fields of an object out of %s', async (path) => {
+  ])('forbid for-in loops in %s', async (path) => {
     const loop = 'export const f = (x: object): void => {\n  for (const k in x) f({ k });\n};\n';
     expect(await lint(path, loop)).toEqual(['2 no-restricted-syntax']);
   });
 
-  it('let the layers at the edge read clocks and paths', async () => {
+  it('let the I/O layers read clocks and paths', async () => {
     const text = 'export const now = Date.now();\nexport const here = import.meta.url;\n';
     expect(await lint('src/node/io/turn.ts', text)).toEqual([]);
   });
 
   it.each<readonly [what: string, rule: string, text: string]>([
     [
-      'a promise that nobody waits for',
+      'a floating promise',
       '@typescript-eslint/no-floating-promises',
       'async function f(): Promise<void> {}\nf();\n',
     ],
     [
-      'an async function where the result is dropped',
+      'an async function whose result is ignored',
       '@typescript-eslint/no-misused-promises',
       'export const f = (g: (h: () => void) => void): void => g(async () => undefined);\n',
     ],
     [
-      'a switch that forgets a case',
+      'a non-exhaustive switch',
       '@typescript-eslint/switch-exhaustiveness-check',
       "export function f(x: 'a' | 'b'): 1 | 2 {\n  switch (x) {\n    case 'a':\n      return 1;\n  }\n  return 2;\n}\n",
     ],
@@ -103,12 +103,12 @@ describe('lint rules', () => {
     ],
     ['any', '@typescript-eslint/no-explicit-any', 'export const f = (x: any): unknown => x;\n'],
     [
-      'numbers sorted as texts',
+      'numbers sorted as strings',
       '@typescript-eslint/require-array-sort-compare',
       'export const f = (x: number[]): number[] => x.sort();\n',
     ],
     [
-      'numbers sorted as texts into a copy',
+      'numbers sorted as strings by toSorted',
       '@typescript-eslint/require-array-sort-compare',
       'export const f = (x: number[]): number[] => x.toSorted();\n',
     ],
@@ -122,7 +122,7 @@ describe('lint rules', () => {
     ['a re-export', 'no-restricted-syntax', "export * from './deferred.js';\n"],
     ['an enum', 'no-restricted-syntax', 'export enum E {\n  A,\n}\n'],
     ['a namespace', 'no-restricted-syntax', 'export namespace N {\n  export const a = 1;\n}\n'],
-    ['the word private', 'no-restricted-syntax', 'export class C {\n  private x = 1;\n}\n'],
+    ['the private keyword', 'no-restricted-syntax', 'export class C {\n  private x = 1;\n}\n'],
     [
       'a parameter property',
       'no-restricted-syntax',
@@ -134,7 +134,7 @@ describe('lint rules', () => {
       'max-lines-per-function',
       `export function f(): void {\n${'  f();\n'.repeat(69)}}\n`,
     ],
-  ])('refuse %s by %s', async (_what, rule, text) => {
+  ])('reject %s with %s', async (_what, rule, text) => {
     const found = await lint('src/stdx/assert.ts', text);
 
     expect(found.map((line) => line.split(' ')[1])).toContain(rule);

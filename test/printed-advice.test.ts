@@ -8,7 +8,9 @@ import { shellWords } from '../src/stdx/shell-words.js';
 
 const root = fileURLToPath(new URL('..', import.meta.url));
 
-/** What may stand where the sources put a value into a command; all else is a name. */
+/**
+ * Sample values for the placeholders in commands. Any other placeholder is an address or a name.
+ */
 const VALUES: Readonly<Record<string, string>> = {
   action: 'resume',
   at: '-e 127.0.0.1:7400',
@@ -26,7 +28,7 @@ interface Text {
   readonly text: string;
 }
 
-/** Texts for a template: one for each choice that it makes between literals. */
+/** Expands a template into one text for each combination of its conditional branches. */
 function textsOf(node: ts.Expression): readonly string[] {
   if (ts.isStringLiteralLike(node)) return [node.text];
   if (ts.isParenthesizedExpression(node)) return textsOf(node.expression);
@@ -43,7 +45,7 @@ function textsOf(node: ts.Expression): readonly string[] {
   );
 }
 
-/** Help pages and comments are read, not pasted. */
+/** Detects help text, which users read but do not paste. */
 function isHelp(node: ts.Node): boolean {
   if (
     ts.isPropertyDeclaration(node) &&
@@ -53,7 +55,7 @@ function isHelp(node: ts.Node): boolean {
   return ts.isPropertyAssignment(node) && /^(?:summary|description)$/.test(node.name.getText());
 }
 
-/** All texts of the sources, other than help. */
+/** Returns all strings in a source file, except help text. */
 function textsIn(file: string): readonly Text[] {
   const source = ts.createSourceFile(
     file,
@@ -67,7 +69,7 @@ function textsIn(file: string): readonly Text[] {
     if (ts.isStringLiteralLike(node) || ts.isTemplateExpression(node)) {
       const { line } = source.getLineAndCharacterOfPosition(node.getStart());
       const place = `${file}:${line + 1}`;
-      // The key follows.
+      // `keyCommand` appends the key.
       const key = /^keyCommand\(/.test(node.parent.getText()) ? ' k' : '';
       found.push(...textsOf(node).map((text) => ({ place, text: text + key })));
     }
@@ -77,17 +79,17 @@ function textsIn(file: string): readonly Text[] {
   return found;
 }
 
-/** `kv ...` as a whole line, or behind `try:`. */
+/** Matches `kv ...` as a whole line or after `try:`. */
 const COMMAND = /^(?:try: | {5})?((?:npx )?kv .*)$/;
 
 const lines = readdirSync(`${root}src`, { recursive: true, encoding: 'utf8' })
-  // What is generated has no words; what the dashboard asks before it acts is no advice.
+  // Skip generated code and the dashboard's confirmation prompts, which contain no advice.
   .filter((file) => /\.tsx?$/.test(file) && !/^generated|^tui\/act\.ts/.test(file))
   .flatMap(textsIn)
   .flatMap(({ place, text }) => text.split('\n').map((line) => ({ place, line })));
 const advice = lines.flatMap(({ place, line }) => {
   const command = COMMAND.exec(line)?.[1];
-  // Which command it is, only the run of the program knows: `kv ${name}`.
+  // Skip `kv ${name}`, where the command is only known at run time.
   return command === undefined || /^kv n1/.test(command) ? [] : [{ place, command }];
 });
 
@@ -95,7 +97,7 @@ interface Loaded {
   readonly default: typeof Command;
 }
 
-/** Reads a line as the program would, without running it. @throws when it is refused */
+/** Parses a command line as the program would, without running it. Throws if it is invalid. */
 async function parse(command: string): Promise<void> {
   const words = shellWords(command) ?? [];
   const typed = words.slice(words.indexOf('kv') + 1);
@@ -126,15 +128,15 @@ describe('printed advice', () => {
     expect(advice.length).toBeGreaterThan(100);
   });
 
-  it.each(advice)('of $place is a command that is accepted: $command', async ({ command }) => {
+  it.each(advice)('at $place is a valid command: $command', async ({ command }) => {
     await expect(parse(command)).resolves.toBeUndefined();
   });
 
-  it('deletes, stops and gives up nothing', () => {
+  it('never deletes, stops or cancels anything', () => {
     expect(advice.filter(({ command }) => !isHarmless(command))).toEqual([]);
   });
 
-  it('stands on a line of its own, never within a sentence', () => {
+  it('appears on its own line, never within a sentence', () => {
     const within = lines.filter(({ line }) => {
       const [, first = '', second = ''] = /\bkv ([a-z]+)(?: ([a-z]+))?/.exec(line) ?? [];
       return !COMMAND.test(line) && (ids.has(`${first}:${second}`) || ids.has(first));

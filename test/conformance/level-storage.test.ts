@@ -4,17 +4,17 @@ import { join } from 'node:path';
 import { LevelDisk } from '../../src/node/io/level/level-disk.js';
 import { storageConformance } from './storage-suite.js';
 
-storageConformance('the disk on the file system, with LevelDB', async () => {
+storageConformance('LevelDisk', async () => {
   const path = await mkdtemp(join(tmpdir(), 'kv-level-'));
   const data = join(path, 'new', 'data');
   let crashes = 0;
   return {
     disk: new LevelDisk(data),
     other: () => new LevelDisk(data),
-    // LevelDB writes on into its open log; the next log it cannot make.
+    // LevelDB keeps writing to its open log, but cannot create the next one.
     failWrites: (folder) => rm(join(data, folder), { recursive: true }),
     healWrites: (folder) => mkdir(join(data, folder)),
-    // Tables are synced before LevelDB names them; of a log that was not, all may be gone.
+    // LevelDB syncs tables before it references them. An unsynced log may be lost entirely.
     leftByCrash: async () => {
       const left = join(path, `left${crashes++}`);
       await cp(data, left, { recursive: true, filter: (name) => !name.endsWith('.log') });

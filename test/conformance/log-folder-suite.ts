@@ -4,7 +4,7 @@ import type { Disk, LogFolder } from '../../src/env/storage.js';
 import { StoreDamage } from '../../src/env/store-damage.js';
 import { equalBytes, utf8Decode, utf8Encode } from '../../src/stdx/bytes.js';
 
-/** A data directory for one test, which `remove` takes away again. */
+/** A data directory for one test. `remove` deletes it. */
 export interface LogUnderTest {
   readonly disk: Disk;
   readonly remove: () => Promise<void>;
@@ -12,7 +12,7 @@ export interface LogUnderTest {
 
 const text = utf8Encode;
 
-/** What every log folder must do; run on each implementation. */
+/** Defines the tests that every `LogFolder` implementation must pass. */
 export function logFolderConformance(name: string, make: () => Promise<LogUnderTest>): void {
   describe(name, () => {
     let under: LogUnderTest;
@@ -32,7 +32,7 @@ export function logFolderConformance(name: string, make: () => Promise<LogUnderT
     const read = async (file: string, position = 0, length = 100): Promise<string> =>
       utf8Decode(await log.read(file, position, length));
 
-    it('a file has what it was created with, and what was written at its end', async () => {
+    it('reads back the initial and the appended content of a file', async () => {
       await log.create('1.seg', text('head'));
       await log.write('1.seg', 4, text(' body'));
       expect(await read('1.seg')).toBe('head body');
@@ -41,13 +41,13 @@ export function logFolderConformance(name: string, make: () => Promise<LogUnderT
       expect(await read('1.seg', 9, 10)).toBe('');
     });
 
-    it('what is written again in place keeps what is around it', async () => {
+    it('overwrites bytes in place without changing their neighbours', async () => {
       await log.create('1.seg', text('abcdef'));
       await log.write('1.seg', 2, text('CD'));
       expect(await read('1.seg')).toBe('abCDef');
     });
 
-    it('changes that overlap come in the order in which they were asked for', async () => {
+    it('applies concurrent changes in call order', async () => {
       const changes = [log.create('a', text('1'))];
       for (let i = 1; i < 50; i++) changes.push(log.write('a', i, text(String(i % 10))));
       changes.push(log.cut('a', 20), log.write('a', 20, text('end')));
@@ -55,7 +55,7 @@ export function logFolderConformance(name: string, make: () => Promise<LogUnderT
       expect(await read('a')).toBe('11234567890123456789end');
     });
 
-    it('the caller may reuse its bytes when a change has resolved', async () => {
+    it('lets the caller reuse its buffer once a change has resolved', async () => {
       const content = text('1234');
       await log.create('a', content);
       content.fill(0);
@@ -65,7 +65,7 @@ export function logFolderConformance(name: string, make: () => Promise<LogUnderT
       expect(await read('a')).toBe('12345678');
     });
 
-    it('what is read is a plain byte array of its own', async () => {
+    it('returns each read as a plain, unshared Uint8Array', async () => {
       await log.create('a', text('1234'));
       const content = await log.read('a', 1, 2);
       expect(content.constructor).toBe(Uint8Array);
@@ -74,13 +74,13 @@ export function logFolderConformance(name: string, make: () => Promise<LogUnderT
       expect(await read('a')).toBe('1234');
     });
 
-    it('what was never written between two parts of a file is zeros', async () => {
+    it('reads a gap in a file as zeros', async () => {
       await log.create('a', text('1'));
       await log.write('a', 10_000, text('2'));
       expect(await read('a', 0, 20_000)).toBe(`1${'\0'.repeat(9_999)}2`);
     });
 
-    it('a list has every file with its length', async () => {
+    it('lists every file with its length', async () => {
       expect(await log.list()).toEqual([]);
       await log.create('b', text('22'));
       await log.create('a', new Uint8Array());
@@ -91,7 +91,7 @@ export function logFolderConformance(name: string, make: () => Promise<LogUnderT
       ]);
     });
 
-    it('a file that was cut ends there, and one that was removed is gone', async () => {
+    it('truncates and removes files', async () => {
       await log.create('a', text('123456'));
       await log.create('b', text('1'));
       await log.cut('a', 2);
@@ -102,14 +102,14 @@ export function logFolderConformance(name: string, make: () => Promise<LogUnderT
       expect(await read('a')).toBe('12x');
     });
 
-    it('what was cut does not come back when the file grows again', async () => {
+    it('does not restore truncated bytes when the file grows again', async () => {
       await log.create('a', text('123456'));
       await log.cut('a', 2);
       await log.write('a', 4, text('x'));
       expect(await read('a')).toBe('12\0\0x');
     });
 
-    it('a read that began before its file was removed ends as usual', async () => {
+    it('completes reads that started before their file was removed', async () => {
       await log.create('a', new Uint8Array(300_000).fill(7));
       const reads = Array.from({ length: 20 }, (_, i) => log.read('a', i * 10_000, 100_000));
       await log.remove('a');
@@ -120,11 +120,11 @@ export function logFolderConformance(name: string, make: () => Promise<LogUnderT
       expect(await read('a')).toBe('new');
     });
 
-    it('a file that is missing is damage to who reads it', async () => {
+    it('reports damage when a missing file is read', async () => {
       await expect(log.read('a', 0, 1)).rejects.toBeInstanceOf(StoreDamage);
     });
 
-    it('all files are there after the folder is opened again', async () => {
+    it('keeps its files across a reopen', async () => {
       await log.create('a', text('1'));
       await log.write('a', 1, text('2'));
       await log.close();
@@ -132,7 +132,7 @@ export function logFolderConformance(name: string, make: () => Promise<LogUnderT
       expect(await read('a')).toBe('12');
     });
 
-    it('a close waits for the changes that were asked for, and refuses later ones', async () => {
+    it('finishes pending changes on close and rejects later ones', async () => {
       await log.create('a', text('1'));
       let written = 0;
       const count = (): void => void (written += 1);
@@ -146,7 +146,7 @@ export function logFolderConformance(name: string, make: () => Promise<LogUnderT
       expect(await read('a')).toBe('123');
     });
 
-    it('a folder is open once, and folders are separate', async () => {
+    it('cannot be opened twice and is isolated from other folders', async () => {
       await expect(under.disk.openLog('log')).rejects.toMatchObject({ code: 'KV_DATA_DIR_LOCKED' });
       const other = await under.disk.openLog('other');
       await other.create('a', text('1'));
@@ -154,7 +154,7 @@ export function logFolderConformance(name: string, make: () => Promise<LogUnderT
       await other.close();
     });
 
-    it('a file is created once, and after a failed change every later one fails', async () => {
+    it('refuses to create a file twice, and rejects all changes after a failed one', async () => {
       await log.create('a', text('1'));
       await expect(log.create('a', text('2'))).rejects.toBeInstanceOf(KvError);
       await expect(log.write('a', 1, text('2'))).rejects.toMatchObject({ code: 'KV_STORE_FAILED' });

@@ -1,7 +1,7 @@
 import { MemoryDisk } from '../../src/sim/memory-disk.js';
 import { storageConformance } from './storage-suite.js';
 
-storageConformance('the disk in memory', async () => {
+storageConformance('MemoryDisk', async () => {
   const disk = new MemoryDisk();
   return {
     disk,

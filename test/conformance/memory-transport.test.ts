@@ -5,7 +5,7 @@ import { SeededRandom } from '../../src/sim/seeded-random.js';
 import { SimProcess } from '../../src/sim/sim-process.js';
 import { transportConformance } from './transport-suite.js';
 
-transportConformance('the network in memory', async () => {
+transportConformance('the in-memory network', async () => {
   const scheduler = new Scheduler(eachTurn);
   const network = new SimNetwork(scheduler, new SeededRandom(1));
   let opened = 0;

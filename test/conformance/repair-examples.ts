@@ -15,7 +15,7 @@ const runs = [
   { from: 1_048_575, to: 1_048_576 },
 ];
 
-/** Each question of repair, and an answer to it. */
+/** Every kind of repair request, each with a reply. */
 export const REPAIR_EXAMPLES: readonly (readonly [RepairQuestion, RepairReply])[] = [
   [
     { kind: 'begin', runs },
@@ -41,7 +41,7 @@ export const REPAIR_EXAMPLES: readonly (readonly [RepairQuestion, RepairReply])[
     { kind: 'sums', slots: [7], seed: { hi: 0, lo: 1 } },
     { kind: 'sums', slots: [undefined] },
   ],
-  // As a release answers that passes over the seed.
+  // The reply of a release that ignores the seed.
   [
     { kind: 'sums', slots: [7], seed: { hi: 0, lo: 1 } },
     { kind: 'hashes', hashes: Uint32Array.of(1, 2) },

@@ -4,15 +4,15 @@ import type { BatchOperation, Disk, KeyRange, Storage } from '../../src/env/stor
 import { compareBytes, utf8Decode, utf8Encode } from '../../src/stdx/bytes.js';
 import { Prng } from '../../src/stdx/prng.js';
 
-/** A data directory for one test, which `remove` takes away again. */
+/** A data directory for one test. `remove` deletes it. */
 export interface DiskUnderTest {
   readonly disk: Disk;
-  /** Another process on the same directory. */
+  /** Returns the same directory as another process would open it. */
   readonly other: () => Disk;
-  /** Makes the next writes to the open folder fail, once they need more room than they have; and undoes it. */
+  /** Makes writes to the open folder fail once they need more space. `healWrites` undoes this. */
   readonly failWrites: (folder: string) => Promise<void>;
   readonly healWrites: (folder: string) => Promise<void>;
-  /** A second disk with what a crash would leave at worst of what was written without `sync`; no map is open. */
+  /** Returns a copy of the disk after a worst-case crash for unsynced writes, with no map open. */
   readonly leftByCrash: () => Promise<Disk>;
   readonly remove: () => Promise<void>;
 }
@@ -45,7 +45,7 @@ async function codeOf(promise: Promise<unknown>): Promise<string> {
   return error instanceof KvError ? error.code : `not a KvError: ${String(error)}`;
 }
 
-/** What every Storage and Disk must do; run on each implementation. */
+/** Defines the tests that every `Storage` and `Disk` implementation must pass. */
 export function storageConformance(name: string, make: () => Promise<DiskUnderTest>): void {
   describe(name, () => {
     let under: DiskUnderTest;
@@ -61,7 +61,7 @@ export function storageConformance(name: string, make: () => Promise<DiskUnderTe
       await under.remove();
     });
 
-    describe('an open map', () => {
+    describe('with an open map', () => {
       storageRules(() => disk);
     });
     orderRules(() => disk);
@@ -78,21 +78,21 @@ function storageRules(disk: () => Disk): void {
     await storage.close();
   });
 
-  it('what was written is read, and what was not is undefined', async () => {
+  it('reads back written values and returns undefined for missing keys', async () => {
     await storage.write([put('a', '1'), put('b', '')], { sync: true });
     expect(await storage.get(key('a'))).toEqual(utf8Encode('1'));
     expect(await storage.get(key('b'))).toEqual(new Uint8Array());
     expect(await storage.get(key('c'))).toBeUndefined();
   });
 
-  it('getMany answers in the order asked, with undefined for what is missing', async () => {
+  it('returns getMany results in request order, with undefined for missing keys', async () => {
     await storage.write([put('a'), put('c')], { sync: false });
     const found = await storage.getMany([key('c'), key('b'), key('a'), key('c')]);
     expect(found.map((value) => value && utf8Decode(value))).toEqual(['c', undefined, 'a', 'c']);
     expect(await storage.getMany([])).toEqual([]);
   });
 
-  it('getMany finds all of few large values among many keys in order', async () => {
+  it('finds a few large values in a getMany of many sorted keys', async () => {
     const names = Array.from({ length: 800 }, (_, i) => `k${String(i).padStart(3, '0')}`);
     const held = names.filter((_, i) => i % 16 === 0);
     const large = 'v'.repeat(50_000);
@@ -105,11 +105,11 @@ function storageRules(disk: () => Disk): void {
   });
 
   it.each([0, 1, 7, 200])(
-    'getMany finds what there is of many keys in order, among %i entries',
+    'finds the %i keys that exist in a getMany of many sorted keys',
     async (count) => {
       const names = Array.from({ length: 200 }, (_, i) => `k${String(i).padStart(3, '0')}`);
       const held = new Set(names.filter((_, i) => (i * 7) % 200 < count));
-      // Neighbours of the keys are none of them.
+      // Neighbouring keys must not match.
       const batch = [...held].flatMap((name) => [put(name), put(`${name}x`, 'other')]);
       if (batch.length > 0) await storage.write(batch, { sync: false });
       for (let tries = 0; tries < 2; tries++) {
@@ -121,7 +121,7 @@ function storageRules(disk: () => Disk): void {
     },
   );
 
-  it('values are plain byte arrays whose slice is a copy', async () => {
+  it('returns values as plain Uint8Array copies', async () => {
     await storage.write([put('a', 'xyz')], { sync: true });
     const [one, many] = [await storage.get(key('a')), (await storage.getMany([key('a')]))[0]];
     for (const value of [one, many]) {
@@ -131,12 +131,12 @@ function storageRules(disk: () => Disk): void {
     expect(await storage.get(key('a'))).toEqual(utf8Encode('xyz'));
   });
 
-  it('the operations of a batch apply in order, and a batch is all or nothing', async () => {
+  it('applies a batch atomically and in order', async () => {
     await storage.write([put('a', 'old'), put('gone')], { sync: true });
     const write = storage.write([put('a', '1'), del('gone'), del('a'), put('a', '2'), put('b')], {
       sync: true,
     });
-    // Reads beside the write see it whole or not at all.
+    // Concurrent reads see all of the batch or none of it.
     for (let i = 0; i < 20; i++) {
       const seen = await storage.getMany([key('a'), key('gone'), key('b')]);
       const texts = seen.map((value) => value && utf8Decode(value));
@@ -149,7 +149,7 @@ function storageRules(disk: () => Disk): void {
     expect(await namesIn(storage)).toEqual(['a', 'b']);
   });
 
-  it('writes apply in the order in which they were asked for', async () => {
+  it('applies writes in call order', async () => {
     for (let round = 0; round < 1000; round++) {
       const writes = Array.from({ length: 20 }, (_, i) =>
         storage.write([put('a', String(i))], { sync: false }),
@@ -159,7 +159,7 @@ function storageRules(disk: () => Disk): void {
     }
   });
 
-  it('the caller may reuse its arrays when the write has resolved', async () => {
+  it('lets the caller reuse its arrays once the write has resolved', async () => {
     const [name, value] = [key('reused'), utf8Encode('before')];
     await storage.write([{ type: 'put', key: name, value }], { sync: true });
     value.fill(0);
@@ -167,7 +167,7 @@ function storageRules(disk: () => Disk): void {
     expect(await storage.get(key('reused'))).toEqual(utf8Encode('before'));
   });
 
-  it('an iteration shows the state at its call, whatever is written meanwhile', async () => {
+  it('iterates over a snapshot taken at the time of the call', async () => {
     await storage.write([put('a'), put('b'), put('c')], { sync: true });
     const iteration = storage.iterate(ALL);
     await storage.write([del('b'), put('aa'), put('c', 'new')], { sync: true });
@@ -178,7 +178,7 @@ function storageRules(disk: () => Disk): void {
     expect(await namesIn(storage)).toEqual(['a', 'aa', 'c']);
   });
 
-  it('an iteration that is left early does not hinder the close', async () => {
+  it('closes despite abandoned iterators', async () => {
     await storage.write([put('a'), put('b')], { sync: true });
     for await (const entry of storage.iterate(ALL)) {
       expect(entry.key).toEqual(key('a'));
@@ -192,7 +192,7 @@ function storageRules(disk: () => Disk): void {
     expect(await namesIn(storage)).toEqual(['a', 'b']);
   });
 
-  it('a close waits for the writes that were asked for', async () => {
+  it('finishes pending writes on close', async () => {
     const write = storage.write([put('last')], { sync: true });
     await storage.close();
     await write;
@@ -200,7 +200,7 @@ function storageRules(disk: () => Disk): void {
     expect(await namesIn(storage)).toEqual(['last']);
   });
 
-  it('the size of a range is a number, and figures are texts', async () => {
+  it('reports range sizes, properties and level statistics', async () => {
     await storage.write([put('a')], { sync: true });
     expect(await storage.approximateSize(ALL)).toBeGreaterThanOrEqual(0);
     for (const value of Object.values(await storage.properties()))
@@ -209,7 +209,7 @@ function storageRules(disk: () => Disk): void {
       expect([level, files, bytes].every(Number.isInteger)).toBe(true);
   });
 
-  it('a compaction of a range, or of an empty one, changes no entry', async () => {
+  it('changes no entries when it compacts a full or an empty range', async () => {
     await storage.write([put('a'), put('b'), put('c')], { sync: true });
     await storage.write([del('b')], { sync: true });
     await storage.compact({ gte: key('a'), lt: key('a') });
@@ -219,7 +219,7 @@ function storageRules(disk: () => Disk): void {
 }
 
 function orderRules(disk: () => Disk): void {
-  it('iterations give bytewise order, both ways, within their bounds and limit', async () => {
+  it('iterates in byte order, in both directions, within the bounds and the limit', async () => {
     const storage = await disk().openStorage('order', OPTIONS);
     const prng = Prng.named(`order`);
     const keys: Uint8Array[] = [];
@@ -249,7 +249,7 @@ function orderRules(disk: () => Disk): void {
 }
 
 function diskRules(under: () => DiskUnderTest): void {
-  it('after a failed write every later one fails, and reads go on', async () => {
+  it('rejects all writes after a failed one, but still serves reads', async () => {
     const storage = await under().disk.openStorage('map', OPTIONS);
     await storage.write([put('before')], { sync: true });
     await under().failWrites('map');
@@ -270,7 +270,7 @@ function diskRules(under: () => DiskUnderTest): void {
     await storage.close();
   });
 
-  it('what was written before a flush outlives a crash, and writes go on meanwhile', async () => {
+  it('makes earlier writes durable on flush, while accepting new ones', async () => {
     const storage = await under().disk.openStorage('map', OPTIONS);
     const prng = Prng.named('flush');
     const value = Uint8Array.from({ length: 20_000 }, () => prng.int(256));
@@ -294,7 +294,7 @@ function diskRules(under: () => DiskUnderTest): void {
     await storage.close();
   });
 
-  it('a flush that cannot be done is refused', async () => {
+  it('rejects a flush that it cannot complete', async () => {
     const storage = await under().disk.openStorage('map', OPTIONS);
     await storage.write([put('a')], { sync: false });
     await under().failWrites('map');
@@ -304,7 +304,7 @@ function diskRules(under: () => DiskUnderTest): void {
     expect(await codeOf(storage.flush())).toBe('KV_STORE_FAILED');
   });
 
-  it('the tables of a map that is whole have no damage, whether it is open or not', async () => {
+  it('finds no damaged tables in an intact map, open or closed', async () => {
     const { disk } = under();
     const damage = async (): Promise<readonly (string | undefined)[]> => {
       const found: (string | undefined)[] = [];
@@ -321,7 +321,7 @@ function diskRules(under: () => DiskUnderTest): void {
     expect(await damage()).toEqual(whileOpen);
   });
 
-  it('what is salvaged of a map that is whole is all of it', async () => {
+  it('salvages every entry of an intact map', async () => {
     const { disk } = under();
     const storage = await disk.openStorage('map', OPTIONS);
     await storage.write([put('a'), put('b')], { sync: true });
@@ -330,7 +330,7 @@ function diskRules(under: () => DiskUnderTest): void {
     expect(await namesIn(await disk.openStorage('map', OPTIONS))).toEqual(['a', 'b']);
   });
 
-  it('synced writes are there after a reopen', async () => {
+  it('keeps synced writes across a reopen', async () => {
     for (let round = 0; round < 3; round++) {
       const storage = await under().disk.openStorage('map', OPTIONS);
       expect(await namesIn(storage)).toEqual(['r0', 'r1', 'r2'].slice(0, round));
@@ -339,7 +339,7 @@ function diskRules(under: () => DiskUnderTest): void {
     }
   });
 
-  it('the folders of a directory are separate maps', async () => {
+  it('keeps a separate map in each folder', async () => {
     const a = await under().disk.openStorage('a', OPTIONS);
     const b = await under().disk.openStorage('b', OPTIONS);
     await a.write([put('in-a')], { sync: true });
@@ -347,13 +347,13 @@ function diskRules(under: () => DiskUnderTest): void {
     await Promise.all([a.close(), b.close()]);
   });
 
-  it('a folder is open once', async () => {
+  it('refuses to open a folder twice', async () => {
     const storage = await under().disk.openStorage('map', OPTIONS);
     expect(await codeOf(under().disk.openStorage('map', OPTIONS))).toBe('KV_DATA_DIR_LOCKED');
     await storage.close();
   });
 
-  it('a file is undefined, then what it was last replaced by', async () => {
+  it('returns the latest content of a file, or undefined if it is missing', async () => {
     const { disk } = under();
     expect(await disk.readFile('boot')).toBeUndefined();
     await disk.replaceFile('boot', utf8Encode('1'));
@@ -365,19 +365,19 @@ function diskRules(under: () => DiskUnderTest): void {
     expect(await disk.readFile('empty')).toEqual(new Uint8Array());
   });
 
-  it('replacements of one file that overlap leave the last one', async () => {
+  it('keeps the last of several concurrent replacements of a file', async () => {
     const { disk } = under();
     const contents = ['1', '22', '333', '4444'];
     await Promise.all(contents.map((text) => disk.replaceFile('boot', utf8Encode(text))));
     expect(await disk.readFile('boot')).toEqual(utf8Encode('4444'));
   });
 
-  it('a lock that is refused does not take the held one away', async () => {
+  it('keeps the lock after rejecting another attempt to take it', async () => {
     expect(await codeOf(under().disk.lock())).toBe('KV_DATA_DIR_LOCKED');
     expect(await codeOf(under().other().lock())).toBe('KV_DATA_DIR_LOCKED');
   });
 
-  it('a second process on the directory is refused until the first lets go', async () => {
+  it('locks out a second process until the first one unlocks', async () => {
     const other = under().other();
     expect(await codeOf(other.lock())).toBe('KV_DATA_DIR_LOCKED');
     await under().disk.unlock();

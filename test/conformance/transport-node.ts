@@ -10,17 +10,17 @@ import type { RepairReply, RepairRequest } from '../../src/core/repair/repair-me
 import { RECORD_OVERHEAD } from '../../src/core/version/record-codec.js';
 import type { PeerAddress, PeerHandler } from '../../src/env/transport.js';
 
-/** The clock of every reply. */
+/** The timestamp of every reply. */
 export const STAMP = { ms: 1_767_225_600_123, logical: 7 };
 const KEY = Uint8Array.of(1, 2, 3);
 
-/** A node that keeps what it was asked. */
+/** A node that records the requests it receives. */
 export class TestNode implements PeerHandler {
   readonly name: string;
   readonly seen: { from: Hello; request: DataRequest; remainingMs: number }[] = [];
   readonly refusals: { address: PeerAddress; error: KvError }[] = [];
   refuse: KvError | undefined;
-  /** Undefined never answers. */
+  /** If undefined, the node never replies. */
   reply: ((request: DataRequest) => DataReply) | undefined = () => ({
     kind: 'written',
     stamp: STAMP,
@@ -78,7 +78,7 @@ export class TestNode implements PeerHandler {
   }
 }
 
-/** A write of so many bytes. */
+/** Returns a write request with a record of `size` bytes. */
 export const write = (size = RECORD_OVERHEAD.plain, key = KEY): WriteRequest => ({
   kind: 'write',
   epoch: 5,

@@ -8,19 +8,19 @@ import { assert } from '../../src/stdx/assert.js';
 import { REPAIR_EXAMPLES } from './repair-examples.js';
 import { read, STAMP, TestNode, write } from './transport-node.js';
 
-/** What is left of a deadline is seldom a whole number. */
+/** The time left until a deadline is rarely an integer. */
 const LEFT_MS = 999.5;
 
-/** A network on which transports are opened, and the time that passes there. */
+/** A network to open transports on, with real or virtual time. */
 export interface TransportWorld {
-  /** A transport that accepts peers, at a fresh address or at one that was closed before. */
+  /** Opens a listening transport at a new address, or at the address of a closed one. */
   open(address?: PeerAddress): Promise<{ transport: Transport; address: PeerAddress }>;
   /** Lets time pass until the condition holds. */
   until(condition: () => boolean): Promise<void>;
   close(): Promise<void>;
 }
 
-/** What every transport between nodes promises. */
+/** Defines the tests that every peer transport must pass. */
 export function transportConformance(name: string, makeWorld: () => Promise<TransportWorld>): void {
   describe(`${name} as a transport`, () => {
     let world: TransportWorld;
@@ -45,7 +45,7 @@ export function transportConformance(name: string, makeWorld: () => Promise<Tran
       await world.close();
     });
 
-    /** Asks, and lets time pass until the answer. */
+    /** Sends a request and waits for the reply. */
     async function ask(request: DataRequest, remainingMs = 2_000, over = link): Promise<DataReply> {
       const replies: DataReply[] = [];
       over.data(request, remainingMs, (reply) => replies.push(reply));
@@ -61,13 +61,13 @@ export function transportConformance(name: string, makeWorld: () => Promise<Tran
       return results[0]!;
     }
 
-    it('dials nothing before the first request', async () => {
+    it('does not dial before the first request', async () => {
       expect(link.state()).toBe('idle');
       expect(link.remote()).toBeUndefined();
       expect(link.queuedBytes()).toBe(0);
     });
 
-    it('carries a request to the peer and its answer back, after each has met the other', async () => {
+    it('exchanges hellos, then delivers a request and its reply', async () => {
       expect(await ask(write())).toEqual({ kind: 'written', stamp: STAMP });
       expect(link.state()).toBe('ready');
       expect(link.remote()).toEqual(answerer.hello());
@@ -78,7 +78,7 @@ export function transportConformance(name: string, makeWorld: () => Promise<Tran
       expect(answerer.seen[0]!.remainingMs).toBeLessThanOrEqual(2_000);
     });
 
-    it('carries every kind of reply whole', async () => {
+    it('delivers every kind of reply unchanged', async () => {
       const version = { ...STAMP, writerHi: 0xffff_ffff, writerLo: 1 };
       const digest = {
         version,
@@ -108,7 +108,7 @@ export function transportConformance(name: string, makeWorld: () => Promise<Tran
       expect(answerer.seen[0]!.request).toEqual(read);
     });
 
-    it('answers each of a thousand requests of one turn with its own answer', async () => {
+    it('matches replies to 1,000 requests sent in one event-loop turn', async () => {
       answerer.reply = (request) => ({ kind: 'value', record: request.key, stamp: STAMP });
       const replies = new Map<number, DataReply>();
       for (let i = 0; i < 1000; i++) {
@@ -123,7 +123,7 @@ export function transportConformance(name: string, makeWorld: () => Promise<Tran
         expect(reply).toMatchObject({ record: Uint8Array.of(i >>> 8, i & 0xff) });
     });
 
-    it('tells a refused node why, and fails its requests with that code', async () => {
+    it('gives a rejected node the reason and fails its requests with that code', async () => {
       answerer.refuse = new KvError('KV_CLUSTER_MISMATCH', 'another cluster');
       expect(await ask(write())).toMatchObject({ kind: 'failed', code: 'KV_CLUSTER_MISMATCH' });
       expect(asker.refusals[0]!.address).toEqual(link.address);
@@ -135,7 +135,7 @@ export function transportConformance(name: string, makeWorld: () => Promise<Tran
       expect(answerer.seen).toEqual([]);
     });
 
-    it('keeps away from a peer that this node does not admit', async () => {
+    it('sends no requests to a peer that this node does not admit', async () => {
       asker.refuse = new KvError('KV_CLONE', 'seen twice');
       expect(await ask(write())).toMatchObject({ kind: 'failed', code: 'KV_CLONE' });
       expect(link.remote()).toBeUndefined();
@@ -143,7 +143,7 @@ export function transportConformance(name: string, makeWorld: () => Promise<Tran
       expect(asker.refusals).toEqual([]);
     });
 
-    it('gives up a request at its deadline, once', async () => {
+    it('times out a request exactly once, at its deadline', async () => {
       answerer.reply = undefined;
       const replies: DataReply[] = [];
       await ask({ ...write(), epoch: 1 }, 100).then((reply) => replies.push(reply));
@@ -153,7 +153,7 @@ export function transportConformance(name: string, makeWorld: () => Promise<Tran
       expect(replies).toHaveLength(1);
     });
 
-    it('refuses at once what its queue has no room for', async () => {
+    it('rejects requests immediately when its queue is full', async () => {
       const codes: unknown[] = [];
       const request = write(1024 * 1024);
       const fit = Math.floor(LIMITS.peerQueueBytes / request.record.length);
@@ -167,7 +167,7 @@ export function transportConformance(name: string, makeWorld: () => Promise<Tran
       expect(link.queuedBytes()).toBe(0);
     });
 
-    it('fails at once what is under way when the peer goes away, and what comes after', async () => {
+    it('fails in-flight and later requests immediately when the peer disconnects', async () => {
       answerer.reply = undefined;
       const replies: DataReply[] = [];
       for (let i = 0; i < 10; i++) link.data(write(), 60_000, (reply) => replies.push(reply));
@@ -181,7 +181,7 @@ export function transportConformance(name: string, makeWorld: () => Promise<Tran
       expect(replies[10]).toMatchObject({ kind: 'failed', code: 'KV_UNREACHABLE' });
     });
 
-    it('finds a peer again that comes back', async () => {
+    it('reconnects to a peer that restarts', async () => {
       await ask(write());
       await answering.close();
       await world.until(() => link.state() === 'broken');
@@ -193,7 +193,7 @@ export function transportConformance(name: string, makeWorld: () => Promise<Tran
       expect(again.seen).toHaveLength(1);
     });
 
-    it('says unreachable where nobody listens', async () => {
+    it('reports an address with no listener as unreachable', async () => {
       await answering.close();
       expect(await ask(write())).toMatchObject({ kind: 'failed', code: 'KV_UNREACHABLE' });
       const result = await settled(link.control({ kind: 'probe' }, 1_000));
@@ -218,7 +218,7 @@ export function transportConformance(name: string, makeWorld: () => Promise<Tran
       },
     );
 
-    it('does not let a peer that is silent hold up another', async () => {
+    it('does not let an unresponsive peer delay another', async () => {
       answerer.reply = undefined;
       const third = new TestNode('c');
       const c = await world.open();
@@ -263,7 +263,7 @@ export function transportConformance(name: string, makeWorld: () => Promise<Tran
       }
     });
 
-    it('carries metadata requests, and a refusal of the hello in them', async () => {
+    it('carries metadata requests, and fails them if the hello is rejected', async () => {
       const result = await settled(link.meta({ kind: 'pull', after: 12 }, LEFT_MS));
       expect(result).toMatchObject({ value: { kind: 'behind', epoch: 12 } });
       answerer.refuse = new KvError('KV_IDENTITY_REMOVED', 'n9 was removed');
@@ -274,7 +274,7 @@ export function transportConformance(name: string, makeWorld: () => Promise<Tran
       expect(asker.refusals[0]!.error.code).toBe('KV_IDENTITY_REMOVED');
     });
 
-    it('carries the largest record in a question of repair, and in an answer', async () => {
+    it('carries the largest record in a repair request and in a reply', async () => {
       const record = new Uint8Array(LIMITS.valueBytesHard + 64).fill(7);
       const dataKey = new Uint8Array(10 + LIMITS.keyBytes);
       answerer.repairReply = { kind: 'fetched', records: [record] };
@@ -293,7 +293,7 @@ export function transportConformance(name: string, makeWorld: () => Promise<Tran
       });
     });
 
-    it('carries the questions of repair and their answers as they are, and refusals', async () => {
+    it('delivers repair requests, replies and errors unchanged', async () => {
       for (const [question, reply] of REPAIR_EXAMPLES) {
         answerer.repairReply = reply;
         const request = { epoch: 7, namespace: 1, question };
@@ -301,15 +301,15 @@ export function transportConformance(name: string, makeWorld: () => Promise<Tran
         expect(plain(answered)).toEqual(plain({ status: 'fulfilled', value: reply }));
         expect(plain(answerer.questions.at(-1))).toEqual(plain(request));
       }
-      answerer.controlError = new KvError('KV_EPOCH_CHANGED', 'others own it');
+      answerer.controlError = new KvError('KV_EPOCH_CHANGED', 'the owners changed');
       const question = { kind: 'begin', runs: [{ from: 0, to: 1 }] } as const;
       const failed = await settled(link.repair({ epoch: 7, namespace: 1, question }, 1_000));
       expect(failed).toMatchObject({
-        reason: { code: 'KV_EPOCH_CHANGED', message: 'others own it' },
+        reason: { code: 'KV_EPOCH_CHANGED', message: 'the owners changed' },
       });
     });
 
-    it('fails what waits when it is closed', async () => {
+    it('fails pending requests when the link is closed', async () => {
       answerer.reply = undefined;
       const replies: DataReply[] = [];
       link.data(write(), 60_000, (reply) => replies.push(reply));
@@ -322,7 +322,7 @@ export function transportConformance(name: string, makeWorld: () => Promise<Tran
   });
 }
 
-/** Bytes as text, whatever holds them. */
+/** Recursively replaces byte arrays with text, so that a Buffer equals a Uint8Array. */
 function plain(value: unknown): unknown {
   if (value instanceof Uint8Array) return `bytes ${[...value].join(' ')}`;
   if (Array.isArray(value) || value instanceof Uint32Array) return [...value].map(plain);

@@ -8,7 +8,7 @@ import { Stage } from './stage.js';
 
 const PRODUCT = utf8Encode('a product of 25 bytes ...');
 
-describe('a program that starts all of its operations at once', () => {
+describe('a program that starts all its operations concurrently', () => {
   const stage = new Stage();
   let client: KvClient;
 
@@ -31,7 +31,7 @@ describe('a program that starts all of its operations at once', () => {
     expect(read.filter(({ value }) => value?.length === PRODUCT.length)).toHaveLength(count);
   });
 
-  it('stores 200 values of 1 MiB within the time that it allows', async () => {
+  it('stores 200 values of 1 MiB within its timeout', async () => {
     const value = new Uint8Array(1024 ** 2).fill(7);
     const keys = Array.from({ length: 200 }, (_, i) => utf8Encode(`large ${i}`));
     const puts = keys.map((key) => client.put(key, value, { timeoutMs: 120_000 }));

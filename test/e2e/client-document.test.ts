@@ -13,7 +13,10 @@ const samples = [...page.matchAll(/^```ts\n(.*?)^```/gms)].map(([, code = '']) =
 let stage: Stage;
 let address: string;
 
-/** Compiles the samples in a folder that has the package installed, as strictly as TypeScript can, with the libraries that it takes by default. */
+/**
+ * Compiles the samples against the installed package, with strict checks and TypeScript's default
+ * libraries.
+ */
 beforeAll(async () => {
   stage = new Stage();
   address = (await startNode(stage, 'n1', ['--init'])).ready.listen;

@@ -16,7 +16,7 @@ import { topologySuite } from './topology-suite.js';
 const everyByte = Uint8Array.from({ length: 1024 }, (_, i) => i % 256);
 const VERSION = /^[0-9a-f]{16}-[0-9a-f]{16}$/;
 
-/** A document of a command; what is used of it is asserted where it is used. */
+/** The JSON output of a command. Each test asserts the fields that it uses. */
 interface Document {
   readonly schemaVersion: number;
   readonly command: string;
@@ -54,7 +54,7 @@ describe('commands against three nodes', () => {
   }
 
   describe('values', () => {
-    it('come back through pipes byte for byte', async () => {
+    it('round-trip through pipes byte for byte', async () => {
       const input = { env: env(), input: everyByte };
       const puts = [runKv(['put', 'bytes', '-'], input), runKv(['put', 'implied'], input)];
       expect((await Promise.all(puts)).map(({ code }) => code)).toEqual([0, 0]);
@@ -79,7 +79,7 @@ describe('commands against three nodes', () => {
       return { stdout: Buffer.concat(out).toString(), stderr: Buffer.concat(err).toString() };
     };
 
-    it('of a list that a shell loop reads are stored as they are with --value, also - and nothing', async () => {
+    it('from a shell loop are stored verbatim with --value, including - and the empty string', async () => {
       await loadList('l1,one\nl2,-\nl3,\nl4,-5\n', 'put "$k" --value="$v"');
 
       const stored = await Promise.all(['l1', 'l2', 'l3', 'l4'].map((key) => kv('get', key)));
@@ -91,21 +91,21 @@ describe('commands against three nodes', () => {
       ]);
     });
 
-    it('that are missing in such a loop are refused, and the loop goes on', async () => {
+    it('missing in a shell loop are rejected, and the loop continues', async () => {
       const { stdout, stderr } = await loadList('m1,one\nm2,\nm3,three\n', 'put "$k" $v');
 
       expect(stdout).toMatch(/^m1 written .*\nm2: 2\nm3 written .*\n$/);
-      expect(stderr).toContain('no VALUE is given');
+      expect(stderr).toContain('no VALUE was given');
       expect(await kv('get', 'm2')).toMatchObject({ code: 3 });
     });
 
-    it('that are - in such a loop are announced to be the rest of the list', async () => {
+    it('given as - in a shell loop consume the rest of the input, with a notice', async () => {
       const { stderr } = await loadList('r1,-\nr2,two\n', 'put "$k" "$v"');
 
       expect(stderr).toMatch(/^value: the last 7 bytes of standard input.*--value=-\n$/);
     });
 
-    it('come back through files byte for byte', async () => {
+    it('round-trip through files byte for byte', async () => {
       const [from, to] = [join(folder, 'from'), join(folder, 'to')];
       await writeFile(from, everyByte);
       await kv('put', 'file', '--file', from);
@@ -129,7 +129,7 @@ describe('commands against three nodes', () => {
       });
     });
 
-    it('are in JSON what they are, with their version and their end', async () => {
+    it('appear in JSON with their encoding, version and expiry', async () => {
       await Promise.all([
         kv('put', 'text', 'ü', '--ttl', '1h'),
         runKv(['put', 'binary', '-'], { env: env(), input: Uint8Array.from([255, 0]) }),
@@ -150,7 +150,7 @@ describe('commands against three nodes', () => {
       });
     });
 
-    it('of several keys are framed, and what is not there is said on standard error', async () => {
+    it('of several keys are framed, and missing keys are reported on standard error', async () => {
       await kv('put', 'a', 'x');
       const { code, stdout, stderr } = await kv('get', 'a', 'nothing');
 
@@ -161,7 +161,7 @@ describe('commands against three nodes', () => {
       });
     });
 
-    it('may have keys that are no text', async () => {
+    it('can have binary keys', async () => {
       await kv('put', '00ff', 'v', '--key-encoding', 'hex');
 
       expect((await kv('get', 'AP8=', '--key-encoding', 'base64')).stdout).toBe('v');
@@ -180,7 +180,7 @@ describe('commands against three nodes', () => {
       expect(exists).toMatchObject({ code: 3, stdout: '', stderr: '' });
     });
 
-    it('are a document each with -o ndjson', async () => {
+    it('are printed as one document each with -o ndjson', async () => {
       await kv('put', 'line:1', 'v');
       const got = await kv('get', 'line:1', 'line:2', '-o', 'ndjson');
       const deleted = await kv('delete', 'line:1', 'line:2', '-o', 'ndjson');
@@ -201,7 +201,7 @@ describe('commands against three nodes', () => {
       ]);
     });
 
-    it('are traced on standard error, away from the value', async () => {
+    it('stay separate from their trace, which goes to standard error', async () => {
       await kv('put', 'traced', 'v');
       const [text, { result }] = await Promise.all([
         kv('get', 'traced', '--trace'),
@@ -223,7 +223,7 @@ describe('commands against three nodes', () => {
       expect(stderr).toContain('KV_VALUE_TOO_LARGE');
     });
 
-    it('may be read by somebody who goes away', async () => {
+    it('cause no error when the reader closes the pipe', async () => {
       await runKv(['put', 'long', '-'], { env: env(), input: new Uint8Array(1024 * 1024) });
       const child = startKv(['get', 'long'], { env: env() });
       let stderr = '';
@@ -234,7 +234,7 @@ describe('commands against three nodes', () => {
       expect({ code, stderr }).toEqual({ code: 0, stderr: '' });
     });
 
-    it('that cannot be written to a full disk say so with 74', async () => {
+    it('printed to a full disk cause exit code 74', async () => {
       const child = spawn(process.execPath, ['bin/run.js', 'get', 'a'], {
         env: { ...process.env, ...env() },
         stdio: ['ignore', openSync('/dev/full', 'w'), 'pipe'],
@@ -269,8 +269,8 @@ describe('commands against three nodes', () => {
         { key: 'user:1042', encoding: 'utf8', token: 0x99426228, replicas: [{}, {}, {}] },
       ],
       ['ring owners k --offline', /\n1 {2}primary {2}n\d/, { replicas: [{}, {}, {}] }],
-      ['repair list', /^no repairs were asked for/, { repairs: [] }],
-      ['repair status', /^no repairs were asked for/, { repairs: [] }],
+      ['repair list', /^no repairs requested/, { repairs: [] }],
+      ['repair status', /^no repairs requested/, { repairs: [] }],
       [
         'repair --dry-run',
         /^Plan {2}every range: 384 ranges, 1048576 slots .*\n {6}owners n1 384, n2 384, n3 384\n$/,
@@ -278,7 +278,7 @@ describe('commands against three nodes', () => {
       ],
       [
         'namespace list',
-        /^NAME +REPLICATION +COPIES +TTL +CONSISTENCY +MODE +ID\ndefault +cluster default +dc1=3 +none +quorum +lww +1\n$/,
+        /^NAME +REPLICATION +REPLICAS +TTL +CONSISTENCY +MODE +ID\ndefault +cluster default +dc1=3 +none +quorum +lww +1\n$/,
         { namespaces: [{ id: 1, name: 'default', copies: { dc1: 3 } }] },
       ],
       [
@@ -298,7 +298,7 @@ describe('commands against three nodes', () => {
         /\nn1 {10}\. {2}\. {2}\.\n/,
         { observers: [{ node: 'n1', sees: { n1: 'up', n2: 'up', n3: 'up' } }, {}, {}] },
       ],
-    ])('%s is text for people and JSON for programs', async (command, text, result) => {
+    ])('of kv %s are available as text and as JSON', async (command, text, result) => {
       const args = command.split(' ');
       const [forPeople, forPrograms] = await Promise.all([kv(...args), json(...args)]);
 
@@ -310,7 +310,7 @@ describe('commands against three nodes', () => {
       );
     });
 
-    it('of repairs tell of one that was asked for', async () => {
+    it('of repairs show a requested repair', async () => {
       const { code, stdout, stderr } = await kv('repair', '--key', 'user:1042');
       const id = /^r-[0-9a-f]{4}/.exec(stdout)?.[0] ?? '';
 
@@ -325,14 +325,14 @@ describe('commands against three nodes', () => {
       expect(await kv('repair', 'cancel', 'r-none')).toMatchObject({ code: 2, stdout: '' });
     });
 
-    it('of a node that does not exist name one that does', async () => {
+    it('of an unknown node fail with a usage error', async () => {
       const { code, stderr } = await kv('node', 'show', 'n9');
 
       expect(code).toBe(2);
-      expect(stderr).toContain('no node is called n9');
+      expect(stderr).toContain('node n9 does not exist');
     });
 
-    it('are one line each as ndjson, and have no header when it is not wanted', async () => {
+    it('take one line with -o ndjson, and omit the header with --no-header', async () => {
       const [line, bare] = await Promise.all([
         kv('node', 'list', '-o', 'ndjson'),
         kv('node', 'list', '--no-header'),
@@ -342,7 +342,7 @@ describe('commands against three nodes', () => {
       expect(bare.stdout).toMatch(/^\* n1/);
     });
 
-    it('end with 130 when a watch is interrupted', async () => {
+    it('exit with 130 when a watch is interrupted', async () => {
       const child = startKv(['status', '-w', '--interval', '50ms', '-o', 'ndjson'], { env: env() });
       const lines = createInterface({ input: child.stdout })[Symbol.asyncIterator]();
       await lines.next();
@@ -356,13 +356,13 @@ describe('commands against three nodes', () => {
 
   pipesSuite({ env });
 
-  // Late: nodes come and go, and at its end there are the same three.
+  // These run late because they add and remove nodes. They leave the original three.
   drainSuite({ kv, json });
   topologySuite({ kv, json, add: (name) => nodes.add(name) });
 
-  // The last one: it takes a node away.
-  describe('when the node that was asked is killed', () => {
-    it('a watch goes on with another, and commands say what is wrong', async () => {
+  // This runs last because it kills a node.
+  describe('when the contacted node is killed', () => {
+    it('a watch fails over to another node, and commands report the problem', async () => {
       const watch = startKv(['status', '-w', '--interval', '200ms', '-o', 'ndjson'], {
         env: env(),
       });
@@ -371,7 +371,7 @@ describe('commands against three nodes', () => {
         const document = JSON.parse(line) as Document;
         if (seenFrom === undefined) await kill(running[0]!.child);
         seenFrom = document.viewedFrom;
-        const rows = document.result['nodes'] as readonly { name: string; state: string }[]; // rows of a status
+        const rows = document.result['nodes'] as readonly { name: string; state: string }[]; // the nodes of a status result
         if (seenFrom !== 'n1' && rows.some(({ name, state }) => name === 'n1' && state === 'down'))
           break;
       }
@@ -393,7 +393,7 @@ describe('commands against three nodes', () => {
       const late = await run('status', '--until', 'healthy', '--timeout', '1s');
       expect(late.code).toBe(124);
       expect(late.stdout).toContain('DEGRADED');
-      // 0 would say that it is healthy.
+      // Exit code 0 would mean that the cluster is healthy.
       const unread = await pipeKv(
         ['status', '-w', '--until', 'healthy', '--interval', '1h'],
         'head -n 1',

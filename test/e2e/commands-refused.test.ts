@@ -12,7 +12,9 @@ interface ErrorDocument {
   readonly error: Readonly<Record<string, unknown>>;
 }
 
-/** Runs a command that must fail, as text and as JSON, and checks that both say the same. */
+/**
+ * Runs a command that must fail, as text and as JSON, and checks that both report the same error.
+ */
 async function refused(args: readonly string[], env: NodeJS.ProcessEnv = {}) {
   const end = args.includes('--') ? args.indexOf('--') : args.length;
   const [text, json] = await Promise.all([
@@ -24,14 +26,14 @@ async function refused(args: readonly string[], env: NodeJS.ProcessEnv = {}) {
   expect(text.stderr).not.toMatch(/^ +at .*:\d+/m);
   expect(json.code).toBe(text.code);
   expect(json.stderr).toBe(`${text.stderr.split('\n')[0] ?? ''}\n`);
-  // The one document on standard output; its shape is asserted below.
+  // Standard output holds one document, whose shape is asserted below.
   const document = JSON.parse(json.stdout) as ErrorDocument;
   expect(document).toMatchObject({ schemaVersion: 1, error: { exit: text.code } });
   expect(text.stderr).toContain(`  code     ${String(document.error['code'])}\n`);
   return { code: text.code, stderr: text.stderr, document };
 }
 
-/** Listens on a free port until `use` has ended. */
+/** Listens on a free port until `use` settles. */
 async function listening<T>(server: Server, use: (endpoint: string) => Promise<T>): Promise<T> {
   server.listen(0, '127.0.0.1');
   await once(server, 'listening');
@@ -48,22 +50,22 @@ type Refusal = readonly [args: readonly string[], code: keyof typeof ERRORS, say
 const refusals: readonly Refusal[] = [
   [['get', ''], 'KV_KEY_INVALID', 'the key is empty'],
   [['put', 'x'.repeat(2049), 'v'], 'KV_KEY_INVALID', 'the key has 2049 bytes'],
-  [['get', 'zz', '--key-encoding', 'hex'], 'KV_USAGE', 'is not hex'],
+  [['get', 'zz', '--key-encoding', 'hex'], 'KV_USAGE', 'is not valid hex'],
   [['put', 'k', 'v', '-c', 'qourum'], 'KV_LEVEL_UNKNOWN', 'did you mean quorum?'],
   [['put', 'k', 'v', '-c', 'serial'], 'KV_LEVEL_NOT_HERE', 'serial'],
-  [['put', 'k'], 'KV_USAGE', 'no VALUE is given'],
-  [['put', 'k', 'v', '--ttl', '0s'], 'KV_USAGE', 'not a duration'],
-  [['put', 'k', 'v', '--ttl', '999999999d'], 'KV_USAGE', '999999999d is not possible'],
-  [['put', 'k', '--file', '/nonexistent'], 'KV_USAGE', 'there is none'],
+  [['put', 'k'], 'KV_USAGE', 'no VALUE was given'],
+  [['put', 'k', 'v', '--ttl', '0s'], 'KV_USAGE', 'not a positive duration'],
+  [['put', 'k', 'v', '--ttl', '999999999d'], 'KV_USAGE', '999999999d is too long'],
+  [['put', 'k', '--file', '/nonexistent'], 'KV_USAGE', 'no such file'],
   [['get'], 'KV_USAGE', 'missing KEY'],
   [['ring', 'simulate'], 'KV_USAGE', 'use --add, --remove, or both'],
   [['ring', 'simulate', '--add', '101'], 'KV_USAGE', '--add takes a number from 1 to 100'],
   [['ring', 'simulate', '--add', '1', '--vnodes', '0'], 'KV_USAGE', '--vnodes takes a number'],
   [['get', 'k', '--consistancy', 'one'], 'KV_USAGE', 'did you mean --consistency?'],
-  [['get', 'k', '--raw', '--hex'], 'KV_USAGE', 'exclude each other'],
+  [['get', 'k', '--raw', '--hex'], 'KV_USAGE', 'cannot be used together'],
   [['get', '--', '-x', '--json'], 'KV_UNREACHABLE', ''],
   [['status', '-o', 'xml'], 'KV_USAGE', 'table, wide, json, ndjson'],
-  [['status', '--timeout', 'soon'], 'KV_USAGE', '"soon" is not a duration'],
+  [['status', '--timeout', 'soon'], 'KV_USAGE', '"soon" is not a positive duration'],
   [['status', '-e', 'localhost:'], 'KV_USAGE', 'HOST:PORT'],
   [['status', 'now'], 'KV_USAGE', 'unexpected argument: now'],
   [['ring', 'owners', 'a', 'b'], 'KV_USAGE', 'unexpected argument: b'],
@@ -73,9 +75,9 @@ const refusals: readonly Refusal[] = [
   [['dashboard'], 'KV_NO_TERMINAL', 'kv status -w'],
 ];
 
-describe('a command line that is wrong', () => {
+describe('an invalid invocation', () => {
   it.each(refusals)('%j is refused with %s', async (args, code, says) => {
-    // Nobody listens there; a line that is wrong must not get that far.
+    // Nothing listens at this address. An invalid command must fail before it connects.
     const env = { KV_ENDPOINTS: await unusedAddress() };
     const { code: exit, stderr, document } = await refused(args, env);
 
@@ -84,14 +86,14 @@ describe('a command line that is wrong', () => {
     expect(stderr).toContain(says);
   });
 
-  it('may also be wrong in the environment', async () => {
+  it('names the environment variable at fault', async () => {
     const { stderr, code } = await refused(['status'], { KV_TIMEOUT: 'soon' });
 
     expect(code).toBe(2);
     expect(stderr).toContain('KV_TIMEOUT');
   });
 
-  it('takes a variable without its outer white space', async () => {
+  it('ignores white space around a variable', async () => {
     const address = await unusedAddress();
     const { stderr } = await refused(['get', 'k'], {
       KV_ENDPOINTS: `${address}\r`,
@@ -101,22 +103,20 @@ describe('a command line that is wrong', () => {
     expect(stderr).toContain(`${address}: connection refused`);
   });
 
-  it('is told that KV_ENDPOINTS is empty, once, unless it is quiet', async () => {
-    // An empty key is refused before any node is asked.
+  it('warns once that KV_ENDPOINTS is empty, except with -q', async () => {
+    // An empty key is rejected before any node is contacted.
     const run = async (...flags: readonly string[]): Promise<string> =>
       (await runKv(['get', '', ...flags], { env: { KV_ENDPOINTS: ' ' } })).stderr;
     const [text, json, quiet] = await Promise.all([run(), run('--json'), run('-q')]);
 
     for (const stderr of [text, json]) {
-      expect(stderr).toMatch(
-        /^KV_ENDPOINTS is set but empty: .* 127\.0\.0\.1:7400 is used\nError: /,
-      );
+      expect(stderr).toMatch(/^KV_ENDPOINTS is set but empty: using .* 127\.0\.0\.1:7400\nError: /);
       expect(stderr.match(/KV_ENDPOINTS/g)).toHaveLength(1);
     }
     expect(quiet).not.toContain('KV_ENDPOINTS');
   });
 
-  it('does not keep bytes that Node.js has lost', async () => {
+  it('rejects a value that Node.js could not decode', async () => {
     const { stderr, code } = await refused(['put', 'k', 'a\uFFFD']);
 
     expect(code).toBe(2);
@@ -131,14 +131,14 @@ describe('an unknown command', () => {
     [['owners', 'k'], 'kv ring owners k'],
     [['gossip', 'matrx'], 'kv gossip matrix'],
     [['xyzzy'], 'kv help'],
-  ])('%j ends with 2 and names %s', async (args, near) => {
+  ])('%j exits with 2 and suggests %s', async (args, near) => {
     const { code, stderr } = await refused(args);
 
     expect(code).toBe(2);
     expect(stderr).toContain(`  try      ${near}`);
   });
 
-  it('is one also where help is asked for', async () => {
+  it('is also rejected by kv help', async () => {
     const { code, stderr } = await runKv(['help', 'statsu']);
 
     expect(code).toBe(2);
@@ -147,7 +147,7 @@ describe('an unknown command', () => {
 });
 
 describe('an endpoint', () => {
-  it('that does not answer is named beside all others that were asked', async () => {
+  it('that does not respond is listed with all the others that were tried', async () => {
     const [one, other] = [await unusedAddress(), await unusedAddress()];
     const { code, stderr } = await refused(['get', 'k', '-e', `${one},${other}`]);
 
@@ -156,12 +156,12 @@ describe('an endpoint', () => {
     expect(stderr).toContain(`${other}: connection refused`);
   });
 
-  it('where nobody listens is unreachable, and named', async () => {
+  it('with no listener is reported as unreachable', async () => {
     const address = await unusedAddress();
     const { code, stderr } = await refused(['status', '-e', address]);
 
     expect(code).toBe(69);
-    expect(stderr).toContain(`no node answered: ${address}: connection refused`);
+    expect(stderr).toContain(`no node responded: ${address}: connection refused`);
   });
 
   it('that is a web server is not a kv node', async () => {
@@ -175,7 +175,7 @@ describe('an endpoint', () => {
     });
   });
 
-  it('that says nothing is given up after the dial timeout', async () => {
+  it('that stays silent fails after the dial timeout', async () => {
     const mute = createServer((socket) => socket.resume().on('error', () => undefined));
     await listening(mute, async (endpoint) => {
       const { code, stderr } = await refused([
@@ -203,7 +203,7 @@ describe('help', () => {
 });
 
 describe('explain', () => {
-  it('prints the row of a code', async () => {
+  it('prints the entry for an error code', async () => {
     const text = await runKv(['explain', 'unavailable']);
     const json = await runKv(['explain', 'KV_UNAVAILABLE', '-o', 'ndjson']);
 

@@ -31,7 +31,7 @@ describe('connect', () => {
     await expect(kv.get('hello')).rejects.toMatchObject({ code: 'KV_UNREACHABLE' });
   });
 
-  it('takes several addresses, of which one answers, and options', async () => {
+  it('accepts options and several addresses, of which only one responds', async () => {
     const gone = await unusedAddress();
     for (const to of [`${gone}, ${address}`, [gone, address], { endpoints: [gone, address] }]) {
       await using kv = await connect(to, { level: 'one', timeoutMs: 10_000 });
@@ -40,38 +40,38 @@ describe('connect', () => {
     }
   });
 
-  it('goes where KV_ENDPOINTS says when it is given no address', async () => {
+  it('uses KV_ENDPOINTS when no address is given', async () => {
     vi.stubEnv('KV_ENDPOINTS', ` ${address}\r\n`);
     await using kv = await connect();
     await kv.put('from', 'environment');
     expect((await kv.get('from')).text()).toBe('environment');
   });
 
-  it('says which addresses did not answer, and what to do', async () => {
+  it('reports which addresses did not respond, and what to do', async () => {
     const [one, two] = [await unusedAddress(), await unusedAddress()];
     const failed = connect([one, two]);
     await expect(failed).rejects.toBeInstanceOf(KvError);
     await expect(failed).rejects.toMatchObject({
       code: 'KV_UNREACHABLE',
-      message: `no node answered: ${one}: connection refused; ${two}: connection refused; start a node there, or pass the address of one that runs`,
+      message: `no node responded: ${one}: connection refused; ${two}: connection refused; start a node there, or pass the address of a running node`,
     });
   });
 
-  it('fails within its time limit at an address that accepts and never answers', async () => {
+  it('times out on an address that accepts connections but never responds', async () => {
     const sockets: Socket[] = [];
     const silent = createServer((socket) => sockets.push(socket));
     await new Promise<void>((resolve) => silent.listen(0, '127.0.0.1', resolve));
-    // A TCP server has this kind of address.
+    // A TCP server always has an AddressInfo.
     const { port } = silent.address() as AddressInfo;
     await expect(connect(`127.0.0.1:${port}`, { timeoutMs: 200 })).rejects.toMatchObject({
       code: 'KV_UNREACHABLE',
-      message: `no node answered: 127.0.0.1:${port}: no answer; start a node there, or pass the address of one that runs`,
+      message: `no node responded: 127.0.0.1:${port}: no response; start a node there, or pass the address of a running node`,
     });
     for (const socket of sockets) socket.destroy();
     await new Promise((resolve) => silent.close(resolve));
   });
 
-  it('refuses what is not an address with a TypeError', async () => {
+  it('rejects an address of the wrong type', async () => {
     await expect(connect(7401 as never)).rejects.toThrow(
       'the address must be a string such as "127.0.0.1:7400", or an array of them, not the number 7401',
     );

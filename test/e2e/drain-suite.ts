@@ -1,27 +1,29 @@
 import { describe, expect, it } from 'vitest';
 import type { TopologySuiteParts } from './topology-suite.js';
 
-/** What the commands promise that send the clients of a node elsewhere, against a running cluster of three nodes. */
+/** Defines the tests of the drain and maintenance commands against a running three-node cluster. */
 export function drainSuite({ kv, json }: Pick<TopologySuiteParts, 'kv' | 'json'>): void {
-  describe('a node that is drained', () => {
-    it('takes no clients until it is resumed, and status says so', async () => {
+  describe('a node', () => {
+    it('is shown as drained until it is resumed', async () => {
       const drained = await kv('node', 'drain', 'n2');
       expect(drained).toMatchObject({ code: 0, stderr: '' });
       expect(drained.stdout).toBe(
-        'n2 is drained: it takes no clients, and goes on as a replica.\nIt can be stopped now; resume it to have it take clients again.\ntry: kv node resume n2\n',
+        'n2 is drained: it accepts no clients but remains a replica.\nYou can stop it now, or resume it to accept clients again.\ntry: kv node resume n2\n',
       );
       const [status, put] = await Promise.all([
         kv('status'),
         kv('put', 'drained', 'v', '-c', 'all'),
       ]);
-      expect(status.stdout).toContain('n2 drained: it takes no clients');
+      expect(status.stdout).toContain('n2 drained: rejects clients');
       expect(put.code).toBe(0);
       const resumed = await json('node', 'resume', 'n2');
       expect(resumed.result).toMatchObject({ node: 'n2', drained: false });
-      expect(await kv('node', 'resume', 'n2')).toMatchObject({ stdout: 'n2 takes clients.\n' });
+      expect(await kv('node', 'resume', 'n2')).toMatchObject({
+        stdout: 'n2 is accepting clients.\n',
+      });
     });
 
-    it('may be worked on: it takes no clients, and says so, until that is over', async () => {
+    it('is shown as in maintenance, and cannot be resumed, until maintenance ends', async () => {
       const on = await kv('node', 'maintenance', 'n2', 'on');
       expect(on).toMatchObject({ code: 0, stderr: '' });
       expect(on.stdout).toMatch(
@@ -43,14 +45,14 @@ export function drainSuite({ kv, json }: Pick<TopologySuiteParts, 'kv' | 'json'>
       expect((await kv('node', 'maintenance', 'n2', 'soon')).code).toBe(2);
     });
 
-    it('is not the last one that takes clients, nor one that nobody knows', async () => {
+    it('cannot be drained if it is unknown or the last one that accepts clients', async () => {
       expect((await kv('node', 'drain', 'n2')).code).toBe(0);
       expect((await kv('node', 'drain', 'n3')).code).toBe(0);
       const last = await kv('node', 'drain', 'n1');
       expect(last).toMatchObject({ code: 6, stdout: '' });
-      expect(last.stderr).toMatch(/^Error: n1 was not drained: no other node takes clients\n/);
+      expect(last.stderr).toMatch(/^Error: n1 was not drained: no other node accepts clients\n/);
       for (const name of ['n2', 'n3']) expect((await kv('node', 'resume', name)).code).toBe(0);
-      expect((await kv('node', 'drain', 'n9')).stderr).toContain('no node is called n9');
+      expect((await kv('node', 'drain', 'n9')).stderr).toContain('node n9 does not exist');
     });
   });
 }

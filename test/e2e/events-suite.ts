@@ -2,16 +2,16 @@ import { createInterface } from 'node:readline';
 import { describe, expect, it } from 'vitest';
 import { kill, startKv, type KvRun } from './kv-process.js';
 
-/** How a command is run against the cluster, and what its environment is. */
+/** The command runner and the environment for the cluster under test. */
 export interface EventsSuiteParts {
   readonly kv: (...args: readonly string[]) => Promise<KvRun>;
   readonly env: () => NodeJS.ProcessEnv;
 }
 
-/** What `kv events` promises, against a running cluster. */
+/** Defines the tests of `kv events` against a running cluster. */
 export function eventsSuite({ kv, env }: EventsSuiteParts): void {
   describe('events', () => {
-    it('are followed as they happen, a document for each', async () => {
+    it('are streamed as they happen, one document each', async () => {
       const follow = startKv(['events', '-f', '--interval', '100ms', '-o', 'ndjson'], {
         env: env(),
       });
@@ -20,7 +20,7 @@ export function eventsSuite({ kv, env }: EventsSuiteParts): void {
         let isMade = false;
         for await (const line of createInterface({ input: follow.stdout })) {
           told = JSON.parse(line);
-          // The first lines are of what was before: from then on it is followed.
+          // The first lines are past events. Once they arrive, the command is following.
           if (!isMade) expect((await kv('namespace', 'create', 'followed')).code).toBe(0);
           isMade = true;
           if (line.includes('namespace followed is created')) break;
@@ -37,7 +37,7 @@ export function eventsSuite({ kv, env }: EventsSuiteParts): void {
       });
     });
 
-    it('that nobody has seen are none, and a document for each is no JSON document', async () => {
+    it('can be empty, and reject -f with --json or an unknown --node', async () => {
       const none = await kv('events', '--since', '1ms', '--severity', 'bad');
       expect(none).toMatchObject({ code: 0, stdout: 'no events\n', stderr: '' });
       const refused = await kv('events', '-f', '--json');
@@ -45,7 +45,7 @@ export function eventsSuite({ kv, env }: EventsSuiteParts): void {
       expect(refused.stderr).toContain('-o ndjson');
       const unknown = await kv('events', '--node', 'n9');
       expect(unknown.code).toBe(2);
-      expect(unknown.stderr).toContain('no node is called n9');
+      expect(unknown.stderr).toContain('node n9 does not exist');
     });
   });
 }

@@ -4,7 +4,7 @@ import type { Endpoint } from '../../src/client/transport.js';
 import { startNode, type RealNode } from './real-node.js';
 import type { Stage } from './stage.js';
 
-/** Where the nodes say that they are: peers reach them there, clients do not. */
+/** The host that the nodes advertise. Peers can reach them there, but clients cannot. */
 const ADVERTISED = '127.0.0.2';
 
 const HIDDEN = [
@@ -13,8 +13,11 @@ const HIDDEN = [
 ];
 
 /**
- * Nodes whose client addresses are of no use to a client, as behind a port mapping, a tunnel or a load balancer: whoever dials one gets
- * a connection and never an answer. Each node also listens at an address that it does not advertise.
+ * A cluster whose advertised client addresses are unusable, as behind a port mapping, tunnel or
+ * load balancer.
+ *
+ * Those addresses accept connections but never respond. Each node serves clients at an address that
+ * it does not advertise.
  */
 export class HiddenCluster {
   readonly #stage: Stage;
@@ -27,12 +30,12 @@ export class HiddenCluster {
     this.#stage = stage;
   }
 
-  /** How often somebody has dialled an advertised client address. */
+  /** The number of connections made to advertised client addresses. */
   get dials(): number {
     return this.#dials;
   }
 
-  /** Starts a node; the first one begins the cluster. */
+  /** Starts a node. The first one creates the cluster. */
   async start(name: string): Promise<RealNode> {
     const [first] = this.#nodes.values();
     const how = first === undefined ? ['--init'] : ['--join', first.ready.listen];
@@ -42,7 +45,7 @@ export class HiddenCluster {
     return node;
   }
 
-  /** The address of a node that does answer. */
+  /** Returns the working client address of a node. */
   endpointOf(name: string): Endpoint {
     return this.#at(name).client;
   }
@@ -74,7 +77,7 @@ export class HiddenCluster {
   }
 }
 
-/** A port of this machine that leads to another one, as a tunnel does. */
+/** Opens a local port that forwards connections to `to`. */
 export async function openTunnel(to: Endpoint): Promise<{ endpoint: Endpoint; close: () => void }> {
   const sockets = new Set<Socket>();
   const server = createServer((near) => {
@@ -89,7 +92,7 @@ export async function openTunnel(to: Endpoint): Promise<{ endpoint: Endpoint; cl
   });
   server.listen(0, '127.0.0.1');
   await once(server, 'listening');
-  const { port } = server.address() as AddressInfo; // it listens on a port
+  const { port } = server.address() as AddressInfo; // a TCP server
   return {
     endpoint: { host: '127.0.0.1', port },
     close: () => {

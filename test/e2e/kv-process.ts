@@ -9,7 +9,7 @@ import { fileURLToPath } from 'node:url';
 
 const root = fileURLToPath(new URL('../..', import.meta.url));
 
-/** How one run of the built program ended. */
+/** The result of one run of the built program. */
 export interface KvRun {
   readonly code: number | null;
   readonly stdout: string;
@@ -19,11 +19,11 @@ export interface KvRun {
 
 interface RunOptions {
   readonly env?: NodeJS.ProcessEnv | undefined;
-  /** What a pipe to its standard input holds; without it that is /dev/null. */
+  /** Data to pipe to standard input, which is otherwise /dev/null. */
   readonly input?: Uint8Array | string | undefined;
 }
 
-/** The environment of a program that knows nothing of this machine's settings and clusters. */
+/** Returns an environment isolated from this machine's kv settings and clusters. */
 export function cleanEnv(extra: NodeJS.ProcessEnv = {}): NodeJS.ProcessEnv {
   const inherited = Object.entries(process.env).filter(
     ([name]) => !/^(KV_|NO_COLOR|FORCE_COLOR|NODE_ENV|VITEST)/.test(name),
@@ -31,7 +31,7 @@ export function cleanEnv(extra: NodeJS.ProcessEnv = {}): NodeJS.ProcessEnv {
   return { ...Object.fromEntries(inherited), XDG_STATE_HOME: '/nonexistent', ...extra };
 }
 
-/** A run whose outputs are read by the test. */
+/** A child process with piped output. */
 type KvChild = ChildProcess & { readonly stdout: Readable; readonly stderr: Readable };
 
 /** Starts the built program the way a shell does. */
@@ -41,17 +41,17 @@ export function startKv(args: readonly string[], options: RunOptions = {}): KvCh
     env: cleanEnv(options.env),
     stdio: [options.input === undefined ? 'ignore' : 'pipe', 'pipe', 'pipe'],
   });
-  // Its outputs are pipes, as the line above says.
+  // `stdio` above makes both outputs pipes.
   return child as KvChild;
 }
 
-/** Runs the built program to its end. */
+/** Runs the built program until it exits. */
 export async function runKv(args: readonly string[], options: RunOptions = {}): Promise<KvRun> {
   const child = startKv(args, options);
   const [out, err]: [Buffer[], Buffer[]] = [[], []];
   child.stdout.on('data', (chunk: Buffer) => out.push(chunk));
   child.stderr.on('data', (chunk: Buffer) => err.push(chunk));
-  // It may end before it has read everything.
+  // The child may exit before it has read all its input.
   child.stdin?.on('error', () => undefined);
   child.stdin?.end(options.input);
   const [code] = (await once(child, 'close')) as [number | null];
@@ -59,22 +59,22 @@ export async function runKv(args: readonly string[], options: RunOptions = {}): 
   return { code, bytes, stdout: bytes.toString(), stderr: Buffer.concat(err).toString() };
 }
 
-/** A node in a process of its own. */
+/** A node in its own process. */
 export interface NodeProcess {
   readonly name: string;
   readonly child: ChildProcess;
   /** `host:port` for clients. */
   readonly listen: string;
-  /** What it has said on standard error. */
+  /** Returns its standard error so far. */
   readonly notes: () => string;
 }
 
-/** Nodes on free ports, with their data in a temporary directory that goes with them. */
+/** Nodes on free ports, with their data in a temporary directory that `stop` deletes. */
 export class TestNodes {
   readonly #running: NodeProcess[] = [];
   #folder: string | undefined;
 
-  /** Begins a cluster with the first node and enters it with the others; each serves when it is returned. */
+  /** Creates a cluster of `count` nodes and waits until all of them are serving. */
   async start(count: number): Promise<readonly NodeProcess[]> {
     this.#folder = await mkdtemp(join(tmpdir(), 'kv-nodes-'));
     const first = await this.#startOne('n1', ['--init']);
@@ -85,7 +85,7 @@ export class TestNodes {
     return this.#running.sort((a, b) => a.name.localeCompare(b.name));
   }
 
-  /** Starts one more node, which enters the cluster that runs. */
+  /** Starts another node, which joins the running cluster. */
   async add(name: string): Promise<NodeProcess> {
     return await this.#startOne(name, ['--join', this.#running[0]!.listen]);
   }
@@ -117,7 +117,7 @@ export class TestNodes {
   }
 }
 
-/** Ends a process as SIGKILL does, and waits until it is gone. */
+/** Sends SIGKILL to a process and waits until it exits. */
 export async function kill(child: ChildProcess): Promise<void> {
   if (child.exitCode !== null || child.signalCode !== null) return;
   const closed = once(child, 'exit');

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import type { KvRun } from './kv-process.js';
 
-/** How a command is run against the cluster, as text and as JSON. */
+/** Runners for commands against the cluster, with text or JSON output. */
 export interface NamespaceSuiteParts {
   readonly kv: (...args: readonly string[]) => Promise<KvRun>;
   readonly json: (
@@ -9,10 +9,10 @@ export interface NamespaceSuiteParts {
   ) => Promise<{ readonly result: Readonly<Record<string, unknown>> }>;
 }
 
-/** What the commands about namespaces promise, against a running cluster. */
+/** Defines the tests of the namespace commands against a running cluster. */
 export function namespaceSuite({ kv, json }: NamespaceSuiteParts): void {
   describe('namespaces', () => {
-    it('have keys of their own, from the moment in which they are made until they are dropped', async () => {
+    it('keep their own keys from creation until they are dropped', async () => {
       const made = await kv(
         'namespace',
         'create',
@@ -48,20 +48,20 @@ export function namespaceSuite({ kv, json }: NamespaceSuiteParts): void {
       expect(dropped.stdout).toMatch(/^dropped orders, epoch \d+\n$/);
       const gone = await kv('get', 'twice', '-n', 'orders');
       expect(gone).toMatchObject({ code: 2, stdout: '' });
-      expect(gone.stderr).toContain('no namespace is called orders');
+      expect(gone.stderr).toContain('namespace orders does not exist');
       expect((await kv('get', 'twice')).stdout).toBe('in default');
     });
 
-    it('that cannot be are refused in one line', async () => {
+    it('reject invalid commands with a reason', async () => {
       const refusals: readonly (readonly [string, number, string])[] = [
         ['create default', 6, 'KV_NAMESPACE_EXISTS'],
-        ['create a/b', 2, 'is not a name'],
-        ['create x --replication dc9=3', 2, 'there is dc1'],
-        ['create x --replication three', 2, 'no number of copies'],
+        ['create a/b', 2, 'is not a valid name'],
+        ['create x --replication dc9=3', 2, 'the cluster has dc1'],
+        ['create x --replication three', 2, 'not a valid replica count'],
         ['create x --default-consistency any', 2, 'any is for writes only'],
-        ['alter default', 2, 'nothing to change was given'],
+        ['alter default', 2, 'no changes were specified'],
         ['alter ordres --no-default-ttl', 2, 'KV_NAMESPACE_UNKNOWN'],
-        ['drop default --confirm default', 2, 'the namespace default is always there'],
+        ['drop default --confirm default', 2, 'the default namespace cannot be dropped'],
         ['show defualt', 2, 'did you mean default?'],
       ];
       await Promise.all(

@@ -8,10 +8,13 @@ import { HiddenCluster, openTunnel } from './hidden-cluster.js';
 import { Stage, type CommandEnd } from './stage.js';
 import { ROOT } from './staged-process.js';
 
-/** What is typed, how it ends, and an essential part of what it prints. `JOB` and `REPAIR` stand for the one that was named last. */
+/**
+ * A command, its exit code and a pattern for its output. `JOB` and `REPAIR` stand for the latest
+ * job and repair ids.
+ */
 type Row = readonly [command: string, code: number, says: RegExp];
 
-/** Commands that do not disturb each other; those in one row build on each other. */
+/** Independent groups of commands. The commands within a group run in order. */
 const SIDE_BY_SIDE: readonly (readonly Row[])[] = [
   [
     ['put k v -c all', 0, /^k written by n\d n\d n\d /],
@@ -38,12 +41,12 @@ const SIDE_BY_SIDE: readonly (readonly Row[])[] = [
     ['compact --node n3', 0, /n3/],
     ['compact --detach', 0, /n1[^]*n2[^]*n3/],
     ['compact status', 0, /n1[^]*n2[^]*n3/],
-    ['compact stop', 0, /no compaction is under way|stops/],
+    ['compact stop', 0, /no compaction is running|is stopping/],
   ],
   [
-    ['hints pause n3', 0, /^nothing is kept yet/],
+    ['hints pause n3', 0, /^no hints are stored yet/],
     ['hints resume n3', 0, /^0 hints resumed/],
-    ['hints replay', 0, /^0 hints to be replayed/],
+    ['hints replay', 0, /^0 hints scheduled for replay/],
     ['hints purge n3 --confirm n3', 0, /^0 hints purged/],
     ['hints list', 0, /no hints/],
   ],
@@ -59,7 +62,7 @@ const SIDE_BY_SIDE: readonly (readonly Row[])[] = [
   [['ring owners k', 0, /n3/]],
   [['ring ranges n3', 0, /0x/]],
   [['ring balance', 0, /n3/]],
-  [['ring diff', 0, /nothing is staged/]],
+  [['ring diff', 0, /no staged changes/]],
   [['ring simulate --add 1', 0, /nothing was changed/]],
   [['storage show', 0, /n1[^]*n2[^]*n3/]],
   [['storage show --node n3', 0, /n3/]],
@@ -67,15 +70,15 @@ const SIDE_BY_SIDE: readonly (readonly Row[])[] = [
   [['storage flush', 0, /n1[^]*n2[^]*n3/]],
   [['storage verify', 0, /n1[^]*n2[^]*n3/]],
   [['cluster show', 0, /n3/]],
-  [['cluster recover --confirm kv', 6, /nothing is to be recovered/]],
-  [['cluster rebalance', 0, /^Even enough/]],
+  [['cluster recover --confirm kv', 6, /no recovery is needed/]],
+  [['cluster rebalance', 0, /^Already balanced/]],
   [['node replace n3 --with n9', 2, /n9/]],
 ];
 
-/** Commands that change what others see. */
+/** Commands that affect the output of others. */
 const IN_TURN: readonly Row[] = [
   ['node drain n3', 0, /^n3 is drained/],
-  ['node resume n3', 0, /^n3 takes clients/],
+  ['node resume n3', 0, /^n3 is accepting clients/],
   ['node maintenance n3 on', 0, /^n3 is in maintenance/],
   ['node maintenance n3 off', 0, /n3/],
   ['node decommission n3 --stage --confirm n3', 0, /^Staged: n3 waits to leave/],
@@ -87,9 +90,9 @@ const IN_TURN: readonly Row[] = [
   ['stream list', 0, /64 KiB/],
 ];
 
-/** Commands for a plan that lets n4 join, and that would take longer than they do. */
+/** Commands on a plan that adds n4 and runs long enough to outlast them. */
 const PLAN_ROWS: readonly Row[] = [
-  ['cluster commit --yes --detach', 0, /has begun: n4 joins/],
+  ['cluster commit --yes --detach', 0, /started: n4 joins/],
   ['job pause JOB', 0, /^Paused JOB/],
   ['job list', 0, /JOB/],
   ['job resume JOB', 0, /JOB/],
@@ -98,13 +101,13 @@ const PLAN_ROWS: readonly Row[] = [
   ['job show JOB', 0, /^JOB cancelled: n4 joins/],
 ];
 
-/** Those that ask no cluster, or the one that they run. */
+/** Commands that contact no cluster or run their own, and the dashboard, which has its own test. */
 const ELSEWHERE = /^(dev(:.*)?|sim:.*|node:(start|config)|version|explain|dashboard)$/;
 
-/** Commands side by side share the processors with each other, and with whatever else a machine does. */
+/** Concurrent commands compete for the CPU with each other and with the rest of the machine. */
 const TIMEOUT_MS = 240_000;
 
-describe('a cluster of which one address answers', { timeout: TIMEOUT_MS }, () => {
+describe('a cluster with only one reachable address', { timeout: TIMEOUT_MS }, () => {
   const stage = new Stage();
   const cluster = new HiddenCluster(stage);
   const named = { JOB: 'p-?', REPAIR: 'r-?' };
@@ -132,7 +135,7 @@ describe('a cluster of which one address answers', { timeout: TIMEOUT_MS }, () =
   const fill = (text: string): string =>
     text.replaceAll('JOB', named.JOB).replaceAll('REPAIR', named.REPAIR);
 
-  /** Runs the command of a row, which must not dial what the nodes advertise. */
+  /** Runs the command of a row and checks that it dials no advertised address. */
   async function check([command, code, says]: Row): Promise<void> {
     const end = await kv(fill(command));
     const said = `${end.stdout}${end.code === 0 ? '' : end.stderr}`;
@@ -144,13 +147,13 @@ describe('a cluster of which one address answers', { timeout: TIMEOUT_MS }, () =
   }
 
   for (const rows of SIDE_BY_SIDE)
-    it.concurrent(`is served by kv ${rows.map(([command]) => command).join(', ')}`, async () => {
+    it.concurrent(`supports kv ${rows.map(([command]) => command).join(', ')}`, async () => {
       for (const row of rows) await check(row);
     });
 
-  for (const row of IN_TURN) it(`is changed by kv ${row[0]}`, () => check(row));
+  for (const row of IN_TURN) it(`supports kv ${row[0]}`, () => check(row));
 
-  it('is joined by a node, which would be given its data slowly', async () => {
+  it('stages a new node, with enough data to make streaming slow', async () => {
     const client = connect({
       endpoints: [tunnel.endpoint],
       dialTimeoutMs: undefined,
@@ -162,9 +165,9 @@ describe('a cluster of which one address answers', { timeout: TIMEOUT_MS }, () =
     await cluster.start('n4');
   });
 
-  for (const row of PLAN_ROWS) it(`is changed by kv ${row[0]}`, () => check(row));
+  for (const row of PLAN_ROWS) it(`supports kv ${row[0]}`, () => check(row));
 
-  it('is asked by commands that are all in a table', () => {
+  it('is tested with every command that contacts a cluster', () => {
     const manifest = JSON.parse(readFileSync(`${ROOT}/oclif.manifest.json`, 'utf8')) as {
       readonly commands: Readonly<Record<string, unknown>>;
     };
@@ -203,7 +206,7 @@ describe('a cluster of which one address answers', { timeout: TIMEOUT_MS }, () =
   it('names a node that is down', async () => {
     await cluster.kill('n3');
     const end = await kv('storage show --node n3');
-    expect(end.stderr).toMatch(/^Error: n3 (is down|did not answer) \(/);
+    expect(end.stderr).toMatch(/^Error: n3 (is down|did not respond) \(/);
     expect(end.code).toBe(69);
   });
 });
@@ -217,5 +220,5 @@ async function firstTick(
     abort.abort();
     return tick;
   }
-  throw new Error('no tick came');
+  throw new Error('no tick arrived');
 }

@@ -4,13 +4,15 @@ import { describe, expect, it } from 'vitest';
 import { cleanEnv } from './kv-process.js';
 
 interface Piped {
-  /** Exit code of `kv`, whatever its reader ends with. */
+  /** The exit code of `kv`, not of its reader. */
   readonly code: number;
-  /** What the reader has written. */
+  /** The reader's output. */
   readonly lines: readonly string[];
 }
 
-/** Runs `kv` in a shell with its output in a pipe: Node.js itself would give it a socket. */
+/**
+ * Runs `kv` in a shell pipeline. Spawning it from Node.js would give it a socket instead of a pipe.
+ */
 export async function pipeKv(
   args: readonly string[],
   reader: string,
@@ -23,22 +25,22 @@ export async function pipeKv(
   child.stderr.setEncoding('utf8').on('data', (text: string) => err.push(text));
   await once(child, 'close');
   const code = /^code (\d+)\n$/.exec(err.join(''))?.[1];
-  if (code === undefined) throw new Error(`kv has said more: ${err.join('')}`);
+  if (code === undefined) throw new Error(`unexpected output from kv: ${err.join('')}`);
   return { code: Number(code), lines: out.join('').trimEnd().split('\n') };
 }
 
-/** How commands behave when another program reads their output, against a running cluster. */
+/** Defines the tests of commands with piped output against a running cluster. */
 export function pipesSuite({ env }: { readonly env: () => NodeJS.ProcessEnv }): void {
-  describe('a command that follows', () => {
+  describe('a streaming command', () => {
     it.each([
       ['events', '-f'],
       ['events', '-f', '-o', 'ndjson'],
       ['status', '-w'],
       ['status', '-w', '-o', 'ndjson'],
     ])(
-      'ends when its reader has closed the pipe, without another write: %s %s %s %s',
+      'exits when its reader closes the pipe, without another write: %s %s %s %s',
       async (...words) => {
-        // Only the end of the pipe can end it before the hour is over.
+        // With an interval of an hour, only the closed pipe can stop the command in time.
         const args = [...words.filter(Boolean), '--interval', '1h'];
         const { code, lines } = await pipeKv(args, 'head -n 1', env());
         expect(code).toBe(0);
@@ -46,7 +48,7 @@ export function pipesSuite({ env }: { readonly env: () => NodeJS.ProcessEnv }): 
       },
     );
 
-    it('goes on while its reader reads', async () => {
+    it('keeps running while its reader reads', async () => {
       const args = ['status', '-w', '--interval', '50ms', '-o', 'ndjson'];
       const { code, lines } = await pipeKv(args, 'head -n 5', env());
       expect(code).toBe(0);

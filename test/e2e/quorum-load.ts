@@ -3,7 +3,10 @@ import { utf8Decode, utf8Encode } from '../../src/stdx/bytes.js';
 
 const KEYS_PER_LOOP = 4;
 
-/** Loops that write and read at quorum, each its own keys, one operation after the other; they stop at the first failure. */
+/**
+ * A load of sequential quorum writes and reads. Each loop has its own keys and stops at its first
+ * failure.
+ */
 export class QuorumLoad {
   readonly #client: KvClient;
   readonly #acknowledged = new Map<string, number>();
@@ -17,7 +20,7 @@ export class QuorumLoad {
     this.#client = client;
     this.#perLoop = Array.from({ length: inFlight }, () => 0);
     this.#loops = Promise.all(Array.from({ length: inFlight }, (_, i) => this.#loop(i)));
-    // `more` and `stop` tell of a failure, whenever they are called.
+    // `more` and `stop` report the failure when they are called.
     this.#loops.catch(() => undefined);
   }
 
@@ -26,7 +29,7 @@ export class QuorumLoad {
     return this.#operations;
   }
 
-  /** Resolves after so many more operations; fails with the first operation that fails. */
+  /** Resolves after `count` more operations, or rejects at the first failure. */
   async more(count: number): Promise<void> {
     const reached = new Promise<void>((resolve) => {
       this.#milestones.push({ at: this.#operations + count, reached: resolve });
@@ -34,19 +37,19 @@ export class QuorumLoad {
     await Promise.race([reached, this.#loops]);
   }
 
-  /** Resolves when every loop has ended what it was doing, and one operation more. */
+  /** Resolves when every loop has finished its current operation and one more. */
   async renewed(): Promise<void> {
     const goal = this.#perLoop.map((done) => done + 2);
     while (this.#perLoop.some((done, i) => done < goal[i]!)) await this.more(1);
   }
 
-  /** Ends the load; fails when any of its operations did. */
+  /** Stops the load. Rejects if any operation failed. */
   async stop(): Promise<void> {
     this.#stopped = true;
     await this.#loops;
   }
 
-  /** Reads everything that was acknowledged, and gives the keys that do not hold the last of it. */
+  /** Returns the keys that do not hold their last acknowledged value. */
   async lost(level = 'quorum'): Promise<readonly string[]> {
     const lost: string[] = [];
     for (const [key, last] of this.#acknowledged) {
@@ -68,7 +71,7 @@ export class QuorumLoad {
       this.#count(index);
       const { value } = await this.#client.get(utf8Encode(key), { level: 'quorum' });
       if (value === undefined || utf8Decode(value) !== `${i}`)
-        throw new Error(`${key} was acknowledged with ${i}, and a read gave ${String(value)}`);
+        throw new Error(`${key} was acknowledged with ${i}, but a read returned ${String(value)}`);
       this.#count(index);
     }
   }

@@ -35,19 +35,19 @@ export class RealCluster {
     return node;
   }
 
-  /** Starts a node, again or for the first time; its ports are other ones each time. */
+  /** Starts or restarts a node, on new ports each time. */
   async startNode(name: string, extra: readonly string[] = []): Promise<RealNode> {
     const node = await startNode(this.#stage, name, extra);
     this.#nodes.set(name, node);
     return node;
   }
 
-  /** The nodes whose processes run. */
+  /** Returns the nodes whose processes are running. */
   running(): readonly RealNode[] {
     return [...this.#nodes.values()].filter(({ process }) => process.running);
   }
 
-  /** For `-e`: the addresses of all nodes that run. */
+  /** Returns the addresses of all running nodes as a value for `-e`. */
   endpoints(): string {
     return this.running()
       .map(({ ready }) => ready.listen)
@@ -61,7 +61,7 @@ export class RealCluster {
     return new KvClient({ ...env, endpoints, transport: new GrpcClientTransport(env) });
   }
 
-  /** Waits until the named node sees the cluster as it should be, by its live view. */
+  /** Watches the status of the named node until `accept` holds. */
   async until(name: string, accept: (status: StatusView) => boolean): Promise<StatusView> {
     const client = this.client();
     const { client: endpoint } = this.node(name);
@@ -76,7 +76,7 @@ export class RealCluster {
     }
   }
 
-  /** Until every running node sees all of them up, ready, and agreed on the ring. */
+  /** Waits until all running nodes see each other as up and ready, and agree on the ring. */
   async settled(): Promise<void> {
     const count = this.running().length;
     const names = this.running().map(({ ready }) => ready.name);

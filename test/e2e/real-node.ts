@@ -5,7 +5,7 @@ import type { ReadyFacts } from '../../src/node/io/ready-file.js';
 import type { Stage } from './stage.js';
 import type { StagedProcess } from './staged-process.js';
 
-/** A node process that serves. */
+/** A node process that is serving. */
 export interface RealNode {
   readonly process: StagedProcess;
   readonly ready: ReadyFacts;
@@ -18,7 +18,10 @@ export function spawnNode(stage: Stage, name: string, extra: readonly string[]):
   return stage.kv(nodeArguments(stage, name, extra));
 }
 
-/** The command line of a node of that name, with data and ready file in the directory of the test, unless `extra` says otherwise. */
+/**
+ * Returns the command line for a node. Its data and ready file go in the test directory unless
+ * `extra` overrides them.
+ */
 export function nodeArguments(
   stage: Stage,
   name: string,
@@ -44,7 +47,7 @@ export async function startNode(
   return await whenReady(stage, name, spawnNode(stage, name, extra));
 }
 
-/** The node that a process becomes once its ready file is there; fails when the process ends before. */
+/** Waits for the ready file and returns the node. Rejects if the process exits first. */
 export async function whenReady(
   stage: Stage,
   name: string,
@@ -54,7 +57,7 @@ export async function whenReady(
   const abort = new AbortController();
   const early = process.ended.then(({ code, signal }) => {
     throw new Error(
-      `${name} ended with ${signal ?? String(code)}:\n${process.stdout}${process.stderr}`,
+      `${name} exited with ${signal ?? String(code)}:\n${process.stdout}${process.stderr}`,
     );
   });
   try {
@@ -63,7 +66,7 @@ export async function whenReady(
     abort.abort();
     early.catch(() => undefined);
   }
-  // Written whole by the node, in the shape of the interface.
+  // The node writes this file atomically, in this shape.
   const ready = JSON.parse(readFileSync(file, 'utf8')) as ReadyFacts;
   return { process, ready, client: endpointOf(ready.listen) };
 }
@@ -82,7 +85,7 @@ function appears(file: string, signal: AbortSignal): Promise<void> {
     const watcher = watch(dirname(file), { signal }, (_event, name) => {
       if (name === basename(file) && existsSync(file)) resolve();
     });
-    // It ends by the signal, when another has won the race.
+    // The signal aborts the watcher if the process exits first.
     watcher.on('error', () => undefined);
     if (existsSync(file)) resolve();
   });

@@ -15,7 +15,7 @@ function kv(args: readonly string[], env: NodeJS.ProcessEnv = {}) {
 }
 
 describe('kv version', () => {
-  it('prints one line for people', () => {
+  it('prints one line of text', () => {
     const { status, stdout, stderr } = kv(['version']);
 
     expect(stdout).toMatch(/^kv \d+\.\d+\.\d+ \(node \d+\.\d+\.\d+, \w+-\w+\)\n$/);
@@ -23,7 +23,7 @@ describe('kv version', () => {
   });
 
   it.each([[['--json']], [['-o', 'json']], [['--output=ndjson']]])(
-    'prints %j for programs',
+    'prints JSON with %j',
     (flags) => {
       const { status, stdout } = kv(['version', ...flags]);
 
@@ -37,7 +37,7 @@ describe('kv version', () => {
     },
   );
 
-  it('refuses a flag that it does not know with exit code 2 and no stack trace', () => {
+  it('rejects an unknown flag with exit code 2 and no stack trace', () => {
     const { status, stdout, stderr } = kv(['version', '--nonsense']);
 
     expect({ status, stdout }).toEqual({ status: 2, stdout: '' });
@@ -47,7 +47,7 @@ describe('kv version', () => {
 });
 
 describe('the program', () => {
-  it.each(['--version', '-V'])('answers %s as oclif does', (flag) => {
+  it.each(['--version', '-V'])('prints the same for %s as oclif does', (flag) => {
     const fast = kv([flag]);
     const oclif = kv([flag, '--']);
 
@@ -56,8 +56,8 @@ describe('the program', () => {
     expect(fast.status).toBe(0);
   });
 
-  it('says nothing of a home directory that it cannot use', () => {
-    // A file cannot be entered, whoever runs the test; a directory of somebody else is open to root.
+  it('prints no warnings about an unusable home directory', () => {
+    // A file is an unusable home for every user. Directory permissions would not stop root.
     const home = { HOME: fileURLToPath(import.meta.url), XDG_CACHE_HOME: '', XDG_DATA_HOME: '' };
     const version = kv(['version'], home);
     const completion = kv(['autocomplete', 'bash'], home);
@@ -70,7 +70,7 @@ describe('the program', () => {
     expect(completion.stderr).not.toContain('Warning');
   });
 
-  it.each([[['--help']], [['-h']], [['help']], [[]]])('explains itself on %j', (args) => {
+  it.each([[['--help']], [['-h']], [['help']], [[]]])('prints help for %j', (args) => {
     const { status, stdout } = kv(args);
 
     expect(stdout).toContain('USAGE');
@@ -82,7 +82,7 @@ describe('the program', () => {
     expect(kv(['nonsense']).status).toBe(2);
   });
 
-  it('ends quietly when the reader of its output is gone', async () => {
+  it('exits quietly when its output pipe is closed', async () => {
     const child = spawn(process.execPath, ['bin/run.js', 'help'], { cwd: root });
     let stderr = '';
     child.stderr.setEncoding('utf8').on('data', (text: string) => (stderr += text));

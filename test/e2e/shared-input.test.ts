@@ -7,14 +7,20 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 
 const root = fileURLToPath(new URL('../..', import.meta.url));
 
-/** Repeats each line of its standard input, while the command runs in the background with the same input, as in a loop of bash. */
+/**
+ * Echoes each line of standard input while the command runs in the background with the same input,
+ * as in a bash loop.
+ */
 const SHELL = 'exec 3<&0; "$@" <&3 & while read -r line; do echo "$line"; done; kill $!; wait';
 
 /** Enough for one of the shell's reads to find the pipe empty. */
 const LINES = Array.from({ length: 30 }, (_, i) => `line ${i}`);
 
 describe('a command in the background', () => {
-  /** Takes connections and never answers, so that the command still runs while the shell reads. */
+  /**
+   * Accepts connections but never responds, so that the command keeps running while the shell
+   * reads.
+   */
   const silent = createServer();
   let endpoint = '';
 

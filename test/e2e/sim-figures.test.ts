@@ -10,14 +10,14 @@ interface Document {
 async function documentOf(...args: readonly string[]): Promise<Document> {
   const run = await runKv([...args, '--json']);
   expect(run).toMatchObject({ code: 0, stderr: '' });
-  // The one document on standard output; its shape is asserted by each test.
+  // Standard output holds one document, whose shape each test asserts.
   return JSON.parse(run.stdout) as Document;
 }
 
 describe('kv sim ring', () => {
   const small = ['sim', 'ring', '--nodes', '6', '--vnodes', '8'];
 
-  it('prints a table for people, and the same facts for programs', async () => {
+  it('prints a table, and the same data as JSON', async () => {
     const { code, stdout } = await runKv(small);
     expect(code).toBe(0);
     expect(stdout).toMatch(
@@ -30,7 +30,7 @@ describe('kv sim ring', () => {
     expect(result).toHaveProperty('random.fatalPairs');
   });
 
-  it('refuses what no ring can be, in one line and with exit code 2', async () => {
+  it('rejects an impossible ring with a one-line error and exit code 2', async () => {
     const { code, stdout, stderr } = await runKv([...small, '--rf', '7']);
     expect({ code, stdout }).toEqual({ code: 2, stdout: '' });
     expect(stderr).toMatch(/^Error: --rf takes a number from 1 to 6, not "7"\n/);
@@ -38,7 +38,7 @@ describe('kv sim ring', () => {
 });
 
 describe('kv sim gossip', () => {
-  it('prints a row for each loss, the same for the same seed in any process', async () => {
+  it('prints a row per loss rate, and the same results for a seed in any process', async () => {
     const args = ['sim', 'gossip', '-n', '6', '--loss', '0,20', '--minutes', '0.1', '--seed', '5'];
     const { stdout } = await runKv(args);
     expect(stdout).toMatch(/\n +0% +\d.*\n +20% +\d/);
@@ -50,14 +50,14 @@ describe('kv sim gossip', () => {
     expect(withoutCpu(first.result)).toEqual(withoutCpu(second.result));
   });
 
-  it('refuses more nodes than it can hold, with exit code 2', async () => {
+  it('rejects too many nodes with exit code 2', async () => {
     const { code, stderr } = await runKv(['sim', 'gossip', '--nodes', '20000']);
     expect(code).toBe(2);
     expect(stderr).toMatch(/^Error: --nodes takes a number from 2 to 10000, not "20000"\n/);
   });
 });
 
-/** A result without the times that it took, which no seed decides. */
+/** Zeroes the CPU times in a result, because the seed does not determine them. */
 function withoutCpu(result: object): unknown {
   return JSON.parse(
     JSON.stringify(result, (name, value: unknown) => (name.startsWith('cpuMs') ? 0 : value)),

@@ -38,7 +38,7 @@ async function document(...args: readonly string[]): Promise<Document['result']>
 }
 
 describe('kv sim run', () => {
-  it('gives one trace for one seed, in any process', async () => {
+  it('produces the same trace for a seed in any process', async () => {
     const first = await document('--seed', '42');
     const second = await document('--seed', '42');
     expect(first.traceHash).toMatch(/^[0-9a-f]{16}$/);
@@ -49,32 +49,32 @@ describe('kv sim run', () => {
     expect(first.virtualToReal).toBeGreaterThan(1);
   });
 
-  it('runs a range, one trace each', async () => {
+  it('runs a range of seeds, each with a different trace', async () => {
     const { runs, seeds } = await document('--seeds', '7..9');
     expect(runs.map(({ seed }) => seed)).toEqual([7, 8, 9]);
     expect(new Set(runs.map(({ traceHash }) => traceHash)).size).toBe(3);
     expect(seeds).toBe(3);
   });
 
-  it('gives the same whether one or two run at once', async () => {
+  it('produces the same results with one job or two', async () => {
     const { runs: alone } = await document('--seeds', '7..10', '--jobs', '1');
     const { runs: atOnce, ...rest } = await document('--seeds', '7..10', '--jobs', '2');
     expect(atOnce).toEqual(alone);
     expect(rest).toMatchObject({ jobs: 2 });
   });
 
-  it.each(['1', '2'])('says where to go on when %s at once are interrupted', async (jobs) => {
+  it.each(['1', '2'])('reports where to resume after an interrupt with --jobs %s', async (jobs) => {
     const range = ['--seeds', '1..1000', '--jobs', jobs];
     const child = startKv(['sim', 'run', ...SHORT, '-o', 'ndjson', ...range]);
     child.stdout.once('data', () => child.kill('SIGINT'));
     const [notes] = await Promise.all([text(child.stderr), once(child, 'exit')]);
-    const [, done, next] = /after (\d+) of 1000 .* go on with --seeds (\d+)/.exec(notes) ?? [];
+    const [, done, next] = /after (\d+) of 1000 .* continue with --seeds (\d+)/.exec(notes) ?? [];
     expect(child.exitCode).toBe(130);
     expect(Number(done)).toBeGreaterThan(0);
     expect(Number(next)).toBe(Number(done) + 1);
   });
 
-  it('prints a document for each seed as it ends, and one of all, where lines are asked for', async () => {
+  it('prints a document per seed and a summary with -o ndjson', async () => {
     const run = await runKv(['sim', 'run', ...SHORT, '-o', 'ndjson', '--seeds', '7..8']);
     const lines = run.stdout.trimEnd().split('\n');
     const results = lines.map((line) => (JSON.parse(line) as Document).result);
@@ -85,7 +85,7 @@ describe('kv sim run', () => {
     ]);
   });
 
-  it('plays a scenario, whose size the flags may change', async () => {
+  it('runs a scenario file', async () => {
     const file = join(folder, 'one-crash.txt');
     await writeFile(file, 'nodes 3\nclients 2\nminutes 1\n\nat 12s crash n2 for 5s\n');
     const run = await runKv(['sim', 'run', '--seed', '1', '--faults', file]);
@@ -96,9 +96,9 @@ describe('kv sim run', () => {
 
   it.each([
     [['--seed', 'x'], /--seed takes whole numbers from 0 to 4294967295, such as 42, not "x"/],
-    [['--seeds', '9..1'], /--seeds ends before it begins: 9\.\.1/],
+    [['--seeds', '9..1'], /--seeds ends before it starts: 9\.\.1/],
     [['--seeds', '5'], /--seeds takes a range such as 1\.\.100, not "5"/],
-    [['--seed', '1', '--seeds', '1..2'], /exclude each other/],
+    [['--seed', '1', '--seeds', '1..2'], /cannot be used together/],
     [['--nodes', '2'], /--nodes takes a number from 3 to 100, not "2"/],
     [['--clients', '0'], /--clients takes a number from 1 to 100, not "0"/],
     [['--jobs', '0'], /--jobs takes a number from 1 to 256, not "0"/],
@@ -108,7 +108,7 @@ describe('kv sim run', () => {
     [['--nodes', '3.5'], /--nodes takes a whole number, not 3\.5/],
     [
       ['--faults', 'nowhere.txt'],
-      /--faults takes none, light, heavy, or a scenario file; there is no file "nowhere\.txt"/,
+      /--faults takes none, light, heavy, or a scenario file; file "nowhere\.txt" not found/,
     ],
   ])('refuses %j in one line', async (args, message) => {
     const run = await runKv(['sim', 'run', ...args]);
@@ -117,19 +117,19 @@ describe('kv sim run', () => {
     expect(run.stdout).toBe('');
   });
 
-  it('refuses flags that leave a machine of the scenario out', async () => {
+  it('rejects flags that exclude a machine the scenario needs', async () => {
     const file = join(folder, 'small.txt');
     await writeFile(file, 'nodes 5\nminutes 0.5\nat 5s crash n5 for 3s\n');
     const run = await runKv(['sim', 'run', '--faults', file, '--nodes', '3']);
     expect(run.code).toBe(2);
-    expect(run.stderr).toContain('needs n5, and there are 3 nodes');
+    expect(run.stderr).toContain('needs n5, but the run has 3 nodes');
   });
 
-  it('refuses a scenario that does not fit, with its line', async () => {
+  it('rejects an invalid scenario with the line number', async () => {
     const file = join(folder, 'bad.txt');
     await writeFile(file, 'nodes 5\nat 12s crash n9 for 5s\n');
     const run = await runKv(['sim', 'run', '--faults', file]);
     expect(run.code).toBe(2);
-    expect(run.stderr).toContain(`${file}: line 2: "n9" does not fit`);
+    expect(run.stderr).toContain(`${file}: line 2: "n9" is not valid`);
   });
 });

@@ -3,28 +3,28 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { StagedProcess, type ProcessEnd, type SpawnOptions } from './staged-process.js';
 
-/** What a command that has ended said. */
+/** The exit status and output of a command. */
 export interface CommandEnd extends ProcessEnd {
   readonly stdout: string;
   readonly stderr: string;
 }
 
-/** The processes and files of one test file: `clear` leaves none of them. */
+/** The processes and files of one test file. `clear` removes them all. */
 export class Stage {
   readonly dir = mkdtempSync(join(tmpdir(), 'kv-e2e-'));
   readonly #processes: StagedProcess[] = [];
 
-  /** Starts `kv` and keeps it. */
+  /** Starts `kv` and tracks the process. */
   kv(args: readonly string[], options: Omit<SpawnOptions, 'home'> = {}): StagedProcess {
     return this.#keep(StagedProcess.kv(args, { ...options, home: this.dir }));
   }
 
-  /** Starts any program and keeps it. */
+  /** Starts any program and tracks the process. */
   run(command: readonly string[], options: Omit<SpawnOptions, 'home'> = {}): StagedProcess {
     return this.#keep(StagedProcess.run(command, { ...options, home: this.dir }));
   }
 
-  /** Runs `kv` to its end. */
+  /** Runs `kv` until it exits. */
   async command(
     args: readonly string[],
     options: Omit<SpawnOptions, 'home'> = {},
@@ -34,14 +34,14 @@ export class Stage {
     return { ...end, stdout: process.stdout, stderr: process.stderr };
   }
 
-  /** Runs `kv ... --json` to its end, and gives its document. */
+  /** Runs `kv ... --json` until it exits, and parses the output. */
   async json(args: readonly string[]): Promise<JsonEnd> {
     const end = await this.command([...args, '--json']);
-    // Every command prints this envelope; each test looks at what it needs of it.
+    // Every command prints this envelope. Each test asserts the fields that it uses.
     return { ...end, document: JSON.parse(end.stdout) as JsonEnd['document'] };
   }
 
-  /** Ends all processes, and deletes all files. */
+  /** Kills all processes and deletes all files. */
   async clear(): Promise<void> {
     await Promise.all(this.#processes.map((process) => process.kill()));
     rmSync(this.dir, { recursive: true, force: true });

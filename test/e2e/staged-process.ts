@@ -6,7 +6,7 @@ import { fileURLToPath } from 'node:url';
 /** The root of the project: where `npm` and `bin/run.js` are run. */
 export const ROOT = fileURLToPath(new URL('../..', import.meta.url));
 
-/** A line that has not come after this time does not come. */
+/** How long to wait for a line of output. */
 const LINE_MS = 40_000;
 
 export interface ProcessEnd {
@@ -15,12 +15,12 @@ export interface ProcessEnd {
 }
 
 export interface SpawnOptions {
-  /** Added to an environment that has nothing but a path and a home. */
+  /** Variables to add to a minimal environment. */
   readonly env?: Readonly<Record<string, string>> | undefined;
-  /** A directory of the test: home, state and temporary files go there. */
+  /** The test directory for home, state and temporary files. */
   readonly home: string;
   readonly stdin?: string | undefined;
-  /** The root of the project, if absent. */
+  /** Defaults to the project root. */
   readonly cwd?: string | undefined;
 }
 
@@ -30,7 +30,7 @@ interface LineWaiter {
   readonly ended: (error: Error) => void;
 }
 
-/** A process whose lines can be waited for, past ones too, and which ends at the latest with its test file. */
+/** A child process with output lines that a test can wait for. It never outlives its test file. */
 export class StagedProcess {
   readonly ended: Promise<ProcessEnd>;
   readonly #child: ChildProcess;
@@ -47,7 +47,7 @@ export class StagedProcess {
     for (const stream of [child.stdout, child.stderr])
       if (stream) createInterface({ input: stream }).on('line', (line) => this.#line(line));
     this.ended = once(child, 'close').then(([code, signal]) => {
-      // What `close` gives, as its documentation says.
+      // These are the documented arguments of the `close` event.
       this.#end = { code: code as number | null, signal: signal as NodeJS.Signals | null };
       for (const waiter of this.#waiters) waiter.ended(this.#missing(waiter.pattern));
       return this.#end;
@@ -87,7 +87,10 @@ export class StagedProcess {
     return this.#stderr;
   }
 
-  /** The first line of output that matches, already said or still to come; fails when the process ends without it. */
+  /**
+   * Returns the first matching line of past or future output. Rejects on a timeout or if the
+   * process exits first.
+   */
   async line(pattern: RegExp): Promise<string> {
     const said = this.#lines.find((line) => pattern.test(line));
     if (said !== undefined) return said;
@@ -105,7 +108,7 @@ export class StagedProcess {
     this.#child.kill(name);
   }
 
-  /** Ends it, if it runs, without asking it. */
+  /** Sends SIGKILL and waits until the process exits. */
   async kill(): Promise<void> {
     this.signal('SIGKILL');
     await this.ended;
@@ -121,9 +124,11 @@ export class StagedProcess {
   }
 
   #missing(pattern: RegExp): Error {
-    const { code, signal } = this.#end ?? { code: 'runs', signal: null };
+    const { code, signal } = this.#end ?? { code: 'running', signal: null };
     const last = this.#lines.slice(-10).join('\n');
-    return new Error(`it (${String(code ?? signal)}) did not say ${String(pattern)}:\n${last}`);
+    return new Error(
+      `the process (${String(code ?? signal)}) did not print ${String(pattern)}:\n${last}`,
+    );
   }
 }
 

@@ -5,7 +5,7 @@ import { describe, expect, it } from 'vitest';
 const root = fileURLToPath(new URL('../..', import.meta.url));
 
 describe('the program', () => {
-  it('starts for --version in less than three times the start of Node.js itself', () => {
+  it('prints --version in less than three times the start-up time of Node.js', () => {
     const fastest = (args: readonly string[]) => {
       const samples = [1, 2, 3, 4, 5].map(() => {
         const started = performance.now();

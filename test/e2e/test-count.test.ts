@@ -25,15 +25,15 @@ describe('the last line of a test run', () => {
   });
 
   it.each<readonly [what: string, files: readonly string[], line: string]>([
-    ['tests that hold', [pass, pass], '2 passed, 0 failed'],
-    ['a test that breaks', [pass, fail], '1 passed, 1 failed'],
+    ['passing tests', [pass, pass], '2 passed, 0 failed'],
+    ['a failing test', [pass, fail], '1 passed, 1 failed'],
     ['a file that cannot be loaded', [pass, "import './missing.js';\n"], '1 passed, 1 failed'],
     [
-      'an error outside every test',
+      'an error outside any test',
       [pass + stray + "it('waits', () => new Promise((r) => setTimeout(r, 50)));\n"],
       '2 passed, 1 failed',
     ],
-    ['tests whose preparation breaks', [pass, setup], '1 passed, 2 failed'],
+    ['tests whose setup fails', [pass, setup], '1 passed, 2 failed'],
   ])('counts %s', async (what, files, line) => {
     const project = join(folder, what.replaceAll(' ', '-'));
     await mkdir(project);

@@ -7,7 +7,7 @@ let nodes: readonly RealNode[];
 
 beforeAll(async () => {
   stage = new Stage();
-  // The mistake: each of them begins a cluster, and both clusters have the default name.
+  // An operator error: each node creates its own cluster, and both have the default name.
   nodes = [await startNode(stage, 'n1', ['--init']), await startNode(stage, 'n2', ['--init'])];
 });
 
@@ -30,7 +30,7 @@ it.each([{ args: [] }, { args: ['--until', 'healthy'] }])(
   },
 );
 
-it('kv status of one of them has no such warning', async () => {
+it('kv status does not warn when its endpoints belong to one cluster', async () => {
   const { stderr } = await stage.command(['status', '-e', nodes[0]?.ready.listen ?? '']);
   expect(stderr).toBe('');
 });

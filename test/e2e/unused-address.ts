@@ -1,10 +1,10 @@
 import { createServer, type AddressInfo } from 'node:net';
 
-/** An address of loopback at which nobody listens: the system has just given it to this process, which has let it go. */
+/** Returns a loopback address with no listener, by binding a free port and releasing it. */
 export async function unusedAddress(): Promise<string> {
   const server = createServer();
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
-  // A TCP server has this kind of address.
+  // A TCP server always has an AddressInfo.
   const { port } = server.address() as AddressInfo;
   await new Promise((resolve) => server.close(resolve));
   return `127.0.0.1:${port}`;

@@ -7,7 +7,7 @@ import { Ballast } from '../../src/node/io/files/ballast.js';
 import { SystemClock } from '../../src/node/io/system-clock.js';
 import { LogRecorder } from '../../src/sim/recorders.js';
 
-it('the ballast is written only on a roomy disk, and deleted only on a full one', async () => {
+it('the ballast is written only when the disk has ample space, and deleted only when it is full', async () => {
   const directory = mkdtempSync(join(tmpdir(), 'kv-ballast-'));
   onTestFinished(() => {
     rmSync(directory, { recursive: true });

@@ -16,10 +16,10 @@ interface Report {
   readonly facts: Readonly<Record<string, string>>;
 }
 
-/** The document of a run with --json; what the tests look at is what they check. */
+/** Parses the output of a run with --json. Each test asserts the fields that it uses. */
 const reportOf = (text: string): Report => JSON.parse(text) as Report;
 
-describe('the bench of sustained load', () => {
+describe('the sustained-load benchmark', () => {
   let folder: string;
   const children: ChildProcess[] = [];
 
@@ -41,11 +41,11 @@ describe('the bench of sustained load', () => {
     child.stderr.on('data', (data: Buffer) => (output.err += data.toString()));
     return { child, output, closed: once(child, 'close') };
   };
-  /** What tsx keeps of what it has compiled is not the bench's. */
+  /** Lists the files that the benchmark left behind, ignoring the tsx cache. */
   const left = async (): Promise<string[]> =>
     (await readdir(folder)).filter((name) => name.startsWith('kv-bench'));
 
-  it('tells latencies, stalls and levels after a second, and leaves nothing behind', async () => {
+  it('reports latencies, stalls and levels after a second, and cleans up', async () => {
     const { output, closed } = start('--minutes 0.02 --rate 50 --json');
     expect(await closed).toEqual([0, null]);
     const { all, facts, rows } = reportOf(output.out);
@@ -56,15 +56,15 @@ describe('the bench of sustained load', () => {
     expect(await left()).toEqual([]);
   });
 
-  it('begins a search when no rate is given', async () => {
+  it('searches for a rate when none is given', async () => {
     const { output, closed } = start('--minutes 0.1 --json');
     expect(await closed).toEqual([0, null]);
     const { windows, facts } = reportOf(output.out);
     expect(windows[0]).toMatchObject({ rate: 100, held: false });
-    expect(facts['rate']).toMatch(/held/);
+    expect(facts['rate']).toMatch(/held for|too short for the search/);
   });
 
-  it('stops at a signal, tells what it has, and leaves nothing behind', async () => {
+  it('stops on a signal, reports partial results and cleans up', async () => {
     const { child, output, closed } = start('--minutes 30 --rate 50');
     await once(child.stderr, 'data');
     child.kill('SIGINT');

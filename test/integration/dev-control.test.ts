@@ -15,7 +15,7 @@ afterEach(() => {
   rmSync(folder, { recursive: true, force: true });
 });
 
-it('whoever waits for the local cluster to grow can stop waiting', async () => {
+it('waiting for the local cluster to grow can be aborted', async () => {
   const path = join(folder, 'control.sock');
   const waiting = new AbortController();
   const server = await serveControl(path, () => {

@@ -21,7 +21,7 @@ describe('the directory of a local cluster', () => {
 
   const supervisor = (fresh: boolean): Supervisor => {
     const unasked = (): never => {
-      throw new KvError('KV_INTERNAL', 'no node may be asked before the directory is checked');
+      throw new KvError('KV_INTERNAL', 'no node may be queried before the directory is checked');
     };
     return new Supervisor({
       dir,
@@ -34,15 +34,20 @@ describe('the directory of a local cluster', () => {
     });
   };
 
-  it.each([false, true])('is never one with files of others in it (--fresh %s)', async (fresh) => {
-    mkdirSync(join(dir, 'n1'));
-    writeFileSync(join(dir, 'n1', 'letter.txt'), 'mine');
+  it.each([false, true])(
+    'is rejected if it contains unrelated files (--fresh %s)',
+    async (fresh) => {
+      mkdirSync(join(dir, 'n1'));
+      writeFileSync(join(dir, 'n1', 'letter.txt'), 'mine');
 
-    await expect(supervisor(fresh).start()).rejects.toMatchObject({ code: 'KV_DATA_DIR_UNUSABLE' });
-    expect(existsSync(join(dir, 'n1', 'letter.txt'))).toBe(true);
-  });
+      await expect(supervisor(fresh).start()).rejects.toMatchObject({
+        code: 'KV_DATA_DIR_UNUSABLE',
+      });
+      expect(existsSync(join(dir, 'n1', 'letter.txt'))).toBe(true);
+    },
+  );
 
-  it('keeps the ports of its members, and says which one is taken', async () => {
+  it('keeps the ports of its members, and reports a port that is in use', async () => {
     const server = createServer();
     const port = await new Promise<number>((resolve) => {
       server.listen(0, '127.0.0.1', () => {
@@ -66,7 +71,7 @@ describe('the directory of a local cluster', () => {
     }
   });
 
-  it('keeps its data, --fresh or not, while a node of an earlier run has them', async () => {
+  it('keeps its data, even with --fresh, while a node of an earlier run holds the lock', async () => {
     const data = join(dir, 'n1', 'data');
     const node = { name: 'n1', state: 'running', listen: '', peer: '', http: '' };
     const state = { version: 1, dir, pid: 1, mode: 'foreground', nodes: [node] };

@@ -23,7 +23,7 @@ const refusal = new KvError('KV_STORE_FAILED', 'The store in /n2 cannot be opene
   hints: ['kv node start --data-dir /n2 --accept-loss', 'kv status'],
 });
 
-/** What `kv node start -o ndjson` says when it cannot start. */
+/** Returns the lines that `kv node start -o ndjson` prints when it cannot start. */
 function told(error: KvError): readonly string[] {
   const document = errorEnvelope('node start', failureOf(error), 0);
   return [JSON.stringify(document), `Error: ${error.message}`];
@@ -33,7 +33,7 @@ function entry(msg: string): string {
   return JSON.stringify({ level: 'info', node: 'n2', msg });
 }
 
-/** Starts a process as n2 that prints lines and ends, and gives why that was no start. */
+/** Starts a stub n2 that prints `lines` and exits, and returns the resulting start error. */
 async function startThatSays(lines: readonly string[], exit: number): Promise<unknown> {
   const binary = join(dir, 'launcher.mjs');
   const text = JSON.stringify(lines.map((line) => `${line}\n`).join(''));
@@ -45,7 +45,7 @@ async function startThatSays(lines: readonly string[], exit: number): Promise<un
   return await node.start([]).catch((error: unknown) => error);
 }
 
-/** What an earlier run has left in the log of n2. */
+/** Appends lines to the log of n2, as if from an earlier run. */
 function earlier(lines: readonly string[]): void {
   const { logFile } = nodePaths(dir, 'n2');
   mkdirSync(join(dir, 'n2'), { recursive: true });
@@ -53,8 +53,8 @@ function earlier(lines: readonly string[]): void {
 }
 
 describe('a node of a local cluster that does not start', () => {
-  it('fails with the error that it told, its code and its advice', async () => {
-    const error = await startThatSays([entry('a compaction has begun'), ...told(refusal)], 74);
+  it('fails with its own error message, code and advice', async () => {
+    const error = await startThatSays([entry('compaction started'), ...told(refusal)], 74);
 
     expect(error).toMatchObject({
       code: 'KV_STORE_FAILED',
@@ -63,7 +63,7 @@ describe('a node of a local cluster that does not start', () => {
     });
   });
 
-  it('is not told with what an earlier run said', async () => {
+  it('is not reported with the error of an earlier run', async () => {
     earlier([...told(refusal), entry('n2 has drained')]);
     const taken = new KvError('KV_ADDRESS_IN_USE', 'cannot listen on 127.0.0.1:7402');
 
@@ -74,18 +74,18 @@ describe('a node of a local cluster that does not start', () => {
     });
   });
 
-  it('is told with the last lines of its log when it has not said why', async () => {
+  it('is reported with the last lines of its log if it printed no error', async () => {
     earlier([...told(refusal), entry('n2 has drained')]);
 
     expect(await startThatSays([entry('starting'), 'Segmentation fault'], 139)).toMatchObject({
       code: 'KV_NOT_READY',
-      message: 'n2 ended: starting | Segmentation fault',
+      message: 'n2 exited: starting | Segmentation fault',
       hints: [`tail ${nodePaths(dir, 'n2').logFile}`],
     });
-    expect(await startThatSays([], 1)).toMatchObject({ message: 'n2 ended' });
+    expect(await startThatSays([], 1)).toMatchObject({ message: 'n2 exited' });
   });
 
-  it('is told with a command to paste when its directory has a space', async () => {
+  it('is reported with a quoted path in the advice if its directory contains a space', async () => {
     dir = join(dir, 'my cluster');
     mkdirSync(dir);
 
@@ -94,7 +94,7 @@ describe('a node of a local cluster that does not start', () => {
     });
   });
 
-  it('is told through the supervisor with its code and its advice', async () => {
+  it('is reported through the supervisor with its code and advice', async () => {
     const socket = join(dir, 'control.sock');
     const server = await serveControl(socket, () => Promise.reject(refusal));
     try {

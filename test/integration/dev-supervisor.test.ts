@@ -10,7 +10,7 @@ import type { NodeView } from '../../src/core/views/node-views.js';
 import { assert } from '../../src/stdx/assert.js';
 import { healthyStatus } from '../unit/cli/example-views.js';
 
-/** In the place of `kv node start`: it is ready at once, and ends a little after it is asked to. */
+/** A stub for `kv node start` that is ready immediately and exits shortly after SIGTERM. */
 const NODE = `
 import { writeFileSync } from 'node:fs';
 process.on('SIGTERM', () => setTimeout(() => process.exit(0), 300));
@@ -31,7 +31,10 @@ afterEach(() => {
   rmSync(folder, { recursive: true, force: true });
 });
 
-/** A supervisor whose nodes never agree: its start goes on until it is stopped. `asked` is called when all of them run. */
+/**
+ * Returns a supervisor whose nodes never agree, so `start` blocks until `stop`. Calls `asked` once
+ * all nodes are running.
+ */
 function supervisor(asked: () => void): Supervisor {
   return supervisorWith(
     (_endpoints, _accept, { signal }) =>
@@ -52,7 +55,7 @@ function supervisorWith(until: ClusterProbe['until']): Supervisor {
     mode: 'foreground',
     binary: join(folder, 'node.mjs'),
     probe: {
-      status: () => Promise.reject(new KvError('KV_UNREACHABLE', 'no node answers')),
+      status: () => Promise.reject(new KvError('KV_UNREACHABLE', 'no node responded')),
       until,
     },
     onDown: () => undefined,
@@ -60,7 +63,7 @@ function supervisorWith(until: ClusterProbe['until']): Supervisor {
 }
 
 describe('a local cluster', () => {
-  it('that is started twice at once has one supervisor, which is the one that answers', async () => {
+  it('started twice concurrently has one supervisor, which owns the control socket', async () => {
     let running = (): void => undefined;
     const allRun = new Promise<void>((resolve) => {
       running = resolve;
@@ -81,9 +84,9 @@ describe('a local cluster', () => {
     await Promise.all(starts);
   });
 
-  it('is up when its own nodes serve, also where another one that has joined is down', async () => {
+  it('is up when its own nodes are serving, even if an external member is down', async () => {
     const [up] = healthyStatus.nodes;
-    assert(up !== undefined, 'somebody is up');
+    assert(up !== undefined, 'a node is up');
     const named = (name: string): NodeView => ({ ...up, name });
     const away: NodeView = { ...named('n9'), liveness: 'down', report: undefined };
     const ring = { ...healthyStatus.ring, agreed: 2, asked: 2 };
@@ -98,7 +101,7 @@ describe('a local cluster', () => {
     expect(told).toEqual([true, false]);
   });
 
-  it('starts no node while it stops', async () => {
+  it('starts no node while it is stopping', async () => {
     let running = (): void => undefined;
     const allRun = new Promise<void>((resolve) => {
       running = resolve;

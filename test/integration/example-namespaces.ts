@@ -35,7 +35,7 @@ export const NAMESPACE_CHANGED: NamespaceChanged = {
 const { replication, defaultTtlMs } = ORDERS;
 const spec = { name: 'orders', mode: 'lww', defaultLevel: 'all' } as const;
 
-/** What a client may ask for, with all that it can say. */
+/** Every kind of namespace change, covering all fields. */
 export const NAMESPACE_CHANGES: readonly NamespaceChange[] = [
   { action: 'create', namespace: { ...spec, replication, defaultTtlMs } },
   { action: 'create', namespace: { ...spec, replication: undefined, defaultTtlMs: undefined } },

@@ -20,7 +20,7 @@ const CHANGES: readonly PlannedChangeView[] = [
   },
 ];
 
-/** A node that gets ranges, and has said how far it is; and one that has not answered. */
+/** A node that gains ranges and has reported its progress, and a node that has not responded. */
 const NODES: readonly PlanNodeView[] = [
   {
     node: 'n4',
@@ -34,7 +34,7 @@ const NODES: readonly PlanNodeView[] = [
     diskFreeBytes: 2 ** 40,
     report: {
       ...{ plan: 12, stepEpoch: 14, isDone: false, ranges: 384, rangesDone: 240 },
-      ...{ movedBytes: 5_000_000_000, waitsFor: 'the step to be applied by n2' },
+      ...{ movedBytes: 5_000_000_000, waitsFor: 'n2 to apply the step' },
       slowedBy: 'n2 keeps clients waiting',
       streams: [
         {
@@ -53,7 +53,10 @@ const NODES: readonly PlanNodeView[] = [
   },
 ];
 
-/** What is staged beside a plan that runs: more than there ever is at once, so that all of it travels. */
+/**
+ * A view with both staged changes and a running plan. That never happens in practice, but it covers
+ * every field.
+ */
 export const TOPOLOGY: TopologyView = {
   viewedFrom: 'n1',
   cluster: 'dev',
@@ -64,7 +67,7 @@ export const TOPOLOGY: TopologyView = {
     step: 'write-both',
     paused: true,
     changes: CHANGES.slice(0, 1),
-    waitsFor: 'n4: the step to be applied by n2',
+    waitsFor: 'n4: n2 to apply the step',
     driver: 'n1',
     pausedFor: 'n4',
     stalledMs: 1_250.5,
@@ -78,13 +81,13 @@ export const TOPOLOGY: TopologyView = {
     movedMs: 134_000.5,
     nodes: NODES,
     checks: [
-      { name: 'running', passed: true, message: 'no other plan runs' },
-      { name: 'disk', passed: false, message: 'n4 would get 8 GiB and has 1 GiB free' },
+      { name: 'running', passed: true, message: 'no other plan is running' },
+      { name: 'disk', passed: false, message: 'n4 has 1 GiB free but would receive up to 8 GiB' },
     ],
   },
 };
 
-/** Each with another strictness, and with and without being begun at once. */
+/** Topology requests that vary in check level and in whether they commit immediately. */
 export const TOPOLOGY_ORDERS: readonly TopologyOrder[] = (
   [
     { action: 'leave', node: 'n2' },

@@ -12,7 +12,8 @@ import type { StatusView } from '../../src/core/views/status-views.js';
 import type { TraceView } from '../../src/core/views/trace-views.js';
 import { TOPOLOGY } from './example-topology.js';
 
-// Every field differs from its default, and every optional one is there once and missing once: what does not travel, shows.
+// Every field differs from its default, and every optional field is present once and absent once,
+// so the tests detect a field that is lost in transit.
 
 const sighting: SightingView = {
   nodeId: '0000000000000002',
@@ -97,7 +98,7 @@ const node: NodeView = {
   liveness: 'up',
   membership: 'joining',
   forMs: 5000.5,
-  reason: 'heartbeats arrive',
+  reason: 'sends heartbeats',
   viewing: true,
   address: '127.0.0.1:7401',
   peerAddress: '127.0.0.1:8401',
@@ -128,7 +129,7 @@ const silentNode: NodeView = {
   error: { code: 'KV_UNREACHABLE', message: 'connection refused' },
 };
 
-/** `Status` with a node that answered and one that did not. */
+/** `Status` with one node that responded and one that did not. */
 export const STATUS: StatusView = {
   clusterId: '00000000000000c1',
   cluster: 'dev',
@@ -189,7 +190,7 @@ export const RING: RingView = {
   ranges: [{ start: 0xffff_f000, end: 4096, replicas: ['n1', 'n2', 'n3'] }],
 };
 
-/** `Owners` of a key that is on one replica, corrupt on another, and unknown on a third. */
+/** `Owners` of a key that is present on one replica and unknown on another. */
 export const OWNERS: OwnersView = {
   viewedFrom: 'n1',
   key: Uint8Array.of(0, 255, 1),
@@ -227,7 +228,7 @@ export const OWNERS: OwnersView = {
   ],
 };
 
-/** `Gossip` with an observer that did not answer. */
+/** `Gossip` with an observer that did not respond. */
 export const GOSSIP: GossipView = {
   viewedFrom: 'n1',
   round: 99,
@@ -258,7 +259,7 @@ export const NODE: NodeDetailView = {
   storage: [{ name: 'leveldb.num-files-at-level0', value: '2' }],
 };
 
-/** Events of each severity. */
+/** Events of different severities. */
 export const EVENTS: readonly EventView[] = [
   {
     sequence: 1,
@@ -312,7 +313,7 @@ export const DESCRIBE: DescribeView = {
   ],
 };
 
-/** A trace with a step that did not end. */
+/** A trace with an unfinished step. */
 export const TRACE: TraceView = {
   operation: 'put',
   coordinator: 'n1',

@@ -23,7 +23,10 @@ const FOUND = {
   trace: undefined,
 } as const;
 
-/** Serves sessions as the first release did: it names no cluster, and may drop an operation that it has no time for. */
+/**
+ * Serves sessions like the first release, which sends no cluster id and may drop an operation that
+ * runs out of time.
+ */
 function serveSessions(listener: GrpcListener, drops: (key: string) => boolean): void {
   listener.server.addService(
     { session: rawMethod(KvService.session) },
@@ -41,7 +44,7 @@ function serveSessions(listener: GrpcListener, drops: (key: string) => boolean):
   );
 }
 
-it('an operation that a node of the first release has dropped is sent again, while it answers others', async () => {
+it('the client resends an operation that a first-release node dropped while serving others', async () => {
   const env = realEnv();
   const listener = new GrpcListener('client', env);
   let dropped = 0;

@@ -12,7 +12,7 @@ import { openClientPort, type ClientPort, type ClientPortOptions } from './grpc-
 
 const TICK: WatchTick = { status: STATUS, ring: RING, gossip: GOSSIP, events: EVENTS };
 
-describe('the administrative questions over gRPC', () => {
+describe('admin calls over gRPC', () => {
   const ports: ClientPort[] = [];
 
   afterEach(() => {
@@ -25,7 +25,7 @@ describe('the administrative questions over gRPC', () => {
     return port;
   }
 
-  it('bring every view whole', async () => {
+  it('deliver every view unchanged', async () => {
     const asked: unknown[] = [];
     const keep = (...question: unknown[]): void => void asked.push(question);
     const { connection } = await open({
@@ -82,7 +82,7 @@ describe('the administrative questions over gRPC', () => {
     ]);
   });
 
-  it('bring a coded error with all that it says', async () => {
+  it('deliver a coded error with all its fields', async () => {
     const error = new KvError('KV_NOT_READY', 'draining', {
       hints: ['kv status'],
       replicas: [{ node: 'n1', state: 'down', detail: undefined }],
@@ -97,7 +97,7 @@ describe('the administrative questions over gRPC', () => {
     });
   });
 
-  it('give the node what is left of the deadline, and give up when it passes', async () => {
+  it('pass the remaining time to the node, and time out at the deadline', async () => {
     const seen: number[] = [];
     const { connection } = await open({
       admin: {
@@ -115,7 +115,7 @@ describe('the administrative questions over gRPC', () => {
     expect(seen[0]).toBeLessThanOrEqual(200);
   });
 
-  it('are answered only to a caller that may ask', async () => {
+  it('are rejected if the caller lacks the role', async () => {
     const { connection } = await open({
       identify: () => ({ kind: 'client', id: 'mallory', roles: ['reader', 'writer'] }),
     });
@@ -133,7 +133,7 @@ describe('the administrative questions over gRPC', () => {
       await expect(ask()).rejects.toMatchObject({ code: 'KV_FORBIDDEN' });
   });
 
-  it('watch brings tick after tick until it is aborted, and then ends quietly', async () => {
+  it('stream watch ticks until aborted, then end without an error', async () => {
     let given: unknown;
     const ended: boolean[] = [];
     const { connection, server } = await open({
@@ -163,7 +163,7 @@ describe('the administrative questions over gRPC', () => {
     [1, 100],
     [250.5, 251],
     [0xffff_ffff, 3_600_000],
-  ])('watch asked for every %i ms brings a tick every %i ms', async (intervalMs, served) => {
+  ])('adjust a watch interval of %i ms to %i ms', async (intervalMs, served) => {
     const given: unknown[] = [];
     const { connection } = await open({
       admin: {
@@ -179,7 +179,7 @@ describe('the administrative questions over gRPC', () => {
     abort.abort();
   });
 
-  it('leave it open whether an order was carried out whose answer is lost, and not when it was never sent', async () => {
+  it('report a change as unknown if its response is lost, and as not applied if it was never sent', async () => {
     const never = (): Promise<never> => new Promise(() => undefined);
     const admin = { drain: never, changeNamespace: never, status: never };
     const { connection, server } = await open({ admin });
@@ -194,7 +194,7 @@ describe('the administrative questions over gRPC', () => {
     await expect(connection.drain(true, 2_000)).rejects.toMatchObject(refused);
   });
 
-  it('watch fails when the node goes away', async () => {
+  it('fail a watch when the node disconnects', async () => {
     const { connection, server } = await open({ admin: { watch: () => endless() } });
     const signal = new AbortController().signal;
     const ticks = connection.watch({ intervalMs: 1_000 }, signal)[Symbol.asyncIterator]();
@@ -206,7 +206,7 @@ describe('the administrative questions over gRPC', () => {
     await expect(reading).rejects.toMatchObject({ code: 'KV_UNREACHABLE' });
   });
 
-  it('watch is served to so many readers and no more', async () => {
+  it('limit the number of concurrent watches', async () => {
     const { connection, server } = await open({ admin: { watch: () => endless() } });
     const abort = new AbortController();
     setMaxListeners(0, abort.signal);
@@ -220,21 +220,21 @@ describe('the administrative questions over gRPC', () => {
     abort.abort();
   });
 
-  it('refuse an answer with a word that this version does not know', async () => {
+  it('reject a response with an unknown enum value', async () => {
     const odd = { ...STATUS, health: 'PURPLE' } as unknown as typeof STATUS;
     const { connection } = await open({ admin: { status: async () => odd } });
     await expect(connection.status(5_000)).rejects.toMatchObject({ code: 'KV_NOT_A_KV_NODE' });
   });
 });
 
-/** Ticks as fast as they are taken. */
+/** Yields ticks as fast as they are consumed. */
 async function* endless(): AsyncGenerator<WatchTick> {
   yield TICK;
   await nextTurn();
   yield* endless();
 }
 
-/** The first tick; the watch goes on. */
+/** Returns the first tick and leaves the watch open. */
 function first(ticks: AsyncIterable<WatchTick>): Promise<IteratorResult<WatchTick>> {
   return ticks[Symbol.asyncIterator]().next();
 }

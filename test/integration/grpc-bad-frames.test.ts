@@ -13,7 +13,7 @@ import { RawStream, sendRaw } from './raw-peer.js';
 
 const PREFACE = 'PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n';
 
-/** A frame that says more than it holds. */
+/** Returns a frame that is shorter than its declared length. */
 function truncatedOp(): Uint8Array {
   const writer = new ProtoWriter(64);
   const request = { kind: 'get', namespace: 'default', level: 'quorum', trace: false } as const;
@@ -21,15 +21,15 @@ function truncatedOp(): Uint8Array {
   return writer.finish().subarray(0, -3);
 }
 
-/** Many fields, as small as they can be. */
+/** Returns a frame that repeats a tiny field 20,000 times. */
 function crowded(field: readonly number[]): Buffer {
   return Buffer.alloc(field.length * 20_000, Buffer.from(field));
 }
 
-/** Operations that say only that they are a get. */
+/** Get operations with no other fields. */
 const CROWDED_OPS = crowded([10, 2, 16, 1]);
 
-describe('a node to which somebody sends what is no frame', () => {
+describe('a node that receives malformed frames', () => {
   let peer: OpenPeer;
   let client: ClientPort;
   const raw: RawStream[] = [];
@@ -57,7 +57,7 @@ describe('a node to which somebody sends what is no frame', () => {
     expect(badFrames(of)).toBe(times);
   };
 
-  /** The node lives: another peer, and another client, are served. */
+  /** Checks that the node still serves another peer and another client. */
   async function lives(): Promise<void> {
     const other = await openPeer('a');
     const link = other.transport.link(peer.address);
@@ -73,7 +73,7 @@ describe('a node to which somebody sends what is no frame', () => {
     ['another protocol', 'GET / HTTP/1.1\r\nHost: x\r\n\r\n'],
     ['noise', Buffer.alloc(500, 0xfe)],
     ['noise after the preface', Buffer.concat([Buffer.from(PREFACE), Buffer.alloc(200, 0xff)])],
-  ])('ends the connection at %s, counts it, and lives', async (_, bytes) => {
+  ])('closes the connection on %s, counts it and keeps serving', async (_, bytes) => {
     await sendRaw(peer.address.port, bytes);
     await counted(peer, 1);
     await sendRaw(client.port, bytes);
@@ -84,16 +84,16 @@ describe('a node to which somebody sends what is no frame', () => {
   it.each([
     ['noise', Buffer.alloc(64, 0xff)],
     ['a truncated frame', truncatedOp()],
-    ['a frame over the size of frames', Buffer.alloc(1024 * 1024)],
-    ['a frame of too many operations', CROWDED_OPS],
+    ['an oversized frame', Buffer.alloc(1024 * 1024)],
+    ['a frame with too many operations', CROWDED_OPS],
     [
-      'such a frame in a chunk',
+      'a chunked frame with too many operations',
       cutIntoChunks(CROWDED_OPS, 1, {
         chunkField: SESSION_CHUNK_FIELD,
         messageBytes: LIMITS.streamMessageBytes,
       })[0]!,
     ],
-  ])('ends a session at %s, counts it, and lives', async (_, bytes) => {
+  ])('closes the session on %s, counts it and keeps serving', async (_, bytes) => {
     const stream = open(client.port, KvService.session.path);
     stream.send(bytes);
     expect((await stream.ended).code).not.toBe(0);
@@ -103,10 +103,10 @@ describe('a node to which somebody sends what is no frame', () => {
   });
 
   it.each([PeerService.data.path, PeerService.control.path])(
-    'ends %s without a hello, with a broken one, and with noise after it',
+    'closes %s if the hello is missing, malformed or followed by noise',
     async (path) => {
       const noise = Buffer.alloc(8, 0xff);
-      // A field that nobody knows is passed over, but not any number of them.
+      // Unknown fields are skipped, but only up to a limit.
       const frames = [[Buffer.alloc(0)], [noise], [hello(), noise], [hello(), crowded([122, 0])]];
       for (const [index, sent] of frames.entries()) {
         const stream = open(peer.address.port, path);
@@ -119,7 +119,7 @@ describe('a node to which somebody sends what is no frame', () => {
     },
   );
 
-  it('ends and counts a message over the limit of gRPC', async () => {
+  it('rejects and counts a message over the gRPC size limit', async () => {
     const data = open(peer.address.port, PeerService.data.path);
     data.send(hello());
     data.send(Buffer.alloc(LIMITS.grpcReceiveBytes + 1));
@@ -132,7 +132,7 @@ describe('a node to which somebody sends what is no frame', () => {
     await lives();
   });
 
-  it('counts no client that only goes away', async () => {
+  it('does not count a client that merely disconnects', async () => {
     const stream = open(client.port, KvService.session.path);
     await new Promise((resolve) => stream.call.on('metadata', resolve));
     stream.close();
@@ -144,7 +144,7 @@ describe('a node to which somebody sends what is no frame', () => {
     expect(badFrames(client)).toBe(0);
   });
 
-  it('breaks off with a peer that answers garbage, and counts it', async () => {
+  it('disconnects from a peer that replies with garbage, and counts it', async () => {
     const asker = await openPeer('a');
     const impostor = await openClientPort({ peerNoise: Buffer.alloc(8, 0xff) });
     const link = asker.transport.link({ host: '127.0.0.1', port: impostor.port });

@@ -16,11 +16,11 @@ const GET: ClientRequest = {
   trace: false,
 };
 
-/** More than the network takes of a stream that nobody reads. */
+/** Enough responses to overflow the network buffers of an unread stream. */
 const OPERATIONS = 240;
 const VALUE = new Uint8Array(50 * 1024);
 
-describe('a drain of a node whose client is slow to take its answers', () => {
+describe('draining a node with a slow client', () => {
   let port: ClientPort;
   let stream: RawStream;
 
@@ -56,7 +56,7 @@ describe('a drain of a node whose client is slow to take its answers', () => {
   const answers = (): number =>
     stream.received.reduce((sum, frame) => sum + decodeServerFrame(frame).results.length, 0);
 
-  it('waits until they are taken', async () => {
+  it('waits until the client has read all responses', async () => {
     const drained = port.server.drain(60_000);
     stream.call.resume();
     await drained;
@@ -64,8 +64,8 @@ describe('a drain of a node whose client is slow to take its answers', () => {
     expect(answers()).toBe(OPERATIONS);
   });
 
-  it('leaves it those that are on their way when its time is over', async () => {
-    // The turn in which they are written, as many as the stream takes.
+  it('still delivers the responses in transit when it times out', async () => {
+    // Wait for the event-loop turn that writes as many responses as the stream accepts.
     await nextTurn();
     await nextTurn();
     await port.server.drain(0);

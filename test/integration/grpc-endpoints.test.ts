@@ -46,7 +46,7 @@ describe('an address where no node serves clients', () => {
     return [asked, operated];
   }
 
-  it('is told as no kv node when it speaks something else', async () => {
+  it('is reported as not a kv node if it speaks another protocol', async () => {
     const http = createHttpServer((_, response) => response.end('hello'));
     const text = createServer((socket) => {
       socket.on('error', () => undefined);
@@ -57,14 +57,14 @@ describe('an address where no node serves clients', () => {
         expect(failure).toMatchObject({ code: 'KV_NOT_A_KV_NODE', outcome: 'not_applied' });
   });
 
-  it('is told as no kv node when it is the peer port', async () => {
+  it('is reported as not a kv node if it is the peer port', async () => {
     const peer = await openPeer('n1');
     for (const failure of await failures(peer.address.port))
       expect(failure).toMatchObject({ code: 'KV_NOT_A_KV_NODE' });
     await peer.transport.close();
   });
 
-  it('is told as unreachable when nobody listens, or nobody answers', async () => {
+  it('is reported as unreachable if it is closed or silent', async () => {
     const silent = createServer((socket) => socket.on('error', () => undefined));
     const closed = createServer();
     const closedPort = await listen(closed);
@@ -79,7 +79,7 @@ describe('an address where no node serves clients', () => {
       expect(failure).toMatchObject({ code: 'KV_UNREACHABLE' });
   });
 
-  it('is dialled again and again over one socket while it stays silent', async () => {
+  it('is redialled over a single socket while it stays silent', async () => {
     let accepted = 0;
     const silent = createServer((socket) => {
       accepted += 1;
@@ -105,7 +105,7 @@ describe('an address where no node serves clients', () => {
     connection.close();
   });
 
-  it('cannot be listened on when it is taken', async () => {
+  it('cannot be bound if it is in use', async () => {
     const port = await listen(createServer());
     const facade = { execute: () => undefined } as never;
     const server = new GrpcClientServer({ ...realEnv(), facade });

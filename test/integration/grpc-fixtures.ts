@@ -23,7 +23,7 @@ import { utf8Encode } from '../../src/stdx/bytes.js';
 const STAMP = { ms: 1_767_225_600_123, logical: 7 };
 const LOOPBACK = { host: '127.0.0.1', port: 0 };
 
-/** A read of some key. */
+/** A sample read request. */
 export const READ: ReadRequest = {
   kind: 'read',
   epoch: 5,
@@ -33,7 +33,7 @@ export const READ: ReadRequest = {
   stamp: STAMP,
 };
 
-/** The real clock and random numbers, with metrics and a log that can be read. */
+/** Returns an environment with the real clock and randomness that records metrics and logs. */
 export function realEnv(): Omit<ClientServerEnv, 'facade'> & {
   metrics: MetricsRecorder;
   random: SystemRandom;
@@ -52,11 +52,11 @@ export interface OpenPeer {
   readonly address: PeerAddress;
   readonly metrics: MetricsRecorder;
   readonly listener: 'peer';
-  /** Requests that its handler has seen, and how it answers. */
+  /** The number of requests received, and the reply to send. */
   readonly node: { seen: number; reply: DataReply | undefined };
 }
 
-/** Opens a peer that admits everybody and answers every request alike. */
+/** Opens a peer that admits every node and sends the same reply to every request. */
 export async function openPeer(name: string): Promise<OpenPeer> {
   const env = realEnv();
   const transport = new GrpcTransport(env);
@@ -92,14 +92,14 @@ export async function openPeer(name: string): Promise<OpenPeer> {
   return { transport, address, metrics: env.metrics, listener: 'peer', node };
 }
 
-/** A client port on a free port, and a connection to it. */
+/** A client server on a free port, and a connection to it. */
 export interface ClientPort {
   readonly server: GrpcClientServer;
   readonly port: number;
   readonly metrics: MetricsRecorder;
   readonly listener: 'client';
   readonly connection: ClientConnection;
-  /** The operations that the node was asked, with what it knew of their callers. */
+  /** The operations that the node received, with their call contexts. */
   readonly asked: { request: ClientRequest; context: CallContext }[];
   readonly get: (key: string) => Promise<ClientResult | KvError>;
   readonly operate: (
@@ -115,21 +115,21 @@ type Execute = (
   context: CallContext,
 ) => void;
 
-/** What is special to a client port of a test. */
+/** Overrides for the behaviour of a test's client port. */
 export interface ClientPortOptions {
-  /** Answers a found value to everything by default. */
+  /** By default, every operation returns a found value. */
   readonly execute?: Execute;
   readonly admin?: Partial<AdminCalls>;
   readonly clusterId?: string;
   readonly tick?: ClientFacade['tick'];
   readonly forward?: ClientFacade['forward'];
   readonly identify?: ClientServerEnv['identify'];
-  /** Makes it a listener that answers the data stream of peers with these bytes. */
+  /** If set, the port replies to peer data streams with these bytes instead. */
   readonly peerNoise?: Buffer;
 }
 
-/** For what a test does not ask. */
-export const unasked = (): Promise<never> => Promise.reject(new Error('nobody was to ask this'));
+/** A stub for calls that a test must not make. */
+export const unasked = (): Promise<never> => Promise.reject(new Error('unexpected call'));
 
 const found: ClientResult = {
   kind: 'read',
@@ -142,7 +142,7 @@ const found: ClientResult = {
   trace: undefined,
 };
 
-/** Opens the client port of a node that is only what the options say. */
+/** Opens the client port of a stub node defined by `options`. */
 export async function openClientPort(options: ClientPortOptions = {}): Promise<ClientPort> {
   const env = realEnv();
   const asked: ClientPort['asked'] = [];
@@ -156,7 +156,7 @@ export async function openClientPort(options: ClientPortOptions = {}): Promise<C
         else options.execute(request, done, context);
       },
       clusterId: () => options.clusterId ?? 'c1',
-      // A test that asks for more than it answers fails on the call.
+      // A call that the test has not stubbed throws.
       admin: (options.admin ?? {}) as AdminCalls,
       tick: options.tick ?? unasked,
       forward: options.forward ?? unasked,

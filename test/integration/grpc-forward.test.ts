@@ -23,13 +23,13 @@ const TICK: WatchTick = { status: STATUS, ring: RING, gossip: GOSSIP, events: EV
 const LOOPBACK = '127.0.0.1';
 const DRAINED = { node: 'n3', drained: true, queuedBytes: 0 };
 
-/** The calls for n3, which the node at this port passes on. */
+/** Returns admin calls that the node at this port forwards to n3. */
 function through({ connection }: ClientPort): AdminCalls {
-  assert(connection.through !== undefined, 'gRPC passes calls on');
+  assert(connection.through !== undefined, 'gRPC supports forwarding');
   return connection.through('n3');
 }
 
-describe('admin calls that a node passes on to another one', () => {
+describe('forwarded admin calls', () => {
   const closing: (() => void)[] = [];
 
   afterEach(() => {
@@ -42,7 +42,7 @@ describe('admin calls that a node passes on to another one', () => {
     return port;
   }
 
-  /** A node that passes calls on to `far`, and the calls that it passed on. */
+  /** Opens a node that forwards calls to `far` and records them. */
   async function openEntry(
     far: ClientPort,
     identify?: ClientPortOptions['identify'],
@@ -73,8 +73,10 @@ describe('admin calls that a node passes on to another one', () => {
     return client;
   }
 
-  it('bring the answer, the errors and the ticks of that node', async () => {
-    const refusal = new KvError('KV_PLAN_REFUSED', 'no plan runs', { hints: ['kv job list'] });
+  it('return the responses, errors and ticks of the target node', async () => {
+    const refusal = new KvError('KV_PLAN_REFUSED', 'no plan is running', {
+      hints: ['kv job list'],
+    });
     const far = await open({
       admin: {
         storage: async () => STORAGE,
@@ -89,7 +91,7 @@ describe('admin calls that a node passes on to another one', () => {
     expect(await n3.drain(true, 5_000)).toEqual(DRAINED);
     await expect(n3.topology(5_000)).rejects.toMatchObject({
       code: 'KV_PLAN_REFUSED',
-      message: 'no plan runs',
+      message: 'no plan is running',
       outcome: 'not_applied',
       hints: ['kv job list'],
     });
@@ -111,7 +113,7 @@ describe('admin calls that a node passes on to another one', () => {
     ]);
   });
 
-  it('need the role that a direct call needs', async () => {
+  it('require the same role as direct calls', async () => {
     const far = await open({ admin: { storage: async () => STORAGE } });
     const viewer = { kind: 'client', id: 'eve', roles: ['reader', 'viewer'] } as const;
     const entry = await openEntry(far, () => viewer);
@@ -126,7 +128,7 @@ describe('admin calls that a node passes on to another one', () => {
     expect(entry.passed.map(({ method }) => method)).toEqual(['Storage']);
   });
 
-  it('are never passed on again', async () => {
+  it('are never forwarded twice', async () => {
     const far = await open({});
     for (const method of ['Forward', 'forward', 'Watch', 'constructor', ''])
       await expect(
@@ -134,7 +136,7 @@ describe('admin calls that a node passes on to another one', () => {
       ).rejects.toMatchObject({ code: 'KV_USAGE' });
   });
 
-  it('leave the other node less time than the client waits', async () => {
+  it('give the target node a shorter timeout than the client has', async () => {
     const seen: number[] = [];
     const storage = (ms: number): Promise<never> => {
       seen.push(ms);
@@ -149,7 +151,7 @@ describe('admin calls that a node passes on to another one', () => {
     expect(seen[0]).toBeLessThan(300);
   });
 
-  it('leave it open whether an order was carried out whose answer is lost', async () => {
+  it('report an unknown outcome for a change whose response is lost', async () => {
     const drain = (): Promise<never> => new Promise(() => undefined);
     const far = await open({ admin: { drain } });
     const client = clientOf((await openEntry(far)).port);
@@ -160,7 +162,7 @@ describe('admin calls that a node passes on to another one', () => {
     });
   });
 
-  it('go to the node itself where one of the two is of an earlier release', async () => {
+  it('fall back to a direct call if either node runs an earlier release', async () => {
     const far = await open({ admin: { storage: async () => STORAGE } });
     const n3 = { host: LOOPBACK, port: far.port, node: 'n3' };
     const beforeOld = await open({ forward: async () => ({ kind: 'too-old', node: 'n3' }) });
@@ -168,8 +170,8 @@ describe('admin calls that a node passes on to another one', () => {
       expect(await clientOf(entry).askNode(n3, (node, ms) => node.storage(ms))).toEqual(STORAGE);
   });
 
-  it('go to the node itself when the other nodes do not reach it', async () => {
-    const error = new KvError('KV_UNREACHABLE', 'n3 did not answer (10.0.0.3:8400: no answer)');
+  it('fall back to a direct call if the other nodes cannot reach the target', async () => {
+    const error = new KvError('KV_UNREACHABLE', 'n3 did not respond (10.0.0.3:8400: no response)');
     const entry = await open({ forward: async () => ({ kind: 'failed', error }) });
     const far = await open({ admin: { storage: async () => STORAGE } });
     const client = clientOf(entry.port);
@@ -182,17 +184,17 @@ describe('admin calls that a node passes on to another one', () => {
     });
   });
 
-  it('go through the next endpoint when one has not heard of the node', async () => {
-    const unknown = new KvError('KV_USAGE', 'no node is called n3');
+  it('try the next endpoint if one does not know the target', async () => {
+    const unknown = new KvError('KV_USAGE', 'node n3 does not exist');
     const stranger = await open({ forward: () => Promise.reject(unknown) });
     const entry = await openEntry(await open({ admin: { storage: async () => STORAGE } }));
     const client = clientOf(stranger.port, entry.port);
-    // Nobody listens there.
+    // Nothing listens on this port.
     const n3 = { host: LOOPBACK, port: 1, node: 'n3' };
     expect(await client.askNode(n3, (node, ms) => node.storage(ms))).toEqual(STORAGE);
   });
 
-  it('go through the next endpoint when one keeps silent', async () => {
+  it('try the next endpoint if one does not respond', async () => {
     const silent = await open({ forward: () => new Promise(() => undefined) });
     const entry = await openEntry(await open({ admin: { storage: async () => STORAGE } }));
     const n3 = { host: LOOPBACK, port: 1, node: 'n3' };

@@ -11,11 +11,11 @@ import { openClientPort, realEnv } from './grpc-fixtures.js';
 
 const BOUNDS = { dialMs: 10, redialMs: 50 };
 
-describe('a host that accepts a connection and never answers over it', () => {
+describe('a host that accepts connections but never responds', () => {
   let server: Server;
   let target: { readonly host: string; readonly port: number };
   let accepted: Socket[];
-  /** Where connections lead; nowhere while it is undefined. */
+  /** The port to forward connections to. While it is undefined, their data is discarded. */
   let port: number | undefined;
 
   beforeEach(async () => {
@@ -29,7 +29,7 @@ describe('a host that accepts a connection and never answers over it', () => {
     });
     server.listen(0, '127.0.0.1');
     await once(server, 'listening');
-    // A server on a TCP port has an address of this form.
+    // A TCP server always has an AddressInfo.
     target = { host: '127.0.0.1', port: (server.address() as AddressInfo).port };
   });
 
@@ -38,7 +38,7 @@ describe('a host that accepts a connection and never answers over it', () => {
     server.close();
   });
 
-  it('is dialled anew after a while, over one socket at a time', async () => {
+  it('is redialled after a delay, over one socket at a time', async () => {
     const connection = new Connection(target, realEnv().clock, BOUNDS);
     while (accepted.length < 4) {
       const answer = connection.unary(AdminService.status, {}, 1_000);
@@ -49,7 +49,7 @@ describe('a host that accepts a connection and never answers over it', () => {
     while (accepted.some(({ destroyed }) => !destroyed)) await nextTurn();
   });
 
-  it('is found by a stream when it answers again, though the first socket stays silent', async () => {
+  it('is reached by a stream once it recovers, although the first socket stays silent', async () => {
     const node = await openClientPort();
     const env = realEnv();
     const link: StreamLink = new StreamLink(
@@ -73,7 +73,7 @@ describe('a host that accepts a connection and never answers over it', () => {
     node.close();
   });
 
-  it('gets no connection that is only made when its channel was closed', async () => {
+  it('gets no connection from a dial that completes after its channel was closed', async () => {
     const about = { path: `${target.host}:${target.port}` };
     const connector = new DialCredentials()._createSecureConnector(about, {});
     connector.destroy();

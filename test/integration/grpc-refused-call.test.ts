@@ -7,10 +7,10 @@ import { openClientPort, realEnv, type ClientPort } from './grpc-fixtures.js';
 
 const DRAINED: DrainResponse = { node: 'n1', drained: true, queuedBytes: 0 };
 
-describe('an order that a node is carrying out', () => {
+describe('an admin command in progress', () => {
   let port: ClientPort;
   let connection: Connection;
-  /** Ends the time that a dial may take, for each call. */
+  /** Callbacks that fire the dial timeout of each call. */
   let dials: (() => void)[];
   let answers: ((answer: DrainResponse) => void)[];
 
@@ -45,7 +45,7 @@ describe('an order that a node is carrying out', () => {
     return { answer };
   }
 
-  it('keeps its connection when the node refuses something else', async () => {
+  it('keeps its connection when the node rejects another call', async () => {
     const { answer } = await order(60_000);
     const refused = connection.unary(AdminService.status, {}, 5_000);
     await expect(refused).rejects.toMatchObject({ code: 'KV_NOT_READY' });
@@ -57,7 +57,7 @@ describe('an order that a node is carrying out', () => {
     expect(await answer).toEqual(DRAINED);
   });
 
-  it('is answered though its connection was given up meanwhile', async () => {
+  it('gets its response even after its connection is discarded', async () => {
     const { answer } = await order(60_000);
     connection.discard();
     dials[0]!();
@@ -65,8 +65,8 @@ describe('an order that a node is carrying out', () => {
     expect(await answer).toEqual(DRAINED);
   });
 
-  it('may have been carried out when its time ends after that', async () => {
-    // Over a connection that stands, so that the node has the order in time.
+  it('has an unknown outcome if it times out after its connection is discarded', async () => {
+    // Connect first, so that the node receives the command in time.
     await connection.unary(AdminService.status, {}, 5_000).catch(() => undefined);
     const { answer } = await order(1_000);
     connection.discard();

@@ -38,8 +38,8 @@ const REPAIRS: RepairAnswer = {
       at: '0x6b210000 n1 n2',
       idleMs: 12.5,
       bytesPerSecond: 512 * 1024,
-      slowedBy: 'n2 refuses: it has too much to do',
-      problem: 'n2 does not answer',
+      slowedBy: 'n2 is overloaded',
+      problem: 'n2 is unreachable',
       away: ['n2'],
     },
   ],
@@ -61,12 +61,12 @@ const CALLS: readonly RepairCall[] = [
   { action: 'cancel', job: 'r-7c1e' },
 ];
 
-describe('repairs over gRPC', () => {
+describe('repair calls over gRPC', () => {
   let port: ClientPort | undefined;
 
   afterEach(() => port?.close());
 
-  it('are asked for, and told of, whole', async () => {
+  it('deliver requests and responses unchanged', async () => {
     const asked: RepairCall[] = [];
     port = await openClientPort({
       admin: {
@@ -80,9 +80,9 @@ describe('repairs over gRPC', () => {
     expect(asked.map(plain)).toEqual(CALLS.map(plain));
   });
 
-  it('are refused when nobody knows what they mean', async () => {
+  it('reject an unknown action', async () => {
     port = await openClientPort({ admin: { repair: async () => REPAIRS } });
-    // As a newer client would ask.
+    // A newer client could send this.
     const unknown = { action: 'schedule', job: undefined } as unknown as RepairCall;
     await expect(port.connection.repair(unknown, 5_000)).rejects.toMatchObject({
       code: 'KV_USAGE',
@@ -90,7 +90,7 @@ describe('repairs over gRPC', () => {
   });
 });
 
-/** Without what is undefined, and with bytes as numbers. */
+/** Drops undefined fields and converts bytes to numbers. */
 function plain(call: RepairCall): unknown {
   if (!('scope' in call)) return JSON.parse(JSON.stringify(call));
   const { key } = call.scope;

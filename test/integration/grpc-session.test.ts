@@ -49,7 +49,7 @@ const WRITTEN: ClientResult = {
   acks: ['n1', 'n2'],
   coordinator: 'n1',
   tookMs: 0.75,
-  warnings: ['two members for three copies'],
+  warnings: ['only two members for three replicas'],
   trace: TRACE,
 };
 
@@ -76,7 +76,7 @@ describe('a session with a node', () => {
     expect(server.streams()).toBe(1);
   });
 
-  it('brings every operation and every result whole', async () => {
+  it('delivers every operation and result unchanged', async () => {
     const requests: ClientRequest[] = [
       GET,
       { ...BASE, kind: 'exists', trace: true, level: 'local-one', namespace: 'other' },
@@ -136,7 +136,7 @@ describe('a session with a node', () => {
     }
   });
 
-  it('answers each of a thousand operations of one turn with its own result', async () => {
+  it('matches results to 1,000 operations sent in one event-loop turn', async () => {
     const { connection } = await open({
       execute: (request, done) => {
         done({ ...WRITTEN, coordinator: String(request.key.length) });
@@ -168,7 +168,7 @@ describe('a session with a node', () => {
     },
   );
 
-  it('tells the node what is left of the deadline, and who asks', async () => {
+  it('passes the remaining time and the caller to the node', async () => {
     const port = await open();
     await port.get('k');
     const { caller, remainingMs } = port.asked[0]!.context;
@@ -178,7 +178,7 @@ describe('a session with a node', () => {
     expect(remainingMs).toBeLessThanOrEqual(5_000);
   });
 
-  it('refuses what the caller may not do', async () => {
+  it('rejects operations for which the caller lacks the role', async () => {
     const { operate, get, asked } = await open({
       identify: () => ({ kind: 'client', id: 'guest', roles: ['reader'] }),
     });
@@ -187,7 +187,7 @@ describe('a session with a node', () => {
     expect(asked).toHaveLength(1);
   });
 
-  it('at the deadline, a write may have happened and a read has only failed', async () => {
+  it('times out reads and writes, and reports the outcome of a write as unknown', async () => {
     const { operate, get } = await open({
       execute: (request, done) => {
         if (request.key.length > 1) done(WRITTEN);
@@ -201,7 +201,7 @@ describe('a session with a node', () => {
     expect(await operate(GET, 50)).toMatchObject({ code: 'KV_READ_TIMEOUT' });
   });
 
-  it('that breaks fails what was sent, and says of what was not that nothing happened', async () => {
+  it('fails sent operations when it breaks, and reports unsent ones as not applied', async () => {
     const port = await open({ execute: () => undefined });
     const sent = [port.operate(put(), 60_000), port.operate(GET, 60_000)];
     while (port.asked.length < 2) await nextTurn();
@@ -216,7 +216,7 @@ describe('a session with a node', () => {
     });
   });
 
-  it('comes back when the node does', async () => {
+  it('reconnects when the node restarts', async () => {
     const port = await open();
     await port.get('k');
     port.server.close();
@@ -238,12 +238,13 @@ describe('a session with a node', () => {
     expect(await port.operate(put())).toEqual(WRITTEN);
   });
 
-  it('queues so much towards a node that does not read, and no more', async () => {
+  it('bounds its queue when the node stops reading', async () => {
     const { connection, asked } = await open({ execute: () => undefined });
     const size = 1024 * 1024;
     const refused: unknown[] = [];
     let sentAfter = 0;
-    // The node holds this much in work, then stops reading; the window and the queue of this side fill after it.
+    // The node stops reading at its in-flight limit. Then the flow-control window and the client's
+    // queue fill up.
     while (refused.length === 0) {
       connection.operate(put(size), 60_000, (result) => refused.push(result));
       sentAfter += 1;
@@ -254,7 +255,7 @@ describe('a session with a node', () => {
     expect(asked.length * size).toBeLessThanOrEqual(LIMITS.sessionQueueBytes + size);
   });
 
-  it('takes up no more work while its client does not take the answers', async () => {
+  it('accepts no more work while the client does not read its responses', async () => {
     const size = 1024 * 1024;
     const port = await open({
       execute: (_, done) => {
@@ -265,7 +266,8 @@ describe('a session with a node', () => {
     stream.call.pause();
     const operations = 300;
     for (let i = 1; i <= operations; i++) stream.send(frameOf({ id: i, request: GET }));
-    // A new connection is served only after the server has had turns enough to read all of the first.
+    // Round trips on another connection give the server enough event-loop turns to read all of the
+    // first.
     for (let i = 0; i < 20; i++) await port.get('k');
     expect(port.asked.length - 20).toBeLessThan((2 * LIMITS.sessionQueueBytes) / size);
     stream.call.resume();
@@ -273,7 +275,7 @@ describe('a session with a node', () => {
     stream.close();
   });
 
-  it('is ended after its answers by a drain, and its port is closed to others', async () => {
+  it('delivers its pending responses on a drain, which then closes it and the port', async () => {
     const done: ((result: ClientResult) => void)[] = [];
     const port = await open({ execute: (_, answer) => void done.push(answer) });
     const operation = port.operate(put());
@@ -301,7 +303,7 @@ function frameOf({ id, request }: { id: number; request: ClientRequest }): Buffe
   return writer.finish();
 }
 
-/** What an error carries besides its stack. */
+/** Returns the fields of an error, without its stack. */
 function facts(error: unknown): unknown {
   assert(error instanceof KvError, 'the operation failed');
   const { code, message, outcome, replicas, hints } = error;

@@ -13,7 +13,7 @@ function ask(link: PeerLink, remainingMs: number): Promise<DataReply> {
   });
 }
 
-describe('a peer whose process is stopped', () => {
+describe('a peer whose process is paused', () => {
   let child: ChildProcess;
   let port: number;
   let asker: OpenPeer;
@@ -35,7 +35,7 @@ describe('a peer whose process is stopped', () => {
     await asker.transport.close();
   });
 
-  it('lets requests time out, holds up nobody else, and answers again on the same stream', async () => {
+  it('times out requests without delaying other peers, then resumes on the same stream', async () => {
     const other = await openPeer('c');
     const stopped = asker.transport.link({ host: '127.0.0.1', port });
     const quick = asker.transport.link(other.address);
@@ -52,7 +52,7 @@ describe('a peer whose process is stopped', () => {
     await other.transport.close();
   });
 
-  it('is unreachable for who dials it, and found when it goes on', async () => {
+  it('is unreachable for a new link, which connects once the peer resumes', async () => {
     child.kill('SIGSTOP');
     const link = asker.transport.link({ host: '127.0.0.1', port });
     const reply = await ask(link, 2 * LIMITS.dialMs);

@@ -53,7 +53,7 @@ const WRITTEN: ClientResult = {
   trace: undefined,
 };
 
-describe('the client port for any gRPC client', () => {
+describe('the client port, called by a generic gRPC client,', () => {
   const closing: (() => void)[] = [];
 
   afterEach(() => {
@@ -85,13 +85,13 @@ describe('the client port for any gRPC client', () => {
         { deadline: Date.now() + 10_000 },
         (error, response) => {
           if (error === null && response !== undefined) resolve(response);
-          else reject(error ?? new Error('an empty answer'));
+          else reject(error ?? new Error('empty response'));
         },
       );
     });
   }
 
-  it('reads and writes by unary calls, in the default namespace at its default level', async () => {
+  it('serves unary reads and writes in the default namespace at its default level', async () => {
     const { port, kv } = await open({
       execute: (request, done) => {
         if (request.kind === 'put' || request.kind === 'delete') done(WRITTEN);
@@ -126,7 +126,7 @@ describe('the client port for any gRPC client', () => {
     }
   });
 
-  it('answers a write that brought its version with the one that superseded it', async () => {
+  it('returns the newer version when a write with an explicit version is superseded', async () => {
     const { kv } = await open({
       execute: (_, done) => {
         done(new KvError('KV_SUPERSEDED', 'a newer version exists', { supersededBy: VERSION }));
@@ -145,7 +145,7 @@ describe('the client port for any gRPC client', () => {
     });
   });
 
-  it('tells a failure by its status, in words, and whole in a trailer', async () => {
+  it('reports a failure as a status code, a message and a trailer with the full error', async () => {
     const error = new KvError('KV_UNAVAILABLE', 'write needs 2 of 3 replicas, 1 is alive', {
       outcome: 'not_applied',
       replicas: [{ node: 'n2', state: 'down', detail: '14 s' }],
@@ -173,7 +173,7 @@ describe('the client port for any gRPC client', () => {
     });
   });
 
-  it('refuses a version that is none, and a caller that may not', async () => {
+  it('rejects a malformed version and an unauthorised caller', async () => {
     const { kv, port } = await open({
       identify: () => ({ kind: 'client', id: 'guest', roles: ['writer'] }),
     });
@@ -187,7 +187,7 @@ describe('the client port for any gRPC client', () => {
     expect(port.asked).toEqual([]);
   });
 
-  it('reports its health as the readiness of the node', async () => {
+  it('reports the readiness of the node through the health service', async () => {
     const { port, kv } = await open();
     const method: MethodDefinition<object, object> | undefined = healthService['Check'];
     assert(method !== undefined, 'the health service has a check');
@@ -200,7 +200,7 @@ describe('the client port for any gRPC client', () => {
     await expect(check('kv.peer.v1.Peer')).rejects.toMatchObject({ code: codes.NOT_FOUND });
   });
 
-  it('lists its services by reflection, and not those of peers', async () => {
+  it('lists its services by reflection, except the peer service', async () => {
     const { port } = await open();
     const path = '/grpc.reflection.v1.ServerReflection/ServerReflectionInfo';
     const stream = new RawStream(port.port, path);

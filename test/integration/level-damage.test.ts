@@ -53,7 +53,7 @@ async function count(storage: Storage): Promise<number> {
 }
 
 describe('a LevelDB', () => {
-  it('says how many files and bytes its levels have, and what was written to them', async () => {
+  it('reports the files and bytes of each level, and its memory use', async () => {
     const storage = await open();
     const { levels, memoryBytes } = await storage.figures();
     const bytes = levels.reduce((sum, level) => sum + level.bytes, 0);
@@ -69,7 +69,7 @@ describe('a LevelDB', () => {
     ['without its MANIFEST', /^MANIFEST/],
     ['without its CURRENT', /^CURRENT$/],
     ['without one of its tables', /\.ldb$/],
-  ])('%s is damaged: it is not opened, and nothing of it is deleted', async (_, pattern) => {
+  ])('%s fails to open as damaged, and deletes no tables', async (_, pattern) => {
     const [file] = await files(pattern);
     await rm(file ?? '');
     const before = (await files(/\.ldb$/)).length;
@@ -86,7 +86,7 @@ describe('a LevelDB', () => {
   it.each([
     ['MANIFEST', /^MANIFEST/],
     ['CURRENT', /^CURRENT$/],
-  ])('without its %s is salvaged whole', async (_, pattern) => {
+  ])('without its %s is salvaged completely', async (_, pattern) => {
     const [file] = await files(pattern);
     await rm(file ?? '');
     await disk.salvageStorage('map');
@@ -95,7 +95,7 @@ describe('a LevelDB', () => {
     await storage.close();
   });
 
-  it('with a table that was cut short is salvaged but for that table', async () => {
+  it('with a truncated table is salvaged except for that table', async () => {
     const [, file] = await files(/\.ldb$/);
     await truncate(file ?? '', 100_000);
     const damaged = await open();
@@ -109,7 +109,7 @@ describe('a LevelDB', () => {
     await storage.close();
   });
 
-  it('that must be there, and is not, is damaged, and none is made', async () => {
+  it('that is required but missing is reported as damaged, not created', async () => {
     const options = { ...OPTIONS, mustExist: true };
     await (await disk.openStorage('map', options)).close();
     await rm(join(path, 'map'), { recursive: true });
@@ -118,7 +118,7 @@ describe('a LevelDB', () => {
     await expect(readdir(join(path, 'map'))).rejects.toMatchObject({ code: 'ENOENT' });
   });
 
-  it('that is not there at all is new', async () => {
+  it('that does not exist is created empty', async () => {
     const storage = await disk.openStorage('other', OPTIONS);
     expect(await count(storage)).toBe(0);
     await storage.close();

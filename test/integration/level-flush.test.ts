@@ -26,27 +26,27 @@ function flushWith(onSwitch: () => Promise<void>): Promise<void> {
 
 const begin = (name: string): Promise<void> => writeFile(join(path, name), '');
 
-it('a flush after which the old log is still there has failed, after a few tries', async () => {
+it('a flush fails after a few attempts if the old log remains', async () => {
   await expect(flushWith(async () => undefined)).rejects.toMatchObject({
     code: 'KV_STORE_FAILED',
-    message: expect.stringContaining('000005.log is still needed') as string,
+    message: expect.stringContaining('000005.log is still in use') as string,
   });
   expect(switches).toBeGreaterThan(1);
   expect(switches).toBeLessThan(10);
 });
 
-it('a log that goes late is waited for', async () => {
+it('a flush waits for an old log that is deleted late', async () => {
   let late = Promise.resolve();
   await flushWith(async () => {
     await begin(`00000${6 + switches}.log`);
-    // It goes while it is looked for, not before the switch has ended.
+    // Delete the log after the switch has finished, while the flush is checking for it.
     if (switches === 1) late = readdir(path).then(() => rm(join(path, '000005.log')));
   });
   await late;
   expect(await readdir(path)).not.toContain('000005.log');
 });
 
-it('a log that somebody else has removed proves nothing', async () => {
+it('a flush fails if another process has removed the log', async () => {
   await rm(join(path, '000005.log'));
   await expect(flushWith(() => begin('000007.log'))).rejects.toThrow('its log is missing');
   expect(switches).toBe(0);

@@ -5,7 +5,7 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { LevelDisk } from '../../src/node/io/level/level-disk.js';
 
 const OPTIONS = { cacheBytes: 1 << 16, writeBufferBytes: 1 << 16, maxFileBytes: 1 << 20 };
-const FULL = /no space left on device.*\. The disk is full: make space on it.*--disk-reserve/i;
+const FULL = /no space left on device.*\. The disk is full: free some space.*--disk-reserve/i;
 
 let path: string;
 let disk: LevelDisk;
@@ -26,13 +26,13 @@ async function fill(name: string): Promise<void> {
 }
 
 describe('a data directory on a full disk', () => {
-  it('names the cause and the reserve when it is locked, and keeps its code', async () => {
+  it('fails to lock with its usual code, and names the cause and the reserve', async () => {
     await fill('LOCK/MANIFEST-000001');
     const message = expect.stringMatching(FULL) as unknown;
     await expect(disk.lock()).rejects.toMatchObject({ code: 'KV_DATA_DIR_UNUSABLE', message });
   });
 
-  it('does so when a file is replaced, and when a store is made', async () => {
+  it('reports the same cause when replacing a file or creating a store', async () => {
     await fill('identity.json.new');
     await fill('shard-0/000001.dbtmp');
     await expect(disk.replaceFile('identity.json', new Uint8Array(9))).rejects.toThrow(FULL);
@@ -40,8 +40,8 @@ describe('a data directory on a full disk', () => {
   });
 });
 
-it('a data directory that is no directory is still told to be replaced by a writable one', async () => {
+it('the error for a data path that is not a directory advises a writable one', async () => {
   await expect(new LevelDisk('/dev/null/data').lock()).rejects.toThrow(
-    /ENOTDIR.*\. Give a writable directory with --data-dir\.$/,
+    /ENOTDIR.*\. Set --data-dir to a writable directory\.$/,
   );
 });

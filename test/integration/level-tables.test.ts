@@ -37,7 +37,7 @@ interface Content {
   readonly keyBytes?: number;
 }
 
-/** Writes entries to a folder of their own, and to tables; the map stays open. */
+/** Writes entries to a new folder and flushes them to tables. The map stays open. */
 async function filled(content: Content): Promise<Storage> {
   const { folder, entries, valueBytes, isEven = false, keyBytes = 8 } = content;
   const prng = Prng.named(folder);
@@ -75,7 +75,7 @@ async function filesOf(folder: string, pattern: RegExp): Promise<string[]> {
   return names.sort().map((name) => join(path, folder, name));
 }
 
-/** Runs a check over bytes in memory; gives what is wrong. */
+/** Runs a check on bytes in memory and returns the damage, if any. */
 function damageOf(bytes: Uint8Array, check: FileCheck<void>): string | undefined {
   try {
     let step = check.next(bytes);
@@ -111,7 +111,7 @@ describe.each(CONTENTS)('tables with $entries values of $valueBytes bytes', (con
       tables.push(new Uint8Array(await readFile(file)));
   });
 
-  it('are whole, as are the files that name them', async () => {
+  it('are intact, as are CURRENT and the MANIFEST', async () => {
     const found = await checked(folder);
     expect(found.filter(({ damage }) => damage !== undefined)).toEqual([]);
     expect(found.map(({ name }) => name.replace(/\d+/, 'N'))).toEqual([
@@ -123,10 +123,10 @@ describe.each(CONTENTS)('tables with $entries values of $valueBytes bytes', (con
     expect(found.slice(2).reduce((sum, table) => sum + table.bytes, 0)).toBe(bytes);
   });
 
-  it('are damaged whatever byte of them changes', () => {
+  it('are reported as damaged if any byte changes', () => {
     const prng = Prng.named(`bytes of ${folder}`);
     for (const table of tables) {
-      // The end has the filter, both indexes and the footer.
+      // The end of a table holds the filter, both indexes and the footer.
       const places = [...range(Math.max(0, table.length - 300), table.length)];
       for (let i = 0; i < 40; i++) places.push(prng.int(table.length));
       for (const at of places) {
@@ -137,7 +137,7 @@ describe.each(CONTENTS)('tables with $entries values of $valueBytes bytes', (con
     }
   });
 
-  it('are damaged when they are cut off, or have a hole of zeros', () => {
+  it('are reported as damaged if truncated or partly zeroed', () => {
     const prng = Prng.named(`holes of ${folder}`);
     for (const table of tables)
       for (let i = 0; i < 20; i++) {
@@ -156,7 +156,7 @@ it.each([
   { entries: 8_000, valueBytes: 100, holeBytes: 20, least: 5 },
   { entries: 8_000, valueBytes: 100, isEven: true, holeBytes: 2, least: 0 },
   { entries: 4, valueBytes: 300_000, holeBytes: ZEROS, least: 14 },
-])('a damaged table that counts as readable is read by LevelDB to its end: %j', async (row) => {
+])('LevelDB can fully iterate a damaged table that is reported as readable: %j', async (row) => {
   const { holeBytes, least, ...content } = row;
   const folder = `readable-${JSON.stringify(row).replace(/\W+/g, '-')}`;
   const entriesIn = async (): Promise<number> => {
@@ -179,7 +179,7 @@ it.each([
     await writeFile(file, changed);
     if (!(await checked(folder)).every(({ isReadable }) => isReadable)) continue;
     readable += 1;
-    // A key that has changed may be that of another entry now.
+    // A corrupted key may now equal the key of another entry.
     expect(Math.abs((await entriesIn()) - row.entries)).toBeLessThan(3);
   }
   expect(readable).toBeGreaterThanOrEqual(least);
@@ -189,7 +189,7 @@ function* range(from: number, to: number): Generator<number> {
   for (let i = from; i < to; i++) yield i;
 }
 
-it('a file of random bytes is no table, also with the end of one', async () => {
+it('random bytes are not a valid table, even with a valid footer', async () => {
   const prng = Prng.named('random tables');
   const [file = ''] = await filesOf('small', /\.ldb$/);
   const footer = new Uint8Array(await readFile(file)).slice(-48);
@@ -198,14 +198,14 @@ it('a file of random bytes is no table, also with the end of one', async () => {
     expect(damageOf(bytes, checkTable(bytes.length))).toBeTypeOf('string');
     if (bytes.length < 100) continue;
     bytes.set(footer, bytes.length - 48);
-    // Also where the blocks lie is random.
+    // Randomise the block offsets too.
     if (i % 2 === 0) for (let at = 48; at > 38; at--) bytes[bytes.length - at] = prng.int(256);
     expect(damageOf(bytes, checkTable(bytes.length))).toBeTypeOf('string');
   }
 });
 
-describe('the files that name the tables', () => {
-  it('are damaged whatever byte of them changes', async () => {
+describe('CURRENT and the MANIFEST', () => {
+  it('are reported as damaged if any byte changes', async () => {
     await (await filled({ folder: 'named', entries: 9_000, valueBytes: 300 })).close();
     const [file = ''] = await filesOf('named', /^MANIFEST/);
     const manifest = new Uint8Array(await readFile(file));
@@ -214,12 +214,12 @@ describe('the files that name the tables', () => {
       const changed = manifest.slice();
       changed[at]! ^= 0x10;
       const damage = damageOf(changed, new Manifest().readOn(changed.length));
-      // Of the last record it cannot be told whether a crash has cut it off.
+      // Damage to the last record is indistinguishable from truncation by a crash.
       if (damage === undefined) expect(at).toBeGreaterThan(manifest.length - 200);
     }
   });
 
-  it('may end with a record that a crash has cut off, or with zeros', async () => {
+  it('may end with zeros or with a record truncated by a crash', async () => {
     const [file = ''] = await filesOf('named', /^MANIFEST/);
     const manifest = new Uint8Array(await readFile(file));
     const whole = new Manifest();
@@ -235,26 +235,26 @@ describe('the files that name the tables', () => {
     expect(damageOf(longer, new Manifest().readOn(longer.length))).toBeTypeOf('string');
   });
 
-  it('name a table that is missing or shorter, and one of them may be missing itself', async () => {
+  it('reveal missing or truncated tables, and are reported if missing themselves', async () => {
     const tables = await filesOf('named', /\.ldb$/);
     const [first = '', second = ''] = tables;
     await rm(first);
     await truncate(second, 5_000);
     expect(await damageIn('named')).toEqual([
       expect.stringMatching(/^\d+\.ldb is missing$/),
-      expect.stringMatching(/^\d+\.ldb has 5000 bytes and should have \d+$/),
+      expect.stringMatching(/^\d+\.ldb has 5000 bytes instead of \d+$/),
     ]);
     const [current = ''] = await filesOf('named', /^CURRENT$/);
     await writeFile(current, 'MANIFEST-999999\n');
     expect(await damageIn('named')).toEqual(['MANIFEST-999999 is missing']);
     await writeFile(current, 'MANIFEST\0\0\0\0');
-    expect(await damageIn('named')).toEqual(['CURRENT names no MANIFEST']);
+    expect(await damageIn('named')).toEqual(['CURRENT does not point to a MANIFEST']);
     await rm(current);
     expect(await damageIn('named')).toEqual(['CURRENT is missing']);
   });
 });
 
-it('an open map is checked while its tables come and go', async () => {
+it('an open map can be checked while tables are created and deleted', async () => {
   const storage = await filled({ folder: 'open', entries: 3_000, valueBytes: 1_000 });
   const prng = Prng.named('open map');
   const value = bytesOf(prng, 30_000);
@@ -277,7 +277,7 @@ it('an open map is checked while its tables come and go', async () => {
   await storage.close();
 });
 
-it('a check goes on behind the table that it is told, and ends with that table', async () => {
+it('a check resumes after the given table and wraps around to end with it', async () => {
   const all = (await checked('small')).map(({ name }) => name);
   const [tables, after] = [all.slice(2), all[3] ?? ''];
   expect(tables.length).toBeGreaterThan(2);

@@ -40,7 +40,7 @@ describe('the open files of a folder', () => {
     await files.close();
   });
 
-  /** Puts other files in the place of all; who has one open does not notice. */
+  /** Replaces every file. Open descriptors still see the old content. */
   async function replaceAll(): Promise<void> {
     for (const name of ['a', 'b', 'c']) {
       await writeFile(join(path, 'new'), 'new');
@@ -58,14 +58,14 @@ describe('the open files of a folder', () => {
     return utf8Decode(content);
   }
 
-  it('are kept, and the least recently used closes when there are too many', async () => {
+  it('stay open up to a limit, beyond which the least recently used is closed', async () => {
     for (const name of ['a', 'b', 'a', 'c']) await contentOf(name);
     await replaceAll();
     expect(await Promise.all(['a', 'c'].map(contentOf))).toEqual(['old', 'old']);
     expect(await contentOf('b')).toBe('new');
   });
 
-  it('never close while they are read', async () => {
+  it('are never closed during a read', async () => {
     const end = new Deferred<undefined>();
     const reading = files.use('a', 'read', async (descriptor) => {
       await end.promise;
@@ -80,7 +80,7 @@ describe('the open files of a folder', () => {
     await forgotten;
   });
 
-  it('are asked for again after one could not be opened', async () => {
+  it('do not cache a failure to open', async () => {
     await expect(contentOf('d')).rejects.toMatchObject({ code: 'ENOENT' });
     await writeFile(join(path, 'd'), 'now');
     expect(await contentOf('d')).toBe('now');
@@ -105,11 +105,11 @@ describe('the space of a removed file', () => {
     return (await witness.stat()).size / MIB;
   }
 
-  it('is freed in steps when its last reader has ended', async () => {
+  it('is freed in steps after its last reader finishes', async () => {
     await rm(join(path, 'a'));
     const unread = new Deferred<undefined>();
     const freed = release.add(file, unread.promise);
-    // As long as another file takes that nobody reads.
+    // Wait as long as it takes to free another file that has no readers.
     const other = await open(join(path, 'b'), 'w+');
     await other.truncate(40 * MIB);
     await rm(join(path, 'b'));
@@ -120,7 +120,7 @@ describe('the space of a removed file', () => {
     expect(await size()).toBe(8);
   });
 
-  it('is left alone while the file has another name', async () => {
+  it('is not freed while the file has another hard link', async () => {
     await link(join(path, 'a'), join(path, 'backup'));
     await rm(join(path, 'a'));
     await release.add(file, Promise.resolve());
@@ -129,7 +129,7 @@ describe('the space of a removed file', () => {
 });
 
 describe('a log folder', () => {
-  it('says what to do when the disk is full, and then takes no change of any file', async () => {
+  it('gives advice when the disk is full, then rejects changes to every file', async () => {
     const log = await new LevelDisk(path).openLog('log');
     await log.create('b', utf8Encode('1'));
     // Every write to this file fails with ENOSPC.
@@ -142,7 +142,7 @@ describe('a log folder', () => {
     await log.close();
   });
 
-  it('can be opened after it could not be', async () => {
+  it('can be opened after a failed attempt', async () => {
     const disk = new LevelDisk(path);
     await writeFile(join(path, 'log'), 'a file');
     await expect(disk.openLog('log')).rejects.toMatchObject({ code: 'KV_STORE_FAILED' });

@@ -22,7 +22,7 @@ export async function sendRaw(port: number, bytes: Uint8Array | string): Promise
   });
 }
 
-/** A gRPC stream on which a test says what it likes. */
+/** A gRPC stream on which a test can send arbitrary bytes. */
 export class RawStream {
   readonly received: Buffer[] = [];
   readonly call: ClientDuplexStream<Buffer, Buffer>;

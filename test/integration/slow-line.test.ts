@@ -8,7 +8,7 @@ import type { ClientRequest, ClientResult } from '../../src/core/operations.js';
 import { utf8Encode } from '../../src/stdx/bytes.js';
 import { openClientPort, type ClientPort } from './grpc-fixtures.js';
 
-/** Takes longer than a node may be silent. */
+/** Transferring this value takes longer than the client's timeout for a silent node. */
 const VALUE = new Uint8Array(600 * 1024).fill(7);
 const VERSION = { ms: 1_767_225_600_123, logical: 7, writerHi: 1, writerLo: 1 };
 const SAID = { coordinator: 'n1', tookMs: 1, trace: undefined, version: VERSION };
@@ -42,18 +42,18 @@ afterEach(() => {
   node.close();
 });
 
-it('a value that takes longer to send than a node may be silent is sent once, and arrives', async () => {
+it('a write that takes longer to transfer than the silence timeout succeeds without a retry', async () => {
   expect(await client.put(utf8Encode('k'), VALUE)).toMatchObject({ kind: 'written' });
   expect(node.asked).toHaveLength(1);
 });
 
-it('so is one that takes as long to read', async () => {
+it('a read that takes longer to transfer than the silence timeout succeeds without a retry', async () => {
   const { value } = await client.get(utf8Encode('k'));
   expect(value?.length).toBe(VALUE.length);
   expect(node.asked).toHaveLength(1);
 });
 
-it('so are many small ones at once, on a line that carries less in the time that a node may be silent', async () => {
+it('small concurrent writes that together exceed the silence timeout succeed without retries', async () => {
   line.bytesPerSecond = 64 * 1024;
   const value = new Uint8Array(10_000);
   const keys = Array.from({ length: 20 }, (_, i) => utf8Encode(`k${i}`));
@@ -61,7 +61,7 @@ it('so are many small ones at once, on a line that carries less in the time that
   expect(node.asked).toHaveLength(keys.length);
 });
 
-/** A proxy that lets only so many bytes through in a second, each way. */
+/** A proxy that limits the bandwidth in each direction. */
 class SlowLine {
   readonly endpoint: Endpoint;
   bytesPerSecond = 256 * 1024;

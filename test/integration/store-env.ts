@@ -8,12 +8,12 @@ import { SeededRandom } from '../../src/sim/seeded-random.js';
 /** Small buffers, so that logs are switched and tables written within a test. */
 const SMALL = { cacheBytes: 1 << 20, writeBufferBytes: 128 * 1024, maxFileBytes: 1 << 20 };
 
-/** Each opening draws other numbers, as a process does. */
+/** Each open gets a different seed, as a new process would. */
 let seed = 1;
 
 type StoreEnv = Pick<NodeEnv, 'clock' | 'random' | 'disk' | 'metrics' | 'log' | 'buggify'>;
 
-/** What a store needs, over the real disk and the real time. */
+/** Returns the environment for a store, with the real disk and clock. */
 export function storeEnv(disk: Disk): StoreEnv {
   const clock = {
     wallMs: () => Date.now(),
@@ -28,19 +28,19 @@ export function storeEnv(disk: Disk): StoreEnv {
   return { clock, disk, log, metrics, random, buggify: () => false };
 }
 
-/** A failure of the disk fails the test. */
+/** A disk failure fails the test. */
 const readiness = {
   fail: (error: Error) => {
     throw error;
   },
 };
 
-/** Opens the store of a directory with small buffers; a failure of the disk fails the test. */
+/** Opens a store with small buffers. A disk failure fails the test. */
 export async function openSmall(disk: Disk): Promise<Store> {
   return await Store.open({ env: storeEnv(disk), readiness, options: SMALL });
 }
 
-/** The same with its hash grid, as a node has it. */
+/** Opens a store with small buffers and its hash tree, as a node does. */
 export async function openSmallWithTree(
   disk: Disk,
   acceptLoss?: (what: string) => void,

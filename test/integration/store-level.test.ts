@@ -48,8 +48,8 @@ async function textOf(store: Store, key: string): Promise<string> {
   return outcome.kind === 'found' ? utf8Decode(outcome.record.value) : outcome.kind;
 }
 
-describe('a process that is killed', () => {
-  it('loses nothing that it acknowledged, and leaves no lock behind', async () => {
+describe('a process that owns a store', () => {
+  it('loses no acknowledged writes and leaves no lock behind when it is killed', async () => {
     const { child, lines } = startWriter();
     const acknowledged: number[] = [];
     const disk = new LevelDisk(path);
@@ -75,7 +75,7 @@ describe('a process that is killed', () => {
     await disk.unlock();
   });
 
-  it('before it had a store leaves nothing that the next start takes for a damaged one', async () => {
+  it('leaves nothing that looks like damage if it is killed while creating the store', async () => {
     await mkdir(join(path, SHARD_FOLDER));
     await writeFile(join(path, SHARD_FOLDER, 'MANIFEST-000001'), 'cut off');
     const disk = new LevelDisk(path);
@@ -86,7 +86,7 @@ describe('a process that is killed', () => {
     await disk.unlock();
   });
 
-  it('while it lives a second process is refused, and told by whom', async () => {
+  it('locks out a second process, whose error names the lock holder', async () => {
     const disk = new LevelDisk(path);
     await disk.lock();
     const { child, lines } = startWriter();
@@ -99,7 +99,7 @@ describe('a process that is killed', () => {
   });
 });
 
-it('a store that has records and no hash grid gets one, and keeps it over a restart', async () => {
+it('a store with records but no hash tree builds one and keeps it across a restart', async () => {
   const disk = new LevelDisk(path);
   await disk.lock();
   const plain = await openSmall(disk);
@@ -111,7 +111,7 @@ it('a store that has records and no hash grid gets one, and keeps it over a rest
   await expect.poll(() => grid.isComplete(), { timeout: 60_000 }).toBe(true);
   expect(await grid.verify()).toMatchObject({ differingCount: 0, unknown: 0 });
   const roots = await grid.root(1, [{ from: 0, to: 2 ** 20 }]);
-  // What is under way ends, and the store closes under it.
+  // Stopping the tree aborts the verification in progress, so the store can close.
   const verdict = expect(grid.verify()).rejects.toMatchObject({ code: 'KV_NOT_READY' });
   await grid.stop();
   await verdict;
@@ -123,9 +123,9 @@ it('a store that has records and no hash grid gets one, and keeps it over a rest
   await disk.unlock();
 });
 
-it('two stores with the same records have the same size, wherever these are', async () => {
+it('two stores with the same records report the same size, in memory or in tables', async () => {
   const [one, other] = [new LevelDisk(join(path, 'one')), new LevelDisk(join(path, 'other'))];
-  /** These compress to a tenth in tables. */
+  /** Fills a store with records that compress to a tenth of their size in tables. */
   const filled = async (disk: LevelDisk): Promise<Store> => {
     await disk.lock();
     const store = await openSmall(disk);
@@ -142,7 +142,7 @@ it('two stores with the same records have the same size, wherever these are', as
 });
 
 describe('damage to the log', () => {
-  /** The bytes of the newest log, and where it is. */
+  /** Returns the path and content of the newest log. */
   async function logOf(): Promise<{ file: string; bytes: Uint8Array }> {
     const folder = join(path, SHARD_FOLDER);
     const logs = (await readdir(folder)).filter((name) => name.endsWith('.log')).sort();
@@ -150,7 +150,7 @@ describe('damage to the log', () => {
     return { file, bytes: new Uint8Array(await readFile(file)) };
   }
 
-  it('in the middle is found at the next open, wherever it is', async () => {
+  it('is detected at the next open, anywhere before the tail', async () => {
     const disk = new LevelDisk(path);
     const store = await openSmall(disk);
     for (let ms = 1; ms <= 400; ms++) await apply(store, `key-${ms}-${'x'.repeat(100)}`, ms);
@@ -203,7 +203,7 @@ describe('damage to the log', () => {
       if (name !== 'LOCK') await writeFile(join(to, name), await readFile(join(from, name)));
   }
 
-  it('does not happen by itself: thousands of batches over many logs are whole after each reopen', async () => {
+  it('is never falsely reported when reopening after many batches and log switches', async () => {
     const disk = new LevelDisk(path);
     let expected = 1;
     for (let round = 0; round < 3; round++) {
@@ -220,21 +220,21 @@ describe('damage to the log', () => {
   });
 });
 
-describe('a data directory that cannot be used', () => {
+describe('a data directory', () => {
   const unusable = { code: 'KV_DATA_DIR_UNUSABLE' };
 
-  it('because a part of its path is a file', async () => {
+  it('is unusable if part of its path is a file', async () => {
     await writeFile(join(path, 'file'), '');
     await expect(new LevelDisk(join(path, 'file')).lock()).rejects.toMatchObject(unusable);
     await expect(new LevelDisk(join(path, 'file', 'data')).lock()).rejects.toMatchObject(unusable);
   });
 
-  it('because the lock is not a folder', async () => {
+  it('is unusable if LOCK is not a folder', async () => {
     await writeFile(join(path, 'LOCK'), '');
     await expect(new LevelDisk(path).lock()).rejects.toMatchObject(unusable);
   });
 
-  it('is told from a store that cannot be opened', async () => {
+  it('with a store that cannot be opened reports a store failure', async () => {
     await mkdir(join(path, SHARD_FOLDER));
     await writeFile(join(path, SHARD_FOLDER, 'CURRENT'), 'garbage');
     await expect(openSmall(new LevelDisk(path))).rejects.toMatchObject({
@@ -243,11 +243,11 @@ describe('a data directory that cannot be used', () => {
     });
   });
 
-  it('because nothing can be made there', async () => {
+  it('is unusable if it cannot be created', async () => {
     await expect(new LevelDisk('/proc/kv/data').lock()).rejects.toMatchObject(unusable);
   });
 
-  it('and free space is a number of bytes', async () => {
+  it('reports its free space in bytes if it exists', async () => {
     const disk = new LevelDisk(path);
     expect(await disk.freeBytes()).toBeGreaterThan(0);
     expect(await new LevelDisk(join(path, 'none')).freeBytes()).toBeUndefined();

@@ -12,7 +12,7 @@ const RECORDS = 600;
 
 let path: string;
 let disk: LevelDisk;
-/** What was told of an accepted loss. */
+/** The descriptions of the accepted losses. */
 let lost: string[];
 let before: { readonly sequence: number; readonly writer: unknown };
 
@@ -31,7 +31,7 @@ beforeEach(async () => {
       }),
     );
   await store.engine.compact({ gte: Uint8Array.of(0), lt: Uint8Array.of(0xff) });
-  // These are in the log alone.
+  // These records are only in the log.
   const value = new Uint8Array(4_000);
   for (let i = 0; i < 25; i++)
     await new Promise((resolve) =>
@@ -59,7 +59,7 @@ async function damage(pattern: RegExp, change: (file: string) => Promise<void>):
   await change(file ?? '');
 }
 
-/** Takes the middle out of the log: what was acknowledged before and after it is there. */
+/** Corrupts the middle of the log, leaving acknowledged writes before and after the gap. */
 async function cutLog(file: string): Promise<void> {
   const bytes = await readFile(file);
   bytes[40_000]! ^= 0xff;
@@ -87,7 +87,7 @@ async function closed({ store, grid }: OpenedStore): Promise<void> {
 }
 
 const remove = (file: string): Promise<void> => rm(file);
-/** Some bytes of one block: only who reads all of it notices. */
+/** Corrupts some bytes of one block, which only a full read detects. */
 async function rot(file: string): Promise<void> {
   const bytes = await readFile(file);
   for (let at = 20_000; at < 20_200; at++) bytes[at]! ^= 0xff;
@@ -105,7 +105,7 @@ describe.each([
     await damage(pattern, change);
   });
 
-  it('is refused, and told what to do next', async () => {
+  it('fails to open, with advice', async () => {
     for (let i = 0; i < 2; i++)
       await expect(openSmallWithTree(disk)).rejects.toMatchObject({
         code: 'KV_STORE_FAILED',
@@ -116,7 +116,7 @@ describe.each([
       });
   });
 
-  it('goes on with what is left once the loss is accepted, and takes nothing of it for complete', async () => {
+  it('opens with the remaining data once the loss is accepted, and treats none of it as complete', async () => {
     const opened = await accepting();
     const { store, grid } = opened;
     expect(lost).toHaveLength(1);
@@ -139,8 +139,8 @@ describe.each([
 });
 
 it.each([
-  ['is cut off', shorten],
-  ['has rotten bytes', rot],
+  ['is truncated', shorten],
+  ['has corrupt bytes', rot],
 ])(
   'a table that %s does not keep a store from opening, but is found when a loss is accepted',
   async (_, change) => {
@@ -152,7 +152,7 @@ it.each([
   },
 );
 
-it('a store that has lost nothing is opened as ever when a loss is accepted', async () => {
+it('an intact store opens unchanged when a loss is accepted', async () => {
   const opened = await accepting();
   expect(lost).toEqual([]);
   expect(opened.store.sequence()).toBe(before.sequence);
@@ -160,12 +160,12 @@ it('a store that has lost nothing is opened as ever when a loss is accepted', as
   await closed(opened);
 });
 
-it('an acceptance that was cut off must be given again', async () => {
+it('a loss must be accepted again if accepting it was interrupted', async () => {
   await damage(/^MANIFEST/, remove);
   await disk.replaceFile('loss', new TextEncoder().encode('begun\n'));
   await disk.salvageStorage(SHARD_FOLDER);
   await expect(openSmallWithTree(disk)).rejects.toMatchObject({
-    message: expect.stringContaining('was cut off') as string,
+    message: expect.stringContaining('was interrupted') as string,
   });
   await closed(await accepting());
   expect(lost).toHaveLength(1);

@@ -23,7 +23,10 @@ afterEach(async () => {
   await rm(path, { recursive: true, force: true });
 });
 
-/** Values that LevelDB cannot compress: it stores their blocks as they are, and does not look at their checksums. */
+/**
+ * Returns an incompressible value. LevelDB stores such blocks verbatim and does not verify their
+ * checksums.
+ */
 function valueOf(i: number): Uint8Array {
   const prng = Prng.named(`rot ${i}`);
   return Uint8Array.from({ length: 3_000 }, () => prng.int(256));
@@ -34,13 +37,13 @@ async function flipBytes(): Promise<void> {
   const tables = (await readdir(folder)).filter((name) => name.endsWith('.ldb'));
   for (const name of tables) {
     const bytes = await readFile(join(folder, name));
-    // Away from the end, where the index of the table is; each hits the middle of some value.
+    // Avoid the table's index at the end of the file. Each flip hits the middle of a value.
     for (let at = 50_000; at < bytes.length - 100_000; at += 97_000) bytes[at]! ^= 0x20;
     await writeFile(join(folder, name), bytes);
   }
 }
 
-it('bytes that change in a table are found by the scrub, and what heals them makes the store whole', async () => {
+it('the scrub finds corrupt records in a table, and repairing them restores the store', async () => {
   const first = await openSmallWithTree(disk);
   for (let i = 0; i < RECORDS; i += 50)
     await Promise.all(

@@ -12,14 +12,14 @@ import { mutation } from '../unit/node/store/store-harness.js';
 import { openSmallWithTree, storeEnv } from './store-env.js';
 
 const RECORDS = 2_000;
-/** What a disk loses at once. */
+/** The unit in which a disk loses data. */
 const SECTOR = 4_096;
 
 const LARGE = Uint8Array.from({ length: 20_000 }, (_, i) => (i * i) >>> 7);
 
-/** The disk as a node has it. */
+/** Returns a disk with a record log, as a node uses it. */
 const nodeDisk = (directory: string): Disk => new LogDisk(storeEnv(new LevelDisk(directory)));
-/** A store whose values are in LevelDB is one from before the record log. */
+/** An old store predates the record log and keeps its values in LevelDB. */
 const STORES = [
   { kind: 'old', diskOf: (directory: string): Disk => new LevelDisk(directory) },
   { kind: 'logged', diskOf: nodeDisk },
@@ -35,7 +35,7 @@ beforeAll(async () => {
     await mkdir(running);
     const opened = await openSmallWithTree(diskOf(running));
     await fill(opened.store);
-    // The files of a process that is killed now.
+    // Copy the files as a kill at this point would leave them.
     await cp(running, join(path, `${kind}-killed`), { recursive: true });
     await closed(opened);
   }
@@ -65,7 +65,10 @@ async function closed({ store, grid }: OpenedStore): Promise<void> {
   await store.close();
 }
 
-/** A copy of a directory whose largest table has zeros in one place, given as a share of its length. */
+/**
+ * Copies a directory and zeroes one sector of its largest table, at the fraction `share` of its
+ * length.
+ */
 async function withZeros(directory: string, share: number): Promise<Disk> {
   const image = join(path, `image${images++}`);
   await cp(join(path, directory), image, { recursive: true });
@@ -93,26 +96,24 @@ const SHARES = [0, 0.1, 0.25, 0.5, 0.75, 0.9, 1];
 
 describe('4 KiB of zeros in a table', () => {
   it.each(SHARES)(
-    'after a run that was killed have the index made again, and nothing is lost: at %d of its length',
+    'at %d of its length cause an index rebuild after a kill, with no data loss',
     async (share) => {
       const opened = await openSmallWithTree(await withZeros('logged-killed', share));
-      expect(opened.store.engine.logFigures()?.rebuilt).toMatch(
-        /^The file shard-0\/\d+\.ldb (has|does) /,
-      );
+      expect(opened.store.engine.logFigures()?.rebuilt).toMatch(/^The file shard-0\/\d+\.ldb has /);
       expect(await recordsIn(opened)).toBe(RECORDS);
       await closed(opened);
     },
   );
 
   it.each(SHARES)(
-    'of a store from before the record log are refused, each time, and do not end the process: at %d of its length',
+    'at %d of its length fail every open of a store without a record log, without crashing',
     async (share) => {
       const disk = await withZeros('old-killed', share);
       for (let i = 0; i < 2; i++)
         await expect(openSmallWithTree(disk)).rejects.toMatchObject({
           code: 'KV_STORE_FAILED',
           message: expect.stringMatching(
-            /^The file shard-0\/\d+\.ldb (has|does) .*: acknowledged writes are lost here\. Check the disk/,
+            /^The file shard-0\/\d+\.ldb has .*: this node has lost acknowledged writes\. Check the disk/,
           ) as string,
         });
     },
@@ -121,22 +122,25 @@ describe('4 KiB of zeros in a table', () => {
   it.each([
     { where: 'among its records', share: 0.5, directory: 'old-killed', left: 0.97 * RECORDS },
     { where: 'among its records', share: 0.3, directory: 'old-closed', left: 0.97 * RECORDS },
-    // Without its index nothing can be read of a table.
+    // A table is unreadable without its index.
     { where: 'at its end', share: 1, directory: 'old-closed', left: 0 },
-  ])('$where leave the rest when the loss is accepted ($directory)', async (row) => {
-    const { share, directory, left } = row;
-    const disk = await withZeros(directory, share);
-    const lost: string[] = [];
-    const opened = await openSmallWithTree(disk, (what) => lost.push(what));
-    expect(lost).toHaveLength(1);
-    const found = await recordsIn(opened);
-    expect(found).toBeGreaterThanOrEqual(left);
-    expect(found).toBeLessThan(RECORDS);
-    await closed(opened);
-    await closed(await openSmallWithTree(disk));
-  });
+  ])(
+    '$where leave the other records readable once the loss is accepted ($directory)',
+    async (row) => {
+      const { share, directory, left } = row;
+      const disk = await withZeros(directory, share);
+      const lost: string[] = [];
+      const opened = await openSmallWithTree(disk, (what) => lost.push(what));
+      expect(lost).toHaveLength(1);
+      const found = await recordsIn(opened);
+      expect(found).toBeGreaterThanOrEqual(left);
+      expect(found).toBeLessThan(RECORDS);
+      await closed(opened);
+      await closed(await openSmallWithTree(disk));
+    },
+  );
 
-  it('lose nothing when a loss is accepted that the log makes good', async () => {
+  it('lose nothing if the record log has the data, even when a loss is accepted', async () => {
     const disk = await withZeros('logged-closed', 0.5);
     const lost: string[] = [];
     const opened = await openSmallWithTree(disk, (what) => lost.push(what));
@@ -146,7 +150,7 @@ describe('4 KiB of zeros in a table', () => {
   });
 });
 
-it('a value from before the record log that has changed in a table keeps no store from opening: it counts as corrupt', async () => {
+it('a store that predates the record log opens despite a damaged value, and reports it as corrupt', async () => {
   const image = join(path, `image${images++}`);
   await cp(join(path, 'old-killed'), image, { recursive: true });
   const middle = LARGE.subarray(10_000, 10_100);
@@ -169,7 +173,7 @@ it('a value from before the record log that has changed in a table keeps no stor
   await closed(opened);
 });
 
-it('a store that was killed, and one that was closed, open as they are when their tables are whole', async () => {
+it('a killed or closed store with intact tables opens without a rebuild', async () => {
   for (const ended of ['killed', 'closed']) {
     const opened = await openSmallWithTree(nodeDisk(join(path, `logged-${ended}`)));
     expect(opened.store.engine.logFigures()).toMatchObject({ rebuilt: undefined });

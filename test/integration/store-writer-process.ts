@@ -1,6 +1,8 @@
 /**
- * Writes to the store of a directory until it is killed, and prints the number of each acknowledged write.
- * `node --import tsx store-writer-process.ts DIRECTORY`; prints `locked` when another process has the directory.
+ * Writes to a store until it is killed, and prints the number of each acknowledged write.
+ *
+ * Usage: `node --import tsx store-writer-process.ts DIRECTORY`. Prints `refused` and the error if
+ * another process holds the lock.
  */
 import { KvError } from '../../src/core/errors.js';
 import { LevelDisk } from '../../src/node/io/level/level-disk.js';

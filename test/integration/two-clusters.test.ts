@@ -17,14 +17,14 @@ const READ = {
   trace: undefined,
 } as const;
 
-describe('a client whose endpoints belong to two clusters of one name', () => {
+describe('a client whose endpoints belong to two clusters with the same name', () => {
   const closing: (() => void)[] = [];
 
   afterEach(() => {
     for (const close of closing.splice(0)) close();
   });
 
-  /** A node of a cluster that answers every read alike. */
+  /** Opens a node of the given cluster that returns the same result for every read. */
   async function open(clusterId: string, found: boolean): Promise<ClientPort> {
     const port = await openClientPort({
       clusterId,
@@ -53,7 +53,7 @@ describe('a client whose endpoints belong to two clusters of one name', () => {
     return client;
   }
 
-  it('never goes on in the other one when the node that it works with is gone', async () => {
+  it('never fails over to the other cluster', async () => {
     const [own, other] = [await open('a'.repeat(16), true), await open('b'.repeat(16), false)];
     const client = clientOf([own, other]);
     expect(await client.get(KEY)).toMatchObject({ found: true });
@@ -65,7 +65,7 @@ describe('a client whose endpoints belong to two clusters of one name', () => {
     expect(other.asked).toHaveLength(0);
   });
 
-  it('says which endpoint is of which cluster instead of "not found"', async () => {
+  it('reports the cluster of each endpoint instead of "not found"', async () => {
     const ports = [await open('a'.repeat(16), false), await open('b'.repeat(16), true)];
     const [first, second] = ports.map(({ port }) => `127.0.0.1:${port}`);
     const error = { code: 'KV_CLUSTER_MISMATCH', hints: [`kv status -e ${first},${second}`] };
@@ -76,7 +76,7 @@ describe('a client whose endpoints belong to two clusters of one name', () => {
     );
   });
 
-  it('finds nothing where most endpoints belong to its cluster', async () => {
+  it('reports "not found" if most endpoints belong to its cluster', async () => {
     const own = [await open('a'.repeat(16), false), await open('a'.repeat(16), false)];
     const client = clientOf([...own, await open('b'.repeat(16), true)]);
     expect(await client.get(KEY)).toMatchObject({ found: false });

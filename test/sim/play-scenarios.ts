@@ -8,7 +8,10 @@ import { brokenRules, runSeed } from './run-seed.js';
 const FOLDER = fileURLToPath(new URL('../scenarios/', import.meta.url));
 const MINUTE_MS = 60_000;
 
-/** Plays every named scenario, until so long after its last fault or to its end. */
+/**
+ * Defines a test for each named scenario, which runs until `afterMs` after its last fault or to its
+ * end.
+ */
 export function playScenarios(afterMs: number): void {
   const files = readdirSync(FOLDER).filter((name) => name.endsWith('.txt'));
   it.each(files)('break no rule: %s', { timeout: 120_000 }, async (file) => {
@@ -21,7 +24,7 @@ export function playScenarios(afterMs: number): void {
   });
 }
 
-/** When the last fault is over. */
+/** Returns the time at which the last fault ends. */
 function lastFaultMs({ faults }: Scenario): number {
   const ends = faults.map(({ atMs, fault }) => atMs + ('forMs' in fault ? fault.forMs : 0));
   return Math.max(...ends);

@@ -10,7 +10,7 @@ describe('two virtual minutes of heavy faults while nodes join and leave', () =>
     moved += report.ringChanges['commit'] ?? 0;
   });
 
-  it('have plans', () => {
+  it('commit at least one plan', () => {
     expect(moved).toBeGreaterThan(0);
   });
 });

@@ -1,6 +1,6 @@
 import { describe } from 'vitest';
 import { playScenarios } from './play-scenarios.js';
 
-describe('the named scenarios, to their end', () => {
+describe('the named scenarios, run in full,', () => {
   playScenarios(Infinity);
 });

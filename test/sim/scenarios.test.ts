@@ -1,6 +1,6 @@
 import { describe } from 'vitest';
 import { playScenarios } from './play-scenarios.js';
 
-describe('the named scenarios, until half a minute after their last fault', () => {
+describe('the named scenarios, run until 30 s after their last fault,', () => {
   playScenarios(30_000);
 });

@@ -6,7 +6,7 @@ import { RealCluster } from '../real-cluster.js';
 import { Stage } from '../stage.js';
 
 const IN_FLIGHT = 16;
-/** How much of a window is measured, in operations. */
+/** The length of a measurement window, in operations. */
 const WINDOW = 1_000;
 
 let stage: Stage;
@@ -24,14 +24,14 @@ afterAll(async () => {
   await stage.clear();
 });
 
-/** Versions that the replicas of a key hold, as `kv ring owners` tells them. */
+/** Returns the version of a key on each replica, as `kv ring owners` reports it. */
 async function versions(key: string): Promise<readonly (string | undefined)[]> {
   const { replicas } = await client.owners(utf8Encode(key), { offline: false });
   return replicas.map((replica) => replica.version);
 }
 
 describe('three node processes under quorum load', () => {
-  it('lose nothing and fail nothing when one is killed, and heal by reading after its restart', async () => {
+  it('lose no writes and fail no requests when one is killed, and read-repair it after its restart', async () => {
     const load = new QuorumLoad(client, IN_FLIGHT);
     await load.more(500);
     await cluster.node('n3').process.kill();
@@ -47,7 +47,7 @@ describe('three node processes under quorum load', () => {
     await cluster.startNode('n3');
     await cluster.settled();
     const [key = ''] = load.keys();
-    // It has missed the last writes of every key: nothing but a read heals it.
+    // n3 missed the latest writes to every key, and only a read repairs it.
     expect(new Set(await versions(key)).size).toBe(2);
     expect(await load.lost('all')).toEqual([]);
     for (const each of load.keys()) expect(new Set(await versions(each)).size).toBe(1);
@@ -59,7 +59,7 @@ describe('three node processes under quorum load', () => {
     expect(new Set(replicas.map(({ version }) => version)).size).toBe(1);
   });
 
-  it('fail nothing while one is drained and restarted, which exits with 0', async () => {
+  it('fail no requests while one drains, exits with 0 and restarts', async () => {
     const load = new QuorumLoad(client, IN_FLIGHT);
     await load.more(200);
     const { process } = cluster.node('n2');
@@ -72,12 +72,12 @@ describe('three node processes under quorum load', () => {
     expect(await load.lost()).toEqual([]);
   });
 
-  it('go on at a good part of their rate when one stands still', async () => {
+  it('keep over 40% of their throughput when one is paused', async () => {
     const load = new QuorumLoad(client, IN_FLIGHT);
     await load.more(200);
     const before = await rate(load);
     cluster.node('n3').process.signal('SIGSTOP');
-    // What was sent to the node that stands still waits for its deadline, once.
+    // Requests already sent to the paused node must time out first.
     await load.renewed();
     const during = await rate(load);
     cluster.node('n3').process.signal('SIGCONT');

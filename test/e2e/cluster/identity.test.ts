@@ -22,13 +22,13 @@ afterAll(async () => {
 
 const data = (name: string): string => join(stage.dir, name);
 
-/** Puts an image in the place of the data directory of n3. */
+/** Replaces the data directory of n3 with an image. */
 function putBack(image: string): void {
   rmSync(data('n3'), { recursive: true });
   cpSync(data(image), data('n3'), { recursive: true });
 }
 
-/** It ends by itself, with the code of a configuration error, and says which. */
+/** Expects the process to exit with a configuration error and to print `code`. */
 async function expectEnd(process: StagedProcess, code: string): Promise<void> {
   expect(await process.ended).toEqual({ code: 78, signal: null });
   expect(process.stderr).toContain(code);
@@ -36,7 +36,7 @@ async function expectEnd(process: StagedProcess, code: string): Promise<void> {
 }
 
 describe('two processes on copies of one data directory', () => {
-  it('are both refused by the others, which go on', async () => {
+  it('are both rejected by the other nodes, which keep serving', async () => {
     const { process } = cluster.node('n3');
     process.signal('SIGTERM');
     await process.ended;
@@ -58,7 +58,7 @@ describe('two processes on copies of one data directory', () => {
 });
 
 describe('an old image of a data directory', () => {
-  it('is refused by those who have seen more of the node', async () => {
+  it('is rejected by peers that have seen a later boot of the node', async () => {
     cpSync(data('n3'), data('n3-image'), { recursive: true });
     for (let i = 0; i < 2; i++) {
       await cluster.node('n3').process.kill();
@@ -70,11 +70,11 @@ describe('an old image of a data directory', () => {
     await expectEnd(spawnNode(stage, 'n3', []), 'KV_ROLLED_BACK');
   });
 
-  it('is refused also after all of them were stopped: they remember what they have seen', async () => {
+  it('is still rejected after all peers have restarted', async () => {
     const others = ['n1', 'n2'].map((name) => cluster.node(name));
     for (const { process } of others) process.signal('SIGTERM');
     await Promise.all(others.map(({ process }) => process.ended));
-    // Where they were, as nobody is left who could tell where they are now.
+    // Reuse the old addresses, because no running node could pass on new ones.
     await Promise.all(
       others.map(({ ready }) => cluster.startNode(ready.name, ['--peer-listen', ready.peer])),
     );

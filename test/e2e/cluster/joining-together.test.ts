@@ -9,7 +9,7 @@ afterAll(async () => {
   await stage.clear();
 });
 
-it('nodes that are started together with --commit are all let in', async () => {
+it('nodes started together with --commit all join', async () => {
   const cluster = await RealCluster.start(stage, 1);
   const client = cluster.client();
   const key = utf8Encode('k');
@@ -24,7 +24,7 @@ it('nodes that are started together with --commit are all let in', async () => {
   expect(utf8Decode(value ?? new Uint8Array())).toBe('v');
   client.close();
 
-  // One that is discarded while it is down hears of it when it comes back, and asks anew.
+  // A node that is discarded while down finds out when it restarts, and asks to join again.
   const again = join.slice(0, 2);
   const waiting = await cluster.startNode('n4', again);
   await waiting.process.kill();

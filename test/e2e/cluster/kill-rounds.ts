@@ -7,13 +7,13 @@ import { TolerantLoad } from './tolerant-load.js';
 
 const NODES = ['n1', 'n2', 'n3'];
 const IN_FLIGHT = 16;
-/** Attempts before the kill, at most, and after it. */
+/** The maximum number of attempts before and after the kill. */
 const BEFORE = 300;
 const AFTER = 40;
-/** Fewer rounds than this are no test. */
+/** The minimum number of rounds for a meaningful test. */
 const LEAST = 3;
 
-/** How often nodes are killed, and after which time no further round is begun. */
+/** The number of kill rounds, and the time after which no new round starts. */
 export interface KillPlan {
   readonly rounds: number;
   readonly seed: number;
@@ -21,8 +21,10 @@ export interface KillPlan {
 }
 
 /**
- * Kills one of three nodes, or two at once, at a random moment of a load at quorum, starts them again, and reads back all that was
- * acknowledged, so many times; at the end all of all rounds.
+ * Checks that killing nodes under quorum load loses no acknowledged write.
+ *
+ * Each round kills one or two of three nodes at a random moment, restarts them and reads back the
+ * acknowledged writes. The writes of all rounds are read again at the end.
  */
 export async function killRounds({ rounds, seed, withinMs }: KillPlan): Promise<void> {
   const untilMs = performance.now() + withinMs;
@@ -50,7 +52,7 @@ export async function killRounds({ rounds, seed, withinMs }: KillPlan): Promise<
   }
 }
 
-/** A client for one purpose: the nodes of the next round are elsewhere. */
+/** Runs `use` with a new client, because node addresses change between rounds. */
 async function withClient<T>(
   cluster: RealCluster,
   use: (client: KvClient) => Promise<T>,
@@ -73,14 +75,14 @@ async function expectWhole(
   });
 }
 
-/** One round: the load is over when the nodes are started again, so that nothing hides what they have lost. */
+/** Runs one round. The load stops before the restart, so that new writes cannot hide lost ones. */
 async function killUnder(load: TolerantLoad, cluster: RealCluster, prng: Prng): Promise<void> {
   const victims = prng.shuffle([...NODES]).slice(0, 1 + prng.int(2));
   await load.more(1 + prng.int(BEFORE));
   await Promise.all(victims.map((name) => cluster.node(name).process.kill()));
   if (victims.length === 1) await load.more(1 + prng.int(AFTER));
   await load.stop();
-  // The one that was not killed tells the others where they are: their ports are other ones now.
+  // Restarted nodes have new ports, and find each other through the surviving node.
   for (const name of victims) await cluster.startNode(name);
   await cluster.settled();
 }

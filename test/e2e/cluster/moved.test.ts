@@ -14,7 +14,7 @@ afterAll(async () => {
   await stage.clear();
 });
 
-describe('nodes that all come back at other addresses', () => {
+describe('nodes that all restart at new addresses', () => {
   it('find each other through the one that --join names', async () => {
     const put = await stage.command(['put', 'k', 'v', '-c', 'all', '-e', cluster.endpoints()]);
     expect(put.code).toBe(0);

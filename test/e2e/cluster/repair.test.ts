@@ -15,7 +15,7 @@ afterAll(async () => {
   await stage.clear();
 });
 
-/** Begins a repair on n1, of which nothing is done while another owner stands still. */
+/** Starts a repair on n1 that makes no progress, because another owner is paused. */
 async function begun(): Promise<string> {
   const client = cluster.client();
   try {
@@ -28,7 +28,7 @@ async function begun(): Promise<string> {
 }
 
 describe('a repair whose driver is killed', () => {
-  it('goes on when that starts again, and whoever watches it is told, and sees its end', async () => {
+  it('resumes when the driver restarts, and a watch reports the outage and the result', async () => {
     const others = ['-e', ['n2', 'n1'].map((name) => cluster.node(name).ready.listen).join(',')];
     const id = await begun();
     const watch = stage.kv(['repair', 'watch', id, '-o', 'ndjson', ...others]);
@@ -36,11 +36,11 @@ describe('a repair whose driver is killed', () => {
     await cluster.node('n1').process.kill();
     cluster.node('n3').process.signal('SIGCONT');
     await watch.line(
-      /^n1 does not answer\. Repair r-[0-9a-f]{4} goes on with it, also after a restart/,
+      /^n1 is not responding\. Waiting for it: repair r-[0-9a-f]{4} will continue, even after a restart/,
     );
 
     await cluster.startNode('n1');
-    await watch.line(/^n1 answers again\.$/);
+    await watch.line(/^n1 is responding again\.$/);
     expect((await watch.ended).code).toBe(0);
     const end: unknown = JSON.parse(watch.stdout.trimEnd().split('\n').at(-1) ?? '');
     const done = { id, node: 'n1', state: 'done', restarts: 1, ranges: 384, done: 384, failed: 0 };

@@ -14,7 +14,7 @@ const ALIVE: ReadonlySet<string> = new Set(['up', 'joining', 'leaving']);
 const POLL_MS = 100;
 const PATIENCE_MS = 300_000;
 
-/** How much there is to move, and how many writes come between two kills. */
+/** The amount of data to move, and the number of writes between kills. */
 export interface RingKillsPlan {
   readonly values: number;
   readonly valueBytes: number;
@@ -22,8 +22,10 @@ export interface RingKillsPlan {
 }
 
 /**
- * Grows a cluster of three nodes by two in one plan, and shrinks it by the same two in another, under a load at quorum, while one node after
- * the other is killed and started again: one that joins or leaves, one that gives, and whoever drives the plan.
+ * Grows a three-node cluster by two nodes and shrinks it again, under quorum load.
+ *
+ * During each of the two plans, it kills and restarts in turn a joining or leaving node, another
+ * owner, and the plan's driver.
  */
 export async function ringKills(plan: RingKillsPlan): Promise<void> {
   const stage = new Stage();
@@ -84,7 +86,7 @@ class RingKills {
     await this.#cluster.settled();
   }
 
-  /** The same two leave in one plan, and end by themselves. */
+  /** n4 and n5 leave in one plan, then exit. */
   async shrink(): Promise<void> {
     for (const name of ['n4', 'n5'])
       await this.#command(['node', 'decommission', name, '--stage', '--confirm', name]);
@@ -101,7 +103,7 @@ class RingKills {
     await this.#cluster.settled();
   }
 
-  /** Kills a node while the plan runs, lets the load go on without it, and starts it again. */
+  /** Kills a node while the plan runs, continues the load without it, then restarts it. */
   async #killed(name: string | undefined, plan: PlanView): Promise<void> {
     const now = await this.#running();
     if (name === undefined || now?.id !== plan.id) return;
@@ -113,10 +115,10 @@ class RingKills {
     await this.#under.load.more(this.#under.between);
   }
 
-  /** The plan, once data is moved. */
+  /** Waits until the plan is moving data, and returns it. */
   async #moving(): Promise<PlanView> {
     const plan = await this.#when(({ plan: one }) => one?.step === 'write-both');
-    if (plan === undefined) throw new Error('no plan runs');
+    if (plan === undefined) throw new Error('no plan is running');
     return plan;
   }
 
@@ -128,12 +130,12 @@ class RingKills {
     return await this.#when(() => true);
   }
 
-  /** The plan as one of the nodes sees it, as soon as that is as wanted. */
+  /** Polls one node until `accept` holds for its view, then returns the plan. */
   async #when(accept: (view: TopologyView) => boolean): Promise<PlanView | undefined> {
     const untilMs = performance.now() + PATIENCE_MS;
     const transport = new GrpcClientTransport(systemEnv());
     const [asked] = this.#cluster.running();
-    if (asked === undefined) throw new Error('no node runs');
+    if (asked === undefined) throw new Error('no node is running');
     const connection = transport.connect(asked.client);
     try {
       while (performance.now() < untilMs) {
@@ -144,7 +146,7 @@ class RingKills {
     } finally {
       connection.close();
     }
-    throw new Error('the plan has not come so far in time');
+    throw new Error('timed out waiting for the plan');
   }
 
   async #command(args: readonly string[]): Promise<void> {

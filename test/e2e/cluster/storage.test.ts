@@ -39,13 +39,13 @@ describe('the stores of a cluster', () => {
     expect(text.stdout).toMatch(/^NODE .* W AMP .*\nn1 .*\nn2 .*\nn3 .*\n$/);
   });
 
-  it('are verified, with exit code 0 when the hashes are right', async () => {
+  it('pass verification with exit code 0 when the hashes match', async () => {
     const verified = await stage.command(['storage', 'verify', ...at]);
     expect(verified).toMatchObject({ code: 0 });
-    expect(verified.stdout).toMatch(/^(n\d whole: \d+ pages compared in .*\n){3}$/);
+    expect(verified.stdout).toMatch(/^(n\d intact: \d+ pages compared in .*\n){3}$/);
   });
 
-  it('tell how many deletes they keep, and why', async () => {
+  it('report how many tombstones they keep, and why', async () => {
     const { document } = await stage.json(['storage', 'tombstones', '--node', 'n3', ...at]);
     expect(document.result).toMatchObject({
       nodes: [
@@ -56,9 +56,9 @@ describe('the stores of a cluster', () => {
     expect(text.stdout).toMatch(/^NODE .* HELD BACK BY\n(n\d +default +1 .*\n){3}$/);
   });
 
-  it('are compacted, and say so', async () => {
+  it('are compacted, and report the compaction status', async () => {
     const none = await stage.command(['compact', 'status', ...at]);
-    expect(none.stdout).toBe('no compaction was asked for since these nodes started\n');
+    expect(none.stdout).toBe('no compaction has been requested since these nodes started\n');
     const range = ['--range', '0x00000000..0x80000000'];
     const one = await stage.command(['compact', '--node', 'n2', ...range, ...at]);
     expect(one).toMatchObject({ code: 0 });
@@ -69,14 +69,14 @@ describe('the stores of a cluster', () => {
       jobs: ['n1', 'n2', 'n3'].map((node) => ({ node, state: 'done' })),
     });
     const stop = await stage.command(['compact', 'stop', ...at]);
-    expect(stop).toMatchObject({ code: 0, stdout: 'no compaction is under way\n' });
+    expect(stop).toMatchObject({ code: 0, stdout: 'no compaction is running\n' });
     expect((await stage.command(['compact', 'status', ...at])).stdout).toMatch(/\nn3 +done/);
   });
 
   it.each([
-    [['storage', 'show', '--node', 'n9'], /no node is called n9: there are n1, n2, n3/],
-    [['compact', '--range', 'here'], /"here" is no range of tokens/],
-  ])('are not asked for what is not there: %s', async (args, says) => {
+    [['storage', 'show', '--node', 'n9'], /node n9 does not exist: the cluster has n1, n2, n3/],
+    [['compact', '--range', 'here'], /"here" is not a token range/],
+  ])('reject an unknown node or an invalid range: %s', async (args, says) => {
     const end = await stage.command([...args, ...at]);
     expect(end.code).toBe(2);
     expect(end.stderr.split('\n')[0]).toMatch(says);
@@ -84,7 +84,7 @@ describe('the stores of a cluster', () => {
 });
 
 describe('a node whose index is damaged', () => {
-  it('makes it again from the log, and has all that it had', async () => {
+  it('rebuilds it from the record log without losing data', async () => {
     const { process } = cluster.node('n3');
     process.signal('SIGTERM');
     await process.ended;
@@ -109,33 +109,33 @@ describe('a node whose store is damaged', () => {
     for (const name of readdirSync(folder)) rmSync(join(folder, name));
   });
 
-  it('is not started, and the error says how to go on', async () => {
+  it('refuses to start and explains how to recover', async () => {
     const end = await stage.command(nodeArguments(stage, 'n2', []));
     expect(end.code).toBe(74);
     const [first = ''] = end.stderr.split('\n');
-    expect(first).toMatch(/^Error: Segment 1 of the log .* acknowledged writes are lost here/);
+    expect(first).toMatch(/^Error: Segment 1 of the log .* this node has lost acknowledged writes/);
     expect(end.stderr).toMatch(
       /\n +kv node start --name n2 .*--data-dir \S+ .*--listen 127\.0\.0\.1:0.*\n.*\n  add +--accept-loss\n/,
     );
     expect(end.stderr).not.toMatch(/^ {4}at /m);
   });
 
-  it('is missing when compactions are ended, and the exit code says so', async () => {
+  it('makes kv compact stop exit as unavailable', async () => {
     const stop = await stage.command(['compact', 'stop', '-e', cluster.endpoints()]);
     expect(stop).toMatchObject({ code: ERRORS.KV_UNAVAILABLE.exit });
     expect(stop.stderr).toContain('n2');
   });
 
   it.each([
-    ['nobody can be asked', accept],
-    ['another name is given', [...accept, '--confirm', 'n3']],
-  ])('does not go on without what it lost when %s', async (_, extra) => {
+    ['it cannot prompt', accept],
+    ['--confirm names another node', [...accept, '--confirm', 'n3']],
+  ])('does not accept the data loss when %s', async (_, extra) => {
     const end = await stage.command(nodeArguments(stage, 'n2', extra));
     expect(end.code).toBe(7);
     expect(end.stderr).toContain('--confirm n2');
   });
 
-  it('goes on without what it lost when that is confirmed, and the others bring it', async () => {
+  it('starts once the data loss is confirmed, and recovers the data from its peers', async () => {
     await cluster.startNode('n2', [...accept, '--confirm', 'n2']);
     const own = ['-e', cluster.node('n2').ready.listen];
     await expect
@@ -151,9 +151,9 @@ describe('a node whose store is damaged', () => {
     await cluster.startNode('n2');
   });
 
-  it('is one whose directory has a node', async () => {
+  it('cannot accept data loss in an empty directory', async () => {
     const end = await stage.command(nodeArguments(stage, 'n7', [...accept, '--confirm', 'n7']));
     expect(end.code).toBe(2);
-    expect(end.stderr).toContain('it has nothing to lose');
+    expect(end.stderr).toContain('there is no data loss to accept');
   });
 });

@@ -5,18 +5,20 @@ import { utf8Decode, utf8Encode } from '../../../src/stdx/bytes.js';
 const KEYS_PER_LOOP = 16;
 
 interface Slot {
-  /** The newest number that was acknowledged; -1 before the first. */
+  /** The latest acknowledged number, or -1 if there is none. */
   acknowledged: number;
-  /** The newest number that was tried. */
+  /** The latest number attempted. */
   tried: number;
 }
 
 /**
- * Loops that write rising numbers at quorum, each its own keys, and go on after a failure: what a cluster has to keep while
- * its nodes are killed. A write that failed may have applied or not; one that was acknowledged must be there, or a later one.
+ * A quorum write load that continues after failures, for tests that kill nodes.
+ *
+ * Each loop writes increasing numbers to its own keys. A failed write may or may not have been
+ * applied. A key must hold its last acknowledged write or a later one.
  */
 export class TolerantLoad {
-  /** What attempts came to that were not acknowledged. */
+  /** The errors of the failed attempts. */
   readonly failures: string[] = [];
   readonly #client: KvClient;
   readonly #slots = new Map<string, Slot>();
@@ -37,7 +39,7 @@ export class TolerantLoad {
     return this.#acknowledged;
   }
 
-  /** Resolves after so many more attempts, whatever they came to. */
+  /** Resolves after `count` more attempts, successful or not. */
   async more(count: number): Promise<void> {
     const reached = new Promise<void>((resolve) => {
       this.#milestones.push({ at: this.#attempts + count, reached: resolve });
@@ -50,7 +52,7 @@ export class TolerantLoad {
     await this.#loops;
   }
 
-  /** The keys whose last acknowledged write is not there, read at quorum. */
+  /** Reads at quorum and returns the keys that lost their last acknowledged write. */
   async lost(reader: KvClient): Promise<readonly string[]> {
     const lost: string[] = [];
     for (const [key, slot] of this.#slots) {

@@ -19,14 +19,17 @@ afterAll(async () => {
   await stage.clear();
 });
 
-/** Connections that the node has ended because of what came over them. */
+/** Returns how many connections the node has closed because of malformed input. */
 async function badFrames(listener: 'peer' | 'client'): Promise<number> {
   const body = await (await fetch(`http://${node.ready.http}/metrics`)).text();
   const line = new RegExp(`^kv_transport_bad_frames_total\\{listener="${listener}"\\} (\\d+)`, 'm');
   return Number(line.exec(body)?.[1]);
 }
 
-/** Sends frames on a stream until the node ends it; gives the gRPC status, and what came back. */
+/**
+ * Sends frames and waits for the node to close the stream. Returns the gRPC status and the bytes
+ * received.
+ */
 async function endedAfter(
   address: string,
   path: string,
@@ -39,7 +42,7 @@ async function endedAfter(
   return { code, received: Buffer.concat(stream.received).toString('latin1') };
 }
 
-/** What a peer of the first version says of itself. */
+/** The hello of a peer that speaks protocol version 1. */
 const HELLO = {
   nodeId: '00000000000000ff',
   name: 'x',
@@ -54,11 +57,11 @@ const HELLO = {
 const GARBAGE = Buffer.alloc(64, 0xff);
 const OVERSIZED = Buffer.alloc(LIMITS.grpcReceiveBytes + 1);
 
-describe('a node process to which somebody sends what is no frame', () => {
+describe('a node process that receives malformed frames', () => {
   const hello = (): Buffer => encodeHello({ ...HELLO, clusterId: node.ready.clusterId });
 
   it.each(['peer', 'client'] as const)(
-    'ends a %s connection of another protocol, and counts it',
+    'closes and counts a %s connection that uses another protocol',
     async (listener) => {
       const before = await badFrames(listener);
       const { port } = endpointOf(listener === 'peer' ? node.ready.peer : node.ready.listen);
@@ -68,7 +71,7 @@ describe('a node process to which somebody sends what is no frame', () => {
     },
   );
 
-  it('ends the stream of a peer that sends garbage, a truncated frame or one too large, and counts each', async () => {
+  it('closes and counts peer streams with garbage, truncated or oversized frames', async () => {
     const { path } = PeerService.data;
     const before = await badFrames('peer');
     for (const frames of [
@@ -81,7 +84,7 @@ describe('a node process to which somebody sends what is no frame', () => {
     expect(await badFrames('peer')).toBe(before + 4);
   });
 
-  it('ends the session of a client that does, counts it, and serves all others', async () => {
+  it('closes and counts bad client sessions, and keeps serving other clients', async () => {
     const { path } = KvService.session;
     const before = await badFrames('client');
     for (const frames of [[GARBAGE], [OVERSIZED]])
@@ -98,7 +101,7 @@ describe('a node process to which somebody sends what is no frame', () => {
     const { code, received } = await endedAfter(node.ready.peer, PeerService.data.path, [
       encodeHello(stranger),
     ]);
-    // The refusal is a message of the stream, which then ends as it should.
+    // The rejection is a message on the stream, which then closes normally.
     expect(code).toBe(0);
     expect(received).toContain('KV_CLUSTER_MISMATCH');
   });

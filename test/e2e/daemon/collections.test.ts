@@ -18,14 +18,14 @@ afterAll(async () => {
   await stage.clear();
 });
 
-/** Full collections of garbage since the process began. */
+/** Returns the number of full garbage collections since the process started. */
 async function collections(): Promise<number> {
   const body = await (await fetch(`http://${node.ready.http}/metrics`)).text();
   const line = /^nodejs_gc_duration_seconds_count\{kind="major"\} (\d+)/m;
   return Number(line.exec(body)?.[1] ?? 0);
 }
 
-it('a node that serves values of 10 KB collects all of its heap rarely', async () => {
+it('a node that serves 10 KB values rarely runs a full garbage collection', async () => {
   const env = systemEnv();
   const transport = new GrpcClientTransport(env);
   const client = new KvClient({ ...env, endpoints: [node.client], transport });
@@ -41,6 +41,6 @@ it('a node that serves values of 10 KB collects all of its heap rarely', async (
   };
   await Promise.all(Array.from({ length: 16 }, work));
   client.close();
-  // By itself V8 does it some thirty times.
+  // With default settings, V8 runs about 30.
   expect((await collections()) - before).toBeLessThan(10);
 });

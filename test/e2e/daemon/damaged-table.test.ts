@@ -18,7 +18,7 @@ afterAll(async () => {
   await stage.clear();
 });
 
-it('a node that was killed, and has 4 KiB of zeros in a table, makes its index again and has all that it had', async () => {
+it('a killed node with 4 KiB of zeros in a table rebuilds its index without losing data', async () => {
   const node = await startNode(stage, 'n1', ['--init']);
   const client = clientOf(node);
   const prng = Prng.named('damaged table');

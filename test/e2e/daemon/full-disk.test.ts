@@ -12,14 +12,14 @@ afterEach(async () => {
   await stage.clear();
 });
 
-it('a node with less free space than its reserve answers reads, refuses writes with 75, and says so', async () => {
+it('a node below its disk reserve serves reads, rejects writes with exit code 75 and reports the condition', async () => {
   const first = await startNode(stage, 'n1', ['--init']);
   const endpoint = ['-e', first.ready.listen];
   expect((await stage.command(['put', 'k', 'v', ...endpoint])).code).toBe(0);
   first.process.signal('SIGTERM');
   await first.process.ended;
 
-  // No disk has as much: the node takes it for full.
+  // No disk is this large, so the node treats its disk as full.
   const full = await startNode(stage, 'n1', ['--disk-reserve', '1000PiB']);
   const at = ['-e', full.ready.listen];
   const refused = await stage.json(['put', 'k', 'w', ...at]);
@@ -35,5 +35,5 @@ it('a node with less free space than its reserve answers reads, refuses writes w
   const status = await stage.command(['status', ...at]);
   expect(status.stdout).toMatch(/^kv  CRITICAL: writes refused /);
   expect(status.stdout).toMatch(/^ranges .* refuse writes {3}reads OK$/m);
-  expect(status.stdout).toMatch(/--disk-reserve\s+keeps/);
+  expect(status.stdout).toMatch(/--disk-reserve\s+is\s+\d/);
 });

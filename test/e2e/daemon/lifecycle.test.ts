@@ -27,7 +27,7 @@ async function get(node: RealNode, path: string): Promise<{ status: number; body
 }
 
 describe('a node process', () => {
-  it('writes where it listens to the ready file, and its log as JSON lines', async () => {
+  it('writes its addresses to the ready file and logs JSON lines', async () => {
     const node = await startNode(stage, 'n1', ['--init']);
     const ports = [node.ready.listen, node.ready.peer, node.ready.http];
     expect(new Set(ports).size).toBe(3);
@@ -37,7 +37,7 @@ describe('a node process', () => {
     expect(line).toMatchObject({ node: 'n1', level: 30, listen: node.ready.listen });
   });
 
-  it('answers /livez, /readyz and /metrics, and nothing else', async () => {
+  it('serves only /livez, /readyz and /metrics over HTTP', async () => {
     const node = await startNode(stage, 'n1', ['--init']);
     expect(await get(node, '/livez')).toEqual({ status: 200, body: 'alive\n' });
     expect(await get(node, '/readyz')).toEqual({ status: 200, body: 'ready\n' });
@@ -50,7 +50,7 @@ describe('a node process', () => {
     expect(posted.status).toBe(405);
   });
 
-  it('keeps its data over a drain, and starts again without --init, on other ports', async () => {
+  it('keeps its data across a drain, and restarts on new ports without --init', async () => {
     const first = await startNode(stage, 'n1', ['--init']);
     const put = await stage.command(['put', 'k', 'v', '-e', first.ready.listen]);
     expect(put.code).toBe(0);
@@ -64,7 +64,7 @@ describe('a node process', () => {
     expect(got).toMatchObject({ code: 0, stdout: 'v' });
   });
 
-  it('keeps what it acknowledged when it is killed', async () => {
+  it('keeps acknowledged writes when it is killed', async () => {
     const first = await startNode(stage, 'n1', ['--init']);
     await stage.command(['put', 'k', 'v', '-e', first.ready.listen]);
     await first.process.kill();
@@ -73,7 +73,7 @@ describe('a node process', () => {
     expect(got).toMatchObject({ code: 0, stdout: 'v' });
   });
 
-  it('ends when its supervisor has gone before it serves', async () => {
+  it('exits if its supervisor disconnects during start-up', async () => {
     const child = fork(`${ROOT}/bin/run.js`, nodeArguments(stage, 'n1', ['--init']), {
       env: { PATH: process.env['PATH'], HOME: stage.dir },
       stdio: ['ignore', 'ignore', 'inherit', 'ipc'],
@@ -86,7 +86,7 @@ describe('a node process', () => {
     }
   });
 
-  it('serves when the disk of its log is full', async () => {
+  it('keeps serving when its log output goes to a full disk', async () => {
     const args = nodeArguments(stage, 'n1', ['--init']);
     const command = [process.execPath, `${ROOT}/bin/run.js`, ...args];
     const full = stage.run(['sh', '-c', 'exec "$@" >/dev/full', 'sh', ...command]);
@@ -96,10 +96,10 @@ describe('a node process', () => {
     expect(await node.process.ended).toEqual({ code: 0, signal: null });
   });
 
-  it('is not told ready by the file of an earlier run, nor by one that cannot be written', async () => {
+  it('removes a stale ready file, and refuses to start if it cannot write one', async () => {
     const first = await startNode(stage, 'n1', ['--init']);
     const file = join(stage.dir, 'n1.ready');
-    // The port of a node that runs keeps a second one from its ready file.
+    // A second process fails on the busy port before it touches the running node's ready file.
     const again = nodeArguments(stage, 'n1', ['--listen', first.ready.listen]);
     expect((await stage.command(again)).code).toBe(73);
     expect(existsSync(file)).toBe(true);
@@ -116,7 +116,7 @@ describe('a node process', () => {
     expect(existsSync(join(stage.dir, 'n2'))).toBe(false);
   });
 
-  it('takes the log level from its file again at SIGHUP, and keeps it when the file is garbled', async () => {
+  it('reloads the log level on SIGHUP, and keeps it if the file is invalid', async () => {
     const config = join(stage.dir, 'kv.toml');
     writeFileSync(config, 'log-level = "error"\n');
     const { process } = await startNode(stage, 'n1', ['--init', '--config', config]);
@@ -126,14 +126,14 @@ describe('a node process', () => {
     await process.line(/SIGHUP: log level info/);
     writeFileSync(config, 'log-level = "loud"\n');
     process.signal('SIGHUP');
-    await process.line(/SIGHUP: nothing was changed: .*\\"loud\\"/);
+    await process.line(/SIGHUP: settings not reloaded: .*\\"loud\\"/);
     process.signal('SIGTERM');
     await process.line(/SIGTERM: draining/);
     expect(await process.ended).toEqual({ code: 0, signal: null });
   });
 
-  it('is not ready after a failed write of its store, says why, and serves again after a restart', async () => {
-    // The shell lets files grow to 256 KiB: the log of the store fails beyond.
+  it('reports why it is not ready after a store write fails, and recovers after a restart', async () => {
+    // The shell limits files to 256 KiB, so writes to the store's log fail beyond that size.
     const limited = await startLimited();
     const client = clientOf(limited);
     const large = new Uint8Array(100_000).fill(120);
@@ -154,7 +154,9 @@ describe('a node process', () => {
       outcome: 'not_applied',
     });
     client.close();
-    await limited.process.line(/[Ff]ile too large.*the store failed and acknowledges nothing more/);
+    await limited.process.line(
+      /[Ff]ile too large.*the store failed and no longer acknowledges writes/,
+    );
     const ready = await get(limited, '/readyz');
     expect(ready.status).toBe(503);
     expect(ready.body).toContain('could not write and sync');
@@ -171,14 +173,14 @@ describe('a node process', () => {
   });
 });
 
-describe('a signal to a node that is busy', () => {
-  it('refuses new operations and lets the one in flight finish; a second signal stops at once', async () => {
+describe('a busy node that receives SIGTERM', () => {
+  it('rejects new operations and waits for those in flight, but stops immediately on a second signal', async () => {
     const cluster = await RealCluster.start(stage, 3);
     const n1 = cluster.node('n1');
     const client = clientOf(n1);
     await client.put(utf8Encode('k'), utf8Encode('v'), { level: 'all' });
     for (const name of ['n2', 'n3']) cluster.node(name).process.signal('SIGSTOP');
-    // A quorum write through n1 waits for its deadline now, and the drain for the write.
+    // A quorum write through n1 now blocks until its deadline, and the drain waits for it.
     const put = client.put(utf8Encode('k'), utf8Encode('w')).catch((error: unknown) => error);
     await holds(client, 'w');
     n1.process.signal('SIGTERM');
@@ -198,7 +200,7 @@ describe('a signal to a node that is busy', () => {
   });
 });
 
-/** A client that knows this node alone. */
+/** Returns a client that knows only this node. */
 function clientOf(node: RealNode): KvClient {
   return connect({ endpoints: [node.client], dialTimeoutMs: undefined, timeoutMs: undefined });
 }
@@ -210,7 +212,10 @@ async function startLimited(): Promise<RealNode> {
   return await whenReady(stage, 'n1', limited);
 }
 
-/** Until the node itself holds the value: its peers have it too, and do not answer. */
+/**
+ * Waits until the node has stored the value. By then it has also sent the write to its paused
+ * peers.
+ */
 async function holds(client: KvClient, value: string): Promise<void> {
   for (let read = ''; read !== value;) {
     const result = await client.get(utf8Encode('k'), { level: 'one' });
@@ -218,7 +223,7 @@ async function holds(client: KvClient, value: string): Promise<void> {
   }
 }
 
-/** Signals that are closer than half a second count as one: it is told until it has heard. */
+/** Sends SIGTERM until the node exits, because signals within half a second count as one. */
 async function insist({ process }: RealNode): Promise<void> {
   while (process.running) {
     process.signal('SIGTERM');

@@ -14,7 +14,7 @@ beforeAll(async () => {
   stage = new Stage();
   n1 = await startNode(stage, 'n1', ['--init']);
   server = createServer((socket) => {
-    // Whoever finds out that this is no node may be gone before it has heard so.
+    // The client may disconnect before it reads the response.
     socket.on('error', () => undefined);
     socket.end('220 not a node\r\n');
   });
@@ -33,7 +33,7 @@ async function refused(name: string, extra: readonly string[]): Promise<CommandE
   return await stage.command(nodeArguments(stage, name, extra));
 }
 
-/** One line that says what, the code, what to do next, and no stack trace. */
+/** Expects a one-line error, its code, advice and no stack trace. */
 function expectRefusal(
   { code, stderr }: CommandEnd,
   expected: { readonly code: string; readonly exit: number; readonly says: RegExp },
@@ -47,13 +47,13 @@ function expectRefusal(
   expect(code).toBe(expected.exit);
 }
 
-describe('kv node start is refused, with a code of its own, when', () => {
+describe('kv node start fails with a specific error code when', () => {
   it('a port is in use', async () => {
     const end = await refused('n9', ['--init', '--listen', taken]);
     expectRefusal(end, { code: 'KV_ADDRESS_IN_USE', exit: 73, says: new RegExp(taken) });
   });
 
-  it('the port for HTTP is in use', async () => {
+  it('the HTTP port is in use', async () => {
     const end = await refused('n9', ['--init', '--http-listen', taken]);
     expectRefusal(end, { code: 'KV_ADDRESS_IN_USE', exit: 73, says: new RegExp(taken) });
   });
@@ -75,7 +75,7 @@ describe('kv node start is refused, with a code of its own, when', () => {
     expectRefusal(end, { code: 'KV_CONFIG_INVALID', exit: 78, says: /--init.*--join/ });
   });
 
-  it('a member has its name: the advice asks the cluster that --join leads to', async () => {
+  it('a member already has the name, and the advice uses the --join address', async () => {
     const { listen } = n1.ready;
     const dataDir = join(stage.dir, 'namesake');
     const end = await refused('n1', ['--data-dir', dataDir, '--join', listen]);
@@ -84,12 +84,12 @@ describe('kv node start is refused, with a code of its own, when', () => {
     expect(end.stderr).toContain(`kv node list -e ${listen}\n`);
   });
 
-  it('--join leads to something that is not a node', async () => {
+  it('--join points to a server that is not a node', async () => {
     const end = await refused('n9', ['--join', taken]);
     expectRefusal(end, { code: 'KV_NOT_A_KV_NODE', exit: 69, says: new RegExp(taken) });
   });
 
-  it('a setting in a variable has no such name, and the nearest is named', async () => {
+  it('a variable names an unknown setting, and suggests the closest one', async () => {
     const end = await stage.command(nodeArguments(stage, 'n9', ['--init']), {
       env: { KV_NODE_LISTN: '127.0.0.1:0' },
     });
@@ -100,7 +100,7 @@ describe('kv node start is refused, with a code of its own, when', () => {
     });
   });
 
-  it('a value is not what the setting takes', async () => {
+  it('a setting has an invalid value', async () => {
     const end = await refused('n9', ['--init', '--vnodes', 'many']);
     expectRefusal(end, { code: 'KV_CONFIG_INVALID', exit: 78, says: /--vnodes: "many".*1 to 256/ });
   });
@@ -113,12 +113,12 @@ describe('a configuration file', () => {
     return await refused('n9', ['--init', '--config', file]);
   };
 
-  it('that is garbled is refused, with the place', async () => {
+  it('with a syntax error is rejected with the location', async () => {
     const end = await withConfig('listen = "127.0.0.1:0\n[');
     expectRefusal(end, { code: 'KV_CONFIG_INVALID', exit: 78, says: /kv\.toml/ });
   });
 
-  it('with an unknown key is refused, and the nearest is named', async () => {
+  it('with an unknown key is rejected with a suggestion', async () => {
     const end = await withConfig('log-levl = "debug"\n');
     expectRefusal(end, {
       code: 'KV_CONFIG_INVALID',
@@ -127,14 +127,14 @@ describe('a configuration file', () => {
     });
   });
 
-  it('that is not there is refused', async () => {
+  it('that does not exist is rejected', async () => {
     const end = await refused('n9', ['--init', '--config', join(stage.dir, 'none.toml')]);
     expectRefusal(end, { code: 'KV_CONFIG_INVALID', exit: 78, says: /none\.toml/ });
   });
 });
 
-describe('the directory of a node that belongs to a cluster', () => {
-  /** A copy of it, taken while the node runs: enough to be recognized. */
+describe('a node whose directory already belongs to a cluster', () => {
+  /** Copies the files that identify the running node to a new directory. */
   const copyOf = (name: string): readonly string[] => {
     const copy = join(stage.dir, `${name}-copy`);
     mkdirSync(copy);
@@ -143,12 +143,12 @@ describe('the directory of a node that belongs to a cluster', () => {
     return ['--data-dir', copy];
   };
 
-  it('does not begin a cluster of another name', async () => {
+  it('does not create a cluster with another name', async () => {
     const end = await refused('n1', [...copyOf('again'), '--init', '--cluster-name', 'orders']);
     expectRefusal(end, {
       code: 'KV_ALREADY_INITIALIZED',
       exit: 78,
-      says: /belongs to cluster kv \(.*--init is to begin cluster orders/,
+      says: /belongs to cluster kv \(.*--init names cluster orders/,
     });
   });
 
@@ -168,7 +168,7 @@ describe('the directory of a node that belongs to a cluster', () => {
     expectRefusal(end, { code: 'KV_CONFIG_INVALID', exit: 78, says: /belongs to n1.*as n2/ });
   });
 
-  it('tells programs the same as a document', async () => {
+  it('reports the same error as JSON', async () => {
     const args = nodeArguments(stage, 'n1', [
       ...copyOf('json'),
       ...['--init', '--cluster-name', 'orders'],

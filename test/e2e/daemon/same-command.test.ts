@@ -8,7 +8,7 @@ import { nodeArguments, spawnNode, startNode, whenReady } from '../real-node.js'
 import { Stage } from '../stage.js';
 import { ROOT } from '../staged-process.js';
 
-/** Runs a program as the first process of a namespace of its own, as in a container. */
+/** Runs a program as PID 1 in its own namespace, as in a container. */
 const CONTAINER = ['unshare', '--user', '--map-root-user', '--pid', '--fork', '--kill-child'];
 const canBeFirstProcess = spawnSync(CONTAINER[0]!, [...CONTAINER.slice(1), 'true']).status === 0;
 
@@ -23,7 +23,7 @@ afterEach(async () => {
 });
 
 describe('a node that is always started with --init, as by a unit file', () => {
-  it('restarts in its cluster, with its data, and says so', async () => {
+  it('rejoins its cluster with its data and logs the restart', async () => {
     const first = await startNode(stage, 'n1', ['--init', '--cluster-name', 'shop']);
     expect((await stage.command(['put', 'k', 'v', '-e', first.ready.listen])).code).toBe(0);
     await first.process.kill();
@@ -33,13 +33,13 @@ describe('a node that is always started with --init, as by a unit file', () => {
       nodeId: first.ready.nodeId,
     });
     await second.process.line(
-      new RegExp(`restart of n1 in cluster shop \\(${first.ready.clusterId}\\)`),
+      new RegExp(`restarting n1 in cluster shop \\(${first.ready.clusterId}\\)`),
     );
     const got = await stage.command(['get', 'k', '-e', second.ready.listen]);
     expect(got).toMatchObject({ code: 0, stdout: 'v' });
   });
 
-  it('does so when the file or a variable says init', async () => {
+  it('also rejoins when init comes from the file or a variable', async () => {
     const first = await startNode(stage, 'n1', ['--init']);
     await first.process.kill();
     const file = join(stage.dir, 'kv.toml');
@@ -47,7 +47,7 @@ describe('a node that is always started with --init, as by a unit file', () => {
     const second = await startNode(stage, 'n1', ['--config', file]);
     await second.process.kill();
     const process = stage.kv(nodeArguments(stage, 'n1', []), { env: { KV_NODE_INIT: 'true' } });
-    await process.line(/restart of n1 in cluster kv/);
+    await process.line(/restarting n1 in cluster kv/);
     expect(second.ready.clusterId).toBe(first.ready.clusterId);
   });
 });
@@ -64,9 +64,9 @@ describe('three nodes that are started with the same --init --join', () => {
     ...['--peer-listen', '127.0.0.1:0', '--http-listen', '127.0.0.1:0'],
   ];
 
-  it('begin one cluster, and come back to it; one that lost its directory begins no other', async () => {
+  it('create one cluster and rejoin it, and never create a second after one loses its directory', async () => {
     const late = [2, 3].map((i) => ({ i, process: spawnNode(stage, `n${i}`, commandOf(i)) }));
-    await late[0]!.process.line(/waits for /);
+    await late[0]!.process.line(/waiting for /);
     const n1 = await startNode(stage, 'n1', commandOf(1));
     const others = await Promise.all(
       late.map(({ i, process }) => whenReady(stage, `n${i}`, process)),
@@ -77,7 +77,7 @@ describe('three nodes that are started with the same --init --join', () => {
     await Promise.all([n1, ...others].map(({ process }) => process.kill()));
     rmSync(join(stage.dir, 'n1'), { recursive: true });
     const lost = spawnNode(stage, 'n1', commandOf(1));
-    await lost.line(/waits for /);
+    await lost.line(/waiting for /);
     const back = await Promise.all([2, 3].map((i) => startNode(stage, `n${i}`, commandOf(i))));
     expect(back.map(({ ready }) => ready.clusterId)).toEqual([clusterId, clusterId]);
     expect(await lost.ended).toMatchObject({ code: 6 });
@@ -85,11 +85,11 @@ describe('three nodes that are started with the same --init --join', () => {
     expect(lost.stderr).toContain('remove n1 first');
   });
 
-  it('can be stopped while they wait, also in a container', async () => {
+  it('can be stopped while they wait, even in a container', async () => {
     const node = [process.execPath, join(ROOT, 'bin/run.js')];
     const args = nodeArguments(stage, 'n2', commandOf(2));
     const waiting = stage.run([...(canBeFirstProcess ? CONTAINER : []), ...node, ...args]);
-    await waiting.line(/waits for /);
+    await waiting.line(/waiting for /);
     process.kill(canBeFirstProcess ? firstChildOf(waiting.pid) : waiting.pid, 'SIGTERM');
     expect(await waiting.ended).toMatchObject({ code: canBeFirstProcess ? 143 : null });
   });
@@ -99,7 +99,7 @@ function firstChildOf(pid: number): number {
   return Number(readFileSync(`/proc/${pid}/task/${pid}/children`, 'utf8').split(' ')[0]);
 }
 
-/** Addresses of loopback that were free a moment ago, all different. */
+/** Returns distinct loopback addresses that were free a moment ago. */
 async function freeAddresses(count: number): Promise<readonly string[]> {
   const servers = Array.from({ length: count }, () => createServer().listen(0, '127.0.0.1'));
   await Promise.all(servers.map((server) => once(server, 'listening')));

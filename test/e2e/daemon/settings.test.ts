@@ -36,14 +36,14 @@ describe('kv node config', () => {
     );
   });
 
-  it('tells all errors of a file, and ends with 78', async () => {
+  it('reports every error in a file and exits with 78', async () => {
     const file = join(stage.dir, 'n1.toml');
     writeFileSync(file, 'disk-reserve = 10\r\nlog-levl = "info"\r\n');
     const { code, stderr } = await stage.command(['node', 'config', '--config', file]);
 
     expect(code).toBe(78);
     expect(stderr.split('\n').slice(0, 7)).toEqual([
-      `Error: ${file}:1:16: disk-reserve: "10" is not valid: add a unit, as in 512MiB, 2GiB or 0`,
+      `Error: ${file}:1:16: disk-reserve: "10" is not valid: add a unit, such as 512MiB, 2GiB or 0`,
       '    1 | disk-reserve = 10',
       '      |                ^',
       `  ${file}:2:1: unknown setting: key log-levl: did you mean log-level?`,
@@ -53,7 +53,7 @@ describe('kv node config', () => {
     ]);
   });
 
-  it('finds the data of a node that an earlier release has put into a directory called ~', async () => {
+  it('finds data that an earlier release stored in a directory named ~', async () => {
     const old = join(stage.dir, '~', 'kv');
     mkdirSync(old, { recursive: true });
     const identity = { clusterId: '0'.repeat(16), name: 'n7', nodeId: '1'.repeat(16) };

@@ -23,7 +23,7 @@ async function dev(...args: readonly string[]): Promise<CommandEnd> {
   return await stage.command(['dev', ...args, '--dir', dir]);
 }
 
-/** The row of each node, by name, as `--json` gives it. */
+/** Runs `kv dev` with `--json` and indexes the node rows by name. */
 async function devJson(...args: readonly string[]): Promise<JsonEnd & { readonly nodes: Rows }> {
   const end = await stage.json(['dev', ...args, '--dir', dir]);
   const { nodes } = (end.document.result ?? { nodes: [] }) as { nodes: Row[] };
@@ -39,16 +39,16 @@ interface Row {
 
 type Rows = Readonly<Record<string, Row>>;
 
-/** For `-e`. */
+/** Returns the node addresses as a value for `-e`. */
 function endpoints(): string {
   return recordedState(dir)
     .nodes.map((node) => node.listen)
     .join(',');
 }
 
-// One cluster goes through these in their order: each finds what the one before has left.
+// These tests share one cluster and depend on their order.
 describe('the local cluster of kv dev', () => {
-  it('is not there before it is started, which is said with what to do', async () => {
+  it('is reported as not running, with advice, before it is started', async () => {
     const status = await dev('status');
     expect(status).toMatchObject({ code: 0, stderr: '' });
     expect(status.stdout).toBe(
@@ -56,10 +56,10 @@ describe('the local cluster of kv dev', () => {
     );
     const kill = await dev('kill', 'n1');
     expect(kill.code).toBe(69);
-    expect(kill.stderr).toContain(`Error: no local cluster runs in ${dir}`);
+    expect(kill.stderr).toContain(`Error: no local cluster is running in ${dir}`);
   });
 
-  it('is up with three nodes that agree, and says so as a document', async () => {
+  it('starts three nodes that agree on the ring, and reports them as JSON', async () => {
     const { code, document, nodes } = await devJson('up');
     expect(code).toBe(0);
     expect(document).toMatchObject({ schemaVersion: 1, command: 'dev up', result: { dir } });
@@ -68,7 +68,7 @@ describe('the local cluster of kv dev', () => {
       expect(node.state).toBe('running');
       expect(isAlive(node.pid ?? 0)).toBe(true);
     }
-    // The voters are chosen once all have joined: an epoch that may still be on its way.
+    // Voters are chosen after all nodes have joined, and that epoch may still be propagating.
     const healthy = ['status', '--until', 'healthy', '-e', endpoints()];
     expect((await stage.command(healthy)).code).toBe(0);
     const status = await stage.json(['status', '-e', endpoints()]);
@@ -79,10 +79,12 @@ describe('the local cluster of kv dev', () => {
     expect((await stage.command(['put', 'k', 'v', '-e', endpoints()])).code).toBe(0);
   });
 
-  it('is not started a second time', async () => {
+  it('cannot be started twice', async () => {
     const again = await dev('up');
     expect(again.code).toBe(73);
-    expect(again.stderr).toMatch(/^Error: a local cluster runs in .* already \(process \d+\)/);
+    expect(again.stderr).toMatch(
+      /^Error: a local cluster is already running in .* \(process \d+\)/,
+    );
     expect(again.stderr).toContain('kv dev status');
   });
 
@@ -95,14 +97,14 @@ describe('the local cluster of kv dev', () => {
     expect(n1).toMatch(/^n1 +running +\d+ +127\.0\.0\.1:\d+ +127\.0\.0\.1:\d+ +127\.0\.0\.1:\d+$/);
   });
 
-  it('loses a node and takes it back', async () => {
+  it('kills and restarts a node', async () => {
     const { pid } = (await devJson('status')).nodes['n2'] ?? {};
     const killed = await devJson('kill', 'n2');
     expect(killed.nodes['n2']).toMatchObject({ state: 'killed', pid: null });
     expect(isAlive(pid ?? 0)).toBe(false);
     const refused = await dev('kill', 'n2');
     expect(refused.code).toBe(2);
-    expect(refused.stderr).toContain('n2 does not run');
+    expect(refused.stderr).toContain('n2 is not running');
 
     const port = Number((killed.nodes['n2']?.listen ?? '').split(':')[1]);
     const thief = createServer().listen(port, '127.0.0.1');
@@ -122,15 +124,15 @@ describe('the local cluster of kv dev', () => {
     expect(healthy.code).toBe(0);
   });
 
-  it('lets a node stand still and go on', async () => {
+  it('pauses and resumes a node', async () => {
     expect((await dev('pause', 'n3')).stdout).toMatch(/^n3 +paused/m);
     expect((await dev('resume', 'n3')).stdout).toMatch(/^n3 +running/m);
   });
 
-  it('knows no other node', async () => {
+  it('rejects an unknown node', async () => {
     const { code, stderr } = await dev('pause', 'n9');
     expect(code).toBe(2);
-    expect(stderr).toContain('no node is called n9: there are n1, n2, n3');
+    expect(stderr).toContain('node n9 does not exist: the cluster has n1, n2, n3');
   });
 
   it('stops with all its processes', async () => {
@@ -145,14 +147,14 @@ describe('the local cluster of kv dev', () => {
     expect((await dev('down')).code).toBe(69);
   });
 
-  it('has no fewer nodes than there are members, and leaves nothing running', async () => {
+  it('refuses to start fewer nodes than it has members, and leaves nothing running', async () => {
     const fewer = await dev('up', '-n', '2');
     expect(fewer.code).toBe(2);
     expect(fewer.stderr).toContain('this local cluster has 3 nodes, not 2');
     await gone(processesOf(recordedState(dir)));
   });
 
-  it('grows when it holds data, also while it runs, and comes up again after a node has left', async () => {
+  it('grows with data in it, stopped or running, and restarts after a node has left', async () => {
     for (const names of [
       ['n1', 'n2', 'n3', 'n4'],
       ['n1', 'n2', 'n3', 'n4', 'n5'],
@@ -175,7 +177,7 @@ describe('the local cluster of kv dev', () => {
     await dev('down');
   });
 
-  it('has kept its data when it is up again, and none after --fresh', async () => {
+  it('keeps its data across a restart, except with --fresh', async () => {
     expect((await dev('up')).code).toBe(0);
     const got = await stage.command(['get', 'k', '-e', endpoints()]);
     expect(got).toMatchObject({ code: 0, stdout: 'v' });

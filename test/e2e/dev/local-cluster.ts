@@ -4,7 +4,7 @@ import { isAlive } from '../staged-process.js';
 
 const GONE_MS = 20_000;
 
-/** What `kv dev` records about itself. */
+/** The state file of `kv dev`. */
 export interface RecordedState {
   readonly pid: number;
   readonly nodes: readonly {
@@ -17,16 +17,19 @@ export interface RecordedState {
 
 /** The state that the supervisor of a directory has recorded. */
 export function recordedState(dir: string): RecordedState {
-  // Written by `kv dev`, whole.
+  // `kv dev` writes this file atomically.
   return JSON.parse(readFileSync(join(dir, 'state.json'), 'utf8')) as RecordedState;
 }
 
-/** The processes of a local cluster that runs: supervisor and nodes. */
+/** Returns the process ids of the supervisor and the nodes. */
 export function processesOf({ pid, nodes }: RecordedState): readonly number[] {
   return [pid, ...nodes.flatMap((node) => node.pid ?? [])];
 }
 
-/** Resolves when none of the processes exists any more; they are no children of this one, so nobody tells of their end. */
+/**
+ * Waits until all the processes have exited. It polls, because they are not children of this
+ * process.
+ */
 export async function gone(pids: readonly number[]): Promise<void> {
   const deadlineMs = performance.now() + GONE_MS;
   while (pids.some(isAlive)) {
@@ -36,7 +39,7 @@ export async function gone(pids: readonly number[]): Promise<void> {
   }
 }
 
-/** Ends what a test that failed has left of a local cluster. */
+/** Kills any processes of a local cluster that a failed test left behind. */
 export async function endLocalCluster(dir: string): Promise<void> {
   if (!existsSync(join(dir, 'state.json'))) return;
   const pids = processesOf(recordedState(dir)).filter(isAlive);

@@ -17,7 +17,7 @@ afterEach(async () => {
   await stage.clear();
 });
 
-/** Waits until the local cluster serves, and gives its processes. */
+/** Waits until the local cluster is serving, and returns its process ids. */
 async function serving(process: StagedProcess): Promise<readonly number[]> {
   await process.line(/serving until Ctrl-C/);
   const pids = processesOf(recordedState(dir));
@@ -26,7 +26,7 @@ async function serving(process: StagedProcess): Promise<readonly number[]> {
   return pids;
 }
 
-// Without the scripts around it, which build: the tests run what is built.
+// Skip the lifecycle scripts, which would rebuild. The tests use the existing build.
 const START = ['npm', 'start', '--silent', '--ignore-scripts', '--', '-n', '2'];
 
 describe.each(['kv dev', 'npm start'] as const)('%s', (program) => {
@@ -35,28 +35,28 @@ describe.each(['kv dev', 'npm start'] as const)('%s', (program) => {
       ? stage.kv(['dev', '-n', '2', '--dir', dir])
       : stage.run([...START, '--dir', dir]);
 
-  it('prints the status when there is no terminal, and what to try, and stops everything at SIGTERM', async () => {
+  it('prints the status and advice without a terminal, and stops all processes on SIGTERM', async () => {
     const process = start();
     const pids = await serving(process);
-    // What was written to the other stream first may be read last.
+    // Standard output may arrive after standard error, even if it was written first.
     await expect.poll(() => process.stdout).toMatch(/^dev {2}HEALTHY {3}2 nodes: 2 up/);
     expect(process.stderr).toContain('try: npx kv put hello world');
     await expectEnd(process, { signal: 'SIGTERM', pids });
   });
 
-  it('stops everything at SIGINT', async () => {
+  it('stops all processes on SIGINT', async () => {
     const process = start();
     const pids = await serving(process);
     await expectEnd(process, { signal: 'SIGINT', pids });
   });
 
-  it('shows the cluster that runs already, and leaves it running', async () => {
+  it('shows a cluster that is already running, and leaves it running', async () => {
     const first = start();
     const pids = await serving(first);
     const second = start();
     expect(await second.ended).toEqual({ code: 0, signal: null });
     expect(second.stdout).toMatch(/^dev {2}HEALTHY {3}2 nodes: 2 up/);
-    expect(second.stderr).toMatch(/a local cluster runs in .* already \(process \d+\)/);
+    expect(second.stderr).toMatch(/a local cluster is already running in .* \(process \d+\)/);
     expect(pids.every(isAlive)).toBe(true);
     await expectEnd(first, { signal: 'SIGTERM', pids });
   });
@@ -70,10 +70,10 @@ describe.each(['kv dev', 'npm start'] as const)('%s', (program) => {
     await gone(pids);
     if (program === 'npm start') return;
     expect(end).toEqual({ code: 0, signal: null });
-    expect(process.stderr).toContain('the local cluster has stopped; its data stays');
+    expect(process.stderr).toContain('the local cluster has stopped; its data is kept');
   }
 
-  it('that is killed leaves no process behind', async () => {
+  it('leaves no processes behind when it is killed', async () => {
     const process = start();
     const pids = await serving(process);
     process.signal('SIGKILL');
@@ -86,18 +86,18 @@ describe('kv dev up', () => {
   const dev = (...args: readonly string[]): Promise<CommandEnd> =>
     stage.command(['dev', ...args, '--dir', dir]);
 
-  it('that npx has started goes on when it and npx have ended', async () => {
+  it('keeps the cluster running after npx exits', async () => {
     const up = await stage.command(['dev', 'up', '-n', '1', '--dir', dir], {
       env: { npm_lifecycle_event: 'npx' },
     });
     expect(up.code).toBe(0);
-    // As long as it takes to ask, its supervisor has looked for its parent.
+    // These commands take long enough for the supervisor to check on its parent.
     expect((await dev('status')).stdout).toMatch(/^n1 +running /m);
     expect((await dev('status')).stdout).toMatch(/^n1 +running /m);
     await dev('down');
   });
 
-  it('whose supervisor is killed leaves no process behind but those that stand still, and is up again', async () => {
+  it('leaves only paused nodes behind when its supervisor is killed, and can start again', async () => {
     expect((await dev('up', '-n', '2')).code).toBe(0);
     const first = recordedState(dir);
     process.kill(first.pid, 'SIGKILL');

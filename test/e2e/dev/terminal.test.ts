@@ -18,7 +18,7 @@ afterAll(async () => {
 });
 
 describe('kv dev on a terminal', () => {
-  it('shows a killed node suspect, then down, then up again, and leaves the terminal as it was', async () => {
+  it('shows a killed node as suspect, down and up again, then restores the terminal', async () => {
     const session = new TerminalSession(`node bin/run.js dev --dir ${dir}`);
     try {
       await session.see(/HEALTHY.*\n[^]*3 nodes: 3 up/);
@@ -47,14 +47,14 @@ describe('kv dev on a terminal', () => {
     }
   }, 120_000);
 
-  it('opens the dashboard on the cluster that runs already, which goes on afterwards', async () => {
+  it('opens the dashboard on a cluster that is already running, and leaves it running', async () => {
     expect((await stage.command(['dev', 'up', '-n', '1', '--dir', dir, '--fresh'])).code).toBe(0);
     const session = new TerminalSession(`node bin/run.js dev --dir ${dir}`);
     try {
       await session.see(/HEALTHY.*\n[^]*1 nodes?: 1 up[^]*q quit/);
       session.type('q');
       const screen = await session.see('END');
-      expect(screen).toContain('the local cluster goes on');
+      expect(screen).toContain('the local cluster is still running');
       expect(screen).toContain('npx kv help dev down');
       expect(screen).toContain('exit=0');
       const status = await stage.command(['dev', 'status', '--dir', dir]);

@@ -14,7 +14,7 @@ beforeEach(async () => {
   clone = join(stage.dir, 'clone');
   app = join(stage.dir, 'app');
   mkdirSync(app);
-  // What is committed, and nothing that was built.
+  // A clone has only committed files and no build output.
   expect((await finish(stage, ['git', 'clone', '--quiet', ROOT, clone])).code).toBe(0);
 });
 
@@ -22,7 +22,7 @@ afterEach(async () => {
   await stage.clear();
 });
 
-/** Runs npm with the settings and the cache of this user, but without those that `npm run` adds. */
+/** Runs npm with this user's settings and cache, but without the variables that `npm run` adds. */
 async function npm(...args: readonly string[]): Promise<CommandEnd> {
   const env = Object.entries(process.env).flatMap(([name, value]) =>
     value === undefined || name.startsWith('npm_') ? [] : [[name, value] as const],
@@ -33,12 +33,12 @@ async function npm(...args: readonly string[]): Promise<CommandEnd> {
 }
 
 describe('a clone that was not built', () => {
-  it('is installed from its git address as a kv that works', async () => {
+  it('installs a working kv from its git URL', async () => {
     await npm('install', '--prefix', app, `git+file://${clone}`);
     await expectWorkingKv(stage, app);
   });
 
-  it('gives a package that installs as a kv that works', async () => {
+  it('packs into a package that installs a working kv', async () => {
     await npm('pack', clone, '--pack-destination', stage.dir);
     await npm('install', '--prefix', app, join(stage.dir, 'kv-0.1.0.tgz'));
     await expectWorkingKv(stage, app);

@@ -20,7 +20,7 @@ console.log(new TextDecoder().decode(bytes), new KvError('KV_USAGE', 'no').code)
 client.close();
 `;
 
-/** Runs a program to its end. */
+/** Runs a program until it exits. */
 export async function finish(
   stage: Stage,
   command: readonly string[],
@@ -31,7 +31,10 @@ export async function finish(
   return { ...end, stdout: process.stdout, stderr: process.stderr };
 }
 
-/** Uses the kv that is installed in a folder as its owner would: a node, a put, a get, and a program with types. */
+/**
+ * Checks an installed kv as a user would: starts a node, writes, reads, and compiles and runs a
+ * TypeScript client.
+ */
 export async function expectWorkingKv(stage: Stage, folder: string): Promise<void> {
   const kv = [process.execPath, join(folder, 'node_modules/kv/bin/run.js')];
   const node = stage.run([

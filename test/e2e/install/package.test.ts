@@ -20,8 +20,8 @@ afterAll(async () => {
   rmSync(folder, { recursive: true, force: true });
 });
 
-it('the package of a built clone has all that its programs and its types need', async () => {
-  // Without the scripts, which build: the tests run what is built.
+it('the package of a built clone contains all the code and types it needs', async () => {
+  // Skip the lifecycle scripts, which would rebuild. The tests use the existing build.
   const pack = ['npm', 'pack', '--ignore-scripts', '--json', '--pack-destination', folder];
   const packed = await finish(stage, pack);
   expect(packed.code).toBe(0);

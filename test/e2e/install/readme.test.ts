@@ -29,7 +29,7 @@ function isFree(port: number): Promise<boolean> {
   });
 }
 
-/** A port for clients whose ports for peers and for HTTP are free too. */
+/** Returns a free client port whose peer and HTTP ports are also free. */
 async function freePort(): Promise<number> {
   for (;;) {
     const port = 12_000 + Math.floor(Math.random() * 15_000);
@@ -38,7 +38,7 @@ async function freePort(): Promise<number> {
   }
 }
 
-it('a cluster by hand works as the README says', async () => {
+it('the README commands for starting a cluster by hand work', async () => {
   const bin = join(stage.dir, 'bin');
   mkdirSync(bin);
   symlinkSync(join(ROOT, 'bin/run.js'), join(bin, 'kv'));

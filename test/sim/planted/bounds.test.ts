@@ -8,7 +8,7 @@ type Mistake = 'a bound in kilobytes';
 
 const planted = vi.hoisted((): { mistake: Mistake | undefined } => ({ mistake: undefined }));
 
-// Bounds that a simulated load can reach, with the mistake and without.
+// Use limits that a simulated load can reach, with or without the planted bug.
 vi.mock('../../../src/core/limits.js', async (importOriginal) => {
   const { LIMITS } = await importOriginal<typeof LimitsModule>();
   return { LIMITS: { ...LIMITS, nodeQueueBytes: 22_000, clientQueueBytes: 16_000 } };
@@ -24,8 +24,8 @@ vi.mock('../../../src/node/admission/byte-budget.js', async (importOriginal) => 
   return { ...original, ByteBudget };
 });
 
-describe('a queue over its bound is caught, when', { timeout: 120_000 }, () => {
-  it('a bound in bytes is taken for one in kilobytes', async () => {
+describe('the simulator detects a queue over its limit when', { timeout: 120_000 }, () => {
+  it('a limit in bytes is treated as kilobytes', async () => {
     await expectCaught({
       plant: named(planted, 'a bound in kilobytes'),
       rule: 'queue-over-bound',

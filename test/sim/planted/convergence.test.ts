@@ -23,8 +23,8 @@ afterEach(() => {
   vi.restoreAllMocks();
 });
 
-describe('a cluster does not converge, and that is caught, when', { timeout: 120_000 }, () => {
-  it('a node that missed entries of the metadata log does not ask for them', async () => {
+describe('the simulator detects a failure to converge when', { timeout: 120_000 }, () => {
+  it('a node does not pull the metadata log entries it missed', async () => {
     const sides = [['n3'], ['n1', 'n2']];
     await expectCaught({
       plant: inMethod(LogPuller.prototype, 'observe', () => () => undefined),
@@ -62,7 +62,7 @@ describe('a cluster does not converge, and that is caught, when', { timeout: 120
     });
   });
 
-  it('nobody repairs what no hint and no read brings', async () => {
+  it('background repair never runs and there are no hints', async () => {
     keepNoHints();
     await expectCaught({
       plant: inMethod(RepairCycle.prototype, 'start', () => () => undefined),
@@ -76,7 +76,7 @@ describe('a cluster does not converge, and that is caught, when', { timeout: 120
     });
   });
 
-  it('a node that was held for down is never seen up again', async () => {
+  it('a node that was marked down is never marked up again', async () => {
     await expectCaught({
       plant: named(planted, 'down is for ever'),
       rule: 'not-converged',

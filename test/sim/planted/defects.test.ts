@@ -5,7 +5,7 @@ import { CommitBroadcaster } from '../../../src/node/metadata/commit-broadcaster
 import { DurableHlc } from '../../../src/node/store/hlc-service.js';
 import { expectCaught, inMethod, type Hunt } from './find-violation.js';
 
-/** A node stands still until the others hold it for down, and comes back. */
+/** A node pauses until the others mark it down, then resumes. */
 const RUN: Omit<Hunt, 'plant'> = {
   rule: 'assertion',
   seeds: 1,
@@ -16,10 +16,10 @@ const RUN: Omit<Hunt, 'plant'> = {
 
 const defect = (): Error => new TypeError("Cannot read properties of undefined (reading 'id')");
 
-describe('a defect is caught, when', { timeout: 120_000 }, () => {
+describe('the simulator detects an unexpected exception when', { timeout: 120_000 }, () => {
   let listeners: NodeJS.UnhandledRejectionListener[] = [];
 
-  // The runner of these tests takes a rejection that nobody handles for a failure of its own.
+  // Vitest would report the unhandled rejections as test failures.
   beforeEach(() => {
     listeners = process.listeners('unhandledRejection');
     process.removeAllListeners('unhandledRejection');
@@ -44,14 +44,14 @@ describe('a defect is caught, when', { timeout: 120_000 }, () => {
     });
   });
 
-  it('a promise is rejected that nobody waits for', async () => {
+  it('a promise rejection is unhandled', async () => {
     await expectCaught({
       ...RUN,
       plant: inMethod(CommitBroadcaster.prototype, 'tell', () => () => Promise.reject(defect())),
     });
   });
 
-  it('a node throws while it starts again, though the next start goes well', async () => {
+  it('a node throws during a restart, even if the next start succeeds', async () => {
     let starts = 0;
     await expectCaught({
       ...RUN,
@@ -71,7 +71,7 @@ describe('a defect is caught, when', { timeout: 120_000 }, () => {
     });
   });
 
-  it('the answer to a peer throws', async () => {
+  it('the handler of a peer request throws', async () => {
     await expectCaught({
       ...RUN,
       plant: inMethod(

@@ -5,28 +5,34 @@ import type { SimOptions } from '../../../src/sim/run/sim-options.js';
 import type { RuleName } from '../../../src/sim/workload/history.js';
 import { brokenRules, runSeed } from '../run-seed.js';
 
-/** Puts a mistake into the code of this process; the function that it gives takes it out again. */
+/** Plants a bug in the code of this process, and returns a function that removes it. */
 type Plant = () => () => void;
 
-/** What is run, and what it must show. */
+/** A planted bug, the simulation to run and the rule that it must violate. */
 export interface Hunt extends Partial<Omit<SimOptions, 'seed'>> {
   readonly plant: Plant;
   readonly rule: RuleName;
-  /** Seeds that are tried, or how many from 1 on; hardly ever are more than three needed. */
+  /** The seeds to try, or a count starting at seed 1. More than three are rarely needed. */
   readonly seeds: number | readonly number[];
 }
 
-/** What the simulator found of a planted mistake. */
+/** The run that detected a planted bug. */
 interface Found {
   readonly seed: number;
-  /** All rules that the same run saw broken. */
+  /** All rules that the run violated. */
   readonly rules: readonly RuleName[];
 }
 
-/** Seeds in which somebody changes metadata all the time: in others hardly anything is decided in a minute. */
+/**
+ * Seeds whose workload changes metadata constantly. Other seeds commit almost no entries in a
+ * minute.
+ */
 export const RESTLESS: readonly number[] = [1, 57, 68, 71, 75, 80, 87, 12, 26, 36];
 
-/** Of three nodes first one, then another is cut off for a while: copies differ, and quorums are made of different nodes. */
+/**
+ * Isolates two of three nodes in turn, so that replicas diverge and quorums consist of different
+ * nodes.
+ */
 export const CUT_OFF: readonly ScheduledFault[] = [
   { atMs: 3_000, fault: cutOff(['n1'], ['n2', 'n3']) },
   { atMs: 13_000, fault: cutOff(['n2'], ['n1', 'n3']) },
@@ -36,10 +42,10 @@ function cutOff(...sides: readonly (readonly string[])[]): ScheduledFault['fault
   return { kind: 'partition', sides, direction: 'both', forMs: 8_000 };
 }
 
-/** Deletes are kept for long, where a mistake is not about them. */
+/** Use the long default grace period unless the bug concerns tombstones. */
 const USUAL = { graceMs: DEFAULT_SETTINGS.graceMs } as const;
 
-/** A mistake in a method: what `make` makes of the right one stands in its place. */
+/** Plants a bug by replacing a method with the result of `make`, which receives the original. */
 export function inMethod<T extends object, K extends keyof T>(
   prototype: T,
   name: K,
@@ -54,7 +60,7 @@ export function inMethod<T extends object, K extends keyof T>(
   };
 }
 
-/** Two mistakes at once, of which the second hides the first from the node. */
+/** Plants two bugs together. The second hides the first from the node's own checks. */
 export function both(first: Plant, second: Plant): Plant {
   return () => {
     const undo = [first(), second()];
@@ -64,7 +70,7 @@ export function both(first: Plant, second: Plant): Plant {
   };
 }
 
-/** A mistake that the mocked modules of a test file know by its name. */
+/** Plants a bug that the mocked modules of a test file enable by name. */
 export function named<Mistake extends string>(
   planted: { mistake: Mistake | undefined },
   mistake: Mistake,
@@ -77,7 +83,7 @@ export function named<Mistake extends string>(
   };
 }
 
-/** Fails unless the mistake is caught by its rule within so many seeds, and the seed that shows it is clean without it. */
+/** Expects one of the seeds to violate the rule with the bug, and that seed to pass without it. */
 export async function expectCaught({ plant, rule, seeds, ...options }: Hunt): Promise<Found> {
   const usual = { ...USUAL, ...options };
   const found = await findViolation({ plant, rule, seeds, ...usual });

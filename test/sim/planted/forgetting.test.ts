@@ -52,7 +52,7 @@ vi.mock('../../../src/node/store/write-batch.js', async (importOriginal) => {
 type Added = Parameters<WriteBatchModule.WriteBatch['add']>[0];
 type AddedRecord = Added & { readonly pending: Extract<Added['pending'], { kind: 'merge' }> };
 
-/** Whether the mistake takes a mutation for news, however old it is. */
+/** Returns true if the planted bug lets this mutation bypass the purge watermark. */
 function isNews(one: Added): one is AddedRecord {
   const { pending, priority } = one;
   if (pending.kind !== 'merge') return false;
@@ -66,62 +66,58 @@ const AWAY: readonly ScheduledFault[] = [
 
 const HUNT = { seeds: 5, minutes: 1.6, graceMs: GRACE_MS, rule: 'floor-broken' } as const;
 
-describe(
-  'what is deleted is forgotten wrongly, and that is caught, when',
-  { timeout: 240_000 },
-  () => {
-    it('all tombstones of some age are purged, though an owner has been away', async () => {
-      await expectCaught({ ...HUNT, plant: named(planted, 'purged by age'), faults: AWAY });
-    });
+describe('the simulator detects unsafe purging of tombstones when', { timeout: 240_000 }, () => {
+  it('tombstones are purged by age although an owner was down', async () => {
+    await expectCaught({ ...HUNT, plant: named(planted, 'purged by age'), faults: AWAY });
+  });
 
-    it('a floor rises though an owner did not take part', async () => {
-      // Another one is asked in its place.
-      let other: NodeId | undefined;
-      const plant = inMethod(
-        GroupRepairs.prototype,
-        'partnerOf',
-        (right) =>
-          function (this: GroupRepairs, nodeId, namespace) {
-            if (this.isAlive(nodeId)) other = nodeId;
-            return right.call(this, other ?? nodeId, namespace);
-          },
-      );
-      await expectCaught({ ...HUNT, plant, faults: AWAY });
-    });
+  it('a watermark advances although an owner missed the repair', async () => {
+    // Query another node in place of the owner that is down.
+    let other: NodeId | undefined;
+    const plant = inMethod(
+      GroupRepairs.prototype,
+      'partnerOf',
+      (right) =>
+        function (this: GroupRepairs, nodeId, namespace) {
+          if (this.isAlive(nodeId)) other = nodeId;
+          return right.call(this, other ?? nodeId, namespace);
+        },
+    );
+    await expectCaught({ ...HUNT, plant, faults: AWAY });
+  });
 
-    it('a floor is taken from a clock that is a minute ahead', async () => {
-      const plant = inMethod(
-        DurableHlc.prototype,
-        'ownMs',
-        (right) =>
-          function (this: DurableHlc) {
-            return right.call(this) + 60_000;
-          },
-      );
-      await expectCaught({ ...HUNT, plant, faults: 'none', minutes: 0.8 });
-    });
+  it('a watermark comes from a clock that is a minute ahead', async () => {
+    const plant = inMethod(
+      DurableHlc.prototype,
+      'ownMs',
+      (right) =>
+        function (this: DurableHlc) {
+          return right.call(this) + 60_000;
+        },
+    );
+    await expectCaught({ ...HUNT, plant, faults: 'none', minutes: 0.8 });
+  });
 
-    it('a hint at or below the floor is applied', async () => {
-      await expectCaught({ ...HUNT, plant: named(planted, 'old hints are news'), faults: 'none' });
-    });
+  it('a hint at or below the watermark is applied', async () => {
+    await expectCaught({ ...HUNT, plant: named(planted, 'old hints are news'), faults: 'none' });
+  });
 
-    it('a write, or a read repair, that comes late is applied at or below the floor', async () => {
-      await expectCaught({ ...HUNT, plant: named(planted, 'old writes are news'), faults: 'none' });
-    });
+  it('a late write or read repair at or below the watermark is applied', async () => {
+    await expectCaught({ ...HUNT, plant: named(planted, 'old writes are news'), faults: 'none' });
+  });
 
-    it('the sweeper drops an expired value with its version', async () => {
-      const plant = inMethod(
-        Store.prototype,
-        'swap',
-        (right) =>
-          function (this: Store, change, done) {
-            const { expected } = change;
-            const isSwept = typeof expected === 'object' && 'replace' in expected;
-            const gone = isSwept ? { ...expected, replace: () => undefined } : expected;
-            right.call(this, { ...change, expected: gone }, done);
-          },
-      );
-      await expectCaught({ ...HUNT, plant, faults: 'none' });
-    });
-  },
-);
+  it('the sweeper drops an expired value with its version', async () => {
+    const plant = inMethod(
+      Store.prototype,
+      'swap',
+      (right) =>
+        function (this: Store, change, done) {
+          const { expected } = change;
+          const isSwept = typeof expected === 'object' && 'replace' in expected;
+          const gone = isSwept ? { ...expected, replace: () => undefined } : expected;
+          right.call(this, { ...change, expected: gone }, done);
+        },
+    );
+    await expectCaught({ ...HUNT, plant, faults: 'none' });
+  });
+});

@@ -4,7 +4,7 @@ import { TreePages } from '../../../src/node/store/hash-tree/tree-pages.js';
 import { PageCache } from '../../../src/node/store/hash-tree/page-cache.js';
 import { expectCaught, inMethod, type Hunt } from './find-violation.js';
 
-/** Nodes crash one after the other, and each comes back with what its disk has. */
+/** Nodes crash in turn, and each recovers from its disk. */
 const CRASHES: readonly ScheduledFault[] = ['n1', 'n2', 'n3', 'n1', 'n2', 'n3'].map((node, i) => ({
   atMs: 3_000 + 3_000 * i,
   fault: { kind: 'crash', node, forMs: 500, underWay: 'lost' },
@@ -17,8 +17,8 @@ const RUN: Omit<Hunt, 'plant' | 'faults'> = {
   minutes: 0.4,
 };
 
-describe('a hash grid that differs from the records is caught, when', { timeout: 120_000 }, () => {
-  it('a page gets changes again that it has already', async () => {
+describe('the simulator detects an incorrect hash tree when', { timeout: 120_000 }, () => {
+  it('changes are applied to a page twice', async () => {
     await expectCaught({
       ...RUN,
       faults: CRASHES,
@@ -34,7 +34,7 @@ describe('a hash grid that differs from the records is caught, when', { timeout:
     });
   });
 
-  it('changes are forgotten before the pages have them', async () => {
+  it('changes are discarded before their pages are persisted', async () => {
     await expectCaught({
       ...RUN,
       faults: CRASHES,
@@ -42,7 +42,7 @@ describe('a hash grid that differs from the records is caught, when', { timeout:
     });
   });
 
-  it('nobody minds that a corrupt copy went', async () => {
+  it('the removal of a corrupt record is ignored', async () => {
     await expectCaught({
       ...RUN,
       faults: ['n1', 'n2', 'n3', 'n1', 'n2', 'n3'].map((node, i) => ({

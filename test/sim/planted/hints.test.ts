@@ -9,8 +9,8 @@ const CRASH: readonly ScheduledFault[] = [
 ];
 const HUNT = { seeds: 5, nodes: 3, minutes: 0.4, faults: CRASH } as const;
 
-describe('a hint that does not do what it is for is caught, when', { timeout: 120_000 }, () => {
-  it('it is forgotten without having been sent', async () => {
+describe('the simulator detects broken hinted handoff when', { timeout: 120_000 }, () => {
+  it('a hint is deleted without being sent', async () => {
     await expectCaught({
       ...HUNT,
       plant: inMethod(HintDelivery.prototype, 'deliver', () => async () => 'delivered'),
@@ -18,7 +18,7 @@ describe('a hint that does not do what it is for is caught, when', { timeout: 12
     });
   });
 
-  it('it is sent and never forgotten', async () => {
+  it('a hint is sent but never deleted', async () => {
     await expectCaught({
       ...HUNT,
       plant: inMethod(HintStore.prototype, 'remove', () => async () => false),

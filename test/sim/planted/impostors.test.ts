@@ -36,14 +36,14 @@ const FAULTS: readonly Fault[] = [
   { kind: 'clone', node: 'n2', forMs: 15_000 },
 ];
 
-/** While the impostor runs others are started again, and have news of themselves to be voted on. */
+/** Another node restarts while the impostor runs, which causes metadata updates to vote on. */
 const RESTARTS = [16_000, 20_000, 24_000].map((atMs): ScheduledFault => ({
   atMs,
   fault: { kind: 'restart', node: 'n3', forMs: 1_000 },
 }));
 
-describe('a vote from a disk that is not the own one is caught, when', { timeout: 120_000 }, () => {
-  it.each(FAULTS)('nobody judges how a node was started: $kind', async (fault) => {
+describe('the simulator detects a vote from a copied disk when', { timeout: 120_000 }, () => {
+  it.each(FAULTS)('peers do not check the boot record of a node: $kind', async (fault) => {
     await expectCaught({
       plant: named(planted, 'every start is plausible'),
       rule: 'impostor-voted',

@@ -4,8 +4,8 @@ import { expectCaught, inMethod, type Hunt } from './find-violation.js';
 
 const RUN: Omit<Hunt, 'plant'> = { rule: 'index-differs', seeds: 5, nodes: 3, minutes: 0.4 };
 
-describe('an index that differs from the records is caught, when', { timeout: 120_000 }, () => {
-  it('a value that expires is not entered', async () => {
+describe('the simulator detects an incorrect index when', { timeout: 120_000 }, () => {
+  it('an expiring value is not indexed', async () => {
     await expectCaught({
       ...RUN,
       plant: inMethod(RECORD_INDEXES, 'derive', (derive) => (changes, sequence) => {
@@ -15,7 +15,7 @@ describe('an index that differs from the records is caught, when', { timeout: 12
     });
   });
 
-  it('a tombstone that is written over stays in it', async () => {
+  it('an overwritten tombstone stays in the index', async () => {
     await expectCaught({
       ...RUN,
       plant: inMethod(RECORD_INDEXES, 'derive', (derive) => (changes, sequence) => {

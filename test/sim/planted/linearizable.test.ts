@@ -38,8 +38,8 @@ vi.mock('../../../src/client/operation.js', async (importOriginal) => {
   return { ...original, runOperation };
 });
 
-describe('a history that no register has is caught, when', { timeout: 120_000 }, () => {
-  it('a read at any level is answered by one replica', async () => {
+describe('the simulator detects a non-linearizable history when', { timeout: 120_000 }, () => {
+  it('a read waits for only one replica, whatever its level', async () => {
     await expectCaught({
       plant: named(planted, 'one answer is enough'),
       rule: 'not-linearizable',
@@ -50,7 +50,7 @@ describe('a history that no register has is caught, when', { timeout: 120_000 },
     });
   });
 
-  it('a client goes on with a write of unknown outcome in the background, under new stamps', async () => {
+  it('a client restamps and retries a write in the background after reporting an unknown outcome', async () => {
     const faults = [15, 30, 45].flatMap((second) =>
       ['n2', 'n3'].map((machine): ScheduledFault => ({
         atMs: second * 1_000,
@@ -66,7 +66,7 @@ describe('a history that no register has is caught, when', { timeout: 120_000 },
       minutes: 2,
       faults,
     });
-    // Its outcome was unknown, and its versions go up: no other rule has anything against it.
+    // The outcome was unknown and the versions increase, so no other rule is violated.
     expect(found.rules).toEqual(['not-linearizable']);
   });
 });

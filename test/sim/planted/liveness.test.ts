@@ -43,7 +43,7 @@ vi.mock('../../../src/client/operation.js', async (importOriginal) => {
   return { ...original, runOperation };
 });
 
-/** Bad enough for a heartbeat to be missed, and no reason to hold anybody for dead. */
+/** A network bad enough to lose heartbeats, but not to justify marking a node down. */
 const WEATHER: Fault = {
   kind: 'network',
   loss: 0.05,
@@ -58,8 +58,8 @@ const TWO_OF_THREE: readonly ScheduledFault[] = [
   { atMs: 3_000, fault: { kind: 'crash', node: 'n2', forMs: 10_000, underWay: 'lost' } },
 ];
 
-describe('what takes too long, or too much, is caught, when', { timeout: 120_000 }, () => {
-  it('phi is taken by the wrong logarithm, and a suspect for dead without a probe', async () => {
+describe('the simulator detects a liveness bug or a leak when', { timeout: 120_000 }, () => {
+  it('phi uses the wrong logarithm and a suspect is marked down without a probe', async () => {
     await expectCaught({
       plant: named(planted, 'silence is death'),
       rule: 'false-death',
@@ -69,7 +69,7 @@ describe('what takes too long, or too much, is caught, when', { timeout: 120_000
     });
   });
 
-  it('a budget of bytes is never given back', async () => {
+  it('a byte budget is never released', async () => {
     await expectCaught({
       plant: inMethod(ByteBudget.prototype, 'release', () => () => undefined),
       rule: 'queue-over-bound',
@@ -80,7 +80,7 @@ describe('what takes too long, or too much, is caught, when', { timeout: 120_000
     });
   });
 
-  it('a replica does not answer to a write that was superseded', async () => {
+  it('a replica does not reply to a superseded write', async () => {
     await expectCaught({
       plant: inMethod(
         Store.prototype,
@@ -100,7 +100,7 @@ describe('what takes too long, or too much, is caught, when', { timeout: 120_000
     });
   });
 
-  it('a client does not tell of an operation that nobody could serve', async () => {
+  it('a client never reports that an operation failed as unavailable', async () => {
     await expectCaught({
       plant: named(planted, 'a failure is not told'),
       rule: 'waits-for-ever',
@@ -111,7 +111,7 @@ describe('what takes too long, or too much, is caught, when', { timeout: 120_000
     });
   });
 
-  it('a change of metadata that finds no majority of voters is never answered', async () => {
+  it('a metadata change without a voter majority never gets a response', async () => {
     await expectCaught({
       plant: inMethod(
         LogService.prototype,

@@ -31,7 +31,7 @@ vi.mock('../../../src/node/store/store-writer.js', async (importOriginal) => {
   return { ...original, StoreWriter };
 });
 
-/** A storage that says that a write is done when it has only begun. */
+/** Wraps a storage so that it reports a write as complete as soon as it starts. */
 function withoutWaiting(storage: Storage): Storage {
   return {
     get: (key) => storage.get(key),
@@ -62,7 +62,7 @@ const POWER_CUTS = [15_000, 25_000, 35_000].flatMap((atMs) =>
   ]),
 );
 
-describe('an acknowledged write is lost, and that is caught, when', { timeout: 120_000 }, () => {
+describe('the simulator detects a lost acknowledged write when', { timeout: 120_000 }, () => {
   it('a write is acknowledged after one replica, whatever its level', async () => {
     await expectCaught({
       plant: inMethod(
@@ -92,7 +92,7 @@ describe('an acknowledged write is lost, and that is caught, when', { timeout: 1
     });
   });
 
-  it('a write that a replica has superseded counts as confirmed there', async () => {
+  it('a superseded reply counts as a confirmation', async () => {
     await expectCaught({
       plant: named(planted, 'superseded is confirmed'),
       rule: 'acknowledged-write-lost',
@@ -106,7 +106,7 @@ describe('an acknowledged write is lost, and that is caught, when', { timeout: 1
     });
   });
 
-  it('a coordinator stamps a write itself, so that an attempt that comes late is a new write', async () => {
+  it('the coordinator assigns the version, so a late attempt becomes a new write', async () => {
     await expectCaught({
       plant: inMethod(
         Coordinator.prototype,

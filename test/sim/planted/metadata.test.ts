@@ -41,7 +41,10 @@ vi.mock('../../../src/node/metadata/metadata-store.js', async (importOriginal) =
 
 const NODES = ['n1', 'n2', 'n3', 'n4', 'n5'];
 
-/** Slow disks, and all nodes lose power again and again; each time another one stays down for longest. */
+/**
+ * Slows the disks and repeatedly cuts power to all nodes. A different node stays down longest each
+ * time.
+ */
 function powerCuts(): readonly ScheduledFault[] {
   const slow = NODES.map((node): ScheduledFault => ({
     atMs: 5_000,
@@ -56,14 +59,14 @@ function powerCuts(): readonly ScheduledFault[] {
   return [...slow, ...crashes.flat()];
 }
 
-/** One node is cut off for half of each second, and misses some of the entries that it is told. */
+/** Isolates one node for half of each second, so that it misses some broadcast entries. */
 const FLICKER = Array.from({ length: 35 }, (_, i): ScheduledFault => ({
   atMs: 2_000 + i * 1_000,
   fault: { kind: 'partition', sides: [['n3'], ['n1', 'n2']], direction: 'both', forMs: 500 },
 }));
 
-describe('two truths of one epoch are caught, when', { timeout: 120_000 }, () => {
-  it('a voter forgets what it has promised at once', async () => {
+describe('the simulator detects diverged metadata when', { timeout: 120_000 }, () => {
+  it('a voter immediately forgets its promises', async () => {
     await expectCaught({
       plant: named(planted, 'promises nothing'),
       rule: 'metadata-diverged',
@@ -73,7 +76,7 @@ describe('two truths of one epoch are caught, when', { timeout: 120_000 }, () =>
     });
   });
 
-  it('a proposer gets its own entry accepted where another one was accepted before', async () => {
+  it('a proposer ignores an already accepted entry and proposes its own', async () => {
     await expectCaught({
       plant: named(planted, 'proposes its own'),
       rule: 'metadata-diverged',
@@ -93,7 +96,7 @@ describe('two truths of one epoch are caught, when', { timeout: 120_000 }, () =>
     });
   });
 
-  it('a node gives entries the next epochs in the order in which they arrive', async () => {
+  it('a node assigns epochs to entries in arrival order', async () => {
     await expectCaught({
       plant: inMethod(
         LogReplica.prototype,

@@ -11,7 +11,10 @@ import { ChangingCluster, KEYS } from '../../scenarios/cluster/changing-cluster.
 import { inMethod } from './find-violation.js';
 import { keepNoHints } from './keep-no-hints.js';
 
-/** The owners that were last asked about, from which a mistake learns who gains a range. */
+/**
+ * The owners last passed to `isCovered`. The planted bugs use them to find which node gains a
+ * range.
+ */
 const asked = vi.hoisted((): { owners: Owners | undefined } => ({ owners: undefined }));
 
 vi.mock('../../../src/core/topology/fencing.js', async (importOriginal) => {
@@ -30,22 +33,22 @@ function movingOwners({ isEnough }: GroupRepairOrder): Owners | undefined {
   return asked.owners;
 }
 
-/** Each story is told twice. */
+/** Each scenario runs twice. */
 const SLOW = { timeout: 120_000 };
 
-/** The old owner that a wrong move asks, and that has missed writes: the id of n3. */
+/** The id of n3: the old owner that missed writes, and that a buggy move streams from. */
 let closest = '';
 
-/** Deletes are kept for so long. */
+/** The grace period for tombstones. */
 const GRACE_MS = 20_000;
-/** A late write of a client, and the clocks, may add some minutes to that. */
+/** Late client writes and clock skew can delay the purge by several more minutes. */
 const FORGOTTEN_MS = 600_000;
 
 afterEach(() => {
   vi.restoreAllMocks();
 });
 
-/** Fails unless the story is told wrongly with the mistake, and only with it. */
+/** Expects the scenario to find incorrect keys with the planted bug, and none without it. */
 async function expectCaught(
   plant: () => () => void,
   story: () => Promise<readonly string[]>,
@@ -59,14 +62,14 @@ async function expectCaught(
   expect(await story()).toEqual([]);
 }
 
-describe('a write that one old owner of three has missed is lost by a move when', SLOW, () => {
-  // No part of the mistakes: both would bring it to that owner before the plan begins.
+describe('a move loses a write that one of three old owners missed when', SLOW, () => {
+  // Disable hints and repair in both runs. They would deliver the write before the plan starts.
   beforeEach(() => {
     keepNoHints();
     vi.spyOn(RepairCycle.prototype, 'start').mockReturnValue();
   });
 
-  /** Keys that were written while n3 was away, and are not found by n3 and n4 when n4 has joined. */
+  /** Returns the keys written while n3 was down that neither n3 nor n4 has after n4 joins. */
   async function lostKeys(): Promise<readonly string[]> {
     const cluster = await ChangingCluster.of(3);
     await cluster.lose('n3');
@@ -90,8 +93,8 @@ describe('a write that one old owner of three has missed is lost by a move when'
     return lost;
   }
 
-  it('who gains the range streams it from the closest replica', async () => {
-    /** While a move chooses whom it asks, which it does at once. */
+  it('the new owner streams the range only from the closest replica', async () => {
+    /** Set while a move selects its sources, which it does synchronously. */
     let moving: Owners | undefined;
     const takeAny = inMethod(
       GroupRepairs.prototype,
@@ -126,8 +129,8 @@ describe('a write that one old owner of three has missed is lost by a move when'
     await expectCaught(plant, lostKeys);
   });
 
-  it('the range counts as moved where it equals one replica', async () => {
-    /** While a move chooses whom it asks, which it does at once. */
+  it('the range counts as moved once it matches one replica', async () => {
+    /** Set while a move selects its sources, which it does synchronously. */
     let moving: Owners | undefined;
     const takeNote = inMethod(
       GroupRepairs.prototype,
@@ -165,13 +168,14 @@ describe('a write that one old owner of three has missed is lost by a move when'
   });
 });
 
-describe('what was deleted comes back by a move when', SLOW, () => {
-  // No part of the mistake: it would have removed most of what the node has left before it is given the range again.
+describe('a move resurrects deleted keys when', SLOW, () => {
+  // Disable the cleaner in both runs. It would remove most unowned data before the node regains the
+  // range.
   beforeEach(() => {
     vi.spyOn(UnownedRangeCleaner.prototype, 'start').mockReturnValue();
   });
 
-  /** Keys that n4 has a copy of, that are deleted, whose deletion is forgotten, and that are there again when n4 leaves. */
+  /** Returns the keys that moved to n4, were deleted and purged, and reappear when n4 leaves. */
   async function revivedKeys(): Promise<readonly string[]> {
     const cluster = new ChangingCluster(new Scheduler(eachTurn), 1);
     cluster.settings = { ...DEFAULT_SETTINGS, graceMs: GRACE_MS, hintWindowMs: GRACE_MS };
@@ -190,13 +194,13 @@ describe('what was deleted comes back by a move when', SLOW, () => {
     await cluster.order('n1', { action: 'leave', node: 'n4' }, { commit: true });
     await cluster.stepped('n1', 'write-both');
     const revived: string[] = [];
-    // A quorum may do without the one that has it again.
+    // A quorum read could skip the replica that has the resurrected value.
     for (const key of KEYS)
       if ((await cluster.get('n1', key, 'all')) !== undefined) revived.push(key);
     return revived;
   }
 
-  it('who gains a range again has not removed what it had of it', async () => {
+  it('a node regains a range without clearing its old data', async () => {
     const plant = inMethod(UnownedRangeCleaner.prototype, 'clear', () => () => Promise.resolve(0));
     await expectCaught(plant, revivedKeys);
   });

@@ -22,7 +22,10 @@ vi.mock('../../../src/node/coordinator/read-repair-rule.js', async (importOrigin
 
 const NODES = ['n1', 'n2', 'n3'];
 
-/** Disks are slow, and one node after the other loses power: of writes that are given up some copies have been written. Each node has the time to start before the next cut. */
+/**
+ * Slows the disks and cuts power to the nodes in turn, so that failed writes reach only some
+ * replicas. Each node has time to restart before the next cut.
+ */
 const CRASHES: readonly ScheduledFault[] = [
   ...NODES.map((node): ScheduledFault => ({
     atMs: 2_000,
@@ -38,8 +41,8 @@ afterEach(() => {
   vi.restoreAllMocks();
 });
 
-describe('quorum reads go back, and that is caught, when', { timeout: 120_000 }, () => {
-  it('a read answers with the newest copy, and does not bring it to those that lack it', async () => {
+describe('the simulator detects non-monotonic quorum reads when', { timeout: 120_000 }, () => {
+  it('a read returns the newest version without writing it back to stale replicas', async () => {
     keepNoHints();
     await expectCaught({
       plant: named(planted, 'nothing is repaired'),

@@ -3,8 +3,8 @@ import { GroupRepairs } from '../../../src/node/repair/group-repair.js';
 import { UnownedRangeCleaner } from '../../../src/node/store/clear/unowned-range-cleaner.js';
 import { expectCaught, inMethod } from './find-violation.js';
 
-describe('the ring changes wrongly, and that is caught, when', { timeout: 600_000 }, () => {
-  it('nothing is moved', async () => {
+describe('the simulator detects an incorrect ring change when', { timeout: 600_000 }, () => {
+  it('no data is moved', async () => {
     const plant = inMethod(
       GroupRepairs.prototype,
       'run',
@@ -17,7 +17,7 @@ describe('the ring changes wrongly, and that is caught, when', { timeout: 600_00
     await expectCaught({ ...hunt, plant, rule: 'acknowledged-write-lost' });
   });
 
-  it('who loses a range keeps what it had of it', async () => {
+  it('a node keeps the data of a range it no longer owns', async () => {
     const plant = inMethod(UnownedRangeCleaner.prototype, 'start', () => () => undefined);
     await expectCaught({ seeds: 3, minutes: 1.5, ringChanges: true, plant, rule: 'left-over' });
   });

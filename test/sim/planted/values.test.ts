@@ -42,7 +42,7 @@ vi.mock('../../../src/node/coordinator/replica-outcome.js', async (importOrigina
   return { ...original, provesNotApplied };
 });
 
-/** The batch, with a deletion where there is a tombstone. */
+/** Replaces each tombstone in the batch with a deletion. */
 function withoutTombstones(batch: readonly BatchOperation[]): BatchOperation[] {
   return batch.map((operation) => {
     if (operation.type === 'del') return operation;
@@ -58,7 +58,7 @@ const LINKS = [
   { from: 'n2', to: 'n3' },
 ];
 
-/** Disks are slow, and while writes wait for them all connections between the nodes break, again and again. */
+/** Slows the disks and repeatedly resets all peer connections while writes wait for them. */
 const TORN: readonly ScheduledFault[] = [
   ...['n1', 'n2', 'n3'].map((node): ScheduledFault => ({
     atMs: 3_000,
@@ -72,8 +72,8 @@ const TORN: readonly ScheduledFault[] = [
   ).flat(),
 ];
 
-describe('what must not be read is caught, when', { timeout: 120_000 }, () => {
-  it('replicas drop a tombstone at once', async () => {
+describe('the simulator detects an incorrect value when', { timeout: 120_000 }, () => {
+  it('replicas drop tombstones immediately', async () => {
     await expectCaught({
       plant: both(
         inMethod(
@@ -84,7 +84,7 @@ describe('what must not be read is caught, when', { timeout: 120_000 }, () => {
               return withoutTombstones(operations.call(this));
             },
         ),
-        // It would notice that the hash grid counts what is not there.
+        // This check would notice that the hash tree includes missing records.
         inMethod(AbsenceCheck.prototype, 'check', () => () => Promise.resolve('intact')),
       ),
       rule: 'acknowledged-write-lost',
@@ -95,7 +95,7 @@ describe('what must not be read is caught, when', { timeout: 120_000 }, () => {
     });
   });
 
-  it('a tombstone counts as no copy at all, and loses against an older value', async () => {
+  it('a tombstone counts as a missing record and loses to an older value', async () => {
     await expectCaught({
       plant: named(planted, 'a tombstone is no copy'),
       rule: 'acknowledged-write-lost',
@@ -106,7 +106,7 @@ describe('what must not be read is caught, when', { timeout: 120_000 }, () => {
     });
   });
 
-  it('nobody asks whether a value has expired', async () => {
+  it('expiry is never checked', async () => {
     await expectCaught({
       plant: named(planted, 'nothing expires'),
       rule: 'expired-value-returned',
@@ -117,7 +117,7 @@ describe('what must not be read is caught, when', { timeout: 120_000 }, () => {
     });
   });
 
-  it('a write that nobody has confirmed is said not to be applied', async () => {
+  it('an unconfirmed write is reported as not applied', async () => {
     await expectCaught({
       plant: named(planted, 'what nobody confirmed is not applied'),
       rule: 'value-never-written',

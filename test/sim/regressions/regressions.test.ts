@@ -6,20 +6,26 @@ import { brokenRules, runSeed } from '../run-seed.js';
 
 const FOLDER = fileURLToPath(new URL('.', import.meta.url));
 const files = readdirSync(FOLDER).filter((name) => name.endsWith('.txt'));
-/** The seed that failed is in the file; as anything may draw a number more by now, its neighbours run too. */
+/**
+ * Each file names the seed that failed. Other seeds run too, because any extra random draw changes
+ * a run.
+ */
 const SEEDS = [1, 2, 3, 7];
 
-describe.each(files)('what broke a rule once, and must not again: %s', (file) => {
+describe.each(files)('the regression scenario %s', (file) => {
   const scenario = parseScenario(readFileSync(`${FOLDER}${file}`, 'utf8'));
 
-  it.each(SEEDS)('seed %i', async (seed) => {
+  it.each(SEEDS)('breaks no rule with seed %i', async (seed) => {
     expect(brokenRules(await runSeed(seed, scenario))).toEqual([]);
   });
 });
 
-/** The ring operator takes no scenario yet: these are whole seeds, and hold as long as nothing draws a number more. */
+/**
+ * Scenarios cannot describe ring changes, so these regressions are plain seeds. They reproduce only
+ * while the sequence of random draws is unchanged.
+ */
 it.each([{ seed: 100214, minutes: 5 }])(
-  'what broke a rule once while the ring changed, and must not again: seed $seed',
+  'the ring-change regression with seed $seed breaks no rule',
   { timeout: 180_000 },
   async ({ seed, minutes }) => {
     expect(brokenRules(await runSeed(seed, { minutes, ringChanges: true }))).toEqual([]);
