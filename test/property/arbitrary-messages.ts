@@ -9,16 +9,16 @@ import type { TraceView } from '../../src/core/views/trace-views.js';
 const u32 = fc.nat(0xffff_ffff);
 const u53 = fc.maxSafeNat();
 const bytes = fc.uint8Array({ maxLength: 200 });
-/** A record has at least its header and its checksum. */
+/** A record has at least a header and a checksum. */
 const records = fc.uint8Array({ minLength: RECORD_OVERHEAD.plain, maxLength: 200 });
 const text = fc.string({ unit: 'grapheme', maxLength: 40 });
 const ms48 = fc.nat({ max: 0xffff_ffff_ffff });
 const finite = fc.double({ noNaN: true, noDefaultInfinity: true }).map((n) => (n === 0 ? 0 : n));
 
-/** Readings of the hybrid clock, over the whole of its range. */
+/** Hybrid clock timestamps over their full range. */
 const stamps: fc.Arbitrary<Stamp> = fc.record({ ms: ms48, logical: fc.nat(0xffff) });
 
-/** Versions over the whole of their range. */
+/** Versions over their full range. */
 const versions: fc.Arbitrary<Version> = fc.record({
   ms: ms48,
   logical: fc.nat(0xffff),
@@ -29,7 +29,7 @@ const versions: fc.Arbitrary<Version> = fc.record({
 const maybe = <T>(arbitrary: fc.Arbitrary<T>): fc.Arbitrary<T | undefined> =>
   fc.option(arbitrary, { nil: undefined });
 
-/** Ids and remaining times as they travel. */
+/** Request ids and remaining times, in their wire ranges. */
 export const numbers = { id: u53, remainingMs: u32 };
 
 /** Requests to replicas. */
@@ -66,10 +66,9 @@ const digests = fc.record({
   sizeBytes: u53,
 });
 
-/** Codes of the table. */
 const codes = fc.constantFrom(...(Object.keys(ERRORS) as ErrorCode[]));
 
-/** Answers of replicas. */
+/** Replies from replicas. */
 export const dataReplies: fc.Arbitrary<DataReply> = fc.oneof(
   fc.record({ kind: fc.constant('written' as const), stamp: stamps }),
   fc.record({ kind: fc.constant('superseded' as const), version: versions, stamp: stamps }),
@@ -87,7 +86,6 @@ export const dataReplies: fc.Arbitrary<DataReply> = fc.oneof(
 const addressed = { namespace: text, key: bytes, level: text, trace: fc.boolean() };
 const written = { ...addressed, version: maybe(versions) };
 
-/** Operations of clients. */
 export const clientRequests: fc.Arbitrary<ClientRequest> = fc.oneof(
   fc.record({ kind: fc.constantFrom('get' as const, 'exists' as const), ...addressed }),
   fc.record({ kind: fc.constant('put' as const), value: bytes, ttlMs: maybe(u53), ...written }),
@@ -117,7 +115,7 @@ const traces: fc.Arbitrary<TraceView> = fc.record({
 
 const told = { coordinator: text, tookMs: finite, trace: maybe(traces) };
 
-/** Errors with all that they may carry. */
+/** Errors, including their optional details. */
 const errors: fc.Arbitrary<KvError> = fc
   .record({
     code: codes,
@@ -131,7 +129,7 @@ const errors: fc.Arbitrary<KvError> = fc
   })
   .map(({ code, message, ...options }) => new KvError(code, message, options));
 
-/** Answers to clients. */
+/** Responses to clients. */
 export const clientResults: fc.Arbitrary<ClientResult | KvError> = fc.oneof(
   errors,
   fc.record({

@@ -22,7 +22,7 @@ export const dataKeys: fc.Arbitrary<Uint8Array> = fc
   })
   .map(encodeDataKey);
 
-/** Records of all shapes; their versions come from `version`, so that a test may make them collide. */
+/** Records of every shape. Pass a narrow `version` to make versions collide. */
 export function contents(version: fc.Arbitrary<Version> = versions): fc.Arbitrary<RecordContent> {
   return fc
     .record({

@@ -14,7 +14,7 @@ const place = fc.record({
   dc: fc.constantFrom('east', 'east', 'west'),
 });
 
-/** Slots crowd at both ends of the ring, so that ranges wrap, touch and are one slot wide. */
+/** Slots cluster at both ends of the ring to produce wrapping, adjacent and single-slot ranges. */
 const slot = fc.oneof(
   fc.integer({ min: 0, max: 40 }),
   fc.integer({ min: SLOT_COUNT - 40, max: SLOT_COUNT - 1 }),
@@ -23,7 +23,10 @@ const slot = fc.oneof(
 
 const factor = fc.integer({ min: 0, max: 5 });
 
-/** Up to ten nodes in two data centres, with up to six tokens each (some have none), and up to five copies. */
+/**
+ * Up to ten nodes in two data centres, with zero to six tokens each and a replication factor of up
+ * to five.
+ */
 export const ringCase: fc.Arbitrary<RingCase> = fc
   .tuple(
     fc.array(place, { minLength: 1, maxLength: 10 }),
@@ -42,7 +45,7 @@ export const ringCase: fc.Arbitrary<RingCase> = fc
     })),
   }));
 
-/** Tokens near the ends, near tokens of nodes, and anywhere. */
+/** Tokens near the ends of the ring, near node tokens, or anywhere. */
 export const keyToken: fc.Arbitrary<number> = fc.oneof(
   fc.integer({ min: 0, max: 45 * SLOT_SIZE }),
   fc.integer({ min: 2 ** 32 - 45 * SLOT_SIZE, max: 2 ** 32 - 1 }),

@@ -39,7 +39,7 @@ function histories(
     .map(({ seed, ...rest }) => new SimulatedRegister({ ...run, ...rest }, new Prng(seed)).play());
 }
 
-/** Histories in which some reads were answered with what others, or nobody, found. */
+/** Histories in which some reads return the result of another read. */
 function spoiled(
   correct: fc.Arbitrary<readonly HistoryOperation[]>,
 ): fc.Arbitrary<readonly HistoryOperation[]> {
@@ -60,12 +60,12 @@ function spoiled(
     });
 }
 
-/** Ids of the operations in which the violations were seen. */
+/** Returns the ids of the operations that exposed the violations. */
 function seenIn(violations: Iterable<Violation>): ReadonlySet<number> {
   return new Set([...violations].flatMap(({ operations }) => operations.slice(-1)));
 }
 
-/** The rule as it is stated, one pair after the other. */
+/** Oracle for the lost-write rule that compares every pair of operations. */
 function naiveLostWrites(key: KeyHistory): ReadonlySet<number> {
   const lost = key.reads.filter((read) => read.strong && missesAWrite(read, key));
   return new Set(lost.map(({ operation }) => operation.id));
@@ -74,7 +74,7 @@ function naiveLostWrites(key: KeyHistory): ReadonlySet<number> {
 function missesAWrite(read: AnsweredRead, key: KeyHistory): boolean {
   const { operation, end, answer } = read;
   const explanations = key.writes.filter((write) => {
-    // Values that were not written yet are for another rule.
+    // Another rule covers reads of values that have not been written yet.
     if (operation.kind === 'get' && answer.found) return write.operation.value === answer.value;
     if (write.outcome === 'not_applied' || write.operation.startAt >= end.at) return false;
     if (answer.found) return write.operation.kind === 'put';
@@ -100,7 +100,8 @@ function naiveVersionsBack(key: KeyHistory): ReadonlySet<number> {
       found: answer.found,
     }));
   const writes = settledWrites(key);
-  // Nothing without a version is not below what was seen before: nothing that comes later may be.
+  // A miss without a version inherits the highest version seen before it. No later operation may go
+  // below that.
   const shown = reads.map((read) => {
     const before = [...reads, ...writes].filter(({ end }) => end.at < read.operation.startAt);
     const versions = [read, ...before].flatMap(({ version }) => version ?? []);
@@ -132,8 +133,8 @@ function naiveVersionsBack(key: KeyHistory): ReadonlySet<number> {
 
 const oneKey = (history: readonly HistoryOperation[]): KeyHistory => byKey(history)[0]!;
 
-describe('the rules of a history', () => {
-  it('find nothing in a store that keeps its promises', () => {
+describe('the history checker', () => {
+  it('finds no violation in a correct store', () => {
     const correct = histories({ operations: 150, readers: 4 }, fc.integer({ min: 1, max: 4 }));
     fc.assert(
       fc.property(correct, (history) => {
@@ -145,7 +146,7 @@ describe('the rules of a history', () => {
     );
   });
 
-  it('find the reads that miss a write, and the versions that go back, as comparing all pairs does', () => {
+  it('finds the same lost writes and version regressions as a pairwise comparison', () => {
     const correct = histories({ operations: 40, readers: 3 }, fc.integer({ min: 1, max: 3 }));
     fc.assert(
       fc.property(spoiled(correct), (history) => {
@@ -157,7 +158,7 @@ describe('the rules of a history', () => {
     );
   });
 
-  it('order the operations of a key as trying all orders does', () => {
+  it('agrees with a brute-force search on whether a key is linearizable', () => {
     const correct = histories({ operations: 6, readers: 2 }, fc.constant(1));
     fc.assert(
       fc.property(spoiled(correct), (history) => {

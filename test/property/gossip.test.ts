@@ -20,7 +20,9 @@ import {
 
 const NODE = '00000000000000aa';
 
-/** Any knowledge of one endpoint, real or not: the laws must not depend on how it came about. */
+/**
+ * Any state of one endpoint, reachable or not. The properties must hold regardless of its history.
+ */
 const anyState = fc
   .record({
     boot: fc.integer({ min: 1, max: 3 }),
@@ -35,12 +37,12 @@ const anyState = fc
       { selector: (fact) => fact.name, maxLength: 4 },
     ),
   })
-  // Merged with nothing, so that facts are in the order that states keep.
+  // Merging with an empty state puts the facts in canonical order.
   .map((parts): EndpointState =>
     mergeEndpoints(newEndpoint({ nodeId: NODE, boot: 0, nonce: '' }), { nodeId: NODE, ...parts }),
   );
 
-describe('merging knowledge of an endpoint', () => {
+describe('merging endpoint states', () => {
   it('is commutative', () => {
     fc.assert(
       fc.property(anyState, anyState, (a, b) => {
@@ -58,7 +60,7 @@ describe('merging knowledge of an endpoint', () => {
     );
   });
 
-  it('is idempotent, and says so by returning the very same state', () => {
+  it('is idempotent and returns the same object if nothing changed', () => {
     fc.assert(
       fc.property(anyState, anyState, (a, b) => {
         const both = mergeEndpoints(a, b);
@@ -69,7 +71,10 @@ describe('merging knowledge of an endpoint', () => {
   });
 });
 
-/** What an endpoint does to its own state; a restart forgets the facts and counts from one again. */
+/**
+ * A change that an endpoint makes to its own state. A restart drops the facts and resets the
+ * version to 1.
+ */
 type OwnStep = 'beat' | 'restart' | { readonly name: string; readonly value: string };
 
 const ownStep: fc.Arbitrary<OwnStep> = fc.oneof(
@@ -90,7 +95,7 @@ function after(own: EndpointState, step: OwnStep): EndpointState {
   return stateFact(own, step.name, step.value);
 }
 
-/** The part of a state up to a version: all that anybody can know who knows that version. */
+/** Returns the part of a state that a peer at `version` can know. */
 function upTo(state: EndpointState, version: number): EndpointState {
   return {
     ...state,
@@ -100,8 +105,8 @@ function upTo(state: EndpointState, version: number): EndpointState {
 }
 
 /**
- * True when `known` is what somebody may hold who knows a moment of the owner up to a version: all of it, and of what the owner
- * has stated anew since then at most the old form.
+ * Whether `known` is a valid view of the owner's state `moment` up to `version`. It must contain
+ * everything up to that version. Facts that the owner updated later may be stale or missing.
  */
 function isKnowledgeOf(known: EndpointState, moment: EndpointState, version: number): boolean {
   const cut = upTo(moment, version);
@@ -172,16 +177,16 @@ const history = fc.array(
     fc.record({ kind: fc.constant('own' as const), node: fc.nat(3), step: ownStep }),
     fc.record({ kind: fc.constant('meet' as const), meeting }),
   ),
-  // As long as allowed: short histories cut nothing and lose nothing.
+  // Use long histories, because short ones truncate and lose no messages.
   { maxLength: 60, size: 'max' },
 );
 
 describe('reconciliation by digests and deltas', () => {
-  it('never takes a version for known without all that came before it, whatever is cut or lost', () => {
+  it('never skips a version, even if messages are truncated or lost', () => {
     fc.assert(
       fc.property(history, (steps) => {
         const all = tables();
-        // Every version that an endpoint ever had, by boot.
+        // Every state each endpoint has had, by boot.
         const truth = new Map<string, EndpointState[]>();
         const record = (state: EndpointState): void => {
           const key = `${state.nodeId}/${state.boot}`;
@@ -211,7 +216,7 @@ describe('reconciliation by digests and deltas', () => {
     );
   });
 
-  it('makes all tables equal once everybody has met everybody often enough', () => {
+  it('converges after enough exchanges between all pairs', () => {
     fc.assert(
       fc.property(history, (steps) => {
         const all = tables();
@@ -238,7 +243,7 @@ describe('reconciliation by digests and deltas', () => {
     );
   });
 
-  it('gives the same table in whatever order deltas arrive, and however often', () => {
+  it('gives the same table if deltas are reordered or duplicated', () => {
     fc.assert(
       fc.property(
         fc.array(anyState, { maxLength: 8 }),

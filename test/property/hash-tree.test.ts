@@ -40,7 +40,7 @@ const deltas: fc.Arbitrary<LeafDelta> = fc.record({
   hash: hash64s,
 });
 
-/** The XOR by BigInt, over all that was ever added to each leaf. */
+/** Oracle that XORs all deltas of each leaf using BigInt. */
 function naive(all: readonly LeafDelta[]): Map<string, bigint> {
   const leaves = new Map<string, bigint>();
   for (const { namespace, leaf, hash } of all) {
@@ -56,11 +56,11 @@ function wide({ hi, lo }: { hi: number; lo: number }): bigint {
 }
 
 const slots = fc.integer({ min: 0, max: LEAF_COUNT - 1 });
-/** Few slots, near the end of the ring and its beginning, so that ranges touch and go over it. */
+/** A few slots around the start of the ring, so that ranges touch and wrap. */
 const nearSlots = fc.integer({ min: -6, max: 6 }).map((at) => (at + LEAF_COUNT) % LEAF_COUNT);
 
 describe('the hash of a record', () => {
-  it('tells any two records apart that differ in key, version, value or expiry', () => {
+  it('differs if the key, version, value or expiry differs', () => {
     fc.assert(
       fc.property(keyed, keyed, ([keyA, a], [keyB, b]) => {
         const [one, other] = [stored(keyA, a), stored(keyB, b)];
@@ -70,7 +70,7 @@ describe('the hash of a record', () => {
     );
   });
 
-  it('is blind to the value of a record that expires, so that a sweep changes nothing', () => {
+  it('ignores the value of an expiring record, so a sweep does not change it', () => {
     fc.assert(
       fc.property(
         dataKeys,
@@ -87,7 +87,7 @@ describe('the hash of a record', () => {
     );
   });
 
-  it('is what it always was: stored grids and other nodes rest on it', () => {
+  it('is stable, because stored hash trees and other nodes depend on it', () => {
     const dataKey = Uint8Array.of(0x64, 0, 0, 0, 1, 0x99, 0x42, 0x62, 0x28, 0x6b);
     const version = { ms: 5, logical: 1, writerHi: 2, writerLo: 3 };
     const plain = { version, tombstone: false, value: Uint8Array.of(1, 2) };
@@ -119,7 +119,7 @@ function alike(a: StoredRecord, b: StoredRecord): boolean {
 }
 
 describe('a delta', () => {
-  it('holds for each leaf the XOR of all that was added, and survives its encoding', () => {
+  it('holds the XOR of the hashes added to each leaf, and round-trips', () => {
     fc.assert(
       fc.property(fc.array(deltas, { maxLength: 30 }), fc.nat(), (added, again) => {
         const twice = added.slice(0, again % (added.length + 1));
@@ -136,12 +136,12 @@ describe('a delta', () => {
     );
   });
 
-  it('that is cut short is none', () => {
+  it('fails to decode or yields a prefix when truncated', () => {
     fc.assert(
       fc.property(fc.array(deltas, { minLength: 1, maxLength: 5 }), fc.nat(), (added, cut) => {
         const bytes = encodeDelta(added);
         const short = decodeDelta(bytes.subarray(0, cut % bytes.length));
-        // What ends where a group ends is whole.
+        // A cut at a group boundary leaves a valid delta.
         if (short !== undefined) expect(short).toEqual(added.slice(0, short.length));
         else expect(short).toBeUndefined();
       }),
@@ -150,7 +150,7 @@ describe('a delta', () => {
 });
 
 describe('a page', () => {
-  it('survives its encoding, and other bytes are none', () => {
+  it('round-trips, and fails to decode at the wrong length', () => {
     fc.assert(
       fc.property(
         fc.array(fc.tuple(fc.nat(PAGE_LEAVES - 1), hash64s), { maxLength: 20 }),
@@ -170,7 +170,7 @@ describe('a page', () => {
 });
 
 describe('a range of leaves', () => {
-  it('has exactly the leaves of its tokens, in the order of the ring', () => {
+  it('contains exactly the leaves of its tokens, in ring order', () => {
     fc.assert(
       fc.property(nearSlots, nearSlots, (start, end) => {
         const expected = new Set<number>();
@@ -188,7 +188,7 @@ describe('a range of leaves', () => {
     );
   });
 
-  it('is cut into even pieces that are all of it', () => {
+  it('splits into even pieces that cover it', () => {
     fc.assert(
       fc.property(slots, slots, fc.integer({ min: 1, max: 40 }), (start, end, parts) => {
         const runs = leafRunsOf(start * 4096, end * 4096);
@@ -201,7 +201,7 @@ describe('a range of leaves', () => {
     );
   });
 
-  it('is whole again when its pieces are put together, as many as fit at a time', () => {
+  it('is preserved when its pieces are joined up to a size limit', () => {
     const ranges = fc.tuple(slots, slots);
     const sizes = fc.integer({ min: 1, max: 50 });
     fc.assert(
@@ -219,7 +219,7 @@ describe('a range of leaves', () => {
     );
   });
 
-  it('folds into the XOR of all records in it, and so do its pieces', () => {
+  it('folds into the XOR of its records, whole or in pieces', () => {
     const tokens = fc.record({ token: fc.integer({ min: 0, max: 15 }), hash: hash64s });
     fc.assert(
       fc.property(fc.array(tokens, { maxLength: 30 }), fc.nat(16), fc.nat(16), (items, a, b) => {
@@ -244,7 +244,7 @@ function listed(runs: readonly LeafRun[]): number[] {
   return runs.flatMap(({ from, to }) => Array.from({ length: to - from }, (_, i) => from + i));
 }
 
-/** Neighbouring runs as one. */
+/** Merges adjacent runs. */
 function joined(runs: readonly LeafRun[]): readonly LeafRun[] {
   const all: LeafRun[] = [];
   for (const run of runs) {

@@ -17,7 +17,7 @@ const steps = fc.array(
   { maxLength: 60 },
 );
 
-it('under any wall clock, issued stamps rise above all issued, read and observed ones', () => {
+it('an issued timestamp exceeds all issued, read and observed ones under any wall clock', () => {
   fc.assert(
     fc.property(steps, (all) => {
       const clock = new Hlc({ ms: 0, logical: 0 });
@@ -40,7 +40,7 @@ it('under any wall clock, issued stamps rise above all issued, read and observed
   );
 });
 
-it('an issued stamp is the least one that is above all seen and not behind the wall', () => {
+it('an issued timestamp is the lowest that exceeds all seen and is not behind the wall clock', () => {
   fc.assert(
     fc.property(nearby, wall, (seen, wallMs) => {
       const clock = new Hlc(seen);
@@ -56,7 +56,7 @@ it('an issued stamp is the least one that is above all seen and not behind the w
   );
 });
 
-it('what is issuable under a ceiling is issued below it', () => {
+it('issuable() predicts whether the next timestamp is below the ceiling', () => {
   fc.assert(
     fc.property(
       fc.tuple(nearby, wall),
@@ -70,7 +70,7 @@ it('what is issuable under a ceiling is issued below it', () => {
   );
 });
 
-it('65,536 stamps in one millisecond carry into the next and stay in order', () => {
+it('65,536 timestamps in one millisecond carry into the next and stay in order', () => {
   const clock = new Hlc({ ms: 7, logical: 0 });
   let last: Stamp = { ms: 0, logical: 0 };
   let rising = 0;

@@ -12,18 +12,18 @@ import { keyToken, ringCase } from './arbitrary-rings.js';
 
 const OWN = 'n0';
 
-it('what is found as leftovers is every record of ranges of other nodes, and no range of the own', async () => {
+it('the search for unowned ranges finds every unowned record and no owned range', async () => {
   const tokens = fc.uniqueArray(keyToken, { maxLength: 60 });
   await fc.assert(
     fc.asyncProperty(ringCase, tokens, async ({ members, replication }, held) => {
       const under = await ClearUnderTest.open();
       await Promise.all(held.map((token) => under.put({ token })));
-      // One that lies behind all of them, in another namespace.
+      // A record in another namespace, which sorts after all the others.
       await under.put({ namespace: 2, token: 0 });
       const ring = Ring.of(members);
       const owners = new OwnerMap(Placement.of(ring, replication), undefined);
       const view = { ring, ownersOf: (_: unknown, token: number) => owners.ownersOf(token) };
-      // What nobody owns is nobody's leftover.
+      // A range with no owners at all must be kept.
       const isOwn = (token: number): boolean => {
         const { write } = owners.ownersOf(token);
         return write.length === 0 || write.includes(OWN);

@@ -20,7 +20,7 @@ const cluster = fc
   .array(place, { minLength: 1, maxLength: 12 })
   .map((places) => clusterOf(places.map((at, i) => nodeOf(i + 1, at))));
 
-/** Walks to the target; fails when that takes more steps than voters can need. */
+/** Applies voter changes until the target is reached. Throws if that takes too many steps. */
 function settle(state: ClusterMetadata): ClusterMetadata {
   let settled = state;
   for (let steps = 0; steps <= 10; steps++) {
@@ -28,11 +28,11 @@ function settle(state: ClusterMetadata): ClusterMetadata {
     if (voters === undefined) return settled;
     settled = after(settled, { kind: 'voters', voters });
   }
-  throw new Error('the voters do not come to rest');
+  throw new Error('the voters did not converge');
 }
 
 describe('voters', () => {
-  it('reach the target by entries that all apply, wherever they begin, and rest there', () => {
+  it('converge on the target through valid entries from any starting set', () => {
     fc.assert(
       fc.property(cluster, cluster, (first, second) => {
         for (const state of [settle(first), settle({ ...second, voters: [idOf(1)] })])
@@ -41,7 +41,7 @@ describe('voters', () => {
     );
   });
 
-  it('are an odd number of normal members once they rest, whoever is removed', () => {
+  it('converge on an odd number of normal members after any removals', () => {
     fc.assert(
       fc.property(cluster, fc.array(fc.nat(11), { maxLength: 8 }), (begun, removals) => {
         let state = settle(begun);
@@ -60,7 +60,7 @@ describe('voters', () => {
     );
   });
 
-  it('crowd no data centre, and no rack, while another has room', () => {
+  it('are spread evenly over the data centres that have nodes to spare', () => {
     fc.assert(
       fc.property(cluster, ({ members }) => {
         const chosen = targetVoters(members);
@@ -79,8 +79,8 @@ describe('voters', () => {
   });
 });
 
-describe('the state of a cluster', () => {
-  it('survives its bytes, and equal states have equal bytes', () => {
+describe('cluster metadata', () => {
+  it('round-trips and has a canonical encoding', () => {
     fc.assert(
       fc.property(cluster, (state) => {
         const bytes = encodeSnapshot(state);
@@ -90,7 +90,7 @@ describe('the state of a cluster', () => {
     );
   });
 
-  it('has in each data centre as many copies as asked for, or as nodes', () => {
+  it('caps the replication factor at the node count of each data centre', () => {
     fc.assert(
       fc.property(cluster, fc.integer({ min: 1, max: 7 }), (state, factor) => {
         const settings = { ...state.settings, defaultReplicationFactor: factor };
@@ -108,7 +108,7 @@ describe('the state of a cluster', () => {
 });
 
 describe('canonical JSON', () => {
-  it('reads as the value, in one text whatever the order of the fields', () => {
+  it('round-trips and does not depend on field order', () => {
     const value = fc.letrec<{ value: unknown }>((tie) => ({
       value: fc.oneof(
         { maxDepth: 3 },
@@ -128,13 +128,13 @@ describe('canonical JSON', () => {
     );
   });
 
-  it('refuses what would not come back', () => {
+  it('rejects values that would not round-trip', () => {
     for (const lossy of [0.5, NaN, Infinity, 2 ** 60, null, undefined, () => 1])
       expect(() => canonicalJson({ lossy: [lossy] })).toThrow();
   });
 });
 
-it('an entry is told from every other by its bytes', () => {
+it('different entries have different encodings', () => {
   const texts = new Set(
     ['open', 'remove'].flatMap((kind) =>
       [1, 2].map((n) =>

@@ -3,7 +3,7 @@ import type { RingMember } from '../../src/core/ring/ring.js';
 import type { Allocation } from '../../src/core/ring/token-allocation.js';
 import { RING_SIZE, SLOT_COUNT, SLOT_SIZE } from '../../src/core/ring/token.js';
 
-/** The members in the order in which a walk from `token` meets them first: by clockwise distance, from scratch. */
+/** Returns the members in the order that a clockwise walk from `token` first reaches them. */
 export function naiveWalk(members: readonly RingMember[], token: number): readonly RingMember[] {
   const distance = (at: number): number => (at > token ? at - token : at - token + RING_SIZE);
   return members
@@ -13,7 +13,7 @@ export function naiveWalk(members: readonly RingMember[], token: number): readon
     .map(({ member }) => member);
 }
 
-/** The replicas of a token as the rule says it, one pick after the other, without regard to speed. */
+/** Slow oracle for the placement rule that picks the replicas of a token one at a time. */
 export function naiveReplicas(
   members: readonly RingMember[],
   token: number,
@@ -38,7 +38,7 @@ export function naiveReplicas(
   });
 }
 
-/** Tokens drawn at random: what an allocation has to beat. */
+/** Draws random tokens, the baseline that the allocator must beat. */
 export function randomTokens({ ring, count, random }: Allocation): readonly number[] {
   const taken = new Set(ring.members.flatMap((member) => member.tokens));
   const drawn = new Set<number>();

@@ -23,12 +23,12 @@ import {
 import { assert } from '../../src/stdx/assert.js';
 import { Prng } from '../../src/stdx/prng.js';
 
-/** A node of the model: what survives a crash, and the ballot it runs, which does not. */
+/** A node in the model. Only `durable` survives a crash. */
 interface ModelNode {
   readonly id: string;
   durable: VoterState;
   proposal: Proposal | undefined;
-  /** Grows with what is heard; forgotten in a crash, so that ballots are used again. */
+  /** Rises with the ballots seen. A crash resets it, so ballots get reused. */
   round: number;
 }
 
@@ -43,14 +43,14 @@ type Message =
     }
   | { readonly kind: 'learn'; readonly to: string; readonly entries: readonly MetadataEntry[] };
 
-/** Chances per step, out of 100, of everything but a delivery. */
+/** The probability per step, in percent, of each event other than a delivery. */
 export interface Weather {
   readonly lose: number;
   readonly duplicate: number;
   readonly crash: number;
-  /** Of a new ballot, given up or not the one before. */
+  /** A node starts a new ballot, even if its previous one is still running. */
   readonly propose: number;
-  /** Of a node that asks another for what it missed. */
+  /** A node fetches missed entries from a peer. */
   readonly pull: number;
 }
 
@@ -99,7 +99,7 @@ function membersOf(log: MetadataLog): readonly NodeDescriptor[] {
   return log.state.members;
 }
 
-/** Several nodes, a bag of messages, and a seed that chooses what happens next. */
+/** Runs several nodes and their in-flight messages in an order chosen by a seed. */
 export class PaxosSchedule {
   readonly nodes: readonly ModelNode[];
   readonly #prng: Prng;
@@ -131,7 +131,10 @@ export class PaxosSchedule {
     for (let i = 0; i < steps; i++) this.#stepOnce(weather);
   }
 
-  /** Everyone learns all there is, then one node proposes with all messages delivered; true when an epoch was decided. */
+  /**
+   * Brings every node up to date, then lets one propose without message loss. Returns whether an
+   * epoch was decided.
+   */
   settle(): boolean {
     this.#bag.length = 0;
     const before = this.newestEpoch();
@@ -166,7 +169,7 @@ export class PaxosSchedule {
 
   #nodeWith(property: (node: ModelNode) => boolean): ModelNode {
     const node = this.nodes.find(property);
-    assert(node !== undefined, 'the model has such a node');
+    assert(node !== undefined, 'a matching node exists');
     return node;
   }
 
@@ -176,7 +179,7 @@ export class PaxosSchedule {
 
   #draw(): Message | undefined {
     if (this.#bag.length === 0) return undefined;
-    // Mostly something fresh, so that ballots get on; now and then something long forgotten.
+    // Usually pick a recent message so that ballots progress, and occasionally a very old one.
     const fresh = this.#prng.int(4) > 0 ? Math.min(4, this.#bag.length) : this.#bag.length;
     return this.#bag.splice(this.#bag.length - 1 - this.#prng.int(fresh), 1)[0];
   }
@@ -195,7 +198,7 @@ export class PaxosSchedule {
     return proposal;
   }
 
-  /** Mostly another voter comes or goes, so that the quorums keep changing. */
+  /** Usually adds or removes a voter, so that the quorums keep changing. */
   #change(voters: readonly string[]): MetadataChange {
     const add = this.nodes.map((node) => node.id).filter((id) => !voters.includes(id));
     const kept = voters.filter((_, i) => i !== this.#entries % voters.length);
@@ -224,7 +227,7 @@ export class PaxosSchedule {
     const before = this.#bag.length;
     this.#receive(node, message);
     if (this.#prng.int(100) >= crash) return;
-    // Durable is durable; the replies and everything in memory are lost.
+    // A crash keeps the durable state but loses the replies and everything in memory.
     this.#bag.length = Math.min(this.#bag.length, before);
     node.proposal = undefined;
     node.round = 0;
@@ -250,14 +253,14 @@ export class PaxosSchedule {
     if (request?.kind !== 'prepare' && request?.kind !== 'accept') return;
     const { state, reply } = vote(node.durable, node.id, request);
     node.durable = state;
-    // A voter replies with one of the answers by construction.
+    // The reply to a prepare or an accept is always a VoterAnswer.
     const answer = reply as VoterAnswer;
     this.#bag.push({ kind: 'answer', from: node.id, to: from, about, answer });
   }
 
   #hear(node: ModelNode, { from, about, answer }: Extract<Message, { kind: 'answer' }>): void {
     const { proposal } = node;
-    // An answer to an earlier ballot, or to one from before a crash.
+    // Ignore replies to earlier ballots, including those from before a crash.
     if (proposal?.ballot !== about.ballot) return;
     const next = step(proposal, from, answer);
     node.proposal = next;
@@ -271,11 +274,11 @@ export class PaxosSchedule {
   #tell(node: ModelNode, entry: MetadataEntry): void {
     this.#learnAll(node, [entry]);
     for (const other of this.nodes)
-      // Late, so that others bid on for an epoch that is decided already.
+      // Deliver late, so that other nodes keep proposing for a decided epoch.
       if (other !== node) this.#bag.unshift({ kind: 'learn', to: other.id, entries: [entry] });
   }
 
-  /** The law: whoever says that an entry is decided for an epoch says the same entry. */
+  /** Checks the safety property: all nodes learn the same entry for an epoch. */
   #record(entry: MetadataEntry): void {
     const before = this.#decided.get(entry.epoch);
     if (before !== undefined && before !== entry.id)

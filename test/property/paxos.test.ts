@@ -15,7 +15,7 @@ const anyWeather: fc.Arbitrary<Weather> = fc.record({
 const seeds = fc.integer({ min: 0, max: 0xffff_ffff });
 
 describe('Paxos over one epoch', () => {
-  it('agrees on one value, though proposers forget their ballots and nobody hears of a decision', () => {
+  it('decides at most one value, even if proposers reuse ballots and decisions are not broadcast', () => {
     fc.assert(
       fc.property(seeds, fc.integer({ min: 3, max: 5 }), (seed, voters) => {
         expect(decideOnce(seed, voters, 3).size).toBeLessThanOrEqual(1);
@@ -24,14 +24,14 @@ describe('Paxos over one epoch', () => {
     );
   });
 
-  it('is tried by schedules of which most decide something', () => {
+  it('reaches a decision in most generated schedules', () => {
     const sizes = Array.from({ length: 200 }, (_, seed) => decideOnce(seed, 3, 3).size);
     expect(sizes.filter((size) => size === 1).length).toBeGreaterThan(100);
   });
 });
 
 describe('Paxos over changing voters', () => {
-  it('never decides two values for one epoch, whatever is lost, doubled, late or crashed', () => {
+  it('never decides two values for an epoch under loss, duplication, delay and crashes', () => {
     fc.assert(
       fc.property(seeds, fc.integer({ min: 1, max: 5 }), anyWeather, (seed, count, weather) => {
         new PaxosSchedule(seed, count).run(500, weather);
@@ -40,7 +40,7 @@ describe('Paxos over changing voters', () => {
     );
   });
 
-  it('gives every node the same entries in the order of their epochs', () => {
+  it('gives every node the same entries in epoch order', () => {
     fc.assert(
       fc.property(seeds, (seed) => {
         const schedule = new PaxosSchedule(seed, 5);
@@ -55,7 +55,7 @@ describe('Paxos over changing voters', () => {
     );
   });
 
-  it('decides again after any storm, once a majority answers', () => {
+  it('makes progress after any faults once a majority replies', () => {
     fc.assert(
       fc.property(seeds, fc.integer({ min: 1, max: 5 }), (seed, count) => {
         const schedule = new PaxosSchedule(seed, count);
@@ -66,7 +66,7 @@ describe('Paxos over changing voters', () => {
     );
   });
 
-  it('is tried by schedules in which proposers really compete and epochs really pass', () => {
+  it('decides several epochs in most generated schedules', () => {
     const decisions = Array.from({ length: 50 }, (_, seed) => {
       const schedule = new PaxosSchedule(seed, 5);
       schedule.run(600, storm);

@@ -17,12 +17,14 @@ const PLACES = Array.from({ length: 3 * SLOTS }, (_, i) => ({
 }));
 const PAGE_BYTES = 4096;
 
-/** A store parts of which are cleared now and then, under writes, rot, orders of disk steps and crashes. */
+/**
+ * Clears random ranges of a store under writes, corruption, reordered disk operations and crashes.
+ */
 class Run {
   readonly #prng: Prng;
   readonly #under: ClearUnderTest;
   readonly #rots: boolean;
-  /** By slot: what it held when its floor was lifted. */
+  /** The records in each slot when its purge watermark was raised. */
   readonly #whole = new Map<number, readonly PutShape[]>();
   #clearing: Promise<unknown> = Promise.resolve();
   #abort = new AbortController();
@@ -52,7 +54,10 @@ class Run {
     if (this.#prng.int(3) === 0) await turn();
   }
 
-  /** At last some slots are cleared whole, and everything else is as its records say. */
+  /**
+   * Clears some slots completely, then checks that the indexes and hash tree match the remaining
+   * records.
+   */
   async finish(): Promise<void> {
     const under = this.#under;
     await this.#settle();
@@ -92,7 +97,7 @@ class Run {
     this.#under.rot(shape);
   }
 
-  /** Slots are found to be complete: never while they are cleared. */
+  /** Marks some slots as repaired. This never overlaps with a clear. */
   async #lift(): Promise<void> {
     await this.#settle();
     const run = this.#run();
@@ -136,7 +141,7 @@ class Run {
     }
   }
 
-  /** What has records on the disk. */
+  /** Returns the keys that have a record on disk. */
   #held(): readonly PutShape[] {
     const { disk } = this.#under;
     return PLACES.filter((place) => disk.valueOf(SHARD_FOLDER, keyAt(place)) !== undefined);
@@ -147,7 +152,7 @@ class Run {
     await this.#under.complete();
     expect(await grid.root(1, [empty])).toEqual({ hi: 0, lo: 0 });
     const verdict = await grid.verify();
-    // Nothing is said of a leaf with rot, and of no other.
+    // Exactly the leaves with corrupt records are unreadable.
     const unreadable = this.#rottenSlots().size;
     expect(verdict).toMatchObject({ differing: [], unreadable, unknown: 0 });
   }
@@ -167,7 +172,7 @@ function isWithin(token: number, { from, to }: SlotRun): boolean {
   return token >= from * SLOT_SIZE && token < to * SLOT_SIZE;
 }
 
-it('under any interleaving, rot and crashes what is cleared is as if it had never been, and no floor outlives a lost record', async () => {
+it('a cleared range leaves no trace and no watermark outlives its records, despite corruption and crashes', async () => {
   let cutOff = 0;
   await fc.assert(
     fc.asyncProperty(fc.integer(), fc.integer({ min: 3, max: 14 }), async (seed, pages) => {
@@ -181,9 +186,9 @@ it('under any interleaving, rot and crashes what is cleared is as if it had neve
     {
       numRuns: 60,
       examples: [
-        // A copy rots twice, and its page is computed from the records in between.
+        // A record is corrupted twice, and its page is rebuilt in between.
         [-1317229151, 3],
-        // A tombstone comes while the entries of tombstones are cleared.
+        // A tombstone arrives while the tombstone index is being cleared.
         [258469784, 3],
       ],
     },

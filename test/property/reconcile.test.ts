@@ -16,7 +16,7 @@ function stored(bytes: Uint8Array): StoredRecord {
   return record;
 }
 
-// Few versions, so that most pairs tie and the tie-breaks are what is tested.
+// Few versions, so that pairs often tie and exercise the tie-breaks.
 const fewVersions = fc.record({
   ms: fc.integer({ min: 0, max: 1 }),
   logical: fc.integer({ min: 0, max: 1 }),
@@ -26,7 +26,7 @@ const fewVersions = fc.record({
 const copies = contents(fewVersions).map((content) => stored(encodeRecord(key, content)));
 const copiesOrNone = fc.option(copies, { nil: undefined });
 
-it('reconcile is commutative, associative and idempotent, and a missing copy loses', () => {
+it('reconcile is commutative, associative and idempotent, and a missing record loses', () => {
   fc.assert(
     fc.property(copiesOrNone, copiesOrNone, copiesOrNone, (a, b, c) => {
       expect(reconcile(a, b)?.encoded).toEqual(reconcile(b, a)?.encoded);
@@ -40,7 +40,7 @@ it('reconcile is commutative, associative and idempotent, and a missing copy los
   );
 });
 
-it('the order of copies is total: antisymmetric, transitive, and zero only for equal bytes', () => {
+it('the order of records is total: antisymmetric, transitive, and zero only for equal bytes', () => {
   fc.assert(
     fc.property(copies, copies, copies, (a, b, c) => {
       expect(Math.sign(compareRecords(a, b))).toBe(-Math.sign(compareRecords(b, a)) + 0);
@@ -52,7 +52,7 @@ it('the order of copies is total: antisymmetric, transitive, and zero only for e
   );
 });
 
-it('the higher version wins, whatever the values are', () => {
+it('the higher version wins regardless of the values', () => {
   fc.assert(
     fc.property(copies, copies, (a, b) => {
       const order = compareVersions(a.version, b.version);
@@ -61,7 +61,7 @@ it('the higher version wins, whatever the values are', () => {
   );
 });
 
-it('of two copies with one version the tombstone wins', () => {
+it('a tombstone wins over a value with the same version', () => {
   const version = { ms: 5, logical: 0, writerHi: 0, writerLo: 1 };
   fc.assert(
     fc.property(fc.uint8Array({ maxLength: 9 }), (value) => {

@@ -12,7 +12,7 @@ import { compareBytes } from '../../src/stdx/bytes.js';
 import { crc32c } from '../../src/stdx/crc32c.js';
 import { contents, dataKeys, versions } from './arbitrary-records.js';
 
-it('what is encoded is decoded', () => {
+it('a record round-trips', () => {
   fc.assert(
     fc.property(dataKeys, contents(), (key, content) => {
       const encoded = encodeRecord(key, content);
@@ -22,7 +22,7 @@ it('what is encoded is decoded', () => {
   );
 });
 
-it('the overhead is the bytes around the value', () => {
+it('the encoded size is the value size plus the overhead', () => {
   fc.assert(
     fc.property(dataKeys, contents(), (key, content) => {
       const kind = content.expiresAtMs === undefined ? 'plain' : 'expiring';
@@ -48,7 +48,7 @@ it('every single-bit flip of the record or of its key is detected', () => {
   );
 });
 
-it('every truncation and any other bytes are corrupt', () => {
+it('truncated records and random bytes decode as corrupt', () => {
   fc.assert(
     fc.property(dataKeys, contents(), (key, content) => {
       const encoded = encodeRecord(key, content);
@@ -63,7 +63,7 @@ it('every truncation and any other bytes are corrupt', () => {
   );
 });
 
-it('a whole record of a newer format is told from a damaged one', () => {
+it('an intact record in a newer format is not reported as corrupt', () => {
   fc.assert(
     fc.property(
       fc.tuple(dataKeys, contents()),
@@ -79,7 +79,7 @@ it('a whole record of a newer format is told from a damaged one', () => {
   );
 });
 
-it('a checksummed record without room for its expiry is corrupt', () => {
+it('a record too short for its expiry is corrupt, even with a valid checksum', () => {
   fc.assert(
     fc.property(dataKeys, versions, (key, version) => {
       const plain = { version, tombstone: false, value: new Uint8Array(3) };
@@ -92,7 +92,7 @@ it('a checksummed record without room for its expiry is corrupt', () => {
   );
 });
 
-it('encoded versions sort as versions do', () => {
+it('encoding preserves the order of versions', () => {
   fc.assert(
     fc.property(fc.tuple(versions, versions), dataKeys, ([a, b], key) => {
       const bytesOf = (version: typeof a): Uint8Array =>
@@ -104,7 +104,7 @@ it('encoded versions sort as versions do', () => {
   );
 });
 
-it('data keys decode to their parts and sort by namespace, token and key', () => {
+it('data keys round-trip and sort by namespace, token and key', () => {
   const order = (a: ReturnType<typeof decodeDataKey>, b: typeof a): number =>
     a.namespace - b.namespace || a.token - b.token || compareBytes(a.key, b.key);
   fc.assert(

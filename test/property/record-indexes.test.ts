@@ -6,7 +6,7 @@ import { StoreUnderTest, turn, type Shape } from '../unit/node/store/store-harne
 
 const KEYS = ['a', 'b', 'c'];
 
-/** A store under random writes, swaps, orders of disk steps and crashes. */
+/** Runs a store under random writes, swaps, reordered disk operations and crashes. */
 class Run {
   readonly #prng: Prng;
   readonly #under: StoreUnderTest;
@@ -60,7 +60,7 @@ class Run {
   }
 }
 
-it('after any writes, swaps and crashes the indexes are what a scan of the records says', async () => {
+it('the indexes match a scan of the records after any writes, swaps and crashes', async () => {
   await fc.assert(
     fc.asyncProperty(fc.integer(), async (seed) => {
       const under = await StoreUnderTest.open();

@@ -35,11 +35,11 @@ const begun = (groups: readonly RepairGroup[]): RepairJobRecord => ({
   cursor: cursorAt(groups),
 });
 
-/** What becomes of the groups that are gone over in one run of the node, until it ends. */
+/** Whether each group attempted before the next restart is repaired. */
 const run = fc.array(fc.boolean(), { maxLength: 12 });
 
-describe('a repair that goes on after restarts', () => {
-  it('goes over exactly the groups that were not repaired, however often it is cut off', () => {
+describe('a resumed repair', () => {
+  it('covers exactly the unrepaired groups after any number of restarts', () => {
     fc.assert(
       fc.property(
         fc.integer({ min: 1, max: 20 }),
@@ -65,7 +65,7 @@ describe('a repair that goes on after restarts', () => {
     );
   });
 
-  it('begins anew when its ranges are others, or have other owners', () => {
+  it('starts over if its ranges or their owners changed', () => {
     const groups = groupsOf(5);
     const cursor = cursorAfter(cursorAfter(cursorAt(groups), 0, true), 1, false);
     const counts = { done: 3, repaired: 1, partial: 2, failed: 2 };

@@ -59,8 +59,8 @@ function travelled(question: RepairQuestion): RequestMessage['body'] {
   return RequestMessage.decode(RequestMessage.encode(message).finish()).body;
 }
 
-describe('questions and answers about parts of slots', () => {
-  it('come as they were sent', () => {
+describe('repair messages about parts of slots', () => {
+  it('round-trip', () => {
     fc.assert(
       fc.property(questions, (question) => {
         expect(repairQuestionOf(travelled(question))).toEqual(question);
@@ -75,7 +75,7 @@ describe('questions and answers about parts of slots', () => {
     );
   });
 
-  it('that make no sense end the connection', () => {
+  it('are rejected as bad frames when malformed', () => {
     const runs = [{ from: 1, to: 2 }];
     const hashes = (value: object): RequestMessage['body'] => ({
       $case: 'hashes',
@@ -100,7 +100,7 @@ describe('questions and answers about parts of slots', () => {
   });
 });
 
-/** What one replica has of one key: nothing, a value or a tombstone with a stamp. */
+/** One replica's state for a key: missing, or a value or tombstone with a timestamp. */
 const copies = fc.oneof(
   { weight: 2, arbitrary: fc.constant(undefined) },
   {
@@ -109,7 +109,7 @@ const copies = fc.oneof(
   },
 );
 const triples = <T>(of: fc.Arbitrary<T>): fc.Arbitrary<readonly [T, T, T]> => fc.tuple(of, of, of);
-/** Keys of one slot: equal on all, or whatever the replicas came to have; some cannot be read. */
+/** A key in one slot. Its replicas may agree or differ, and one may be corrupt. */
 const keys = fc.record({
   offset: fc.nat(4095),
   copies: fc.oneof(
@@ -144,7 +144,10 @@ async function replicasWith({ keys: some, floors }: State): Promise<ThreeReplica
   return replicas;
 }
 
-/** What was done, or how many copies cannot be read: nobody heals them here. */
+/**
+ * Returns the repair result, or the error message that counts the corrupt records. Nothing heals
+ * them in this test.
+ */
 async function endOf(replicas: ThreeReplicas): Promise<RangeRepairResult | string> {
   try {
     return await replicas.repair();
@@ -155,7 +158,7 @@ async function endOf(replicas: ThreeReplicas): Promise<RangeRepairResult | strin
 }
 
 describe('a repair that lists parts of slots', () => {
-  it('does what one does that lists slots whole', async () => {
+  it('has the same result as one that lists whole slots', async () => {
     await fc.assert(
       fc.asyncProperty(states, async (state) => {
         const [inParts, whole] = [await replicasWith(state), await replicasWith(state)];

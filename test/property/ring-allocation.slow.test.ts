@@ -31,7 +31,7 @@ it.each([
   { racks: 3, tokensEach: 128, atMost: 1.02 },
   { racks: 1, tokensEach: 16, atMost: 1.05 },
   { racks: 3, tokensEach: 16, atMost: 1.05 },
-])('300 nodes are as even as promised, and the last moved no more than its share: %j', (goal) => {
+])('300 nodes meet the balance target, and the last join moves only its share: %j', (goal) => {
   const runs = ['alpha', 'beta', 'gamma', 'delta', 'epsilon'].map((seed) => {
     const { before, after } = grown(goal.racks, goal.tokensEach, seed);
     const { copies, moved } = movementBetween(before, after, REPLICATION);

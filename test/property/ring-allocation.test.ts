@@ -48,7 +48,7 @@ describe('a cluster that grows node by node', () => {
     { tokensEach: 128, oneHost: false, primary: 1.05 },
     { tokensEach: 128, oneHost: true, primary: 1.05 },
     { tokensEach: 16, oneHost: false, primary: 1.2 },
-  ])('is within 3 % of even at every size from 3 to 12: %j', ({ primary, ...layout }) => {
+  ])('is balanced within 3 % at every size from 3 to 12: %j', ({ primary, ...layout }) => {
     for (const seed of SEEDS) {
       const rings = [...growingRing(growth({ nodes: 12, racks: 1, ...layout }, seed))];
       for (const ring of rings.slice(2)) {
@@ -58,7 +58,7 @@ describe('a cluster that grows node by node', () => {
     }
   });
 
-  it('is within 3 % of even inside every rack of three, and over all when racks are equal', () => {
+  it('is balanced within 3 % in each of three racks, and overall when racks are equal', () => {
     for (const seed of SEEDS) {
       for (const ring of growingRing(growth({ nodes: 12, racks: 3, tokensEach: 128 }, seed))) {
         expect(imbalanceWithinRacks(ownershipOf(ring, REPLICATION))).toBeLessThan(1.03);
@@ -67,7 +67,7 @@ describe('a cluster that grows node by node', () => {
     }
   });
 
-  it('moves at most 1.05 / (N + 1) of its copies to the newcomer, and none to others', () => {
+  it('moves at most 1.05 / (N + 1) of its data, all of it to the new node', () => {
     for (const racks of [1, 3]) {
       const rings = [...growingRing(growth({ nodes: 12, racks, tokensEach: 128 }, 'alpha'))];
       for (const [i, after] of rings.entries()) {
@@ -87,7 +87,7 @@ describe('allocated tokens', () => {
     { nodes: 30, racks: 1, tokensEach: 16 },
     { nodes: 30, racks: 3, tokensEach: 16 },
     { nodes: 12, racks: 1, tokensEach: 4 },
-  ])('are far more even than random ones: %j', (layout) => {
+  ])('are much better balanced than random ones: %j', (layout) => {
     for (const seed of SEEDS.slice(1)) {
       const allocated = lastOf(growingRing(growth(layout, seed)));
       const drawn = lastOf(growingRing({ ...growth(layout, seed), allocate: randomTokens }));
@@ -98,7 +98,7 @@ describe('allocated tokens', () => {
   });
 });
 
-describe('the ledger of a join', () => {
+describe('JoinShares', () => {
   interface JoinCase {
     readonly places: readonly Place[];
     readonly slots: readonly number[];
@@ -131,7 +131,7 @@ describe('the ledger of a join', () => {
       slots: slots.slice(ownCount),
     }));
 
-  /** The same sum of squares, from scratch. */
+  /** Oracle that recomputes the sum of squares from scratch. */
   function imbalance(
     { places, slots, newcomer, copies }: JoinCase,
     own: readonly number[],
@@ -165,7 +165,7 @@ describe('the ledger of a join', () => {
     return new JoinShares(dataCentreOf('dc1', [...places, newcomer]), chain, copies);
   }
 
-  it('says by how much a token changes imbalance, as if all were counted again', () => {
+  it('predicts the same change in imbalance as a full recomputation', () => {
     fc.assert(
       fc.property(joinCase, (join) => {
         const shares = ledgerOf(join);

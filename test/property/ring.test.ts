@@ -24,7 +24,7 @@ function countOf(members: readonly RingMember[], name: (member: RingMember) => s
 }
 
 describe('ranges', () => {
-  it('cover the ring once, and each contains the tokens that it is found for', () => {
+  it('cover the ring exactly once and contain the tokens that map to them', () => {
     check(({ members }, token) => {
       const ring = Ring.of(members);
       const sizes = ring.ranges().map(({ start, end }) => distanceBetween(start, end));
@@ -36,7 +36,7 @@ describe('ranges', () => {
     });
   });
 
-  it('never divide a slot', () => {
+  it('never split a slot', () => {
     check(({ members }, token) => {
       const ring = Ring.of(members);
       const first = token - (token % SLOT_SIZE);
@@ -44,7 +44,7 @@ describe('ranges', () => {
     });
   });
 
-  it('belong to the node whose token a walk meets first', () => {
+  it('belong to the node with the next token clockwise', () => {
     check(({ members }, token) => {
       const ring = Ring.of(members);
       expect(ring.members[ring.ownerIndexOf(token)]).toEqual(naiveWalk(members, token)[0]);
@@ -53,14 +53,14 @@ describe('ranges', () => {
 });
 
 describe('replicas', () => {
-  it('are those of the rule, said naively', () => {
+  it('match the naive oracle', () => {
     check(({ members, replication }, token) => {
       const placement = Placement.of(Ring.of(members), replication);
       expect(placement.replicaSetOf(token)).toEqual(naiveReplicas(members, token, replication));
     });
   });
 
-  it('are as many different nodes as the factor asks for and the data centre has', () => {
+  it('are distinct nodes, up to the replication factor or the size of the data centre', () => {
     check((ring, token) => {
       const replicas = replicasOf(ring, token);
       expect(new Set(replicas).size).toBe(replicas.length);
@@ -72,7 +72,7 @@ describe('replicas', () => {
     });
   });
 
-  it('stand in as many racks, and on as many hosts, as can be', () => {
+  it('span as many racks and hosts as possible', () => {
     check((ring, token) => {
       const replicas = replicasOf(ring, token);
       for (const dc of ['east', 'west']) {
@@ -87,7 +87,7 @@ describe('replicas', () => {
     });
   });
 
-  it('do not depend on the order in which members are listed, nor does the hash of the ring', () => {
+  it('and the ring hash do not depend on member order', () => {
     check((ring, token) => {
       const reversed = { ...ring, members: ring.members.toReversed() };
       expect(replicasOf(reversed, token)).toEqual(replicasOf(ring, token));
@@ -95,7 +95,7 @@ describe('replicas', () => {
     });
   });
 
-  it('are among the old ones and the newcomer after a node was added', () => {
+  it('move only to the new node after a join', () => {
     check((ring, token) => {
       for (const newcomer of ring.members) {
         const before = ring.members.filter((member) => member !== newcomer);
@@ -108,7 +108,7 @@ describe('replicas', () => {
     });
   });
 
-  it('grow by one at the end when one more copy is asked for, in one data centre', () => {
+  it('keep their order when the replication factor grows in one data centre', () => {
     check(({ members }, token) => {
       const east = members.filter((member) => member.dc === 'east' && member.tokens.length > 0);
       if (east.length === 0) return;

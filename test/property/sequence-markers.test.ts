@@ -28,7 +28,7 @@ function applyTo(present: Set<number>, operations: readonly BatchOperation[]): v
   }
 }
 
-it('the markers that are kept are contiguous, and cover every batch in the newest bytes, over restarts', () => {
+it('stored markers are contiguous and cover every batch in the window across restarts', () => {
   fc.assert(
     fc.property(runs, (lives) => {
       const present = new Set<number>();
@@ -42,7 +42,7 @@ it('the markers that are kept are contiguous, and cover every batch in the newes
           expect(markers.last).toBe(sizes.length - 1);
           const low = Math.min(...present);
           expect(present.size).toBe(markers.last - low + 1);
-          // All that might still be only in a log has its marker: the newest batches up to the window.
+          // Every batch in the window might exist only in a log, so it needs a marker.
           let newer = 0;
           for (let sequence = markers.last; sequence > 0 && newer < WINDOW; sequence--) {
             expect(present.has(sequence)).toBe(true);
@@ -55,7 +55,7 @@ it('the markers that are kept are contiguous, and cover every batch in the newes
   );
 });
 
-it('markers far outside the window go, so that their number stays bounded', () => {
+it('markers far outside the window are deleted, which bounds their number', () => {
   const markers = new SequenceMarkers({ low: 0, last: 0 }, WINDOW);
   const present = new Set<number>();
   for (let i = 0; i < 20_000; i++) applyTo(present, markers.stamp(2048));
@@ -72,13 +72,13 @@ async function storageWith(batches: number, missing: readonly number[]): Promise
   return storage;
 }
 
-it('any batch missing from the kept window is found, and a whole window is read back', async () => {
+it('a complete window reads back, and a batch missing from it is detected', async () => {
   await fc.assert(
     fc.asyncProperty(fc.integer({ min: 1, max: 40 }), fc.nat(), async (batches, pick) => {
       const whole = await readMarkers(await storageWith(batches, []));
       expect(whole.last).toBe(batches);
       const hole = whole.low + (pick % (batches - whole.low + 1));
-      // Without the newest marker the sequence ends one earlier: that is what peers notice.
+      // Losing the newest marker only shortens the sequence. Peers detect that case.
       if (hole === batches) return;
       await expect(readMarkers(await storageWith(batches, [hole]))).rejects.toMatchObject({
         code: 'KV_STORE_FAILED',

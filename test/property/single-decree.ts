@@ -3,7 +3,7 @@ import { accept, FRESH_ACCEPTOR, prepare } from '../../src/core/paxos/acceptor.j
 import { propose, requestOf, step, type Proposal } from '../../src/node/metadata/proposer.js';
 import { Prng } from '../../src/stdx/prng.js';
 
-/** A proposer that forgets its ballots now and then, and so uses them again. */
+/** A proposer that occasionally forgets its ballots and reuses them. */
 interface Bidder {
   readonly nodeId: string;
   round: number;
@@ -13,13 +13,14 @@ interface Bidder {
 interface Delivery {
   readonly bidder: Bidder;
   readonly voter: string;
-  /** The proposal as it stood when the request was sent. */
+  /** The proposal at the time the request was sent. */
   readonly sent: Proposal;
 }
 
 /**
- * The values that `bidders` saw decided for one epoch by `count` acceptors, in a random order of deliveries.
- * Nobody learns of a decision, so everybody bids on: the hardest case for the choice of a value.
+ * Runs one epoch with `count` acceptors and random delivery order, and returns the values that
+ * proposers saw decided. Decisions are not broadcast, so all proposers keep going. This is the
+ * hardest case for choosing a value.
  */
 export function decideOnce(seed: number, count: number, bidders: number): ReadonlySet<string> {
   const prng = new Prng(seed);
@@ -54,7 +55,7 @@ export function decideOnce(seed: number, count: number, bidders: number): Readon
         ? prepare(acceptor, ballot)
         : accept(acceptor, { ballot, entry: request.entry });
     acceptors.set(voter, state);
-    // One reply in four is lost, and so is one that comes after the bidder began again.
+    // Drop one reply in four, and any reply to an earlier ballot.
     const { proposal } = bidder;
     if (prng.int(4) === 0 || proposal?.ballot !== sent.ballot) return;
     const next = step(proposal, voter, reply);

@@ -27,7 +27,7 @@ function check<T>(arbitrary: fc.Arbitrary<T>, holds: (value: T) => void): void {
   fc.assert(fc.property(arbitrary, holds));
 }
 
-it('the order of byte strings is total, and that of their hex digits', () => {
+it('byte strings have a total order that matches their hex encoding', () => {
   check(fc.tuple(bytes, bytes), ([a, b]) => {
     const order = Math.sign(compareBytes(a, b));
     expect(order).toBe(-Math.sign(compareBytes(b, a)) + 0);
@@ -37,7 +37,7 @@ it('the order of byte strings is total, and that of their hex digits', () => {
   });
 });
 
-it('hex digits and UTF-8 spell what they were made from', () => {
+it('hex and UTF-8 round-trip', () => {
   check(bytes, (value) => {
     expect(fromHex(toHex(value))).toEqual(value);
   });
@@ -50,7 +50,7 @@ it('hex digits and UTF-8 spell what they were made from', () => {
   });
 });
 
-it('48-bit integers are read as they were written, and ordered as their bytes', () => {
+it('48-bit integers round-trip and sort like their bytes', () => {
   const u48 = fc.integer({ min: 0, max: 2 ** 48 - 1 });
   check(fc.tuple(u48, u48), ([a, b]) => {
     const [left, right] = [new Uint8Array(6), new Uint8Array(6)];
@@ -61,7 +61,7 @@ it('48-bit integers are read as they were written, and ordered as their bytes', 
   });
 });
 
-/** CRC-32C bit by bit, as its definition reads. */
+/** Computes CRC-32C bit by bit from its definition. */
 function naiveCrc32c(value: Uint8Array): number {
   let crc = 0xffffffff;
   for (const byte of value) {
@@ -71,7 +71,7 @@ function naiveCrc32c(value: Uint8Array): number {
   return (crc ^ 0xffffffff) >>> 0;
 }
 
-it('a checksum is that of its definition, in one piece or in several', () => {
+it('a checksum matches the bitwise oracle, computed whole or incrementally', () => {
   check(fc.tuple(bytes, bytes), ([a, b]) => {
     const whole = concatBytes(a, b);
     expect(crc32c(whole)).toBe(naiveCrc32c(whole));
@@ -118,7 +118,7 @@ it('a heap sorts', () => {
   });
 });
 
-it('a queue is an array that is pushed and shifted', () => {
+it('a queue behaves like an array with push and shift', () => {
   check(fc.array(fc.option(fc.integer()), { maxLength: 300 }), (steps) => {
     const queue = new FifoQueue<number>();
     const model: number[] = [];
@@ -134,7 +134,7 @@ it('a queue is an array that is pushed and shifted', () => {
   });
 });
 
-it('a ring buffer holds the end of what was pushed', () => {
+it('a ring buffer keeps the most recent items', () => {
   check(fc.tuple(fc.integer({ min: 1, max: 8 }), fc.array(fc.integer())), ([capacity, items]) => {
     const buffer = new RingBuffer<number>(capacity);
     for (const item of items) buffer.push(item);
@@ -143,7 +143,7 @@ it('a ring buffer holds the end of what was pushed', () => {
   });
 });
 
-it('a cache never exceeds its limits, and never forgets what still fits', () => {
+it('a cache never exceeds its limits or evicts an entry that still fits', () => {
   const step = fc.record({ key: fc.integer({ min: 0, max: 8 }), size: fc.nat({ max: 12 }) });
   check(fc.array(step), (steps) => {
     const cache = new LruCache<number, number>({ maxEntries: 4, maxBytes: 10, sizeOf: (v) => v });
@@ -162,7 +162,7 @@ it('a cache never exceeds its limits, and never forgets what still fits', () => 
   });
 });
 
-it('a percentile is within 1 % of the true one, and a merge is as if all had been recorded in one', () => {
+it('histogram percentiles are accurate to 1 %, and merging loses nothing', () => {
   const latencies = fc.array(fc.double({ min: 0.001, max: 4_000_000, noNaN: true }), {
     minLength: 1,
     maxLength: 80,
@@ -180,7 +180,7 @@ it('a percentile is within 1 % of the true one, and a merge is as if all had bee
   });
 });
 
-it('what is shown of a size or a duration reads back as nearly the same', () => {
+it('a formatted size or duration parses back to nearly the same value', () => {
   check(fc.double({ min: 0, max: 2 ** 55, noNaN: true }), (size) => {
     const back = parseSize(formatSize(size)) ?? Number.NaN;
     expect(Math.abs(back - size)).toBeLessThanOrEqual(size * 0.05 + 1);

@@ -20,7 +20,10 @@ const KEYS = Array.from({ length: 12 }, (_, i) => `k${i}`);
 const TOKENS = KEYS.map((name) => coordinates(name).token);
 const PAGE_BYTES = 4096;
 
-/** A store with its grid under random changes, rot, orders of disk steps, and crashes. */
+/**
+ * Runs a store and its hash tree under random changes, corruption, reordered disk operations and
+ * crashes.
+ */
 class Run {
   readonly #prng: Prng;
   readonly #under: TreeUnderTest;
@@ -77,14 +80,15 @@ class Run {
   #rot(): void {
     const key = dataKeyOf(this.#key());
     if (this.#under.disk.valueOf(SHARD_FOLDER, key) === undefined) return;
-    // Its high bit: rot that strikes twice would make the record whole again, and nothing can know that.
+    // Set the bit instead of flipping it. A second flip would restore the record, which is
+    // undetectable.
     this.#under.disk.damage(SHARD_FOLDER, key, (value) => {
       value[12]! |= 0x80;
       return value;
     });
   }
 
-  /** One value of the grid on the disk is not what it was. */
+  /** Flips a bit in one stored value of the hash tree. */
   #damage(): void {
     const { disk } = this.#under;
     const keys = disk.keys(SHARD_FOLDER, { gte: utf8Encode('g'), lt: utf8Encode('h') });
@@ -110,17 +114,20 @@ class Run {
     if (this.#prng.int(3) > 0) await this.#check();
   }
 
-  /** What is known is right at once, and soon all is known; but for leaves with rot, of which nothing is said. */
+  /**
+   * Checks that known leaves are correct immediately and that all leaves become known. Skips leaves
+   * with corrupt records.
+   */
   async #check(): Promise<void> {
     const under = this.#under;
     this.verdicts.push(await under.grid.verify());
     let held = await under.held(1, TOKENS);
-    // A page that is damaged is found to be so when it is asked for.
+    // A damaged page is only detected when it is read.
     for (let i = 0; held === undefined && i <= KEYS.length; i++) {
       await under.complete();
       held = await under.held(1, TOKENS);
     }
-    assert(held !== undefined, 'all is known at last');
+    assert(held !== undefined, 'every leaf is eventually known');
     const naive = under.naive();
     for (const name of this.#rotten()) {
       held.delete(name);
@@ -143,7 +150,7 @@ class Run {
   }
 }
 
-/** A new store, or one with records that never kept a grid. */
+/** Opens a new store, or one that has records but no hash tree. */
 async function opened(seed: number, cacheBytes: number): Promise<TreeUnderTest> {
   if (seed % 2 === 0) return await TreeUnderTest.open(cacheBytes);
   const before = await StoreUnderTest.open();
@@ -151,7 +158,7 @@ async function opened(seed: number, cacheBytes: number): Promise<TreeUnderTest> 
   return await TreeUnderTest.openOn(before, cacheBytes);
 }
 
-it('under any interleaving, rot and crashes the grid is what the records say', async () => {
+it('the hash tree matches the records under any interleaving, corruption and crashes', async () => {
   await fc.assert(
     fc.asyncProperty(fc.integer(), fc.integer({ min: 3, max: 14 }), async (seed, pages) => {
       const under = await opened(seed, pages * PAGE_BYTES);

@@ -16,7 +16,7 @@ import {
 
 const KEYS = ['a', 'b', 'c'];
 
-/** One mutation that was sent, and what was said about it; `life` counts crashes. */
+/** A submitted mutation and its outcome. `life` is the number of crashes before it. */
 interface Sent {
   readonly key: string;
   readonly record: StoredRecord;
@@ -27,7 +27,7 @@ interface Sent {
 
 interface Seen {
   readonly key: string;
-  /** Everything acknowledged for the key when the read was asked for. */
+  /** The newest acknowledged record for the key when the read started. */
   readonly acknowledged: StoredRecord | undefined;
   outcome: ReadOutcome | undefined;
 }
@@ -39,8 +39,8 @@ function recordOf(shape: Shape): StoredRecord {
 }
 
 /**
- * A store under random mutations, reads, orders of disk steps and crashes, beside the naive model:
- * a key holds the winner of all that was acknowledged, and never goes back.
+ * Runs a store under random mutations, reads, reordered disk operations and crashes. The model: a
+ * key holds the winner of all acknowledged writes and never reverts.
  */
 class Run {
   readonly #prng: Prng;
@@ -48,7 +48,7 @@ class Run {
   readonly sent: Sent[] = [];
   readonly seen: Seen[] = [];
   #life = 0;
-  /** What a key was seen to hold: by then it was durable. */
+  /** The newest record read for each key, which must be durable. */
   readonly #floor = new Map<string, StoredRecord | undefined>();
 
   constructor(seed: number, under: StoreUnderTest) {
@@ -108,7 +108,7 @@ class Run {
       seen.outcome = outcome;
       const held = heldBy(outcome);
       expect(reconcile(held, seen.acknowledged)).toBe(held);
-      // What a read showed can be lost to nothing: a later crash must leave it or something newer.
+      // Once a read returns a record, a crash must leave that record or a newer one.
       this.#floor.set(key, reconcile(this.#floor.get(key), held));
     });
   }
@@ -140,7 +140,7 @@ class Run {
     for (const key of KEYS) await this.#check(key);
   }
 
-  /** The key holds something that was sent, and nothing less than what was acknowledged or shown. */
+  /** Checks that the key holds a submitted record at least as new as any acknowledged or read. */
   async #check(key: string): Promise<void> {
     const held = heldBy(await this.#under.read(key));
     for (const least of [this.#acknowledged(key), this.#floor.get(key)])
@@ -148,7 +148,7 @@ class Run {
     const sent = this.sent.filter((each) => each.key === key);
     if (held !== undefined)
       expect(sent.some(({ record }) => compareRecords(record, held) === 0)).toBe(true);
-    // Without a crash in between there is no doubt: exactly the winner of what was acknowledged.
+    // Without a crash, the key must hold exactly the winner of the acknowledged writes.
     if (this.#life === 0 && sent.every(({ outcome }) => outcome !== undefined))
       expect(held?.encoded).toEqual(this.#acknowledged(key)?.encoded);
   }
@@ -160,7 +160,7 @@ function heldBy(outcome: ReadOutcome): StoredRecord | undefined {
   return outcome.record;
 }
 
-it('under any interleaving and crashes the store equals the model', async () => {
+it('the store matches the model under any interleaving and crashes', async () => {
   await fc.assert(
     fc.asyncProperty(fc.integer(), async (seed) => {
       const under = await StoreUnderTest.open();
@@ -173,7 +173,7 @@ it('under any interleaving and crashes the store equals the model', async () => 
   );
 });
 
-it('a corrupt copy is replaced by repairs alone, in any mixture', async () => {
+it('only a repair write replaces a corrupt record, in any mix of writes', async () => {
   await fc.assert(
     fc.asyncProperty(
       fc.array(fc.record({ ms: fc.integer({ min: 1, max: 9 }), repair: fc.boolean() }), {

@@ -69,7 +69,7 @@ function dataBytes(frame: {
   return writer.finish();
 }
 
-/** Errors are compared by what they carry, not by their stacks. */
+/** Reduces errors to their fields, so that comparisons ignore stack traces. */
 function plain(results: readonly OpResult[]): unknown {
   return results.map(({ id, result }) => {
     if (!(result instanceof KvError)) return { id, result };
@@ -78,8 +78,8 @@ function plain(results: readonly OpResult[]): unknown {
   });
 }
 
-describe('the frames of a session', () => {
-  it('give back the operations that were written', () => {
+describe('session frames', () => {
+  it('round-trip operations', () => {
     fc.assert(
       fc.property(clientOps, (ops) => {
         expect(decodeClientFrame(clientBytes(ops)).ops).toEqual(ops);
@@ -87,7 +87,7 @@ describe('the frames of a session', () => {
     );
   });
 
-  it('give back the results that were written', () => {
+  it('round-trip results', () => {
     fc.assert(
       fc.property(opResults, (results) => {
         expect(plain(decodeServerFrame(serverBytes(results)).results)).toEqual(plain(results));
@@ -95,7 +95,7 @@ describe('the frames of a session', () => {
     );
   });
 
-  it('are read alike by the generated code, and its frames by this one', () => {
+  it('interoperate with the generated codec in both directions', () => {
     fc.assert(
       fc.property(clientOps, opResults, (ops, results) => {
         const rewrittenOps = ClientMessage.encode(ClientMessage.decode(clientBytes(ops))).finish();
@@ -106,7 +106,7 @@ describe('the frames of a session', () => {
     );
   });
 
-  it('take no more bytes than foretold', () => {
+  it('never exceed their estimated size', () => {
     fc.assert(
       fc.property(fc.record({ ...numbers, request: clientRequests }), (op) => {
         expect(clientBytes([op]).length).toBeLessThanOrEqual(clientOpBytes(op.request));
@@ -115,8 +115,8 @@ describe('the frames of a session', () => {
   });
 });
 
-describe('the frames of a data stream', () => {
-  it('give back what was written', () => {
+describe('data stream frames', () => {
+  it('round-trip', () => {
     fc.assert(
       fc.property(dataFrames, (frame) => {
         expect(decodePeerFrame(dataBytes(frame), dataCodec)).toMatchObject(frame);
@@ -124,7 +124,7 @@ describe('the frames of a data stream', () => {
     );
   });
 
-  it('are read alike by the generated code, and its frames by this one', () => {
+  it('interoperate with the generated codec in both directions', () => {
     fc.assert(
       fc.property(dataFrames, (frame) => {
         const rewritten = DataMessage.encode(DataMessage.decode(dataBytes(frame))).finish();
@@ -133,7 +133,7 @@ describe('the frames of a data stream', () => {
     );
   });
 
-  it('take no more bytes than foretold', () => {
+  it('never exceed their estimated size', () => {
     fc.assert(
       fc.property(dataFrames, ({ requests, replies }) => {
         const foretold =
@@ -145,20 +145,20 @@ describe('the frames of a data stream', () => {
   });
 });
 
-describe('bytes that are not a frame', () => {
+describe('malformed frames', () => {
   const readers = {
-    'of a client': decodeClientFrame,
-    'of a server': decodeServerFrame,
-    'of a peer': (bytes: Uint8Array) => decodePeerFrame(bytes, dataCodec),
+    'from a client': decodeClientFrame,
+    'from a server': decodeServerFrame,
+    'from a peer': (bytes: Uint8Array) => decodePeerFrame(bytes, dataCodec),
   };
-  /** What a frame of this reader looks like before it is damaged. */
+  /** Valid frames for the test to damage. */
   const frames = fc.oneof(
     clientOps.map(clientBytes),
     opResults.map(serverBytes),
     dataFrames.map(dataBytes),
   );
 
-  it.each(Object.entries(readers))('%s are told as a BadFrame, and as nothing else', (_, read) => {
+  it.each(Object.entries(readers))('%s throw only BadFrame', (_, read) => {
     const damage = (bytes: Uint8Array): boolean => {
       try {
         read(bytes);
@@ -178,7 +178,7 @@ describe('bytes that are not a frame', () => {
     );
   });
 
-  it('cut short inside an operation are always noticed', () => {
+  it('are always detected when truncated inside an operation', () => {
     fc.assert(
       fc.property(fc.record({ ...numbers, request: clientRequests }), fc.nat(), (op, at) => {
         const frame = clientBytes([op]);

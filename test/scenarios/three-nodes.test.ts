@@ -32,7 +32,7 @@ describe('three nodes in one process', () => {
     });
   });
 
-  it('go on at quorum when one is killed, and see it down within 10 s', async () => {
+  it('keep serving at quorum when one is killed, and mark it down within 10 s', async () => {
     const cluster = await threeNodes(2);
     const { scheduler } = cluster;
     const { client } = cluster.client('c1');
@@ -50,7 +50,7 @@ describe('three nodes in one process', () => {
     ).rejects.toMatchObject({ code: 'KV_UNAVAILABLE', outcome: 'not_applied' });
   });
 
-  it('take a restarted node back, and a quorum read heals what it missed', async () => {
+  it('readmit a restarted node, and its replica is current after a read', async () => {
     const cluster = await threeNodes(3);
     const { scheduler } = cluster;
     const { client } = cluster.client('c1');

@@ -5,8 +5,9 @@ import type {
 } from '../../../src/sim/check/linearizability/model.js';
 
 /**
- * The definition, word by word: some choice of effects and some order of it and of all calls is allowed by the model, and has
- * nothing before what had ended before it began. Tries all orders of all choices: for a handful of operations.
+ * Checks linearizability directly from its definition. Some subset of the effects, together with
+ * all calls, must have an order that the model allows and that respects real time. Tries every
+ * order of every subset, so use it only for a few operations.
  */
 export function isLinearizableByBruteForce<State extends string | number, Operation>(
   model: Model<State, Operation>,
@@ -32,7 +33,7 @@ function someOrder<State extends string | number, Operation>(
   model: Model<State, Operation>,
 ): boolean {
   if (left.length === 0) return keepsRealTime(order) && isAllowed(order, model);
-  // Only what keeps it from trying orders that fail already.
+  // The only optimisation: prune prefixes that already fail.
   if (!keepsRealTime(order) || !isAllowed(order, model)) return false;
   return left.some((call, i) =>
     someOrder(

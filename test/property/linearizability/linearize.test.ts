@@ -14,7 +14,10 @@ import {
 } from '../../../src/sim/check/linearizability/register-model.js';
 import { isLinearizableByBruteForce } from './brute-force.js';
 
-/** Three contents, so that histories of a few operations meet each other; the last expires at 5, and two share a value. */
+/**
+ * Few contents, so that operations in short histories interact. Two share a value, and one of those
+ * expires at 5.
+ */
 const CONTENTS: readonly Content[] = [
   { value: undefined, expiresFromMs: -Infinity },
   { value: 'a', expiresFromMs: Infinity },
@@ -34,7 +37,7 @@ const registerOperations: fc.Arbitrary<RegisterOperation> = fc.oneof(
   fc.record({ kind: fc.constant('absent' as const), highestWallMs: fc.nat(8) }),
 );
 
-/** A register with compare-and-set, as a `serial` namespace will be: an operation may need what it overwrites. */
+/** Operations on a compare-and-set register, where a write can depend on the value it replaces. */
 type SerialOperation =
   | { readonly kind: 'read'; readonly value: number }
   | { readonly kind: 'write'; readonly value: number }
@@ -104,7 +107,7 @@ function agrees<Operation>(
 }
 
 describe('linearize', () => {
-  it('agrees with all orders tried one by one, for a register', () => {
+  it('agrees with a brute-force search for a register', () => {
     const model = registerModel(CONTENTS);
     fc.assert(
       fc.property(historiesOf(registerOperations), (history) => agrees(model, history)),
@@ -112,7 +115,7 @@ describe('linearize', () => {
     );
   });
 
-  it('agrees with all orders tried one by one, for a register with compare-and-set', () => {
+  it('agrees with a brute-force search for a compare-and-set register', () => {
     fc.assert(
       fc.property(historiesOf(serialOperations), (history) => agrees(serialModel, history)),
       { numRuns: 5000 },

@@ -2,7 +2,9 @@ import fc from 'fast-check';
 import type { RecordDigest } from '../../../src/core/messages.js';
 import type { Requirement } from '../../../src/node/coordinator/requirement.js';
 
-/** Requirements with one to three groups that the replicas can meet when all of them answer; groups may overlap, as in a move. */
+/**
+ * Satisfiable requirements with one to three groups. Groups may overlap, as they do during a move.
+ */
 export function arbitraryRequirement(replicas: number): fc.Arbitrary<Requirement> {
   const all = Array.from({ length: replicas }, (_, i) => i);
   const group = fc
@@ -17,7 +19,7 @@ export function arbitraryRequirement(replicas: number): fc.Arbitrary<Requirement
     .map((groups) => ({ level: 'quorum', groups }));
 }
 
-/** A digest that is one of few, so that replicas often agree; the same version may come with two checksums. */
+/** Digests from a small set, so that replicas often agree. One version can have two checksums. */
 export const arbitraryDigest: fc.Arbitrary<RecordDigest | undefined> = fc.option(
   fc
     .record({ ms: fc.integer({ min: 1, max: 3 }), checksum: fc.integer({ min: 0, max: 1 }) })

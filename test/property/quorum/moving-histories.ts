@@ -2,13 +2,17 @@ import fc from 'fast-check';
 import type { MoveEvent } from './moving-model.js';
 import { arbitraryLevels, arbitraryMove } from './moving-plans.js';
 
-/** What happens while a key moves: writes and reads by old and new plans, steps that some hear of, repairs that some take part in. */
+/**
+ * Histories of a moving key: reads and writes under old and new plans, and steps and repairs that
+ * reach only some nodes.
+ */
 export const movingHistories = arbitraryMove.chain((move) => {
   const nodes = [...move.dcs.keys()];
   const by = fc.nat(nodes.length - 1);
-  // Any order: the first ones are asked first.
+  // Shuffled, because nodes are queried in this order.
   const reached = fc.shuffledSubarray(nodes);
-  // Steps and data get on, or nothing would be seen of the later steps.
+  // Steps and repairs often reach all nodes. Otherwise histories would rarely get to the later
+  // steps.
   const most = fc.oneof(fc.constant(nodes), reached);
   const event = fc.oneof(
     { weight: 4, arbitrary: fc.record({ kind: fc.constant('write' as const), by, reached }) },
@@ -17,7 +21,8 @@ export const movingHistories = arbitraryMove.chain((move) => {
     { weight: 2, arbitrary: fc.record({ kind: fc.constant('repair' as const), reached: most }) },
     { weight: 2, arbitrary: fc.constant<MoveEvent>({ kind: 'step' }) },
   );
-  // The data of one half of them is there at the beginning: the window in which nothing is moved any more.
+  // Half of the histories start with the data already moved, to cover the window after the
+  // transfer.
   const begun: readonly MoveEvent[] = [
     { kind: 'step' },
     { kind: 'apply', reached: nodes },

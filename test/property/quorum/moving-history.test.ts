@@ -4,8 +4,8 @@ import { movingHistories } from './moving-histories.js';
 import { MovingModel } from './moving-model.js';
 import { STEPS } from './moving-plans.js';
 
-describe('a key that moves, under writes that reach some and readers that know old plans', () => {
-  it('is read as it was last acknowledged, or last read, in every step', () => {
+describe('a moving key with partial writes and stale plans', () => {
+  it('never reads older than the last acknowledged write or the last read', () => {
     const ends = new Set<string>();
     fc.assert(
       fc.property(movingHistories, ({ move, levels, events }) => {
@@ -15,7 +15,7 @@ describe('a key that moves, under writes that reach some and readers that know o
       }),
       { numRuns: 2000 },
     );
-    // The histories come to every step, so that all of them were checked.
+    // Check that the histories covered every step.
     expect([...ends].sort()).toEqual([...STEPS].sort());
   });
 });

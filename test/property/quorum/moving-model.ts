@@ -17,20 +17,21 @@ import {
   type Step,
 } from './moving-plans.js';
 
-/** What happens next; nodes that are not in `reached` hear nothing of it. */
+/** An event in the model. It affects only the nodes in `reached`. */
 export type MoveEvent =
-  /** `by`: the node whose plan the coordinator has, which may be an old one. */
+  /** The coordinator uses the plan of node `by`, which may be stale. */
   | { readonly kind: 'write' | 'read'; readonly by: number; readonly reached: readonly number[] }
   /** The nodes apply the newest step. */
   | { readonly kind: 'apply'; readonly reached: readonly number[] }
-  /** All of them are made equal. */
+  /** The nodes converge on their newest version. */
   | { readonly kind: 'repair'; readonly reached: readonly number[] }
-  /** The next step, if what it rests on is done. */
+  /** Advances to the next step if its preconditions hold. */
   | { readonly kind: 'step' };
 
 /**
- * One key of a cluster whose owners change, one event after the other: nodes with the version that they hold and the step that they have
- * applied, and whoever reads or writes by the plan of any of these steps. The accounting is that of the coordinator.
+ * A sequential model of one key whose owners change. Each node has a stored version and an applied
+ * step, and a request may use the plan of any node's step. Quorums are counted by the real
+ * coordinator code.
  */
 export class MovingModel {
   readonly #move: Move;
@@ -43,7 +44,7 @@ export class MovingModel {
   #step = 0;
   #isMoved = false;
   #written = 0;
-  /** Every later read must find this or something newer. */
+  /** Every later read must return at least this version. */
   #due = 0;
 
   constructor(move: Move, levels: Levels) {
@@ -62,7 +63,7 @@ export class MovingModel {
     return STEPS[this.#step]!;
   }
 
-  /** What a read has missed, if it did. */
+  /** Runs an event. Returns a description of the violation if it was a stale read. */
   run(event: MoveEvent): string | undefined {
     switch (event.kind) {
       case 'write':
@@ -118,17 +119,21 @@ export class MovingModel {
       if (next.kind === 'differ') {
         const spread = this.#asked(by, 'repair');
         const winner = digestOf(found);
-        assert(winner !== undefined, 'copies that differ are not all missing');
+        assert(winner !== undefined, 'a mismatch includes at least one record');
         const repair = planReadRepair({ requirement: spread, answers, winner });
         if (!this.#writeBack(found, { ...repair, order, nodeOf })) return undefined;
       }
-      if (found < this.#due) return `a read by ${STEPS[by]!} found ${found} after ${this.#due}`;
+      if (found < this.#due)
+        return `a read in step ${STEPS[by]!} found ${found} after ${this.#due}`;
       this.#due = found;
       return undefined;
     }
   }
 
-  /** To those that lack it, then to the others, as the coordinator does; whether it is on enough. */
+  /**
+   * Writes to the stale replicas first and then to the rest, like the coordinator. Returns whether
+   * the quorum was met.
+   */
   #writeBack(
     version: number,
     {
@@ -157,7 +162,10 @@ export class MovingModel {
     return quorum.verdict() === 'acknowledged';
   }
 
-  /** Those that take a request by the plan of a step: owners that are reached and have applied no later one; they catch up with it. */
+  /**
+   * Returns the reached owners that have not applied a step later than `by`, and advances them to
+   * that step.
+   */
   #served(by: number, reached: readonly number[]): readonly number[] {
     const owners = this.#plans[by]!.replicas.map(({ nodeId }) => Number(nodeId));
     const served = reached.filter((node) => owners.includes(node) && this.#applied[node]! <= by);
@@ -205,7 +213,7 @@ export class MovingModel {
   }
 }
 
-/** Undefined for the version 0, which nobody wrote. */
+/** Returns undefined for version 0, which means never written. */
 function digestOf(ms: number): RecordDigest | undefined {
   if (ms === 0) return undefined;
   const version = { ms, logical: 0, writerHi: 0, writerLo: 1 };

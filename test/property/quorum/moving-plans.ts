@@ -8,19 +8,19 @@ import {
   type RequirementUse,
 } from '../../../src/node/coordinator/requirement.js';
 
-/** Nodes by their numbers; two sets of owners among them that are not the same. */
+/** Two different owner sets. Nodes are indexes into `dcs`. */
 export interface Move {
   readonly dcs: readonly string[];
   readonly old: readonly number[];
   readonly next: readonly number[];
 }
 
-/** The plans that requests are made by, in their order: the ring as it was, the two steps between, and the ring after the plan. */
+/** The steps of a move in order: the old ring, two transitional steps and the new ring. */
 export const STEPS = ['old', 'write-both', 'read-new', 'new'] as const;
 
 export type Step = (typeof STEPS)[number];
 
-/** A pair of levels of which the second one sees what the first one wrote. */
+/** A pair of consistency levels at which reads see acknowledged writes. */
 export interface Levels {
   readonly write: CountedLevel;
   readonly read: CountedLevel;
@@ -38,7 +38,10 @@ const LEVELS: readonly Levels[] = [
 
 export const arbitraryLevels: fc.Arbitrary<Levels> = fc.constantFrom(...LEVELS);
 
-/** Up to five copies before and after on up to six nodes; in two data centres now and then, of which both sets have nodes. */
+/**
+ * Moves with up to five replicas on up to six nodes. Some span two data centres, in which case both
+ * owner sets do.
+ */
 export const arbitraryMove: fc.Arbitrary<Move> = fc
   .record({
     dcs: fc.array(fc.constantFrom('a', 'a', 'b'), { minLength: 2, maxLength: 6 }),
@@ -59,7 +62,7 @@ export const arbitraryMove: fc.Arbitrary<Move> = fc
     return !isSame && centresOf(old) === centresOf(next) && centresOf(old).includes('a');
   });
 
-/** The plan of a step; its replicas are named `0`, `1` ... by their nodes. */
+/** Returns the replica plan for a step. Node ids are the node indexes as strings. */
 export function planIn({ dcs, old, next }: Move, step: Step): ReplicaPlan {
   const placesOf = (nodes: readonly number[]): ReplicaPlan['replicas'] =>
     nodes.map((node) => ({ nodeId: String(node), dc: dcs[node]! }));
@@ -80,7 +83,7 @@ export function planIn({ dcs, old, next }: Move, step: Step): ReplicaPlan {
   });
 }
 
-/** What a level asks in a step, of a coordinator in data centre a. */
+/** Returns the requirement of a level in a step, for a coordinator in data centre `a`. */
 export function askedIn(
   move: Move,
   step: Step,
@@ -91,7 +94,7 @@ export function askedIn(
   return requirement;
 }
 
-/** Whether these nodes are enough. */
+/** Whether the nodes selected by `has` meet the requirement. */
 export function isMetBy(
   plan: ReplicaPlan,
   { groups }: Requirement,

@@ -12,19 +12,22 @@ import {
   type Step,
 } from './moving-plans.js';
 
-/** What is asked in one step. */
+/** Identifies the requirement of a request in one step. */
 interface Asked {
   readonly step: Step;
   readonly level: CountedLevel;
   readonly use: RequirementUse;
 }
 
-/** Whether these nodes are as many as are asked for. */
+/** Whether `nodes` meet the requirement. */
 function isEnough(move: Move, nodes: ReadonlySet<number>, { step, ...query }: Asked): boolean {
   return isMetBy(planIn(move, step), askedIn(move, step, query), (node) => nodes.has(node));
 }
 
-/** Nodes that are enough for the one are met by all that are enough for the other: what they leave is not enough. */
+/**
+ * Checks quorum intersection: if `nodes` satisfy `one`, the remaining nodes must not satisfy
+ * `other`.
+ */
 function checkMeets(
   { move, nodes }: { readonly move: Move; readonly nodes: ReadonlySet<number> },
   one: Asked,
@@ -45,11 +48,11 @@ const cases = arbitraryMove.chain((move) =>
   }),
 );
 
-/** What is read in one of the second steps meets what is on enough nodes in one of the first steps. */
+/** Checks that every quorum for `use` in `firsts` intersects every read quorum in `seconds`. */
 function meets(firsts: readonly Step[], seconds: readonly Step[], use: RequirementUse): void {
   fc.assert(
     fc.property(cases, ({ move, levels, nodes }) => {
-      // What a read has found and written back is read at its own level later.
+      // Reads and their write-backs both use the read level.
       const level = use === 'write' ? levels.write : levels.read;
       for (const first of firsts)
         for (const second of seconds)
@@ -64,24 +67,24 @@ function meets(firsts: readonly Step[], seconds: readonly Step[], use: Requireme
 }
 
 describe('while a key moves', () => {
-  it('a write of either step is met by every read of the ring before, of both steps, and of the ring after', () => {
+  it('a write in either step intersects every read before, during and after the move', () => {
     meets(['write-both', 'read-new'], ['old', 'write-both', 'read-new', 'new'], 'write');
   });
 
-  it('a write before is met by the reads of the first step, and one after by those of the second', () => {
+  it('an old-ring write intersects write-both reads, and a new-ring write intersects read-new reads', () => {
     meets(['old'], ['old', 'write-both'], 'write');
     meets(['new'], ['read-new', 'new'], 'write');
   });
 
-  it('what a read of the first step has found in agreement is met by every read of either step, after it, and after a cancelled plan', () => {
+  it('a write-both read intersects every read during the move, after it and after a cancellation', () => {
     meets(['write-both'], ['old', 'write-both', 'read-new', 'new'], 'read');
   });
 
-  it('what a read of the second step has found in agreement is met by every read that is still made', () => {
+  it('a read-new read intersects every read that is still possible', () => {
     meets(['read-new'], ['write-both', 'read-new', 'new'], 'read');
   });
 
-  it('what a read writes back is met by every read of all steps', () => {
+  it('a write-back intersects every read in every step', () => {
     meets(['write-both', 'read-new'], ['old', 'write-both', 'read-new', 'new'], 'repair');
   });
 });

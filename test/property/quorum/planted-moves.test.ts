@@ -6,7 +6,7 @@ import { movingHistories } from './moving-histories.js';
 import { MovingModel, type MoveEvent } from './moving-model.js';
 import { arbitraryLevels, arbitraryMove } from './moving-plans.js';
 
-/** The mistakes of `TOPOLOGY.md` that are about who counts, each of which loses a write or lets a read go back. */
+/** Planted bugs in quorum counting. Each one loses a write or makes a read go back in time. */
 type Mistake =
   | 'one old owner is enough to move from'
   | 'the barrier counts the union of old and next owners'
@@ -32,7 +32,7 @@ vi.mock('../../../src/core/topology/fencing.js', async (importOriginal) => {
 vi.mock('../../../src/node/coordinator/requirement.js', async (importOriginal) => {
   const original = await importOriginal<typeof RequirementModule>();
   type Ask = typeof original.requirementOf;
-  /** As if the replicas at these places were all that there are. */
+  /** Computes the requirement as if only the replicas at `places` existed. */
   const among = (places: readonly number[], [level, plan, query]: Parameters<Ask>) => {
     const replicas = plan.replicas.filter((_, at) => places.includes(at));
     const asked = original.requirementOf(level, { ...plan, replicas, move: undefined }, query);
@@ -61,7 +61,7 @@ afterEach(() => {
   planted.mistake = undefined;
 });
 
-/** A write, a move that some know of and take part in, and a read afterwards. */
+/** A write, a move in which only some nodes take part, and then a read. */
 const shortHistories = arbitraryMove.chain((move) => {
   const nodes = [...move.dcs.keys()];
   const some = fc.shuffledSubarray(nodes);
@@ -82,7 +82,7 @@ const shortHistories = arbitraryMove.chain((move) => {
     .chain((history) => arbitraryLevels.map((levels) => ({ ...history, levels })));
 });
 
-/** Whether any of so many histories loses a write, or reads an older one after a newer one. */
+/** Whether any of `runs` histories loses a write or reads an older version after a newer one. */
 function isCaught(runs: number): boolean {
   const { failed } = fc.check(
     fc.property(fc.oneof(shortHistories, movingHistories), ({ move, levels, events }) => {
@@ -94,7 +94,7 @@ function isCaught(runs: number): boolean {
   return failed;
 }
 
-describe('a key that moves by wrong rules is read wrongly when', () => {
+describe('the model of a moving key detects a stale read when', () => {
   it.each<Mistake>([
     'one old owner is enough to move from',
     'the barrier counts the union of old and next owners',

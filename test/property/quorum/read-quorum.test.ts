@@ -10,7 +10,10 @@ import { compareDigests, sameDigest } from '../../../src/node/coordinator/record
 import type { Requirement } from '../../../src/node/coordinator/requirement.js';
 import { arbitraryDigest, arbitraryRequirement } from './arbitraries.js';
 
-/** What a replica does with each question: the copies it has at the first and at a later one, and whether it is lost instead. */
+/**
+ * A replica's behaviour on its first and later requests: which digest it returns, or whether it
+ * fails.
+ */
 interface Script {
   readonly first: RecordDigest | undefined;
   readonly later: RecordDigest | undefined;
@@ -24,7 +27,10 @@ interface Scene {
   readonly order: readonly number[];
   readonly wantsRecord: boolean;
   readonly scripts: readonly Script[];
-  /** Which of the open questions is answered next, and when everybody open is called late. */
+  /**
+   * For each turn, which pending request completes, or whether all pending requests are marked
+   * late.
+   */
   readonly choices: readonly { readonly pick: number; readonly silence: boolean }[];
 }
 
@@ -36,7 +42,7 @@ const script = fc
     losesLater: fc.boolean(),
   })
   .map(({ first, second, ...rest }): Script => {
-    // A replica never goes back.
+    // A replica's version never decreases.
     const later = compareDigests(second, first) > 0 ? second : first;
     return { first, later, ...rest };
   });
@@ -61,14 +67,14 @@ const scenes: fc.Arbitrary<Scene> = fc.integer({ min: 1, max: 5 }).chain((replic
 interface Run {
   readonly end: ReadStep;
   readonly asks: readonly ReadAsk[];
-  /** What each replica last said; absent for one that was lost or never answered. */
+  /** The last reply of each replica. Omits replicas that failed or never replied. */
   readonly said: ReadonlyMap<number, { digest: RecordDigest | undefined; full: boolean }>;
   readonly lost: ReadonlySet<number>;
-  /** Those that told their digest, were asked for more, and were called late before they answered to it. */
+  /** Replicas that returned a digest and were then marked late on a follow-up request. */
   readonly owing: ReadonlySet<number>;
 }
 
-/** Plays a scene to its end and keeps its own books of who said what. */
+/** Runs a scene to completion and tracks the replies independently of the state machine. */
 function play(scene: Scene): Run {
   const machine = new ReadQuorum(scene, scene.replicas);
   const open: ReadAsk[] = [];
@@ -95,10 +101,10 @@ function play(scene: Scene): Run {
       for (const { replica } of open) if (said.has(replica)) owing.add(replica);
       continue;
     }
-    expect(open.length, 'it waits for somebody').toBeGreaterThan(0);
+    expect(open.length, 'a waiting read has a pending request').toBeGreaterThan(0);
     for (const ask of open.splice(pick % open.length, 1)) deliver(ask);
   }
-  return expect.unreachable('a read ends after a bounded number of answers');
+  return expect.unreachable('a read finishes after a bounded number of replies');
 
   function deliver({ replica, mode }: ReadAsk): void {
     const { first, later, losesFirst, losesLater } = scene.scripts[replica]!;
@@ -122,7 +128,7 @@ function isMet({ groups }: Requirement, who: (replica: number) => boolean): bool
 
 function check(scene: Scene, run: Run): void {
   const { end, lost } = run;
-  // Where the others are enough, it is as if those that owe their record had never answered.
+  // Replicas that are late with their record are ignored if the others form a quorum.
   const prompt = new Map([...run.said].filter(([replica]) => !run.owing.has(replica)));
   const said = isMet(scene.requirement, (replica) => prompt.has(replica)) ? prompt : run.said;
   const digests = [...said.values()].map(({ digest }) => digest);
@@ -154,12 +160,12 @@ function check(scene: Scene, run: Run): void {
     }
     case 'ask':
     case 'wait':
-      expect.unreachable(`it ended with ${end.kind}`);
+      expect.unreachable(`the read finished with ${end.kind}`);
   }
 }
 
-describe('read quorum', () => {
-  it('ends every schedule of answers, losses and silences as its books demand', () => {
+describe('a read quorum', () => {
+  it('reaches the correct result under any schedule of replies, failures and delays', () => {
     const ends = new Set<string>();
     fc.assert(
       fc.property(scenes, (scene) => {
@@ -169,11 +175,11 @@ describe('read quorum', () => {
       }),
       { numRuns: 5000 },
     );
-    // The scenes reach every end, so that each branch above was checked.
+    // Check that the scenes covered every result.
     expect([...ends].sort()).toEqual(['agreed', 'differ', 'impossible']);
   });
 
-  it('asks no more replicas than the level needs while none is lost or late, and one of them for the record', () => {
+  it('queries only the replicas it needs, and one for the record, if none fails or is late', () => {
     const calm = scenes.map((scene): Scene => ({
       ...scene,
       order: Array.from({ length: scene.replicas }, (_, i) => i),
@@ -191,7 +197,7 @@ describe('read quorum', () => {
         const needed = scene.requirement.groups.reduce((sum, group) => sum + group.needed, 0);
         const distinct = new Set(asks.map(({ replica }) => replica)).size;
         expect(distinct).toBeLessThanOrEqual(needed);
-        // Overlapping groups may be met before the one that was asked for the record has answered.
+        // Overlapping groups may be satisfied before the request for the record completes.
         if (scene.requirement.groups.length > 1) return;
         expect(distinct).toBe(needed);
         if (end.kind !== 'agreed') return;

@@ -22,7 +22,10 @@ const schedules = fc.integer({ min: 1, max: 6 }).chain((replicas) =>
   }),
 );
 
-/** Every way in which the replicas of one state may still turn out, tried one by one. */
+/**
+ * Whether the requirement can still be met. Tries every outcome for the replicas in the `open`
+ * states.
+ */
 function reachable(
   { groups }: Requirement,
   states: readonly ReplicaWriteState[],
@@ -51,8 +54,8 @@ function oracle(requirement: Requirement, states: readonly ReplicaWriteState[]):
   return reachable(requirement, states, ['pending', 'superseded']) ? 'superseded' : 'impossible';
 }
 
-describe('write quorum', () => {
-  it('says after every reply what trying all futures says', () => {
+describe('a write quorum', () => {
+  it('agrees with a brute-force oracle after every reply', () => {
     fc.assert(
       fc.property(schedules, ({ replicas, requirement, asked, replies, fates }) => {
         const quorum = new WriteQuorum(requirement, replicas);
@@ -72,7 +75,7 @@ describe('write quorum', () => {
     );
   });
 
-  it('never takes back an acknowledgement, and never counts a superseded reply', () => {
+  it('never revokes an acknowledgement or counts a superseded reply', () => {
     fc.assert(
       fc.property(schedules, ({ replicas, requirement, replies, fates }) => {
         const quorum = new WriteQuorum(requirement, replicas);

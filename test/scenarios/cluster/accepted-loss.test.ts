@@ -15,12 +15,12 @@ beforeEach(async () => {
   await hearSequences();
 });
 
-/** Each node hears how far the others are. */
+/** Waits until the nodes have gossiped their sequence numbers. */
 async function hearSequences(): Promise<void> {
   await cluster.scheduler.advance(10_000);
 }
 
-/** Starts n2 after something was done to its disk; what it has lost is accepted. */
+/** Kills n2, damages its disk and restarts it with `--accept-loss`. */
 async function startAfter(damage: () => void): Promise<void> {
   cluster.kill('n2');
   damage();
@@ -29,7 +29,7 @@ async function startAfter(damage: () => void): Promise<void> {
   cluster.startOptions = {};
 }
 
-/** A batch in the middle of the log is gone. */
+/** Removes a batch from the middle of n2's log. */
 function loseBatch(): void {
   const { disk } = cluster.machine('n2');
   const markers = disk.keys(SHARD_FOLDER, MARKERS);
@@ -40,7 +40,10 @@ function loseAll(): void {
   cluster.machine('n2').disk.loseFolder(SHARD_FOLDER);
 }
 
-/** Takes a copy from a node, as if its delete had been forgotten there; its hash grid is made again without it. */
+/**
+ * Removes a record from a node, as if it had been deleted and its tombstone purged. Forces a
+ * rebuild of the hash tree.
+ */
 async function forget(name: string, key: string): Promise<void> {
   const { disk } = cluster.machine(name);
   cluster.kill(name);
@@ -56,38 +59,38 @@ async function reads(name: string, key: string, level: string): Promise<boolean>
   return result.kind === 'read' && result.found;
 }
 
-describe('a node that went on without what it had lost', () => {
+describe('a node that accepted data loss', () => {
   beforeEach(async () => {
     for (const name of ['n1', 'n3']) await forget(name, 'forgotten');
     await startAfter(loseBatch);
   });
 
-  it('answers no read before the range is back, so that nothing deleted is found again', async () => {
+  it('serves no reads until the range is recovered, so deleted keys stay deleted', async () => {
     for (const level of ['one', 'quorum']) {
       expect(await reads('n2', 'forgotten', level)).toBe(false);
       expect(await reads('n2', 'k', level)).toBe(true);
     }
     const failure = await cluster.failure(reads('n2', 'k', 'all'));
-    expect(failure.message).toContain('have not brought back yet what this node has lost');
+    expect(failure.message).toContain('lost data in this range and has not recovered it yet');
     await cluster.scheduler.advance(60_000);
     expect(await reads('n1', 'k', 'all')).toBe(true);
   });
 
-  it('answers a read at one while no other owner is alive', async () => {
+  it('serves a read at level one while no other owner is alive', async () => {
     for (const name of ['n1', 'n3']) cluster.kill(name);
     await cluster.until(() => ['n1', 'n3'].every((name) => cluster.sees('n2', name) === 'down'));
     expect(await reads('n2', 'k', 'one')).toBe(true);
   });
 });
 
-it('a node that has lost all and a copy that cannot be read elsewhere do not wait for each other', async () => {
+it('recovery of a lost store does not deadlock with a corrupt record on another node', async () => {
   cluster.kill('n3');
   const { disk } = cluster.machine('n3');
   disk.damage(SHARD_FOLDER, disk.keys(SHARD_FOLDER, DATA_KEYS)[0]!, (record) => {
     record[record.length - 5]! ^= 1;
     return record;
   });
-  // Hashes that were computed before would be equal to those of the others.
+  // Force a rebuild, because the stored hashes would still match the other nodes.
   disk.damage(SHARD_FOLDER, STATE_KEY, () => undefined);
   await startAfter(loseAll);
   await cluster.start('n3');
@@ -98,7 +101,7 @@ it('a node that has lost all and a copy that cannot be read elsewhere do not wai
 describe('a node that loses its store again', () => {
   const put = { kind: 'put', key: 'after', value: 'v', level: 'all' } as const;
 
-  it('is taken for no old disk image, however often the loss is accepted', async () => {
+  it('is never mistaken for an old disk image', async () => {
     for (let i = 0; i < 3; i++) {
       await startAfter(loseAll);
       await cluster.execute('n2', put);
@@ -107,9 +110,9 @@ describe('a node that loses its store again', () => {
   });
 
   it.each([
-    ['as it is kept now', 'begun 2\n'],
-    ['as it was kept without a count', 'begun\n'],
-  ])('is taken for none either when the acceptance was cut off, %s', async (_, left) => {
+    ['with a loss count on disk', 'begun 2\n'],
+    ['with no loss count on disk', 'begun\n'],
+  ])('is not mistaken for an old image after an interrupted reset, %s', async (_, left) => {
     await startAfter(loseBatch);
     await cluster.execute('n2', put);
     await hearSequences();
@@ -122,10 +125,10 @@ describe('a node that loses its store again', () => {
     await cluster.execute('n2', put);
   });
 
-  it('has accepted one loss when that was cut off and done again, and is taken for none after the next', async () => {
+  it('counts a retried reset as one loss, and is admitted after the next loss', async () => {
     const { disk } = cluster.machine('n2');
     await startAfter(loseBatch);
-    // All was done but to say so.
+    // The reset finished but was not recorded as done.
     await startAfter(() => void disk.replaceFile('loss', utf8Encode('begun 1\n')));
     expect(await disk.readFile('loss')).toEqual(utf8Encode('done 1\n'));
     await cluster.execute('n2', put);

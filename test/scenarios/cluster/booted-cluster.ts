@@ -11,10 +11,10 @@ import { SimCluster } from '../../../src/sim/sim-cluster.js';
 import { assert } from '../../../src/stdx/assert.js';
 import { utf8Decode, utf8Encode } from '../../../src/stdx/bytes.js';
 
-/** Virtual time within which everything that is asked of a cluster must have ended. */
+/** The virtual-time limit for any operation on a cluster. */
 const LIMIT_MS = 60_000;
 
-/** Whole nodes n1..nN over virtual time that know each other, and the words for what a test does with them. */
+/** A cluster of complete nodes n1..nN on virtual time, with convenience methods for tests. */
 export class BootedCluster extends SimCluster {
   static async of(size: number, seed = 1): Promise<BootedCluster> {
     const cluster = new BootedCluster(new Scheduler(eachTurn), seed);
@@ -22,12 +22,12 @@ export class BootedCluster extends SimCluster {
     return cluster;
   }
 
-  /** Lets virtual time pass until the promise settles. */
+  /** Advances virtual time until the promise settles. */
   async run<T>(promise: Promise<T>): Promise<T> {
     return await this.scheduler.settle(promise, LIMIT_MS);
   }
 
-  /** The coded error with which a promise ends. */
+  /** Returns the KvError that the promise rejects with. */
   async failure(promise: Promise<unknown>): Promise<KvError> {
     const end: unknown = await this.run(
       promise.then(
@@ -36,10 +36,10 @@ export class BootedCluster extends SimCluster {
       ),
     );
     if (end instanceof KvError) return end;
-    throw new Error('it did not end with a coded error', { cause: end });
+    throw new Error('expected a KvError', { cause: end });
   }
 
-  /** Starts a node that must not stay, and gives the reason for which it refused to start, or ended. */
+  /** Starts a node that is expected to fail, and returns its startup or exit error. */
   async startRefused(name: string): Promise<KvError> {
     let run: NodeRun;
     try {
@@ -52,18 +52,18 @@ export class BootedCluster extends SimCluster {
     return this.reasonOf(run);
   }
 
-  /** The coded error with which a run ended itself. */
+  /** Returns the KvError that a node exited with. */
   reasonOf(run: NodeRun): KvError {
     const reason = run.ended();
     if (reason instanceof KvError) return reason;
-    throw new Error(`${run.machine.name} did not end with a coded error`, { cause: reason });
+    throw new Error(`${run.machine.name} did not exit with a KvError`, { cause: reason });
   }
 
   async until(condition: () => boolean, limitMs = LIMIT_MS): Promise<void> {
     await this.scheduler.until(condition, limitMs);
   }
 
-  /** One operation, coordinated by the named node without a client between. */
+  /** Runs one operation directly on the named coordinator, without a client. */
   async execute(name: string, operation: NodeOperation): Promise<ClientResult> {
     const request = requestOf(operation);
     return await this.run(
@@ -76,7 +76,7 @@ export class BootedCluster extends SimCluster {
     );
   }
 
-  /** How one node sees another. */
+  /** Returns the liveness of `name` according to `observer`. */
   sees(observer: string, name: string): string | undefined {
     return this.at(observer)
       .node.admin.describe()
@@ -93,7 +93,7 @@ export class BootedCluster extends SimCluster {
     return this.view(name).metadata.epoch;
   }
 
-  /** The names of the replicas of a key, as the named node plans. */
+  /** Returns the names of a key's replicas according to the named node. */
   replicas(name: string, key: string): readonly string[] {
     const view = this.view(name);
     const { members, namespaces } = view.metadata;
@@ -103,13 +103,13 @@ export class BootedCluster extends SimCluster {
     return ids.map((id) => members.find((member) => member.nodeId === id)?.name ?? id);
   }
 
-  /** A key whose replicas the predicate likes. */
+  /** Finds a key whose replicas match the predicate. */
   keyWhere(name: string, likes: (replicas: readonly string[]) => boolean): string {
     for (let i = 0; i < 10_000; i++) if (likes(this.replicas(name, `k${i}`))) return `k${i}`;
-    throw new Error('no key has such replicas');
+    throw new Error('no key has matching replicas');
   }
 
-  /** Removes a member for good, as the named node proposes it. */
+  /** Permanently removes a member through `proposer`. */
   async remove(proposer: string, name: string): Promise<void> {
     const gone = ({ metadata }: ClusterView): MetadataChange | undefined => {
       const member = metadata.members.find((one) => one.name === name);
@@ -120,14 +120,14 @@ export class BootedCluster extends SimCluster {
   }
 }
 
-/** What `execute` asks of a node. */
+/** An operation for `execute`. */
 export interface NodeOperation {
   readonly kind: 'get' | 'put' | 'delete';
   readonly key: string;
   readonly namespace?: string;
   readonly value?: string;
   readonly level?: string;
-  /** Undefined lets the node stamp a write itself. */
+  /** If undefined, the coordinator assigns the version. */
   readonly version?: Version | undefined;
   readonly ttlMs?: number;
 }
@@ -141,7 +141,7 @@ function requestOf(operation: NodeOperation): ClientRequest {
   return { ...common, kind, value: utf8Encode(value), ttlMs, version };
 }
 
-/** The text of a value that was read; undefined when there was none. */
+/** Decodes the value of a read, if it has one. */
 export function text(result: { readonly value: Uint8Array | undefined }): string | undefined {
   return result.value === undefined ? undefined : utf8Decode(result.value);
 }

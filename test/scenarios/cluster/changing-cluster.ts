@@ -13,13 +13,13 @@ import { assert } from '../../../src/stdx/assert.js';
 import { utf8Decode } from '../../../src/stdx/bytes.js';
 import { BootedCluster, text } from './booted-cluster.js';
 
-/** Keys that every cluster here has before its ring changes. */
+/** The keys written to every cluster before its ring changes. */
 export const KEYS = Array.from({ length: 60 }, (_, i) => `k${i}`);
 
-/** Virtual time within which a plan must be done, and everything in its place. */
+/** The virtual-time limit for a plan to finish and its data to be in place. */
 export const MOVE_MS = 120_000;
 
-/** A cluster with data, and the words for changing its ring. */
+/** A cluster with data, and methods for changing its ring. */
 export class ChangingCluster extends BootedCluster {
   static override async of(
     size: number,
@@ -33,7 +33,7 @@ export class ChangingCluster extends BootedCluster {
     return cluster;
   }
 
-  /** Starts a node that is staged, and waits until all see it. */
+  /** Starts a node that stages its join, and waits until all nodes see it as up. */
   async join(name: string): Promise<void> {
     const clusterId = this.running()[0]!.node.clusterId();
     const seeds = [peerAddressOf(this.running()[0]!.machine.name)];
@@ -41,7 +41,7 @@ export class ChangingCluster extends BootedCluster {
     await this.until(() => this.#allSee(name, 'up'));
   }
 
-  /** Kills a node, and waits until all others hold it for down. */
+  /** Kills a node and waits until all others mark it down. */
   async lose(name: string): Promise<void> {
     this.kill(name);
     await this.until(() => this.#allSee(name, 'down'));
@@ -61,7 +61,7 @@ export class ChangingCluster extends BootedCluster {
     return await this.run(topology.change(order, 5_000));
   }
 
-  /** The refusal of an order. */
+  /** Submits a change that is expected to fail, and returns the error message. */
   async refusal(
     name: string,
     change: TopologyChange,
@@ -72,12 +72,12 @@ export class ChangingCluster extends BootedCluster {
     return (await this.failure(topology.change(order, 5_000))).message;
   }
 
-  /** Waits until the plan that runs is in this step, for the named node. */
+  /** Waits until the named node sees the running plan reach `step`. */
   async stepped(name: string, step: string): Promise<void> {
     await this.until(() => this.view(name).metadata.plan?.step === step, MOVE_MS);
   }
 
-  /** Waits until all running nodes know of no plan any more. */
+  /** Waits until every running node has seen the plan finish. */
   async planEnds(): Promise<void> {
     await this.until(
       () =>
@@ -95,25 +95,25 @@ export class ChangingCluster extends BootedCluster {
 
   async get(name: string, key: string, level = 'quorum'): Promise<string | undefined> {
     const result = await this.execute(name, { kind: 'get', key, level });
-    assert(result.kind === 'read', 'a get is answered by a read');
+    assert(result.kind === 'read', 'a get returns a read result');
     return text(result);
   }
 
-  /** `n1 normal`, `n4 joining`, as the named node knows it. */
+  /** Lists the members known to the named node, such as `n1 normal` or `n4 joining`. */
   members(name: string): readonly string[] {
     return this.view(name).metadata.members.map((member) => `${member.name} ${member.state}`);
   }
 
-  /** The keys of the records that are on the disk of a machine. */
+  /** Returns the keys stored on a machine's disk. */
   keysOn(name: string): readonly string[] {
     const keys = this.machine(name).disk.keys(SHARD_FOLDER, DATA_KEYS);
     return keys.map((key) => utf8Decode(decodeDataKey(key).key)).sort();
   }
 
-  /** Whether each running node holds on its disk what the ring says that it holds of some keys, and nothing else. */
+  /** Whether each running node stores exactly the `keys` that it owns. */
   isInPlace(keys: readonly string[] = KEYS): boolean {
     const [first] = this.running();
-    assert(first !== undefined, 'somebody runs');
+    assert(first !== undefined, 'at least one node is running');
     return this.running().every(({ machine: { name } }) => {
       const own = keys.filter((key) => this.replicas(first.machine.name, key).includes(name));
       return JSON.stringify(this.keysOn(name)) === JSON.stringify(own.sort());

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { compareVersions, type Version } from '../../../src/core/version/version.js';
 import { BootedCluster } from './booted-cluster.js';
 
-/** Lets a node stamp writes of different keys, one after the other. */
+/** Writes several keys in sequence through a node and returns the versions it assigned. */
 async function stamps(
   cluster: BootedCluster,
   name: string,
@@ -23,7 +23,7 @@ function expectAscending(versions: readonly Version[]): void {
 
 describe('the clock of a node', () => {
   it.each([-3_000, -500, 0])(
-    'issues no version twice, and none below an older one, after a crash and a step of %d ms',
+    'issues strictly increasing versions across a crash and a step of %d ms',
     async (stepMs) => {
       const cluster = await BootedCluster.of(3, 7);
       const before = await stamps(cluster, 'n1', 'a');
@@ -37,7 +37,7 @@ describe('the clock of a node', () => {
     },
   );
 
-  it('that was stepped back further than the bound stamps nothing, and says so', async () => {
+  it('fails writes with KV_CLOCK_SKEW after stepping back beyond the skew bound', async () => {
     const cluster = await BootedCluster.of(3, 8);
     await stamps(cluster, 'n1', 'a');
     cluster.kill('n1');

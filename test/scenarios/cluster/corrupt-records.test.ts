@@ -22,8 +22,8 @@ async function trafficOf(cluster: BootedCluster, forMs: number): Promise<number>
   return cluster.network.delivered() - before;
 }
 
-describe('a key with two rotten copies of three', () => {
-  it('costs hardly a message when nobody reads it, and one that is whole is still read at one', async () => {
+describe('a key that is corrupt on two of three replicas', () => {
+  it('causes little background traffic and is still readable at level one', async () => {
     const cluster = await BootedCluster.of(3, 13);
     await cluster.execute('n1', { kind: 'put', key: KEY, value: 'v', level: 'all' });
     const idle = await trafficOf(cluster, 10_000);
@@ -34,7 +34,8 @@ describe('a key with two rotten copies of three', () => {
       const refused = await cluster.failure(cluster.execute(name, { kind: 'get', key: KEY }));
       expect(refused.code).toBe('KV_CORRUPT');
     }
-    // Each node tries twice, with a request and a reply for two replicas at most; gossip varies a little.
+    // Each node tries twice, with one round trip to at most two replicas. Gossip traffic varies
+    // slightly.
     expect(await trafficOf(cluster, 10_000)).toBeLessThan(idle + 100);
     const left = await cluster.execute('n3', { kind: 'get', key: KEY, level: 'one' });
     expect(left.kind === 'read' ? text(left) : undefined).toBe('v');

@@ -6,11 +6,11 @@ import { momentsOf, type Moment } from './crash-moments.js';
 import { DECOMMISSION, JOIN } from './crashed-plans.js';
 import { PlannedRun, type CrashedPlan } from './planned-run.js';
 
-/** Events that are tried of each plan. */
+/** How many events to sample per plan. */
 const EVENTS = 4;
 const ALL = { gte: Uint8Array.of(0), lt: Uint8Array.of(0xff) };
 
-/** What a crash leaves of a node: how many messages it has sent, and all that is on its disk. */
+/** Returns the state that survives a crash: the node's sent message count and its disk contents. */
 async function leftBy(
   plan: CrashedPlan,
   victim: string,
@@ -27,7 +27,7 @@ async function leftBy(
   network.options = { ...network.options, latencyMs: counted };
   run.begin();
   await run.cluster.until(() => run.events() === event, MOVE_MS);
-  // The others are told of its end: that is no message of it.
+  // Count before the kill, because the connection resets are not messages from the victim.
   const sentBefore = sent;
   run.cluster.kill(victim, left);
   const { disk } = run.cluster.machine(victim);
@@ -39,7 +39,7 @@ async function leftBy(
   return [sentBefore, ...entries].join('\n');
 }
 
-/** Events before the last message that counts, spread over the plan, that are no moments. */
+/** Samples events that are not crash points, evenly up to the last relevant message. */
 function passedOver(moments: readonly Moment[]): readonly number[] {
   const tried = new Set(moments.map(({ event }) => event));
   const last = moments.findLast(({ left }) => left === 'lost')?.event;
@@ -48,11 +48,11 @@ function passedOver(moments: readonly Moment[]): readonly number[] {
     .filter((_, i, { length }) => i % Math.floor(length / EVENTS) === 0);
 }
 
-describe('a crash after an event that is passed over', () => {
+describe('a crash after a skipped event', () => {
   it.each([
     ['n1', JOIN],
     ['n2', DECOMMISSION],
-  ])('leaves of %s what one of the moments before leaves', async (victim, plan) => {
+  ])('leaves %s in the same state as a recent crash point', async (victim, plan) => {
     const moments = await momentsOf(plan, victim);
     const events = passedOver(moments);
     expect(events.length).toBeGreaterThanOrEqual(EVENTS);

@@ -2,31 +2,34 @@ import { MOVE_MS, type ChangingCluster } from './changing-cluster.js';
 import { AWAY_MS, type Crash } from './crashed-plans.js';
 import { PlannedRun, type CrashedPlan } from './planned-run.js';
 
-/** When a node crashes, and what its disk is left with. */
+/** A crash point: when the node crashes, and whether its in-flight batch survives. */
 export type Moment = Pick<Crash, 'event' | 'left'>;
 
-/** What the victim has done in the event that has just run. */
+/** The victim's actions during the latest event. */
 interface Acts {
   sent: boolean;
   wrote: boolean;
-  /** When the last batch is on the disk. */
+  /** When the latest batch becomes durable. */
   syncedAtMs: number;
 }
 
 /**
- * The moments of a plan at which a crash of the victim leaves something that it leaves at no other: those right after each event in which it has **acted**,
- * that is, sent a message or given a batch to its disk.
+ * Returns the distinct crash points of the victim during a plan. There is one after each event in
+ * which it **acts**, meaning that it sends a message or submits a batch to its disk.
  *
- * Why the others need not be tried. A crash takes the memory of a node. What is left is what it has sent, and what its disk has: every batch that was
- * synced, and of the one that is under way (there is one at most) all or nothing. Between two acts nothing is added to either. A sync that ends meanwhile
- * leaves what was tried at the act before, with the batch kept. For the same reason a batch that was given to the disk in an event without a message is only tried as
- * kept: without it all is as after the act before.
+ * Other events can be skipped. A crash erases memory, so only sent messages and the disk remain.
+ * The disk has every synced batch, and all or none of the single in-flight batch. Neither grows
+ * between two actions. A sync that completes in between is equivalent to a crash at the previous
+ * action with the batch kept. Likewise, a batch submitted in an event with no message is only
+ * tested as kept, because losing it gives the state after the previous action.
  *
- * What others have sent to the victim since its last act is lost with its memory, whether it has arrived or not: had it been answered, or been written, that would be an act. The
- * others do meanwhile what they would do without the victim, for what they need of it comes by an act; they only hear of its end a little sooner or
- * later, as they would with another latency.
+ * Messages sent to the victim since its last action are lost whether or not they arrived, because a
+ * reply or a write would have been an action. The other nodes depend only on the victim's actions,
+ * so they behave the same. They only notice the crash slightly earlier or later, as they would with
+ * a different latency.
  *
- * Once the plan is done each node removes by itself what it has lost: from then on messages do not count.
+ * After the plan finishes, each node deletes its unowned data independently, so messages no longer
+ * count as actions.
  */
 export async function momentsOf(plan: CrashedPlan, victim: string): Promise<readonly Moment[]> {
   const run = await PlannedRun.of(plan, victim);
@@ -50,7 +53,10 @@ export async function momentsOf(plan: CrashedPlan, victim: string): Promise<read
   return moments;
 }
 
-/** Each moment with each time away, or each how manieth of them; an odd number gives each time its turn. */
+/**
+ * Pairs each crash point with each downtime and returns one pair in `every`. An odd `every` covers
+ * both downtimes.
+ */
 export async function crashesOf(
   plan: CrashedPlan,
   victim: string,
@@ -61,15 +67,15 @@ export async function crashesOf(
   return all.filter((_, i) => i % every === Math.floor(every / 2));
 }
 
-/** Notes from now on what the victim does. */
+/** Starts recording the victim's actions. */
 function watch(cluster: ChangingCluster, victim: string): Acts {
-  // The first moment is the one before it has done anything.
+  // The first crash point comes before any action.
   const acts: Acts = { sent: true, wrote: false, syncedAtMs: 0 };
   const { diskDelayMs, network, scheduler } = cluster;
   const { latencyMs } = network.options;
   network.options = {
     ...network.options,
-    // It is asked for each message.
+    // The network calls this once per message.
     latencyMs: (from, to) => {
       if (from === victim) acts.sent = true;
       return latencyMs(from, to);

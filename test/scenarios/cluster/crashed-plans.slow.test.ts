@@ -4,12 +4,16 @@ import { crashed, DECOMMISSION, JOIN } from './crashed-plans.js';
 import type { CrashedPlan } from './planned-run.js';
 
 /**
- * Of so many crashes one is tried, which takes some minutes. All of them, some 4,700, take ten times as long:
- * `KV_CRASH_EVERY=1 npx vitest run --project slow test/scenarios/cluster/crashed-plans.slow.test.ts`.
+ * One crash in this many is tested, which takes a few minutes. Testing all of them (about 4,700)
+ * takes ten times as long:
+ * `KV_CRASH_EVERY=1 npx vitest run --project slow
+ * test/scenarios/cluster/crashed-plans.slow.test.ts`.
  */
 const EVERY = Number(process.env['KV_CRASH_EVERY'] ?? 11);
 
-/** All problems are told, not the first one only: together they show what they have in common. */
+/**
+ * Collects every failure instead of stopping at the first, to make a common cause easier to spot.
+ */
 async function problems(plan: CrashedPlan, victim: string): Promise<readonly string[]> {
   const found: string[] = [];
   for (const crash of await crashesOf(plan, victim, EVERY)) {
@@ -19,16 +23,12 @@ async function problems(plan: CrashedPlan, victim: string): Promise<readonly str
   return found;
 }
 
-describe(
-  'a plan goes on to its end, and nothing is lost, when at any moment',
-  { timeout: 36_000_000 },
-  () => {
-    it.each(['n1', 'n2', 'n3', 'n4'])('%s crashes while n4 joins', async (victim) => {
-      expect(await problems(JOIN, victim)).toEqual([]);
-    });
+describe('a plan completes without data loss whenever', { timeout: 36_000_000 }, () => {
+  it.each(['n1', 'n2', 'n3', 'n4'])('%s crashes while n4 joins', async (victim) => {
+    expect(await problems(JOIN, victim)).toEqual([]);
+  });
 
-    it.each(['n1', 'n2', 'n3', 'n4'])('%s crashes while n2 leaves', async (victim) => {
-      expect(await problems(DECOMMISSION, victim)).toEqual([]);
-    });
-  },
-);
+  it.each(['n1', 'n2', 'n3', 'n4'])('%s crashes while n2 leaves', async (victim) => {
+    expect(await problems(DECOMMISSION, victim)).toEqual([]);
+  });
+});

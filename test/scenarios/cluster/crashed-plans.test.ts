@@ -3,7 +3,7 @@ import { crashesOf } from './crash-moments.js';
 import { crashed, DECOMMISSION, JOIN } from './crashed-plans.js';
 import type { CrashedPlan } from './planned-run.js';
 
-/** Of so many crashes one is tried here; `crashed-plans.slow.test.ts` has more, and all of them. */
+/** One crash in this many is tested. `crashed-plans.slow.test.ts` tests more, or all of them. */
 const EVERY = 101;
 
 async function some(plan: CrashedPlan, victim: string): Promise<void> {
@@ -11,7 +11,7 @@ async function some(plan: CrashedPlan, victim: string): Promise<void> {
     expect(await crashed(plan, crash)).toBeUndefined();
 }
 
-describe('a plan goes on to its end, and nothing is lost, when somewhere in it', () => {
+describe('a plan completes without data loss when', () => {
   it.each(['n1', 'n4'])('%s crashes while a node joins', async (victim) => {
     await some(JOIN, victim);
   });

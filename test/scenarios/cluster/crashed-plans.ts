@@ -11,20 +11,23 @@ export const DECOMMISSION: CrashedPlan = {
   members: ['n1 normal', 'n2 removed', 'n3 normal', 'n4 normal'],
 };
 
-/** One crash of one node, and how it comes back. */
+/** A crash of one node and its downtime. */
 export interface Crash {
   readonly victim: string;
-  /** Events of the simulation between the order of the change and the crash. */
+  /** The number of simulation events between submitting the change and the crash. */
   readonly event: number;
-  /** Whether its disk has the batch that was on its way there. */
+  /** Whether the in-flight batch reached the disk. */
   readonly left: 'lost' | 'kept';
   readonly awayMs: number;
 }
 
-/** How long a node stays down: shorter than it takes to be held for dead, and longer. */
+/** Downtimes shorter and longer than the failure detection time. */
 export const AWAY_MS = [1_000, 10_000];
 
-/** What is wrong after a crash; undefined when the plan has ended as it should, and nothing is lost. */
+/**
+ * Runs a plan with one crash. Returns the problem, or undefined if the plan completed without data
+ * loss.
+ */
 export async function crashed(plan: CrashedPlan, crash: Crash): Promise<string | undefined> {
   const { victim, event, left, awayMs } = crash;
   const run = await PlannedRun.of(plan, victim);

@@ -7,7 +7,7 @@ const SLOW = { timeout: 60_000 };
 
 const centreOf = (name: string): string => (EAST.includes(name) ? 'east' : 'west');
 
-/** How many copies of a key each data centre has. */
+/** Counts a key's replicas per data centre. */
 function copies(cluster: ChangingCluster, key: string): object {
   const counts: Record<string, number> = {};
   for (const name of cluster.replicas('n1', key))
@@ -32,11 +32,11 @@ describe('a cluster in two data centres', SLOW, () => {
     });
   });
 
-  it('keeps three copies in each', () => {
+  it('keeps three replicas in each', () => {
     for (const key of KEYS) expect(copies(cluster, key)).toEqual({ east: 3, west: 3 });
   });
 
-  it('goes on at local levels on both sides of a cut, says what it cannot do, and agrees afterwards', async () => {
+  it('serves local levels during a partition, rejects global ones, and converges afterwards', async () => {
     cut(cluster);
     await cluster.until(() => WEST.every((name) => cluster.sees('n1', name) === 'down'));
     await cluster.until(() => EAST.every((name) => cluster.sees('n4', name) === 'down'));
@@ -64,7 +64,7 @@ describe('a cluster in two data centres', SLOW, () => {
     expect(await cluster.get('n1', 'of the west', 'local-quorum')).toBe('of the west');
   });
 
-  it('gives a node that joins only what its own data centre has to move', async () => {
+  it('moves data only within the data centre of a joining node', async () => {
     await cluster.join('n7');
     await cluster.order('n1', { action: 'commit' });
     await cluster.planEnds();

@@ -4,7 +4,7 @@ import { BootedCluster } from './booted-cluster.js';
 
 const KEYS = Array.from({ length: 40 }, (_, i) => `k${i}`);
 
-it('a drained node serves no client, and every replica that asks it; clients notice nothing', async () => {
+it('a drained node acts as a replica but not a coordinator, and clients see no errors', async () => {
   const cluster = await BootedCluster.of(3);
   const { client } = cluster.client('c1');
   const { admin } = cluster.at('n2').node;
@@ -23,7 +23,7 @@ it('a drained node serves no client, and every replica that asks it; clients not
     { code: 'KV_NODE_DRAINED', node: 'n2', hints: ['kv node resume n2'] },
   ]);
   expect(reads).toBeDefined();
-  // Somebody has asked for it, and no copy is missing.
+  // The drain was intentional and no replica is missing.
   expect(health).toBe('HEALTHY');
 
   admin.drain(false);
@@ -38,7 +38,7 @@ it('a drained node serves no client, and every replica that asks it; clients not
   expect(coordinators).toContain('n2');
 });
 
-it('is told of by every node to the next command, though one asked just before it was drained', async () => {
+it('the next status shows a drain, even if a status was requested just before it', async () => {
   const cluster = await BootedCluster.of(3);
   const drainedSeen = async (): Promise<boolean | undefined> => {
     const { nodes } = await cluster.run(cluster.at('n1').node.admin.status());
@@ -46,12 +46,12 @@ it('is told of by every node to the next command, though one asked just before i
   };
   expect(await drainedSeen()).toBe(false);
   cluster.at('n3').node.admin.drain(true);
-  // No process starts in less.
+  // A new CLI process takes at least this long to start.
   await cluster.scheduler.advance(150);
   expect(await drainedSeen()).toBe(true);
 });
 
-it('a drained node is one no more after a restart', async () => {
+it('a restart clears the drained state', async () => {
   const cluster = await BootedCluster.of(3);
   cluster.at('n2').node.admin.drain(true);
   cluster.kill('n2');
@@ -75,13 +75,13 @@ describe('a node in maintenance', () => {
     return alerts.map(({ code, severity, node }) => `${severity} ${code} ${node ?? ''}`);
   };
 
-  it('takes no clients, also after a restart, and that it is down is no alarm, until it is over', async () => {
+  it('rejects clients across restarts and raises no down alert until maintenance ends', async () => {
     const cluster = await BootedCluster.of(3);
     await order(cluster, 'maintain');
     await order(cluster, 'maintain');
     await cluster.scheduler.advance(5_000);
     expect(cluster.at('n2').node.readiness.refusesClients()?.message).toBe(
-      'the node is in maintenance: it takes no clients, and goes on as a replica',
+      'the node is in maintenance: it rejects clients but still serves as a replica',
     );
     expect(await codes(cluster)).toEqual(['warn KV_NODE_MAINTENANCE n2']);
     expect(() => cluster.at('n2').node.admin.drain(false)).toThrow('n2 is in maintenance');
@@ -102,7 +102,7 @@ describe('a node in maintenance', () => {
     expect(await codes(cluster)).toContain('bad KV_NODE_DOWN n2');
   });
 
-  it('must not be the one without which ranges have no quorum, unless that is meant', async () => {
+  it('must not be needed for a quorum, unless checks are skipped', async () => {
     const cluster = await BootedCluster.of(3);
     await cluster.until(() => cluster.view('n1').metadata.voters.length === 3);
     cluster.kill('n3');
@@ -110,7 +110,7 @@ describe('a node in maintenance', () => {
     const refused = await cluster.failure(order(cluster, 'maintain'));
     expect(refused.code).toBe('KV_PLAN_REFUSED');
     expect(refused.message).toMatch(
-      /^without n2, \d+ ranges of default would have no quorum: bring the others back first$/,
+      /^without n2, \d+ ranges of default would have no quorum: bring the other nodes back first$/,
     );
     await order(cluster, 'maintain', 'skip');
     expect(await codes(cluster)).toContain('warn KV_NODE_MAINTENANCE n2');

@@ -9,7 +9,7 @@ const SHARD = 'shard-0';
 
 describe('a node whose disk fails to sync', () => {
   it.each(['sync', 'write'] as const)(
-    'acknowledges nothing more after a failed %s, is not ready, and the others go on without it',
+    'stops acknowledging and becomes unready after a failed %s, while the others continue',
     async (how) => {
       const cluster = await BootedCluster.of(3, 11);
       const { client } = cluster.client('c1');
@@ -33,7 +33,7 @@ describe('a node whose disk fails to sync', () => {
     },
   );
 
-  it('serves again after a restart on a healthy disk, with nothing acknowledged missing', async () => {
+  it('serves again after a restart on a healthy disk, with no acknowledged write lost', async () => {
     const cluster = await BootedCluster.of(3, 12);
     const { client } = cluster.client('c1');
     await cluster.run(client.put(utf8Encode('k'), utf8Encode('1'), { level: 'all' }));
@@ -50,7 +50,7 @@ describe('a node whose disk fails to sync', () => {
 });
 
 it.each(['meta', SHARD])(
-  'a plan goes on without the node that drives it when its disk fails (%s)',
+  'a plan continues when the disk of its driver fails (%s)',
   async (folder) => {
     const cluster = await ChangingCluster.of(4, 13);
     await cluster.until(() => cluster.view('n1').metadata.voters.length === 3);
@@ -63,17 +63,17 @@ it.each(['meta', SHARD])(
     cluster.machine(driver).disk.failWrites(folder);
     await cluster.until(() => cluster.view(other).metadata.plan === undefined, MOVE_MS);
     expect(cluster.members(other)).toContain('n5 normal');
-    // Its log is not in the store: it follows as long as that one can be written.
+    // The metadata log is separate from the store, so the node keeps up while that log is writable.
     const { epoch } = cluster.view(other).metadata;
     if (folder === SHARD) await cluster.until(() => cluster.view(driver).metadata.epoch >= epoch);
     else expect(cluster.view(driver).metadata.epoch).toBeLessThan(epoch);
-    // It is up, and says itself what is the matter with it.
+    // The node stays up and reports its own failure.
     expect(cluster.sees(other, driver)).toBe('up');
     expect(cluster.at(driver).node.readiness.notReady()?.code).toBe('KV_STORE_FAILED');
   },
 );
 
-it('a change is proposed by no node whose disk has failed, and says so when others may have accepted it', async () => {
+it('a node with a failed disk stops proposing, and reports an in-flight change as unknown', async () => {
   const cluster = await BootedCluster.of(4, 14);
   await cluster.until(() => cluster.view('n1').metadata.voters.length === 3);
   await cluster.until(() => cluster.isSettled(4));
@@ -92,8 +92,8 @@ it('a change is proposed by no node whose disk has failed, and says so when othe
   expect(cluster.view(other).metadata).toMatchObject({ opened: true, maintenance: [first] });
 });
 
-describe('a node that joins two, one of which has a failed disk', () => {
-  it('does not make it a voter: without it nothing could be decided', async () => {
+describe('a node that joins a two-node cluster with one failed disk', () => {
+  it('does not make the failed node a voter, which would block all changes', async () => {
     const cluster = await BootedCluster.of(2, 15);
     const { nodeId, metadata } = cluster.at('n1').node;
     cluster.machine('n2').disk.failWrites('meta');
@@ -108,7 +108,7 @@ describe('a node that joins two, one of which has a failed disk', () => {
     await cluster.until(() => cluster.view('n1').metadata.voters.length === 3);
   });
 
-  it('asks the other one when that one cannot let it in', async () => {
+  it('tries the other seed when the failed node cannot admit it', async () => {
     const cluster = await BootedCluster.of(2, 16);
     cluster.machine('n2').disk.failWrites('meta');
     const clusterId = cluster.at('n1').node.clusterId();

@@ -4,14 +4,14 @@ import { BootedCluster, text } from './booted-cluster.js';
 let cluster: BootedCluster;
 
 beforeEach(async () => {
-  // Four nodes, three copies: removing one moves every range that it held.
+  // With four nodes and three replicas, removing a node moves every range that it held.
   cluster = await BootedCluster.of(4, 5);
   await cluster.execute('n1', { kind: 'put', key: 'first', value: 'v' });
   await cluster.scheduler.advance(5_000);
   expect(cluster.view('n1').metadata.voters).toHaveLength(3);
 });
 
-/** One of the voters that stay, and the node that goes. */
+/** Picks a voter to isolate, a voter to propose and a non-voter to remove. */
 function roles(): { readonly cutOff: string; readonly proposer: string; readonly gone: string } {
   const { voters, members } = cluster.view('n1').metadata;
   const nameOf = (id: string | undefined): string =>
@@ -20,7 +20,10 @@ function roles(): { readonly cutOff: string; readonly proposer: string; readonly
   return { cutOff: nameOf(voters[0]), proposer: nameOf(voters[1]), gone: gone?.name ?? '' };
 }
 
-/** Removes the node while another is cut off, for so long that no message about it is under way any more. */
+/**
+ * Removes a node while another is isolated, and waits until no message about the removal is in
+ * flight.
+ */
 async function removeUnheard(): Promise<void> {
   const { cutOff, proposer, gone } = roles();
   cluster.isolate(cutOff);
@@ -29,8 +32,8 @@ async function removeUnheard(): Promise<void> {
   expect(cluster.epoch(cutOff)).toBeLessThan(cluster.epoch(proposer));
 }
 
-describe('fencing, in a whole cluster', () => {
-  it('a coordinator that missed a change of placement is refused, catches up, and writes to the owners of now', async () => {
+describe('fencing', () => {
+  it('makes a stale coordinator catch up and write to the current owners', async () => {
     const { cutOff, proposer, gone } = roles();
     const key = cluster.keyWhere(cutOff, (replicas) => replicas.includes(gone));
     await removeUnheard();
@@ -45,7 +48,7 @@ describe('fencing, in a whole cluster', () => {
     expect(got.kind === 'read' ? text(got) : undefined).toBe('new');
   });
 
-  it('a coordinator of yesterday that never hears of the change reads nothing and writes nothing', async () => {
+  it('lets an isolated stale coordinator neither read nor write', async () => {
     const { cutOff, proposer, gone } = roles();
     const key = cluster.keyWhere(cutOff, (replicas) => replicas.includes(gone));
     await cluster.execute(proposer, { kind: 'put', key, value: 'old', level: 'all' });
@@ -58,9 +61,9 @@ describe('fencing, in a whole cluster', () => {
     expect(got.kind === 'read' ? text(got) : undefined).toBe('old');
   });
 
-  it('a replica that missed a change of placement catches up before it acknowledges', async () => {
+  it('makes a stale replica catch up before it acknowledges', async () => {
     const { cutOff, proposer } = roles();
-    // As far as it knows it holds no copy of this key.
+    // In its stale view, the node is not a replica of this key.
     const key = cluster.keyWhere(cutOff, (replicas) => !replicas.includes(cutOff));
     await removeUnheard();
     expect(cluster.replicas(proposer, key)).toContain(cutOff);

@@ -7,7 +7,10 @@ import { BootedCluster } from './booted-cluster.js';
 
 const INIT: NodeIntent = { kind: 'init', clusterName: 'sim', settings: DEFAULT_SETTINGS };
 
-/** Kills the first start with --init after so many events, then starts the node with the same command; false when it was up by then. */
+/**
+ * Kills the first start with --init after `events` events, then repeats the command. Returns false
+ * if the node was already up.
+ */
 async function crashedAfter(events: number, left: 'lost' | 'kept'): Promise<boolean> {
   const cluster = new BootedCluster(new Scheduler(eachTurn), 1);
   cluster.diskDelayMs = () => 1;
@@ -24,9 +27,9 @@ async function crashedAfter(events: number, left: 'lost' | 'kept'): Promise<bool
   return !wasUp;
 }
 
-describe('a node whose first start with --init is cut off', () => {
+describe('a node that crashes during its first start with --init', () => {
   it.each(['lost', 'kept'] as const)(
-    'starts with the same command, at whatever moment (what was not synced is %s)',
+    'always restarts with the same command (unsynced data is %s)',
     async (left) => {
       let events = 0;
       while (await crashedAfter(events, left)) events += 1;

@@ -15,7 +15,7 @@ beforeEach(async () => {
   cluster = await ChangingCluster.of(3);
 });
 
-/** Lets a node join that answers admin calls with its name. */
+/** Adds a node that responds to admin calls with its name. */
 async function join(name: string): Promise<void> {
   cluster.startOptions = { answerAdmin: async ({ method }) => utf8Encode(`${method} of ${name}`) };
   await cluster.join(name);
@@ -26,7 +26,7 @@ function forward(to: string): Promise<Forwarded> {
 }
 
 describe('an admin call for another node', () => {
-  it('is answered by that node, which is given by its name or id', async () => {
+  it('reaches that node by name or id', async () => {
     await join('n4');
     const { members } = cluster.view('n1').metadata;
     const { nodeId = '' } = members.find(({ name }) => name === 'n4') ?? {};
@@ -36,27 +36,27 @@ describe('an admin call for another node', () => {
     }
   });
 
-  it('names the nodes that there are when none has that name', async () => {
+  it('lists the existing nodes if the name is unknown', async () => {
     expect(await cluster.failure(forward('n9'))).toMatchObject({
       code: 'KV_USAGE',
-      message: 'no node is called n9: there are n1, n2, n3',
+      message: 'node n9 does not exist: the cluster has n1, n2, n3',
     });
   });
 
-  it('names a node that is down', async () => {
+  it('reports that the node is down', async () => {
     await cluster.lose('n3');
     const answer = await cluster.run(forward('n3'));
     expect(answer).toMatchObject({ kind: 'failed', error: { code: 'KV_UNREACHABLE' } });
     expect(answer.kind === 'failed' && answer.error.message).toMatch(/^n3 is down \(/);
   });
 
-  it('is not sent to a node of an earlier version', async () => {
+  it('is not sent to a node that runs an older version', async () => {
     cluster.observer = olderNodes(new Map([['n4', VERSION_1]]));
     await join('n4');
     expect(await cluster.run(forward('n4'))).toEqual({ kind: 'too-old', node: 'n4' });
   });
 
-  it('is refused while as many run as there may', async () => {
+  it('is rejected at the concurrency limit', async () => {
     let end = (): void => undefined;
     const ended = new Promise<void>((resolve) => {
       end = resolve;

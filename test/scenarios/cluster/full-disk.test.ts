@@ -15,7 +15,7 @@ async function clear(cluster: BootedCluster, names: readonly string[]): Promise<
   await cluster.scheduler.advance(STORE_LIMITS.diskLookMs + 1);
 }
 
-/** What a read coordinated by the node itself finds. */
+/** Reads the key with the named node as coordinator. */
 async function valueAt(
   cluster: BootedCluster,
   name: string,
@@ -26,7 +26,7 @@ async function valueAt(
 }
 
 describe('a node whose disk is nearly full', () => {
-  it('takes no writes, goes on with reads, says so, and takes writes again when there is space', async () => {
+  it('rejects writes, serves reads and raises an alert until space is freed', async () => {
     const cluster = await BootedCluster.of(3, 31);
     const { client } = cluster.client('c1');
     await cluster.run(client.put(KEY, utf8Encode('1'), { level: 'all' }));
@@ -62,19 +62,22 @@ describe('a node whose disk is nearly full', () => {
     { nodes: 1, full: ['n1'], health: 'CRITICAL', isRefused: true },
     { nodes: 3, full: ['n1'], health: 'DEGRADED', isRefused: false },
     { nodes: 3, full: ['n1', 'n3'], health: 'CRITICAL', isRefused: true },
-  ])('makes $nodes nodes $health when $full are full', async ({ nodes, full, ...expected }) => {
-    const cluster = await BootedCluster.of(nodes, 36);
-    const { client } = cluster.client('c1');
-    await fill(cluster, full);
-    const { health, ranges } = await cluster.run(client.status());
-    expect(health).toBe(expected.health);
-    expect(ranges).toMatchObject({ full: ranges.total, noQuorum: 0 });
-    expect(ranges.readOnly).toBe(expected.isRefused ? ranges.total : 0);
-    await clear(cluster, full);
-    expect((await cluster.run(client.status())).ranges.readOnly).toBe(0);
-  });
+  ])(
+    'makes a cluster of $nodes $health when $full are full',
+    async ({ nodes, full, ...expected }) => {
+      const cluster = await BootedCluster.of(nodes, 36);
+      const { client } = cluster.client('c1');
+      await fill(cluster, full);
+      const { health, ranges } = await cluster.run(client.status());
+      expect(health).toBe(expected.health);
+      expect(ranges).toMatchObject({ full: ranges.total, noQuorum: 0 });
+      expect(ranges.readOnly).toBe(expected.isRefused ? ranges.total : 0);
+      await clear(cluster, full);
+      expect((await cluster.run(client.status())).ranges.readOnly).toBe(0);
+    },
+  );
 
-  it('and so are the disks of the others: a write is refused with its code, and applied nowhere', async () => {
+  it('fails a write with KV_DISK_FULL and no effect if all other disks are full too', async () => {
     const cluster = await BootedCluster.of(3, 32);
     const { client } = cluster.client('c1', { timeoutMs: 2_000 });
     await cluster.run(client.put(KEY, utf8Encode('1'), { level: 'all' }));
@@ -86,7 +89,7 @@ describe('a node whose disk is nearly full', () => {
     expect(text(await cluster.run(client.get(KEY, { level: 'all' })))).toBe('1');
   });
 
-  it('is not repaired by reads, which the others answer, until there is space', async () => {
+  it('does not block quorum reads, and gets read repairs once space is freed', async () => {
     const cluster = await BootedCluster.of(3, 33);
     const { client } = cluster.client('c1');
     await cluster.run(client.put(KEY, utf8Encode('1'), { level: 'all' }));
@@ -99,9 +102,9 @@ describe('a node whose disk is nearly full', () => {
   });
 
   it.each([
-    { what: 'not at all when the store is nearly empty', sizeBytes: 1, compacts: false },
-    { what: 'when it is the store that fills the disk', sizeBytes: 5_000, compacts: true },
-  ])('is advised to compact $what', async ({ sizeBytes, compacts }) => {
+    { what: 'is not advised to compact an empty store', sizeBytes: 1, compacts: false },
+    { what: 'is advised to compact a large store', sizeBytes: 5_000, compacts: true },
+  ])('$what', async ({ sizeBytes, compacts }) => {
     const cluster = await BootedCluster.of(1, 35);
     const { client } = cluster.client('c1');
     await cluster.run(client.put(KEY, new Uint8Array(sizeBytes)));
@@ -111,7 +114,7 @@ describe('a node whose disk is nearly full', () => {
     expect(full?.hints.includes('kv compact --node n1')).toBe(compacts);
   });
 
-  it('that starts so takes no writes from the beginning', async () => {
+  it('rejects writes from startup', async () => {
     const cluster = await BootedCluster.of(3, 34);
     const { client } = cluster.client('c1');
     cluster.kill('n2');

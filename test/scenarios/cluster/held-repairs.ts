@@ -10,13 +10,16 @@ import type { RepairGroup } from '../../../src/node/repair/repair-groups.js';
 import { REPAIR_LIMITS } from '../../../src/node/repair/repair-limits.js';
 import { BootedCluster } from './booted-cluster.js';
 
-/** After so long what a repair has done is kept. */
+/** The time after which a repair's progress has been persisted. */
 export const KEPT_MS = REPAIR_LIMITS.jobKeepMs + 500;
 
-/** Four nodes whose ranges are four groups, and repairs that n1 is asked for and that wait before each group until they are let go. */
+/**
+ * A four-node cluster with four range groups. Repair jobs on n1 block before each group until the
+ * test releases them.
+ */
 export class HeldRepairs {
   readonly cluster: BootedCluster;
-  /** Groups that repairs have gone over to their end. */
+  /** The groups that repair jobs have finished. */
   ended: RepairGroup[] = [];
   waiting: (() => void)[] = [];
   isHeld = true;
@@ -38,7 +41,7 @@ export class HeldRepairs {
 
   async begin(scope: RepairScope = {}): Promise<RepairJobView> {
     const [job] = await this.ask({ action: 'start', scope });
-    if (job === undefined) throw new Error('nothing began');
+    if (job === undefined) throw new Error('no job started');
     return job;
   }
 
@@ -48,11 +51,11 @@ export class HeldRepairs {
 
   async only(): Promise<RepairJobView> {
     const [job, ...more] = await this.jobs();
-    if (job === undefined || more.length > 0) throw new Error('one job is expected');
+    if (job === undefined || more.length > 0) throw new Error('expected exactly one job');
     return job;
   }
 
-  /** Makes another namespace, or drops it. */
+  /** Creates or drops the `orders` namespace. */
   async orders(action: 'create' | 'drop'): Promise<void> {
     const namespace = {
       name: 'orders',
@@ -70,7 +73,7 @@ export class HeldRepairs {
     for (const go of this.waiting.splice(0)) go();
   }
 
-  /** Lets the repair go over so many groups, and keep that it has. */
+  /** Lets the repair finish this many groups and persist its progress. */
   async goOver(groups: number): Promise<void> {
     for (let i = 0; i < groups; i++) {
       const before = this.ended.length;
@@ -81,26 +84,26 @@ export class HeldRepairs {
     }
   }
 
-  /** Begins a repair of all ranges, and lets it go over some groups. */
+  /** Starts a repair of all ranges and lets it finish this many groups. */
   async cutOff(groups: number): Promise<RepairJobView> {
     const job = await this.begin();
     await this.goOver(groups);
     return job;
   }
 
-  /** The driver crashes. */
+  /** Crashes the driver. */
   kill(left: 'lost' | 'kept' = 'lost'): void {
     this.cluster.kill('n1', left);
     this.waiting = [];
   }
 
-  /** It crashes and starts again. */
+  /** Crashes and restarts the driver. */
   async killed(left: 'lost' | 'kept' = 'lost'): Promise<void> {
     this.kill(left);
     await this.cluster.start('n1');
   }
 
-  /** The end of the only repair, whatever is left of it. */
+  /** Runs the only repair job to completion and returns it. */
   async toItsEnd(): Promise<RepairJobView> {
     this.isHeld = false;
     for (let i = 0; i < 300; i++) {
@@ -109,10 +112,10 @@ export class HeldRepairs {
       if (job.state !== 'running') return job;
       await this.cluster.scheduler.advance(500);
     }
-    throw new Error('it has no end');
+    throw new Error('the job did not finish');
   }
 
-  /** What the driver told of repairs since it started. */
+  /** Returns the driver's repair events since it started. */
   events(): readonly string[] {
     const { events } = this.cluster.at('n1').node;
     const told = events.after(0).filter(({ kind }) => kind === 'repair');
@@ -130,7 +133,7 @@ export class HeldRepairs {
       group,
       order,
     ) {
-      // Only those that people asked for, and plans, say what they do; a plan also says whom it needs.
+      // Only repair jobs and plans set `onDone`, and only plans set `isEnough`.
       const isAsked = order.onDone !== undefined && order.isEnough === undefined;
       if (isAsked) await hold();
       const end = await run.call(this, group, order);

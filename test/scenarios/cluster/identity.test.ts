@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { utf8Encode } from '../../../src/stdx/bytes.js';
 import { BootedCluster, text } from './booted-cluster.js';
 
-/** Three nodes with one acknowledged write. */
+/** Boots a cluster with one acknowledged write. */
 async function withData(size = 3): Promise<BootedCluster> {
   const cluster = await BootedCluster.of(size);
   const { client } = cluster.client('c1');
@@ -10,8 +10,8 @@ async function withData(size = 3): Promise<BootedCluster> {
   return cluster;
 }
 
-describe('a copy of the data directory of a node', () => {
-  it('that runs beside the original is refused, and so is the original; the others go on', async () => {
+describe("a copy of a node's data directory", () => {
+  it('is refused along with the original if both run, while the other nodes continue', async () => {
     const cluster = await withData();
     cluster.kill('n3');
     cluster.addMachine('n3-copy', cluster.machine('n3').disk.copy());
@@ -29,7 +29,7 @@ describe('a copy of the data directory of a node', () => {
     expect([...put.acks].sort()).toEqual(['n1', 'n2']);
   });
 
-  it('is one node again when only the original is started once more', async () => {
+  it('does not prevent the original from restarting alone', async () => {
     const cluster = await withData();
     cluster.kill('n3');
     cluster.addMachine('n3-copy', cluster.machine('n3').disk.copy());
@@ -46,8 +46,8 @@ describe('a copy of the data directory of a node', () => {
   });
 });
 
-describe('an old image of the disk of a node', () => {
-  it('is refused by those who have seen more of it, and is never asked for data', async () => {
+describe('an old disk image', () => {
+  it('is refused by peers that saw a newer state, and never serves data', async () => {
     const cluster = await withData();
     const image = cluster.machine('n3').disk.copy();
     cluster.kill('n3');
@@ -68,7 +68,7 @@ describe('an old image of the disk of a node', () => {
 });
 
 describe('a node that was removed from the cluster', () => {
-  it('stops, and its identity never starts again', async () => {
+  it('exits and cannot restart with the same identity', async () => {
     const cluster = await withData(4);
     const n4 = cluster.at('n4');
     await cluster.remove('n1', 'n4');
@@ -79,7 +79,7 @@ describe('a node that was removed from the cluster', () => {
     expect(again.code).toBe('KV_IDENTITY_REMOVED');
   });
 
-  it('while it was away is told so when it comes back', async () => {
+  it('while it was down is refused when it returns', async () => {
     const cluster = await withData(4);
     cluster.kill('n4');
     await cluster.remove('n1', 'n4');

@@ -4,7 +4,7 @@ import { BootedCluster } from './booted-cluster.js';
 
 const OPERATIONS = 200;
 
-it('a client whose first node is cut off from all the others soon leaves it alone', async () => {
+it('a client soon stops using a node that is isolated from its peers', async () => {
   const cluster = await BootedCluster.of(5);
   await cluster.execute('n1', { kind: 'put', key: 'k', value: 'v' });
   cluster.isolate('n1');
@@ -19,6 +19,6 @@ it('a client whose first node is cut off from all the others soon leaves it alon
     const { coordinator } = await cluster.run(client.put(key, key, { level: 'quorum' }));
     expect(others).toContain(coordinator);
   }
-  // The first ones find out; a client that went on would use up its retries.
+  // Only the first requests try n1. A client that kept trying it would exhaust its retries.
   expect(attempts).toBeLessThan(OPERATIONS + 10);
 });

@@ -6,17 +6,17 @@ import { BootedCluster, text } from './booted-cluster.js';
 
 const KEY = utf8Encode('k');
 
-describe('an attempt that its coordinator begins long after the operation has ended', () => {
-  it('does not overwrite what was acknowledged since', async () => {
+describe('an attempt that a coordinator starts long after the operation finished', () => {
+  it('does not overwrite a later acknowledged write', async () => {
     const cluster = await BootedCluster.of(3, 2);
     const options = { endpoints: ['n1', 'n2'].map(clientAddressOf), routing: 'any' } as const;
     const { client } = cluster.client('c6', options);
-    // The first write opens the cluster, which is for all voters.
+    // The first write opens the cluster, which involves all voters.
     await cluster.run(client.put(KEY, utf8Encode('0')));
 
     const { process, metrics } = cluster.at('n1');
     process.pause();
-    // The first attempt waits in n1, the second is acknowledged through n2.
+    // The first attempt is stuck on n1. The second succeeds through n2.
     const startMs = cluster.scheduler.nowMs();
     expect((await cluster.run(client.put(KEY, utf8Encode('A')))).coordinator).toBe('n2');
     expect(cluster.scheduler.nowMs() - startMs).toBeGreaterThanOrEqual(LIMITS.requestMs);
@@ -25,7 +25,7 @@ describe('an attempt that its coordinator begins long after the operation has en
 
     process.resume();
     await cluster.scheduler.advance(5_000);
-    // Else nothing was tested: n1 has run it, and met what had come since.
+    // Check that n1 did run the late attempt and found the newer write.
     expect(metrics.value('kv_write_superseded_total')).toBe(1);
     const found = await cluster.run(client.get(KEY, { level: 'all' }));
     expect(text(found)).toBe('B');
@@ -33,8 +33,8 @@ describe('an attempt that its coordinator begins long after the operation has en
   });
 });
 
-describe('a write of which no attempt is answered for six seconds', () => {
-  it('succeeds under its stamp once the nodes are back, also when its value has a time to live', async () => {
+describe('a write that gets no response for six seconds', () => {
+  it('succeeds with its version once the nodes resume, even with a TTL', async () => {
     const cluster = await BootedCluster.of(3, 2);
     const { client } = cluster.client('c6', { timeoutMs: 30_000 });
     await cluster.run(client.put(KEY, utf8Encode('0')));

@@ -11,7 +11,7 @@ import { BootedCluster } from './booted-cluster.js';
 
 const NAMES = ['n1', 'n2', 'n3'];
 
-/** The records of each disk, whole. */
+/** Serialises all records on each disk for comparison. */
 function disks(cluster: BootedCluster): readonly string[] {
   return NAMES.map((name) => {
     const { disk } = cluster.machine(name);
@@ -28,12 +28,12 @@ async function filled(seed: number, size = 3): Promise<BootedCluster> {
     await cluster.execute('n1', { kind: 'put', key: `k${i}`, value: `v${i}`, level: 'all' });
   const { client } = cluster.client('c1');
   await cluster.run(client.delete(utf8Encode('k7'), { level: 'all' }));
-  // Each hears how far the others are.
+  // Let the nodes gossip their sequence numbers.
   await cluster.scheduler.advance(10_000);
   return cluster;
 }
 
-/** Takes a batch out of the middle of the log, and the last ones, and half of the records. */
+/** Removes a batch from the middle of the log, the newest batches and half of the records. */
 function lose(cluster: BootedCluster, name: string): void {
   const { disk } = cluster.machine(name);
   const markers = disk.keys(SHARD_FOLDER, MARKERS);
@@ -45,7 +45,7 @@ function lose(cluster: BootedCluster, name: string): void {
 }
 
 describe('a node whose store has lost batches', () => {
-  it('is not started, unless the loss is accepted; then the others bring what it lost', async () => {
+  it('starts only with --accept-loss, then recovers from its peers', async () => {
     const cluster = await filled(61);
     cluster.kill('n2');
     lose(cluster, 'n2');
@@ -56,16 +56,16 @@ describe('a node whose store has lost batches', () => {
     cluster.startOptions = { acceptLoss: true };
     const { node } = await cluster.start('n2');
     expect(
-      node.events.after(0).some(({ message }) => message.includes('a loss was accepted')),
+      node.events.after(0).some(({ message }) => message.includes('data loss was accepted')),
     ).toBe(true);
     const told = cluster.machine('n2').log.lines.filter(({ message }) => /loss|lost/.test(message));
     expect(told).toHaveLength(1);
     expect(told[0]?.message).toMatch(
-      /^a loss was accepted \(Batch.* missing.*\): this node goes on/,
+      /^data loss was accepted \(Batch.* missing.*\): this node continues/,
     );
     await cluster.until(() => new Set(disks(cluster)).size === 1, 120_000);
     expect((await cluster.run(node.grid.verify())).differingCount).toBe(0);
-    // The peers take its batches for new ones, not for those of an old disk image.
+    // The peers must not mistake the node for an old disk image.
     cluster.startOptions = {};
     cluster.kill('n2');
     await cluster.start('n2');
@@ -73,8 +73,8 @@ describe('a node whose store has lost batches', () => {
   });
 });
 
-describe('a node of which a loss was accepted', () => {
-  /** What the cluster says of its recovery. */
+describe('a node that accepted data loss', () => {
+  /** Returns the cluster health and the recovery alerts. */
   async function recovering(
     cluster: BootedCluster,
     viewer = 'n1',
@@ -84,7 +84,7 @@ describe('a node of which a loss was accepted', () => {
     return { health, told: told.map(({ node, message }) => `${node ?? ''} ${message}`) };
   }
 
-  it('is told as recovering, also after a restart, until each of its ranges was repaired between all owners', async () => {
+  it('is reported as recovering, across restarts, until every range is repaired with all owners', async () => {
     const cluster = await filled(67, 5);
     cluster.kill('n5');
     cluster.kill('n2');
@@ -93,18 +93,20 @@ describe('a node of which a loss was accepted', () => {
     await cluster.start('n2');
     expect(await recovering(cluster, 'n2')).toEqual({
       health: 'DEGRADED',
-      told: [expect.stringMatching(/^n2 lost a part of its store.* and has 0 of \d+ ranges back;/)],
+      told: [
+        expect.stringMatching(/^n2 lost part of its store.* and has recovered 0 of \d+ ranges;/),
+      ],
     });
-    // With one owner away, the rest comes back.
+    // The ranges that do not involve the stopped owner recover.
     await cluster.scheduler.advance(40_000);
     cluster.startOptions = {};
     cluster.kill('n2');
     await cluster.start('n2');
     await cluster.scheduler.advance(10_000);
     const [part] = (await recovering(cluster)).told;
-    const [, back = 0, ranges = 0] = (/has (\d+) of (\d+) ranges/.exec(part ?? '') ?? []).map(
-      Number,
-    );
+    const [, back = 0, ranges = 0] = (
+      /has recovered (\d+) of (\d+) ranges/.exec(part ?? '') ?? []
+    ).map(Number);
     expect(back).toBeGreaterThan(0);
     expect(back).toBeLessThan(ranges);
     const { recovery } = await cluster.run(cluster.at('n2').node.admin.upkeep.view());
@@ -122,7 +124,7 @@ describe('a node of which a loss was accepted', () => {
     expect(cluster.at('n2').metrics.value('kv_node_recovering_ranges')).toBe(0);
     const events = cluster.at('n2').node.events.after(0);
     expect(events.map(({ message }) => message)).toContain(
-      `the loss is made good: ${ranges} of ${ranges} ranges are equal on all their owners again`,
+      `recovered from data loss: ${ranges} of ${ranges} ranges are back in sync on all owners`,
     );
     expect(cluster.machine('n2').disk.valueOf(SHARD_FOLDER, LOSS_KEY)).toBeUndefined();
     cluster.kill('n2');
@@ -130,7 +132,7 @@ describe('a node of which a loss was accepted', () => {
     expect((await recovering(cluster, 'n2')).told).toEqual([]);
   });
 
-  it('says of what no other node has a copy that it is lost for good', async () => {
+  it('reports ranges with no other replica as unrecoverable', async () => {
     const cluster = await filled(72);
     const single = { mode: 'lww', replication: { dc1: 1 }, defaultTtlMs: undefined } as const;
     for (const name of ['a', 'b', 'c', 'd', 'e']) {
@@ -143,24 +145,24 @@ describe('a node of which a loss was accepted', () => {
     lose(cluster, 'n2');
     cluster.startOptions = { acceptLoss: true };
     await cluster.start('n2');
-    // One of its 16 tokens each, in five namespaces.
+    // One range for each of its 16 tokens in five namespaces.
     const forGood =
-      '; 80 ranges have no other owner (namespaces a, b, c and 2 more): what is lost of them is lost for good';
+      '; 80 ranges have no other owner (namespaces a, b, c and 2 more): data lost there cannot be recovered';
     const { alerts } = await cluster.run(cluster.at('n2').node.admin.status());
     const told = alerts.find(({ code }) => code === 'KV_RECOVERING');
-    expect(told?.message.endsWith(`accept no loss on another node${forGood}`)).toBe(true);
+    expect(told?.message.endsWith(`do not accept data loss on another node${forGood}`)).toBe(true);
     expect(told?.hints[0]).toBe('kv repair --node n2');
 
     cluster.startOptions = {};
     await cluster.start('n3');
     await cluster.scheduler.advance(120_000);
     const events = cluster.at('n2').node.events.after(0);
-    const end = events.find(({ message }) => message.startsWith('the loss is made good'));
-    expect(end?.message.endsWith(`are equal on all their owners again${forGood}`)).toBe(true);
+    const end = events.find(({ message }) => message.startsWith('recovered from data loss'));
+    expect(end?.message.endsWith(`are back in sync on all owners${forGood}`)).toBe(true);
     expect(end?.severity).toBe('warn');
   });
 
-  it('is refused when it cannot tell whether it is whole', async () => {
+  it('refuses to start if its data loss marker is damaged', async () => {
     const cluster = await filled(69);
     cluster.kill('n2');
     lose(cluster, 'n2');
@@ -170,10 +172,10 @@ describe('a node of which a loss was accepted', () => {
     cluster.machine('n2').disk.damage(SHARD_FOLDER, LOSS_KEY, (value) => value.fill(1));
     cluster.startOptions = {};
     const refused = await cluster.startRefused('n2');
-    expect(refused.message).toContain('The note of an accepted loss is damaged');
+    expect(refused.message).toContain("The store's data loss marker is damaged");
   });
 
-  it('has nothing to wait for when no other node has a copy of anything', async () => {
+  it('finishes recovery immediately if no other node has a replica', async () => {
     const cluster = await BootedCluster.of(1, 68);
     await cluster.execute('n1', { kind: 'put', key: 'k', value: 'v', level: 'one' });
     cluster.kill('n1');
@@ -183,13 +185,13 @@ describe('a node of which a loss was accepted', () => {
     await cluster.scheduler.advance(10_000);
     expect((await recovering(cluster)).told).toEqual([]);
     expect(node.events.after(0).map(({ message }) => message)).toContain(
-      'of what this node has lost no other node holds a copy: nothing of it comes back; 16 ranges have no other owner (namespace default): what is lost of them is lost for good',
+      'the data this node lost cannot be recovered: no other node has a replica; 16 ranges have no other owner (namespace default): data lost there cannot be recovered',
     );
   });
 });
 
-describe('a node whose log was cut at its very end', () => {
-  it('is refused by its peers, whatever is accepted, and told why', async () => {
+describe('a node that lost the tail of its log', () => {
+  it('is refused by its peers with an explanation, even with --accept-loss', async () => {
     const cluster = await filled(71);
     cluster.kill('n2');
     const { disk } = cluster.machine('n2');
@@ -199,7 +201,7 @@ describe('a node whose log was cut at its very end', () => {
       cluster.startOptions = options;
       const refused = await cluster.startRefused('n2');
       expect(refused.code).toBe('KV_ROLLED_BACK');
-      expect(refused.message).toContain('the end of its log is lost');
+      expect(refused.message).toContain('lost the end of its log');
       expect(refused.message).toContain('--accept-loss does not help');
     }
     expect(disk.valueOf(SHARD_FOLDER, LOSS_KEY)).toBeUndefined();
@@ -208,8 +210,8 @@ describe('a node whose log was cut at its very end', () => {
   });
 });
 
-describe('a node that is a member, and whose store is gone', () => {
-  it('is not started, however often, until the loss is accepted; then the others bring all of it', async () => {
+describe('a member whose store is missing', () => {
+  it('fails every start until the loss is accepted, then recovers from its peers', async () => {
     const cluster = await filled(63);
     cluster.kill('n2');
     cluster.machine('n2').disk.loseFolder(SHARD_FOLDER);
@@ -228,7 +230,7 @@ describe('a node that is a member, and whose store is gone', () => {
     await cluster.execute('n2', { kind: 'put', key: 'after', value: 'v', level: 'all' });
   });
 
-  it('as the first member of a new cluster is refused as well', async () => {
+  it('refuses to start even as the only node of a new cluster', async () => {
     const cluster = await BootedCluster.of(1, 64);
     cluster.kill('n1');
     cluster.machine('n1').disk.loseFolder(SHARD_FOLDER);
@@ -236,12 +238,12 @@ describe('a node that is a member, and whose store is gone', () => {
   });
 });
 
-describe('a node that is a member, and whose memory of the cluster is gone', () => {
+describe('a member that lost its cluster metadata', () => {
   it.each([
-    ['its folder', (disk: MemoryDisk) => disk.loseFolder('meta')],
-    ['all that was in it', (disk: MemoryDisk) => emptyMeta(disk)],
-    ['a table of it', (disk: MemoryDisk) => disk.failReads('meta', utf8Encode('any key'))],
-  ])('is never started again: %s', async (_, take) => {
+    ['the folder is missing', (disk: MemoryDisk) => disk.loseFolder('meta')],
+    ['the folder is empty', (disk: MemoryDisk) => emptyMeta(disk)],
+    ['a table is unreadable', (disk: MemoryDisk) => disk.failReads('meta', utf8Encode('any key'))],
+  ])('never starts again if %s', async (_, take) => {
     const cluster = await filled(65);
     cluster.kill('n2');
     take(cluster.machine('n2').disk);
@@ -256,7 +258,7 @@ describe('a node that is a member, and whose memory of the cluster is gone', () 
       }
   });
 
-  it('is not taken for one that has never joined: that one may try again', async () => {
+  it('differs from a node that never joined, which may retry', async () => {
     const cluster = await BootedCluster.of(3, 66);
     const clusterId = cluster.at('n1').node.clusterId();
     const join = { kind: 'join', clusterId } as const;
@@ -276,8 +278,8 @@ function emptyMeta(disk: MemoryDisk): void {
     disk.damage('meta', key, () => undefined);
 }
 
-describe('a copy that rots while nobody reads it', () => {
-  it('is found by the scrub, and healed from the other replicas', async () => {
+describe('a corrupt record', () => {
+  it('is found by the scrub and healed from other replicas without a read', async () => {
     const cluster = await filled(62);
     cluster.kill('n3');
     cluster.startOptions = { scrubCycleMs: 60_000 };
@@ -297,15 +299,15 @@ describe('a copy that rots while nobody reads it', () => {
 
     const { health, alerts } = await cluster.run(cluster.at('n1').node.admin.status());
     expect(alerts).toMatchObject([{ severity: 'warn', code: 'KV_ROTTEN_COPIES', node: 'n3' }]);
-    expect(alerts[0]?.message).toContain(`met ${rotten.length} rotten copies`);
+    expect(alerts[0]?.message).toContain(`found ${rotten.length} corrupt records`);
     expect(health).toBe('HEALTHY');
   });
 
-  it('is told as a fault while nobody can heal it', async () => {
+  it('degrades the cluster until it is healed', async () => {
     const cluster = await filled(70);
     cluster.kill('n1');
     const [key] = cluster.machine('n3').disk.keys(SHARD_FOLDER, DATA_KEYS);
-    assert(key !== undefined, 'it holds records');
+    assert(key !== undefined, 'n3 has records');
     cluster.machine('n3').disk.damage(SHARD_FOLDER, key, (record) => {
       record[record.length - 5]! ^= 1;
       return record;
@@ -318,7 +320,7 @@ describe('a copy that rots while nobody reads it', () => {
     const { health, alerts } = await cluster.run(cluster.at('n3').node.admin.status());
     const rotten = alerts.find(({ code }) => code === 'KV_ROTTEN_COPIES');
     expect(rotten).toMatchObject({ severity: 'bad', node: 'n3' });
-    expect(rotten?.message).toContain('met 1 rotten copy in its store within a day, 1 not healed');
+    expect(rotten?.message).toContain('found 1 corrupt record in the last day, 1 not healed');
     expect(health).toBe('DEGRADED');
   });
 });

@@ -5,7 +5,7 @@ import { utf8Decode, utf8Encode } from '../../../src/stdx/bytes.js';
 import { ChangingCluster, KEYS, MOVE_MS } from './changing-cluster.js';
 
 let cluster: ChangingCluster;
-/** What was last acknowledged of each key. */
+/** The last acknowledged value of each key. */
 let written: Map<string, string>;
 let steps: Set<string>;
 
@@ -15,7 +15,9 @@ beforeEach(async () => {
   steps = new Set();
 });
 
-/** One key after the other is read and written, on these nodes in turn, until the plan that runs is done. */
+/**
+ * Reads and writes the keys in sequence, rotating through the named nodes, until the plan finishes.
+ */
 async function work(...names: readonly string[]): Promise<number> {
   const { client } = cluster.client('c1');
   const endMs = cluster.scheduler.nowMs() + MOVE_MS;
@@ -42,7 +44,7 @@ async function expectAll(...names: readonly string[]): Promise<void> {
     for (const [key, value] of written) expect(await cluster.get(name, key, 'all')).toBe(value);
 }
 
-/** Stops the plan that runs in a step. */
+/** Pauses the running plan at `step`. */
 async function pauseIn(step: string): Promise<number> {
   await cluster.stepped('n1', step);
   const plan = cluster.view('n1').metadata.plan?.id ?? 0;
@@ -50,7 +52,7 @@ async function pauseIn(step: string): Promise<number> {
   return plan;
 }
 
-/** A key of which both nodes have a copy after the plan. */
+/** Finds a key that all the named nodes own after the plan. */
 function keyAfterwardsOn(...names: readonly string[]): string {
   const view = cluster.view('n1');
   const { members, namespaces } = view.metadata;
@@ -60,12 +62,12 @@ function keyAfterwardsOn(...names: readonly string[]): string {
       .flatMap((one) => view.ownersOf(one, tokenOf(utf8Encode(key))))
       .every(({ next }) => ids.every((id) => next.includes(id)));
   const key = KEYS.find(isOnAll);
-  assert(key !== undefined, 'there is one');
+  assert(key !== undefined, 'a matching key exists');
   return key;
 }
 
-describe('requests while the ring moves', () => {
-  it('all succeed and find what was last written, on every node and in every step, as a node joins and another leaves', async () => {
+describe('requests during a rebalance', () => {
+  it('succeed and see the latest write on every node in every step of a join and a leave', async () => {
     await cluster.join('n4');
     await cluster.order('n1', { action: 'commit' });
     expect(await work('n1', 'n2', 'n3', 'n4')).toBeGreaterThan(KEYS.length);
@@ -74,13 +76,13 @@ describe('requests while the ring moves', () => {
 
     steps.clear();
     await cluster.order('n1', { action: 'leave', node: 'n2' }, { commit: true });
-    // Its last requests end with the node that leaves; clients ask another one then.
+    // Skip the leaving node, because its last requests fail when it exits. Clients retry elsewhere.
     await work('n1', 'n3', 'n4');
     expect([...steps]).toContain('read-new');
     await expectAll('n1', 'n4');
   });
 
-  it('go on while the node that joins is dead, and it has what they wrote when it owns its ranges', async () => {
+  it('succeed while the joining node is down, and it has their writes once it owns its ranges', async () => {
     await cluster.join('n4');
     await cluster.order('n1', { action: 'commit' });
     const plan = await pauseIn('write-both');
@@ -98,14 +100,14 @@ describe('requests while the ring moves', () => {
     await expectAll('n2', 'n4');
   });
 
-  it('are refused with the owners that are missing, when too many of the new ones are', async () => {
+  it('fail and report the missing owners if too many new owners are down', async () => {
     await cluster.join('n4');
     await cluster.order('n1', { action: 'commit' });
     await pauseIn('write-both');
     const key = keyAfterwardsOn('n3', 'n4');
     await cluster.lose('n4');
     await cluster.lose('n3');
-    // Two of three old owners are there, and one of three new ones.
+    // Two of the three old owners are up, but only one of the three new owners.
     const refused = await cluster.failure(cluster.put('n1', key, 'v'));
     expect(refused.message).toMatch(
       /^unavailable: write needs 2 of 3 of the new owners, 1 is alive/,
@@ -113,7 +115,7 @@ describe('requests while the ring moves', () => {
     expect(await cluster.get('n1', key, 'one')).toBe(written.get(key));
   });
 
-  it('do not move data but by the plan: a paused one moves nothing', async () => {
+  it('move no data while the plan is paused', async () => {
     await cluster.join('n4');
     await cluster.order('n1', { action: 'commit' });
     await pauseIn('write-both');

@@ -28,18 +28,18 @@ async function get(
   operation: Omit<NodeOperation, 'kind'>,
 ): Promise<string | undefined> {
   const result = await cluster.execute(name, { ...operation, kind: 'get' });
-  assert(result.kind === 'read', 'a get is answered by a read');
+  assert(result.kind === 'read', 'a get returns a read result');
   return text(result);
 }
 
-/** The ids of the namespaces of which a disk has records. */
+/** Returns the ids of the namespaces that have records on a node's disk. */
 function onDisk(name: string): readonly number[] {
   const keys = cluster.machine(name).disk.keys(SHARD_FOLDER, DATA_KEYS);
   return [...new Set(keys.map((key) => decodeDataKey(key).namespace))];
 }
 
 describe('a new namespace', () => {
-  it('can be used on every node as soon as it was made, and has keys of its own', async () => {
+  it('is usable on every node immediately and has its own keys', async () => {
     const { behind } = await change('n1', { action: 'create', namespace: ORDERS });
     expect(behind).toEqual([]);
     await cluster.execute('n2', { kind: 'put', key: 'k', value: 'in default' });
@@ -48,7 +48,7 @@ describe('a new namespace', () => {
     expect(await get('n2', { key: 'k', namespace: 'orders' })).toBe('in orders');
   });
 
-  it('keeps as many copies as it was made with', async () => {
+  it('uses its own replication factor', async () => {
     await change('n1', { action: 'create', namespace: { ...ORDERS, replication: { dc1: 1 } } });
     await cluster.execute('n2', { kind: 'put', key: 'k', value: 'v', namespace: 'orders' });
     await cluster.execute('n2', { kind: 'put', key: 'k', value: 'v', level: 'all' });
@@ -57,7 +57,7 @@ describe('a new namespace', () => {
     expect(['n1', 'n2', 'n3'].filter((name) => onDisk(name).includes(1))).toHaveLength(3);
   });
 
-  it('has a default life and a default level, which can be altered', async () => {
+  it('has a default TTL and a default level that can be altered', async () => {
     await change('n1', {
       action: 'create',
       namespace: { ...ORDERS, defaultTtlMs: 30_000, defaultLevel: 'all' },
@@ -91,14 +91,14 @@ describe('a new namespace', () => {
     expect(await get('n3', { key: 'b', namespace: 'orders' })).toBe('v');
   });
 
-  it('is refused by every node under a name that it does not have', async () => {
+  it('is suggested when a request misspells its name', async () => {
     await change('n1', { action: 'create', namespace: ORDERS });
     const refused = await cluster.failure(get('n2', { key: 'k', namespace: 'order' }));
     expect(refused.code).toBe('KV_NAMESPACE_UNKNOWN');
     expect(refused.message).toContain('did you mean orders?');
   });
 
-  it('in a data centre that does not exist is refused as that also while a node is about to leave', async () => {
+  it('is rejected for an unknown data centre, even while a leave is staged', async () => {
     await cluster.execute('n1', { kind: 'put', key: 'k', value: 'v' });
     const leave = { action: 'leave', node: 'n3' } as const;
     const order = { change: leave, checks: 'skip', commit: false, dryRun: false } as const;
@@ -106,10 +106,10 @@ describe('a new namespace', () => {
     const namespace = { ...ORDERS, replication: { dc9: 3 } };
     const refused = await cluster.failure(change('n1', { action: 'create', namespace }));
     expect(refused.code).toBe('KV_USAGE');
-    expect(refused.message).toContain('names the data centre dc9: there is dc1');
+    expect(refused.message).toContain('names an unknown data centre, dc9: the cluster has dc1');
   });
 
-  it('with fewer copies than others is what the verdict on the cluster goes by where it is off worst', async () => {
+  it('with fewer replicas determines cluster health when it is the worst affected', async () => {
     await change('n1', { action: 'create', namespace: { ...ORDERS, replication: { dc1: 1 } } });
     cluster.kill('n3');
     await cluster.until(() => cluster.sees('n1', 'n3') === 'down');
@@ -121,14 +121,14 @@ describe('a new namespace', () => {
     });
   });
 
-  it('names the nodes that have not heard of it', async () => {
+  it('reports the nodes that have not applied it yet', async () => {
     cluster.kill('n3');
     const { behind } = await change('n1', { action: 'create', namespace: ORDERS });
     expect(behind).toEqual(['n3']);
   });
 });
 
-describe('a namespace that is dropped', () => {
+describe('a dropped namespace', () => {
   beforeEach(async () => {
     await change('n1', { action: 'create', namespace: ORDERS });
     for (let i = 0; i < 300; i++)
@@ -142,7 +142,7 @@ describe('a namespace that is dropped', () => {
     await cluster.execute('n1', { kind: 'put', key: 'k', value: 'kept', level: 'all' });
   });
 
-  it('cannot be read any more, and its bytes go on all nodes, without those of others', async () => {
+  it('becomes unreadable, and all nodes delete its data and no other', async () => {
     await change('n2', { action: 'drop', name: 'orders' });
     const refused = await cluster.failure(get('n3', { key: 'k1', namespace: 'orders' }));
     expect(refused.code).toBe('KV_NAMESPACE_UNKNOWN');
@@ -150,7 +150,7 @@ describe('a namespace that is dropped', () => {
     expect(await get('n3', { key: 'k' })).toBe('kept');
   });
 
-  it('is empty when it is made again, though a node was away and has the old bytes', async () => {
+  it('is empty when recreated, even if a node was down and still has the old data', async () => {
     cluster.kill('n3');
     await change('n1', { action: 'drop', name: 'orders' });
     await change('n1', { action: 'create', namespace: ORDERS });
@@ -164,7 +164,7 @@ describe('a namespace that is dropped', () => {
     expect(onDisk('n1')).toEqual([1]);
   });
 
-  it('leaves no difference between the grid and the records', async () => {
+  it('leaves the hash tree consistent with the records', async () => {
     await change('n2', { action: 'drop', name: 'orders' });
     await cluster.until(() => ['n1', 'n2', 'n3'].every((name) => onDisk(name).length === 1));
     const { upkeep } = cluster.at('n1').node.admin;

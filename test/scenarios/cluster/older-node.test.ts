@@ -4,7 +4,8 @@ import { peerAddressOf } from '../../../src/sim/sim-machine.js';
 import { ChangingCluster, KEYS } from './changing-cluster.js';
 import { olderNodes, VERSION_1, type Known } from './older-node.js';
 
-const UPGRADE = 'n4 runs an older version of kv that does not know this: upgrade it first';
+const UPGRADE =
+  'n4 runs an older version of kv that does not support this change: upgrade it first';
 
 let cluster: ChangingCluster;
 let versions: Map<string, Known>;
@@ -21,8 +22,8 @@ async function letIn(name: string): Promise<void> {
   await cluster.planEnds();
 }
 
-describe('a node of the version before', () => {
-  it('joins a cluster that holds data, serves beside newer ones, and leaves', async () => {
+describe('a node that runs the previous version', () => {
+  it('joins a cluster with data, serves alongside newer nodes, and leaves', async () => {
     await letIn('n4');
     const own = cluster.keyWhere('n1', (replicas) => replicas.includes('n4'));
     await cluster.put('n4', own, 'by the older one');
@@ -36,7 +37,7 @@ describe('a node of the version before', () => {
     expect(cluster.members('n1')).toContain('n4 removed');
   });
 
-  it('is not brought what it cannot read: whoever asks for that is told to upgrade it', async () => {
+  it('blocks changes that it cannot read until it is upgraded', async () => {
     await letIn('n4');
     const epoch = cluster.epoch('n1');
     const token = cluster.view('n1').metadata.members[0]!.tokens[0]!;
@@ -60,7 +61,7 @@ describe('a node of the version before', () => {
     await cluster.until(() => cluster.epoch('n4') === epoch + 1);
   });
 
-  it('has a plan wait for a node that joins and is down without a pause, which it could not read', async () => {
+  it('makes a plan wait for a dead joining node without a pause entry that it cannot read', async () => {
     await letIn('n4');
     await cluster.join('n5');
     await cluster.order('n1', { action: 'commit' });
@@ -72,7 +73,7 @@ describe('a node of the version before', () => {
     expect(cluster.members('n4')).toContain('n5 normal');
   });
 
-  it('is not asked to recover the log, of which it knows nothing', async () => {
+  it('blocks voter recovery, which it does not support', async () => {
     await letIn('n4');
     const { voters, members } = cluster.view('n1').metadata;
     const others = members.filter(({ name }) => name !== 'n1' && name !== 'n4');
@@ -82,18 +83,18 @@ describe('a node of the version before', () => {
     expect(await cluster.refusal('n1', recover, { dryRun: true })).toBe(UPGRADE);
   });
 
-  it('is refused where the log has what it cannot read', async () => {
+  it('cannot join if the log has entries in a newer format', async () => {
     await cluster.order('n1', { action: 'maintain', node: 'n2' });
     const clusterId = cluster.at('n1').node.clusterId();
     const join = { kind: 'join', clusterId, seeds: [peerAddressOf('n1')] } as const;
     const refusal = await cluster.failure(cluster.start('n4', join));
     expect(refusal.code).toBe('KV_FORMAT_UNKNOWN');
-    expect(refusal.message).toMatch(/has format 4, and n4 knows 3: upgrade n4$/);
+    expect(refusal.message).toMatch(/has format 4, but n4 supports 3: upgrade n4$/);
   });
 });
 
-describe('a member that is older than plans', () => {
-  it('keeps others from joining, which it could not read of, until it is upgraded', async () => {
+describe('a member too old to support plans', () => {
+  it('blocks joins until it is upgraded', async () => {
     const [old, clusterId] = ['n3', cluster.at('n1').node.clusterId()];
     cluster.kill(old);
     versions.set(old, { ...VERSION_1, format: 2 });
@@ -103,9 +104,9 @@ describe('a member that is older than plans', () => {
     const newcomer = cluster.launch('n5', join);
     await cluster.scheduler.advance(20_000);
     expect(newcomer.isUp()).toBe(false);
-    const told = newcomer.machine.log.lines.filter(({ message }) => message.startsWith('waits'));
+    const told = newcomer.machine.log.lines.filter(({ message }) => message.startsWith('waiting'));
     expect(told.map(({ message }) => message)).toEqual([
-      'waits to join: n3 runs an older version of kv that does not know this: upgrade it first',
+      'waiting to join: n3 runs an older version of kv that does not support this change: upgrade it first',
     ]);
     cluster.kill(old);
     versions.delete(old);

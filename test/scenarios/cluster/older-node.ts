@@ -6,13 +6,15 @@ import type { NodeEnv } from '../../../src/env/env.js';
 import type { PeerHandler, PeerLink, Transport } from '../../../src/env/transport.js';
 import type { ClusterObserver } from '../../../src/sim/sim-cluster.js';
 
-/** What a node of an earlier version says that it knows. */
+/** The wire versions and metadata format that an older node advertises. */
 export type Known = Pick<Hello, 'wireMin' | 'wireMax' | 'format'>;
 
-/** The version before: the one that test/fixtures/wire-1 was recorded from. */
+/** The previous version, from which test/fixtures/wire-1 was recorded. */
 export const VERSION_1: Known = { wireMin: 1, wireMax: 1, format: 3 };
 
-/** Lets the named nodes start as those of an earlier version: they introduce themselves so, and cannot read metadata that is newer. */
+/**
+ * Makes the named nodes act as an older version. They advertise it and cannot read newer metadata.
+ */
 export function olderNodes(versions: ReadonlyMap<string, Known>): ClusterObserver {
   return {
     launched: ({ machine }, env) => {
@@ -79,7 +81,7 @@ function olderLink(link: PeerLink, known: Known): PeerLink {
   };
 }
 
-/** The fields that version 1 does not write, and passes over. */
+/** Strips the fields that version 1 neither writes nor reads. */
 function withoutNews(request: MetaRequest): MetaRequest {
   if (!('history' in request) && !('recovery' in request)) return request;
   const { history: _, ...rest } = request;
@@ -88,9 +90,12 @@ function withoutNews(request: MetaRequest): MetaRequest {
   return older;
 }
 
-/** As its decoder refuses what it does not know. @throws KvError KV_FORMAT_UNKNOWN */
+/**
+ * Rejects newer formats, as the older decoder does.
+ * @throws KvError KV_FORMAT_UNKNOWN
+ */
 function read(entries: readonly MetadataEntry[], { format }: Known, snapshot = 1): void {
   const newest = Math.max(snapshot, ...entries.map(({ change }) => formatOf(change)));
   if (newest > format)
-    throw new KvError('KV_FORMAT_UNKNOWN', `format ${newest}, and this version knows ${format}`);
+    throw new KvError('KV_FORMAT_UNKNOWN', `format ${newest}, but this version supports ${format}`);
 }

@@ -7,7 +7,7 @@ import { BootedCluster } from './booted-cluster.js';
 const VALUE_BYTES = 1024 * 1024;
 const COUNT = 64;
 
-/** Many large writes at once, all coordinated by n1; what became of each. */
+/** Sends many large concurrent writes through n1 and returns their outcomes. */
 async function flood(
   cluster: BootedCluster,
   count: number,
@@ -38,8 +38,8 @@ async function flood(
   return { acked, errors };
 }
 
-describe('a node that is asked for more than it can hold', () => {
-  it('refuses the excess at once and whole, keeps what it acknowledged, and serves again', async () => {
+describe('an overloaded node', () => {
+  it('rejects excess writes immediately without applying them, keeps acknowledged ones, and recovers', async () => {
     const cluster = await BootedCluster.of(3, 31);
     await cluster.execute('n1', { kind: 'put', key: 'first', value: 'v' });
     cluster.diskDelayMs = (_machine, step) => (step === 'sync' ? 100 : 0);
@@ -47,7 +47,7 @@ describe('a node that is asked for more than it can hold', () => {
     const startMs = cluster.scheduler.nowMs();
     const { acked, errors } = await flood(cluster, COUNT);
     const refused = errors.filter((error) => error.code === 'KV_OVERLOADED');
-    // More than the clients' share of the node was asked for; what is beyond it was never begun.
+    // Writes beyond the client queue limit are never started.
     expect(refused.length).toBeGreaterThanOrEqual(COUNT - LIMITS.clientQueueBytes / VALUE_BYTES);
     expect(refused.every((error) => error.outcome === 'not_applied')).toBe(true);
     expect(acked.length).toBeGreaterThan(0);

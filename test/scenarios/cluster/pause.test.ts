@@ -2,8 +2,8 @@ import { describe, expect, it } from 'vitest';
 import { utf8Encode } from '../../../src/stdx/bytes.js';
 import { BootedCluster } from './booted-cluster.js';
 
-describe('a node of a whole cluster that stands still', () => {
-  it('for 4.9 s under load is down for nobody, and no quorum operation fails', async () => {
+describe('a node that pauses under load', () => {
+  it('for 4.9 s is never marked down, and no quorum operation fails', async () => {
     const cluster = await BootedCluster.of(3, 21);
     const { client } = cluster.client('c1');
     const key = utf8Encode('k');
@@ -20,7 +20,7 @@ describe('a node of a whole cluster that stands still', () => {
       await cluster.scheduler.advance(20);
     }
     process.resume();
-    // The first operations that went to it wait for their deadline; those after them go to the others.
+    // The first operations sent to the paused node time out. Later ones go to other nodes.
     expect(operations).toBeGreaterThan(75);
     await cluster.scheduler.advance(10_000);
     for (const { node } of cluster.running()) {

@@ -23,7 +23,7 @@ function killAll(cluster: BootedCluster): void {
 const allUp = (cluster: BootedCluster) => (): boolean =>
   NAMES.every((one) => NAMES.every((other) => cluster.sees(one, other) === 'up'));
 
-/** Everything that the nodes said of refusals. */
+/** Returns the refusal events of all running nodes. */
 const refusals = (cluster: BootedCluster): readonly string[] =>
   cluster
     .running()
@@ -31,8 +31,8 @@ const refusals = (cluster: BootedCluster): readonly string[] =>
     .map(({ message }) => message)
     .filter((message) => message.includes('refused'));
 
-describe('an old image of the disk of a node, put back while no node runs', () => {
-  it('is refused by those who remember more of it, though they have restarted', async () => {
+describe('an old disk image restored while the cluster is down', () => {
+  it('is refused by peers that saw a newer state before their restart', async () => {
     const cluster = await BootedCluster.of(3);
     await write(cluster, 'old');
     const image = cluster.machine('n3').disk.copy();
@@ -48,7 +48,7 @@ describe('an old image of the disk of a node, put back while no node runs', () =
     expect(await read(cluster)).toBe('new');
   });
 
-  it('is refused also when it runs for a while before the others start, and writes meanwhile', async () => {
+  it('is refused even if it runs and writes before its peers start', async () => {
     const cluster = await BootedCluster.of(3);
     const image = cluster.machine('n3').disk.copy();
     await write(cluster, 'new', 5);
@@ -66,7 +66,7 @@ describe('an old image of the disk of a node, put back while no node runs', () =
     expect(await read(cluster)).toBe('new');
   });
 
-  it('is refused also when all stopped in good order right after the last write', async () => {
+  it('is refused even if all nodes shut down cleanly right after the last write', async () => {
     const cluster = await BootedCluster.of(3);
     await write(cluster, 'old');
     const image = cluster.machine('n3').disk.copy();
@@ -79,7 +79,7 @@ describe('an old image of the disk of a node, put back while no node runs', () =
     expect((await cluster.startRefused('n3')).code).toBe('KV_ROLLED_BACK');
   });
 
-  it('is told from the disk that counted the same boot: it is a clone of it', async () => {
+  it('is refused as a clone if it reuses the latest boot number', async () => {
     const cluster = await BootedCluster.of(3);
     cluster.kill('n3');
     const image = cluster.machine('n3').disk.copy();
@@ -94,7 +94,7 @@ describe('an old image of the disk of a node, put back while no node runs', () =
     expect((await cluster.startRefused('n3')).code).toBe('KV_CLONE');
   });
 
-  it('that was started as often as the disk is refused for the sequence that it lacks, or the boot', async () => {
+  it('is refused as rolled back if it is several boots behind', async () => {
     const cluster = await BootedCluster.of(3);
     const image = cluster.machine('n3').disk.copy();
     for (let i = 0; i < 2; i++) {
@@ -111,8 +111,8 @@ describe('an old image of the disk of a node, put back while no node runs', () =
   });
 });
 
-describe('the proper disk of a node', () => {
-  it('comes back fine, however often all nodes are killed together, at any moment', async () => {
+describe('a node with its current disk', () => {
+  it('is always admitted after all nodes crash together', async () => {
     const cluster = await BootedCluster.of(3);
     for (let round = 0; round < 12; round++) {
       await write(cluster, `v${round}`, 3);
@@ -125,7 +125,7 @@ describe('the proper disk of a node', () => {
     }
   });
 
-  it('comes back fine after all have stopped in good order', async () => {
+  it('is admitted after all nodes shut down cleanly', async () => {
     const cluster = await BootedCluster.of(3);
     for (let round = 0; round < 3; round++) {
       await write(cluster, `v${round}`, 3);
@@ -138,8 +138,8 @@ describe('the proper disk of a node', () => {
   });
 });
 
-describe('what a node remembers of others', () => {
-  it('is as good as never known once it is lost', async () => {
+describe('peer boot records', () => {
+  it('can be lost without preventing a restart', async () => {
     const cluster = await BootedCluster.of(3);
     await write(cluster, 'v');
     await cluster.scheduler.advance(10_000);
@@ -155,7 +155,7 @@ describe('what a node remembers of others', () => {
     expect(await read(cluster)).toBe('v');
   });
 
-  it('that cannot be written stops the node from serving, and says why', async () => {
+  it('stop the node from serving, with a reason, if they cannot be written', async () => {
     const cluster = await BootedCluster.of(3);
     await write(cluster, 'v');
     await cluster.scheduler.advance(10_000);
@@ -165,6 +165,6 @@ describe('what a node remembers of others', () => {
     const { readiness } = cluster.at('n1').node;
     await cluster.until(() => readiness.failure() !== undefined, 5_000);
     expect(readiness.failure()).toMatchObject({ code: 'KV_STORE_FAILED' });
-    expect(readiness.failure()?.message).toContain('other nodes');
+    expect(readiness.failure()?.message).toContain('peer boot records');
   });
 });

@@ -7,36 +7,39 @@ import { assert } from '../../../src/stdx/assert.js';
 import { ChangingCluster, KEYS, MOVE_MS } from './changing-cluster.js';
 import { firstValueOf, SteadyClient } from './steady-client.js';
 
-/** A change of the ring that is tried again and again, with a crash at another moment each time. */
+/** A ring change that is run repeatedly, with a different crash point each time. */
 export interface CrashedPlan {
   readonly name: string;
-  /** Nodes that the cluster has before, and one that joins it if it is named. */
+  /** The initial node count, excluding `joiner`. */
   readonly nodes: number;
   readonly joiner?: string;
   readonly change: TopologyChange;
-  /** What the members are in the end. */
+  /** The expected members after the plan. */
   readonly members: readonly string[];
 }
 
-/** Few vnodes make a run cheap. What is repaired besides the plan is no part of it. */
+/** Few vnodes keep runs cheap. A long cycle keeps background repair out of them. */
 const OPTIONS = { vnodes: 4, repairCycleMs: 86_400_000 };
-/** Virtual time within which a cluster is made. */
+/** The virtual-time limit for preparing a cluster. */
 const PREPARED_MS = 60_000;
-/** Virtual time in which a new cluster has repaired all ranges. */
+/** The virtual time that a new cluster needs to repair all ranges. */
 const REPAIRED_MS = 20_000;
-/** How long all nodes are down after writes that one has missed. */
+/** How long all nodes stay down after one has missed writes. */
 const DOWN_MS = 5_000;
 /**
- * What the disks take for each step, in ms, so that a node can crash while it waits for them. Reads take none: they would cost a third more, and split hardly
- * any event in which a node acts.
+ * Disk latencies, so that a node can crash while it waits for its disk. Reads are instant: delaying
+ * them would cost a third more and add almost no crash points.
  */
 const DISK_MS = { read: 0, write: 0.1, sync: 0.1, file: 0.1 };
-/** How often it is looked whether something has come about that costs much to look for. */
+/** The polling interval for expensive conditions. */
 const LOOK_MS = 500;
 
 const prepared = new Map<CrashedPlan, Promise<ReadonlyMap<string, MemoryDisk>>>();
 
-/** The disks of a cluster before the plan: to start it from them costs a fifth of making it anew. */
+/**
+ * Returns the cached disks of a cluster before the plan. Starting from them costs a fifth of
+ * building a new cluster.
+ */
 function disksFor(plan: CrashedPlan): Promise<ReadonlyMap<string, MemoryDisk>> {
   const known = prepared.get(plan) ?? prepare(plan);
   prepared.set(plan, known);
@@ -47,7 +50,7 @@ async function prepare({ nodes, joiner }: CrashedPlan): Promise<ReadonlyMap<stri
   const cluster = await ChangingCluster.of(nodes, 5, (fresh) => {
     fresh.startOptions = OPTIONS;
   });
-  // What was never repaired is repaired first; the next time is a day later.
+  // Let the initial repair finish. The next one is a day later.
   await cluster.scheduler.advance(REPAIRED_MS);
   const names = cluster.running().map(({ machine }) => machine.name);
   for (const [i, name] of names.entries()) {
@@ -55,14 +58,15 @@ async function prepare({ nodes, joiner }: CrashedPlan): Promise<ReadonlyMap<stri
     await writeWithout(cluster, name, keys);
   }
   if (joiner !== undefined) await cluster.join(joiner);
-  assert(cluster.scheduler.nowMs() < PREPARED_MS, 'a cluster is soon made');
+  assert(cluster.scheduler.nowMs() < PREPARED_MS, 'the cluster is prepared in time');
   for (const { machine } of cluster.running()) cluster.kill(machine.name);
   return new Map(cluster.machines().map(({ name, disk }) => [name, disk]));
 }
 
 /**
- * Overwrites keys while one node hears nothing, and ends all nodes before anybody notes that: no more copies are left than the
- * acknowledgements promise, and whatever copies an owner that has none, or takes one too few along, loses a write.
+ * Overwrites keys while one node is isolated, then kills all nodes before they notice the missed
+ * writes. Only a bare quorum has each write, so a plan loses it by copying from the wrong owner or
+ * from too few.
  */
 async function writeWithout(
   cluster: ChangingCluster,
@@ -71,18 +75,21 @@ async function writeWithout(
 ): Promise<void> {
   const names = cluster.running().map(({ machine }) => machine.name);
   const coordinator = names.find((name) => name !== deaf);
-  assert(coordinator !== undefined, 'it is not alone');
+  assert(coordinator !== undefined, 'another node is running');
   cluster.isolate(deaf);
   for (const key of keys) await cluster.put(coordinator, key, firstValueOf(key));
   for (const name of names) cluster.kill(name);
   cluster.network.healAll();
-  // Each start reserves some seconds of stamps ahead of the clock.
+  // Each start reserves a few seconds of timestamps ahead of the clock.
   await cluster.scheduler.advance(DOWN_MS);
   for (const name of names) cluster.launch(name);
   await cluster.until(() => cluster.isSettled(names.length));
 }
 
-/** A cluster under a light load from the moment at which a plan is ordered. The same plan and victim give the same run, event by event. */
+/**
+ * A cluster that runs a plan under light load. The same plan and victim always produce the same
+ * events.
+ */
 export class PlannedRun {
   readonly cluster: ChangingCluster;
   readonly #client: SteadyClient;
@@ -104,7 +111,7 @@ export class PlannedRun {
   static async of(plan: CrashedPlan, victim: string): Promise<PlannedRun> {
     const disks = await disksFor(plan);
     const cluster = new ChangingCluster(new Scheduler(eachTurn), 5);
-    // The disks are of a time that was later than the beginning.
+    // Advance past the time at which the disks were written.
     await cluster.scheduler.advance(PREPARED_MS);
     cluster.startOptions = OPTIONS;
     for (const [name, disk] of disks) cluster.addMachine(name, disk.copy());
@@ -114,26 +121,26 @@ export class PlannedRun {
     return new PlannedRun(cluster, plan, victim);
   }
 
-  /** Orders the change, and lets the client work; no event runs yet. */
+  /** Submits the change and starts the client, without running any events. */
   begin(): void {
     this.#firstEvent = this.cluster.scheduler.executed();
     this.#client.start();
     this.#giveOrder();
   }
 
-  /** Events since the order. */
+  /** Returns the number of events since the change was submitted. */
   events(): number {
     return this.cluster.scheduler.executed() - this.#firstEvent;
   }
 
-  /** The plan was begun, and nobody who runs knows of it any more. */
+  /** Whether the plan started and every running node has seen it finish. */
   isPlanDone(): boolean {
     const nodes = this.cluster.running().map(({ node }) => node);
     const isDone = nodes.every(({ metadata }) => metadata.current()?.metadata.plan === undefined);
     return this.#order === 'accepted' && isDone;
   }
 
-  /** Nobody who runs holds records of others. */
+  /** Whether all running nodes have deleted their unowned records. */
   isClean(): boolean {
     return this.cluster.running().every(({ machine: { name } }) => {
       const isOwn = (key: string): boolean =>
@@ -142,7 +149,10 @@ export class PlannedRun {
     });
   }
 
-  /** Lets time pass. The client rests once the plan is done: nothing moves any more, and it is most of the work. */
+  /**
+   * Advances time. Suspends the client once the plan is done, because no data moves and the client
+   * dominates the cost.
+   */
   async pass(durationMs: number): Promise<void> {
     const { scheduler } = this.cluster;
     const endMs = scheduler.nowMs() + durationMs;
@@ -151,13 +161,15 @@ export class PlannedRun {
     this.#client.start();
   }
 
-  /** Starts the victim again; one that was removed meanwhile ends by itself. */
+  /** Restarts the victim. It exits again if it has been removed. */
   async restart(): Promise<void> {
     const run = this.cluster.launch(this.#victim);
     await this.cluster.until(() => run.isUp() || run.ended() !== undefined);
   }
 
-  /** What is wrong in the end; undefined when the plan has ended as it should, with all data. */
+  /**
+   * Finishes the run. Returns the problem, or undefined if the plan completed without data loss.
+   */
   async problem(): Promise<string | undefined> {
     const { cluster } = this;
     await this.#orderIsAccepted();
@@ -170,19 +182,22 @@ export class PlannedRun {
     const staying = members.filter((member) => member.endsWith('normal')).length;
     const endMs = cluster.scheduler.nowMs() + MOVE_MS;
     while (cluster.running().length !== staying || !this.isClean()) {
-      if (cluster.scheduler.nowMs() >= endMs) return 'a node keeps what it has lost';
+      if (cluster.scheduler.nowMs() >= endMs) return 'a node still has unowned data';
       await cluster.scheduler.advance(LOOK_MS);
     }
     return undefined;
   }
 
-  /** A crash may take the order with it, or the answer: it is given again until the plan runs, or has ended. */
+  /**
+   * Resubmits the change until the plan is running or done, because a crash may lose the request or
+   * its response.
+   */
   async #orderIsAccepted(): Promise<void> {
     const { cluster } = this;
     const endMs = cluster.scheduler.nowMs() + MOVE_MS;
     await cluster.until(() => this.#order !== 'under way');
     while (this.#order === 'failed' && !this.#hasBegun()) {
-      assert(cluster.scheduler.nowMs() < endMs, 'an order is accepted once all nodes are there');
+      assert(cluster.scheduler.nowMs() < endMs, 'the change is accepted once all nodes are up');
       await cluster.scheduler.advance(LOOK_MS);
       this.#giveOrder();
       await cluster.until(() => this.#order !== 'under way');

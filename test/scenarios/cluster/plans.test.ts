@@ -10,7 +10,10 @@ beforeEach(async () => {
   cluster = await ChangingCluster.of(3, 5);
 });
 
-/** A plan that lets n4 in, which dies while it is given its ranges; the number of the plan once that has been noticed. */
+/**
+ * Starts a join of n4 and kills it during the transfer. Returns the plan id once the plan has
+ * paused.
+ */
 async function plannedWithoutJoiner(): Promise<number> {
   await cluster.join('n4');
   await cluster.order('n1', { action: 'commit' });
@@ -25,7 +28,7 @@ async function expectAll(name: string, level = 'all'): Promise<void> {
 }
 
 describe('a plan', () => {
-  it('is remembered after its end, with how it ended', async () => {
+  it('is recorded with its outcome after it finishes', async () => {
     await cluster.join('n4');
     const { plan } = await cluster.order('n1', { action: 'commit' });
     const id = plan?.id ?? 0;
@@ -52,7 +55,7 @@ describe('a plan', () => {
     await expectAll('n2');
   });
 
-  it('moves as slowly as it is told, and faster as soon as that is told', async () => {
+  it('obeys the stream limit and speeds up when it is lifted', async () => {
     for (const key of KEYS) await cluster.put('n1', `large ${key}`, 'v'.repeat(16_384));
     const least = LIMITS.planLeastBytesPerSecond;
     const told = await cluster.order('n2', { action: 'limit', bytesPerSecond: least });
@@ -71,11 +74,11 @@ describe('a plan', () => {
     await cluster.planEnds();
     await expectAll('n4');
     expect(await cluster.refusal('n1', { action: 'limit', bytesPerSecond: 1_000 })).toBe(
-      'records are moved at 64 KiB/s to 16 GiB/s, not at 1000 B/s',
+      'the stream limit must be 64 KiB/s to 16 GiB/s, not 1000 B/s',
     );
   });
 
-  it('waits for a node that is to join and is down, and goes on by itself when that is back', async () => {
+  it('pauses while the joining node is down and resumes automatically', async () => {
     const id = await plannedWithoutJoiner();
     const job = `p-${id}`;
     const { alerts, plan } = await cluster.run(cluster.at('n2').node.admin.status());
@@ -84,18 +87,18 @@ describe('a plan', () => {
       severity: 'warn',
       code: 'KV_PLAN_PAUSED',
       node: undefined,
-      message: `plan ${job} (n4 joins) waits until n4, which joins, is up again`,
+      message: `plan ${job} (n4 joins) is paused until joining node n4 is up again`,
       hints: ['kv node show n4', `kv job show ${job}`],
     });
     expect(await cluster.refusal('n3', { action: 'resume', plan: id })).toBe(
-      `n4 joins and is down: ${job} goes on by itself when it is back`,
+      `n4 is joining but is down: ${job} resumes automatically when it is back`,
     );
     await cluster.start('n4');
     await cluster.planEnds();
     await expectAll('n4');
   });
 
-  it('can be given up while the node that is to join is down', async () => {
+  it('can be cancelled while the joining node is down', async () => {
     const id = await plannedWithoutJoiner();
     await cluster.order('n2', { action: 'cancel', plan: id });
     await cluster.planEnds();
@@ -103,7 +106,7 @@ describe('a plan', () => {
     await expectAll('n1');
   });
 
-  it('that somebody pauses while it waits for a node does not go on when that is back', async () => {
+  it('stays paused when the joining node returns if an operator also paused it', async () => {
     const id = await plannedWithoutJoiner();
     await cluster.order('n1', { action: 'pause', plan: id });
     await cluster.order('n2', { action: 'pause', plan: id });
@@ -116,7 +119,7 @@ describe('a plan', () => {
     await cluster.planEnds();
   });
 
-  it('that does not come on for long is an alert, with what it waits for', async () => {
+  it('raises an alert that names the cause when it stalls', async () => {
     await cluster.join('n4');
     await cluster.order('n1', { action: 'commit' });
     await cluster.stepped('n1', 'write-both');
@@ -125,9 +128,9 @@ describe('a plan', () => {
     const { alerts } = await cluster.run(cluster.at('n1').node.admin.status());
     const stalled = alerts.find(({ code }) => code === 'KV_PLAN_STALLED');
     expect(stalled?.message).toMatch(
-      /^plan p-\d+ \(n4 joins\) has not come on for 5m.*; it waits for n4: .*\bn2\b/,
+      /^plan p-\d+ \(n4 joins\) has made no progress for 5m.*; waiting for n4: .*\bn2\b/,
     );
-    // Who is named is who is away, and not the address of its last connection.
+    // The alert identifies the missing node by name, not by its last address.
     expect(stalled?.message).not.toMatch(/\d+\.\d+\.\d+\.\d+:/);
     await cluster.start('n2');
     await cluster.start('n3');
@@ -137,26 +140,26 @@ describe('a plan', () => {
     await expectAll('n4');
   });
 
-  it('is the only one', async () => {
+  it('blocks other plans while it runs', async () => {
     await cluster.join('n4');
     await cluster.order('n1', { action: 'commit' });
     expect(await cluster.refusal('n2', { action: 'leave', node: 'n1' })).toMatch(
-      /^plan p-\d+ is under way, and there is one at a time$/,
+      /^plan p-\d+ is running, and only one can run at a time$/,
     );
   });
 
-  it('is shown and not begun by a dry run', async () => {
+  it('is previewed but not started by a dry run', async () => {
     await cluster.join('n4');
     const seen = await cluster.order('n1', { action: 'commit' }, { dryRun: true });
-    // A disk in memory does not say how much room it has.
+    // An in-memory disk does not report its free space.
     expect(seen.preview?.checks.filter(({ passed }) => !passed)).toMatchObject([
-      { message: 'n4 did not say how much room it has' },
+      { message: 'n4 did not report free disk space' },
     ]);
     expect(seen.preview?.movedBytes).toBeGreaterThan(0);
     expect(cluster.view('n1').metadata.plan).toBeUndefined();
   });
 
-  it('goes on after the death of whoever drives it, and of the node that joins', async () => {
+  it('continues after its driver and the joining node crash', async () => {
     await cluster.join('n4');
     await cluster.order('n1', { action: 'commit' });
     await cluster.stepped('n1', 'write-both');
@@ -173,8 +176,11 @@ describe('a plan', () => {
   });
 });
 
-describe('the checks of a plan', () => {
-  /** What is said of a change that is only tried: the checks that fail, and what holds it back. */
+describe('plan checks', () => {
+  /**
+   * Dry-runs a change and expects no blockers. Returns all checks and the messages of the failed
+   * ones.
+   */
   async function told(change: TopologyChange): Promise<{
     readonly found: readonly PlanCheck[];
     readonly warned: readonly string[];
@@ -185,19 +191,19 @@ describe('the checks of a plan', () => {
     return { found, warned: found.flatMap(({ passed, message }) => (passed ? [] : [message])) };
   }
 
-  it('say of a dead node that somebody works on it, and that the others are up', async () => {
+  it('warn that a dead node is in maintenance, and confirm that the others are up', async () => {
     await cluster.order('n1', { action: 'maintain', node: 'n2' });
     await cluster.lose('n2');
     const { found, warned } = await told({ action: 'remove', node: 'n2' });
-    expect(warned).toContain('n2 is in maintenance: somebody works on it, and may want it back');
+    expect(warned).toContain('n2 is in maintenance: an operator may intend to bring it back');
     const up = found.find(({ name }) => name === 'up');
     expect(up).toMatchObject({ passed: true, message: 'all other nodes are up' });
   });
 
-  it('say that there are nodes for fewer copies than are asked for', async () => {
+  it('warn if the replication factor exceeds the node count', async () => {
     const change = { action: 'replicate', namespace: 'default', replication: { dc1: 9 } } as const;
     const { found, warned } = await told(change);
-    expect(warned).toEqual(['default will have 3 of 9 copies in dc1 until there are more nodes']);
+    expect(warned).toEqual(['default will have 3 of 9 replicas in dc1 until more nodes join']);
     expect(blockersOf(found, 'strict')).toEqual([]);
   });
 });

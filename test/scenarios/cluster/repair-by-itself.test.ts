@@ -9,7 +9,7 @@ import { BootedCluster } from './booted-cluster.js';
 
 const NAMES = ['n1', 'n2', 'n3'];
 
-/** The records of each disk, whole. */
+/** Serialises all records on each disk for comparison. */
 function disks(cluster: BootedCluster): readonly string[] {
   return NAMES.map((name) => {
     const { disk } = cluster.machine(name);
@@ -31,7 +31,7 @@ afterEach(() => {
 });
 
 describe('three nodes without hints', () => {
-  it('become equal after one was away, soon after it is back, and nobody has read', async () => {
+  it('converge without reads soon after a stopped node returns', async () => {
     keepNoHints();
     const cluster = await BootedCluster.of(3, 41);
     await cluster.execute('n1', { kind: 'put', key: 'before', value: 'v' });
@@ -52,8 +52,8 @@ describe('three nodes without hints', () => {
 
   it.each([
     ['has a full disk', (disk: MemoryDisk) => disk.setFreeBytes(1_000)],
-    ['can write nothing any more', (disk: MemoryDisk) => disk.failWrites(SHARD_FOLDER)],
-  ])('two of them become equal while the third is up and %s', async (_, hurt) => {
+    ['fails all writes', (disk: MemoryDisk) => disk.failWrites(SHARD_FOLDER)],
+  ])('repair two replicas while the third is up but %s', async (_, hurt) => {
     keepNoHints();
     const cluster = await BootedCluster.of(3, 42);
     await cluster.execute('n1', { kind: 'put', key: 'before', value: 'v', level: 'all' });

@@ -38,14 +38,14 @@ function askNode(
 
 async function job(name: string, id: string): Promise<RepairJobView> {
   const [found] = (await askNode(name, { action: 'jobs', job: id })).jobs;
-  if (found === undefined) throw new Error('the job is gone');
+  if (found === undefined) throw new Error('job not found');
   return found;
 }
 
-/** Begins a repair, and lets it come to its end. */
+/** Starts a repair and waits for it to finish. */
 async function repaired(name: string, scope: RepairScope = {}): Promise<RepairJobView> {
   const [begun] = (await ask(name, { action: 'start', scope })).jobs;
-  if (begun === undefined) throw new Error('nothing began');
+  if (begun === undefined) throw new Error('no job started');
   let last = begun;
   for (let i = 0; i < 600 && last.state === 'running'; i++) {
     await cluster.scheduler.advance(500);
@@ -65,8 +65,8 @@ async function heldBy(name: string, key: string): Promise<string | undefined> {
   return result.kind === 'read' ? text(result) : undefined;
 }
 
-describe('a repair that was asked for', () => {
-  it('goes over every range of the cluster, also those that its driver does not own', async () => {
+describe('a repair job', () => {
+  it('covers every range, including those that its driver does not own', async () => {
     const { plan } = await ask('n1', { action: 'plan', scope: {} });
     expect(plan).toMatchObject({ ranges: 64, slots: 2 ** 20, partial: 0, blocked: 0 });
     expect(plan?.owners.map(({ node }) => node)).toEqual(['n1', 'n2', 'n3', 'n4']);
@@ -76,12 +76,12 @@ describe('a repair that was asked for', () => {
     expect(end).toMatchObject({ scope: 'every range', partial: 0, problem: '', at: '', step: '' });
     const told = cluster.at('n1').node.events.after(0);
     expect(told.filter(({ kind }) => kind === 'repair').map(({ message }) => message)).toEqual([
-      `repair ${end.id} of every range has begun`,
-      `repair ${end.id} is done: 64 ranges, 0 partial, 0 failed`,
+      `repair ${end.id} of every range started`,
+      `repair ${end.id} done: 64 ranges, 0 partial, 0 failed`,
     ]);
   });
 
-  it('keeps to what it is asked for', async () => {
+  it('stays within its scope', async () => {
     const key = utf8Encode('k');
     const slot = await ask('n2', { action: 'plan', scope: { key } });
     expect(slot.plan).toMatchObject({ ranges: 1, slots: 1, owners: [{}, {}, {}] });
@@ -106,7 +106,7 @@ describe('a repair that was asked for', () => {
     }
   });
 
-  it('brings what a replica lacks, and says how much', async () => {
+  it('restores a missing record and reports the range as done', async () => {
     const key = cluster.keyWhere('n1', (replicas) => !replicas.includes('n1'));
     const [owner = ''] = cluster.replicas('n1', key);
     await lose(owner);
@@ -116,12 +116,12 @@ describe('a repair that was asked for', () => {
     await cluster.start(owner);
     await cluster.until(() => cluster.sees('n1', owner) === 'up');
     const end = await repaired('n1', { key: utf8Encode(key) });
-    // The nodes repair by themselves, too: whoever is first.
+    // Background repair may deliver the record first.
     expect(end).toMatchObject({ state: 'done', done: 1, partial: 0, failed: 0 });
     expect(await heldBy(owner, key)).toBe(`v ${key}`);
   });
 
-  it('says what it moves while it is at a range, and keeps it when that fails', async () => {
+  it('reports transfers within a range and keeps the counts if the range fails', async () => {
     const moved = { differing: 1, sent: 2, sentBytes: 30, dropped: 0 };
     let fail: () => void = () => undefined;
     const run = vi.spyOn(GroupRepairs.prototype, 'run').mockImplementation(async (_, order) => {
@@ -143,7 +143,7 @@ describe('a repair that was asked for', () => {
     }
   });
 
-  it('says what keeps ranges from being whole', async () => {
+  it('reports partial ranges and the missing owner', async () => {
     await lose('n4');
     const { plan } = await ask('n1', { action: 'plan', scope: {} });
     expect(plan?.partial).toBeGreaterThan(0);
@@ -153,7 +153,7 @@ describe('a repair that was asked for', () => {
     expect(end).toMatchObject({ state: 'done', partial: plan?.partial, away: ['n4'] });
   });
 
-  it('goes over the other owners where one is up and takes no part, and names it', async () => {
+  it('skips and names an owner that is up but cannot take part', async () => {
     cluster.machine('n4').disk.failWrites(SHARD_FOLDER);
     await put(cluster.keyWhere('n1', (replicas) => replicas.includes('n4')));
     await cluster.until(() => cluster.at('n4').node.readiness.notReady() !== undefined);
@@ -161,12 +161,13 @@ describe('a repair that was asked for', () => {
     expect(end).toMatchObject({ state: 'done', failed: 0, problem: '', away: ['n4'] });
     expect(end.partial).toBeGreaterThan(0);
     expect(cluster.sees('n1', 'n4')).toBe('up');
-    // What has failed does not come back while a repair waits: each of the four groups is compared once.
+    // A failed store does not recover, so there are no retries. Each of the four groups is compared
+    // once.
     expect(end.tookMs).toBeLessThan(REPAIR_LIMITS.againMs);
     expect(cluster.at('n1').metrics.value('kv_node_repair_ranges_total')).toBe(4);
   });
 
-  it('fails for ranges of which one owner is alive', async () => {
+  it('fails for ranges with only one live owner', async () => {
     await lose('n3');
     await lose('n4');
     const { plan } = await ask('n1', { action: 'plan', scope: {} });
@@ -176,7 +177,7 @@ describe('a repair that was asked for', () => {
     expect(end.problem).toContain('only one of the owners is alive');
   });
 
-  it('fails for ranges whose only owner is away, and calls the others the same', async () => {
+  it('fails for single-replica ranges only if their owner is down', async () => {
     const r1 = { name: 'r1', mode: 'lww', replication: { dc1: 1 } } as const;
     const namespace = { ...r1, defaultTtlMs: undefined, defaultLevel: 'one' } as const;
     const { namespaces } = cluster.at('n1').node.admin;
@@ -196,11 +197,11 @@ describe('a repair that was asked for', () => {
     expect(whole).toMatchObject({ state: 'done', failed: 0, problem: '', away: [] });
     const none = await repaired('n1', { namespace: 'r1', node: 'n3' });
     expect(none).toMatchObject({ state: 'failed', done: blocked, failed: blocked });
-    // Also not by the repairs that run by themselves.
+    // Background repair must not record those ranges as repaired either.
     await cluster.scheduler.advance(60_000);
     const view = cluster.at('n1').node.metadata.current();
     const r1Now = view?.metadata.namespaces.find(({ name }) => name === 'r1');
-    assert(view !== undefined && r1Now !== undefined, 'it was created');
+    assert(view !== undefined && r1Now !== undefined, 'the namespace exists');
     const away = view.metadata.members.find(({ name }) => name === 'n3')?.nodeId;
     const owners = noted.mock.calls
       .filter(([of]) => of === r1Now.id)
@@ -210,7 +211,7 @@ describe('a repair that was asked for', () => {
     noted.mockRestore();
   });
 
-  it('can be cancelled, and says so; a job that is not there is none', async () => {
+  it('can be cancelled, and an unknown id matches no job', async () => {
     const [begun] = (await ask('n1', { action: 'start', scope: {} })).jobs;
     const { jobs } = await ask('n1', { action: 'cancel', job: begun?.id ?? '' });
     expect(jobs).toMatchObject([{ state: 'cancelled' }]);
@@ -218,7 +219,7 @@ describe('a repair that was asked for', () => {
     expect((await ask('n2', { action: 'jobs', job: undefined })).jobs).toEqual([]);
   });
 
-  it('is one of a few at once, and the last ones are remembered', async () => {
+  it('is subject to limits on concurrent and retained jobs', async () => {
     const start = { action: 'start', scope: {} } as const;
     for (let i = 0; i < REPAIR_LIMITS.jobs; i++) await ask('n1', start);
     expect(await cluster.failure(askNode('n1', start))).toMatchObject({ code: 'KV_OVERLOADED' });

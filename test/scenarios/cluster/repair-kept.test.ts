@@ -17,8 +17,8 @@ afterEach(() => {
   vi.restoreAllMocks();
 });
 
-describe('a repair that is kept', () => {
-  it('is shown after its end, and the last ones are, after a restart', async () => {
+describe('a persisted repair job', () => {
+  it('is listed after a restart if it is among the most recent', async () => {
     held.isHeld = false;
     const ids: string[] = [];
     for (let i = 0; i < REPAIR_LIMITS.jobsKept + 3; i++) {
@@ -38,7 +38,7 @@ describe('a repair that is kept', () => {
     expect(await held.jobs()).toEqual(before.map(shown));
   });
 
-  it('is forgotten when it is damaged, and the others are not', async () => {
+  it('is dropped if damaged, without affecting other jobs', async () => {
     held.isHeld = false;
     const first = await held.begin({ key: Uint8Array.of(1) });
     await held.cluster.scheduler.advance(1_000);
@@ -54,13 +54,13 @@ describe('a repair that is kept', () => {
   });
 });
 
-describe('a repair that cannot be kept', () => {
-  const full = new KvError('KV_OVERLOADED', 'the queue of this node is full');
-  /** The store refuses what is to be kept until the mock is restored. */
+describe('a repair job that cannot be persisted', () => {
+  const full = new KvError('KV_OVERLOADED', 'the store queue on this node is full');
+  /** Makes job writes fail until the mock is restored. */
   const refused = (): { readonly mockRestore: () => void } =>
     vi.spyOn(RepairJobStore.prototype, 'put').mockRejectedValue(full);
 
-  it('is not begun', async () => {
+  it('does not start', async () => {
     const put = refused();
     const start = held.cluster.at('n1').node.admin.repair({ action: 'start', scope: {} });
     expect(await held.cluster.failure(start)).toMatchObject({ code: 'KV_OVERLOADED' });
@@ -69,7 +69,7 @@ describe('a repair that cannot be kept', () => {
     expect(held.waiting).toEqual([]);
   });
 
-  it('goes on without, and is done again from the last that was kept', async () => {
+  it('keeps running, and resumes from its last checkpoint after a crash', async () => {
     await held.cutOff(1);
     const put = refused();
     await held.goOver(2);
@@ -81,7 +81,7 @@ describe('a repair that cannot be kept', () => {
     expect(held.ended).toHaveLength(3);
   });
 
-  it('says so when it is cancelled, and is cancelled for good when that is asked for again', async () => {
+  it('reports that a cancellation is not durable, until a retry succeeds', async () => {
     const { id } = await held.begin();
     const put = refused();
     const cancel = (): Promise<unknown> =>
@@ -90,7 +90,7 @@ describe('a repair that cannot be kept', () => {
     held.letGo();
     const { message } = await held.cluster.failure(first);
     expect(message).toBe(
-      `repair ${id} has stopped, but goes on after a restart: the queue of this node is full`,
+      `repair ${id} has stopped, but will resume after a restart: the store queue on this node is full`,
     );
     put.mockRestore();
     await held.cluster.run(cancel());
@@ -98,7 +98,7 @@ describe('a repair that cannot be kept', () => {
     expect(await held.only()).toMatchObject({ id, state: 'cancelled' });
   });
 
-  it('is gone with what a store has lost when that is accepted', async () => {
+  it('is dropped when data loss is accepted', async () => {
     await held.cutOff(2);
     held.kill();
     const { disk } = held.cluster.machine('n1');

@@ -4,7 +4,7 @@ import { RangeRepair } from '../../../src/node/repair/range-repair.js';
 import { repairGroups } from '../../../src/node/repair/repair-groups.js';
 import { BootedCluster } from './booted-cluster.js';
 
-/** What the simulated nodes are told: in this time every range is repaired. */
+/** The repair cycle of the simulated nodes. Every range is repaired within this time. */
 const CYCLE_MS = 60_000;
 
 const RANGES = 'kv_node_repair_ranges_total';
@@ -15,7 +15,7 @@ async function openedCluster(size: number): Promise<BootedCluster> {
   return cluster;
 }
 
-/** The groups of ranges with the same owners. */
+/** Counts the groups of ranges that share the same owners. */
 function groupsOf(cluster: BootedCluster): number {
   const view = cluster.view('n1');
   const { members, namespaces } = view.metadata;
@@ -25,12 +25,12 @@ function groupsOf(cluster: BootedCluster): number {
   return new Set(keys.map((group) => JSON.stringify(group))).size;
 }
 
-/** How many repairs have come to their end, on all nodes. */
+/** Counts the completed repairs on all nodes. */
 function repaired(cluster: BootedCluster): number {
   return cluster.running().reduce((sum, { metrics }) => sum + metrics.value(RANGES), 0);
 }
 
-/** The age of the oldest range, of all nodes, in ms. */
+/** Returns the longest time since any range on any node was repaired. */
 function oldestMs(cluster: BootedCluster): number {
   const ages = cluster
     .running()
@@ -38,8 +38,8 @@ function oldestMs(cluster: BootedCluster): number {
   return Math.max(...ages);
 }
 
-describe('repairs that run by themselves', () => {
-  it('go over every range within a cycle, again and again', async () => {
+describe('background repairs', () => {
+  it('cover every range in every cycle', async () => {
     const cluster = await openedCluster(5);
     const groups = groupsOf(cluster);
     expect(groups).toBeGreaterThan(5);
@@ -52,7 +52,7 @@ describe('repairs that run by themselves', () => {
     }
   });
 
-  it('tell when they fail again and again, and when they work again', async () => {
+  it('emit events on repeated failure and on recovery', async () => {
     const cluster = await openedCluster(3);
     const repairs = (): readonly string[] =>
       cluster.running().flatMap(({ node }) =>
@@ -68,15 +68,15 @@ describe('repairs that run by themselves', () => {
     expect(repairs()).toEqual([]);
     await cluster.scheduler.advance(300_000);
     const owners = expect.stringMatching(
-      /^a repair of ranges of n\d n\d n\d has failed 5 times: the queue of n2 is full$/,
+      /^repair of ranges on n\d n\d n\d has failed 5 times: the queue of n2 is full$/,
     ) as unknown;
     expect(repairs()).toEqual([owners]);
     broken.mockRestore();
     await cluster.until(() => repairs().length === 2);
-    expect(repairs()[1]).toMatch(/^repairs ranges of n\d n\d n\d again$/);
+    expect(repairs()[1]).toMatch(/^repair of ranges on n\d n\d n\d is working again$/);
   });
 
-  it('know after a restart how old the oldest range is, and it is told when that is late', async () => {
+  it('track the oldest range across restarts and raise an alert when it is overdue', async () => {
     const cluster = await openedCluster(3);
     await cluster.until(() => repaired(cluster) > 0);
     await cluster.scheduler.advance(CYCLE_MS);

@@ -8,7 +8,7 @@ import { BootedCluster } from './booted-cluster.js';
 const MOST = REPAIR_LIMITS.bytesPerSecond;
 const SLOW_MS = REPAIR_LIMITS.slowestMs + 200;
 
-/** The lowest rate at which some node drives repairs. */
+/** Returns the lowest repair rate limit of any node. */
 function rateOf(cluster: BootedCluster): number {
   const name = 'kv_node_repair_bytes_per_second';
   return Math.min(...cluster.running().map(({ metrics }) => metrics.value(name)));
@@ -18,7 +18,7 @@ function recordsOf(cluster: BootedCluster, name: string): number {
   return cluster.machine(name).disk.keys(SHARD_FOLDER, DATA_KEYS).length;
 }
 
-it('a node that serves clients from a slow disk is given records more slowly, and gets all of them', async () => {
+it('repair slows down but completes for a node that serves clients from a slow disk', async () => {
   const keep = vi.spyOn(HintService.prototype, 'keep').mockImplementation((_, done) => {
     done?.(false);
   });

@@ -17,35 +17,32 @@ const named = (groups: readonly RepairGroup[]): readonly string[] =>
   groups.map((group) => JSON.stringify(group)).sort();
 
 describe('a repair whose driver crashes', () => {
-  it.each([0, 1, 2, 3, 4])(
-    'goes on with what it has not done, when it has gone over %i groups of four',
-    async (groups) => {
-      const begun = await held.cutOff(groups);
-      const before = named(held.ended);
-      held.ended = [];
-      await held.killed();
+  it.each([0, 1, 2, 3, 4])('resumes with the remaining groups after %i of four', async (groups) => {
+    const begun = await held.cutOff(groups);
+    const before = named(held.ended);
+    held.ended = [];
+    await held.killed();
 
-      const end = await held.toItsEnd();
-      const { id, scope, startedAtMs, ranges } = begun;
-      expect(end).toMatchObject({ id, scope, startedAtMs, ranges, state: 'done', done: ranges });
-      expect(end).toMatchObject({ failed: 0, partial: 0 });
-      if (groups === 4) {
-        expect(end).toMatchObject({ restarts: 0, resumedAtMs: undefined });
-        expect(held.ended).toEqual([]);
-        return;
-      }
-      expect(end.restarts).toBe(1);
-      expect(end.resumedAtMs).toBeGreaterThanOrEqual(startedAtMs);
-      // Nothing is done twice, and nothing is left out.
-      expect(new Set([...before, ...named(held.ended)]).size).toBe(4);
-      expect(held.ended.length + before.length).toBe(4);
-      expect(held.events()[0]).toMatch(
-        new RegExp(`^repair ${id} of every range goes on after a restart`),
-      );
-    },
-  );
+    const end = await held.toItsEnd();
+    const { id, scope, startedAtMs, ranges } = begun;
+    expect(end).toMatchObject({ id, scope, startedAtMs, ranges, state: 'done', done: ranges });
+    expect(end).toMatchObject({ failed: 0, partial: 0 });
+    if (groups === 4) {
+      expect(end).toMatchObject({ restarts: 0, resumedAtMs: undefined });
+      expect(held.ended).toEqual([]);
+      return;
+    }
+    expect(end.restarts).toBe(1);
+    expect(end.resumedAtMs).toBeGreaterThanOrEqual(startedAtMs);
+    // No group is repeated or skipped.
+    expect(new Set([...before, ...named(held.ended)]).size).toBe(4);
+    expect(held.ended.length + before.length).toBe(4);
+    expect(held.events()[0]).toMatch(
+      new RegExp(`^repair ${id} of every range resumed after a restart`),
+    );
+  });
 
-  it('goes on whenever the crash comes, and goes over every range that it was asked for', async () => {
+  it('covers every requested range regardless of when the crash happens', async () => {
     held.isHeld = false;
     const wanted = new Set<string>();
     for (let afterMs = 0; afterMs <= 60; afterMs += 6) {
@@ -63,7 +60,7 @@ describe('a repair whose driver crashes', () => {
     expect(wanted.size).toBe(4);
   });
 
-  it('that was cancelled stays cancelled', async () => {
+  it('stays cancelled if it was cancelled before', async () => {
     const { id } = await held.cutOff(1);
     const cancelled = held.ask({ action: 'cancel', job: id });
     held.letGo();
@@ -74,7 +71,7 @@ describe('a repair whose driver crashes', () => {
     expect(await held.only()).toMatchObject({ id, state: 'cancelled', restarts: 0 });
   });
 
-  it('was not begun when it was not durable before', async () => {
+  it('does not start if the job was not yet durable', async () => {
     held.cluster.diskDelayMs = (machine, step) => (machine === 'n1' && step === 'sync' ? 1_000 : 0);
     const started = held.cluster.at('n1').node.admin.repair({ action: 'start', scope: {} });
     let isAnswered = false;
@@ -86,7 +83,7 @@ describe('a repair whose driver crashes', () => {
     expect(await held.jobs()).toEqual([]);
   });
 
-  it('goes on the same when the clock of the driver is stepped', async () => {
+  it("resumes even if the driver's clock steps back", async () => {
     await held.cutOff(2);
     held.ended = [];
     held.kill();
@@ -96,7 +93,7 @@ describe('a repair whose driver crashes', () => {
     expect(held.ended).toHaveLength(2);
   });
 
-  it('tries again what had failed', async () => {
+  it('retries the failed ranges', async () => {
     for (const name of ['n2', 'n3']) held.cluster.kill(name);
     for (const name of ['n2', 'n3'])
       await held.cluster.until(() => held.cluster.sees('n1', name) === 'down');
@@ -112,21 +109,21 @@ describe('a repair whose driver crashes', () => {
   });
 });
 
-describe('a repair of a namespace that is dropped meanwhile', () => {
-  it('has nothing more to do there', async () => {
+describe('a repair whose namespace is dropped', () => {
+  it('skips that namespace', async () => {
     await held.orders('create');
     const { ranges } = await held.begin();
     await held.cluster.until(() => held.waiting.length > 0);
     await held.orders('drop');
     const before = held.cluster.scheduler.nowMs();
     expect(await held.toItsEnd()).toMatchObject({ state: 'done', ranges, done: ranges, failed: 0 });
-    // It was not tried in vain.
+    // It did not wait for a retry.
     expect(held.cluster.scheduler.nowMs() - before).toBeLessThan(REPAIR_LIMITS.againMs);
   });
 });
 
-describe('a repair whose ranges get another owner meanwhile', () => {
-  it('asks that one too', async () => {
+describe('a repair whose ranges gain an owner', () => {
+  it('includes the new owner', async () => {
     const { cluster } = held;
     const { topology } = cluster.at('n1').node.admin;
     const replicate = async (copies: number): Promise<void> => {
@@ -149,13 +146,13 @@ describe('a repair whose ranges get another owner meanwhile', () => {
 });
 
 describe('a repair whose driver is stopped', () => {
-  it('goes on with the next group when it starts again', async () => {
+  it('resumes with the next group after a restart', async () => {
     await held.begin();
     await held.goOver(1);
     await held.cluster.until(() => held.waiting.length > 0);
     held.letGo();
     await held.cluster.until(() => held.ended.length === 2);
-    // Nothing of the second group is written yet, but for the stop.
+    // Only the shutdown persists the progress of the second group.
     const drained = held.cluster.drain('n1');
     held.letGo();
     await held.cluster.run(drained);
@@ -167,7 +164,7 @@ describe('a repair whose driver is stopped', () => {
     expect(held.ended).toHaveLength(2);
   });
 
-  it('waits for the other owners, when all were stopped, before it calls a range partial', async () => {
+  it('waits for the other owners after a full restart before it reports a range as partial', async () => {
     await held.cutOff(1);
     for (const name of ['n1', 'n2', 'n3', 'n4']) held.cluster.kill(name);
     held.waiting = [];
@@ -181,18 +178,18 @@ describe('a repair whose driver is stopped', () => {
   });
 });
 
-describe('a repair that cannot go on after a restart', () => {
+describe('a repair that resumes after a restart', () => {
   const interrupted = async (reason: RegExp): Promise<void> => {
     const problem = expect.stringMatching(reason) as unknown;
     expect(await held.only()).toMatchObject({ state: 'interrupted', problem });
     expect(held.events()).toHaveLength(1);
-    expect(held.events()[0]).toMatch(/^repair r-.* is interrupted: /);
+    expect(held.events()[0]).toMatch(/^repair r-.* was interrupted: /);
     await held.killed();
     expect(await held.only()).toMatchObject({ state: 'interrupted', problem });
     expect(held.events()).toEqual([]);
   };
 
-  it('because its node is a member no more ends with that reason, once', async () => {
+  it('is interrupted, with one event, if its target node was removed', async () => {
     await held.begin({ node: 'n4' });
     await held.goOver(1);
     held.kill();
@@ -201,10 +198,10 @@ describe('a repair that cannot go on after a restart', () => {
     await held.cluster.start('n1');
     await held.cluster.until(() => held.cluster.epoch('n1') === held.cluster.epoch('n2'));
     await held.cluster.scheduler.advance(REPAIR_LIMITS.resumeWaitMs);
-    await interrupted(/^after a restart it cannot go on: no node is called n4/);
+    await interrupted(/^cannot resume after a restart: node n4 does not exist/);
   });
 
-  it('because its namespace was dropped ends with that reason; one of all ranges has the others left', async () => {
+  it('is interrupted if its namespace was dropped, unless it covers all ranges', async () => {
     await held.orders('create');
     const of = await held.begin({ namespace: 'orders' });
     const all = await held.begin();
@@ -216,23 +213,23 @@ describe('a repair that cannot go on after a restart', () => {
     await held.cluster.scheduler.advance(10_000);
     const [first, second] = await held.jobs();
     const problem =
-      'after a restart it cannot go on: no namespace is called orders: there is default';
+      'cannot resume after a restart: namespace orders does not exist: the cluster has default';
     expect(first).toMatchObject({ id: of.id, state: 'interrupted', problem });
     expect(second).toMatchObject({ id: all.id, state: 'done', ranges: 64, done: 64, failed: 0 });
     expect(all.ranges).toBe(128);
   });
 
-  it('because the node never stays for long ends after some restarts', async () => {
+  it('is interrupted after too many restarts without progress', async () => {
     await held.begin();
     for (let i = 0; i < REPAIR_LIMITS.jobRestarts; i++) {
       await held.killed();
       expect(await held.only()).toMatchObject({ state: 'running', restarts: i + 1 });
     }
     await held.killed();
-    await interrupted(/^this node was restarted 10 times in a row before it came on$/);
+    await interrupted(/^no progress after 10 consecutive restarts of this node$/);
   });
 
-  it('is not one that came on between, however often the node is restarted', async () => {
+  it('survives any number of restarts while it makes progress', async () => {
     await held.begin();
     for (let round = 0; round < 2; round++) {
       for (let i = 1; i < REPAIR_LIMITS.jobRestarts; i++) await held.killed();

@@ -3,12 +3,12 @@ import type { NodeAddresses } from '../../../src/core/metadata/cluster-metadata.
 import { addressesOf } from '../../../src/sim/sim-machine.js';
 import { BootedCluster } from './booted-cluster.js';
 
-/** How a node is started the second time, where it is found elsewhere: it has something to say of itself then. */
+/** Start options with new ports, so that the restarted node has a metadata change to propose. */
 function movedOf(name: string): { readonly vnodes: number; readonly addresses: NodeAddresses } {
   return { vnodes: 16, addresses: { ...addressesOf(name), clientPort: 17_400, httpPort: 17_402 } };
 }
 
-it('a sole voter that comes back decides nothing before it has heard what it missed', async () => {
+it('a returning sole voter decides nothing until it has caught up', async () => {
   const cluster = await BootedCluster.of(2, 11);
   await cluster.execute('n1', { kind: 'put', key: 'k', value: 'v' });
   expect(cluster.view('n2').metadata.voters).toEqual([cluster.at('n1').node.nodeId]);
@@ -18,7 +18,7 @@ it('a sole voter that comes back decides nothing before it has heard what it mis
   const order = { change, checks: 'strict', commit: false, dryRun: false } as const;
   await cluster.run(cluster.at('n2').node.admin.topology.change(order, 5_000));
 
-  // By what it knows it could decide alone.
+  // Its stale metadata would let it decide alone.
   cluster.startOptions = movedOf('n1');
   await cluster.start('n1');
   await cluster.until(() => cluster.isSettled(2));
@@ -30,7 +30,7 @@ it('a sole voter that comes back decides nothing before it has heard what it mis
   }
 });
 
-it('voters that come back together decide nothing by themselves, though they hear each other first', async () => {
+it('voters that return together decide nothing alone, even if they reach each other first', async () => {
   const cluster = await BootedCluster.of(5, 13);
   await cluster.execute('n1', { kind: 'put', key: 'k', value: 'v' });
   await cluster.until(() => cluster.view('n1').metadata.voters.length === 5);
@@ -47,7 +47,7 @@ it('voters that come back together decide nothing by themselves, though they hea
     latencyMs: (from, to) => (isFar(from, to) ? 150 : 0.2),
     loss: () => 0,
   };
-  // By what they know they are a majority.
+  // According to their stale metadata, they are a majority.
   for (const name of lost) {
     cluster.startOptions = movedOf(name);
     cluster.launch(name);
@@ -58,7 +58,7 @@ it('voters that come back together decide nothing by themselves, though they hea
     expect(cluster.view(name).metadata.recoveries).toHaveLength(1);
 });
 
-it('a lone node that comes back serves, and says where it is now', async () => {
+it('a single node restarts, updates its address and serves', async () => {
   const cluster = await BootedCluster.of(1, 12);
   cluster.kill('n1');
   cluster.startOptions = movedOf('n1');

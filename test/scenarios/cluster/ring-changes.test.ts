@@ -12,7 +12,7 @@ async function expectAll(name: string, level = 'all'): Promise<void> {
 }
 
 describe('a node that joins a cluster with data', () => {
-  it('is staged, and owns its ranges with all that is in them when the plan is done', async () => {
+  it('is staged, and owns its ranges and their data after the plan', async () => {
     await cluster.join('n4');
     expect(cluster.members('n2')).toContain('n4 joining');
     const { plan, preview } = await cluster.order('n2', { action: 'commit' });
@@ -24,7 +24,7 @@ describe('a node that joins a cluster with data', () => {
     await expectAll('n4');
   });
 
-  it('leaves nothing on those that do not own it any more', async () => {
+  it('causes the previous owners to delete the moved data', async () => {
     await cluster.join('n4');
     await cluster.order('n1', { action: 'commit' });
     await cluster.planEnds();
@@ -32,7 +32,7 @@ describe('a node that joins a cluster with data', () => {
     expect(cluster.keysOn('n1').length).toBeLessThan(KEYS.length);
   });
 
-  it('is as before when the plan is given up, and its identity is gone', async () => {
+  it('is removed without data loss if the plan is cancelled', async () => {
     await cluster.join('n4');
     await cluster.order('n1', { action: 'commit' });
     await cluster.stepped('n1', 'write-both');
@@ -43,7 +43,7 @@ describe('a node that joins a cluster with data', () => {
     await expectAll('n1');
   });
 
-  it('ends when its joining is taken back, and may ask anew', async () => {
+  it('exits if its join is discarded, and can join again', async () => {
     await cluster.join('n4');
     const run = cluster.at('n4');
     await cluster.order('n1', { action: 'discard', node: 'n4' });
@@ -54,24 +54,24 @@ describe('a node that joins a cluster with data', () => {
   });
 });
 
-it('what was staged after a plan was shown is neither begun nor discarded with it', async () => {
+it('commit and discard fail if the staged changes differ from the preview', async () => {
   await cluster.join('n4');
   await cluster.join('n5');
   const commit = { action: 'commit' } as const;
   for (const change of [commit, { action: 'discard', node: undefined } as const])
     expect(await cluster.refusal('n1', change, { expected: ['n4 joins'] })).toBe(
-      'the plan is another one by now: n5 joins was staged',
+      'the plan has changed: n5 joins was staged',
     );
   await cluster.order('n1', { action: 'discard', node: 'n5' }, { expected: ['n5 joins'] });
   expect(await cluster.refusal('n2', commit, { expected: ['n4 joins', 'n5 joins'] })).toBe(
-    'the plan is another one by now: n5 joins was taken back',
+    'the plan has changed: n5 joins was discarded',
   );
   const { plan } = await cluster.order('n2', commit, { expected: ['n4 joins'] });
   expect(plan?.changes.map(({ text }) => text)).toEqual(['n4 joins']);
 });
 
 describe('a node that leaves', () => {
-  it('hands all over before it goes', async () => {
+  it('hands over all its data first', async () => {
     await cluster.join('n4');
     await cluster.order('n1', { action: 'commit' });
     await cluster.planEnds();
@@ -81,7 +81,7 @@ describe('a node that leaves', () => {
     await expectAll('n1');
   });
 
-  it('alarms nobody, and says itself that all went well', async () => {
+  it('causes no warnings and reports its own success', async () => {
     await cluster.join('n4');
     await cluster.order('n1', { action: 'commit' });
     await cluster.planEnds();
@@ -93,11 +93,11 @@ describe('a node that leaves', () => {
     const told = nodes.flatMap(({ node, from }) => node.events.after(from));
     expect(told.filter(({ severity }) => severity !== 'info')).toEqual([]);
     expect(n2.node.events.after(0).map(({ message }) => message)).toContain(
-      `n2 has left cluster ${cluster.view('n1').metadata.clusterName}: all of its data is on the others; its directory can be deleted`,
+      `n2 has left cluster ${cluster.view('n1').metadata.clusterName}: the other nodes have all its data, and you can delete its directory`,
     );
   });
 
-  it('may do so beside one that joins, in one plan', async () => {
+  it('can share a plan with joining nodes', async () => {
     await cluster.join('n4');
     await cluster.join('n5');
     await cluster.order('n1', { action: 'leave', node: 'n2' });
@@ -114,9 +114,9 @@ describe('a node that leaves', () => {
     await cluster.until(() => cluster.isInPlace(), MOVE_MS);
   });
 
-  it('is refused when it would take a copy with it, unless that is said to be meant', async () => {
+  it('is refused by strict checks if the replica count would drop', async () => {
     expect(await cluster.refusal('n1', { action: 'leave', node: 'n2' }, { commit: true })).toBe(
-      'the plan was not begun: default would have 2 copies, not 3',
+      'the plan was not started: default would have 2 replicas, not 3',
     );
     await cluster.order('n1', { action: 'leave', node: 'n2' }, { commit: true, checks: 'enabled' });
     await cluster.planEnds();
@@ -124,8 +124,8 @@ describe('a node that leaves', () => {
   });
 });
 
-describe('a node that is dead', () => {
-  it('is removed, and its copies are made anew from those that live', async () => {
+describe('a dead node', () => {
+  it('can be removed, and its data is re-replicated from live nodes', async () => {
     await cluster.join('n4');
     await cluster.order('n1', { action: 'commit' });
     await cluster.planEnds();
@@ -136,7 +136,7 @@ describe('a node that is dead', () => {
     await expectAll('n1');
   });
 
-  it('is removed though it was to leave, or forgotten though it was to be removed', async () => {
+  it('can be restaged from leave to remove, and from remove to forget', async () => {
     await cluster.join('n4');
     await cluster.order('n1', { action: 'commit' });
     await cluster.planEnds();
@@ -145,7 +145,7 @@ describe('a node that is dead', () => {
     const { staged } = await cluster.order('n3', { action: 'remove', node: 'n2' });
     expect(staged.map(({ text }) => text)).toEqual(['n2 is removed']);
     expect(await cluster.refusal('n3', { action: 'leave', node: 'n2' })).toBe(
-      'n2 leaves, or is replaced, already',
+      'n2 is already staged to leave or be replaced',
     );
     const forgotten = await cluster.order('n3', { action: 'forget', node: 'n2' });
     expect(forgotten.staged.map(({ text }) => text)).toEqual(['n2 is forgotten']);
@@ -154,13 +154,13 @@ describe('a node that is dead', () => {
     await expectAll('n3');
   });
 
-  it('is not removed while it is alive', async () => {
+  it('cannot be removed if it is actually alive', async () => {
     expect(await cluster.refusal('n1', { action: 'remove', node: 'n2' }, { commit: true })).toMatch(
-      /^the plan was not begun: n2 is alive, as /,
+      /^the plan was not started: n2 is alive according to /,
     );
   });
 
-  it('is replaced by one that takes its tokens, and only its ranges', async () => {
+  it('can be replaced by a node that takes exactly its tokens', async () => {
     await cluster.lose('n2');
     const dead = cluster.view('n1').metadata.members.find(({ name }) => name === 'n2');
     await cluster.join('n4');
@@ -174,7 +174,7 @@ describe('a node that is dead', () => {
     await expectAll('n4');
   });
 
-  it('is refused when it comes back after that, and told why', async () => {
+  it('is refused with KV_IDENTITY_REMOVED if it returns after removal', async () => {
     await cluster.lose('n2');
     await cluster.order(
       'n1',
@@ -185,7 +185,7 @@ describe('a node that is dead', () => {
     expect((await cluster.startRefused('n2')).code).toBe('KV_IDENTITY_REMOVED');
   });
 
-  it('is not told that it has handed all over when it comes back while it is replaced', async () => {
+  it('does not report a complete handover if it returns during its replacement', async () => {
     await cluster.lose('n2');
     await cluster.join('n4');
     await cluster.order('n1', { action: 'replace', node: 'n2', by: 'n4' });
@@ -193,14 +193,14 @@ describe('a node that is dead', () => {
     const dead = await cluster.run(cluster.start('n2'));
     await cluster.until(() => dead.ended() !== undefined, MOVE_MS);
     expect(cluster.reasonOf(dead).code).toBe('KV_IDENTITY_REMOVED');
-    expect(cluster.reasonOf(dead).message).not.toContain('all of its data is on the others');
+    expect(cluster.reasonOf(dead).message).not.toContain('the other nodes have all its data');
   });
 
-  it('does not hand anything over', async () => {
+  it('cannot be decommissioned', async () => {
     await cluster.lose('n2');
     const how = { commit: true, checks: 'skip' } as const;
     expect(await cluster.refusal('n1', { action: 'leave', node: 'n2' }, how)).toBe(
-      'the plan was not begun: n2 is down and hands nothing over: remove it, or start it first',
+      'the plan was not started: n2 is down and cannot hand over data: remove it, or start it first',
     );
   });
 });
@@ -213,14 +213,14 @@ describe('dead nodes that leave some ranges with one owner', () => {
     for (const name of lost) await cluster.lose(name);
   });
 
-  it('are not removed, for nothing says that this one has all', async () => {
+  it('cannot be removed, because that owner may lack writes', async () => {
     for (const node of lost) await cluster.order('n1', { action: 'remove', node });
     expect(await cluster.refusal('n1', { action: 'commit' })).toMatch(
-      /^the plan was not begun: \d+ of \d+ ranges that move lack owners that are up: start n\d( n\d)*, or remove them with --forget --stage if they are lost for good$/,
+      /^the plan was not started: \d+ of \d+ moving ranges have too few live owners: start n\d( n\d)*, or remove them with --forget --stage if permanently lost$/,
     );
   });
 
-  it('are forgotten, and what is left is whole again', async () => {
+  it('can be forgotten, and the remaining data is re-replicated', async () => {
     for (const node of lost) await cluster.order('n1', { action: 'forget', node });
     const { preview, plan } = await cluster.order('n4', { action: 'commit' });
     expect(plan?.changes.map(({ text }) => text)).toEqual(['n2 is forgotten', 'n3 is forgotten']);
@@ -232,18 +232,18 @@ describe('dead nodes that leave some ranges with one owner', () => {
     expect(await cluster.get('n5', 'after', 'all')).toBe('v');
   });
 
-  it('are told of as lost before that', async () => {
+  it('cause a data loss warning before they are forgotten', async () => {
     for (const node of lost) await cluster.order('n1', { action: 'forget', node });
     const { preview } = await cluster.order('n4', { action: 'commit' }, { dryRun: true });
     const quorum = preview?.checks.find(({ name }) => name === 'quorum');
     expect(quorum?.message).toMatch(
-      /^\d+ of \d+ ranges that move have too few owners left: what only those had that are forgotten is lost$/,
+      /^\d+ of \d+ moving ranges have too few owners left: data held only by forgotten nodes is lost$/,
     );
   });
 
-  it('are not forgotten while they are alive', async () => {
+  it('do not allow a live node to be forgotten', async () => {
     expect(await cluster.refusal('n1', { action: 'forget', node: 'n4' }, { commit: true })).toMatch(
-      /^the plan was not begun: n4 is alive, as /,
+      /^the plan was not started: n4 is alive according to /,
     );
   });
 });
@@ -256,7 +256,7 @@ describe('vnodes', () => {
   const tokensOf = (name: string): readonly number[] =>
     cluster.view('n1').metadata.members.find((member) => member.name === name)?.tokens ?? [];
 
-  it('are handed on by a plan, with all that is in their ranges', async () => {
+  it('move to another node with their data', async () => {
     const moves = tokensOf('n1')
       .slice(0, 4)
       .map((token) => ({ token, to: 'n2' }));
@@ -276,7 +276,7 @@ describe('vnodes', () => {
     await cluster.until(() => cluster.isInPlace(), MOVE_MS);
   });
 
-  it('are not handed on by what was chosen for another ring, nor until a node has none', async () => {
+  it('do not move if they were chosen for a stale ring or a node would have none left', async () => {
     const [token = 0] = tokensOf('n1');
     const moved = (...moves: readonly { readonly token: number; readonly to: string }[]) =>
       cluster.refusal('n3', { action: 'rebalance', moves }, { dryRun: true });
@@ -284,30 +284,30 @@ describe('vnodes', () => {
     expect(await moved({ token, to: 'n1' })).toBe(changed);
     expect(await moved({ token: token + 4096, to: 'n2' })).toBe(changed);
     expect(await moved(...tokensOf('n1').map((one) => ({ token: one, to: 'n2' })))).toBe(
-      'n1 would own nothing: let it leave instead',
+      'n1 would own no vnodes: have it leave instead',
     );
   });
 });
 
-describe('the copies of a namespace', () => {
-  it('are not put where there is no node, nor are they few without a word', async () => {
+describe('the replication factor of a namespace', () => {
+  it('must be positive and name a known data centre, and a decrease is reported', async () => {
     const about = { action: 'replicate', namespace: 'default' } as const;
     const nowhere = { ...about, replication: { dc9: 3 } };
     expect(await cluster.refusal('n1', nowhere, { dryRun: true })).toBe(
-      'the replication of default names the data centre dc9: there is dc1',
+      'the replication of default names an unknown data centre, dc9: the cluster has dc1',
     );
     const none = { ...about, replication: { dc1: 0 } };
-    expect(await cluster.refusal('n1', none)).toContain('asks for 0 copies in dc1');
+    expect(await cluster.refusal('n1', none)).toContain('asks for 0 replicas in dc1');
     const fewer = { ...about, replication: { dc1: 1 } };
     const { preview } = await cluster.order('n1', fewer, { commit: true, dryRun: true });
     expect(preview?.checks).toContainEqual({
       name: 'copies',
       passed: true,
-      message: 'default will have 1 copy, not 3, as is asked',
+      message: 'default will have 1 replica, not 3, as requested',
     });
   });
 
-  it('become fewer by a plan, and more again', async () => {
+  it('can be lowered and raised by a plan', async () => {
     const fewer = { action: 'replicate', namespace: 'default', replication: { dc1: 2 } } as const;
     await cluster.order('n1', fewer, { commit: true });
     await cluster.planEnds();

@@ -11,7 +11,7 @@ async function mismatches(cluster: SimCluster, name: string): Promise<readonly A
 }
 
 describe('a member that was started with --init on an empty directory', () => {
-  it('is shown by both clusters, with both ids, until it is gone', async () => {
+  it('raises an alert with both ids in both clusters until it stops', async () => {
     const cluster = await BootedCluster.of(3);
     const first = cluster.at('n1').node.clusterId();
     cluster.kill('n1');
@@ -26,7 +26,7 @@ describe('a member that was started with --init on an empty directory', () => {
     expect(seen?.message).toContain(`belongs to cluster ${second}, not to sim (${first})`);
     const [calls] = await mismatches(cluster, 'n1');
     expect(calls?.message).toContain(
-      `n2 and n3 of cluster ${first} take this node for a member, but it belongs to sim (${second})`,
+      `n2 and n3 of cluster ${first} treat this node as a member, but it belongs to sim (${second})`,
     );
     const told = cluster
       .at('n2')

@@ -9,7 +9,7 @@ const KEYS = ['a', 'b'];
 const STEPS = 40;
 const SEEDS = 8;
 
-/** One client that writes and reads at random, one operation after the other; gives what it saw. */
+/** Runs one client's random sequential reads and writes, and returns its history. */
 async function act(
   cluster: BootedCluster,
   { name, aheadMs }: { readonly name: string; readonly aheadMs: number },
@@ -60,7 +60,7 @@ async function get(
   }
 }
 
-/** Two clients at once, and at the end one look at every key. */
+/** Runs two clients concurrently, then reads every key once. */
 async function runBoth(
   seed: number,
   loss: number,
@@ -100,7 +100,7 @@ describe('two clients, one with its clock 400 ms ahead', () => {
         superseded += run.superseded;
         acknowledged += run.events.filter((event) => event.acknowledged).length;
       }
-      // Without clocks that disagree, or with writes that all fail, nothing would have been tested.
+      // Check that the skew had an effect and that most operations succeeded.
       expect(superseded).toBeGreaterThan(SEEDS);
       expect(acknowledged).toBeGreaterThan(SEEDS * STEPS);
     },

@@ -7,7 +7,7 @@ const TTL_MS = 60_000;
 const KEY = utf8Encode('k');
 
 it.each([2 * 60_000, 11 * DAY_MS, 10_000 * DAY_MS])(
-  'a client whose clock is %d ms behind writes at once, and its values live as long as it says',
+  'a client whose clock is %d ms behind writes without delay, and its TTLs are accurate',
   async (behindMs) => {
     const cluster = await BootedCluster.of(3, 31);
     const { client, process } = cluster.client('slow');

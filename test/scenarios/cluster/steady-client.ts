@@ -13,41 +13,47 @@ import { KEYS, type ChangingCluster } from './changing-cluster.js';
 /** Virtual time between two keys. */
 const EVERY_MS = 400;
 
-/** What each key has when the client begins. */
+/** Returns the value that a key has before the client starts. */
 export function firstValueOf(key: string): string {
   return `first ${key}`;
 }
 
-/** A client that reads and overwrites one key after the other at quorum, and knows what may be found of each. */
+/**
+ * A client that reads and overwrites keys in sequence at quorum, and tracks the valid values of
+ * each.
+ */
 export class SteadyClient {
-  /** Of each key, oldest first: what was acknowledged or read last, and what may have been applied since. */
+  /**
+   * The valid values per key, oldest first: the last one acknowledged or read, then writes with
+   * unknown outcomes.
+   */
   readonly #values = new Map(KEYS.map((key) => [key, [firstValueOf(key)]]));
   readonly #cluster: ChangingCluster;
   #parts: ReturnType<ChangingCluster['client']> | undefined;
   #written = 0;
   #state: 'working' | 'stopping' | 'idle' = 'idle';
-  /** The first read that went back, or found what nobody has written. */
+  /** The first read that returned a stale or never-written value. */
   wrong: string | undefined;
 
   constructor(cluster: ChangingCluster) {
     this.#cluster = cluster;
   }
 
-  /** Works until it is stopped; it may do already. */
+  /** Runs the client until `stop`. Does nothing if it is already running. */
   start(): void {
     if (this.#state === 'working') return;
     this.#state = 'working';
-    // What it throws that is no answer of the cluster ends the test as an unhandled rejection.
+    // Any error other than a KvError fails the test as an unhandled rejection.
     void this.#work();
   }
 
-  /** Resolves when its last operation has ended. */
+  /** Resolves when the last operation has finished. */
   async stop(): Promise<void> {
     if (this.#state === 'working') this.#state = 'stopping';
     await this.#cluster.until(() => this.#state === 'idle');
   }
 
-  /** What some quorum of its owners would not find, by what is on their disks. */
+  /** Inspects the disks and describes a write that some quorum would miss, if there is one. */
   lost(): string | undefined {
     const asked = this.#cluster.running()[0]!.machine.name;
     const lost = KEYS.find((key) => {
@@ -68,7 +74,7 @@ export class SteadyClient {
     const found = this.#cluster.machine(owner).disk.valueOf(SHARD_FOLDER, dataKey);
     if (found === undefined) return false;
     const record = decodeRecord(dataKey, found);
-    assert(typeof record === 'object', 'nothing rots here');
+    assert(typeof record === 'object', 'unexpected corrupt record');
     return this.#valuesOf(key).includes(utf8Decode(record.value));
   }
 
@@ -90,7 +96,7 @@ export class SteadyClient {
     const value = result.value === undefined ? 'nothing' : utf8Decode(result.value);
     const values = this.#valuesOf(key);
     if (!values.includes(value)) this.wrong ??= `${key} was ${value}, not ${values.join(' or ')}`;
-    // Nobody may find anything older from now on.
+    // No later read may return an older value.
     values.splice(0, values.indexOf(value));
   }
 
@@ -108,7 +114,7 @@ export class SteadyClient {
   }
 }
 
-/** An operation may fail while a node is away; what it did is not known then. */
+/** Ignores a KvError. Operations may fail with an unknown outcome while a node is down. */
 function failureOf(error: unknown): undefined {
   if (!(error instanceof KvError)) throw error;
 }

@@ -7,10 +7,10 @@ import { utf8Encode } from '../../../src/stdx/bytes.js';
 import { BootedCluster, text } from './booted-cluster.js';
 
 const NODES = ['n1', 'n2', 'n3'];
-/** Bound on skew, time of an attempt, and a walk. */
+/** Covers the skew bound, one attempt and one sweep. */
 const SWEPT_MS = 20_000;
 
-/** What each node holds of a key: the length of its value, or that it is a tombstone. */
+/** Returns each node's state for a key: the value length, `tombstone` or `none`. */
 function copies(cluster: BootedCluster, key: string): readonly (number | string)[] {
   const bytes = utf8Encode(key);
   const { namespaces } = cluster.view('n1').metadata;
@@ -27,8 +27,8 @@ function copies(cluster: BootedCluster, key: string): readonly (number | string)
   });
 }
 
-describe('a value that expired', () => {
-  it('is dropped by every replica, is absent for everybody, and may be written again', async () => {
+describe('a value with a TTL', () => {
+  it('is swept by every replica after expiry, reads as absent, and can be rewritten', async () => {
     const cluster = await BootedCluster.of(3, 21);
     const { client } = cluster.client('c1');
     await cluster.run(
@@ -43,7 +43,7 @@ describe('a value that expired', () => {
     expect(copies(cluster, 'k')).toEqual([5, 5, 5]);
   });
 
-  it('is absent also where one replica has swept and the others have not, and a read makes them equal', async () => {
+  it('reads as absent if only some replicas have swept it, and the replicas converge', async () => {
     const cluster = await BootedCluster.of(3, 22);
     const { client } = cluster.client('c1');
     cluster.kill('n3');
@@ -56,7 +56,7 @@ describe('a value that expired', () => {
     expect(copies(cluster, 'k')).toEqual(['tombstone', 'tombstone', 'tombstone']);
   });
 
-  it('is kept for its whole life by a node whose clock is an hour ahead', async () => {
+  it('is not swept early by a node whose clock is an hour ahead', async () => {
     const cluster = await BootedCluster.of(3, 23);
     const { client } = cluster.client('c1');
     await cluster.run(

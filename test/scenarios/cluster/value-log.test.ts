@@ -20,7 +20,7 @@ async function withLogs(seed: number, size = 3): Promise<BootedCluster> {
 }
 
 describe('a node whose index is lost', () => {
-  it('makes it again, and tells that once, with what to do', async () => {
+  it('rebuilds it and emits one event with advice', async () => {
     const cluster = await withLogs(81);
     await cluster.execute('n1', { kind: 'put', key: 'k', value: 'kept', level: 'all' });
     const toldAtStart = async (): Promise<readonly EventView[]> => {
@@ -56,7 +56,7 @@ describe('a node whose index hides an acknowledged key that another replica miss
     await cluster.failure(cluster.execute('n3', get));
     await cluster.scheduler.advance(30_000);
 
-    const advice = /^stopped serving: The index is damaged\. .+ restart the node .+ hides records/;
+    const advice = /^stopped serving: the index is damaged; .+ restart the node .+ hides records/;
     const events = cluster.at('n1').node.events.after(0);
     expect(events.filter(({ message }) => message.includes('index'))).toMatchObject([
       { severity: 'bad', message: expect.stringMatching(advice) as string },
@@ -87,7 +87,7 @@ describe('a node with a corrupt large value in its log', () => {
       value: 'v'.repeat(2_100),
       level: 'all',
     });
-    // The first repair and the first scrub would heal it.
+    // Wait for the first repair and scrub, which would otherwise heal the value.
     await cluster.scheduler.advance(STORE_LIMITS.scrubFirstMs + 5_000);
     const { disk } = cluster.machine('n3');
     disk.damage(SHARD_FOLDER, disk.keys(SHARD_FOLDER, DATA_KEYS)[0]!, (value) =>
@@ -100,7 +100,9 @@ describe('a node with a corrupt large value in its log', () => {
     await cluster.scheduler.advance(10_000);
     const { health, alerts } = await cluster.run(cluster.at('n1').node.admin.status());
     expect(alerts).toMatchObject([{ severity: 'warn', code: 'KV_SEGMENTS_STUCK', node: 'n3' }]);
-    expect(alerts[0]?.message).toMatch(/^cannot free 1 segment of its log \(.+\), because a part/);
+    expect(alerts[0]?.message).toMatch(
+      /^cannot free 1 segment of its log \(.+\) because of damage/,
+    );
     expect(health).toBe('HEALTHY');
     await cluster.scheduler.advance(2 * STORE_LIMITS.scrubAgainMs);
     const healed = await cluster.run(cluster.at('n1').node.admin.status());
@@ -108,7 +110,7 @@ describe('a node with a corrupt large value in its log', () => {
   });
 });
 
-it('a client keeps its pace when one node stops serving for a failed disk', async () => {
+it('a client keeps its throughput when a disk failure stops one node', async () => {
   const cluster = await withLogs(83);
   const { client } = cluster.client('app');
   await cluster.run(client.put('k', 'v'));
@@ -128,7 +130,7 @@ it('a client keeps its pace when one node stops serving for a failed disk', asyn
   expect(await readAll()).toBeLessThan(1.2 * healthyMs);
 });
 
-it('a verification that finds a hidden record stops the node and leaves the grid alone', async () => {
+it('a verification that finds a hidden record stops the node and leaves the hash tree unchanged', async () => {
   const cluster = await withLogs(84);
   await cluster.execute('n1', { kind: 'put', key: 'k', value: 'kept', level: 'all' });
   const { disk } = cluster.machine('n1');
@@ -154,7 +156,7 @@ it.each(['kv compact', 'a full disk'])('%s frees garbage below the threshold', a
   expect(await freedBytes()).toBeGreaterThan(6_000);
 });
 
-it('a node that lost its store is refilled without a rest between ranges', async () => {
+it('a node that lost its store is refilled without pausing between ranges', async () => {
   const cluster = await withLogs(86, 4);
   for (let i = 0; i < 300; i++)
     await cluster.execute('n1', { kind: 'put', key: `k${i}`, value: 'v', level: 'all' });

@@ -2,18 +2,18 @@ import { describe, expect, it } from 'vitest';
 import { utf8Encode } from '../../../src/stdx/bytes.js';
 import { BootedCluster, text } from './booted-cluster.js';
 
-/** Kills all voters but one, and gives the names of those that live. */
+/** Kills all voters but one and returns the names of the surviving nodes. */
 async function loseMajority(cluster: BootedCluster): Promise<readonly string[]> {
   return await loseMajorityOf(cluster, cluster.view('n1').metadata.voters.length - 1);
 }
 
-/** Kills so many voters, and gives the names of the nodes that live. */
+/** Kills `count` voters and returns the names of the surviving nodes. */
 async function loseMajorityOf(cluster: BootedCluster, count: number): Promise<readonly string[]> {
   const { voters, members } = cluster.view('n1').metadata;
   const names = voters.map((id) => members.find((one) => one.nodeId === id)?.name ?? '');
   const killed = names.slice(names.length - count);
   for (const name of killed) cluster.kill(name);
-  // Until all that live know who is down.
+  // Wait until every survivor has marked them down.
   const living = cluster.running().map(({ machine }) => machine.name);
   await cluster.until(() =>
     living.every((name) => killed.every((one) => cluster.sees(name, one) === 'down')),
@@ -30,7 +30,7 @@ async function fourNodes(seed: number): Promise<BootedCluster> {
 }
 
 describe('a cluster that has lost the majority of its voters', () => {
-  it('changes no metadata and says so, and goes on reading and writing data', async () => {
+  it('rejects metadata changes but still serves reads and writes', async () => {
     const cluster = await fourNodes(3);
     await cluster.execute('n1', { kind: 'put', key: 'first', value: 'v' });
     const [survivor = '', ...others] = await loseMajority(cluster);
@@ -60,7 +60,7 @@ describe('a cluster that has lost the majority of its voters', () => {
     expect(status.alerts.map((alert) => alert.code)).toContain('KV_NO_VOTER_MAJORITY');
   });
 
-  it('is not opened by a first write, which is refused before anything is sent', async () => {
+  it('rejects its first write before sending it to any replica', async () => {
     const cluster = await fourNodes(4);
     const [survivor = '', ...others] = await loseMajority(cluster);
     const alive = [survivor, ...others];
@@ -72,12 +72,12 @@ describe('a cluster that has lost the majority of its voters', () => {
       cluster.execute(survivor, { kind: 'put', key, value: 'v' }),
     );
     expect(refused.code).toBe('KV_NO_VOTER_MAJORITY');
-    // A cluster that was never opened answers reads: there is nothing.
+    // A cluster that was never opened still serves reads, which find nothing.
     const got = await cluster.execute(survivor, { kind: 'get', key });
     expect(got.kind === 'read' && got.found).toBe(false);
   });
 
-  it('takes changes again when one of the lost voters is back', async () => {
+  it('accepts changes again when a lost voter returns', async () => {
     const cluster = await fourNodes(5);
     const before = cluster.running().map(({ machine }) => machine.name);
     const living = await loseMajority(cluster);
@@ -92,7 +92,7 @@ describe('a cluster that has lost the majority of its voters', () => {
   });
 });
 
-describe('a cluster that is given new voters', () => {
+describe('voter recovery', () => {
   const recover = async (
     cluster: BootedCluster,
     name: string,
@@ -103,7 +103,7 @@ describe('a cluster that is given new voters', () => {
     const order = { change, checks: 'strict', commit: false, dryRun: false } as const;
     await cluster.run(topology.change(order, 5_000));
   };
-  /** Has a namespace made, which takes a majority of the voters. */
+  /** Creates a namespace, which needs a majority of the voters. */
   const change = async (cluster: BootedCluster, name: string, namespace: string): Promise<void> => {
     const spec = { name: namespace, mode: 'lww', replication: undefined } as const;
     const made = { ...spec, defaultTtlMs: undefined, defaultLevel: 'quorum' };
@@ -125,14 +125,14 @@ describe('a cluster that is given new voters', () => {
     return cluster;
   };
 
-  it('changes again, and takes back those of the lost that have decided nothing alone', async () => {
+  it('allows changes again and readmits lost voters that decided nothing on their own', async () => {
     const cluster = await sixNodes(7);
     const all = cluster.running().map(({ machine }) => machine.name);
     const living = await loseMajorityOf(cluster, 3);
     const [first = ''] = living;
     await expect(change(cluster, first, 'before')).rejects.toThrow('voters');
     expect((await cluster.failure(recover(cluster, first))).message).toMatch(
-      /^only 3 of 6 nodes are up: the others may be alive beyond a broken network/,
+      /^only 3 of 6 nodes are up: the others may still be running behind a network partition/,
     );
     await recover(cluster, first, true);
     await cluster.until(() => living.every((name) => votersSeenBy(cluster, name).length === 3));
@@ -144,13 +144,13 @@ describe('a cluster that is given new voters', () => {
     expect(cluster.view('n1').metadata.recoveries).toHaveLength(1);
   });
 
-  it('completes what a voter that is left had accepted', async () => {
+  it('completes an entry that a surviving voter had accepted', async () => {
     const cluster = await sixNodes(8);
     const { metadata } = cluster.view('n1');
     const nameOf = (id: string): string =>
       metadata.members.find(({ nodeId }) => nodeId === id)?.name ?? '';
     const [kept = '', proposer = '', ...others] = metadata.voters.map(nameOf);
-    // What the proposer has accepted by all of them reaches nobody as decided.
+    // The voters accept the entry, but the proposer dies before they learn that it was decided.
     const proposed = change(cluster, proposer, 'decided').catch(() => undefined);
     await cluster.until(() => cluster.view(proposer).metadata.namespaces.length > 1);
     for (const name of [proposer, ...others]) cluster.kill(name);
@@ -167,16 +167,16 @@ describe('a cluster that is given new voters', () => {
       expect(cluster.view(name).metadata.namespaces.map((one) => one.name)).toContain('decided');
   });
 
-  it('is not while a majority of the voters may be alive', async () => {
+  it('is refused while a majority of the voters may be alive', async () => {
     const cluster = await sixNodes(9);
     await loseMajorityOf(cluster, 2);
     const [run] = cluster.running();
     expect(
       (await cluster.failure(recover(cluster, run?.machine.name ?? '', true))).message,
-    ).toMatch(/^3 of 5 voters are not down \(.*\), and 3 are enough: nothing is to be recovered$/);
+    ).toMatch(/^3 of 5 voters are alive \(.*\) and a majority is 3: no recovery is needed$/);
   });
 
-  it('refuses those that went on by themselves, and they refuse it, and neither is lost', async () => {
+  it('leaves both sides of a diverged cluster running and refusing each other', async () => {
     const cluster = await sixNodes(10);
     const majority = votersSeenBy(cluster, 'n1').slice(0, 3);
     const all = cluster.running().map(({ machine }) => machine.name);

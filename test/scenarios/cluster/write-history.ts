@@ -2,7 +2,7 @@
 export interface HistoryEvent {
   readonly kind: 'write' | 'read';
   readonly key: string;
-  /** What was written, unique in the history; what was read, or undefined when nothing was found. */
+  /** The value written (unique in the history) or read. Undefined if a read found nothing. */
   readonly value: string | undefined;
   readonly startMs: number;
   /** Infinite for a write that may still apply. */
@@ -11,8 +11,8 @@ export interface HistoryEvent {
 }
 
 /**
- * Reads that found a value which was surely overwritten before they began: an acknowledged write that began after the
- * write of that value had ended, and ended before the read began. Each is a lost write.
+ * Finds reads that returned an overwritten value, each of which shows a lost write. A value is
+ * overwritten if an acknowledged write ran entirely between the write of that value and the read.
  */
 export function lostWrites(history: readonly HistoryEvent[]): readonly string[] {
   const writes = history.filter((event) => event.kind === 'write');

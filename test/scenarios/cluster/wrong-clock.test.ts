@@ -10,17 +10,17 @@ import { BootedCluster } from './booted-cluster.js';
 
 const HOUR_MS = 3_600_000;
 const TTL_MS = 600_000;
-/** How far stamps may be off the right time: the bound on skew. */
+/** The skew bound: how far a timestamp may be from the true time. */
 const BOUND_MS = 10_000;
 const STEPS = [HOUR_MS, -HOUR_MS];
 const INIT = { kind: 'init', clusterName: 'sim', settings: DEFAULT_SETTINGS } as const;
 
-/** What the clock of a machine shows that was never stepped. */
+/** Returns the true time, from a clock that is never stepped. */
 function rightMs(cluster: BootedCluster): number {
   return cluster.machine('witness').clock.wallMs();
 }
 
-/** Writes a key through a node, which stamps it. */
+/** Writes a key through a node and returns the version it assigned. */
 async function stamp(cluster: BootedCluster, name: string, key = 'k'): Promise<Version> {
   const { version } = await cluster.execute(name, { kind: 'put', key, value: 'v' });
   assert(version !== undefined, 'an acknowledged write has a version');
@@ -41,7 +41,10 @@ async function expectFound(cluster: BootedCluster, name: string): Promise<void> 
   expect(result).toMatchObject({ kind: 'read', found: true });
 }
 
-/** For two minutes: the value that lives for ten is found through the others, and they stamp writes. */
+/**
+ * Checks for two minutes that n1 and n3 find the value with the ten-minute TTL and issue correct
+ * timestamps.
+ */
 async function expectOthersGoOn(cluster: BootedCluster): Promise<void> {
   for (let round = 0; round < 60; round++) {
     await cluster.scheduler.advance(2_000);
@@ -62,7 +65,7 @@ async function expectRefuses(cluster: BootedCluster, name: string): Promise<void
   expect(failure.code).toBe('KV_CLOCK_SKEW');
 }
 
-/** A node serves without the others for a while. */
+/** Reads from a node for a while without its peers. */
 async function readAlone(cluster: BootedCluster, name: string): Promise<void> {
   for (let round = 0; round < 10; round++) {
     await cluster.scheduler.advance(500);
@@ -71,7 +74,7 @@ async function readAlone(cluster: BootedCluster, name: string): Promise<void> {
 }
 
 describe.each(STEPS)('one wrong clock (%d ms)', (stepMs) => {
-  it('that was stepped under a running node hurts that node only, until it is set right', async () => {
+  it('on a running node affects only that node until it is corrected', async () => {
     const cluster = await BootedCluster.of(3, 21);
     await putWithTtl(cluster);
     cluster.stepClock('n2', stepMs);
@@ -82,7 +85,7 @@ describe.each(STEPS)('one wrong clock (%d ms)', (stepMs) => {
     for (const name of ['n1', 'n2', 'n3']) await expectServes(cluster, name);
   });
 
-  it('under which a node starts hurts that node only, until it is set right', async () => {
+  it('on a starting node affects only that node until it is corrected', async () => {
     const cluster = await BootedCluster.of(3, 22);
     await putWithTtl(cluster);
     cluster.kill('n2');
@@ -95,7 +98,7 @@ describe.each(STEPS)('one wrong clock (%d ms)', (stepMs) => {
     for (const name of ['n1', 'n2', 'n3']) await expectServes(cluster, name);
   });
 
-  it('leaves nothing behind on any disk', async () => {
+  it('has no lasting effect on any disk', async () => {
     const cluster = await BootedCluster.of(3, 23);
     await putWithTtl(cluster);
     cluster.stepClock('n2', stepMs);
@@ -107,7 +110,7 @@ describe.each(STEPS)('one wrong clock (%d ms)', (stepMs) => {
     for (const name of ['n1', 'n2', 'n3']) await expectServes(cluster, name);
   });
 
-  it('does no harm when all nodes start at once, and its own a second before the others', async () => {
+  it('is harmless if its node starts a second before the others', async () => {
     const cluster = await BootedCluster.of(3, 24);
     await putWithTtl(cluster);
     for (const name of ['n1', 'n2', 'n3']) cluster.kill(name);
@@ -120,7 +123,7 @@ describe.each(STEPS)('one wrong clock (%d ms)', (stepMs) => {
     await expectRefuses(cluster, 'n2');
   });
 
-  it('of a node that ran alone after all had stopped does no harm when the others come, whatever it served', async () => {
+  it('is harmless if its node starts and serves alone before the others return', async () => {
     const cluster = await BootedCluster.of(3, 31);
     await putWithTtl(cluster);
     for (const name of ['n1', 'n2', 'n3']) cluster.kill(name);
@@ -133,7 +136,7 @@ describe.each(STEPS)('one wrong clock (%d ms)', (stepMs) => {
     await expectRefuses(cluster, 'n2');
   });
 
-  it('that is stepped under a node while it is alone does no harm either', async () => {
+  it('is harmless if it is stepped while its node runs alone', async () => {
     const cluster = await BootedCluster.of(3, 32);
     await putWithTtl(cluster);
     for (const name of ['n1', 'n2', 'n3']) cluster.kill(name);
@@ -142,14 +145,14 @@ describe.each(STEPS)('one wrong clock (%d ms)', (stepMs) => {
     await readAlone(cluster, 'n2');
     for (const name of ['n1', 'n3']) cluster.launch(name);
     await cluster.until(() => ['n1', 'n3'].every((name) => cluster.find(name)?.isUp() === true));
-    // At once: it may not have heard yet what time it is.
+    // Read immediately, while n2 may not have compared its clock yet.
     for (const name of ['n1', 'n3']) await expectFound(cluster, name);
     await cluster.until(() => cluster.isSettled(3));
     await expectOthersGoOn(cluster);
     await expectRefuses(cluster, 'n2');
   });
 
-  it('of a node that joins does no harm', async () => {
+  it('is harmless on a joining node', async () => {
     const cluster = new BootedCluster(new Scheduler(eachTurn), 25);
     cluster.stepClock('n2', stepMs);
     await cluster.boot(3);
@@ -158,7 +161,7 @@ describe.each(STEPS)('one wrong clock (%d ms)', (stepMs) => {
     await expectRefuses(cluster, 'n2');
   });
 
-  it('of two: neither node serves, because nobody can say which it is, and nothing of it stays', async () => {
+  it('stops both nodes of a two-node cluster from serving, with no lasting effect', async () => {
     const cluster = await BootedCluster.of(2, 30);
     await putWithTtl(cluster);
     cluster.stepClock('n2', stepMs);
@@ -171,7 +174,7 @@ describe.each(STEPS)('one wrong clock (%d ms)', (stepMs) => {
     for (const name of ['n1', 'n2']) await expectServes(cluster, name);
   });
 
-  it('of the node that began the cluster does no harm once two others have joined it', async () => {
+  it('is harmless on the first node once two others have joined', async () => {
     const cluster = new BootedCluster(new Scheduler(eachTurn), 26);
     cluster.stepClock('n2', stepMs);
     const first = await cluster.start('n2', INIT);
@@ -182,7 +185,7 @@ describe.each(STEPS)('one wrong clock (%d ms)', (stepMs) => {
     } as const;
     for (const name of ['n1', 'n3']) await cluster.start(name, join);
     await cluster.until(() => cluster.isSettled(3));
-    // With the second node the two are of two opinions; each must have read the third clock.
+    // The first two nodes disagree, so wait until each has read the third clock.
     await cluster.scheduler.advance(3_000);
     await putWithTtl(cluster);
     await expectOthersGoOn(cluster);
@@ -194,7 +197,7 @@ describe.each(STEPS)('one wrong clock (%d ms)', (stepMs) => {
 });
 
 describe('a node that starts', () => {
-  it('says that it compares its clock while the answer of a peer is missing that would tell which is wrong', async () => {
+  it('reports a pending clock comparison until a third node breaks the tie', async () => {
     const cluster = await BootedCluster.of(3, 27);
     for (const name of ['n1', 'n3']) cluster.kill(name);
     cluster.stepClock('n1', HOUR_MS);
@@ -202,14 +205,14 @@ describe('a node that starts', () => {
     await cluster.scheduler.advance(1_000);
     const status = await cluster.run(cluster.at('n2').node.admin.status());
     const { report } = status.nodes.find(({ name }) => name === 'n1') ?? {};
-    expect(report?.notReadyReason).toContain('its clock to be compared with those of its peers');
+    expect(report?.notReadyReason).toContain('a clock comparison with its peers');
     await cluster.start('n3');
     await cluster.until(() => cluster.isSettled(3));
     await expectRefuses(cluster, 'n1');
     for (const name of ['n2', 'n3']) await expectRightStamp(cluster, name);
   });
 
-  it('alone lets values expire, stamps nothing, and stamps again as soon as a peer has told it the time', async () => {
+  it('alone expires values but issues no timestamps until it has compared clocks with a peer', async () => {
     const cluster = await BootedCluster.of(3, 33);
     await cluster.execute('n1', { kind: 'put', key: 'short', value: 'v', ttlMs: 6_000 });
     for (const name of ['n1', 'n2', 'n3']) cluster.kill(name);
@@ -223,12 +226,12 @@ describe('a node that starts', () => {
     expect(failure).toMatchObject({ code: 'KV_NOT_READY', outcome: 'not_applied' });
     expect(failure.message).toContain('has not been compared with its peers');
     await cluster.start('n2');
-    // A round of gossip, and a raise of the ceiling.
+    // Allow for a gossip round and for raising the timestamp ceiling.
     await cluster.scheduler.advance(3_000);
     for (const name of ['n1', 'n2']) await expectRightStamp(cluster, name);
   });
 
-  it('alone, under a clock ahead by more than the hint window, keeps the writes that only it holds', async () => {
+  it('alone keeps its hints even if its clock is ahead by more than the hint window', async () => {
     const cluster = await BootedCluster.of(4, 34);
     await stamp(cluster, 'n1');
     const key = cluster.keyWhere('n1', (replicas) => !replicas.includes('n2'));
@@ -258,7 +261,7 @@ describe('a node that starts', () => {
     expect(result).toMatchObject({ kind: 'read', found: false });
   });
 
-  it('beside others serves within milliseconds', async () => {
+  it('with its peers up serves within milliseconds', async () => {
     const cluster = await BootedCluster.of(3, 29);
     cluster.kill('n1');
     const startMs = cluster.scheduler.nowMs();

@@ -12,7 +12,7 @@ beforeEach(async () => {
 
 const NAMES = ['n1', 'n2', 'n3'] as const;
 
-/** Hints that a node keeps now. */
+/** Returns the number of hints that a node stores. */
 function hintsOf(name: string): number {
   return cluster.at(name).metrics.value('kv_node_hints');
 }
@@ -31,21 +31,21 @@ async function write(
   return result.acks;
 }
 
-/** Stops a node with a crash, and waits until the others know. */
+/** Crashes a node and waits until the others mark it down. */
 async function lose(name: string): Promise<void> {
   cluster.kill(name);
   const others = NAMES.filter((one) => one !== name && cluster.find(one) !== undefined);
   await cluster.until(() => others.every((other) => cluster.sees(other, name) === 'down'));
 }
 
-/** What a node itself holds of a key, asked of nobody else. */
+/** Reads a key from the node's own replica. */
 async function heldBy(name: string, key: string): Promise<string | undefined> {
   const result = await cluster.execute(name, { kind: 'get', key, level: 'one' });
   return result.kind === 'read' ? text(result) : undefined;
 }
 
 describe('a node that was down', () => {
-  it('gets what it missed when it is back, and the hints are forgotten', async () => {
+  it('receives the writes it missed, and the hints are deleted', async () => {
     await lose('n3');
     for (let i = 0; i < 20; i++) await write(i % 2 === 0 ? 'n1' : 'n2', `k${i}`);
     expect([hintsOf('n1'), hintsOf('n2')]).toEqual([10, 10]);
@@ -60,12 +60,10 @@ describe('a node that was down', () => {
       .at('n1')
       .node.events.after(0)
       .filter(({ kind }) => kind === 'hint');
-    expect(told.map(({ message }) => message)).toContain(
-      'has replayed 10 hints to n3, none is left',
-    );
+    expect(told.map(({ message }) => message)).toContain('replayed 10 hints to n3, none left');
   });
 
-  it('gets it also when the holder crashed and came back meanwhile', async () => {
+  it('receives its hints even if their holder crashed and restarted', async () => {
     await lose('n3');
     for (let i = 0; i < 5; i++) await write('n1', `k${i}`);
     await lose('n1');
@@ -77,7 +75,7 @@ describe('a node that was down', () => {
     for (let i = 0; i < 5; i++) expect(await heldBy('n3', `k${i}`)).toBe(`v k${i}`);
   });
 
-  it('keeps what is newer than its hints', async () => {
+  it('keeps records that are newer than its hints', async () => {
     await lose('n3');
     await write('n1', 'k');
     cluster.at('n1').node.hints.pause(undefined);
@@ -106,7 +104,7 @@ describe('a node that was down', () => {
 });
 
 describe('hints', () => {
-  it('wait while they are paused', async () => {
+  it('are not replayed while paused', async () => {
     await lose('n3');
     await write('n1', 'k');
     cluster.at('n1').node.hints.pause(undefined);
@@ -115,7 +113,7 @@ describe('hints', () => {
     expect([hintsOf('n1'), cluster.at('n1').node.hints.report()[0]?.state]).toEqual([1, 'paused']);
   });
 
-  it('are replayed again, and forgotten, when they were delivered and not forgotten', async () => {
+  it('are replayed again if they were delivered but not deleted', async () => {
     await lose('n3');
     for (let i = 0; i < 5; i++) await write('n1', `k${i}`);
     let left = 2;
@@ -126,7 +124,7 @@ describe('hints', () => {
     for (let i = 0; i < 5; i++) expect(await heldBy('n3', `k${i}`)).toBe(`v k${i}`);
   });
 
-  it('of a write at level any are all that is left of it, and survive a crash of their holder', async () => {
+  it('preserve a write at level any across a crash of their holder', async () => {
     cluster = await BootedCluster.of(4);
     await write('n1', 'before');
     const key = cluster.keyWhere('n1', (replicas) => !replicas.includes('n1'));
@@ -139,7 +137,7 @@ describe('hints', () => {
     for (const name of ['n2', 'n3', 'n4']) expect(await heldBy(name, key)).toBe(`v ${key}`);
   });
 
-  it('for a node that was removed go to those that own its keys now', async () => {
+  it('for a removed node go to the current owners', async () => {
     cluster = await BootedCluster.of(4);
     await write('n1', 'before');
     const key = cluster.keyWhere('n1', (replicas) => replicas.includes('n4'));
@@ -151,7 +149,7 @@ describe('hints', () => {
     for (const name of ['n1', 'n2', 'n3']) expect(await heldBy(name, key)).toBe(`v ${key}`);
   });
 
-  it('for a node that was removed do not wait behind those for an owner that is down', async () => {
+  it('for a removed node are not blocked by hints for an owner that is down', async () => {
     cluster = await BootedCluster.of(5);
     await write('n1', 'before');
     const keys = Array.from({ length: 60 }, (_, i) => `k${i}`);
@@ -164,7 +162,7 @@ describe('hints', () => {
     const waiting = missed.filter((key) => cluster.replicas('n1', key).includes('n4'));
     expect([hintsOf('n1'), waiting[0]]).toEqual([missed.length, missed[0]]);
 
-    // One after the other, the oldest first.
+    // Replay one hint at a time, oldest first.
     cluster.buggify = (point) => point === 'hints.small-batch';
     cluster.at('n1').node.hints.resume(undefined);
     await cluster.until(() => hintsOf('n1') === waiting.length);
@@ -172,7 +170,7 @@ describe('hints', () => {
     await cluster.until(() => hintsOf('n1') === 0);
   });
 
-  it('whose window is over are given up, and their ranges marked', async () => {
+  it('expire after the hint window, and their slots are marked for repair', async () => {
     await lose('n3');
     await write('n1', 'k');
     for (const name of ['n1', 'n2'])

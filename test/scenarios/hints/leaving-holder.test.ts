@@ -9,8 +9,8 @@ function driverOf(cluster: ChangingCluster): string | undefined {
   return members.find(({ nodeId }) => nodeId === voters[0])?.name;
 }
 
-describe('a node that leaves and keeps the only copy of a write', () => {
-  it('is not let go while it starts again and does not know yet what it keeps', async () => {
+describe('a leaving node that holds the only copy of a write', () => {
+  it('is not removed after a restart until it has loaded its hints', async () => {
     const cluster = await ChangingCluster.of(4);
     const key = cluster.keyWhere('n1', (replicas) => !replicas.includes('n2'));
     for (const name of OTHERS) await cluster.lose(name);
@@ -21,7 +21,8 @@ describe('a node that leaves and keeps the only copy of a write', () => {
     await cluster.order('n1', { action: 'leave', node: 'n2' }, { commit: true });
     await cluster.stepped('n1', 'read-new');
 
-    // It hears the clock of one peer only, and waits three seconds for others before it looks at its hints.
+    // n2 can compare clocks with only one peer, so it waits three seconds before it loads its
+    // hints.
     for (const name of OTHERS) if (name !== driverOf(cluster)) cluster.network.cut(name, 'n2');
     cluster.kill('n2');
     await cluster.start('n2');

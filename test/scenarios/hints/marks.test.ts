@@ -14,7 +14,7 @@ async function put(coordinator: string, key: string): Promise<void> {
   await cluster.execute(coordinator, { kind: 'put', key, value: `v ${key}` });
 }
 
-/** Marks on the disk of a node. */
+/** Counts the dirty slots on a node's disk. */
 function marksOf(name: string): number {
   return cluster.machine(name).disk.keys(SHARD_FOLDER, REPAIR_MARKS).length;
 }
@@ -23,12 +23,12 @@ function counted(name: string): number {
   return cluster.at(name).metrics.value('kv_node_repair_marked_slots');
 }
 
-/** A key of which n4 is an owner and the coordinator n1 is none. */
+/** Finds a key that n4 owns and the coordinator n1 does not. */
 function foreignKey(): string {
   return cluster.keyWhere('n1', (replicas) => !replicas.includes('n1') && replicas.includes('n4'));
 }
 
-/** n4 goes, misses writes, and the hints for them are given up. */
+/** Kills n4, writes the keys and purges the resulting hints. */
 async function missOn(keys: readonly string[]): Promise<void> {
   cluster.kill('n4');
   await cluster.until(() => ['n1', 'n2', 'n3'].every((one) => cluster.sees(one, 'n4') === 'down'));
@@ -42,8 +42,8 @@ async function heldBy(name: string, key: string): Promise<string | undefined> {
   return result.kind === 'read' ? text(result) : undefined;
 }
 
-describe('a slot that is marked for repair', () => {
-  it('stays so while an owner is away, and is forgotten when all of them are equal', async () => {
+describe('a dirty slot', () => {
+  it('stays dirty while an owner is down, and is cleared once all owners are in sync', async () => {
     const key = foreignKey();
     await missOn([key]);
     await cluster.scheduler.advance(120_000);
@@ -56,12 +56,12 @@ describe('a slot that is marked for repair', () => {
     const told = cluster.at('n1').node.events.after(0);
     const messages = told.filter(({ kind }) => kind === 'repair').map(({ message }) => message);
     expect(messages).toEqual([
-      '1 slot of the ring marked for repair: hints were not kept',
-      '1 slot repaired that were marked; 0 more are left',
+      '1 slot marked for repair: hints were dropped',
+      '1 slot repaired; 0 still marked for repair',
     ]);
   });
 
-  it('is remembered by a coordinator that crashes, and forgotten then', async () => {
+  it('survives a coordinator crash and is then repaired', async () => {
     await missOn([foreignKey()]);
     cluster.kill('n1');
     await cluster.start('n4');
@@ -72,10 +72,10 @@ describe('a slot that is marked for repair', () => {
     await cluster.until(() => counted('n1') === 0);
   });
 
-  it('is asked for anew when the owner that was asked crashes', async () => {
+  it('is retried if the repairing owner crashes', async () => {
     const key = foreignKey();
     await missOn([key]);
-    // Owners that stop all the time: none of them ends a repair that it was asked for.
+    // Keep crashing the owners, so that none finishes a requested repair.
     await cluster.start('n4');
     for (const name of ['n2', 'n3', 'n4', 'n2', 'n3']) {
       await cluster.scheduler.advance(3_000);

@@ -12,14 +12,14 @@ async function probe(link: PeerLink | undefined): Promise<unknown> {
 }
 
 describe('a copy of a data directory', () => {
-  it('that runs beside the original is refused by the others, and so is the original', async () => {
+  it('is refused along with the original if both run', async () => {
     const cluster = await LogCluster.of(3);
     const original = cluster.node('n3');
     const image = original.disk.copy();
     cluster.kill('n3');
     const first = await cluster.restart('n3');
     await cluster.settle();
-    // The copy counts the same boot, and draws another nonce.
+    // The copy has the same boot number but a different nonce.
     const copy = await cluster.restart('n3', { disk: image, port: 20_000 });
     expect(copy.boot.boot).toBe(first.boot.boot);
     await cluster.until(() => copy.refused.length > 2);
@@ -31,7 +31,7 @@ describe('a copy of a data directory', () => {
     expect(failure.code).toBe('KV_CLONE');
   });
 
-  it('is no clone when it starts alone after the original: the next boot is judged afresh', async () => {
+  it('is not a clone if it starts after the original has stopped', async () => {
     const cluster = await LogCluster.of(3);
     const image = cluster.node('n3').disk.copy();
     cluster.kill('n3');
@@ -42,8 +42,8 @@ describe('a copy of a data directory', () => {
   });
 });
 
-describe('an old image of a disk', () => {
-  it('is refused because its boot was seen before', async () => {
+describe('an old disk image', () => {
+  it('is refused because peers have seen a later boot', async () => {
     const cluster = await LogCluster.of(3);
     const image = cluster.node('n3').disk.copy();
     for (let i = 0; i < 2; i++) {
@@ -58,7 +58,7 @@ describe('an old image of a disk', () => {
     expect(old.refused[0]?.message).toMatch(/^n3 \([0-9a-f]{16}\) started from an old disk image/);
   });
 
-  it('that was started often enough is refused because its sequence went back', async () => {
+  it('with a new boot number is refused because its sequence went backwards', async () => {
     const cluster = await LogCluster.of(3);
     cluster.kill('n3');
     await cluster.restart('n3', { sequence: 1_000 });
@@ -70,8 +70,8 @@ describe('an old image of a disk', () => {
   });
 });
 
-describe('an identity that is no member', () => {
-  it('is told so when it was removed, at once when it runs and at its next start', async () => {
+describe('a non-member', () => {
+  it('fails immediately on removal and again at its next start', async () => {
     const cluster = await LogCluster.of(4);
     const { nodeId, fatal } = cluster.node('n4');
     await cluster.run(
@@ -92,7 +92,7 @@ describe('an identity that is no member', () => {
     expect(failure.code).toBe('KV_IDENTITY_REMOVED');
   });
 
-  it('is refused when it was removed while it was away', async () => {
+  it('is refused if it was removed while it was down', async () => {
     const cluster = await LogCluster.of(4);
     const { nodeId } = cluster.node('n4');
     cluster.kill('n4');
@@ -114,11 +114,11 @@ describe('an identity that is no member', () => {
     expect(cluster.node('n1').membership.linkTo(nodeId)).toBeUndefined();
   });
 
-  it('of another cluster is refused, with the ids of both', async () => {
+  it('from another cluster is refused with both cluster ids', async () => {
     const cluster = await LogCluster.of(2);
     const id = cluster.node('n2').nodeId;
     cluster.kill('n2');
-    // Another cluster begins at the address of n2.
+    // Create another cluster at n2's address.
     await cluster.init('m2');
     const { clusterId } = cluster.view('m2').metadata;
     const link = cluster.node('n1').membership.linkTo(id);
@@ -130,11 +130,11 @@ describe('an identity that is no member', () => {
     expect(failure.message).toContain(cluster.view('n1').metadata.clusterId);
   });
 
-  it('may not vote, learn or gossip while it only asks to join', async () => {
+  it('that is asking to join may pull the log but not take part in a vote', async () => {
     const cluster = await LogCluster.of(2);
     const { service } = cluster.node('n1');
     const member = cluster.node('n2').membership.linkTo(cluster.node('n1').nodeId)?.remote();
-    if (member === undefined) throw new Error('n1 and n2 have met');
+    if (member === undefined) throw new Error('n1 and n2 are not connected');
     const from = { ...member, clusterId: '', nodeId: '9'.repeat(16), name: 'n9' };
     const prepare = {
       kind: 'prepare',

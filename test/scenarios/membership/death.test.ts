@@ -3,7 +3,7 @@ import { GossipCluster } from './gossip-cluster.js';
 
 describe('a node that dies', () => {
   for (const size of [3, 20]) {
-    it(`is down everywhere within 10 s in a cluster of ${size}, with its reason as an event`, async () => {
+    it(`is marked down everywhere within 10 s in a cluster of ${size}, with the reason in an event`, async () => {
       for (const seed of size === 3 ? [1, 2, 3, 4] : [5]) {
         const cluster = await GossipCluster.started(size, seed);
         await cluster.scheduler.advance(10_000 + seed * 137);
@@ -15,7 +15,7 @@ describe('a node that dies', () => {
         for (const death of deaths)
           expect(death).toMatch(
             new RegExp(
-              `^n\\d+: bad n2 down: silent \\d\\.\\d s, no answer to 1 direct and ${helpers}$`,
+              `^n\\d+: bad n2 down: silent \\d\\.\\d s, no reply to 1 direct and ${helpers}$`,
             ),
           );
         expect(cluster.eventsWith('n2 suspected (phi ')).toHaveLength(size - 1);
@@ -25,7 +25,7 @@ describe('a node that dies', () => {
     });
   }
 
-  it('is down within 10 s also when its machine vanishes without a reset of connections', async () => {
+  it('is marked down within 10 s even if its connections are not reset', async () => {
     const cluster = await GossipCluster.started(5, 7);
     await cluster.scheduler.advance(10_000);
     for (const { name } of cluster.others('n2')) {
@@ -37,7 +37,7 @@ describe('a node that dies', () => {
     await cluster.until(() => cluster.allSee('down', ['n2']), 10_000);
   });
 
-  it('is up again within seconds of its next start, seen with its new boot', async () => {
+  it('is marked up with its new boot number within seconds of a restart', async () => {
     const cluster = await GossipCluster.started(3, 5);
     cluster.kill('n3');
     await cluster.until(() => cluster.allSee('down', ['n3']), 10_000);
@@ -53,7 +53,7 @@ describe('a node that dies', () => {
     expect(n3.map((seen) => seen.boot)).toEqual([1, 2]);
   });
 
-  it('delays nobody while it hangs: the others keep their rounds and see each other', async () => {
+  it('does not delay gossip between the other nodes while it hangs', async () => {
     const cluster = await GossipCluster.started(5, 3);
     await cluster.scheduler.advance(10_000);
     const before = cluster.node('n1').membership.round();
@@ -66,11 +66,11 @@ describe('a node that dies', () => {
         if (name !== node.name) expect(cluster.sees(node.name, name)).toBe('up');
   });
 
-  it('is talked to by one exchange at a time, so that they do not pile up', async () => {
+  it('gets one exchange at a time, so exchanges do not pile up', async () => {
     const cluster = await GossipCluster.started(2, 3);
     cluster.node('n2').process.pause();
     await cluster.scheduler.advance(60_000);
-    // Each round of n1 turns to n2, for want of another; each exchange waits for its deadline of 2 s.
+    // n1 picks its only peer every round, and each exchange times out after 2 s.
     const failed = cluster.node('n1').metrics.value('kv_gossip_exchanges_failed_total');
     expect(failed).toBeGreaterThan(15);
     expect(failed).toBeLessThanOrEqual(31);

@@ -6,7 +6,7 @@ import { GossipCluster, idOf } from './gossip-cluster.js';
 const FOUR_DAYS_MS = 4 * 24 * 3_600_000;
 
 describe('a node that leaves', () => {
-  it('says that it stops, and is down at once although its heartbeats go on', async () => {
+  it('announces its shutdown and is marked down immediately despite further heartbeats', async () => {
     const cluster = await GossipCluster.started(5);
     const { membership } = cluster.node('n2');
     await cluster.scheduler.settle(membership.announceStopping(500), 1_000);
@@ -22,7 +22,7 @@ describe('a node that leaves', () => {
     await cluster.until(() => cluster.allSee('up'), 5_000);
   });
 
-  it('tells those it cannot reach through the others', async () => {
+  it('notifies unreachable peers through other nodes', async () => {
     const cluster = await GossipCluster.started(5);
     cluster.network.cut('n2', 'n3');
     const announced = cluster.node('n2').membership.announceStopping(500);
@@ -31,7 +31,7 @@ describe('a node that leaves', () => {
     await cluster.until(() => cluster.sees('n3', 'n2') === 'down', 2_500);
   });
 
-  it('refuses gossip after it stopped, and has no links left', async () => {
+  it('rejects gossip and closes its links after it stops', async () => {
     const cluster = await GossipCluster.started(3);
     const { membership } = cluster.node('n2');
     const link = membership.linkTo(idOf('n1'));
@@ -45,7 +45,7 @@ describe('a node that leaves', () => {
     expect(membership.round()).toBe(rounds);
   });
 
-  it('by removal stays departed for those who only hear of it by gossip, however long it goes on talking', async () => {
+  it('by removal stays down for peers that learn of it by gossip, even if it keeps gossiping', async () => {
     const cluster = await GossipCluster.started(5);
     cluster.node('n1').membership.setMembers(cluster.remove('n4'));
     await cluster.until(
@@ -59,7 +59,7 @@ describe('a node that leaves', () => {
       expect(cluster.sees(node.name, 'n4')).toBe('down');
       expect(node.membership.linkTo(idOf('n4'))).toBeUndefined();
     }
-    // Others heard of the epoch, which the metadata service pulls; reminded each round until it has.
+    // Gossip reports the newer epoch every round until the metadata service has pulled it.
     expect(cluster.node('n2').epochsSeen.length).toBeGreaterThan(50);
     for (const node of cluster.others('n4')) node.membership.setMembers(cluster.metadata());
     const reminded = cluster.node('n2').epochsSeen.length;
@@ -68,7 +68,7 @@ describe('a node that leaves', () => {
     expect(cluster.eventsWith('n4 up again')).toEqual([]);
   });
 
-  it('by removal is not resurrected by a node that was away when it happened, also after its tombstone is spent', async () => {
+  it('by removal is not resurrected by a stale peer, even after its tombstone expires', async () => {
     const cluster = await GossipCluster.started(5);
     cluster.node('n5').process.pause();
     const metadata = cluster.remove('n4');
@@ -87,7 +87,7 @@ describe('a node that leaves', () => {
     expect(cluster.eventsWith('n4 up')).toHaveLength(4);
   });
 
-  it('leaves its name, and its place among the metrics, to the node that has the name next', async () => {
+  it('frees its name and metric label for another node', async () => {
     const cluster = await GossipCluster.started(5);
     const { membership, metrics } = cluster.node('n1');
     const { members, ...rest } = cluster.remove('n4');

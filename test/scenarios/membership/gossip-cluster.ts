@@ -21,7 +21,7 @@ import { SeededRandom } from '../../../src/sim/seeded-random.js';
 import { SimProcess } from '../../../src/sim/sim-process.js';
 import { UnlikelyBranches } from '../../unit/node/unlikely-branches.js';
 
-/** One run of a node that only gossips, and what it noticed. */
+/** One run of a gossip-only node, with its observations. */
 export interface GossipNode {
   readonly name: string;
   readonly process: SimProcess;
@@ -44,12 +44,12 @@ export function idOf(name: string): string {
   return name.slice(1).padStart(16, '0');
 }
 
-/** Nodes n1..nN that run membership alone, over the simulated network and a virtual clock. */
+/** Nodes n1..nN that run only membership, on a simulated network and a virtual clock. */
 export class GossipCluster {
   readonly scheduler = new Scheduler(eachTurn);
   readonly random: SeededRandom;
   readonly network: SimNetwork;
-  /** What all nodes are asked to do the unlikely way. */
+  /** The buggify branches, shared by all nodes. */
   readonly unlikely = new UnlikelyBranches();
   readonly nodes = new Map<string, GossipNode>();
   readonly #names: readonly string[];
@@ -69,12 +69,13 @@ export class GossipCluster {
     return cluster;
   }
 
-  /** Lets time pass until the condition holds, looking every 50 ms; how long that took in ms. */
+  /** Advances time in 50 ms steps until the condition holds. Returns the elapsed milliseconds. */
   async until(condition: () => boolean, limitMs: number): Promise<number> {
     const startMs = this.scheduler.nowMs();
     while (!condition()) {
       const tookMs = this.scheduler.nowMs() - startMs;
-      if (tookMs >= limitMs) throw new Error(`not true within ${limitMs} ms of virtual time`);
+      if (tookMs >= limitMs)
+        throw new Error(`condition not met within ${limitMs} ms of virtual time`);
       await this.scheduler.advance(50);
     }
     return this.scheduler.nowMs() - startMs;
@@ -127,7 +128,7 @@ export class GossipCluster {
 
   node(name: string): GossipNode {
     const node = this.nodes.get(name);
-    if (node === undefined) throw new Error(`${name} does not run`);
+    if (node === undefined) throw new Error(`${name} is not running`);
     return node;
   }
 
@@ -139,26 +140,26 @@ export class GossipCluster {
     return this.living().filter((node) => node.name !== name);
   }
 
-  /** What one node believes of another. */
+  /** Returns the liveness of `target` according to `observer`. */
   sees(observer: string, target: string): LivenessState {
     return this.node(observer).membership.stateOf(idOf(target));
   }
 
-  /** True when every running node believes so of `targets`, or of every running node. */
+  /** Whether every running node sees all `targets` in `state`. The default is all running nodes. */
   allSee(state: LivenessState, targets = [...this.nodes.keys()]): boolean {
     return this.living().every((node) =>
       targets.every((name) => name === node.name || this.sees(node.name, name) === state),
     );
   }
 
-  /** Events of all nodes that contain a text, each after the name of who saw it. */
+  /** Returns all events that contain `text`, each prefixed with its node's name. */
   eventsWith(text: string): readonly string[] {
     return this.living().flatMap((node) =>
       node.events.filter((event) => event.includes(text)).map((event) => `${node.name}: ${event}`),
     );
   }
 
-  /** The metadata after the removal of a node; to be given to those who shall know. */
+  /** Removes a node and returns the new metadata. The caller decides which nodes receive it. */
   remove(name: string): ClusterMetadata {
     this.#epoch += 1;
     this.#removed = new Set([...this.#removed, name]);

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { GossipCluster } from './gossip-cluster.js';
 
-it('100 nodes that lose 5 % of all messages see no false death in three minutes, and a real one within 10 s', async () => {
+it('100 nodes with 5 % message loss mark no live node down in three minutes, and a dead one within 10 s', async () => {
   const cluster = await GossipCluster.started(100, 3);
   cluster.network.options = {
     latencyMs: () => 1 + cluster.random.nextFloat() * 20,

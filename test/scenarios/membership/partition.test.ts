@@ -14,15 +14,15 @@ function cutBetween(
   }
 }
 
-describe('a network that breaks', () => {
-  it('between two nodes only makes neither down while a third one reaches both', async () => {
+describe('a network fault', () => {
+  it('between two nodes marks neither down while a third reaches both', async () => {
     const cluster = await GossipCluster.started(3, 4);
     cutBetween(cluster, ['n1'], ['n2']);
     await cluster.scheduler.advance(120_000);
     expect(cluster.eventsWith('down')).toEqual([]);
   });
 
-  it('in two halves makes each down for the other, and up again after healing', async () => {
+  it('that splits the cluster makes each half mark the other down until it heals', async () => {
     const cluster = await GossipCluster.started(6, 4);
     const [left, right] = [
       ['n1', 'n2', 'n3'],
@@ -43,7 +43,7 @@ describe('a network that breaks', () => {
     await cluster.until(() => cluster.allSee('up'), 15_000);
   });
 
-  it('in one direction makes a node down that nobody can reach, although it still speaks', async () => {
+  it('in one direction marks an unreachable node down even though it can still send', async () => {
     const cluster = await GossipCluster.started(4, 9);
     await cluster.scheduler.advance(5_000);
     for (const { name } of cluster.others('n1')) cluster.network.cut(name, 'n1');
@@ -53,7 +53,7 @@ describe('a network that breaks', () => {
     for (const { name } of cluster.others('n1')) expect(cluster.sees('n1', name)).toBe('down');
   });
 
-  it('loses 5 % of all messages for three minutes without a false death among 20 nodes', async () => {
+  it('that drops 5 % of messages for three minutes marks none of 20 nodes down', async () => {
     const cluster = await GossipCluster.started(20, 11);
     cluster.network.options = {
       latencyMs: () => 1 + cluster.random.nextFloat() * 20,

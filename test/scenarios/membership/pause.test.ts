@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { GossipCluster } from './gossip-cluster.js';
 
 describe('a node that is paused', () => {
-  it('for 4.9 s is never down for the others, and calls nobody dead when it wakes, at any moment of the round', async () => {
+  it('for 4.9 s at any point in a round is never marked down and marks no peer down', async () => {
     for (const size of [3, 10]) {
       const cluster = await GossipCluster.started(size, size);
       await cluster.scheduler.advance(10_000);
@@ -18,12 +18,12 @@ describe('a node that is paused', () => {
       expect(cluster.eventsWith('down')).toEqual([]);
       expect(cluster.node('n2').events.filter((event) => event.includes('suspected'))).toEqual([]);
       expect(cluster.node('n2').metrics.value('kv_gossip_stall_seconds_total')).toBeGreaterThan(35);
-      // The pauses did not go unnoticed: without them this test would say nothing.
+      // Check that the peers noticed the pauses at all.
       expect(cluster.eventsWith('n2 suspected').length).toBeGreaterThan(0);
     }
   });
 
-  it('for half a minute is down for the others, but calls nobody dead when it wakes, and is up again soon', async () => {
+  it('for 30 s is marked down, marks no peer down when it resumes, and is soon up again', async () => {
     const cluster = await GossipCluster.started(5, 2);
     await cluster.scheduler.advance(10_000);
     const { process } = cluster.node('n4');

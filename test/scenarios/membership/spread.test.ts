@@ -3,7 +3,7 @@ import { FACT } from '../../../src/node/membership/fact-names.js';
 import { GossipCluster } from './gossip-cluster.js';
 
 describe('an update', () => {
-  it('reaches all of 30 nodes within 6 rounds although 5 % of the messages are lost', async () => {
+  it('reaches all 30 nodes within 6 rounds despite 5 % message loss', async () => {
     const cluster = await GossipCluster.started(30, 6);
     cluster.network.options = { latencyMs: () => 5, loss: () => 0.05 };
     for (let epoch = 100; epoch < 110; epoch++) {
@@ -14,7 +14,7 @@ describe('an update', () => {
     }
   });
 
-  it('of a node that metadata does not name yet is not kept, but shows that there is a newer epoch', async () => {
+  it('from an unknown node is not stored but reveals a newer epoch', async () => {
     const cluster = await GossipCluster.started(3);
     const stranger = new GossipCluster(9, 1);
     cluster.start('n9', { metadata: { ...stranger.metadata(), epoch: 12 } });

@@ -3,13 +3,13 @@ import { FACT } from '../../../src/node/membership/fact-names.js';
 import { GossipCluster, idOf } from './gossip-cluster.js';
 
 describe('a node that starts', () => {
-  it('takes the others for suspect until it hears them, which is at once', async () => {
+  it('treats its peers as suspect until the first exchange', async () => {
     const cluster = new GossipCluster(3);
     for (const name of ['n1', 'n2', 'n3']) cluster.start(name);
     expect(cluster.allSee('suspect')).toBe(true);
     expect(cluster.node('n1').membership.sightingOf(idOf('n2'))).toMatchObject({
       liveness: 'suspect',
-      reason: 'not heard yet',
+      reason: 'not seen yet',
       phi: undefined,
       boot: 0,
     });
@@ -17,23 +17,23 @@ describe('a node that starts', () => {
     expect(cluster.eventsWith('suspected')).toEqual([]);
   });
 
-  it('gives a dead peer its fair chance, then calls it down because it was not heard since the start', async () => {
+  it('waits the full timeout before it marks a peer it has never seen as down', async () => {
     const cluster = await GossipCluster.started(3);
     cluster.kill('n3');
     await cluster.until(() => cluster.allSee('down', ['n3']), 10_000);
     cluster.kill('n1');
     cluster.start('n1', { boot: 2 });
     await cluster.scheduler.advance(5_900);
-    // What n2 still gossips of n3 is no sign of life.
+    // Old state that n2 gossips about n3 is not evidence that n3 is alive.
     expect(cluster.sees('n1', 'n2')).toBe('up');
     expect(cluster.sees('n1', 'n3')).toBe('suspect');
     await cluster.until(() => cluster.sees('n1', 'n3') === 'down', 2_000);
     expect(cluster.node('n1').events.at(-1)).toMatch(
-      /^bad n3 down: not heard since start, 6\.\d s, no answer to 1 direct and 1 indirect probe$/,
+      /^bad n3 down: not seen since start, 6\.\d s, no reply to 1 direct and 1 indirect probe$/,
     );
   });
 
-  it('at another address is found there, and the links to the old one are closed', async () => {
+  it('at a new address is reached there, and links to the old address are closed', async () => {
     const cluster = await GossipCluster.started(3);
     const old = cluster.node('n1').membership.linkTo(idOf('n2'));
     cluster.kill('n2');
@@ -47,7 +47,7 @@ describe('a node that starts', () => {
     expect(cluster.node('n1').membership.linkTo('ffffffffffffffff')).toBeUndefined();
   });
 
-  it('with the boot of another process of the same identity learns from the others that it is a clone', async () => {
+  it('with the identity and boot number of a running node learns that it is a clone', async () => {
     const cluster = await GossipCluster.started(4);
     await cluster.scheduler.advance(10_000);
     const clone = cluster.start('n4', { boot: 1, nonce: 'other', port: 20_000 });
@@ -61,7 +61,7 @@ describe('a node that starts', () => {
     });
   });
 
-  it('with a boot that was used before is seen by the others with both nonces', async () => {
+  it('with a reused boot number is seen by its peers with both nonces', async () => {
     const cluster = await GossipCluster.started(4);
     cluster.kill('n4');
     cluster.start('n4', { boot: 1, nonce: 'other', port: 20_000 });
@@ -70,7 +70,7 @@ describe('a node that starts', () => {
     expect(new Set(seen.map(({ nonce }) => nonce))).toEqual(new Set(['nonce-1', 'other']));
   });
 
-  it('from an old image learns the boot that the others know', async () => {
+  it('from an old image learns its latest boot number from its peers', async () => {
     const cluster = await GossipCluster.started(3);
     cluster.kill('n2');
     cluster.start('n2', { boot: 7 });
@@ -89,7 +89,7 @@ describe('a node that starts', () => {
     expect(cluster.node('n1').membership.sightingOf(idOf('n2'))?.boot).toBe(7);
   });
 
-  it('shows what it knows of itself and of the others', async () => {
+  it('reports the liveness of itself and its peers', async () => {
     const cluster = await GossipCluster.started(3);
     cluster.node('n2').membership.setFact(FACT.release, '0.2.0');
     cluster.node('n2').membership.setFact(FACT.sequence, '42');

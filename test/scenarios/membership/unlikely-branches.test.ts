@@ -6,7 +6,7 @@ const sentBytes = (cluster: GossipCluster): number =>
   cluster.living().reduce((sum, node) => sum + node.metrics.value('kv_gossip_sent_bytes_total'), 0);
 
 describe('gossip that skips a round', () => {
-  it('sends nothing in it, and is taken for dead by nobody', async () => {
+  it('sends nothing in that round, and no node is marked down', async () => {
     const cluster = await GossipCluster.started(3);
     await cluster.scheduler.advance(10_000);
     const before = sentBytes(cluster);
@@ -22,7 +22,7 @@ describe('gossip that skips a round', () => {
 });
 
 describe('gossip in small messages', () => {
-  it('still brings everything to everybody, in more rounds', async () => {
+  it('still spreads an update to every node', async () => {
     const tookMs = async (small: boolean): Promise<number> => {
       const cluster = new GossipCluster(12);
       if (small) cluster.unlikely.choose('gossip.small-message');
@@ -44,14 +44,14 @@ describe('gossip in small messages', () => {
     expect(await tookMs(false)).toBeLessThan(10_000);
   });
 
-  it('is never larger than it may be', async () => {
+  it('stays within the size limit', async () => {
     const cluster = new GossipCluster(12);
     cluster.unlikely.choose('gossip.small-message');
     for (let i = 1; i <= 12; i++) cluster.start(`n${i}`);
     for (let i = 0; i < 200; i++) {
       const [before, messages] = [sentBytes(cluster), taken(cluster)];
       await cluster.scheduler.advance(50);
-      // Each message was counted when its size was drawn.
+      // The buggify point is taken once per message, when its size is chosen.
       expect(sentBytes(cluster) - before).toBeLessThanOrEqual((taken(cluster) - messages) * 320);
     }
     expect(taken(cluster)).toBeGreaterThan(100);
@@ -60,8 +60,8 @@ describe('gossip in small messages', () => {
 
 const taken = (cluster: GossipCluster): number => cluster.unlikely.taken('gossip.small-message');
 
-describe('probes of nodes that nobody doubts', () => {
-  it('change nothing while they are answered', async () => {
+describe('early probes of unsuspected nodes', () => {
+  it('have no effect when they succeed', async () => {
     const cluster = await GossipCluster.started(3);
     await cluster.scheduler.advance(10_000);
     cluster.unlikely.choose('gossip.early-probe');
@@ -71,7 +71,7 @@ describe('probes of nodes that nobody doubts', () => {
     expect(cluster.allSee('up')).toBe(true);
   });
 
-  it('prove nothing when they are not: a death still takes its time, and is noticed in time', async () => {
+  it('neither speed up nor delay failure detection when they fail', async () => {
     const cluster = await GossipCluster.started(3);
     await cluster.scheduler.advance(10_000);
     cluster.unlikely.choose('gossip.early-probe');

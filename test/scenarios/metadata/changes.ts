@@ -3,17 +3,17 @@ import type { MetadataChange } from '../../../src/core/metadata/cluster-metadata
 import type { ClusterView } from '../../../src/node/services.js';
 import { assert } from '../../../src/stdx/assert.js';
 
-/** The coded error that a promise ends with. */
+/** Returns the KvError that the promise rejects with. */
 export async function failureOf(promise: Promise<unknown>): Promise<KvError> {
   const outcome: unknown = await promise.then(
     () => undefined,
     (error: unknown) => error,
   );
   if (outcome instanceof KvError) return outcome;
-  throw new Error('it did not fail with a coded error', { cause: outcome });
+  throw new Error('expected a KvError', { cause: outcome });
 }
 
-/** A change that does no harm: another release of a member. */
+/** A harmless change that updates a member's release. */
 export const release =
   (text: string, name: string) =>
   ({ metadata }: ClusterView): MetadataChange => {

@@ -4,7 +4,7 @@ import { failureOf } from './changes.js';
 import { LogCluster } from './log-cluster.js';
 
 describe('a cluster that grows', () => {
-  it('is one voter until the third node, then three, then five', async () => {
+  it('has one voter until the third node joins, then three, then five', async () => {
     const cluster = new LogCluster();
     await cluster.init('n1');
     expect(cluster.voters('n1')).toEqual(['n1']);
@@ -22,7 +22,7 @@ describe('a cluster that grows', () => {
     }
   });
 
-  it('takes nodes that join at once through different members', async () => {
+  it('admits nodes that join concurrently through different members', async () => {
     const cluster = await LogCluster.of(3);
     const joins = ['n1', 'n2', 'n3'].map((via, i) => cluster.join(`n${i + 4}`, via));
     await Promise.all(joins);
@@ -33,14 +33,14 @@ describe('a cluster that grows', () => {
     expect(hashes.size).toBe(1);
   });
 
-  it('grows by way of a node that has no vote', async () => {
+  it('admits a node through a non-voter', async () => {
     const cluster = await LogCluster.of(4);
     expect(cluster.voters('n4')).toEqual(['n1', 'n2', 'n3']);
     await cluster.join('n5', 'n4');
     expect(cluster.view('n5').metadata.members).toHaveLength(5);
   });
 
-  it('takes a node once, although requests and replies of its join get lost', async () => {
+  it('admits a node exactly once despite lost requests and replies', async () => {
     for (const seed of [1, 2, 3]) {
       const cluster = await LogCluster.of(1, seed);
       const calm = cluster.network.options;
@@ -51,7 +51,7 @@ describe('a cluster that grows', () => {
     }
   });
 
-  it('refuses a second node of one name, and a number of vnodes that no node has', async () => {
+  it('rejects a duplicate name and an invalid vnode count', async () => {
     const cluster = await LogCluster.of(2);
     const { members } = cluster.view('n1').metadata;
     const { tokens: _tokens, state: _state, joinedEpoch: _joined, ...n2 } = members[1]!;
@@ -78,7 +78,7 @@ describe('a cluster that grows', () => {
     expect(cluster.voters('n2')).toEqual(['n1', 'n2', 'n4']);
   });
 
-  it('does not give a vote to a node that is not up, until it is', async () => {
+  it('does not make a node a voter until it is up', async () => {
     const cluster = await LogCluster.of(2);
     cluster.kill('n2');
     await cluster.until(
@@ -86,14 +86,14 @@ describe('a cluster that grows', () => {
     );
     await cluster.join('n3', 'n1');
     await cluster.scheduler.advance(20_000);
-    // Two would be worse than one: each of them could stop all changes.
+    // Two voters are worse than one, because losing either blocks all changes.
     expect(cluster.voters('n1')).toEqual(['n1']);
     await cluster.restart('n2');
     await cluster.settle();
     expect(cluster.voters('n1')).toEqual(['n1', 'n2', 'n3']);
   });
 
-  it('takes the vote of one that goes, though the only node that could have it is down', async () => {
+  it('drops a removed voter even if the only replacement is down', async () => {
     const cluster = await LogCluster.of(6);
     const [n1, n6] = [idOf(cluster, 'n1'), idOf(cluster, 'n6')];
     cluster.kill('n6');

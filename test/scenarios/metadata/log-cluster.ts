@@ -13,7 +13,7 @@ export class LogCluster {
   readonly scheduler = new Scheduler(eachTurn);
   readonly random: SeededRandom;
   readonly network: SimNetwork;
-  /** What all nodes are asked to do the unlikely way. */
+  /** The buggify branches, shared by all nodes. */
   readonly unlikely = new UnlikelyBranches();
   readonly nodes = new Map<string, LogNode>();
   readonly disks = new Map<string, MemoryDisk>();
@@ -23,7 +23,7 @@ export class LogCluster {
     this.network = new SimNetwork(this.scheduler, this.random);
   }
 
-  /** A cluster of n1..nN that has settled: all see all up, and the voters fit. */
+  /** Builds a cluster of n1..nN in which all nodes are up and the voters have converged. */
   static async of(size: number, seed = 1): Promise<LogCluster> {
     const cluster = new LogCluster(seed);
     await cluster.init('n1');
@@ -54,7 +54,7 @@ export class LogCluster {
 
   node(name: string): LogNode {
     const node = this.nodes.get(name);
-    assert(node !== undefined, `${name} does not run`);
+    assert(node !== undefined, `${name} is not running`);
     return node;
   }
 
@@ -64,7 +64,7 @@ export class LogCluster {
 
   view(name: string): ClusterView {
     const view = this.node(name).service.current();
-    assert(view !== undefined, `${name} belongs to no cluster`);
+    assert(view !== undefined, `${name} is not in a cluster`);
     return view;
   }
 
@@ -72,13 +72,13 @@ export class LogCluster {
     return this.node(name).service.current()?.metadata.epoch ?? 0;
   }
 
-  /** Names of the voters, as one node has applied them. */
+  /** Returns the voters' names according to the named node. */
   voters(name: string): readonly string[] {
     const { metadata } = this.view(name);
     return metadata.voters.map((id) => this.node(name).membership.nameOf(id)).sort();
   }
 
-  /** Lets virtual time pass until the promise settles. */
+  /** Advances virtual time until the promise settles. */
   async run<T>(promise: Promise<T>, limitMs = 30_000): Promise<T> {
     return await this.scheduler.settle(promise, limitMs);
   }
@@ -87,7 +87,7 @@ export class LogCluster {
     await this.scheduler.until(condition, limitMs);
   }
 
-  /** Until all who live see each other up, at one epoch that needs no upkeep for a while. */
+  /** Waits until all running nodes see each other as up and agree on a stable epoch. */
   async settle(): Promise<void> {
     const allUp = (): boolean =>
       this.living().every((a) =>

@@ -27,7 +27,7 @@ import { SimProcess } from '../../../src/sim/sim-process.js';
 import { assert } from '../../../src/stdx/assert.js';
 import type { UnlikelyBranches } from '../../unit/node/unlikely-branches.js';
 
-/** One run of a node that has everything but data. */
+/** One run of a node without a data store. */
 export interface LogNode {
   readonly name: string;
   readonly nodeId: string;
@@ -38,7 +38,10 @@ export interface LogNode {
   readonly service: LogService;
   readonly metrics: MetricsRecorder;
   readonly events: readonly string[];
-  /** Why it is not ready any more, why it had to stop, and what peers refused it for. */
+  /**
+   * Errors that made the node unready. `fatal` errors stopped it, and `refused` errors came from
+   * peers.
+   */
   readonly failed: readonly KvError[];
   readonly fatal: readonly KvError[];
   readonly refused: readonly KvError[];
@@ -49,7 +52,7 @@ export interface NodeOptions {
   readonly rack?: string;
   readonly host?: string;
   readonly port?: number;
-  /** Says this as its durable sequence. */
+  /** The durable sequence number that the node advertises. */
   readonly sequence?: number;
 }
 
@@ -57,13 +60,13 @@ const META = { cacheBytes: 1 << 20, writeBufferBytes: 1 << 20, maxFileBytes: 1 <
 const VNODES = 4;
 const JOIN_MS = 30_000;
 
-/** What a node is started in. */
+/** The parts of the cluster that a starting node needs. */
 interface Surroundings {
   readonly scheduler: Scheduler;
   readonly random: SeededRandom;
   readonly network: SimNetwork;
   readonly unlikely: UnlikelyBranches;
-  /** What another node knows of the cluster. */
+  /** Returns another node's view of the cluster. */
   view(name: string): ClusterView;
 }
 
@@ -73,11 +76,11 @@ export interface NodeStart {
   readonly disk: MemoryDisk;
   readonly options: NodeOptions;
   readonly intent: StartIntent;
-  /** The member that a joining node asks. */
+  /** The member to join through. */
   readonly via?: string;
 }
 
-/** Brings a node to life, in the order of a real one. */
+/** Starts the components in the same order as a real node. */
 export async function startLogNode(start: NodeStart): Promise<LogNode> {
   const { cluster, name, disk, options, intent } = start;
   const random = new SeededRandom(cluster.random.nextU32());
@@ -182,7 +185,7 @@ interface Joining {
 async function join(start: NodeStart, service: LogService, joining: Joining): Promise<void> {
   const { transport, descriptor, process, random } = joining;
   const { via, cluster } = start;
-  assert(via !== undefined, 'a node joins by way of another');
+  assert(via !== undefined, 'a joining node has a seed');
   const { metadata } = cluster.view(via);
   const member = metadata.members.find((candidate) => candidate.name === via);
   assert(member !== undefined, `${via} is a member`);

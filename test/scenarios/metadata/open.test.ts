@@ -3,7 +3,7 @@ import { failureOf, release } from './changes.js';
 import { LogCluster } from './log-cluster.js';
 
 describe('the first write', () => {
-  it('opens the cluster once, whoever asks and however many at once', async () => {
+  it('opens the cluster exactly once under concurrent requests', async () => {
     const cluster = await LogCluster.of(3);
     const before = cluster.epoch('n1');
     const opens = ['n1', 'n2', 'n3', 'n1', 'n2', 'n1'].map((name) =>
@@ -15,7 +15,7 @@ describe('the first write', () => {
     expect(cluster.epoch('n1')).toBe(before + 1);
   });
 
-  it('costs nothing more once the cluster is open', async () => {
+  it('adds no latency if the cluster is already open', async () => {
     const cluster = await LogCluster.of(3);
     await cluster.run(cluster.node('n1').service.open(2_000));
     const startMs = cluster.scheduler.nowMs();
@@ -23,7 +23,7 @@ describe('the first write', () => {
     expect(cluster.scheduler.nowMs()).toBe(startMs);
   });
 
-  it('has later joins wait for a plan, with tokens of their own and without a range', async () => {
+  it('makes later joins wait for a plan before they own any range', async () => {
     const cluster = await LogCluster.of(3);
     await cluster.run(cluster.node('n2').service.open(2_000));
     await cluster.join('n4', 'n1');
@@ -34,7 +34,7 @@ describe('the first write', () => {
     expect(placementEpoch).toBeLessThan(newcomer?.joinedEpoch ?? 0);
   });
 
-  it('lets a node that is a member join again, which changes nothing', async () => {
+  it('still allows a member to repeat its join, with no effect', async () => {
     const cluster = await LogCluster.of(3);
     await cluster.run(cluster.node('n2').service.open(2_000));
     const epoch = cluster.epoch('n1');
@@ -54,8 +54,8 @@ describe('the first write', () => {
   });
 });
 
-describe('a majority of voters that is lost', () => {
-  it('blocks changes, and names who is missing; it is found again without help', async () => {
+describe('losing a majority of the voters', () => {
+  it('blocks changes and names the missing voters until one returns', async () => {
     const cluster = await LogCluster.of(3);
     const ids = ['n2', 'n3'].map((name) => cluster.node(name).nodeId);
     cluster.kill('n2');
@@ -67,7 +67,7 @@ describe('a majority of voters that is lost', () => {
     expect(failure.code).toBe('KV_NO_VOTER_MAJORITY');
     expect(failure.outcome).toBe('not_applied');
     expect(failure.message.replaceAll(/down [\d.]+m?s/g, 'down T')).toBe(
-      'a change of cluster metadata needs 2 of 3 voters: 1 of 3 voters answers (n1 answers, n2 down T, n3 down T)',
+      'changing cluster metadata needs 2 of 3 voters: 1 of 3 voters answers (n1 answers, n2 down T, n3 down T)',
     );
     expect(service.current()?.metadata.opened).toBe(false);
     await cluster.restart('n3');
@@ -76,7 +76,7 @@ describe('a majority of voters that is lost', () => {
     expect(cluster.view('n1').metadata.opened).toBe(true);
   });
 
-  it('says so at once when the others are known to be down, and waits in vain for those that hang', async () => {
+  it('fails a change immediately if they are marked down, and at the timeout if they hang', async () => {
     const cluster = await LogCluster.of(3);
     const { membership, service } = cluster.node('n1');
     const ids = ['n2', 'n3'].map((name) => cluster.node(name).nodeId);
@@ -92,10 +92,10 @@ describe('a majority of voters that is lost', () => {
     expect(cluster.scheduler.nowMs() - startMs).toBeLessThan(1_000);
   });
 
-  it('leaves the outcome unknown when accepts were already sent, and who comes next completes the entry', async () => {
+  it('leaves the outcome unknown once accepts are sent, and the next proposer completes the entry', async () => {
     const cluster = await LogCluster.of(3);
     const opening = cluster.node('n1').service.change(() => ({ kind: 'open' }), 1_000);
-    // The promises have come back. Of the accepts only the one to n2 arrives, and its answer does not.
+    // The promises have arrived. Only n2 receives the accept, and its reply is lost.
     await cluster.scheduler.advance(1.5);
     cluster.network.cut('n1', 'n3');
     cluster.network.cut('n2', 'n1');

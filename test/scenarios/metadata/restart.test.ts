@@ -4,7 +4,7 @@ import { failureOf, release } from './changes.js';
 import { LogCluster } from './log-cluster.js';
 
 describe('a node that restarts', () => {
-  it('knows the cluster before it hears of anybody', async () => {
+  it('loads the cluster metadata before it contacts any peer', async () => {
     const cluster = await LogCluster.of(3);
     const before = cluster.view('n2').metadata;
     for (const name of ['n1', 'n2', 'n3']) cluster.kill(name);
@@ -17,7 +17,7 @@ describe('a node that restarts', () => {
     const from = cluster.node('n1').membership.linkTo(cluster.node('n2').nodeId)?.remote();
     const epoch = cluster.epoch('n2') + 1;
     const high = { kind: 'prepare', epoch, ballot: { round: 99, nodeId: 'f'.repeat(16) } } as const;
-    if (from === undefined) throw new Error('n1 and n2 have met');
+    if (from === undefined) throw new Error('n1 and n2 are not connected');
     await cluster.run(cluster.node('n2').service.handleMeta(from, high, 1_000));
     cluster.kill('n2');
     const { service } = await cluster.restart('n2');
@@ -31,7 +31,7 @@ describe('a node that restarts', () => {
     });
   });
 
-  it('at other ports tells everyone, by an epoch that moves no data', async () => {
+  it('on new ports announces them in an epoch that moves no data', async () => {
     const cluster = await LogCluster.of(3);
     await cluster.run(cluster.node('n1').service.open(2_000));
     await cluster.settle();
@@ -46,7 +46,7 @@ describe('a node that restarts', () => {
     expect(after).toBe(ring);
   });
 
-  it('in another rack moves there while the cluster is empty, and stays where it was once it is open', async () => {
+  it('in another rack moves there only if the cluster is not open yet', async () => {
     const cluster = await LogCluster.of(3);
     const rackOf = (name: string): string | undefined =>
       cluster.view('n1').metadata.members.find((member) => member.name === name)?.rack;
@@ -61,7 +61,7 @@ describe('a node that restarts', () => {
     expect(rackOf('n3')).toBe('r1');
   });
 
-  it('takes over a snapshot when the entries that it missed are no longer kept', async () => {
+  it('installs a snapshot if the entries it missed have been truncated', async () => {
     const cluster = await LogCluster.of(4);
     cluster.kill('n4');
     const { service } = cluster.node('n1');
@@ -69,7 +69,7 @@ describe('a node that restarts', () => {
       await cluster.run(service.change(release(`0.2.${i}`, 'n4'), 5_000));
     const { events } = await cluster.restart('n4');
     await cluster.settle();
-    expect(events.filter((event) => event.endsWith('taken over as a snapshot'))).toHaveLength(1);
+    expect(events.filter((event) => event.endsWith('installed from a snapshot'))).toHaveLength(1);
     expect(cluster.view('n4').metadata).toEqual(cluster.view('n1').metadata);
     expect(cluster.view('n4').ring.hash).toBe(cluster.view('n1').ring.hash);
     cluster.kill('n4');
@@ -79,9 +79,9 @@ describe('a node that restarts', () => {
 });
 
 describe('a node that missed epochs', () => {
-  it('is brought up by a proposer that needs its vote', async () => {
+  it('is brought up to date by a proposer that needs its vote', async () => {
     const cluster = await LogCluster.of(3);
-    // n3 hears nothing but from n2, and n1 is gone: n2 needs n3, which lacks an epoch.
+    // n3 misses an epoch and then n1 dies, so n2 needs the vote of n3.
     cluster.network.cut('n1', 'n3');
     cluster.network.cut('n2', 'n3');
     await cluster.run(cluster.node('n1').service.change(release('0.2.0', 'n2'), 5_000));
@@ -93,11 +93,11 @@ describe('a node that missed epochs', () => {
     const { service, metrics } = cluster.node('n2');
     await cluster.run(service.open(5_000));
     expect(cluster.epoch('n3')).toBeGreaterThanOrEqual(epoch);
-    // It did not have to come back for that vote.
+    // The proposal succeeded without a retry.
     expect(metrics.value('kv_metadata_proposals_total', { outcome: 'no-majority' })).toBe(0);
   });
 
-  it('catches up when a request names an epoch that it lacks, within the time of the request', async () => {
+  it("catches up to a request's epoch within the request's deadline", async () => {
     const cluster = await LogCluster.of(4);
     cluster.network.cut('n1', 'n4');
     cluster.network.cut('n2', 'n4');
@@ -112,7 +112,7 @@ describe('a node that missed epochs', () => {
     expect(view.metadata.epoch).toBeGreaterThanOrEqual(epoch);
   });
 
-  it('does not go on asking for an epoch that nobody has', async () => {
+  it('stops pulling an epoch that no peer has', async () => {
     const cluster = await LogCluster.of(3);
     const { service, metrics } = cluster.node('n1');
     service.observeEpoch(1_000_000);
@@ -123,7 +123,7 @@ describe('a node that missed epochs', () => {
 });
 
 describe('a node whose disk fails', () => {
-  it('promises nothing more and is not ready; the others go on', async () => {
+  it('stops voting and becomes unready while the others continue', async () => {
     const cluster = await LogCluster.of(3);
     const { disk, failed, service } = cluster.node('n2');
     disk.failWrites('meta');

@@ -4,7 +4,9 @@ import { Prng } from '../../../src/stdx/prng.js';
 import { release } from './changes.js';
 import { LogCluster } from './log-cluster.js';
 
-/** Everything at once for a while: proposers on all nodes, lost messages, crashes and restarts. Then calm. */
+/**
+ * Runs concurrent proposals with message loss, crashes and restarts, then lets the cluster settle.
+ */
 async function storm(seed: number): Promise<LogCluster> {
   const prng = new Prng(seed);
   const cluster = await LogCluster.of(5, seed);
@@ -36,7 +38,7 @@ async function storm(seed: number): Promise<LogCluster> {
   return cluster;
 }
 
-/** A change may fail in a storm, with a coded error. */
+/** Ignores a KvError, because a change may fail under faults. */
 async function settled(change: Promise<unknown>): Promise<void> {
   try {
     await change;
@@ -45,7 +47,7 @@ async function settled(change: Promise<unknown>): Promise<void> {
   }
 }
 
-describe('nodes that change metadata at once in a storm', () => {
+describe('nodes that change metadata concurrently under faults', () => {
   for (const seed of [11, 12, 13]) {
     it(`agree on every epoch afterwards (seed ${seed})`, async () => {
       const cluster = await storm(seed);

@@ -7,7 +7,7 @@ const METADATA = (Object.keys(BUGGIFY_POINTS) as BuggifyPoint[]).filter((point) 
   point.startsWith('metadata.'),
 );
 
-/** All nodes agree, have not failed, and a change still goes through. */
+/** Checks that a change still succeeds, all nodes agree and none has failed. */
 async function expectAgreement(cluster: LogCluster): Promise<void> {
   const { service } = cluster.node('n1');
   const changed = await cluster.run(service.change(release('9.9.9', 'n3'), 10_000));
@@ -19,17 +19,17 @@ async function expectAgreement(cluster: LogCluster): Promise<void> {
 }
 
 describe('the metadata log', () => {
-  it('is decided though every vote and entry is slow to be stored', async () => {
+  it('makes progress when votes and entries are slow to persist', async () => {
     const cluster = await LogCluster.of(3);
     cluster.unlikely.choose('metadata.slow-persist');
     const startMs = cluster.scheduler.nowMs();
     await cluster.run(cluster.node('n2').service.change(release('0.3', 'n1'), 5_000));
-    // A promise, an acceptance and the entry itself.
+    // Three slow writes: the promise, the acceptance and the entry.
     expect(cluster.scheduler.nowMs() - startMs).toBeGreaterThanOrEqual(600);
     await expectAgreement(cluster);
   });
 
-  it('is decided once a proposer has patience again', async () => {
+  it('makes progress once a proposer stops timing out early', async () => {
     const cluster = await LogCluster.of(3);
     const { metrics, service } = cluster.node('n2');
     const lost = (): number =>
@@ -41,7 +41,7 @@ describe('the metadata log', () => {
     await expectAgreement(cluster);
   });
 
-  it('has the voters it needs though all of them do its upkeep at once', async () => {
+  it('converges on its voters when all of them run upkeep concurrently', async () => {
     const cluster = new LogCluster();
     cluster.unlikely.choose('metadata.eager-upkeep');
     await cluster.init('n1');
@@ -52,7 +52,7 @@ describe('the metadata log', () => {
     await expectAgreement(cluster);
   });
 
-  it('is pulled to its end one entry at a time', async () => {
+  it('can be pulled completely one entry at a time', async () => {
     const cluster = await LogCluster.of(4);
     cluster.kill('n4');
     const { service } = cluster.node('n1');
@@ -65,7 +65,7 @@ describe('the metadata log', () => {
     await expectAgreement(cluster);
   });
 
-  it('lets a node in that pulls one entry at a time', async () => {
+  it('admits a node that pulls one entry at a time', async () => {
     const cluster = await LogCluster.of(3);
     const { service } = cluster.node('n1');
     for (let i = 0; i < 20; i++)
@@ -75,7 +75,7 @@ describe('the metadata log', () => {
     await expectAgreement(cluster);
   });
 
-  it('reaches members that were never told, by gossip of the epoch', async () => {
+  it('reaches members through epoch gossip when broadcasts are dropped', async () => {
     const cluster = await LogCluster.of(4);
     cluster.unlikely.choose('metadata.forgetful-broadcaster');
     await cluster.run(cluster.node('n1').service.change(release('0.3', 'n2'), 5_000));
@@ -85,7 +85,7 @@ describe('the metadata log', () => {
     await expectAgreement(cluster);
   });
 
-  it('changes its voters though nobody is told of them', async () => {
+  it('changes its voters when broadcasts are dropped', async () => {
     const cluster = await LogCluster.of(2);
     cluster.unlikely.choose('metadata.forgetful-broadcaster');
     await cluster.join('n3', 'n1');
@@ -94,7 +94,7 @@ describe('the metadata log', () => {
     await expectAgreement(cluster);
   });
 
-  it('stands all of it at once, for a while', async () => {
+  it('tolerates a burst of all buggify branches together', async () => {
     const cluster = await LogCluster.of(5);
     for (const point of METADATA) cluster.unlikely.choose(point, 20);
     const changes = ['n1', 'n2', 'n3', 'n4', 'n5'].map((name) =>

@@ -21,7 +21,10 @@ interface Actor {
   proposal: Proposal | undefined;
 }
 
-/** Runs the lines of a transcript that begin with `> ` and puts what they print under each; all other lines stay as they are. */
+/**
+ * Runs each transcript line that starts with `> ` and regenerates the indented output below it.
+ * Other lines are unchanged.
+ */
 export function replay(transcript: string): string {
   const stage = new Stage();
   const kept = transcript.split('\n').filter((line) => !line.startsWith('    '));
@@ -37,7 +40,7 @@ export function replay(transcript: string): string {
 /** The nodes of one transcript. */
 class Stage {
   #actors: readonly Actor[] = [];
-  /** Each entry in the words in which it was proposed. */
+  /** The transcript text that proposed each entry, by entry id. */
   readonly #labels = new Map<string, string>();
   #entries = 0;
 
@@ -56,11 +59,11 @@ class Stage {
         actor.proposal = undefined;
         return [this.#describe(actor)];
       default:
-        throw new Error(`no such line in a transcript: ${command}`);
+        throw new Error(`unknown transcript command: ${command}`);
     }
   }
 
-  /** Members n1..nN, of which all vote. */
+  /** Creates members n1..nN and makes them all voters. */
   #gather(count: number): readonly string[] {
     let log = logOfMembers(count);
     const ids = Array.from({ length: count }, (_, i) => descriptorOf(i + 1).nodeId);
@@ -96,7 +99,7 @@ class Stage {
     const { proposal } = actor;
     const request = proposal && requestOf(proposal);
     if (proposal === undefined || (request?.kind !== 'prepare' && request?.kind !== 'accept'))
-      return ['has nothing to ask'];
+      return ['has no request to send'];
     const asked =
       request.kind === 'accept'
         ? `accept ${this.#ballot(request.ballot)} ${this.#entry(request.entry)}`
@@ -104,7 +107,7 @@ class Stage {
     if (fate === 'in vain') return [`${asked}: lost`];
     const { state, reply } = vote(voter.state, voter.id, request);
     voter.state = state;
-    // A voter replies with one of the answers by construction.
+    // The reply to a prepare or an accept is always a VoterAnswer.
     const answer = reply as VoterAnswer;
     const heard = `${asked}: ${this.#answer(answer)}`;
     if (fate !== '') return [`${heard} (${fate})`];
@@ -124,7 +127,7 @@ class Stage {
   #change([kind, ...words]: readonly string[]): MetadataChange {
     if (kind === 'open') return { kind };
     if (kind === 'voters') return { kind, voters: words.map((name) => this.#actor(name).id) };
-    assert(kind === 'release', `${String(kind)} is no change`);
+    assert(kind === 'release', `unknown change: ${String(kind)}`);
     return { kind: 'update', member: { ...descriptorOf(1), release: words.join(' ') } };
   }
 
@@ -148,7 +151,7 @@ class Stage {
   #phase({ phase, own }: Proposal): string {
     switch (phase.kind) {
       case 'accepting':
-        return `has a majority of promises, and goes on with ${phase.entry === own ? 'its own' : 'what was accepted'}`;
+        return `has a majority of promises and proposes ${phase.entry === own ? 'its own entry' : 'the accepted entry'}`;
       case 'decided':
         return `knows epoch ${phase.entry.epoch}: ${this.#entry(phase.entry)}`;
       case 'outbid':
@@ -189,7 +192,7 @@ class Stage {
 
   #actor(name: string): Actor {
     const actor = this.#actors.find((candidate) => candidate.name === name);
-    assert(actor !== undefined, `there is no ${name}`);
+    assert(actor !== undefined, `unknown node: ${name}`);
     return actor;
   }
 

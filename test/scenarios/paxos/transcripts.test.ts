@@ -4,11 +4,14 @@ import { replay } from './transcript.js';
 
 const folder = new URL('transcripts/', import.meta.url);
 
-/** Each transcript is a story for people and a golden test: the indented lines are what the code says. `vitest -u` rewrites them. */
-describe('the transcripts of Paxos', () => {
+/**
+ * Each transcript is both a worked example and a golden test. The indented lines are output, which
+ * `vitest -u` regenerates.
+ */
+describe('Paxos', () => {
   for (const file of readdirSync(folder)) {
     const name = file.replace('.txt', '').replaceAll('-', ' ');
-    it(`${name}: what happens is what is written`, async () => {
+    it(`matches the transcript "${name}"`, async () => {
       const path = new URL(file, folder);
       const transcript = readFileSync(path, 'utf8');
       expect(transcript).toMatch(/^> /m);
