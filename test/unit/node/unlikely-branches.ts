@@ -1,6 +1,6 @@
 import type { Buggify, BuggifyPoint } from '../../../src/env/buggify.js';
 
-/** A buggify that a test steers: it says yes at the points that were chosen, as often as was asked for, and no elsewhere. */
+/** A buggify that a test controls. It fires only at the chosen points, as often as requested. */
 export class UnlikelyBranches {
   readonly #left = new Map<BuggifyPoint, number>();
   readonly #taken = new Map<BuggifyPoint, number>();
@@ -13,17 +13,17 @@ export class UnlikelyBranches {
     return true;
   };
 
-  /** From now on the unlikely thing is done there, the next `times` times. */
+  /** Takes the unlikely branch at `point` the next `times` times. */
   choose(point: BuggifyPoint, times = Infinity): void {
     this.#left.set(point, times);
   }
 
-  /** From now on nothing unlikely is done anywhere. */
+  /** Disables all points. */
   stop(): void {
     this.#left.clear();
   }
 
-  /** How often the unlikely branch was taken there. */
+  /** Returns how often the unlikely branch was taken at `point`. */
   taken(point: BuggifyPoint): number {
     return this.#taken.get(point) ?? 0;
   }

@@ -16,58 +16,58 @@ const told = (damage: Parameters<typeof damageAlerts>[0]['damage']): readonly st
     ({ severity, code, message }) => `${severity} ${code} ${message}`,
   );
 
-describe('the alerts about what a node cannot read of its store', () => {
-  it('are none for a store that is whole', () => {
+describe('damage alerts', () => {
+  it('are not raised for an intact store', () => {
     expect(told(WHOLE)).toEqual([]);
     expect(damageAlerts({ name: 'n3', damage: WHOLE, log: LOG })).toEqual([]);
   });
 
-  it('warn of rotten copies that are healed, because their disk may be ill', () => {
+  it('warn about healed corrupt records, because the disk may be failing', () => {
     expect(told({ rotten: 12, unhealed: 0, unreadable: 0 })).toEqual([
-      'warn KV_ROTTEN_COPIES met 12 rotten copies in its store within a day, healed since: check its disk, and replace it if more come',
+      'warn KV_ROTTEN_COPIES found 12 corrupt records in the last day, now healed: check its disk, and replace it if this recurs',
     ]);
   });
 
-  it('are one when the node has stopped for a damaged index', () => {
+  it('collapse into one when a damaged index has stopped the node', () => {
     const damage = { rotten: 1, unhealed: 1, unreadable: 1 };
     expect(damageAlerts({ name: 'n3', damage, notReadyReason: 'why' })).toMatchObject([
       { code: 'KV_STORE_UNREADABLE', message: 'stopped serving: why' },
     ]);
   });
 
-  it('are worse while some are not healed', () => {
+  it('are more severe while some records are not healed', () => {
     expect(told({ rotten: 1, unhealed: 1, unreadable: 0 })[0]).toMatch(
-      /^bad KV_ROTTEN_COPIES met 1 rotten copy in its store within a day, 1 not healed yet:/,
+      /^bad KV_ROTTEN_COPIES found 1 corrupt record in the last day, 1 not healed yet:/,
     );
     const many = STORE_LIMITS.corruptRemembered;
-    expect(told({ rotten: many, unhealed: 2, unreadable: 0 })[0]).toContain(`met at least ${many}`);
+    expect(told({ rotten: many, unhealed: 2, unreadable: 0 })[0]).toContain(
+      `found at least ${many}`,
+    );
   });
 
-  it('remark on what is damaged of a log, and how much that keeps of the disk', () => {
+  it('report damaged log segments and the disk space they hold', () => {
     const log = { ...LOG, stuckSegments: 2, stuckBytes: 96 * 1024 * 1024 };
     expect(damageAlerts({ name: 'n3', damage: WHOLE, log })).toMatchObject([
       {
         ...{ severity: 'warn', code: 'KV_SEGMENTS_STUCK', node: 'n3' },
         message:
-          'cannot free 2 segments of its log (96 MiB), because a part is damaged: check its disk, and replace it if more come',
+          'cannot free 2 segments of its log (96 MiB) because of damage: check its disk, and replace it if this recurs',
         hints: ['kv storage show --node n3'],
       },
     ]);
   });
 
-  it('say that a start makes an index again whose log has all values', () => {
+  it('advise a restart to rebuild the index only if the log has all values', () => {
     const unreadable = { ...WHOLE, unreadable: 1 };
     const textOf = (log: LogFigures): string | undefined =>
       damageAlerts({ name: 'n3', damage: unreadable, log })[0]?.message;
-    expect(textOf(LOG)).toMatch(
-      /disk, then start it again: it makes its index again from its log$/,
-    );
+    expect(textOf(LOG)).toMatch(/disk, then restart it to rebuild its index from the record log$/);
     expect(textOf({ ...LOG, migration: { leftBytes: 1, waitsFor: '' } })).toMatch(/accept-loss$/);
   });
 
-  it('tell parts that cannot be read by themselves', () => {
+  it('report unreadable parts separately', () => {
     expect(told({ rotten: 0, unhealed: 0, unreadable: 2 })).toEqual([
-      'bad KV_STORE_UNREADABLE has 2 parts in its store that cannot be read at all: check its disk, then replace the node, or start it again with --accept-loss',
+      'bad KV_STORE_UNREADABLE cannot read 2 parts of its store: check its disk, then replace the node, or restart it with --accept-loss',
     ]);
   });
 });

@@ -21,12 +21,12 @@ function holder(
   return { name, hints: hints === undefined ? [] : [{ ...usual, ...hints }], repairMarkedSlots };
 }
 
-describe('the alerts about hints', () => {
-  it('are none while hints wait for a node that is away', () => {
+describe('hint alerts', () => {
+  it('are not raised while hints wait for a down node', () => {
     expect(hintAlerts([holder('n1', {}), holder('n2', undefined)], [N3])).toEqual([]);
   });
 
-  it('name hints that are paused, who keeps them, and when they are given up', () => {
+  it('report paused hints, the nodes that store them and when they expire', () => {
     const paused = [
       holder('n1', { state: 'paused', windowLeftMs: 3_600_000 }),
       holder('n2', { state: 'paused' }),
@@ -36,24 +36,24 @@ describe('the alerts about hints', () => {
         severity: 'warn',
         code: 'KV_HINTS_PAUSED',
         node: 'n3',
-        message: '20 hints for it are paused on n1 n2, and are given up in 1h',
+        message: '20 hints for it are paused on n1 n2 and expire in 1h',
         hints: ['kv hints resume n3'],
       },
     ]);
   });
 
-  it('name slots that wait for a repair', () => {
+  it('report slots that need repair', () => {
     const [marked, ...rest] = hintAlerts([holder('n1', undefined, 12)], [N3]);
     expect(marked).toMatchObject({ code: 'KV_REPAIR_MARKED', node: 'n1' });
-    expect(marked?.message).toContain('has marked 12 slots of the ring for repair');
+    expect(marked?.message).toContain('marked 12 slots for repair');
     expect(rest).toEqual([]);
   });
 });
 
-describe('the alert of a node that is down', () => {
-  it('says who keeps what it missed, and for how long', () => {
+describe('the alert for a down node', () => {
+  it('reports which nodes store its hints, and for how long', () => {
     const text = hintText([holder('n1', { windowLeftMs: 3_600_000 }), holder('n2', {})], 'id3');
-    expect(text).toContain('kept as hints on n1 n2, for 1h more');
+    expect(text).toContain('stored as hints on n1 n2 for another 1h');
     expect(hintText([holder('n1', undefined)], 'id3')).toBe('');
   });
 });

@@ -22,36 +22,36 @@ beforeEach(() => {
   });
 });
 
-describe('a node that was drained', () => {
+describe('a drained node', () => {
   beforeEach(() => {
     readiness.ready();
     readiness.setDrained(true);
   });
 
-  it('refuses clients, who may go elsewhere, and nobody else', () => {
+  it('rejects only clients, which can use another node', () => {
     expect(readiness.notReady()).toBeUndefined();
     expect(readiness.refusesClients()).toMatchObject({
       code: 'KV_NOT_READY',
-      message: 'the node was drained: it takes no clients, and goes on as a replica',
+      message: 'the node is drained: it rejects clients but still serves as a replica',
     });
   });
 
-  it('tells of it once, and of the end of it', () => {
+  it('emits one event when drained and one when it accepts clients again', () => {
     readiness.setDrained(true);
     readiness.setDrained(false);
     expect(readiness.refusesClients()).toBeUndefined();
-    expect(told).toEqual(['warn: drained: takes no clients', 'info: takes clients again']);
+    expect(told).toEqual(['warn: drained: rejects clients', 'info: accepts clients again']);
     expect(changes).toBe(3);
   });
 
-  it('says that it is about to stop when it is', () => {
+  it('reports when it is about to stop', () => {
     readiness.drain();
-    expect(readiness.refusesClients()?.message).toContain('it will stop soon');
+    expect(readiness.refusesClients()?.message).toContain('and will stop soon');
   });
 });
 
-describe('a node that is no member any more', () => {
-  it('sends clients elsewhere: for them nothing is over', () => {
+describe('a node that is no longer a member', () => {
+  it('rejects clients with a retryable error', () => {
     readiness.ready();
     readiness.fail(new KvError('KV_IDENTITY_REMOVED', 'n4 has left'));
     expect(readiness.notReady()?.code).toBe('KV_IDENTITY_REMOVED');
@@ -60,24 +60,24 @@ describe('a node that is no member any more', () => {
     expect(refusal?.row.retryable).toBe(true);
   });
 
-  it('has not failed when it has left as it was to', () => {
+  it('does not report a planned departure as a failure', () => {
     readiness.fail(new LeftCluster('n4', 'kv'));
     readiness.fail(new KvError('KV_IDENTITY_REMOVED', 'n4 was removed'));
     expect(told).toEqual([expect.stringMatching(/^info: n4 has left cluster kv: /)]);
   });
 
-  it('unlike one whose store has failed, which says so', () => {
+  it('differs from a node with a failed store, which returns KV_STORE_FAILED', () => {
     readiness.ready();
     readiness.fail(new KvError('KV_STORE_FAILED', 'no space'));
     expect(readiness.refusesClients()?.code).toBe('KV_STORE_FAILED');
   });
 });
 
-describe('the vote of a node that has failed', () => {
+describe('a failed node', () => {
   const rolledBack = new KvError('KV_ROLLED_BACK', 'n3 runs from an old image of its disk');
   const storeFailed = new KvError('KV_STORE_FAILED', 'no space');
 
-  it('is refused when it may have forgotten what it promised', () => {
+  it('refuses to vote if it may have lost its promises', () => {
     readiness.fail(rolledBack);
     expect(readiness.refusesToVote()).toMatchObject({
       code: 'KV_NOT_READY',
@@ -85,13 +85,13 @@ describe('the vote of a node that has failed', () => {
     });
   });
 
-  it('is refused when that is found after it was ready', () => {
+  it('refuses to vote if the rollback is detected after it became ready', () => {
     readiness.ready();
     readiness.fail(rolledBack);
     expect(readiness.refusesToVote()?.code).toBe('KV_NOT_READY');
   });
 
-  it('is given after a failure of its store, unless it had none before', () => {
+  it('still votes after a store failure, unless it was never ready', () => {
     readiness.fail(storeFailed);
     expect(readiness.refusesToVote()?.code).toBe('KV_NOT_READY');
     const other = new NodeReadiness({ emit: () => undefined });

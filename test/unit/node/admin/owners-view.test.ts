@@ -7,7 +7,10 @@ import { utf8Encode } from '../../../../src/stdx/bytes.js';
 import { idOf } from '../../core/metadata/states.js';
 import { fourNodes, ViewsUnderTest } from '../store/clear/views-under-test.js';
 
-/** The quorum of a key, how many of its owners serve, and how many are shown, while these nodes are down. */
+/**
+ * Returns a key's quorum size, live owner count and listed owner count while the given nodes are
+ * down.
+ */
 function seen(
   { now: view, namespace }: ViewsUnderTest,
   key: Uint8Array,
@@ -26,7 +29,7 @@ function seen(
   return [quorum, alive, replicas.length];
 }
 
-/** A key that these nodes own, now or after the plan. */
+/** Returns a key that the given nodes own, now or after the plan. */
 function keyOf(
   { now: view, namespace }: ViewsUnderTest,
   when: 'old' | 'next',
@@ -36,11 +39,11 @@ function keyOf(
     const owners = view.ownersOf(namespace, tokenOf(one))[when];
     return nodeIds.every((nodeId) => owners.includes(nodeId));
   });
-  assert(key !== undefined, 'they own some key');
+  assert(key !== undefined, 'the nodes share a key');
   return key;
 }
 
-it('the owners of a key that moves are those that are off worse, for a write needs both', () => {
+it('a moving key shows the less healthy owner set, because a write needs both sets', () => {
   const views = new ViewsUnderTest(fourNodes());
   views.change({ kind: 'stage-replication', namespace: 1, replication: { dc1: 1 } });
   views.change({ kind: 'begin-plan' });
@@ -50,7 +53,7 @@ it('the owners of a key that moves are those that are off worse, for a write nee
   expect(seen(views, key, [idOf(3)])).toEqual([1, 1, 1]);
 });
 
-it('a key whose dead owners are forgotten has its quorum among those that are left', () => {
+it('a key with forgotten owners counts its quorum among the remaining owners', () => {
   const views = new ViewsUnderTest(fourNodes());
   const lost = [idOf(3), idOf(4)];
   for (const nodeId of lost)

@@ -4,8 +4,8 @@ import { sharesOf, stripsOf } from '../../../../src/node/admin/shares.js';
 import { clusterViewOf } from '../../../../src/node/metadata/cluster-view.js';
 import { after, idOf, initOf, nodeOf } from '../../core/metadata/states.js';
 
-it('the picture of a ring has all of it, wherever its few tokens are', () => {
-  // From one border of a cell to the next, and over the end of the ring.
+it('the ring strip covers the whole ring, wherever its few tokens are', () => {
+  // Ranges cross cell boundaries and wrap around the ring.
   for (let slot = 0; slot < SLOT_COUNT; slot += 997) {
     const tokens = [slot, (slot + SLOT_COUNT / 3) % SLOT_COUNT].map(
       (one) => Math.floor(one) * SLOT_SIZE,

@@ -9,7 +9,7 @@ import { statusView } from '../../../../src/node/admin/status-view.js';
 import { clusterOf, idOf, nodeOf } from '../../core/metadata/states.js';
 import { fourNodes, ViewsUnderTest } from '../store/clear/views-under-test.js';
 
-/** What n1 says of a cluster in which these nodes are down, and nobody else answers. */
+/** Returns the status that n1 reports when the given nodes are down and no other node responds. */
 function statusOf({ now: view }: ViewsUnderTest, down: readonly NodeId[] = []): StatusView {
   return statusView({
     ...{ view, ownId: idOf(1), answers: new Map(), otherClusters: [], atMs: 0, round: 0 },
@@ -31,8 +31,8 @@ function madeWith(spec: Partial<NamespaceSpec>): MetadataChange {
   return { kind: 'create-namespace', namespace };
 }
 
-describe('ranges are without a quorum', () => {
-  it('when one data centre is, where the usual level of a namespace is a local one', () => {
+describe('ranges have no quorum', () => {
+  it('when one data centre has none and a namespace defaults to a local level', () => {
     const views = twoCentres(3);
     const down = [idOf(4), idOf(5)];
     views.change(madeWith({ name: 'spread' }));
@@ -41,7 +41,7 @@ describe('ranges are without a quorum', () => {
     expect(statusOf(views, down).ranges).toMatchObject({ noQuorum: 6, noQuorumIn: ['orders'] });
   });
 
-  it('when the owners that they are to have are down, for writes need them too', () => {
+  it('when their new owners are down, because writes need those too', () => {
     const views = new ViewsUnderTest(fourNodes());
     const [token = 0] = views.now.metadata.members[0]?.tokens ?? [];
     views.change(
@@ -55,27 +55,27 @@ describe('ranges are without a quorum', () => {
   });
 });
 
-describe('copies that are missing', () => {
+describe('missing replicas', () => {
   const fewer = ({ alerts }: StatusView): readonly string[] =>
     alerts.flatMap(({ code, message }) => (code === 'KV_FEWER_COPIES' ? [message] : []));
 
-  it('are told of the data centre that has too few nodes', () => {
+  it('are reported for the data centre that has too few nodes', () => {
     const status = statusOf(twoCentres(1));
     expect(status).toMatchObject({ replicationFactor: 3, effectiveReplication: 1 });
-    expect(fewer(status)).toEqual(['1 of 3 nodes in dc2: each key has 1 of 3 copies there']);
+    expect(fewer(status)).toEqual(['1 of 3 nodes in dc2: each key has 1 of 3 replicas there']);
     expect(fewer(statusOf(twoCentres(3)))).toEqual([]);
   });
 
-  it('are not made good by a node that only waits to join', () => {
+  it('are still reported while a node is only staged to join', () => {
     const views = new ViewsUnderTest(clusterOf([nodeOf(1), nodeOf(2)]));
     views.change(
       { kind: 'open' },
       { kind: 'stage-join', member: nodeOf(3), tokens: [409_600], replaces: undefined },
     );
-    expect(fewer(statusOf(views))).toEqual(['2 of 3 nodes: each key has 2 of 3 copies']);
+    expect(fewer(statusOf(views))).toEqual(['2 of 3 nodes: each key has 2 of 3 replicas']);
   });
 
-  it('are none where fewer are asked for', () => {
+  it('are not reported when the replication factor is lowered', () => {
     const views = new ViewsUnderTest(fourNodes());
     views.change({ kind: 'stage-replication', namespace: 1, replication: { dc1: 2 } });
     views.change({ kind: 'begin-plan' });

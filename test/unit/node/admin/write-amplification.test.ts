@@ -15,14 +15,14 @@ const log = {
   ...{ migration: undefined, rebuilt: undefined },
 };
 
-it('a byte that is put costs what is written to both logs, moves included, and to tables', () => {
+it('write amplification counts both logs, including moved values, and the tables', () => {
   expect(amplification({ levels, log }, 100 * MIB)).toBe((170 + 10 + 5 + 15) / 100);
 });
 
-it('without a log of values it costs itself, and what is written to tables', () => {
+it('write amplification without a record log counts the bytes put and the tables', () => {
   expect(amplification({ levels, log: undefined }, 100 * MIB)).toBe((100 + 5 + 15) / 100);
 });
 
-it('nothing is said of it while little was put', () => {
+it('write amplification is not reported until enough data is written', () => {
   expect(amplification({ levels, log }, 10 * MIB)).toBeUndefined();
 });

@@ -4,7 +4,7 @@ import { AdmittedReplica } from '../../../../src/node/admission/admitted-replica
 import { ByteBudget } from '../../../../src/node/admission/byte-budget.js';
 
 describe('a byte budget', () => {
-  it('admits up to its bound and again after a release', () => {
+  it('admits up to its limit, and again after a release', () => {
     const budget = new ByteBudget(100);
     expect(budget.admit(60)).toBe(true);
     expect(budget.admit(41)).toBe(false);
@@ -14,7 +14,7 @@ describe('a byte budget', () => {
     expect([budget.usedBytes, budget.refused]).toEqual([100, 1]);
   });
 
-  it('is bounded by its parent as well, and takes nothing when that refuses', () => {
+  it('is also limited by its parent, and reserves nothing when the parent refuses', () => {
     const node = new ByteBudget(100);
     const [a, b] = [node.child(80), node.child(80)];
     expect(a.admit(70)).toBe(true);
@@ -25,26 +25,26 @@ describe('a byte budget', () => {
     expect(b.admit(40)).toBe(true);
   });
 
-  it('admits one request of any size when nothing else runs, so that no request is refused for ever', () => {
+  it('admits a request of any size when idle, so that no request starves', () => {
     const budget = new ByteBudget(100);
     expect(budget.admit(1_000)).toBe(true);
     expect(budget.admit(1)).toBe(false);
   });
 
-  it('says what is full', () => {
+  it('reports which budget is full', () => {
     const budget = new ByteBudget(64 * 1024 * 1024);
     budget.admit(63 * 1024 * 1024);
     expect(budget.overloaded('this node')).toMatchObject({
       code: 'KV_OVERLOADED',
       message:
-        'overloaded: this node has 63 MiB of unanswered requests, the bound is 64 MiB; slow down and retry',
+        'overloaded: this node has 63 MiB of requests in flight, the limit is 64 MiB; slow down and retry',
     });
   });
 
-  it('takes a release of what was not admitted for a defect', () => {
+  it('throws on releasing bytes that were not admitted', () => {
     expect(() => {
       new ByteBudget(100).release(1);
-    }).toThrow('only what was admitted');
+    }).toThrow('only admitted bytes');
   });
 });
 
@@ -58,7 +58,7 @@ describe('a replica behind a budget', () => {
     repair: false,
   };
 
-  it('refuses at once what does not fit, and serves again when earlier requests are answered', () => {
+  it('immediately rejects a request that does not fit, and recovers when earlier ones finish', () => {
     const waiting: ((reply: DataReply) => void)[] = [];
     const budget = new ByteBudget(2_000);
     const replica = new AdmittedReplica(

@@ -5,11 +5,11 @@ import { ClientLoadMonitor } from '../../../../src/node/admission/client-load-mo
 
 let nowMs: number;
 let served: number;
-/** How late the event loop is. */
+/** Event-loop delay. */
 let delayMs: number;
 let looks: number;
 let watch: ClientLoadMonitor;
-/** What the watch does from time to time. */
+/** Runs the monitor's periodic timer. */
 let tick: () => void;
 
 beforeEach(() => {
@@ -33,20 +33,20 @@ beforeEach(() => {
   watch.start();
 });
 
-/** What is told after some time in which so many requests came per second. */
+/** Returns the load after `ms` at the given request rate. */
 function loadAfter(ms: number, perSecond = 100): ClientLoad {
   nowMs += ms;
   served += (perSecond * ms) / 1000;
   return watch.load();
 }
 
-describe('the clients of a node', () => {
-  it('are none when hardly anybody asks, however late the event loop is', () => {
+describe('client load', () => {
+  it('is "none" at a very low request rate, whatever the event-loop delay', () => {
     delayMs = 50;
     expect(loadAfter(LIMITS.clientLookMs, LIMITS.clientRequests - 1)).toBe('none');
   });
 
-  it('are served, or wait when the event loop is late', () => {
+  it('is "served", or "late" when the event loop is delayed', () => {
     expect(loadAfter(LIMITS.clientLookMs)).toBe('served');
     delayMs = LIMITS.clientLateMs + 0.1;
     expect(loadAfter(LIMITS.clientLookMs)).toBe('late');
@@ -54,7 +54,7 @@ describe('the clients of a node', () => {
     expect(loadAfter(LIMITS.clientLookMs)).toBe('served');
   });
 
-  it('are looked at once in a while, whoever asks', () => {
+  it('is sampled once per interval, however often it is queried', () => {
     loadAfter(LIMITS.clientLookMs);
     delayMs = 50;
     for (let i = 0; i < 9; i++) expect(loadAfter(LIMITS.clientLookMs / 10)).toBe('served');
@@ -62,18 +62,18 @@ describe('the clients of a node', () => {
     expect(loadAfter(LIMITS.clientLookMs / 10)).toBe('late');
   });
 
-  it('wait only when it is later than it was without repairs', () => {
+  it('is "late" only when the delay is well above the baseline without repair', () => {
     delayMs = 4;
     tick();
     delayMs = 7;
     expect(loadAfter(LIMITS.clientLookMs)).toBe('served');
-    // What is seen during a repair is not usual.
+    // A sample taken during a repair does not set the baseline.
     tick();
     delayMs = 9;
     expect(loadAfter(LIMITS.clientLookMs)).toBe('late');
   });
 
-  it('wait no longer when there are more of them for long: it is not the repair', () => {
+  it('stops being "late" when a lasting delay becomes the new baseline', () => {
     delayMs = 4;
     for (let i = 1; i < LIMITS.clientUsualLooks; i++)
       expect(loadAfter(LIMITS.clientLookMs)).toBe('late');
@@ -82,7 +82,7 @@ describe('the clients of a node', () => {
     expect(loadAfter(LIMITS.clientLookMs)).toBe('late');
   });
 
-  it('are none after a time without repairs, until somebody looks', () => {
+  it('is "none" after a period without repair, until the next sample', () => {
     delayMs = 50;
     expect(loadAfter(LIMITS.clientLookMs)).toBe('late');
     tick();
@@ -90,7 +90,7 @@ describe('the clients of a node', () => {
     expect(watch.load()).toBe('none');
   });
 
-  it('wait when it is very late, also when it always was', () => {
+  it('is "late" at a very high delay, even if the baseline is as high', () => {
     delayMs = 100;
     tick();
     expect(loadAfter(LIMITS.clientLookMs)).toBe('late');

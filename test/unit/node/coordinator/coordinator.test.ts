@@ -15,7 +15,7 @@ beforeEach(async () => {
 });
 
 describe('a coordinator', () => {
-  it('refuses what is not well formed, with the code that says what', async () => {
+  it('rejects malformed requests with a specific error code', async () => {
     const code = async (request: Parameters<TestCluster['run']>[1]): Promise<string> =>
       failed(await cluster.run('n1', request)).code;
     expect(await code(get(''))).toBe('KV_KEY_INVALID');
@@ -31,19 +31,19 @@ describe('a coordinator', () => {
     written(await cluster.run('n1', { ...put('k', ''), value: new Uint8Array(1024 * 1024) }));
   });
 
-  it('refuses a level that the replication cannot meet', async () => {
+  it('rejects a level that the replication factor cannot meet', async () => {
     const small = await TestCluster.start({ nodes: 2 });
     const error = failed(await small.run('n1', put('k', 'v', { level: 'three' })));
     expect(error.code).toBe('KV_LEVEL_UNREACHABLE');
-    expect(error.message).toContain('needs 3 replicas, but a key has 2 copies');
+    expect(error.message).toContain('needs 3 replicas, but a key has 2 replicas');
   });
 
-  it('uses the level of the namespace when a request names none', async () => {
+  it("uses the namespace's default level when a request has none", async () => {
     const { trace } = read(await cluster.run('n1', get('k', '', { trace: true })));
     expect(trace?.level).toBe('quorum');
   });
 
-  it('drops what has expired before anything is done', async () => {
+  it('drops an expired request without doing any work', async () => {
     expect(failed(await cluster.run('n1', get('k'), 0)).code).toBe('KV_READ_TIMEOUT');
     expect(failed(await cluster.run('n1', put('k', 'v'), -1))).toMatchObject({
       code: 'KV_WRITE_TIMEOUT',
@@ -52,12 +52,12 @@ describe('a coordinator', () => {
     expect(n1.served).toEqual([]);
   });
 
-  it('that is not ready answers why', async () => {
+  it('returns the reason when it is not ready', async () => {
     n1.notReady = new KvError('KV_NOT_READY', 'the node is draining');
     expect(failed(await cluster.run('n1', get('k'))).code).toBe('KV_NOT_READY');
   });
 
-  it('takes on no more bytes than its budget, says so at once, and recovers', async () => {
+  it('immediately rejects requests beyond its byte budget, and recovers', async () => {
     for (const node of cluster.nodes) node.intercept = () => true;
     const value = 'x'.repeat(1024 * 1024);
     const fits = Math.floor(LIMITS.clientQueueBytes / (value.length + 1024));
@@ -95,7 +95,7 @@ describe('a coordinator', () => {
     });
   });
 
-  it('shows what each replica of a key holds, and which did not say', async () => {
+  it('shows what each replica holds for a key, and which did not reply', async () => {
     await cluster.run('n1', put('k', 'value', { level: 'all' }));
     cluster.damage('n2', 'k');
     cluster.node('n3').intercept = () => true;
@@ -111,7 +111,7 @@ describe('a coordinator', () => {
     });
   });
 
-  it('that is no replica coordinates all the same', async () => {
+  it('serves keys for which it is not a replica', async () => {
     const large = await TestCluster.start({ nodes: 6 });
     const outsider = large.nodes.find(({ name }) => !large.ownersOf('k').includes(name));
     const name = outsider?.name ?? '';
@@ -123,7 +123,7 @@ describe('a coordinator', () => {
   });
 });
 
-describe('levels over two data centres', () => {
+describe('with two data centres', () => {
   beforeEach(async () => {
     cluster = await TestCluster.start({
       nodes: 6,
@@ -136,7 +136,7 @@ describe('levels over two data centres', () => {
     for (const name of names) cluster.node(name).intercept = () => true;
   };
 
-  it('a local quorum needs its own data centre only', async () => {
+  it('local-quorum needs only the local data centre', async () => {
     cutOff('west');
     const { acks } = written(await cluster.run('n1', put('k', 'v', { level: 'local-quorum' })));
     expect(acks.every((name) => ['n1', 'n3', 'n5'].includes(name))).toBe(true);
@@ -148,7 +148,7 @@ describe('levels over two data centres', () => {
     expect(failed(await cluster.run('n1', get('k', 'quorum'), 300)).code).toBe('KV_READ_TIMEOUT');
   });
 
-  it('a quorum of each needs both, for reads as well', async () => {
+  it('each-quorum needs both, for reads too', async () => {
     written(await cluster.run('n1', put('k', 'v', { level: 'each-quorum' })));
     const found = read(await cluster.run('n2', get('k', 'each-quorum', { trace: true })));
     expect(text(found.value)).toBe('v');

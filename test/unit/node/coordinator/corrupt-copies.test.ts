@@ -14,8 +14,8 @@ beforeEach(async () => {
   [n1, n2, n3] = [cluster.node('n1'), cluster.node('n2'), cluster.node('n3')];
 });
 
-describe('a corrupt copy', () => {
-  it('counts for nothing, and is replaced from a quorum of the others', async () => {
+describe('a corrupt record', () => {
+  it('does not count, and is replaced from a quorum of the other replicas', async () => {
     await cluster.run('n1', put('k', 'v', { level: 'all' }));
     cluster.damage('n1', 'k');
     expect(text(read(await cluster.run('n1', get('k'))).value)).toBe('v');
@@ -26,7 +26,7 @@ describe('a corrupt copy', () => {
     expect(await cluster.copyOn('n1', 'k')).toMatchObject({ tombstone: false });
   });
 
-  it('met at level one is not replaced by what one replica has, which may have missed the last write', async () => {
+  it('found at level one is not replaced from a single replica, which may be stale', async () => {
     const older = version(1_000);
     const newer = version(2_000);
     await cluster.plant('n1', 'k', { version: newer, value: 'new' });
@@ -42,7 +42,7 @@ describe('a corrupt copy', () => {
     expect(await cluster.copyOn('n1', 'k')).toMatchObject({ version: newer });
   });
 
-  it('met by a write does not confirm it, and is replaced', async () => {
+  it('found by a write does not acknowledge it, and is replaced', async () => {
     await cluster.run('n1', put('k', 'v', { level: 'all' }));
     cluster.damage('n3', 'k');
     const { acks } = written(await cluster.run('n1', put('k', 'w')));
@@ -54,7 +54,7 @@ describe('a corrupt copy', () => {
     expect(text(read(await cluster.run('n3', get('k', 'one'))).value)).toBe('w');
   });
 
-  it('of which the others have none is dropped: it was deleted and forgotten, or never acknowledged by a quorum', async () => {
+  it('is dropped if no other replica has the key: it was purged or never reached a quorum', async () => {
     await cluster.plant('n1', 'k', { version: version(1_000), value: 'v' });
     cluster.damage('n1', 'k');
     expect(failed(await cluster.run('n2', get('k', 'all'))).code).toBe('KV_CORRUPT');
@@ -66,7 +66,7 @@ describe('a corrupt copy', () => {
     expect(read(await cluster.run('n2', get('k', 'all'))).value).toBeUndefined();
   });
 
-  it('stays where too few others say that there is none', async () => {
+  it('stays if too few replicas confirm that the key is absent', async () => {
     await cluster.plant('n1', 'k', { version: version(1_000), value: 'v' });
     cluster.damage('n1', 'k');
     for (const one of [n1, n2]) one.believes.set(n3.id, 'down');
@@ -75,7 +75,7 @@ describe('a corrupt copy', () => {
     expect(await cluster.copyOn('n1', 'k')).toBe('corrupt');
   });
 
-  it('that was replaced meanwhile is left alone when it was to be dropped', async () => {
+  it('is not dropped if it was replaced in the meantime', async () => {
     await cluster.plant('n1', 'k', { version: version(1_000), value: 'v' });
     cluster.damage('n1', 'k');
     n1.intercept = (request) => {
@@ -87,7 +87,7 @@ describe('a corrupt copy', () => {
     expect(await cluster.copyOn('n1', 'k')).toMatchObject({ version: version(1_000) });
   });
 
-  it('is noticed as well when the damage was done on the way', async () => {
+  it('is also detected when it was damaged in transit', async () => {
     await cluster.run('n1', put('k', 'v', { level: 'all' }));
     n1.intercept = (request, done) => {
       n1.intercept = undefined;
@@ -103,7 +103,7 @@ describe('a corrupt copy', () => {
     expect(n1.metrics.value('kv_corrupt_copies_total')).toBe(1);
   });
 
-  it('that stands between a read and its level is named', async () => {
+  it('is named in the error when it makes a read fail', async () => {
     await cluster.run('n1', put('k', 'v', { level: 'all' }));
     cluster.damage('n2', 'k');
     const error = failed(await cluster.run('n1', get('k', 'all')));
@@ -122,23 +122,23 @@ function served(kind: 'read' | 'write'): number {
     .length;
 }
 
-describe('two corrupt copies of three', () => {
+describe('two corrupt replicas out of three', () => {
   beforeEach(async () => {
     await cluster.run('n1', put('k', 'v', { level: 'all' }));
     cluster.damage('n1', 'k');
     cluster.damage('n2', 'k');
   });
 
-  it('do not have each other healed for ever: one read by a client causes a few reads', async () => {
+  it('do not cause a healing loop: one client read triggers only a few reads', async () => {
     const before = served('read');
     expect(failed(await cluster.run('n1', get('k'))).code).toBe('KV_CORRUPT');
     await cluster.scheduler.advance(1_000);
-    // Three for the client, and two for the healing of each of two copies.
+    // Three reads for the client, and two to heal each of the two records.
     expect(served('read') - before).toBeLessThanOrEqual(7);
     expect(n1.log.lines.length).toBeLessThanOrEqual(4);
   });
 
-  it('are healed only where a client met them: what a healing meets begins no other', async () => {
+  it('are healed only when a client finds them, not when another heal does', async () => {
     n1.believes.set(n2.id, 'suspect');
     expect(text(read(await cluster.run('n1', get('k', 'one'))).value)).toBe('v');
     await cluster.scheduler.advance(1_000);
@@ -146,20 +146,20 @@ describe('two corrupt copies of three', () => {
     expect(n1.log.lines.map(({ fields }) => fields['node'])).toEqual(['n1', 'n1']);
   });
 
-  it('are healed in vain ever more seldom, however often a client reads', async () => {
+  it('back off after failed heals, however often a client reads', async () => {
     const reads = 400;
     const before = served('read');
     for (let i = 0; i < reads; i++) {
       await cluster.run('n1', get('k'));
       await cluster.scheduler.advance(100);
     }
-    // 40 s: tries after 0, 1, 3, 7, 15, 23, 31 and 39 s, of two copies, with two reads each.
+    // In 40 s: attempts at 0, 1, 3, 7, 15, 23, 31 and 39 s, for two records, with two reads each.
     expect(served('read') - before).toBeLessThanOrEqual(3 * reads + 8 * 2 * 2);
     expect(n1.log.lines.length).toBeLessThanOrEqual(8 * 2 * 2);
     expect(await cluster.copyOn('n3', 'k')).toMatchObject({ tombstone: false });
   });
 
-  it('are healed by the first read after the longest wait, once the others are whole again', async () => {
+  it('are healed by the first read after the maximum backoff, once a quorum is intact', async () => {
     for (let i = 0; i < 40; i++) {
       await cluster.run('n1', get('k'));
       await cluster.scheduler.advance(1_000);
@@ -175,8 +175,8 @@ describe('two corrupt copies of three', () => {
   });
 });
 
-describe('a corrupt copy that many operations meet', () => {
-  it('is healed once, however many meet it meanwhile', async () => {
+describe('a corrupt record that many operations find', () => {
+  it('is healed only once', async () => {
     await cluster.run('n1', put('k', 'v', { level: 'all' }));
     cluster.damage('n3', 'k');
     const before = served('write');
@@ -190,7 +190,7 @@ describe('a corrupt copy that many operations meet', () => {
     expect(served('write') - before).toBe(1);
   });
 
-  it('is healed again at once when it rots again after it was healed', async () => {
+  it('is healed again immediately if it is corrupted after a heal', async () => {
     await cluster.run('n1', put('k', 'v', { level: 'all' }));
     for (const times of [1, 2, 3]) {
       cluster.damage('n1', 'k');

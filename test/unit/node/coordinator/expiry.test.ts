@@ -14,12 +14,12 @@ beforeEach(async () => {
 });
 
 describe('expiry', () => {
-  it('is judged at the highest clock among the replies, so that no later read brings the value back', async () => {
+  it('uses the highest clock among the replies, so that no later read resurrects the value', async () => {
     // n2 is five seconds ahead of the others.
     n2.process.jumpClock(5_000);
     written(await cluster.run('n1', put('k', 'v', { ttlMs: 3_000, level: 'all' })));
     expect(read(await cluster.run('n2', get('k'))).found).toBe(false);
-    // The clock of n1 has not reached the expiry, but it has heard of one that has.
+    // n1's clock has not reached the expiry time, but n1 has observed a clock that has.
     expect(n1.process.wallMs()).toBeLessThan(
       read(await cluster.run('n2', get('k'))).expiresAtMs ?? 0,
     );
@@ -30,20 +30,21 @@ describe('expiry', () => {
         );
   });
 
-  it('judged by the clock of one replica is told to the others before the answer', async () => {
+  it("by one replica's clock is propagated to the others before the response", async () => {
     written(await cluster.run('n1', put('k', 'v', { ttlMs: 3_000, level: 'all' })));
     n3.process.jumpClock(5_000);
-    // The quorum of n1 and n3 finds it expired by the clock of n3 alone.
+    // The quorum of n1 and n3 finds the value expired by n3's clock alone.
     n1.believes.set(n2.id, 'suspect');
     const first = read(await cluster.run('n1', get('k', 'quorum', { trace: true })));
     expect(first.found).toBe(false);
     expect(first.trace?.steps.map(({ node, what }) => `${node} ${what}`)).toContain('n1 clock');
-    // So the quorum of n1 and n2, coordinated by n2, which has heard of nothing, cannot find it again.
+    // The quorum of n1 and n2 must not find it, although the coordinator n2 took no part in the
+    // first read.
     n2.believes.set(n3.id, 'down');
     expect(read(await cluster.run('n2', get('k'))).found).toBe(false);
   });
 
-  it('that cannot be told to enough replicas is not answered', async () => {
+  it('fails the read if it cannot be propagated to enough replicas', async () => {
     written(await cluster.run('n1', put('k', 'v', { ttlMs: 3_000, level: 'all' })));
     n3.process.jumpClock(5_000);
     n1.believes.set(n2.id, 'down');
@@ -57,7 +58,7 @@ describe('expiry', () => {
     expect(error.message).toContain('the value has expired by one clock');
   });
 
-  it('is judged by `exists` too, and does not make digests differ', async () => {
+  it('also applies to `exists`, and causes no digest mismatch', async () => {
     written(await cluster.run('n1', put('k', 'v', { ttlMs: 1_000, level: 'all' })));
     expect(read(await cluster.run('n1', exists('k'))).found).toBe(true);
     await cluster.scheduler.advance(1_001);

@@ -46,14 +46,14 @@ const failedWrite = (outcomes: readonly ReplicaOutcome[], timedOut = true) =>
     reason: undefined,
   });
 
-describe('unavailable', () => {
+describe('an unavailable error', () => {
   const sightings: readonly ReplicaSighting[] = [
     { name: 'n1', state: 'up', forMs: 60_000 },
     down('n2', 14_000),
     down('n3', 2_000),
   ];
 
-  it('says how many are needed, how many are alive, and how each looks', () => {
+  it('reports the required and live replica counts, and the state of each replica', () => {
     const requirement = quorumOf(2);
     const group = findUnavailable(requirement, [true, false, false]);
     if (group === undefined) throw new Error('one of two is not enough');
@@ -81,7 +81,7 @@ describe('unavailable', () => {
     );
   });
 
-  it('names the owners that are missing while a key moves', () => {
+  it('names the owner set that is short while a key moves', () => {
     const groups = [
       { dc: undefined, needed: 2, members: [0, 1], of: 'old' },
       { dc: undefined, needed: 2, members: [0, 1, 2], of: 'next' },
@@ -97,13 +97,13 @@ describe('unavailable', () => {
     );
   });
 
-  it('is not said while every group can be met', () => {
+  it('is not raised while every group can be satisfied', () => {
     expect(findUnavailable(quorumOf(2), [true, false, true])).toBeUndefined();
   });
 });
 
 describe('a failed write', () => {
-  it('at its deadline says who confirmed and who did not answer, and that it may still apply', () => {
+  it('reports on timeout which replicas confirmed, which did not reply, and that it may still apply', () => {
     const error = failedWrite([replied('n1', OK), pending('n2'), skipped('n3')]);
     expect(error.message).toBe(
       'write timeout: quorum needs 2 of 3 replicas, 1 confirmed (n1 ok 1.2ms, n2 no answer in 2.0s, n3 down 3m12s); it may still apply; a retry is safe',
@@ -111,13 +111,13 @@ describe('a failed write', () => {
     expect(error).toMatchObject({ code: 'KV_WRITE_TIMEOUT', outcome: 'unknown' });
   });
 
-  it('that every replica refused was not applied', () => {
+  it('is not applied if every replica rejected it', () => {
     const error = failedWrite([replied('n1', FULL), replied('n2', FULL), skipped('n3')], false);
     expect(error).toMatchObject({ code: 'KV_OVERLOADED', outcome: 'not_applied' });
     expect(error.message).toContain('it was not applied');
   });
 
-  it('does not know what a replica did whose connection broke', () => {
+  it('has an unknown outcome if the connection to a replica broke', () => {
     const outcomes = [replied('n1', FULL), replied('n2', CUT), skipped('n3')];
     expect(failedWrite(outcomes, false)).toMatchObject({
       code: 'KV_WRITE_TIMEOUT',
@@ -125,16 +125,16 @@ describe('a failed write', () => {
     });
   });
 
-  it('is blamed on overload only when the level had been met without it', () => {
+  it('is attributed to overload only if the level would otherwise have been met', () => {
     const partly = failedWrite([replied('n1', OK), replied('n2', FULL), pending('n3')], false);
     expect(partly).toMatchObject({ code: 'KV_OVERLOADED', outcome: 'unknown' });
-    // Nobody waited for it: it is not said to be slow.
+    // The write did not wait for n3, so n3 is not reported as slow.
     expect(partly.message).toContain('n3 pending 2.0s)');
     const silent = failedWrite([replied('n1', FULL), pending('n2'), pending('n3')]);
     expect(silent.code).toBe('KV_WRITE_TIMEOUT');
   });
 
-  it('is blamed on full disks only when the level had been met without them', () => {
+  it('is attributed to full disks only if the level would otherwise have been met', () => {
     const full = failedWrite(
       [replied('n1', NO_SPACE), replied('n2', NO_SPACE), skipped('n3')],
       false,
@@ -149,7 +149,7 @@ describe('a failed write', () => {
     expect(silent.code).toBe('KV_WRITE_TIMEOUT');
   });
 
-  it('whose earlier attempt may have applied is unknown, whatever the last one came to', () => {
+  it('has an unknown outcome if an earlier attempt may have applied', () => {
     const error = explainFailedWrite({
       requirement: quorumOf(2),
       outcomes: [replied('n1', FULL), replied('n2', FULL), replied('n3', FULL)],
@@ -162,7 +162,7 @@ describe('a failed write', () => {
     expect(error.message).toContain('; a newer version exists; it may still apply');
   });
 
-  it('that its client may stamp again carries the version that beat it, and whether its stamp may apply', () => {
+  it('that the client can restamp reports the newer version and whether it may still apply', () => {
     const newer = { ...stamp, writerHi: 0, writerLo: 7 };
     const beaten: DataReply = { kind: 'superseded', version: newer, stamp };
     const superseded = (outcomes: readonly ReplicaOutcome[]) =>
@@ -183,7 +183,7 @@ describe('a failed write', () => {
     expect(clean.message).toMatch(
       /^superseded: quorum needs 2 of 3 replicas, 0 confirmed .*; a newer version exists; it was not applied$/,
     );
-    // Overload is not to blame: with the same stamp it would be superseded again.
+    // Overload is not the cause: a retry with the same version would be superseded again.
     const partly = superseded([replied('n1', OK), replied('n2', beaten), replied('n3', FULL)]);
     expect(partly).toMatchObject({ code: 'KV_SUPERSEDED', outcome: 'unknown' });
     expect(partly.message).toMatch(/; it may still apply on some replicas$/);
@@ -196,7 +196,7 @@ describe('a failed read', () => {
   const failedRead = (outcomes: readonly ReplicaOutcome[], timedOut = true) =>
     explainFailedRead({ requirement: quorumOf(2), outcomes, timedOut });
 
-  it('at its deadline says who answered', () => {
+  it('reports on timeout which replicas replied', () => {
     const error = failedRead([replied('n1', value), pending('n2'), skipped('n3')]);
     expect(error.code).toBe('KV_READ_TIMEOUT');
     expect(error.message).toBe(
@@ -204,7 +204,7 @@ describe('a failed read', () => {
     );
   });
 
-  it('is blamed on what stood in the way: corrupt copies, overload, or time', () => {
+  it('is attributed to its cause: corruption, overload or a timeout', () => {
     expect(
       failedRead([replied('n1', value), replied('n2', corrupt), skipped('n3')], false).code,
     ).toBe('KV_CORRUPT');
@@ -222,13 +222,13 @@ describe('a failed read', () => {
     });
   });
 
-  it('whose copies differ says that the newest could not be put back', () => {
+  it('reports when read repair could not write the newest version', () => {
     const outcomes = [replied('n1', value), replied('n2', OK), pending('n3')];
     expect(
       explainFailedWriteBack('repair', { requirement: quorumOf(2), outcomes, timedOut: true })
         .message,
     ).toMatch(
-      /^read timeout: the copies differ, and the newest could not be put on 2 of 3 replicas before answering/,
+      /^read timeout: the replicas differ, and the newest version could not be written to 2 of 3 replicas before answering/,
     );
   });
 });

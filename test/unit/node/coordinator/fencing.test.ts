@@ -9,12 +9,12 @@ let n1: TestNode;
 let n2: TestNode;
 
 beforeEach(async () => {
-  // Four nodes, three copies: taking one away moves every range that it held.
+  // Four nodes, three replicas: removing a node moves every range that it held.
   cluster = await TestCluster.start({ nodes: 4 });
   [n1, n2] = [cluster.node('n1'), cluster.node('n2')];
 });
 
-/** A key of which all of these nodes hold a copy. */
+/** Returns a key that all the given nodes own. */
 function keyOwnedBy(...names: readonly string[]): string {
   const view = n1.metadata.current();
   const namespace = view?.metadata.namespaces[0];
@@ -28,7 +28,7 @@ function keyOwnedBy(...names: readonly string[]): string {
 }
 
 describe('fencing', () => {
-  it('a plan older than the placement is refused, caught up with, and made again with the same version', async () => {
+  it('rejects a stale plan; the coordinator catches up and retries with the same version', async () => {
     const key = keyOwnedBy('n2', 'n4');
     cluster.publish(cluster.without('n4'), ['n2', 'n3']);
     const chosen = version(n1.process.wallMs());
@@ -42,7 +42,7 @@ describe('fencing', () => {
     expect(text(read(await cluster.run('n1', get(key))).value)).toBe('v');
   });
 
-  it('a read by an old plan is made again as well', async () => {
+  it('also replans a read with a stale plan', async () => {
     const key = keyOwnedBy('n2', 'n4');
     written(await cluster.run('n1', put(key, 'v', { level: 'all' })));
     cluster.publish(cluster.without('n4'), ['n2', 'n3']);
@@ -52,7 +52,7 @@ describe('fencing', () => {
     expect(text(read(await cluster.scheduler.settle(pending, 1000)).value)).toBe('v');
   });
 
-  it('a coordinator that cannot catch up in time fails, and says that the write may still apply', async () => {
+  it('fails a write with an unknown outcome if the coordinator cannot catch up in time', async () => {
     const key = keyOwnedBy('n1', 'n2', 'n4');
     cluster.publish(cluster.without('n4'), ['n2', 'n3', 'n4']);
     const error = failed(await cluster.run('n1', put(key, 'v'), 300));
@@ -62,7 +62,7 @@ describe('fencing', () => {
     );
   });
 
-  it('a replica behind the plan catches up first, within the time of the request', async () => {
+  it('makes a lagging replica catch up first, within the request deadline', async () => {
     const key = keyOwnedBy('n2', 'n3');
     cluster.publish(cluster.without('n4'), ['n1', 'n3']);
     const pending = cluster.begin('n1', put(key, 'v', { level: 'all' }));
@@ -74,7 +74,7 @@ describe('fencing', () => {
     expect(await cluster.copyOn('n2', key)).not.toBe('missing');
   });
 
-  it('a replica that cannot catch up in time has not written', async () => {
+  it('stops a replica from writing if it cannot catch up in time', async () => {
     const key = keyOwnedBy('n2', 'n3');
     cluster.publish(cluster.without('n4'), ['n1', 'n3']);
     const error = failed(await cluster.run('n1', put(key, 'v', { level: 'all' }), 300));
@@ -83,10 +83,10 @@ describe('fencing', () => {
     expect(await cluster.copyOn('n2', key)).toBe('missing');
   });
 
-  it('a placement that changed while the replies came is noticed before the answer', async () => {
+  it('replans a write if the placement changed while replies were in flight', async () => {
     const key = keyOwnedBy('n1', 'n2', 'n4');
     const next = cluster.without('n4');
-    // The replies are on their way when the coordinator hears of the new epoch.
+    // The replies are in flight when the coordinator learns of the new epoch.
     n2.intercept = (request, done) => {
       n2.intercept = undefined;
       n2.replica.handle(request, 1_000, (reply) => {
@@ -103,7 +103,7 @@ describe('fencing', () => {
     expect(result.acks.every((name) => owners.includes(name))).toBe(true);
   });
 
-  it('a read notices it before the answer too', async () => {
+  it('replans a read if the placement changed while replies were in flight', async () => {
     const key = keyOwnedBy('n1', 'n2', 'n4');
     written(await cluster.run('n1', put(key, 'v', { level: 'all' })));
     const next = cluster.without('n4');
@@ -120,7 +120,7 @@ describe('fencing', () => {
     expect(n1.metrics.value('kv_coordinator_replans_total')).toBe(1);
   });
 
-  it('ends when replicas refuse every plan', async () => {
+  it('fails the operation when replicas reject every plan', async () => {
     for (const node of cluster.nodes)
       node.intercept = (_request, done) => {
         done({ kind: 'fenced', epoch: cluster.state.epoch });

@@ -8,8 +8,8 @@ function copy(key: string, nodeId = 'a', namespace = 'default'): CorruptCopy {
   return { namespace, key: utf8Encode(key), nodeId };
 }
 
-describe('attempts to heal', () => {
-  it('go on one at a time for one copy, and side by side for copies of another key, node or namespace', () => {
+describe('heal attempts', () => {
+  it('run one at a time per record, and concurrently across keys, nodes and namespaces', () => {
     const attempts = new HealAttempts();
     expect(attempts.begin(copy('k'), 0)).toBe(true);
     expect(attempts.begin(copy('k'), 10_000)).toBe(false);
@@ -17,7 +17,7 @@ describe('attempts to heal', () => {
       expect(attempts.begin(other, 0)).toBe(true);
   });
 
-  it('wait after each failure in a row twice as long as before, up to a bound', () => {
+  it('double their backoff after each consecutive failure, up to a limit', () => {
     const attempts = new HealAttempts();
     let nowMs = 0;
     for (const waitMs of [1_000, 2_000, 4_000, 8_000, 8_000, 8_000]) {
@@ -28,7 +28,7 @@ describe('attempts to heal', () => {
     }
   });
 
-  it('begin anew after a success', () => {
+  it('reset their backoff after a success', () => {
     const attempts = new HealAttempts();
     for (const nowMs of [0, 1_000]) {
       expect(attempts.begin(copy('k'), nowMs)).toBe(true);
@@ -41,7 +41,7 @@ describe('attempts to heal', () => {
     expect(attempts.begin(copy('k'), 4_000)).toBe(true);
   });
 
-  it('are at most so many at once; what does not fit is not held against the copy', () => {
+  it('have a concurrency limit, and hitting it does not count as a failure', () => {
     const attempts = new HealAttempts();
     for (let i = 0; i < LIMITS.backgroundHeals; i++)
       expect(attempts.begin(copy(`k${i}`), 0)).toBe(true);
@@ -50,7 +50,7 @@ describe('attempts to heal', () => {
     expect(attempts.begin(copy('k'), 0)).toBe(true);
   });
 
-  it('forget the oldest failures when there are too many to remember', () => {
+  it('evict the oldest failures when too many are tracked', () => {
     const attempts = new HealAttempts();
     for (let i = 0; i <= LIMITS.failedHealsRemembered; i++) {
       expect(attempts.begin(copy(`k${i}`), 0)).toBe(true);

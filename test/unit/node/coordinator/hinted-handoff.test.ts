@@ -15,7 +15,7 @@ beforeEach(async () => {
   [n1, n2, n3] = [cluster.node('n1'), cluster.node('n2'), cluster.node('n3')];
 });
 
-/** The names of the nodes for which the coordinator has given a hint away. */
+/** Returns the names of the nodes for which the coordinator stored a hint. */
 function hintedFor(holder: TestNode): readonly string[] {
   return holder.hinted.flatMap(({ targets }) =>
     targets.map((id) => cluster.nodes.find((node) => node.id === id)?.name ?? id),
@@ -29,8 +29,8 @@ function overloaded(done: (reply: DataReply) => void): boolean {
 
 const silent = (): boolean => true;
 
-describe('a replica gets a hint for a write', () => {
-  it('that was acknowledged while it was down, at once', async () => {
+describe('a hint for a replica', () => {
+  it('is stored immediately if a write is acknowledged while the replica is down', async () => {
     n1.believes.set(n3.id, 'down');
     written(await cluster.run('n1', put('k', 'v')));
     expect(hintedFor(n1)).toEqual(['n3']);
@@ -38,14 +38,14 @@ describe('a replica gets a hint for a write', () => {
     expect(hint).toMatchObject({ token: cluster.tokenOf('k'), namespace: 1 });
   });
 
-  it('that it refused, as soon as all have replied', async () => {
+  it('that rejected the write is stored once all replicas have replied', async () => {
     n3.intercept = (_request, done) => overloaded(done);
     written(await cluster.run('n1', put('k', 'v')));
     await cluster.scheduler.advance(100);
     expect(hintedFor(n1)).toEqual(['n3']);
   });
 
-  it('that it did not answer, at the deadline, and the client does not wait for that', async () => {
+  it('that did not reply is stored at the deadline, without delaying the client', async () => {
     n3.intercept = silent;
     const { tookMs } = written(await cluster.run('n1', put('k', 'v')));
     expect(tookMs).toBeLessThan(100);
@@ -55,7 +55,7 @@ describe('a replica gets a hint for a write', () => {
     expect(hintedFor(n1)).toEqual(['n3']);
   });
 
-  it('that has an unknown outcome, and none for one that surely was refused', async () => {
+  it('is stored if the outcome is unknown, but not if the write was definitely rejected', async () => {
     n2.intercept = silent;
     n3.intercept = silent;
     const unknown = failed(await cluster.run('n1', put('k', 'v')));
@@ -71,14 +71,14 @@ describe('a replica gets a hint for a write', () => {
     expect(hintedFor(n1)).toEqual([]);
   });
 
-  it('when the coordinator stops before its deadline', async () => {
+  it('is stored if the coordinator stops before the deadline', async () => {
     n3.intercept = silent;
     written(await cluster.run('n1', put('k', 'v')));
     n1.coordinator.close();
     expect(hintedFor(n1)).toEqual(['n3']);
   });
 
-  it('never when it has it, or something newer', async () => {
+  it('is not stored if the replica has the write or a newer one', async () => {
     written(await cluster.run('n1', put('k', 'v', { level: 'one' })));
     await cluster.scheduler.advance(LIMITS.requestMs + 100);
     expect(hintedFor(n1)).toEqual([]);
@@ -98,35 +98,35 @@ describe('level any', () => {
     expect(hintedFor(n1)).toEqual([]);
   });
 
-  it('is acknowledged by a durable hint when no replica is alive, and says so', async () => {
+  it('is acknowledged by a durable hint, with a warning, when no replica is alive', async () => {
     for (const node of [n2, n3]) n1.believes.set(node.id, 'down');
     n1.intercept = (_request, done) => overloaded(done);
     const { acks, warnings } = written(await cluster.run('n1', put('k', 'v', { level: 'any' })));
     expect(acks).toEqual([]);
     expect(warnings).toEqual([
-      expect.stringMatching(/^no replica has it yet: n1 keeps it as a hint for n., n., n.$/),
+      expect.stringMatching(/^no replica has it yet: n1 stored it as a hint for n., n., n.$/),
     ]);
     expect(hintedFor(n1).toSorted()).toEqual(['n1', 'n2', 'n3']);
     const deletion = written(await cluster.run('n1', remove('k', 'any')));
     expect(deletion.acks).toEqual([]);
   });
 
-  it('is acknowledged by a hint at half of its time when replicas that live do not answer', async () => {
+  it('is acknowledged by a hint at half the timeout when live replicas do not reply', async () => {
     for (const node of [n1, n2, n3]) node.intercept = silent;
     const { tookMs } = written(await cluster.run('n1', put('k', 'v', { level: 'any' })));
     expect(tookMs).toBeGreaterThanOrEqual(LIMITS.requestMs / 2);
     expect(tookMs).toBeLessThan(LIMITS.requestMs);
   });
 
-  it('fails, and may still apply, when the hint cannot be kept', async () => {
+  it('fails with an unknown outcome when the hint cannot be stored', async () => {
     n1.keepsHints = false;
     for (const node of [n1, n2, n3]) node.intercept = (_request, done) => overloaded(done);
     const error = failed(await cluster.run('n1', put('k', 'v', { level: 'any' })));
     expect(error.outcome).toBe('unknown');
-    expect(error.message).toContain('no hint could be kept');
+    expect(error.message).toContain('hints could not be stored');
   });
 
-  it('reads nothing', async () => {
+  it('is rejected for reads', async () => {
     expect(failed(await cluster.run('n1', get('k', 'any'))).code).toBe('KV_LEVEL_NOT_HERE');
     written(await cluster.run('n1', put('k', 'v', { level: 'any' })));
     expect(text(read(await cluster.run('n1', get('k', 'all'))).value)).toBe('v');

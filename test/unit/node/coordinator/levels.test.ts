@@ -28,7 +28,7 @@ function needs(level: CountedLevel, plan: ReplicaPlan, localDc = 'a'): readonly 
 }
 
 describe('consistency levels', () => {
-  it('are known by their names', () => {
+  it('are parsed by name', () => {
     const refused = new Set(['serial', 'local-serial']);
     for (const level of CONSISTENCY_LEVELS) {
       const parsed = parseLevel(level);
@@ -37,7 +37,7 @@ describe('consistency levels', () => {
     }
   });
 
-  it('that do not exist name the nearest', () => {
+  it('suggest the closest match for an unknown name', () => {
     expect(parseLevel('qourum')).toMatchObject({
       code: 'KV_LEVEL_UNKNOWN',
       message: expect.stringContaining('did you mean quorum?') as unknown,
@@ -49,13 +49,13 @@ describe('consistency levels', () => {
     expect(parseLevel('toString')).toMatchObject({ code: 'KV_LEVEL_UNKNOWN' });
   });
 
-  it('that do not exist are repeated in part when they are long', () => {
+  it('truncate a long unknown name in the error', () => {
     const unknown = parseLevel('q'.repeat(4 * 1024 * 1024));
     expect(unknown).toMatchObject({ code: 'KV_LEVEL_UNKNOWN' });
     expect(String(unknown).length).toBeLessThan(250);
   });
 
-  it('need these of three replicas in one data centre', () => {
+  it('require the expected counts of three replicas in one data centre', () => {
     const plan = planOver('a', 'a', 'a');
     const expected = {
       any: ['1 of 0,1,2'],
@@ -72,7 +72,7 @@ describe('consistency levels', () => {
       expect(needs(level, plan), level).toEqual(expected[level]);
   });
 
-  it('need these of replicas in two data centres', () => {
+  it('require the expected counts across two data centres', () => {
     const plan = planOver('a', 'b', 'a', 'b', 'a');
     expect(needs('quorum', plan)).toEqual(['3 of 0,1,2,3,4']);
     expect(needs('all', plan)).toEqual(['5 of 0,1,2,3,4']);
@@ -82,7 +82,7 @@ describe('consistency levels', () => {
     expect(needs('each-quorum', plan)).toEqual(['2 of 0,2,4', '2 of 1,3']);
   });
 
-  it('that need more replicas than there are cannot be met', () => {
+  it('are unreachable if they need more replicas than exist', () => {
     expect(needs('three', planOver('a', 'a'))).toBe('KV_LEVEL_UNREACHABLE');
     expect(needs('two', planOver('a'))).toBe('KV_LEVEL_UNREACHABLE');
     expect(needs('local-one', planOver('a'), 'b')).toBe('KV_LEVEL_UNREACHABLE');
@@ -90,7 +90,7 @@ describe('consistency levels', () => {
       expect(needs(level, planOver()), level).toBe('KV_LEVEL_UNREACHABLE');
   });
 
-  it('a quorum of writers and a quorum of readers share a replica, at any replication', () => {
+  it('have overlapping read and write quorums at any replication factor', () => {
     for (let copies = 1; copies <= 9; copies++) {
       const plan = planOver(...Array.from({ length: copies }, () => 'a'));
       const requirement = requirementOf('quorum', plan, { localDc: 'a', use: 'write' });
@@ -102,10 +102,10 @@ describe('consistency levels', () => {
   });
 });
 
-describe('levels of a key that moves', () => {
+describe('levels for a moving key', () => {
   const USES = ['read', 'write', 'repair'] as const;
 
-  /** Four places: 0 loses its copy, 1 and 2 keep theirs, 3 gets one. */
+  /** Four replicas: 0 loses the key, 1 and 2 keep it, and 3 gains it. */
   function movingPlan(reads: 'old' | 'next', dcs = ['a', 'a', 'a', 'a']): ReplicaPlan {
     const replicas = dcs.map((dc, i) => ({ nodeId: `node-${i}`, dc }));
     const move = { old: [0, 1, 2], next: [1, 2, 3], reads };
@@ -121,7 +121,7 @@ describe('levels of a key that moves', () => {
       .join(' and ');
   }
 
-  it('are asked of both sets for a write, and for what a read writes back', () => {
+  it('apply to both owner sets for writes and read repair', () => {
     for (const reads of ['old', 'next'] as const)
       for (const use of ['write', 'repair'] as const) {
         const plan = movingPlan(reads);
@@ -131,12 +131,12 @@ describe('levels of a key that moves', () => {
     expect(asked('one', movingPlan('old'), 'write')).toBe('old 1 of 0,1,2 and next 1 of 1,2,3');
   });
 
-  it('are asked by a read of those whose copies are whole, and of both as long as those are the old ones', () => {
+  it('apply to both sets for reads, until reads switch to the new owners', () => {
     expect(asked('quorum', movingPlan('old'), 'read')).toBe('old 2 of 0,1,2 and next 2 of 1,2,3');
     expect(asked('quorum', movingPlan('next'), 'read')).toBe('next 2 of 1,2,3');
   });
 
-  it('that one replica is enough for are asked of a whole copy only, and bring nothing to others', () => {
+  it('that need one replica read and repair only the set with complete data', () => {
     for (const level of ['one', 'local-one'] as const)
       for (const use of ['read', 'repair'] as const) {
         expect(asked(level, movingPlan('old'), use)).toBe('old 1 of 0,1,2');
@@ -144,7 +144,7 @@ describe('levels of a key that moves', () => {
       }
   });
 
-  it('need no more of the old owners than are left where the plan forgets some', () => {
+  it('need only the remaining old owners when the plan forgets some', () => {
     const { replicas, ...plan } = movingPlan('old');
     const without = (...forgotten: readonly number[]): ReplicaPlan =>
       makeReplicaPlan({
@@ -160,7 +160,7 @@ describe('levels of a key that moves', () => {
     expect(asked('three', without(0), 'write')).toBe('old 2 of 0,1,2 and next 3 of 1,2,3');
   });
 
-  it('that one replica is enough for wait for no old owner where all are forgotten; reads need a whole copy', () => {
+  it('that need one replica skip an entirely forgotten old set for writes, but not for reads', () => {
     const replicas = [
       { nodeId: 'dead', dc: 'a', isForgotten: true },
       { nodeId: 'new', dc: 'a' },
@@ -181,7 +181,7 @@ describe('levels of a key that moves', () => {
     expect(asked('local-quorum', plan, 'write')).toBe('old 2 of 0,2 and next 1 of 2');
   });
 
-  it('that one of the sets is too small for cannot be met', () => {
+  it('are unreachable if either set is too small', () => {
     const replicas = ['a', 'a', 'a'].map((dc, i) => ({ nodeId: `node-${i}`, dc }));
     const parts = { epoch: 3, namespace: 1, replicas };
     const growing = makeReplicaPlan({
@@ -189,22 +189,22 @@ describe('levels of a key that moves', () => {
       move: { old: [0], next: [0, 1, 2], reads: 'next' },
     });
     expect(asked('two', growing, 'write')).toBe(
-      'level two needs 2 replicas, but a key has 1 copy until the ring has changed; use a lower level, or add nodes',
+      'level two needs 2 replicas, but a key has 1 replica until the rebalance finishes; use a lower level, or add nodes',
     );
     expect(asked('two', growing, 'read')).toBe('next 2 of 0,1,2');
     const shrinking = makeReplicaPlan({
       ...parts,
       move: { old: [0, 1, 2], next: [0], reads: 'old' },
     });
-    expect(asked('two', shrinking, 'write')).toContain('has 1 copy in the ring that is to be;');
+    expect(asked('two', shrinking, 'write')).toContain('has 1 replica after the rebalance;');
   });
 
-  it('need the same of both uses when nothing moves', () => {
+  it('are the same for every use when nothing moves', () => {
     for (const use of USES)
       expect(asked('quorum', planOver('a', 'a', 'a'), use)).toBe('undefined 2 of 0,1,2');
   });
 
-  it('need as many replicas as the larger of the sets does', () => {
+  it('need as many replicas as the larger set does', () => {
     const ask = (plan: ReplicaPlan): number => {
       const requirement = requirementOf('each-quorum', plan, { localDc: 'a', use: 'write' });
       if (requirement instanceof KvError) throw requirement;
@@ -217,7 +217,7 @@ describe('levels of a key that moves', () => {
 });
 
 describe('a replica plan', () => {
-  it('is frozen to its leaves', () => {
+  it('is deeply frozen', () => {
     const plan = planOver('a', 'b');
     expect(Object.isFrozen(plan)).toBe(true);
     expect(Object.isFrozen(plan.replicas)).toBe(true);

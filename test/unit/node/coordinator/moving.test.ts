@@ -7,7 +7,7 @@ import { TestCluster } from './test-cluster.js';
 import type { TestNode } from './test-node.js';
 
 let cluster: TestCluster;
-/** Of the copies of the key n4 has one and leaves; two others keep theirs, and the last node gets one. */
+/** n4 owns this key and leaves. Two other owners keep it, and the remaining node gains it. */
 let key: string;
 let kept: readonly TestNode[];
 let gainer: TestNode;
@@ -20,18 +20,18 @@ beforeEach(async () => {
   const owners = cluster.ownersOf(key);
   kept = cluster.nodes.filter((node) => node !== leaver && owners.includes(node.name));
   const [free] = cluster.nodes.filter(({ name }) => !owners.includes(name));
-  assert(free !== undefined, 'three of four nodes have a copy');
+  assert(free !== undefined, 'three of four nodes own the key');
   gainer = free;
 });
 
-/** All nodes apply a step of the plan by which n4 leaves. */
+/** Applies a step of n4's leave plan on all nodes. */
 function move(to: Parameters<TestCluster['leaving']>[1]): ClusterMetadata {
   const state = cluster.leaving('n4', to);
   cluster.publish(state);
   return state;
 }
 
-/** The node does not reply any more. */
+/** Stops the nodes from replying. */
 function silence(...nodes: readonly TestNode[]): void {
   for (const node of nodes) node.intercept = () => true;
 }
@@ -49,13 +49,13 @@ function names(...nodes: readonly TestNode[]): readonly string[] {
   return nodes.map(({ name }) => name).sort();
 }
 
-/** Plants a copy under a version that is newer than all that was planted before. */
+/** Plants a record with the version timestamp `ms` on the given nodes. */
 async function plant(value: string, ms: number, ...nodes: readonly TestNode[]): Promise<void> {
   for (const { name } of nodes) await cluster.plant(name, key, { version: version(ms), value });
 }
 
-describe('a write while its key moves', () => {
-  it('goes to the old owners and to the new ones, in both steps, and to nobody else before and after', async () => {
+describe('a write to a moving key', () => {
+  it('goes to both old and new owners only in write-both and read-new', async () => {
     for (const [step, owners] of [
       ['prepare', names(...kept, leaver)],
       ['write-both', names(...kept, leaver, gainer)],
@@ -72,7 +72,7 @@ describe('a write while its key moves', () => {
     }
   });
 
-  it('is not acknowledged by a quorum of the old owners that is none of the new ones', async () => {
+  it('is not acknowledged by a quorum of the old owners alone', async () => {
     move('write-both');
     silence(gainer, kept[1]!);
     const error = failed(await cluster.run(leaver.name, put(key, 'v')));
@@ -80,14 +80,14 @@ describe('a write while its key moves', () => {
     expect(error.message).toContain('quorum needs 2 of 3 of the new owners, 1 confirmed');
   });
 
-  it('is not acknowledged by a quorum of the new owners that is none of the old ones', async () => {
+  it('is not acknowledged by a quorum of the new owners alone', async () => {
     move('read-new');
     silence(leaver, kept[1]!);
     const error = failed(await cluster.run(gainer.name, put(key, 'v')));
     expect(error.message).toContain('quorum needs 2 of 3 of the old owners, 1 confirmed');
   });
 
-  it('is acknowledged without the node that joins, and without the one that leaves', async () => {
+  it('is acknowledged without the gaining node, or without the leaving node', async () => {
     for (const away of [gainer, leaver]) {
       const state = cluster.state;
       move('write-both');
@@ -99,7 +99,7 @@ describe('a write while its key moves', () => {
     }
   });
 
-  it('is refused before it is sent when too few of the new owners are alive', async () => {
+  it('is rejected before it is sent when too few new owners are alive', async () => {
     move('write-both');
     for (const away of [gainer, kept[1]!]) kept[0]!.believes.set(away.id, 'down');
     const error = failed(await cluster.run(kept[0]!.name, put(key, 'v')));
@@ -107,7 +107,7 @@ describe('a write while its key moves', () => {
     expect(error.message).toContain('write needs 2 of 3 of the new owners, 1 is alive');
   });
 
-  it('keeps a hint for a new owner that missed it', async () => {
+  it('stores a hint for a new owner that missed it', async () => {
     move('write-both');
     silence(gainer);
     written(await cluster.run(kept[0]!.name, put(key, 'v')));
@@ -115,22 +115,22 @@ describe('a write while its key moves', () => {
     expect(kept[0]!.hinted).toMatchObject([{ targets: [gainer.id] }]);
   });
 
-  it('warns of no missing copies, though the sets are larger and smaller than the replication', async () => {
+  it('does not warn of missing replicas, although the owner count differs from the replication factor', async () => {
     move('write-both');
     expect(written(await cluster.run('n1', put(key, 'v'))).warnings).toEqual([]);
   });
 
-  it('at level any is kept as a hint for those of a set of which nobody has it', async () => {
+  it('at level any is stored as a hint for an owner set in which no replica has it', async () => {
     move('write-both');
     silence(gainer, ...kept);
     const result = written(await cluster.run(leaver.name, put(key, 'v', { level: 'any' })));
     expect(result.acks).toEqual(['n4']);
     expect(result.warnings[0]).toMatch(
-      /^no replica has it yet of the new owners: n4 keeps it as a hint for n., n., n.$/,
+      /^no replica has it yet among the new owners: n4 stored it as a hint for n., n., n.$/,
     );
   });
 
-  it('that was planned before a step is planned again by it', async () => {
+  it('is replanned if it was planned before the current step', async () => {
     const others = [...kept, gainer].map(({ name }) => name);
     cluster.publish(cluster.leaving('n4', 'write-both'), others);
     const pending = cluster.begin(leaver.name, put(key, 'v', { level: 'all' }));
@@ -141,11 +141,11 @@ describe('a write while its key moves', () => {
   });
 });
 
-describe('a read while its key moves', () => {
-  it('asks those two who keep their copies, as long as they are there', async () => {
+describe('a read of a moving key', () => {
+  it('prefers the two replicas that are in both owner sets', async () => {
     await plant('v', 1, ...kept, leaver);
     move('write-both');
-    // All are connected with all: who is not would be asked last.
+    // Connect all nodes first, because an unconnected replica is queried last.
     for (const { name } of cluster.nodes) await cluster.run(name, get(key, 'all'));
     await plant('w', 3, ...kept, leaver);
     for (const { name } of cluster.nodes) {
@@ -156,9 +156,9 @@ describe('a read while its key moves', () => {
     }
   });
 
-  it('brings what only the old owners agree on to the new ones before it answers', async () => {
+  it('writes a value that only old owners have to the new owners before responding', async () => {
     await plant('old', 1, ...kept, leaver, gainer);
-    // A write that nobody acknowledged, and that no repair has moved.
+    // An unacknowledged write that repair has not moved.
     await plant('new', 2, kept[0]!, leaver);
     move('write-both');
     silence(kept[1]!);
@@ -169,7 +169,7 @@ describe('a read while its key moves', () => {
     expect(text(read(await cluster.run(gainer.name, get(key))).value)).toBe('new');
   });
 
-  it('does not answer what it cannot bring to them', async () => {
+  it('fails if it cannot write the value to the new owners', async () => {
     await plant('new', 2, kept[0]!, leaver);
     move('write-both');
     silence(kept[1]!, gainer);
@@ -178,7 +178,7 @@ describe('a read while its key moves', () => {
     expect(error.message).toContain('of the new owners');
   });
 
-  it('at level one finds what was not moved yet, whoever coordinates it, and brings it nowhere', async () => {
+  it('at level one finds unmoved data from any coordinator, and does not copy it', async () => {
     await plant('v', 1, ...kept, leaver);
     move('write-both');
     for (const { name } of cluster.nodes)
@@ -186,7 +186,7 @@ describe('a read while its key moves', () => {
     expect(await copies()).not.toContain(gainer.name);
   });
 
-  it('asks the new owners only, once it is their turn', async () => {
+  it('queries only the new owners in read-new', async () => {
     await plant('v', 1, ...kept, gainer);
     move('read-new');
     for (const level of ['one', 'quorum', 'all'])
@@ -195,7 +195,7 @@ describe('a read while its key moves', () => {
     expect(await copies()).not.toContain(leaver.name);
   });
 
-  it('then writes back to a quorum of both', async () => {
+  it('writes back to a quorum of both sets in read-new', async () => {
     await plant('v', 1, gainer);
     move('read-new');
     silence(kept[1]!);
@@ -203,15 +203,15 @@ describe('a read while its key moves', () => {
     expect(await copies()).toEqual(names(gainer, kept[0]!, leaver));
   });
 
-  it('tells in its trace how many replicas it needs of the larger set', async () => {
+  it('traces the number of replicas needed in the larger set', async () => {
     move('write-both');
     const { trace } = read(await cluster.run('n1', get(key, 'quorum', { trace: true })));
     expect(trace).toMatchObject({ needed: 2, replicas: 4 });
   });
 });
 
-describe('an inspection of the copies of a key that moves', () => {
-  it('asks all that have or get one', async () => {
+describe('inspecting a moving key', () => {
+  it('queries all old and new owners', async () => {
     move('write-both');
     const options = { namespace: 'default', remainingMs: 1_000 };
     const inspecting = leaver.coordinator.inspect(utf8Encode(key), options);

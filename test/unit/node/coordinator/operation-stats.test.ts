@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { OperationStats } from '../../../../src/node/coordinator/coordinator-metrics.js';
 
-/** Stats over a clock that the test moves. */
+/** Stats with a clock that the test controls. */
 class Subject {
   nowMs = 12_345;
   readonly stats = new OperationStats({
@@ -10,7 +10,7 @@ class Subject {
     after: () => ({ cancel: () => undefined }),
   });
 
-  /** Evenly spread operations for `seconds`. */
+  /** Records evenly spaced operations for `seconds`. */
   load(perSecond: number, seconds: number, tookMs = 1): void {
     for (let i = 0; i < perSecond * seconds; i++) {
       this.nowMs += 1000 / perSecond;
@@ -20,7 +20,7 @@ class Subject {
 }
 
 describe('operation stats', () => {
-  it('show 105 operations a second as 105, also 2 s after the start of the node', () => {
+  it('report the exact rate, even 2 s after startup', () => {
     const subject = new Subject();
     subject.load(105, 2);
     expect(subject.stats.view().perSecond).toBeCloseTo(105, 0);
@@ -44,13 +44,13 @@ describe('operation stats', () => {
     expect(subject.stats.view()).toEqual({ perSecond: 0, p50Ms: undefined, p99Ms: undefined });
   });
 
-  it('count one operation at the start as one a second at most', () => {
+  it('report a single operation at startup as at most one per second', () => {
     const subject = new Subject();
     subject.stats.record(subject.nowMs, 1);
     expect(subject.stats.view().perSecond).toBe(1);
   });
 
-  it('take percentiles over the same 5 s', () => {
+  it('compute percentiles over the same 5 s', () => {
     const subject = new Subject();
     subject.load(100, 30, 400);
     subject.load(100, 5, 2);

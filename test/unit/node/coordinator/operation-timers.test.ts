@@ -16,7 +16,7 @@ function newClock(): { readonly scheduler: Scheduler; readonly clock: SimProcess
 }
 
 describe('operation timers', () => {
-  it('call each at its time or up to a step later, unless it was cancelled or set again', async () => {
+  it('fire at most one step late, unless cancelled or reset', async () => {
     const action = fc.record({
       waitMs: fc.integer({ min: 0, max: 3_000 }),
       timer: fc.nat(5),
@@ -58,7 +58,7 @@ describe('operation timers', () => {
     );
   });
 
-  it('use one timer of the environment, and none while nothing is set', async () => {
+  it('share one clock timer, and use none when idle', async () => {
     const { scheduler, clock } = newClock();
     const timers = new OperationTimers(clock, STEP_MS);
     let called = 0;
@@ -69,7 +69,7 @@ describe('operation timers', () => {
     expect(scheduler.executed()).toBeLessThanOrEqual(2);
   });
 
-  it('may be set again from a call, earlier than others that wait', async () => {
+  it('can be reset from a callback while other timers are pending', async () => {
     const { scheduler, clock } = newClock();
     const timers = new OperationTimers(clock, STEP_MS);
     const calls: string[] = [];
@@ -86,13 +86,13 @@ describe('operation timers', () => {
     expect(calls).toEqual(['a 10', 'b 200', 'a 510']);
   });
 
-  it('are all taken back by close', async () => {
+  it('are all cancelled by close', async () => {
     const { scheduler, clock } = newClock();
     const timers = new OperationTimers(clock, STEP_MS);
     timers.set(
       new OperationTimer({
         onTimer: () => {
-          expect.unreachable('it was closed');
+          expect.unreachable('a timer fired after close');
         },
       }),
       10,

@@ -28,7 +28,7 @@ beforeEach(() => {
 });
 
 describe('a read quorum', () => {
-  it('asks the record of a spare when the one that was to send it is silent', () => {
+  it('requests the value from a spare when the replica asked for it is silent', () => {
     quorum.answer(0, { digest: digest(1), full: false });
     expect(quorum.next()).toEqual({ kind: 'wait' });
     quorum.silence();
@@ -37,13 +37,13 @@ describe('a read quorum', () => {
     expect(quorum.next()).toEqual({ kind: 'agreed', from: 1 });
   });
 
-  it('asks a spare for its digest when the record is here and another is silent', () => {
+  it('requests a digest from a spare when it has the value and another replica is silent', () => {
     quorum.answer(2, { digest: digest(1), full: true });
     quorum.silence();
     expect(quorum.next()).toEqual({ kind: 'ask', asks: [{ replica: 1, mode: 'digest' }] });
   });
 
-  it('takes the answer of a late replica all the same', () => {
+  it('still accepts a late reply', () => {
     quorum.answer(0, { digest: digest(1), full: false });
     quorum.silence();
     quorum.next();
@@ -51,7 +51,7 @@ describe('a read quorum', () => {
     expect(quorum.next()).toEqual({ kind: 'agreed', from: 2 });
   });
 
-  it('asks the record of another with the same digest when a lost one had it', () => {
+  it('requests the value from a replica that sent a digest when the first source fails', () => {
     quorum.answer(0, { digest: digest(1), full: false });
     quorum.lose(2);
     expect(quorum.next()).toEqual({ kind: 'ask', asks: [{ replica: 1, mode: 'value' }] });
@@ -61,7 +61,7 @@ describe('a read quorum', () => {
     expect(quorum.next()).toEqual({ kind: 'differ', newest: [0] });
   });
 
-  it('forgets what a replica said that is lost afterwards', () => {
+  it('discards the reply of a replica that later fails', () => {
     quorum.answer(2, { digest: digest(1), full: true });
     quorum.answer(0, { digest: digest(2), full: false });
     expect(quorum.next()).toEqual({ kind: 'ask', asks: [{ replica: 0, mode: 'value' }] });
@@ -72,7 +72,7 @@ describe('a read quorum', () => {
     expect(quorum.next()).toEqual({ kind: 'agreed', from: 2 });
   });
 
-  describe('when the only one known to hold the newest version goes silent', () => {
+  describe('whose only known holder of the newest version goes silent', () => {
     beforeEach(() => {
       quorum.answer(2, { digest: digest(1), full: true });
       quorum.answer(0, { digest: digest(2), full: false });
@@ -88,13 +88,13 @@ describe('a read quorum', () => {
       expect(quorum.next()).toEqual({ kind: 'differ', newest: [1] });
     });
 
-    it('goes by the others when they are enough: no quorum had that version before the read', () => {
+    it('uses the other replicas if they suffice, because that version never reached a quorum', () => {
       quorum.answer(1, { digest: digest(1), full: true });
       expect(quorum.next()).toEqual({ kind: 'agreed', from: 2 });
       expect(quorum.answerOf(0)).toBeUndefined();
     });
 
-    it('waits for it when there is no other', () => {
+    it('waits for that replica when there is no spare', () => {
       quorum.lose(1);
       expect(quorum.next()).toEqual({ kind: 'wait' });
       quorum.answer(0, { digest: digest(2), full: true });
@@ -102,7 +102,7 @@ describe('a read quorum', () => {
     });
   });
 
-  it('asks the record of another with the same digest when one is silent and there is no spare', () => {
+  it('requests the value from a replica with the same digest when one is silent and no spare is left', () => {
     const requirement: Requirement = {
       level: 'all',
       groups: [{ dc: undefined, needed: 3, members: [0, 1, 2] }],
@@ -127,7 +127,7 @@ describe('a read quorum', () => {
 });
 
 describe('read repair', () => {
-  it('sends the winner to those that answered with something else, and counts its holders', () => {
+  it('sends the winner to replicas that returned something else, and counts those that hold it', () => {
     const winner = digest(2);
     const { quorum: confirmations, targets } = planReadRepair({
       requirement: { level: 'all', groups: [{ dc: undefined, needed: 4, members: [0, 1, 2, 3] }] },
@@ -143,7 +143,7 @@ describe('read repair', () => {
     expect(confirmations.states).toEqual(['confirmed', 'pending', 'unasked', 'pending']);
   });
 
-  it('is over at once when enough replicas hold the winner already', () => {
+  it('finishes immediately when enough replicas already hold the winner', () => {
     const winner = digest(2);
     const { quorum: confirmations, targets } = planReadRepair({
       requirement: QUORUM,

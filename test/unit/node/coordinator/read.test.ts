@@ -15,7 +15,7 @@ beforeEach(async () => {
   [n1, n2, n3] = [cluster.node('n1'), cluster.node('n2'), cluster.node('n3')];
 });
 
-/** How many requests of each kind the replicas have served since the last look. */
+/** Counts the requests of each kind that the replicas served since the last call. */
 function servedSince(nodes: readonly TestNode[]): Record<string, number> {
   const counts: Record<string, number> = {};
   for (const { served } of nodes)
@@ -37,7 +37,7 @@ describe('a read', () => {
     for (const { served } of cluster.nodes) served.length = 0;
   });
 
-  it('takes the value from one replica, itself first, and digests from as many others as its level needs', async () => {
+  it('gets the value from one replica, preferably the local one, and digests up to its level', async () => {
     expect(text(read(await cluster.run('n1', get('k'))).value)).toBe('v');
     expect(n1.served).toMatchObject([{ mode: 'value' }]);
     expect(servedSince(cluster.nodes)).toEqual({ value: 1, digest: 1 });
@@ -47,13 +47,13 @@ describe('a read', () => {
     expect(servedSince(cluster.nodes)).toEqual({ value: 1, digest: 2 });
   });
 
-  it('that only asks for existence reads digests', async () => {
+  it('uses only digests to check existence', async () => {
     const found = read(await cluster.run('n1', exists('k')));
     expect(found).toMatchObject({ found: true, value: undefined });
     expect(servedSince(cluster.nodes)).toEqual({ digest: 2 });
   });
 
-  it('of a key that nobody has is not found', async () => {
+  it('of an absent key returns not found', async () => {
     expect(read(await cluster.run('n1', get('other', 'all')))).toMatchObject({
       found: false,
       value: undefined,
@@ -61,7 +61,7 @@ describe('a read', () => {
     });
   });
 
-  it('asks another replica when one fails', async () => {
+  it('queries another replica when one fails', async () => {
     n1.intercept = (_request, done) => {
       done({ kind: 'failed', code: 'KV_OVERLOADED', message: 'full' });
       return true;
@@ -70,7 +70,7 @@ describe('a read', () => {
     expect(servedSince([n2, n3])).toEqual({ value: 1, digest: 1 });
   });
 
-  it('asks another replica when one is silent for 50 ms, and asks that one last for a while', async () => {
+  it('queries another replica after 50 ms of silence, and avoids the slow one for a while', async () => {
     n1.intercept = () => true;
     const before = cluster.scheduler.nowMs();
     expect(text(read(await cluster.run('n1', get('k'))).value)).toBe('v');
@@ -84,7 +84,7 @@ describe('a read', () => {
     expect(n1.metrics.value('kv_read_silent_retries_total')).toBe(1);
   });
 
-  it('does not ask a replica that is down or cut off', async () => {
+  it('skips a replica that is down or disconnected', async () => {
     n1.believes.set(n2.id, 'down');
     read(await cluster.run('n1', get('k')));
     expect(n2.served).toEqual([]);
@@ -95,7 +95,7 @@ describe('a read', () => {
     expect(error.message).toMatch(/^unavailable: read needs 2 of 3 replicas, 1 is alive \(/);
   });
 
-  it('that too few answer in time says who did', async () => {
+  it('reports on timeout which replicas replied', async () => {
     n2.intercept = () => true;
     n3.intercept = () => true;
     const error = failed(await cluster.run('n1', get('k'), 300));
@@ -104,7 +104,7 @@ describe('a read', () => {
     expect(error.replicas.filter(({ state }) => state === 'no answer')).toHaveLength(2);
   });
 
-  it('is overloaded when queues are what stands in its way', async () => {
+  it('fails as overloaded when full queues are the cause', async () => {
     for (const node of [n2, n3])
       node.intercept = (_request, done) => {
         done({ kind: 'failed', code: 'KV_OVERLOADED', message: 'full' });
@@ -113,7 +113,7 @@ describe('a read', () => {
     expect(failed(await cluster.run('n1', get('k'))).code).toBe('KV_OVERLOADED');
   });
 
-  it('traced tells every hop', async () => {
+  it('records every hop when traced', async () => {
     n1.believes.set(n3.id, 'down');
     const { trace } = read(await cluster.run('n1', get('k', 'quorum', { trace: true })));
     expect(trace).toMatchObject({
@@ -135,11 +135,11 @@ describe('a read', () => {
   });
 });
 
-describe('copies that differ', () => {
+describe('mismatched replicas', () => {
   const older = version(1_000);
   const newer = version(2_000);
 
-  it('are repaired before the answer, on as many replicas as the level needs', async () => {
+  it('are repaired before the response, as many as the level needs', async () => {
     await cluster.plant('n1', 'k', { version: older, value: 'old' });
     await cluster.plant('n2', 'k', { version: newer, value: 'new' });
     n1.believes.set(n3.id, 'down');
@@ -152,7 +152,7 @@ describe('copies that differ', () => {
     expect(n1.metrics.value('kv_read_repairs_total')).toBe(1);
   });
 
-  it('are repaired for `exists` and for a deletion as well', async () => {
+  it('are also repaired for `exists` and for tombstones', async () => {
     await cluster.plant('n1', 'k', { version: older, value: 'old' });
     await cluster.plant('n2', 'k', { version: newer, value: undefined });
     await cluster.plant('n3', 'k', { version: newer, value: undefined });
@@ -160,14 +160,14 @@ describe('copies that differ', () => {
     expect(await cluster.copyOn('n1', 'k')).toMatchObject({ tombstone: true });
   });
 
-  it('a missing copy is one of them', async () => {
+  it('include one that lacks the record', async () => {
     await cluster.plant('n2', 'k', { version: newer, value: 'new' });
     await cluster.plant('n3', 'k', { version: newer, value: 'new' });
     expect(text(read(await cluster.run('n1', get('k', 'all'))).value)).toBe('new');
     expect(await cluster.copyOn('n1', 'k')).toMatchObject({ version: newer });
   });
 
-  it('are repaired on another replica when one does not take the winner', async () => {
+  it('are repaired through a spare when one rejects the winner', async () => {
     await cluster.plant('n2', 'k', { version: newer, value: 'new' });
     n1.intercept = (request, done) => {
       if (request.kind !== 'write') return false;
@@ -179,7 +179,7 @@ describe('copies that differ', () => {
     expect(await cluster.copyOn('n3', 'k')).toMatchObject({ version: newer });
   });
 
-  it('are repaired on another replica when one is silent', async () => {
+  it('are repaired through a spare when one is silent', async () => {
     await cluster.plant('n2', 'k', { version: newer, value: 'new' });
     n1.intercept = (request) => request.kind === 'write';
     n1.believes.set(n3.id, 'suspect');
@@ -190,9 +190,9 @@ describe('copies that differ', () => {
   });
 
   it.each([
-    ['by the spare that holds it too', 'new'],
-    ['by the two others, where only it had it', 'old'],
-  ] as const)('while the one with the newest keeps it back are judged %s', async (_how, spare) => {
+    ['by a spare with the same version', 'new'],
+    ['by the other two, which lack that version,', 'old'],
+  ] as const)('are resolved %s when the newest does not send its value', async (_how, spare) => {
     const copies = { old: version(5_000), new: version(6_000) };
     await cluster.plant('n1', 'q', { version: copies.old, value: 'old' });
     await cluster.plant('n2', 'q', { version: copies.new, value: 'new' });
@@ -205,7 +205,7 @@ describe('copies that differ', () => {
     expect(n2.served).toMatchObject([{ mode: 'digest' }, { mode: 'value' }]);
   });
 
-  it('are judged by the two others, too, where the one with the newest goes silent after all were asked', async () => {
+  it('are resolved by the other two when the newest goes silent after all were queried', async () => {
     await cluster.plant('n1', 'q', { version: version(5_000), value: 'old' });
     await cluster.plant('n2', 'q', { version: version(6_000), value: 'new' });
     await cluster.plant('n3', 'q', { version: version(5_000), value: 'old' });
@@ -224,16 +224,16 @@ describe('copies that differ', () => {
     expect(n2.served).toMatchObject([{ mode: 'digest' }, { mode: 'value' }]);
   });
 
-  it('that cannot be repaired in time are not answered', async () => {
+  it('fail the read if they cannot be repaired in time', async () => {
     await cluster.plant('n2', 'k', { version: newer, value: 'new' });
     n1.intercept = (request) => request.kind === 'write';
     n1.believes.set(n3.id, 'down');
     const error = failed(await cluster.run('n1', get('k'), 400));
     expect(error.code).toBe('KV_READ_TIMEOUT');
-    expect(error.message).toContain('the copies differ');
+    expect(error.message).toContain('the replicas differ');
   });
 
-  it('count a replica that holds something newer by now as repaired', async () => {
+  it('count as repaired if they now hold a newer version', async () => {
     await cluster.plant('n1', 'k', { version: older, value: 'old' });
     await cluster.plant('n2', 'k', { version: newer, value: 'new' });
     const newest = version(3_000);
@@ -250,7 +250,7 @@ describe('copies that differ', () => {
     expect(await cluster.copyOn('n1', 'k')).toMatchObject({ version: newest });
   });
 
-  it('are not noticed at level one', async () => {
+  it('are not detected at level one', async () => {
     await cluster.plant('n1', 'k', { version: older, value: 'old' });
     await cluster.plant('n2', 'k', { version: newer, value: 'new' });
     expect(text(read(await cluster.run('n1', get('k', 'one'))).value)).toBe('old');

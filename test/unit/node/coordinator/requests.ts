@@ -47,24 +47,24 @@ export function version(ms: number, writer = 9): Version {
   return { ms, logical: 0, writerHi: 0, writerLo: writer };
 }
 
-/** The write, or a failure that shows the error. */
+/** Returns the write result, or throws the error. */
 export function written(result: ClientResult | KvError): Written {
   if (result instanceof KvError) throw result;
   if (result.kind !== 'written') throw new Error(`a ${result.kind}, not a write`);
   return result;
 }
 
-/** The read, or a failure that shows the error. */
+/** Returns the read result, or throws the error. */
 export function read(result: ClientResult | KvError): Read {
   if (result instanceof KvError) throw result;
   if (result.kind !== 'read') throw new Error(`a ${result.kind}, not a read`);
   return result;
 }
 
-/** The error, or a failure that shows the result. */
+/** Returns the error, or throws if the operation succeeded. */
 export function failed(result: ClientResult | KvError): KvError {
   if (result instanceof KvError) return result;
-  throw new Error(`it succeeded: ${JSON.stringify(result)}`);
+  throw new Error(`unexpected success: ${JSON.stringify(result)}`);
 }
 
 export function text(value: Uint8Array | undefined): string | undefined {

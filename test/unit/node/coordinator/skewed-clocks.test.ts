@@ -16,7 +16,7 @@ import {
 } from './requests.js';
 import { TestCluster } from './test-cluster.js';
 
-/** A client that stamps its own writes, by a clock that may be ahead. */
+/** A client that timestamps its own writes with a clock that may be ahead. */
 interface Client {
   readonly name: string;
   readonly aheadMs: number;
@@ -28,7 +28,7 @@ const EXACT: Client = { name: 'exact', aheadMs: 0, writer: 102 };
 
 type WriteRequest = Extract<ClientRequest, { kind: 'put' | 'delete' }>;
 
-/** A write as a client does it: stamped again above what superseded it. */
+/** Writes as a client does, restamping above any version that supersedes the write. */
 async function write(
   cluster: TestCluster,
   coordinator: string,
@@ -42,7 +42,7 @@ async function write(
 }
 
 describe('two clients, one with its clock 400 ms ahead', () => {
-  it('lose no acknowledged quorum write: each read finds the last write that was acknowledged before it', async () => {
+  it('always read the last acknowledged quorum write', async () => {
     const step = fc.record({
       client: fc.constantFrom(AHEAD, EXACT),
       key: fc.constantFrom('a', 'b'),
@@ -76,11 +76,11 @@ describe('two clients, one with its clock 400 ms ahead', () => {
       }),
       { numRuns: 20 },
     );
-    // Without clocks that disagree nothing would have been tested.
+    // The test proves nothing unless the skew caused superseded writes.
     expect(superseded).toBeGreaterThan(0);
   });
 
-  it('a deletion by the slow clock is not undone by the fast one', async () => {
+  it('do not lose a delete from the slow clock to an earlier put from the fast one', async () => {
     const cluster = await TestCluster.start();
     const wallMs = cluster.node('n1').process.wallMs();
     written(await cluster.run('n1', put('k', 'v', { version: version(wallMs + 400, 101) })));
@@ -109,32 +109,32 @@ describe('a client with its clock two minutes behind', () => {
     expect(read(await cluster.run('n2', get('k'))).found).toBe(false);
   }
 
-  it('puts a value for a minute, and it is there for a minute', async () => {
+  it('gets the full time to live for its value', async () => {
     await isFoundFor(put('k', 'v', { version: stamp, ttlMs }));
     expect(cluster.node('n1').metrics.value('kv_write_superseded_total')).toBe(1);
   });
 
-  it('the same where the namespace gives values a minute', async () => {
+  it("gets the namespace's full default time to live", async () => {
     const namespaces = cluster.state.namespaces.map((one) => ({ ...one, defaultTtlMs: ttlMs }));
     cluster.publish({ ...cluster.state, namespaces });
     await isFoundFor(put('k', 'v', { version: stamp }));
   });
 
-  it('keeps its stamp when nothing is counted from it', async () => {
+  it('keeps its version when the write has no time to live', async () => {
     for (const request of [put('k', 'v'), remove('other')])
       expect(written(await cluster.run('n1', { ...request, version: stamp }))).toMatchObject({
         version: stamp,
       });
   });
 
-  it('keeps its stamp where the value loses less than a tenth of its life', async () => {
+  it('keeps its version if the value loses less than a tenth of its time to live', async () => {
     const request = put('k', 'v', { version: stamp, ttlMs: 11 * behindMs });
     expect(written(await cluster.run('n1', request)).version).toEqual(stamp);
     const { code } = failed(await cluster.run('n1', { ...request, ttlMs: 9 * behindMs }));
     expect(code).toBe('KV_SUPERSEDED');
   });
 
-  it('is not told the time by a node that does not know it', async () => {
+  it('is not corrected by a node that does not know the time', async () => {
     const n1 = cluster.node('n1');
     n1.hlc.read = () => ({ ms: 0, logical: 0 });
     written(await cluster.run('n1', put('k', 'v', { version: stamp, ttlMs })));
@@ -142,7 +142,7 @@ describe('a client with its clock two minutes behind', () => {
 });
 
 describe('concurrent writers of one key', () => {
-  it('all end, and replicas agree on the newest version that was acknowledged', async () => {
+  it('all finish, and the replicas agree on the newest acknowledged version', async () => {
     const cluster = await TestCluster.start();
     const pending = Array.from({ length: 30 }, (_, i) =>
       cluster.begin(`n${(i % 3) + 1}`, put('hot', `v${i}`)),
@@ -155,8 +155,8 @@ describe('concurrent writers of one key', () => {
   });
 });
 
-describe('a node with a clock far off its peers', () => {
-  it('does not coordinate, and says so', async () => {
+describe('a node with a large clock offset from its peers', () => {
+  it('refuses to coordinate and reports why', async () => {
     const cluster = await TestCluster.start();
     cluster.node('n1').clockOffsetMs = -10_500;
     for (const request of [put('k', 'v'), get('k')]) {

@@ -66,12 +66,12 @@ export class TestCluster implements TestWorld {
     if (!this.state.opened) this.publish(this.#after({ kind: 'open' }));
   }
 
-  /** The state in which the nodes that hold a key are these: everybody else has left. */
+  /** Returns the state after the node is removed. */
   without(name: string): ClusterMetadata {
     return this.#after({ kind: 'remove', nodeId: this.node(name).id });
   }
 
-  /** The state in which a plan that lets a node go has come to a step. */
+  /** Returns the state in which the node's leave plan has reached the given step. */
   leaving(name: string, to: 'prepare' | 'write-both' | 'read-new' | 'done'): ClusterMetadata {
     const plan = this.state.epoch + 2;
     const steps = ['write-both', 'read-new', 'done'] as const;
@@ -85,7 +85,7 @@ export class TestCluster implements TestWorld {
     return changes.reduce((state, change) => afterChange(state, change), this.state);
   }
 
-  /** The state after one more step of the plan that runs. */
+  /** Returns the state after one more step of the running plan. */
   stepped(to: 'read-new' | 'done'): ClusterMetadata {
     return this.#after({ kind: 'step-plan', plan: this.state.plan?.id ?? 0, to });
   }
@@ -94,16 +94,16 @@ export class TestCluster implements TestWorld {
     return tokenOf(utf8Encode(key));
   }
 
-  /** Names of the nodes that hold a key, by the newest published state. */
+  /** Returns the names of a key's owners in the latest published state. */
   ownersOf(key: string): readonly string[] {
     const view = clusterViewOf(this.state);
     const [namespace] = this.state.namespaces;
-    if (namespace === undefined) throw new Error('there is a namespace');
+    if (namespace === undefined) throw new Error('the cluster has no namespace');
     const owners = view.placementOf(namespace).replicaSetOf(this.tokenOf(key));
     return this.nodes.filter(({ id }) => owners.includes(id)).map(({ name }) => name);
   }
 
-  /** Runs one operation to its end, in virtual time. */
+  /** Runs one operation to completion in virtual time. */
   async run(
     coordinator: string,
     request: ClientRequest,
@@ -112,7 +112,7 @@ export class TestCluster implements TestWorld {
     return await this.scheduler.settle(this.begin(coordinator, request, remainingMs), 60_000);
   }
 
-  /** Begins an operation; time passes only while the scheduler runs. */
+  /** Starts an operation. Time passes only while the scheduler runs. */
   begin(
     coordinator: string,
     request: ClientRequest,
@@ -122,18 +122,18 @@ export class TestCluster implements TestWorld {
       let answers = 0;
       this.node(coordinator).coordinator.execute(request, remainingMs, (result) => {
         answers += 1;
-        if (answers > 1) reject(new Error('an operation was answered twice'));
+        if (answers > 1) reject(new Error('an operation completed twice'));
         else resolve(result);
       });
     });
   }
 
-  /** Puts a copy into the store of one node, behind the back of the others. */
+  /** Writes a record directly to one node's store, bypassing replication. */
   async plant(name: string, key: string, copy: PlantedCopy): Promise<void> {
     await this.scheduler.settle(this.beginPlant(name, key, copy), 1000);
   }
 
-  /** Begins to put a copy into a store; time passes only while the scheduler runs. */
+  /** Starts planting a record. Time passes only while the scheduler runs. */
   beginPlant(name: string, key: string, copy: PlantedCopy): Promise<void> {
     const bytes = utf8Encode(key);
     const token = tokenOf(bytes);
@@ -147,12 +147,12 @@ export class TestCluster implements TestWorld {
     return new Promise<void>((resolve, reject) => {
       this.node(name).store.apply({ ...mutation, priority: 'live' }, ({ kind }) => {
         if (kind === 'written') resolve();
-        else reject(new Error(`planting ended ${kind}`));
+        else reject(new Error(`could not plant the record: ${kind}`));
       });
     });
   }
 
-  /** What the store of one node holds. */
+  /** Reads a record directly from one node's store. */
   async copyOn(name: string, key: string): Promise<StoredRecord | 'missing' | 'corrupt'> {
     const bytes = utf8Encode(key);
     const query = { namespace: 1, token: tokenOf(bytes), key: bytes };
@@ -166,7 +166,7 @@ export class TestCluster implements TestWorld {
     return await this.scheduler.settle(found, 1000);
   }
 
-  /** Flips a bit of a copy on the disk of one node. */
+  /** Flips a bit of a record on one node's disk. */
   damage(name: string, key: string): void {
     const bytes = utf8Encode(key);
     const dataKey = encodeDataKey({ namespace: 1, token: tokenOf(bytes), key: bytes });
@@ -197,7 +197,7 @@ export class TestCluster implements TestWorld {
             : { kind: 'join', member, tokens },
       });
     }
-    if (state === undefined) throw new Error('a cluster has a node');
+    if (state === undefined) throw new Error('the cluster has no nodes');
     return state;
   }
 

@@ -27,10 +27,13 @@ import type { SeededRandom } from '../../../../src/sim/seeded-random.js';
 import { SimProcess } from '../../../../src/sim/sim-process.js';
 import { UnlikelyBranches } from '../unlikely-branches.js';
 
-/** Sees a request before the replica does; returns true when it has replied itself (or never will). */
+/** Sees a request before the replica does. Returns true if it handles or drops the request. */
 export type Intercept = (request: DataRequest, done: (reply: DataReply) => void) => boolean;
 
-/** Metadata that a test publishes to each node by hand; catching up waits for it. */
+/**
+ * Metadata that a test publishes to each node explicitly. Catching up waits for the test to
+ * publish.
+ */
 class PublishedMetadata implements MetadataService {
   opened = 0;
   #view: ClusterView | undefined;
@@ -86,22 +89,22 @@ class PublishedMetadata implements MetadataService {
   }
 }
 
-/** What the nodes of one test share. */
+/** State shared by the nodes of one test. */
 export interface TestWorld {
   readonly scheduler: Scheduler;
   readonly random: SeededRandom;
   readonly network: SimNetwork;
   readonly nodes: readonly TestNode[];
-  /** Decides the epoch that opens the cluster. */
+  /** Commits the epoch that opens the cluster. */
   openAll(): void;
 }
 
-/** One node made of the real store, replica and coordinator over simulated disk, clock and network. */
+/** A node with the real store, replica and coordinator on a simulated disk, clock and network. */
 export class TestNode {
   readonly name: string;
   readonly id: string;
   readonly process: SimProcess;
-  /** Holds back every step of the disk until it resolves, when set. */
+  /** If set, blocks every disk operation until it resolves. */
   diskHeld: Promise<void> | undefined;
   readonly disk = new MemoryDisk({ hold: () => this.diskHeld });
   readonly unlikely = new UnlikelyBranches();
@@ -113,7 +116,7 @@ export class TestNode {
   readonly believes = new Map<string, LivenessState>();
   readonly budget = new ByteBudget(LIMITS.clientQueueBytes);
   readonly served: DataRequest[] = [];
-  /** What its coordinator gave to be kept as hints. */
+  /** Writes that the coordinator handed over as hints. */
   readonly hinted: MissedWrite[] = [];
   keepsHints = true;
   intercept: Intercept | undefined;
@@ -228,7 +231,7 @@ export class TestNode {
   }
 }
 
-/** Where the peers of a node find it. */
+/** Returns a node's peer address. */
 export function addressOf(node: { readonly name: string }): { host: string; port: number } {
   return { host: node.name, port: 8400 };
 }

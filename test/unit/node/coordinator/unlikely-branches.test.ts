@@ -14,7 +14,7 @@ beforeEach(async () => {
   [n1, n2, n3] = [cluster.node('n1'), cluster.node('n2'), cluster.node('n3')];
 });
 
-/** Lets a node hold every request back for a while. */
+/** Delays every request to a node. */
 function slow(node: TestNode, delayMs: number): void {
   node.intercept = (request, done) => {
     node.process.after(delayMs, () => {
@@ -26,8 +26,8 @@ function slow(node: TestNode, delayMs: number): void {
   };
 }
 
-describe('a read that takes replicas for silent early', () => {
-  it('asks the others, and answers the same', async () => {
+describe('a read that treats replicas as silent early', () => {
+  it('queries the others and returns the same value', async () => {
     await cluster.run('n1', put('k', 'v', { level: 'all' }));
     for (const node of [n2, n3]) slow(node, 20);
     expect(text(read(await cluster.run('n1', get('k'))).value)).toBe('v');
@@ -46,7 +46,7 @@ describe('a read that takes replicas for silent early', () => {
   });
 });
 
-describe('a read that waits before it writes the winner back', () => {
+describe('a read with delayed read repair', () => {
   const [older, newer] = [version(1_000), version(2_000)];
 
   beforeEach(async () => {
@@ -55,7 +55,7 @@ describe('a read that waits before it writes the winner back', () => {
     n1.unlikely.choose('coordinator.late-spread');
   });
 
-  it('does not answer before it is written, so that no later read goes back', async () => {
+  it('responds only after the write-back, so that no later read returns an older value', async () => {
     const startMs = cluster.scheduler.nowMs();
     expect(text(read(await cluster.run('n1', get('k', 'all'))).value)).toBe('new');
     expect(n1.unlikely.taken('coordinator.late-spread')).toBe(1);
@@ -64,7 +64,7 @@ describe('a read that waits before it writes the winner back', () => {
     for (const copy of copies) expect(copy).toMatchObject({ version: newer });
   });
 
-  it('sends nothing after it has given up', async () => {
+  it('sends nothing after it times out', async () => {
     const outcome = await cluster.run('n1', get('k', 'two'), 50);
     expect(outcome).toMatchObject({ code: 'KV_READ_TIMEOUT' });
     await cluster.scheduler.advance(1_000);
@@ -72,8 +72,8 @@ describe('a read that waits before it writes the winner back', () => {
   });
 });
 
-describe('a corrupt copy that waits for its healing', () => {
-  it('counts for nothing meanwhile, and is replaced in the end', async () => {
+describe('a corrupt record with a delayed heal', () => {
+  it('does not count in the meantime, and is eventually replaced', async () => {
     await cluster.run('n1', put('k', 'v', { level: 'all' }));
     cluster.damage('n1', 'k');
     n1.unlikely.choose('coordinator.late-heal', 1);

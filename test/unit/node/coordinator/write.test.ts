@@ -24,7 +24,7 @@ describe('a write', () => {
       expect(text(read(await cluster.run(name, get('k', 'one'))).value)).toBe('v');
   });
 
-  it('is acknowledged at its level, while the others still work', async () => {
+  it('is acknowledged at its level without waiting for the other replicas', async () => {
     n2.intercept = () => true;
     n3.intercept = () => true;
     expect(written(await cluster.run('n1', put('k', 'v', { level: 'one' }))).acks).toEqual(['n1']);
@@ -33,7 +33,7 @@ describe('a write', () => {
     expect(acks.toSorted()).toEqual(['n1', 'n3']);
   });
 
-  it('is refused before anything is sent when too few replicas are alive, naming them', async () => {
+  it('is rejected before it is sent when too few replicas are alive, and names them', async () => {
     n1.believes.set(n2.id, 'down');
     n1.believes.set(n3.id, 'down');
     const error = failed(await cluster.run('n1', put('k', 'v')));
@@ -51,7 +51,7 @@ describe('a write', () => {
     expect(n2.served.concat(n3.served)).toEqual([]);
   });
 
-  it('counts a replica with a broken connection as not alive at once', async () => {
+  it('immediately treats a replica with a broken connection as not alive', async () => {
     await cluster.run('n1', put('k', 'v'));
     cluster.network.kill(n2.process);
     cluster.network.kill(n3.process);
@@ -61,7 +61,7 @@ describe('a write', () => {
     expect(error.message).toContain('n2 unreachable');
   });
 
-  it('that too few confirm in time says who did, and that it may still apply', async () => {
+  it('reports on timeout which replicas confirmed, and that it may still apply', async () => {
     n2.intercept = () => true;
     n3.intercept = () => true;
     const before = cluster.scheduler.nowMs();
@@ -77,7 +77,7 @@ describe('a write', () => {
     ]);
   });
 
-  it('fails at once, not at its deadline, when the replies rule it out', async () => {
+  it('fails before its deadline when the replies rule out success', async () => {
     for (const node of [n2, n3])
       node.intercept = (_request, done) => {
         done({ kind: 'failed', code: 'KV_STORE_FAILED', message: 'disk' });
@@ -88,7 +88,7 @@ describe('a write', () => {
     expect(cluster.scheduler.nowMs() - before).toBeLessThan(50);
   });
 
-  it('is overloaded when queues refuse it, and tells whether it may have applied', async () => {
+  it('fails as overloaded when queues reject it, and reports whether it may have applied', async () => {
     const refuse: TestNode['intercept'] = (_request, done) => {
       done({ kind: 'failed', code: 'KV_OVERLOADED', message: 'full' });
       return true;
@@ -110,7 +110,7 @@ describe('a write', () => {
     );
   });
 
-  it('with a version too far ahead of the clock of the coordinator is refused', async () => {
+  it("is rejected if its version is too far ahead of the coordinator's clock", async () => {
     const far = version(n1.process.wallMs() + 10_001);
     expect(failed(await cluster.run('n1', put('k', 'v', { version: far }))).code).toBe(
       'KV_CLOCK_SKEW',
@@ -119,30 +119,30 @@ describe('a write', () => {
     written(await cluster.run('n1', put('k', 'v', { version: near })));
   });
 
-  it('repeated with its version is acknowledged again, and changes nothing', async () => {
+  it('is idempotent when retried with the same version', async () => {
     const chosen = version(n1.process.wallMs());
     const request = put('k', 'v', { version: chosen });
     written(await cluster.run('n1', request));
     expect(written(await cluster.run('n2', request)).version).toEqual(chosen);
   });
 
-  it('expires its time to live after its own stamp', async () => {
+  it('counts its time to live from its own timestamp', async () => {
     const { version: at } = written(await cluster.run('n1', put('k', 'v', { ttlMs: 5_000 })));
     expect(read(await cluster.run('n1', get('k'))).expiresAtMs).toBe(at.ms + 5_000);
     for (const ttlMs of [0, 1.5, 2 ** 48 - at.ms, 2 ** 53])
       expect(failed(await cluster.run('n1', put('k', 'v', { ttlMs }))).code).toBe('KV_USAGE');
   });
 
-  it('that deletes leaves a tombstone that shadows what is older', async () => {
+  it('that deletes leaves a tombstone that shadows older versions', async () => {
     await cluster.run('n1', put('k', 'v'));
     written(await cluster.run('n2', remove('k')));
     expect(read(await cluster.run('n3', get('k'))).found).toBe(false);
   });
 
-  it('to a cluster smaller than its replication warns of the missing copies', async () => {
+  it('warns of missing replicas if the cluster is smaller than the replication factor', async () => {
     const small = await TestCluster.start({ nodes: 2 });
     const { warnings } = written(await small.run('n1', put('k', 'v')));
-    expect(warnings).toEqual(['2 of 3 copies: the cluster has 2 members']);
+    expect(warnings).toEqual(['2 of 3 replicas: the cluster has 2 members']);
   });
 
   it('opens the cluster first, once', async () => {
@@ -159,7 +159,7 @@ describe('a superseded write', () => {
   const ahead = (node: TestNode): ReturnType<typeof version> =>
     version(node.process.wallMs() + 400);
 
-  it('that the node stamped is stamped again above what beat it, and wins', async () => {
+  it('with a coordinator version is restamped above the newer version, and wins', async () => {
     const newer = ahead(n1);
     for (const name of ['n1', 'n2', 'n3'])
       await cluster.plant(name, 'k', { version: newer, value: 'a' });
@@ -171,10 +171,10 @@ describe('a superseded write', () => {
     expect(n1.metrics.value('kv_write_restamps_total')).toBe(1);
   });
 
-  it('is not stamped again while the level can still be met without', async () => {
+  it('is not restamped while the other replicas can still meet the level', async () => {
     await cluster.plant('n3', 'k', { version: ahead(n1), value: 'a' });
     n2.intercept = (_request, done) => {
-      // Later than the reply of n3.
+      // Reply after n3.
       n2.process.after(20, () => {
         n2.intercept = undefined;
         n2.replica.handle(_request, 1000, done);
@@ -187,13 +187,13 @@ describe('a superseded write', () => {
     expect(result.acks.toSorted()).toEqual(['n1', 'n2']);
   });
 
-  it('that its client stamped is answered so, with the highest version, and never counts towards its level', async () => {
+  it('with a client version fails and returns the highest version seen', async () => {
     const [newer, newest] = [ahead(n1), version(n1.process.wallMs() + 500)];
     await cluster.plant('n2', 'k', { version: newest, value: 'a' });
     await cluster.plant('n3', 'k', { version: newer, value: 'a' });
     const chosen = version(n1.process.wallMs());
     const error = failed(await cluster.run('n1', put('k', 'b', { version: chosen })));
-    // n1 has taken it.
+    // n1 applied the write.
     expect(error).toMatchObject({
       code: 'KV_SUPERSEDED',
       outcome: 'unknown',
@@ -208,7 +208,7 @@ describe('a superseded write', () => {
     );
   });
 
-  it('that its client stamped was not applied when everybody to whom it was sent has refused it', async () => {
+  it('with a client version is not applied if every contacted replica rejected it', async () => {
     const single = await TestCluster.start({ nodes: 1 });
     const node = single.node('n1');
     await single.plant('n1', 'k', { version: ahead(node), value: 'a' });
@@ -221,7 +221,7 @@ describe('a superseded write', () => {
     expect(text(read(await single.run('n1', get('k'))).value)).toBe('a');
   });
 
-  it('does not wait for a silent replica when a newer stamp can win those that replied', async () => {
+  it('does not wait for a silent replica if restamping can meet the level without it', async () => {
     await cluster.plant('n3', 'k', { version: ahead(n1), value: 'a' });
     n2.intercept = () => true;
     const before = cluster.scheduler.nowMs();
@@ -232,7 +232,7 @@ describe('a superseded write', () => {
     expect(took).toBeLessThan(LIMITS.silentReplicaMs + 10);
   });
 
-  it('that its client stamped is answered as soon as a silent replica is all that it waits for', async () => {
+  it('with a client version fails early when only a silent replica is pending', async () => {
     await cluster.plant('n3', 'k', { version: ahead(n1), value: 'a' });
     n2.intercept = () => true;
     const before = cluster.scheduler.nowMs();
@@ -244,7 +244,7 @@ describe('a superseded write', () => {
     expect(cluster.scheduler.nowMs() - before).toBeLessThan(LIMITS.silentReplicaMs + 10);
   });
 
-  it('is stamped above the version that beat it, even when the clock of that replica is behind it', async () => {
+  it("is restamped above the newer version, even if that replica's clock is behind it", async () => {
     const newer = version(n1.process.wallMs() + 5_000);
     n2.intercept = (request, done) => {
       n2.intercept = undefined;
@@ -256,7 +256,7 @@ describe('a superseded write', () => {
     expect(compareVersions(result.version, newer)).toBeGreaterThan(0);
   });
 
-  it('is stamped again a bounded number of times', async () => {
+  it('is restamped a limited number of times', async () => {
     for (const node of [n2, n3])
       node.intercept = (request, done) => {
         if (request.kind !== 'write') return false;

@@ -33,8 +33,8 @@ function onDisk(): number {
   return under.disk.keys(SHARD_FOLDER, REPAIR_MARKS).length;
 }
 
-describe('marks', () => {
-  it('are given in order, over namespaces, from any of them on', async () => {
+describe('dirty slots', () => {
+  it('are listed in order across namespaces, from any position', async () => {
     const all = [slot(0), slot(7), slot(8), slot(SLOT_COUNT - 1), slot(3, 2)];
     await mark(...all);
     expect(marks.from(0, 10)).toEqual(all);
@@ -43,14 +43,14 @@ describe('marks', () => {
     expect(marks.from(2 * SLOT_COUNT + 4, 10)).toEqual([]);
   });
 
-  it('are forgotten when they are cleared, also after a restart', async () => {
+  it('stay cleared after a restart', async () => {
     await mark(slot(1), slot(2));
     marks.watch([slot(1)]);
     expect(await under.scheduler.settle(marks.clear([slot(1), slot(2)]), 1_000)).toBe(1);
     expect([marks.count, onDisk(), (await opened()).count]).toEqual([1, 1, 1]);
   });
 
-  it('that were set again since they are watched stay', async () => {
+  it('are not cleared if they were marked again while watched', async () => {
     await mark(slot(1), slot(2));
     marks.watch([slot(1), slot(2)]);
     marks.owe(slot(1));
@@ -59,7 +59,7 @@ describe('marks', () => {
     expect([marks.count, onDisk()]).toEqual([2, 2]);
   });
 
-  it('that are set while they are cleared are there in the end', async () => {
+  it('stay dirty if they are marked during a clear', async () => {
     await mark(slot(1));
     marks.watch([slot(1)]);
     under.gate.shut('sync');

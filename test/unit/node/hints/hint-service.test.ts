@@ -28,7 +28,7 @@ beforeEach(async () => {
   corrupt = [];
 });
 
-/** The hints of n1, over its store and its links. */
+/** Starts a hint service on n1's store and links. */
 function begin(options: Partial<HintServiceParts> = {}): HintService {
   const { process, metrics, metadata, store, unlikely, log } = n1;
   const hints = new HintService({
@@ -75,7 +75,7 @@ async function keep(hints: HintService, ...names: readonly string[]): Promise<re
   return await cluster.scheduler.settle(Promise.all(kept), 60_000);
 }
 
-/** The metadata of n1 with other settings. */
+/** Returns n1's metadata with some settings overridden. */
 function withSettings(settings: Partial<ClusterSettings>): MetadataService {
   const { metadata } = n1;
   return {
@@ -98,8 +98,8 @@ function keysOf(requests: readonly DataRequest[]): readonly string[] {
   return requests.map(({ key }) => utf8Decode(key));
 }
 
-describe('a replay of hints', () => {
-  it('has few bytes under way, and asks to stand behind live traffic', async () => {
+describe('hint replay', () => {
+  it('keeps few bytes in flight and runs at background priority', async () => {
     const hints = begin();
     await keep(hints, ...NAMES);
     const waiting: ((reply: DataReply) => void)[] = [];
@@ -114,7 +114,7 @@ describe('a replay of hints', () => {
     );
   });
 
-  it('delivers everything in the end to one that is overloaded at first, ever more slowly meanwhile', async () => {
+  it('eventually delivers every hint to a target that is overloaded at first', async () => {
     const hints = begin();
     await keep(hints, ...NAMES);
     let refusals = 12;
@@ -132,7 +132,7 @@ describe('a replay of hints', () => {
     expect(n1.metrics.value('kv_node_hints_delivered_total')).toBe(NAMES.length);
   });
 
-  it('passes over a hint that stands before a corrupt copy, and has that healed', async () => {
+  it('skips a hint blocked by a corrupt record, and reports the record for healing', async () => {
     const hints = begin();
     await keep(hints, 'a', 'b', 'c');
     n3.intercept = (request, done) => {
@@ -146,7 +146,7 @@ describe('a replay of hints', () => {
     await cluster.scheduler.until(() => hints.count === 0, 30_000);
   });
 
-  it('ends when the target goes away, and begins again when it is back', async () => {
+  it('stops when the target goes down and resumes when it is back', async () => {
     const hints = begin();
     await keep(hints, 'a', 'b');
     liveness = 'up';
@@ -164,7 +164,7 @@ describe('a replay of hints', () => {
     await cluster.scheduler.until(() => hints.count === 0, 10_000);
   });
 
-  it('stops with the node, and what is left stays', async () => {
+  it('stops with the node and keeps the remaining hints', async () => {
     const hints = begin();
     await keep(hints, ...NAMES);
     liveness = 'up';
@@ -181,8 +181,8 @@ describe('a replay of hints', () => {
   });
 });
 
-describe('hints that are given up', () => {
-  it('leave marks, but for those of a namespace that was dropped', async () => {
+describe('dropped hints', () => {
+  it('leave dirty slots, unless their namespace was dropped', async () => {
     const hints = begin();
     await keep(hints, 'a');
     const dropped = { ...missed('b'), namespace: 2 };
@@ -198,8 +198,8 @@ describe('hints that are given up', () => {
   });
 });
 
-describe('hints of an earlier start', () => {
-  it('are not purged before all of them are counted', async () => {
+describe('hints from an earlier boot', () => {
+  it('cannot be purged until all are counted', async () => {
     const before = begin();
     await keep(before, 'a', 'b');
     before.stop();
@@ -216,8 +216,8 @@ describe('hints of an earlier start', () => {
   });
 });
 
-describe('events about hints', () => {
-  it('tell all that was stored before the replay that takes it away', async () => {
+describe('hint events', () => {
+  it('report all stored hints before their replay', async () => {
     const hints = begin();
     await keep(hints, 'a');
     await cluster.scheduler.advance(2_000);
@@ -230,14 +230,14 @@ describe('events about hints', () => {
     expect(told).toEqual([
       'stored 1 hint for n3',
       'stored 2 hints for n3',
-      'replays 3 hints to n3',
-      'has replayed 3 hints to n3, none is left',
+      'started replaying 3 hints to n3',
+      'replayed 3 hints to n3, none left',
     ]);
   });
 });
 
-describe('hints beyond a bound', () => {
-  it('are refused, counted, told once, and their slots marked', async () => {
+describe('hints over the size limit', () => {
+  it('are rejected, counted and reported once, and leave dirty slots', async () => {
     const hints = begin({ metadata: withSettings({ hintTargetBytes: 3 * (VALUE_BYTES + 200) }) });
     expect(await keep(hints, ...NAMES.slice(0, 5))).toEqual([true, true, true, false, false]);
     await cluster.scheduler.advance(2_000);

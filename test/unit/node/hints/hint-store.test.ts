@@ -30,7 +30,7 @@ beforeEach(async () => {
   await restart();
 });
 
-/** Hints and marks over what is in the store. */
+/** Recovers the hints and dirty slots from the store. */
 async function restart(bounds: HintBounds = DEFAULT_SETTINGS): Promise<void> {
   boot += 1;
   const { store, clock } = under;
@@ -61,8 +61,8 @@ function keyOf({ hint }: StoredHint): string {
   return hint === undefined ? '(damaged)' : utf8Decode(hint.key);
 }
 
-describe('hints in the store', () => {
-  it('are durable when they are said to be kept, and counted again after a crash', async () => {
+describe('hints', () => {
+  it('are durable once reported as stored, and are recounted after a crash', async () => {
     expect(await keep(N2, 'a')).toBe('kept');
     nowMs = 2_000;
     expect(await keep(N2, 'b')).toBe('kept');
@@ -78,7 +78,7 @@ describe('hints in the store', () => {
     expect(await keysOf(N3)).toEqual(['c']);
   });
 
-  it('are not counted twice when some were kept before the earlier ones were counted', async () => {
+  it('are not counted twice if stored before recovery finishes', async () => {
     await keep(N2, 'a');
     boot += 1;
     const { store } = under;
@@ -90,7 +90,7 @@ describe('hints in the store', () => {
     expect(hints.tallies.of(N2)).toMatchObject({ count: 2 });
   });
 
-  it('are not kept while the disk is nearly full: their slots are marked instead', async () => {
+  it('leave dirty slots instead of being stored when the disk is nearly full', async () => {
     const { store } = under;
     const bounds = (): HintBounds => DEFAULT_SETTINGS;
     const isDiskFull = (): boolean => true;
@@ -101,7 +101,7 @@ describe('hints in the store', () => {
     expect(await keysOf(N2)).toEqual([]);
   });
 
-  it('of one moment do not replace each other, nor those of an earlier start', async () => {
+  it('with the same timestamp do not overwrite each other, even across restarts', async () => {
     await keep(N2, 'a');
     await keep(N2, 'b');
     await restart();
@@ -110,7 +110,7 @@ describe('hints in the store', () => {
     expect(await keysOf(N2)).toEqual(['a', 'b', 'c']);
   });
 
-  it('are read in pages of a size, from the oldest on, one at least', async () => {
+  it('are read oldest first, in size-limited pages of at least one hint', async () => {
     for (const key of ['a', 'b', 'c']) await keep(N2, key);
     const [first, ...others] = await hints.page(N2, { after: undefined, sizeBytes: 1 });
 
@@ -120,7 +120,7 @@ describe('hints in the store', () => {
     expect(await hints.page(N2, { after: next[1], sizeBytes: 1_000 })).toEqual([]);
   });
 
-  it('are forgotten when they are removed', async () => {
+  it('are no longer listed or counted once removed', async () => {
     await keep(N2, 'a');
     await keep(N2, 'b');
     const page = await hints.page(N2, ALL);
@@ -134,10 +134,10 @@ describe('hints in the store', () => {
     expect([hints.tallies.count, hints.tallies.bytes, hints.tallies.all().size]).toEqual([0, 0, 0]);
   });
 
-  it('whose bytes are damaged are still known by their target and slot', async () => {
+  it('keep their target and slot when their bytes are corrupt', async () => {
     await keep(N2, 'a', 5 * 4096);
     const [stored] = await hints.page(N2, ALL);
-    assert(stored !== undefined, 'it was kept');
+    assert(stored !== undefined, 'the hint was stored');
     under.disk.damage(SHARD_FOLDER, encodeHintKey(stored.id), (value) => {
       value[3] = 0;
       return value;
@@ -150,7 +150,7 @@ describe('hints in the store', () => {
     });
   });
 
-  it('are not kept by a store that failed', async () => {
+  it('are not stored after a store failure', async () => {
     await keep(N2, 'a');
     under.disk.failWrites(SHARD_FOLDER);
     expect(await keep(N2, 'b')).toBe('failed');
@@ -159,7 +159,7 @@ describe('hints in the store', () => {
 });
 
 describe('a slot is marked for repair', () => {
-  it('when a bound refuses a hint for it, durably, and once', async () => {
+  it('once, and durably, when a size limit rejects its hints', async () => {
     await keep(N2, 'a');
     const one = hints.tallies.bytes;
     await restart({ hintTargetBytes: 2 * one, hintTotalBytes: 3 * one });
@@ -178,7 +178,7 @@ describe('a slot is marked for repair', () => {
     expect(marks.has({ namespace: 1, slot: 8 })).toBe(false);
   });
 
-  it('in the same moment in which hints are given up', async () => {
+  it('atomically with dropping its hints', async () => {
     await keep(N2, 'a', 3 * 4096);
     await keep(N2, 'b', 3 * 4096 + 9);
     under.gate.shut('sync');
@@ -196,7 +196,7 @@ describe('a slot is marked for repair', () => {
     expect([hints.tallies.count, marks.count]).toEqual([0, 1]);
   });
 
-  it('also when the store has no room for the mark at first', async () => {
+  it('even if the store is overloaded at first', async () => {
     const { store, clock } = under;
     let refusals = 1;
     const busy: typeof store.writeSystem = (write, done) => {

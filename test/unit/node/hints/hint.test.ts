@@ -25,7 +25,7 @@ const ids: fc.Arbitrary<HintId> = fc.record({
 });
 
 describe('a hint', () => {
-  it('is read as it was written', () => {
+  it('round-trips through its encoding', () => {
     const hints = fc.record({
       key: fc.uint8Array({ minLength: 1, maxLength: 2048 }),
       record: fc.uint8Array(),
@@ -39,7 +39,7 @@ describe('a hint', () => {
     );
   });
 
-  it('is known to be damaged whichever byte of it is another, and under another key', () => {
+  it('is detected as corrupt if any byte or its key changes', () => {
     const id: HintId = {
       target: '00000000000000ff',
       storedMs: 7,
@@ -58,7 +58,7 @@ describe('a hint', () => {
     expect(decodeHint(encodeHintKey({ ...id, storedMs: 8 }), bytes)).toBeUndefined();
   });
 
-  it('lies in the range of its target, ordered by the time at which it was kept', () => {
+  it("sorts within its target's key range, by the time it was stored", () => {
     fc.assert(
       fc.property(ids, ids, (one, other) => {
         const [a, b] = [encodeHintKey(one), encodeHintKey({ ...other, target: one.target })];
@@ -78,17 +78,17 @@ describe('a hint', () => {
   });
 });
 
-describe('the bounds of hints', () => {
+describe('hint limits', () => {
   const bounds = { hintTargetBytes: 100, hintTotalBytes: 150 };
 
-  it('hold for one target and for all, to the byte', () => {
+  it('apply per target and in total, to the byte', () => {
     expect(refusalOf({ targetBytes: 90, totalBytes: 90 }, 10, bounds)).toBeUndefined();
     expect(refusalOf({ targetBytes: 90, totalBytes: 90 }, 11, bounds)).toBe('target');
     expect(refusalOf({ targetBytes: 0, totalBytes: 141 }, 10, bounds)).toBe('total');
     expect(refusalOf({ targetBytes: 0, totalBytes: 140 }, 10, bounds)).toBeUndefined();
   });
 
-  it('leave a hint its window, whatever the clock does, and no more', () => {
+  it('keep the remaining window between zero and its full length, whatever the clock does', () => {
     expect(windowLeftMs(1_000, 1_000, 500)).toBe(500);
     expect(windowLeftMs(1_000, 1_499, 500)).toBe(1);
     expect(windowLeftMs(1_000, 1_500, 500)).toBe(0);
@@ -97,7 +97,7 @@ describe('the bounds of hints', () => {
   });
 });
 
-it('a mark names its slot', () => {
+it('a dirty-slot key encodes its namespace and slot', () => {
   const mark = { namespace: 3, slot: 0xfffff };
   expect(toHex(encodeMarkKey(mark))).toBe('6d7200000003000fffff');
   expect(decodeMarkKey(encodeMarkKey(mark))).toEqual(mark);

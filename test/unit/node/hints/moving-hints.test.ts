@@ -14,7 +14,7 @@ let keeper: TestNode;
 let leaver: TestNode;
 let gainer: TestNode;
 
-/** n4 has a copy of the key, and leaves; one node that has none gets it. */
+/** n4 owns the key and leaves; the node that does not own the key gains it. */
 beforeEach(async () => {
   cluster = await TestCluster.start({ nodes: 4 });
   leaver = cluster.node('n4');
@@ -23,11 +23,11 @@ beforeEach(async () => {
   const has = (node: TestNode): boolean => owners.includes(node.name);
   const [first] = cluster.nodes.filter((node) => node !== leaver && has(node));
   const [free] = cluster.nodes.filter((node) => !has(node));
-  assert(first !== undefined && free !== undefined, 'three of four nodes have a copy');
+  assert(first !== undefined && free !== undefined, 'three of four nodes own the key');
   [keeper, gainer] = [first, free];
 });
 
-/** Who is sent a hint for a node in a step of the plan, and what becomes of it. */
+/** Delivers a hint for `target` in a step of the plan. Returns the recipients and the outcome. */
 async function deliver(
   target: TestNode,
   step: Parameters<TestCluster['leaving']>[1],
@@ -64,51 +64,51 @@ async function deliver(
 
 const ALL = ['n1', 'n2', 'n3', 'n4'];
 
-describe('a hint for a key that moves', () => {
+describe('a hint for a moving key', () => {
   it.each(['prepare', 'write-both', 'read-new', 'done'] as const)(
-    'goes to its target alone in the step %s, if that keeps its copy',
+    'goes only to its target in step %s if the target remains an owner',
     async (step) => {
       expect(await deliver(keeper, step)).toEqual([[keeper.name], 'delivered']);
     },
   );
 
   it.each(['write-both', 'read-new'] as const)(
-    'goes to its target alone in the step %s, if that is a new owner',
+    'goes only to its target in step %s if the target is a new owner',
     async (step) => {
       expect(await deliver(gainer, step)).toEqual([[gainer.name], 'delivered']);
     },
   );
 
   it.each(['write-both', 'read-new'] as const)(
-    'goes to all in the step %s, if its target is about to lose its copy',
+    'goes to all owners in step %s if the target is about to lose the key',
     async (step) => {
       expect(await deliver(leaver, step)).toEqual([ALL, 'delivered']);
     },
   );
 
-  it('goes to the other new owners that are up when its keeper leaves and its target is down', async () => {
+  it('goes to the other live new owners if its holder is leaving and its target is down', async () => {
     const others = ['n1', 'n2', 'n3'].filter((name) => name !== gainer.name);
     const how = { isLeaving: true, down: [gainer] };
     expect(await deliver(gainer, 'read-new', how)).toEqual([others, 'delivered']);
   });
 
-  it('goes to the new owners when its keeper leaves, and its target too, which is down', async () => {
+  it('goes to the new owners if holder and target are leaving and the target is down', async () => {
     const how = { isLeaving: true, down: [leaver] };
     expect(await deliver(leaver, 'read-new', how)).toEqual([['n1', 'n2', 'n3'], 'delivered']);
   });
 
-  it('goes to the new owners that are up when its keeper leaves, and its target too, which is up', async () => {
+  it('goes to the live new owners if holder and target are leaving and the target is up', async () => {
     const others = ['n1', 'n2', 'n3'].filter((name) => name !== gainer.name);
     const how = { isLeaving: true, down: [gainer] };
     expect(await deliver(leaver, 'read-new', how)).toEqual([others, 'delivered']);
   });
 
-  it('waits when its keeper leaves and no new owner is up', async () => {
+  it('waits if its holder is leaving and no new owner is up', async () => {
     const down = cluster.nodes.filter((node) => node !== leaver);
     expect(await deliver(gainer, 'read-new', { isLeaving: true, down })).toEqual([[], 'later']);
   });
 
-  it('goes to the owners of then when its target has lost its copy', async () => {
+  it('goes to the current owners if its target no longer owns the key', async () => {
     expect(await deliver(leaver, 'done')).toEqual([['n1', 'n2', 'n3'], 'delivered']);
   });
 });

@@ -15,7 +15,10 @@ const paces = fc
   .integer({ min: PACE.least, max: PACE.most })
   .map((bytesPerSecond): ReplayPace => ({ bytesPerSecond }));
 
-/** What two holders that replay to one target come to, when it takes so much of them together. */
+/**
+ * Returns the rates that two nodes converge to when replaying to one target with the given
+ * capacity.
+ */
 function settle(a: ReplayPace, b: ReplayPace, capacity: number): readonly number[] {
   let both = [a, b];
   for (let i = 0; i < 2_000; i++) {
@@ -25,8 +28,8 @@ function settle(a: ReplayPace, b: ReplayPace, capacity: number): readonly number
   return both.map(({ bytesPerSecond }) => bytesPerSecond);
 }
 
-describe('the pace of a replay', () => {
-  it('rises by a step with what is taken, halves with what is not, and stays within its bounds', () => {
+describe('the replay rate', () => {
+  it('rises by a step on success, halves on rejection and stays within its limits', () => {
     expect(faster(FIRST_PACE).bytesPerSecond).toBe(PACE.first + PACE.step);
     expect(slower(FIRST_PACE).bytesPerSecond).toBe(PACE.first / 2);
     fc.assert(
@@ -39,12 +42,12 @@ describe('the pace of a replay', () => {
     );
   });
 
-  it('falls to the first one when something is left that is sent again, and does not rise to it', () => {
+  it('is capped at the initial rate when hints must be resent', () => {
     expect(noFasterThanFirst(faster(FIRST_PACE))).toEqual(FIRST_PACE);
     expect(noFasterThanFirst(slower(FIRST_PACE))).toEqual(slower(FIRST_PACE));
   });
 
-  it('comes to be shared evenly by two holders, however unevenly they began', () => {
+  it('converges to an even split between two senders from any starting rates', () => {
     const capacity = 8 * 1024 * 1024;
     fc.assert(
       fc.property(paces, paces, (a, b) => {
@@ -55,7 +58,7 @@ describe('the pace of a replay', () => {
     );
   });
 
-  it('holds: batches with their pauses send what it says', () => {
+  it('is not exceeded by batches and their pauses', () => {
     fc.assert(
       fc.property(paces, fc.integer({ min: 0, max: 500 }), (pace, tookMs) => {
         const sizeBytes = batchBytes(pace);

@@ -26,14 +26,14 @@ const helloOf = (n: number, more: Partial<Hello> = {}): Hello => ({
 });
 const seen: SeenStart = { boot: 5, nonce: helloOf(2).nonce, sequence: 100, clonedBoot: 0 };
 
-/** The code with which n1 refuses this hello of n2. */
+/** Returns the error code with which n1 rejects this hello from n2. */
 function verdict(remote: Partial<Hello>, check: Partial<HelloCheck> = {}): string | undefined {
   const base = { own: helloOf(1), remote: helloOf(2, remote), metadata, seen: undefined };
   return validateHello({ ...base, ...check })?.code;
 }
 
 describe('a hello', () => {
-  it('of a member is admitted, and of a member that is unknown here', () => {
+  it('from a member is accepted, even if the member is not known here yet', () => {
     expect(verdict({})).toBeUndefined();
     expect(verdict({ nodeId: idOf(9), name: 'n9' })).toBeUndefined();
     expect(verdict({ clusterId: '' })).toBeUndefined();
@@ -42,34 +42,34 @@ describe('a hello', () => {
     ).toBeUndefined();
   });
 
-  it('of another wire version is admitted only when the ranges overlap', () => {
+  it('with other wire versions is accepted only if the ranges overlap', () => {
     expect(verdict({ wireMin: 1, wireMax: 3 })).toBeUndefined();
     expect(verdict({ wireMin: 2, wireMax: 3 })).toBe('KV_FORMAT_UNKNOWN');
     expect(verdict({}, { own: helloOf(1, { wireMin: 2, wireMax: 4 }) })).toBe('KV_FORMAT_UNKNOWN');
   });
 
-  it('of another cluster is refused', () => {
+  it('from another cluster is rejected', () => {
     expect(verdict({ clusterId: 'd'.repeat(16) })).toBe('KV_CLUSTER_MISMATCH');
   });
 
-  it('of a node too old for the metadata is refused', () => {
+  it('from a node too old for the metadata is rejected', () => {
     const newer = { ...metadata, minFormat: 2 };
     expect(verdict({}, { metadata: newer })).toBe('KV_FORMAT_UNKNOWN');
     expect(verdict({ format: 2 }, { metadata: newer })).toBeUndefined();
   });
 
-  it('of a removed node is refused, also while it belongs to no cluster', () => {
+  it('from a removed node is rejected, even without a cluster id', () => {
     const removed = after(metadata, { kind: 'remove', nodeId: idOf(2) });
     expect(verdict({}, { metadata: removed })).toBe('KV_IDENTITY_REMOVED');
     expect(verdict({ clusterId: '' }, { metadata: removed })).toBe('KV_IDENTITY_REMOVED');
   });
 
-  it('of this very node is admitted from this process only', () => {
+  it('with the local node id is accepted only from this process', () => {
     expect(verdict({}, { remote: helloOf(1) })).toBeUndefined();
     expect(verdict({}, { remote: helloOf(1, { nonce: 'f'.repeat(16) }) })).toBe('KV_CLONE');
   });
 
-  it('with a boot below the one seen is refused, and with a sequence below it after a later boot', () => {
+  it('is rejected if its boot count went back, or its sequence did after a restart', () => {
     expect(verdict({ boot: 4 }, { seen })).toBe('KV_ROLLED_BACK');
     expect(verdict({ boot: 6, nonce: 'a'.repeat(16), sequence: 99 }, { seen })).toBe(
       'KV_ROLLED_BACK',
@@ -77,20 +77,22 @@ describe('a hello', () => {
     expect(verdict({ boot: 6, nonce: 'a'.repeat(16), sequence: 100 }, { seen })).toBeUndefined();
   });
 
-  it('that is refused for less than it had says that accepting a loss does not help, and why', () => {
+  it('rejected as a rollback explains why --accept-loss does not help', () => {
     const refused = (hello: Partial<Hello>): string =>
       validateHello({ own: helloOf(1), remote: helloOf(2, hello), metadata, seen })?.message ?? '';
     const cut = refused({ boot: 6, nonce: 'a'.repeat(16), sequence: 99 });
-    expect(cut).toContain('old disk image, or the end of its log is lost: it says boot 6');
-    expect(cut).toContain('--accept-loss does not help, because what it had promised as a voter');
-    expect(refused({ boot: 4 })).toContain('started from an old disk image: it says boot 4');
+    expect(cut).toContain('old disk image or lost the end of its log: it reports boot 6');
+    expect(cut).toContain(
+      '--accept-loss does not help, because it may also have lost its metadata votes',
+    );
+    expect(refused({ boot: 4 })).toContain('started from an old disk image: it reports boot 4');
   });
 
-  it('of the same process may be older than what was heard since: messages overtake each other', () => {
+  it('from the same process may have a lower sequence, because messages can be reordered', () => {
     expect(verdict({ sequence: 7 }, { seen })).toBeUndefined();
   });
 
-  it('with the boot seen and another nonce is a clone, and from then on both are', () => {
+  it('with a known boot and a different nonce marks both processes as clones', () => {
     const other = { nonce: 'f'.repeat(16) };
     expect(verdict(other, { seen })).toBe('KV_CLONE');
     const memory = new PeerMemory();
@@ -104,10 +106,10 @@ describe('a hello', () => {
   });
 });
 
-describe('what is learnt of a start at second hand', () => {
+describe('an indirect boot claim', () => {
   const claim: StartClaim = { ...helloOf(2), direct: false };
 
-  it('raises what is known', () => {
+  it('advances the known boot and sequence', () => {
     const later = { ...claim, boot: 6, nonce: 'a'.repeat(16), sequence: 200 };
     expect(judgeStart(seen, later)).toEqual({
       verdict: 'plausible',
@@ -116,7 +118,7 @@ describe('what is learnt of a start at second hand', () => {
     expect(judgeStart(undefined, { ...claim, sequence: undefined }).seen.sequence).toBe(0);
   });
 
-  it('proves nothing when it is lower: it may be old', () => {
+  it('is treated as stale if it is lower', () => {
     expect(judgeStart(seen, { ...claim, boot: 4 })).toEqual({ verdict: 'stale', seen });
     expect(judgeStart(seen, { ...claim, boot: 6, sequence: 1 })).toEqual({
       verdict: 'stale',
@@ -124,14 +126,14 @@ describe('what is learnt of a start at second hand', () => {
     });
   });
 
-  it('proves a clone, whoever tells it', () => {
+  it('is enough to prove a clone', () => {
     expect(judgeStart(seen, { ...claim, nonce: 'f'.repeat(16) })).toEqual({
       verdict: 'clone',
       seen: { ...seen, clonedBoot: 5 },
     });
   });
 
-  it('never lowers the sequence, and does not take an untold one for zero', () => {
+  it('never lowers the sequence, and does not treat a missing one as zero', () => {
     const untold = { ...claim, boot: 6, nonce: 'a'.repeat(16), sequence: undefined };
     expect(judgeStart(seen, untold)).toMatchObject({
       verdict: 'plausible',
@@ -140,7 +142,7 @@ describe('what is learnt of a start at second hand', () => {
   });
 });
 
-describe('the admission of peers', () => {
+describe('peer admission', () => {
   function admission(known = metadata) {
     const events: string[] = [];
     const conflicts: string[] = [];
@@ -155,7 +157,7 @@ describe('the admission of peers', () => {
     return { peers, events, conflicts };
   }
 
-  it('tells a refusal once for each start, though it is asked again and again', () => {
+  it('reports a rejection once per boot, however often the peer retries', () => {
     const { peers, events } = admission();
     const foreign = helloOf(2, { clusterId: 'd'.repeat(16) });
     for (let i = 0; i < 3; i++) expect(peers.admit(foreign)?.code).toBe('KV_CLUSTER_MISMATCH');
@@ -164,18 +166,18 @@ describe('the admission of peers', () => {
     expect(events).toHaveLength(2);
   });
 
-  it('warns of a removed node only when that is started again', () => {
+  it('warns about a removed node only if it restarts', () => {
     const { peers, events } = admission(after(metadata, { kind: 'remove', nodeId: idOf(3) }));
     peers.hear({ ...helloOf(3), direct: true });
     expect(peers.admit(helloOf(3))?.code).toBe('KV_IDENTITY_REMOVED');
     expect(peers.admit(helloOf(3, { boot: 6 }))?.code).toBe('KV_IDENTITY_REMOVED');
     expect(events).toEqual([
-      'info: n3 was told that it is no member any more',
+      'info: n3 was notified that it is no longer a member',
       expect.stringMatching(/^warn: refused: n3 .* was removed from cluster/),
     ]);
   });
 
-  it('refuses the requests of both clones from the moment that one of them is known to be', () => {
+  it('rejects requests from both clones as soon as one is detected', () => {
     const { peers, events } = admission();
     const original = helloOf(2);
     expect(peers.admit(original)).toBeUndefined();
@@ -187,7 +189,7 @@ describe('the admission of peers', () => {
     expect(peers.admit(helloOf(2, { boot: 6, nonce: 'a'.repeat(16) }))).toBeUndefined();
   });
 
-  it('finds out that this node is itself a clone, or was rolled back', () => {
+  it('detects that the local node is a clone or was rolled back', () => {
     for (const [boot, code] of [
       [5, 'KV_CLONE'],
       [6, 'KV_ROLLED_BACK'],
@@ -202,31 +204,31 @@ describe('the admission of peers', () => {
   });
 });
 
-describe('what a peer may ask', () => {
+describe('a peer', () => {
   const joiner = helloOf(9, { clusterId: '' });
   const removed = after(metadata, { kind: 'remove', nodeId: idOf(3) });
 
-  it('is everything for a member, and for one that names this cluster', () => {
+  it('may send any request if it is a member or names this cluster', () => {
     for (const asked of ['data', 'control', 'prepare', 'learn', 'report'] as const) {
       expect(refuseRequest(helloOf(2, { clusterId: '' }), metadata, asked)).toBeUndefined();
       expect(refuseRequest(helloOf(9), metadata, asked)).toBeUndefined();
     }
   });
 
-  it('is to join and to pull for a node that belongs to no cluster', () => {
+  it('may only join and pull if it belongs to no cluster', () => {
     for (const asked of ['join', 'pull'] as const)
       expect(refuseRequest(joiner, metadata, asked)).toBeUndefined();
     for (const asked of ['data', 'control', 'prepare', 'accept', 'learn', 'report'] as const)
       expect(refuseRequest(joiner, metadata, asked)?.code).toBe('KV_CLUSTER_MISMATCH');
   });
 
-  it('is for a removed node only to gossip, so that it hears of it', () => {
+  it('may only gossip if it was removed, so that it learns of the removal', () => {
     expect(refuseRequest(helloOf(3), removed, 'control')).toBeUndefined();
     for (const asked of ['data', 'prepare', 'accept', 'learn'] as const)
       expect(refuseRequest(helloOf(3), removed, asked)?.code).toBe('KV_IDENTITY_REMOVED');
   });
 
-  it('is nothing but to join and pull while this node belongs to no cluster itself', () => {
+  it('may only join and pull while the local node belongs to no cluster', () => {
     expect(refuseRequest(helloOf(2), undefined, 'data')?.code).toBe('KV_NOT_READY');
     expect(refuseRequest(helloOf(2), undefined, 'pull')).toBeUndefined();
   });

@@ -34,68 +34,68 @@ const settle = (intent: StartIntent, found: Partial<FoundDirectory> = {}) =>
   settleIdentity({ disk, random, name: 'n1', metadata: undefined, ...found }, intent);
 
 describe('an empty directory', () => {
-  it('begins a cluster as a new node, and belongs to nobody before the first epoch is durable', async () => {
+  it('creates a cluster as a new node, and has no identity until the first epoch is durable', async () => {
     const plan = await settle(init);
     expect(plan).toMatchObject({ kind: 'init', name: 'n1' });
     expect(await readIdentity(disk)).toBeUndefined();
   });
 
-  it('joins as the same node however often it asks', async () => {
+  it('keeps the same identity across join attempts', async () => {
     const first = await settle(join(CLUSTER));
     const second = await settle(join(CLUSTER));
     expect(first).toMatchObject({ kind: 'join', identity: { clusterId: CLUSTER, name: 'n1' } });
     expect(second).toEqual(first);
   });
 
-  it('cannot simply be started, and says how it can', async () => {
+  it('cannot start without --init or --join, and says so', async () => {
     await expect(settle(restart)).rejects.toMatchObject({
       code: 'KV_CONFIG_INVALID',
       message: expect.stringContaining('--init') as string,
     });
   });
 
-  it('needs a name that is one', async () => {
+  it('needs a valid node name', async () => {
     for (const name of [undefined, '', 'a b'])
       await expect(settle(init, { name })).rejects.toMatchObject({ code: 'KV_CONFIG_INVALID' });
   });
 });
 
-describe('the directory of a member', () => {
+describe("a member's directory", () => {
   const metadata = clusterOfSize(2);
 
   beforeEach(async () => {
     await writeIdentity(disk, identity);
   });
 
-  it('starts as that member, with the name it has', async () => {
+  it('starts as that member, with its stored name', async () => {
     const plan = { kind: 'member', identity, ignored: undefined };
     expect(await settle(restart, { metadata })).toEqual(plan);
     expect(await settle(restart, { metadata, name: undefined })).toEqual(plan);
   });
 
-  it('ignores --join of the same cluster', async () => {
+  it('ignores --join for the same cluster', async () => {
     const plan = await settle(join(CLUSTER), { metadata });
     expect(plan).toEqual({ kind: 'member', identity, ignored: 'join' });
   });
 
-  it('is restarted by --init, with no cluster name or its own', async () => {
+  it('treats --init as a restart if the cluster name is absent or matches', async () => {
     const plan = { kind: 'member', identity, ignored: 'init' };
     expect(await settle(init, { metadata })).toEqual(plan);
     const named: StartIntent = { kind: 'init', clusterName: metadata.clusterName };
     expect(await settle(named, { metadata })).toEqual(plan);
   });
 
-  it('refuses --init of a cluster with another name, and says both names and what to do', async () => {
+  it('rejects --init with another cluster name, giving both names and the fix', async () => {
     const start = settle({ kind: 'init', clusterName: 'orders' }, { metadata });
     await expect(start).rejects.toMatchObject({
       code: 'KV_ALREADY_INITIALIZED',
       message:
-        `the data directory belongs to cluster ${metadata.clusterName} (${CLUSTER}), and --init is to begin cluster orders: ` +
-        `give --cluster-name ${metadata.clusterName} to restart the node, or an empty --data-dir to begin orders`,
+        `the data directory belongs to cluster ${metadata.clusterName} (${CLUSTER}), but --init names cluster orders: ` +
+        `use --cluster-name ${metadata.clusterName} to restart the node, or an empty --data-dir to create orders`,
     });
   });
 
-  it('refuses another cluster, and another name', async () => {
+  it('rejects a different cluster or node name', async () => {
     await expect(settle(join(OTHER), { metadata })).rejects.toMatchObject({
       code: 'KV_CLUSTER_MISMATCH',
     });
@@ -104,7 +104,7 @@ describe('the directory of a member', () => {
     });
   });
 
-  it('does not start again once the log says that it was removed', async () => {
+  it('does not start once the log records its removal', async () => {
     const voters = [idOf(1), idOf(2)];
     const moved = after(after(metadata, { kind: 'voters', voters }), {
       kind: 'voters',
@@ -122,15 +122,15 @@ describe('the directory of a member', () => {
     ).rejects.toMatchObject({ code: 'KV_CLUSTER_MISMATCH' });
   });
 
-  it('that never finished joining asks for --join again', async () => {
+  it('needs --join again if the join never finished', async () => {
     await expect(settle(restart)).rejects.toMatchObject({ code: 'KV_CONFIG_INVALID' });
     await expect(settle(init)).rejects.toMatchObject({ code: 'KV_ALREADY_INITIALIZED' });
     expect(await settle(join(CLUSTER))).toEqual({ kind: 'join', identity });
   });
 });
 
-describe('a directory that something happened to', () => {
-  it('finishes an --init that was cut off between the log and the identity', async () => {
+describe('an incomplete or damaged directory', () => {
+  it('finishes an --init that was interrupted between writing the log and the identity', async () => {
     const metadata = clusterOfSize(1);
     expect(await settle(init, { metadata })).toEqual({
       kind: 'member',
@@ -140,14 +140,14 @@ describe('a directory that something happened to', () => {
     expect(await readIdentity(disk)).toEqual(identity);
   });
 
-  it('does not make up an identity for the log of a grown cluster', async () => {
+  it('does not invent an identity when the log has several members', async () => {
     await expect(settle(restart, { metadata: clusterOfSize(2) })).rejects.toMatchObject({
       code: 'KV_DATA_DIR_UNUSABLE',
     });
   });
 
   it.each(['', 'null', '{"clusterId":"c"}', '{"boot":1}', '\u0000\u0001', '[]'])(
-    'names the file that holds %j, and what to do',
+    'reports the file that contains %j, and the fix',
     async (content) => {
       await disk.replaceFile(IDENTITY_FILE, utf8Encode(content));
       await disk.replaceFile(BOOT_FILE, utf8Encode(content));
@@ -164,7 +164,7 @@ describe('a directory that something happened to', () => {
 });
 
 describe('the boot counter', () => {
-  it('counts every start, with a fresh nonce, before the start goes on', async () => {
+  it('durably counts every start, with a fresh nonce', async () => {
     const boots = [await countBoot(disk, random), await countBoot(disk, random)];
     disk.crash();
     boots.push(await countBoot(disk, random));
@@ -172,7 +172,7 @@ describe('the boot counter', () => {
     expect(new Set(boots.map(({ nonce }) => nonce)).size).toBe(3);
   });
 
-  it('does not begin again for a node that has started before', async () => {
+  it('does not reset for a node that has started before', async () => {
     await writeIdentity(disk, identity);
     await expect(countBoot(disk, random)).rejects.toMatchObject({ code: 'KV_DATA_DIR_UNUSABLE' });
   });

@@ -22,7 +22,7 @@ let disk: MemoryDisk;
 let storage: Storage;
 let keeper: PeerMemoryKeeper;
 let failures: KvError[];
-/** Writes that were synced. */
+/** Number of synced writes. */
 let writes: number;
 
 async function open(): Promise<void> {
@@ -60,21 +60,21 @@ function keyOf(n: number): Uint8Array {
   return key;
 }
 
-/** What a run after a crash at this moment would know. */
+/** Returns the record that would survive a crash now. */
 async function durable(n: number): Promise<SeenStart | undefined> {
   const copy = await disk.copy().openStorage('meta', OPTIONS);
   const { seen } = await loadPeers(copy);
   return seen.get(idOf(n));
 }
 
-/** How many records there are. */
+/** Counts the stored records. */
 async function keys(): Promise<number> {
   const { seen, damaged } = await loadPeers(storage);
   return seen.size + damaged.length;
 }
 
-describe('what is known of a peer', () => {
-  it('is durable within a second when it has started, and a few seconds later when its sequence rose', async () => {
+describe('a peer boot record', () => {
+  it('is durable within a second of a boot, and within a few seconds of a sequence increase', async () => {
     see(2);
     await under.scheduler.advance(1_000);
     expect(await durable(2)).toEqual({ boot: 1, nonce: NONCE, sequence: 10, clonedBoot: 0 });
@@ -85,7 +85,7 @@ describe('what is known of a peer', () => {
     expect(await durable(2)).toMatchObject({ sequence: 20 });
   });
 
-  it('is durable within a second when it turns out to be cloned, though a sequence waits already', async () => {
+  it('is durable within a second of detecting a clone, even with a sequence update pending', async () => {
     see(2);
     await under.scheduler.advance(1_000);
     see(2, { sequence: 20 });
@@ -94,7 +94,7 @@ describe('what is known of a peer', () => {
     expect(await durable(2)).toMatchObject({ boot: 1, clonedBoot: 1, sequence: 20 });
   });
 
-  it('costs one write in a few seconds, however often it changes', async () => {
+  it('costs one write every few seconds, however often it changes', async () => {
     see(2);
     see(3);
     await under.scheduler.advance(1_000);
@@ -119,7 +119,7 @@ describe('what is known of a peer', () => {
     expect(writes).toBe(1);
   });
 
-  it('is told to the next run, and judged by it', async () => {
+  it('survives a restart and is used to check later claims', async () => {
     see(2, { boot: 7, sequence: 70 });
     await keeper.close();
     disk.crash();
@@ -132,7 +132,7 @@ describe('what is known of a peer', () => {
     expect(keeper.memory.observe({ ...claim, boot: 8, sequence: 70 })).toBe('plausible');
   });
 
-  it('is written whole at the end, in batches that are bounded, and nothing after it', async () => {
+  it('is flushed on close in bounded batches, and not written afterwards', async () => {
     const many = 2 * LIMITS.peerMemoryBatch + 5;
     for (let n = 1; n <= many; n++) see(n);
     await keeper.close();
@@ -143,7 +143,7 @@ describe('what is known of a peer', () => {
     expect(writes).toBe(3);
   });
 
-  it('has its turn though others change all the time', async () => {
+  it('is not starved by records that change constantly', async () => {
     const many = 2 * LIMITS.peerMemoryBatch;
     for (let n = 1; n <= many; n++) see(n);
     await under.scheduler.advance(3_000);
@@ -155,20 +155,20 @@ describe('what is known of a peer', () => {
     for (const n of [1, many / 2, many]) expect((await durable(n))?.sequence).toBeGreaterThan(10);
   });
 
-  it('is forgotten on the disk too when there are too many nodes', async () => {
+  it('is also evicted from disk when there are too many nodes', async () => {
     for (let n = 1; n <= LIMITS.peersRemembered; n++) see(n);
     await keeper.close();
     expect(await keys()).toBe(LIMITS.peersRemembered);
     await storage.close();
     await open();
-    // The first to be read again is the first to be forgotten, as none was heard of since.
+    // No peer has been seen since the reload, so the first one loaded is evicted first.
     see(LIMITS.peersRemembered + 1);
     await keeper.close();
     expect(await keys()).toBe(LIMITS.peersRemembered);
     expect(await durable(LIMITS.peersRemembered + 1)).toBeDefined();
   });
 
-  it('is not kept of one whose words no node of this version uses', async () => {
+  it('is not stored for a malformed claim', async () => {
     keeper.memory.observe({ nodeId: 'n2', boot: 1, nonce: NONCE, sequence: 1, direct: true });
     see(3, { nonce: 'short' });
     see(4, { sequence: 2 ** 60 });
@@ -179,8 +179,8 @@ describe('what is known of a peer', () => {
   });
 });
 
-describe('a record of a peer', () => {
-  it('is where and what the format says', async () => {
+describe('a stored boot record', () => {
+  it('has the documented key and value', async () => {
     see(2);
     await keeper.close();
     const key = keyOf(2);
@@ -191,7 +191,7 @@ describe('a record of a peer', () => {
     );
   });
 
-  it('that is damaged is forgotten, and goes from the disk', async () => {
+  it('is ignored and deleted if it is corrupt', async () => {
     see(2);
     see(3);
     await keeper.close();
@@ -204,15 +204,15 @@ describe('a record of a peer', () => {
     expect(await keys()).toBe(1);
   });
 
-  it('of a newer format refuses the start', async () => {
+  it('in a newer format prevents startup', async () => {
     const text = utf8Encode('{"format":2,"seen":{}}');
     await storage.write([putSealed(keyOf(2), text)], { sync: true });
     await expect(loadPeers(storage)).rejects.toMatchObject({ code: 'KV_FORMAT_UNKNOWN' });
   });
 });
 
-describe('a memory that cannot be written', () => {
-  it('says so once, and tries nothing more', async () => {
+describe('a failure to write boot records', () => {
+  it('is reported once and not retried', async () => {
     disk.failWrites('meta');
     see(2);
     await under.scheduler.advance(1_000);
@@ -223,7 +223,7 @@ describe('a memory that cannot be written', () => {
     expect(failures).toHaveLength(1);
   });
 
-  it('says so also at the end', async () => {
+  it('is also reported on close', async () => {
     disk.failWrites('meta');
     see(2);
     await keeper.close();

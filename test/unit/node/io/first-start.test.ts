@@ -25,49 +25,49 @@ const member = (address: string, clusterId = DESCRIBE.clusterId): SeedAnswer => 
   view: { ...DESCRIBE, clusterId },
 });
 
-describe('nodes that are all started with the same --init --join', () => {
-  it('begin one cluster: the first of them does, when all others wait', () => {
+describe('nodes started with the same --init --join', () => {
+  it('let the first node create the cluster once all others are waiting', () => {
     expect(firstStep({ own: N1, founders }, [waiting(N2), waiting(N3)])).toEqual({ kind: 'begin' });
     expect(firstStep({ own: N2, founders }, [waiting(N1), waiting(N3)])).toEqual({
       kind: 'wait',
-      why: `waits for ${N1} to begin the cluster`,
+      why: `waiting for ${N1} to create the cluster`,
     });
   });
 
   it.each([silent, starting])(
-    'do not begin while one of them may have a cluster (%#)',
+    'do not create a cluster while one of them may already have one (%#)',
     (unknown) => {
       const step = firstStep({ own: N1, founders }, [waiting(N2), unknown(N3)]);
       expect(step).toMatchObject({ kind: 'wait', why: expect.stringContaining(N3) as string });
     },
   );
 
-  it('join the cluster that one of them is in, though they have lost their directory', () => {
+  it('join the cluster that one of them is in, even after losing their directory', () => {
     const step = firstStep({ own: N1, founders }, [silent(N2), member(N3)]);
     expect(step).toMatchObject({ kind: 'join', cluster: { clusterId: DESCRIBE.clusterId } });
   });
 
-  it('choose between no two clusters', () => {
+  it('refuse to choose between two clusters', () => {
     const answers = [member(N2), member(N3, 'f'.repeat(16))];
     expect(() => firstStep({ own: N1, founders }, answers)).toThrow(
       expect.objectContaining({ code: 'KV_CLUSTER_MISMATCH' }),
     );
   });
 
-  it('do not begin with another list, and say which', () => {
+  it('wait if one has a different list, and report that list', () => {
     const step = firstStep({ own: N1, founders: [N1, N2] }, [waiting(N2)]);
     expect(step).toEqual({
       kind: 'wait',
-      why: `waits for ${N2}: it was started with another --join, ${founders.join()}`,
+      why: `waiting for ${N2}: started with a different --join, ${founders.join()}`,
     });
   });
 
-  it('read the list alike, whatever its order', () => {
+  it('ignore order and duplicates in the list', () => {
     const list = [3, 1, 2, 1].map((n) => ({ host: `n${n}`, port: 7400 }));
     expect(foundersOf(list)).toEqual(founders);
   });
 
-  it('never begin two clusters, whoever hears whom', () => {
+  it('never create two clusters, whichever nodes can reach each other', () => {
     const heard = fc.constantFrom(waiting, starting, silent);
     fc.assert(
       fc.property(fc.array(heard, { minLength: 9, maxLength: 9 }), (says) => {

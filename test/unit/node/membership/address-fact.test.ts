@@ -4,11 +4,11 @@ import { formatAddresses, parseAddresses } from '../../../../src/node/membership
 const ADDRESSES = { host: 'fe80::1', clientPort: 7401, peerPort: 8401, httpPort: 9401 };
 
 describe('the address fact', () => {
-  it('reads back what it states', () => {
+  it('round-trips', () => {
     expect(parseAddresses(formatAddresses(ADDRESSES))).toEqual(ADDRESSES);
   });
 
-  it('states no address when a peer sends anything else', () => {
+  it('yields no address for malformed input', () => {
     const wrong = [
       '',
       '{',

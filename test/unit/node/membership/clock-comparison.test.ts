@@ -7,13 +7,13 @@ const BOUND_MS = 10_000;
 const HOUR_MS = 3_600_000;
 const NOTHING = { afterMs: 0, happens: (): void => undefined };
 
-/** Starts those named of three nodes, n1 last; the comparison that n1 then makes. */
+/** Starts the named nodes, then n1, and returns n1's clock comparison. */
 function startedWith(cluster: GossipCluster, names: readonly string[]): ClockComparison {
   for (const name of names) cluster.start(name);
   return cluster.start('n1').membership.clockComparison(BOUND_MS);
 }
 
-/** How a comparison ends, and the time it takes; something may happen after a while. */
+/** Runs a comparison and returns its result and duration. Calls `happens` after `afterMs`. */
 async function ran(
   { scheduler }: GossipCluster,
   comparison: ClockComparison,
@@ -26,8 +26,8 @@ async function ran(
   return { compared, tookMs: scheduler.nowMs() - startMs };
 }
 
-describe('the comparison of clocks at a start', () => {
-  it('ends as soon as two peers have answered, without waiting for gossip', async () => {
+describe('the clock comparison at startup', () => {
+  it('finishes as soon as two peers reply, without waiting for gossip', async () => {
     const cluster = new GossipCluster(3);
     const { compared, tookMs } = await ran(cluster, startedWith(cluster, ['n2', 'n3']));
     expect(compared).toBe(true);
@@ -35,25 +35,25 @@ describe('the comparison of clocks at a start', () => {
     expect(cluster.node('n1').membership.round()).toBe(0);
   });
 
-  it('asks peers and does not beat faster for it', async () => {
+  it('does not speed up heartbeats', async () => {
     const cluster = new GossipCluster(3);
     await ran(cluster, startedWith(cluster, []));
     expect(cluster.node('n1').membership.round()).toBeLessThanOrEqual(LIMITS.clockCompareMs / 900);
   });
 
-  it('ends at once where there is nobody else', async () => {
+  it('finishes immediately in a single-node cluster', async () => {
     const cluster = new GossipCluster(1);
     expect(await ran(cluster, startedWith(cluster, []))).toEqual({ compared: true, tookMs: 0 });
   });
 
-  it('is content with the only other node', async () => {
+  it('needs only one peer in a two-node cluster', async () => {
     const cluster = new GossipCluster(2);
     const { compared, tookMs } = await ran(cluster, startedWith(cluster, ['n2']));
     expect(compared).toBe(true);
     expect(tookMs).toBeLessThan(5);
   });
 
-  it('is content with one of two others when their clocks agree: the third changes nothing', async () => {
+  it('needs only one of two peers if its clock agrees, because the third cannot outvote them', async () => {
     const cluster = new GossipCluster(3);
     const comparison = startedWith(cluster, ['n2']);
     cluster.node('n2').process.jumpClock(BOUND_MS - 10);
@@ -74,20 +74,17 @@ describe('the comparison of clocks at a start', () => {
     expect(cluster.node('n1').membership.clockOffsetMs()).toBeCloseTo(0, -1);
   });
 
-  it.each([['n2'], []])(
-    'gives up after three seconds (%s of two others lives)',
-    async (...names) => {
-      const cluster = new GossipCluster(3);
-      const comparison = startedWith(cluster, names);
-      for (const name of names) cluster.node(name).process.jumpClock(HOUR_MS);
-      const { compared, tookMs } = await ran(cluster, comparison);
-      expect(compared).toBe(false);
-      expect(tookMs).toBeGreaterThanOrEqual(LIMITS.clockCompareMs);
-      expect(tookMs).toBeLessThanOrEqual(LIMITS.clockCompareMs + LIMITS.clockAskMs);
-    },
-  );
+  it.each([['n2'], []])('gives up after three seconds (live peer: %s)', async (...names) => {
+    const cluster = new GossipCluster(3);
+    const comparison = startedWith(cluster, names);
+    for (const name of names) cluster.node(name).process.jumpClock(HOUR_MS);
+    const { compared, tookMs } = await ran(cluster, comparison);
+    expect(compared).toBe(false);
+    expect(tookMs).toBeGreaterThanOrEqual(LIMITS.clockCompareMs);
+    expect(tookMs).toBeLessThanOrEqual(LIMITS.clockCompareMs + LIMITS.clockAskMs);
+  });
 
-  it('hears of peers that come while it waits', async () => {
+  it('uses peers that start while it waits', async () => {
     const cluster = new GossipCluster(5);
     const happens = (): void => {
       for (const name of ['n4', 'n5']) cluster.start(name);
@@ -98,7 +95,7 @@ describe('the comparison of clocks at a start', () => {
     expect(tookMs).toBeLessThan(1_500);
   });
 
-  it('asks again when a message was lost', async () => {
+  it('retries after a lost message', async () => {
     const cluster = new GossipCluster(3);
     const comparison = startedWith(cluster, ['n2', 'n3']);
     cluster.network.options = { latencyMs: () => 0.2, loss: () => 1 };
@@ -110,7 +107,7 @@ describe('the comparison of clocks at a start', () => {
     expect(tookMs).toBeGreaterThan(50);
   });
 
-  it('ends when it is stopped', async () => {
+  it('returns when stopped', async () => {
     const cluster = new GossipCluster(3);
     const comparison = startedWith(cluster, []);
     const happens = (): void => {

@@ -16,7 +16,7 @@ const ID = '00000000000000aa';
 const NOW = 1_767_225_600_000;
 
 describe('the tombstone of a departed node', () => {
-  it('beats everything that is still said of the node, whichever comes first', () => {
+  it('overrides any other state of the node, in either merge order', () => {
     const alive = beat(newEndpoint({ nodeId: ID, boot: 4_000_000_000, nonce: 'ffff' }));
     const tombstone = tombstoneOf(ID, { epoch: 7, wallMs: NOW });
     for (const merged of [mergeEndpoints(alive, tombstone), mergeEndpoints(tombstone, alive)]) {
@@ -26,7 +26,7 @@ describe('the tombstone of a departed node', () => {
     expect(isTombstone(alive)).toBe(false);
   });
 
-  it('is spent after three days, also when its time is garbled or in the future', () => {
+  it('expires after three days, or if its time is malformed or far in the future', () => {
     const tombstone = tombstoneOf(ID, { epoch: 7, wallMs: NOW });
     expect(isTombstoneSpent(tombstone, NOW + GOSSIP_LIMITS.departedGossipMs)).toBe(false);
     expect(isTombstoneSpent(tombstone, NOW + GOSSIP_LIMITS.departedGossipMs + 1)).toBe(true);

@@ -9,7 +9,7 @@ import { assert } from '../../../../src/stdx/assert.js';
 
 const TICK = 250;
 
-/** A detector that watches node `a`, ticked regularly; what changed, as text. */
+/** A detector that monitors node `a`, ticks regularly and records its transitions as text. */
 class Story {
   readonly detector = new FailureDetector(0);
   readonly told: string[] = [];
@@ -20,7 +20,7 @@ class Story {
     this.detector.watchOnly(new Set(ids), 0);
   }
 
-  /** Time passes with heartbeats of `a` each second, or in silence. */
+  /** Advances time, with or without a heartbeat from `a` each second. */
   pass(durationMs: number, beats: boolean): void {
     const endMs = this.nowMs + durationMs;
     while (this.nowMs < endMs) {
@@ -32,7 +32,7 @@ class Story {
     }
   }
 
-  /** The own event loop stands still. */
+  /** Stalls the local event loop. */
   stall(durationMs: number): void {
     this.nowMs += durationMs;
     this.observe();
@@ -45,7 +45,7 @@ class Story {
 
   diagnosis(): Diagnosis {
     const diagnosis = this.detector.diagnose('a', this.nowMs);
-    assert(diagnosis !== undefined, 'a is watched');
+    assert(diagnosis !== undefined, 'a is monitored');
     return diagnosis;
   }
 
@@ -63,7 +63,7 @@ class Story {
 }
 
 describe('the failure detector', () => {
-  it('takes a node it does not watch for down, a new one for suspect', () => {
+  it('treats an unmonitored node as down and a new one as suspect', () => {
     const { detector } = new Story();
     expect(detector.stateOf('a')).toBe('suspect');
     expect(detector.stateOf('b')).toBe('down');
@@ -84,7 +84,7 @@ describe('the failure detector', () => {
     });
   });
 
-  it('waits longer for a node whose heartbeats are rare, and does not learn an outage as rhythm', () => {
+  it('waits longer for a node with rare heartbeats, and does not count an outage as an interval', () => {
     const story = new Story();
     const beatEvery = (intervalMs: number, count: number): void => {
       for (let i = 0; i < count; i++) {
@@ -105,19 +105,19 @@ describe('the failure detector', () => {
     expect(story.diagnosis().phi).toBeCloseTo((phi / 109_000) * 3000, 2);
   });
 
-  it('blames nobody for a silence that was its own stall', () => {
+  it('does not suspect a node for silence during a local stall', () => {
     const story = new Story();
     story.pass(10_000, true);
     story.stall(30_000);
     for (const transition of story.detector.tick(story.nowMs)) story.tell(transition);
     expect(story.detector.stateOf('a')).toBe('up');
     expect(story.diagnosis().silentMs).toBe(250);
-    // Nobody was heard after it: the suspicion comes, but later than usual.
+    // With no heartbeat after the stall, the node is still suspected, but later than usual.
     story.pass(8_000, false);
     expect(story.told.at(-1)).toMatch(/suspected \(phi 2\.\d, silent [56]\.\d s\)/);
   });
 
-  it('voids a round of probes that a stall interrupted', () => {
+  it('discards a probe round that a stall interrupted', () => {
     const story = new Story();
     story.pass(3_000, true);
     story.pass(6_500, false);
@@ -134,7 +134,7 @@ describe('the failure detector', () => {
     }
   });
 
-  it('probes no more nodes at once than there is room, the longest silent first', () => {
+  it('limits concurrent probes, and probes the longest-silent node first', () => {
     const story = new Story(['a', 'b', 'c']);
     story.detector.heartbeat('b', false, 100);
     story.nowMs = 100;
@@ -149,7 +149,7 @@ describe('the failure detector', () => {
     expect(story.detector.beginProbes(2, story.nowMs)).toEqual([]);
   });
 
-  it('forgets a node that is no longer watched, and gives a new one its chance', () => {
+  it('drops a node that is no longer monitored, and starts a new one with no silence', () => {
     const story = new Story();
     story.pass(60_000, false);
     story.detector.watchOnly(new Set(['b']), story.nowMs);

@@ -22,7 +22,7 @@ import {
 
 const idOf = (i: number): string => i.toString(16).padStart(16, '0');
 
-/** An endpoint as a real one: address, release, epoch, status; `beats` heartbeats old. */
+/** Builds a realistic endpoint (address, release, epoch, status) that is `beats` heartbeats old. */
 function endpoint(i: number, beats = 1): EndpointState {
   let state = beat(newEndpoint({ nodeId: idOf(i), boot: 40, nonce: 'f'.repeat(16) }));
   const ports = {
@@ -39,7 +39,10 @@ function endpoint(i: number, beats = 1): EndpointState {
   return state;
 }
 
-/** A table of `size` nodes that knows all but the ones left out; beats differ by `beats`. */
+/**
+ * Builds a table of `size` nodes, each `beats` heartbeats old, with no state for those in
+ * `without`.
+ */
 function table(
   self: number,
   size: number,
@@ -67,7 +70,7 @@ function wireBytes(answer: ReturnType<typeof answerDigests>): number {
 }
 
 describe('a gossip message', () => {
-  it('stays under 64 KiB with 1000 nodes, however much there is to say, and is never larger than reckoned', () => {
+  it('stays under 64 KiB with 1000 nodes, however much has changed', () => {
     const [old, fresh] = [table(1, 1000), table(2, 1000, { beats: 9 })];
     const empty = table(3, 1000, { without: new Set(Array.from({ length: 1000 }, (_, i) => i)) });
     for (const [asking, answering] of [
@@ -89,7 +92,7 @@ describe('a gossip message', () => {
     }
   });
 
-  it('has its size reckoned as the wire has it, for any text and number', () => {
+  it('has a size estimate that matches the wire encoding, for any text and number', () => {
     const delta: EndpointState = {
       nodeId: idOf(5),
       boot: 4_294_967_295,
@@ -110,7 +113,7 @@ describe('a gossip message', () => {
     expect(digestBytes(digest)).toBe(digestEncoded);
   });
 
-  it('carries a change of state and the own state before any mere heartbeat', () => {
+  it('carries the local state and state changes before plain heartbeats', () => {
     const [old, fresh] = [table(1, 1000), table(2, 1000, { beats: 9 })];
     const changed = stateFact(endpoint(700, 9), 'epoch', '1045');
     applyDeltas(fresh, [changed], OLD);
@@ -125,7 +128,7 @@ describe('a gossip message', () => {
     expect(answer.deltas.slice(0, 2).map((delta) => delta.nodeId)).toEqual([idOf(2), idOf(700)]);
   });
 
-  it('gives every heartbeat its turn when not all fit', () => {
+  it('rotates through the heartbeats when not all fit', () => {
     const [old, fresh] = [table(1, 100), table(2, 100, { beats: 9 })];
     const seen = new Set<string>();
     for (let rotation = 0; rotation < 100; rotation += 7) {
@@ -137,7 +140,7 @@ describe('a gossip message', () => {
     expect(seen.size).toBe(100);
   });
 
-  it('asks for every newer state in turn when not all can be asked for at once', () => {
+  it('rotates through the requests for newer states when not all fit', () => {
     const [old, fresh] = [table(1, 100), table(2, 100, { beats: 9 })];
     const seen = new Set<string>();
     for (let rotation = 0; rotation < 100; rotation += 7) {
@@ -146,11 +149,12 @@ describe('a gossip message', () => {
       expect(answer.wanted.length).toBeLessThan(30);
       for (const { nodeId } of answer.wanted) seen.add(nodeId);
     }
-    // Its own is among them: a newer state of oneself is how an old image or a clone learns what it is.
+    // This includes the node's own state: a newer version of it reveals an old disk image or a
+    // clone.
     expect(seen.size).toBe(100);
   });
 
-  it('names, when not all digests fit, the own and the lately changed ones first, and gives the rest their turn', () => {
+  it('lists local and recently changed digests first when not all fit, and rotates the rest', () => {
     const large = table(1, 4000);
     applyDeltas(large, [stateFact(endpoint(3999), 'epoch', '1045')], OLD);
     const seen = new Set<string>();
@@ -168,7 +172,7 @@ describe('a gossip message', () => {
     expect(seen.size).toBe(4000);
   });
 
-  it('pushes what changed lately to a node whose digests are a part of its table', () => {
+  it('pushes recent changes to a node that sent partial digests', () => {
     const [asking, answering] = [table(1, 10), table(2, 10)];
     applyDeltas(answering, [stateFact(endpoint(7), 'epoch', '1045')], OLD);
     const part = { digests: [{ nodeId: idOf(3), boot: 40, version: 6 }], complete: false };
@@ -180,7 +184,7 @@ describe('a gossip message', () => {
 });
 
 describe('applying deltas', () => {
-  it('keeps out the nodes that are not members, but shows what they say', () => {
+  it('does not store the state of non-members, but returns it', () => {
     const own = table(1, 3);
     const applied = applyDeltas(own, [endpoint(9)], 0);
     expect(applied.changes).toEqual([]);
@@ -188,14 +192,14 @@ describe('applying deltas', () => {
     expect(own.size).toBe(3);
   });
 
-  it('wants the state of a stranger who speaks, not of strangers it is told of', () => {
+  it('requests the state of an unknown sender, but not of unknown nodes that it mentions', () => {
     const own = table(1, 3);
     const digests = [7, 8].map((i) => ({ nodeId: idOf(i), boot: 1, version: 4 }));
     const answer = answerDigests(own, { digests, complete: true, from: idOf(8) }, turn);
     expect(answer.wanted).toEqual([{ nodeId: idOf(8), boot: 0, version: 0 }]);
   });
 
-  it('lets nobody change the own state, but shows what others hold of it', () => {
+  it("never changes the local state, but returns the peers' version of it", () => {
     const own = table(1, 3);
     const before = own.self();
     const clone = { ...before, nonce: 'e'.repeat(16), heartbeat: 99 };
@@ -204,7 +208,7 @@ describe('applying deltas', () => {
     expect(own.self()).toBe(before);
   });
 
-  it('drops what is known of a node that is no longer admitted', () => {
+  it('drops the state of a node that is no longer admitted', () => {
     const own = table(1, 3);
     own.admitOnly(new Set([idOf(2)]));
     expect(own.get(idOf(0))).toBeUndefined();
@@ -212,7 +216,7 @@ describe('applying deltas', () => {
     expect(own.self()).toEqual(endpoint(1));
   });
 
-  it('ignores and counts what no node of this protocol sends', () => {
+  it('ignores and counts malformed deltas', () => {
     const own = table(1, 3);
     const fact = { name: 'epoch', value: '7', version: 90 };
     const wrong: EndpointState[] = [
@@ -232,7 +236,7 @@ describe('applying deltas', () => {
     expect(own.get(idOf(2))).toEqual(endpoint(2));
   });
 
-  it('tells a later start, a heartbeat and a fact apart', () => {
+  it('distinguishes a restart, a heartbeat and a changed fact', () => {
     const own = table(1, 3);
     const known = endpoint(2);
     const change = (delta: EndpointState) => {

@@ -11,20 +11,20 @@ describe('local health', () => {
     expect(observeTimer(healthyAt(0), { dueMs: 1000, nowMs: 400 }).stallMs).toBe(0);
   });
 
-  it('gives the whole stretch that a late timer stood still, and doubts itself for it', () => {
+  it('reports the whole delay of a late timer as a stall, and raises the suspicion threshold', () => {
     const { health, stallMs } = observeTimer(healthyAt(0), { dueMs: 1000, nowMs: 2000 });
     expect(stallMs).toBe(1000);
     expect(health.doubt).toBe(0.5);
     expect(suspectPhiOf(health)).toBe(2.25);
   });
 
-  it('never doubles the threshold more than once, so that a dead node is still found in time', () => {
+  it('at most doubles the threshold, so that a dead node is still detected in time', () => {
     const first = observeTimer(healthyAt(0), { dueMs: 1000, nowMs: 60_000 });
     const second = observeTimer(first.health, { dueMs: 60_250, nowMs: 90_000 });
     expect(suspectPhiOf(second.health)).toBe(3);
   });
 
-  it('forgets the stall within ten calm seconds', () => {
+  it('recovers after ten seconds without a stall', () => {
     let { health } = observeTimer(healthyAt(0), { dueMs: 250, nowMs: 5000 });
     expect(health.doubt).toBe(1);
     for (let nowMs = 5250; nowMs <= 10_000; nowMs += 250)

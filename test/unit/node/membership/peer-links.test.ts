@@ -9,8 +9,8 @@ async function linksOfN1(): Promise<{ cluster: GossipCluster; links: PeerLinks }
   return { cluster, links: new PeerLinks(cluster.node('n1').transport) };
 }
 
-describe('the links to peers', () => {
-  it('are made on first use and kept while the address is the same', async () => {
+describe('peer links', () => {
+  it('are created on first use and reused while the address is unchanged', async () => {
     const { links } = await linksOfN1();
     expect(links.linkTo('a')).toBeUndefined();
     links.setAddress('a', at(10_002));
@@ -21,11 +21,11 @@ describe('the links to peers', () => {
     expect(links.existing('a')).toBe(link);
   });
 
-  it('are closed when the address changes, or the node is dropped, although the other end still listens', async () => {
+  it('are closed when the address changes or the node is dropped, even if the peer still listens', async () => {
     const { cluster, links } = await linksOfN1();
     const ready = async (nodeId: string) => {
       const link = links.linkTo(nodeId);
-      if (link === undefined) throw new Error('there is an address');
+      if (link === undefined) throw new Error('the node has no address');
       await cluster.scheduler.settle(link.control({ kind: 'probe' }, 500), 1_000);
       expect(link.state()).toBe('ready');
       return link;

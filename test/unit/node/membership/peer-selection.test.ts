@@ -11,7 +11,7 @@ function drawOf(seed: string): Draw {
 }
 
 describe('peer selection', () => {
-  it('takes three distinct live peers, each as often as any other', () => {
+  it('picks three distinct live peers uniformly', () => {
     const draw = drawOf('fairness');
     const counts = new Map<string, number>();
     const live = ids(10, 'a');
@@ -23,7 +23,7 @@ describe('peer selection', () => {
     for (const id of live) expect(Math.abs((counts.get(id) ?? 0) - 3000)).toBeLessThan(200);
   });
 
-  it('greets a down node now and then, the oftener the more are down', () => {
+  it('sometimes picks a down node, more often when more are down', () => {
     const share = (down: number): number => {
       const draw = drawOf(`down ${down}`);
       let greeted = 0;
@@ -38,7 +38,7 @@ describe('peer selection', () => {
     expect(share(10)).toBe(1);
   });
 
-  it('turns to a seed when nobody lives, and rarely otherwise', () => {
+  it('picks a seed when no peer is alive, and rarely otherwise', () => {
     const draw = drawOf('seeds');
     expect(selectPeers({ live: [], down: [], seeds: ['s'] }, 3, draw)).toEqual(['s']);
     const rounds = Array.from({ length: 2000 }, () =>
@@ -47,7 +47,7 @@ describe('peer selection', () => {
     expect(rounds.filter(Boolean).length / 2000).toBeCloseTo(0.1, 1);
   });
 
-  it('samples all when there are no more, and nothing when there is nothing', () => {
+  it('picks all candidates when there are too few, and none from an empty list', () => {
     expect(sample(['a', 'b'], 3, drawOf('x'))).toEqual(['a', 'b']);
     expect(selectPeers({ live: [], down: [], seeds: [] }, 3, drawOf('x'))).toEqual([]);
   });

@@ -27,14 +27,14 @@ describe('phi', () => {
     expect(phiOf(EMPTY_WINDOW, 3460)).toBe(phiOf(fast, 3460));
   });
 
-  it('passes no threshold before the least silence that can, whatever the rhythm', () => {
+  it('does not pass a threshold before the minimum silence, at any heartbeat rate', () => {
     for (const window of [EMPTY_WINDOW, windowOf([300, 250]), windowOf([4000])]) {
       expect(phiOf(window, leastSilenceMs(1.5))).toBeLessThanOrEqual(1.5 + 1e-9);
     }
     expect(phiOf(EMPTY_WINDOW, leastSilenceMs(1.5) + 1)).toBeGreaterThan(1.5);
   });
 
-  it('follows a change of rhythm within some dozens of heartbeats, whatever came before', () => {
+  it('adapts to a new heartbeat rate, however long the history', () => {
     const before = Array.from({ length: 10_000 }, () => 1000);
     const since = Array.from({ length: 200 }, () => 4000);
     expect(meanIntervalMs(windowOf([...before, ...since]))).toBeGreaterThan(3800);

@@ -6,7 +6,7 @@ import { GossipCluster, idOf } from '../../../scenarios/membership/gossip-cluste
 
 const N2 = idOf('n2');
 
-/** A prober that stands on n1, and the time it takes. */
+/** Returns a function that probes n2 from n1 and reports the result and duration. */
 function proberOf(cluster: GossipCluster, helpers: readonly string[]) {
   const { process, membership } = cluster.node('n1');
   const prober = new Prober({
@@ -24,14 +24,14 @@ function proberOf(cluster: GossipCluster, helpers: readonly string[]) {
 }
 
 describe('the prober', () => {
-  it('is content with an answer to the direct probe', async () => {
+  it('stops after a reply to the direct probe', async () => {
     const cluster = await GossipCluster.started(3);
     const { result, tookMs } = await proberOf(cluster, ['n3'])();
     expect(result).toEqual({ alive: true });
     expect(tookMs).toBeLessThan(5);
   });
 
-  it('finds a node alive through others when the own path to it is broken', async () => {
+  it('finds a node alive through peers when the direct path is broken', async () => {
     const cluster = await GossipCluster.started(5);
     cluster.network.cut('n1', 'n2');
     const { result, tookMs } = await proberOf(cluster, ['n3', 'n4', 'n5'])();
@@ -47,14 +47,14 @@ describe('the prober', () => {
     expect(tookMs).toBeLessThanOrEqual(1_100);
   });
 
-  it('asks nobody to probe itself', async () => {
+  it('never asks the target to probe itself', async () => {
     const cluster = await GossipCluster.started(3);
     cluster.node('n2').process.pause();
     const { result } = await proberOf(cluster, [])();
     expect(result).toEqual({ alive: false, indirect: 0 });
   });
 
-  it('does not take another node at the same address for the one it asked', async () => {
+  it('does not mistake another node at the same address for the target', async () => {
     const cluster = await GossipCluster.started(3);
     cluster.kill('n2');
     const metadata = { ...cluster.metadata(), epoch: 9 };
@@ -65,7 +65,7 @@ describe('the prober', () => {
     expect(result).toEqual({ alive: false, indirect: 0 });
   });
 
-  it('probes for others, but not for too many at once', async () => {
+  it('limits concurrent probes on behalf of peers', async () => {
     const cluster = await GossipCluster.started(3);
     cluster.node('n2').process.pause();
     const { membership } = cluster.node('n1');

@@ -11,10 +11,10 @@ import {
 
 const UP: Suspicion = { kind: 'up', sinceMs: 0 };
 
-/** Evidence at a second, as a transcript gives it. */
+/** A transcript line: a time in seconds and the evidence. */
 type Line = readonly [seconds: number, evidence: Evidence];
 
-/** What became of a belief, line by line: `4.0 silence: suspect, suspected (...)`. */
+/** Returns the state after each line, such as `4.0 silence: suspect, suspected (...)`. */
 function transcript(start: Suspicion, lines: readonly Line[]): string {
   let belief = start;
   return lines
@@ -70,7 +70,7 @@ describe('suspicion', () => {
       5.9 unanswered: suspect
       6.1 probing: suspect
       6.1 silence: suspect
-      6.6 unanswered: down, bad: down: silent 6.6 s, no answer to 1 direct and 3 indirect probes
+      6.6 unanswered: down, bad: down: silent 6.6 s, no reply to 1 direct and 3 indirect probes
       60.0 silence: down
       190.0 heartbeat: down
       198.6 heartbeat: up, info: up again after 3m12s
@@ -78,7 +78,7 @@ describe('suspicion', () => {
     `);
   });
 
-  it('takes an answer to a probe for a sign of life: a suspect is up again at once, a down node is not', () => {
+  it('clears immediately on a probe reply from a suspect node, but not from a down node', () => {
     const lines: Line[] = [
       [3.7, silence(3.7)],
       [3.7, probing(3.7)],
@@ -104,12 +104,12 @@ describe('suspicion', () => {
       9.0 probing: suspect
       9.5 unanswered: suspect
       10.5 probing: suspect
-      11.0 unanswered: down, bad: down: silent 7.0 s, no answer to 1 direct and 3 indirect probes
+      11.0 unanswered: down, bad: down: silent 7.0 s, no reply to 1 direct and 3 indirect probes
       12.0 answered: down"
     `);
   });
 
-  it('gives no verdict by probes that began before the silence was long enough', () => {
+  it('does not mark a node down on probes that started before the silence was long enough', () => {
     const lines: Line[] = [
       [3.7, silence(3.7)],
       [3.7, probing(3.7)],
@@ -122,7 +122,7 @@ describe('suspicion', () => {
     expect(transcript(UP, lines)).toContain('7.0 unanswered: suspect');
   });
 
-  it('gives no verdict by one or two rounds of probes, however long the silence', () => {
+  it('does not mark a node down after only two probe rounds, however long the silence', () => {
     const lines: Line[] = [
       [10, silence(10)],
       [10, probing(10)],
@@ -137,7 +137,7 @@ describe('suspicion', () => {
     );
   });
 
-  it('counts rounds of probes anew after an answer, and after a stall of the own event loop', () => {
+  it('resets the probe round count after a reply or a local stall', () => {
     const failing: Line[] = [
       [10, silence(10)],
       [10, probing(10)],
@@ -157,7 +157,7 @@ describe('suspicion', () => {
     }
   });
 
-  it('gives no verdict by probes that a stall of the own event loop interrupted', () => {
+  it('does not mark a node down on probes that a local stall interrupted', () => {
     const lines: Line[] = [
       [3.7, silence(3.7)],
       [3.7, probing(3.7)],
@@ -171,7 +171,7 @@ describe('suspicion', () => {
     expect(transcript(UP, lines)).toContain('11.0 unanswered: suspect');
   });
 
-  it('takes two heartbeats of a suspect to be up again, one for a node that was never heard', () => {
+  it('clears after two heartbeats from a suspect node, or one from a node not seen before', () => {
     const lines: Line[] = [
       [3.7, silence(3.7)],
       [3.8, heartbeat],
@@ -181,7 +181,7 @@ describe('suspicion', () => {
     expect(transcript(unheard(0), [[0.4, heartbeat]])).toBe('0.4 heartbeat: up, info: up');
   });
 
-  it('treats a node not heard since the start as suspect, then as down for that reason', () => {
+  it('treats a node not seen since startup as suspect, then as down with that reason', () => {
     const lines: Line[] = [
       [0.2, probing(0.2)],
       [1.3, unanswered(0.2, 1.3)],
@@ -190,18 +190,18 @@ describe('suspicion', () => {
       [6.2, probing(6.2)],
       [7.3, unanswered(6.2, 7.3, 1)],
     ];
-    expect(reasonOf(unheard(0))).toBe('not heard yet');
+    expect(reasonOf(unheard(0))).toBe('not seen yet');
     expect(transcript(unheard(0), lines)).toMatchInlineSnapshot(`
       "0.2 probing: suspect
       1.3 unanswered: suspect
       1.3 probing: suspect
       2.4 unanswered: suspect
       6.2 probing: suspect
-      7.3 unanswered: down, bad: down: not heard since start, 7.3 s, no answer to 1 direct and 1 indirect probe"
+      7.3 unanswered: down, bad: down: not seen since start, 7.3 s, no reply to 1 direct and 1 indirect probe"
     `);
   });
 
-  it('believes a node that says it stops, at once and only once', () => {
+  it('marks a node down immediately, and only once, when it announces that it is stopping', () => {
     const lines: Line[] = [
       [10, stopping],
       [11, stopping],
@@ -211,13 +211,13 @@ describe('suspicion', () => {
     );
   });
 
-  it('is not alarmed by a node that the cluster has removed', () => {
+  it('raises no warning for a removed node', () => {
     expect(transcript(UP, [[10, { kind: 'left', how: 'removed' }]])).toBe(
       '10.0 left: down, info: down: removed from the cluster',
     );
   });
 
-  it('starts probing at once, again each second, and once more when the silence allows a verdict', () => {
+  it('probes immediately, then each second, and again when the silence allows a verdict', () => {
     const suspect = (probe: {
       startedMs: number;
       silentMs: number;

@@ -4,14 +4,14 @@ import type { Decide } from '../../../../src/node/metadata/change-driver.js';
 import { after, idOf, initOf, nodeOf } from '../../core/metadata/states.js';
 import { ViewsUnderTest } from '../store/clear/views-under-test.js';
 
-/** Chance that always means the first token of the ring. */
+/** A random source that always picks the first token of the ring. */
 const random = {
   nextU32: () => 0,
   nextFloat: () => 0,
   bytes: (length: number) => new Uint8Array(length),
 };
 
-it('a node that joins gets no token of one that is to leave, which may stay after all', async () => {
+it('a joining node gets no token of a node staged to leave, because that node may stay', async () => {
   const views = new ViewsUnderTest(after(undefined, initOf(nodeOf(1), [4096])));
   views.change(
     { kind: 'join', member: nodeOf(2), tokens: [0] },

@@ -3,7 +3,7 @@ import { clusterViewOf } from '../../../../src/node/metadata/cluster-view.js';
 import { after, clusterOf, clusterOfSize, idOf, nodeOf } from '../../core/metadata/states.js';
 
 describe('the view of an epoch', () => {
-  it('places copies on the members that have tokens, as many as there are nodes for', () => {
+  it('places replicas on members with tokens, up to the number of nodes', () => {
     const view = clusterViewOf(clusterOfSize(2));
     const { metadata } = view;
     expect([...view.placementOf(metadata.namespaces[0]!).replicaSetOf(0)].sort()).toEqual([
@@ -14,7 +14,7 @@ describe('the view of an epoch', () => {
     expect(five.placementOf(metadata.namespaces[0]!).replicaSetOf(0)).toHaveLength(3);
   });
 
-  it('gives a joining or a removed member no place', () => {
+  it('leaves joining and removed members out of the ring', () => {
     const removed = after(clusterOfSize(3), { kind: 'remove', nodeId: idOf(3) });
     const members = removed.members.map((member) =>
       member.nodeId === idOf(2) ? { ...member, state: 'joining' as const } : member,
@@ -23,7 +23,7 @@ describe('the view of an epoch', () => {
     expect(ring.members.map((member) => member.nodeId)).toEqual([idOf(1)]);
   });
 
-  it('keeps copies in each data centre that a namespace names', () => {
+  it('places replicas in each data centre that a namespace names', () => {
     const nodes = ['x', 'x', 'y', 'y'].map((dc, i) => nodeOf(i + 1, { dc }));
     const view = clusterViewOf(clusterOf(nodes));
     const base = view.metadata.namespaces[0]!;
@@ -33,7 +33,7 @@ describe('the view of an epoch', () => {
     expect(one).toHaveLength(1);
   });
 
-  it('builds a placement once, and keeps ring and placements over epochs that move nothing', () => {
+  it('builds a placement once, and reuses ring and placements across epochs that move nothing', () => {
     const first = clusterViewOf(clusterOfSize(3));
     const namespace = first.metadata.namespaces[0]!;
     const placement = first.placementOf(namespace);
@@ -49,7 +49,7 @@ describe('the view of an epoch', () => {
     expect(fewer.placementOf(namespace).replicaSetOf(0)).toHaveLength(2);
   });
 
-  it('is frozen to its leaves', () => {
+  it('is deeply frozen', () => {
     const view = clusterViewOf(clusterOfSize(2));
     for (const part of [view, view.metadata, view.metadata.members[0]!.addresses])
       expect(Object.isFrozen(part)).toBe(true);

@@ -10,7 +10,7 @@ import { Gate, StoreUnderTest, turn } from '../store/store-harness.js';
 const OPTIONS = { cacheBytes: 1 << 20, writeBufferBytes: 1 << 20, maxFileBytes: 1 << 20 };
 const EMPTY: VoterState = { log: EMPTY_LOG, acceptor: FRESH_ACCEPTOR };
 
-it('a hundred who wait for a slow disk have their turn, in order, and nothing warns of them', async () => {
+it('a hundred updates queued behind a slow disk run in order, without process warnings', async () => {
   const { clock, unlikely } = await StoreUnderTest.open();
   const gate = new Gate();
   const storage = await new MemoryDisk({ hold: gate.hold }).openStorage('meta', OPTIONS);

@@ -25,13 +25,13 @@ beforeEach(async () => {
   storage = await disk.openStorage('meta', OPTIONS);
 });
 
-/** Writes what differs, and gives back the newer one. */
+/** Writes the difference and returns the newer state. */
 async function save(before: VoterState, after: VoterState): Promise<VoterState> {
   await storage.write(changesBetween(before, after), { sync: true });
   return after;
 }
 
-/** The state after `count` epochs, every step of it stored. */
+/** Returns the state after `count` epochs, storing every step. */
 async function storedLog(count: number, maxKept = 1000): Promise<VoterState> {
   let state = await save(EMPTY, learn(EMPTY, nextEntry(undefined, initOf(nodeOf(1)))));
   while (epochOf(state.log) < count) {
@@ -56,12 +56,12 @@ const keys = async (): Promise<readonly string[]> => {
   return found;
 };
 
-describe('what is stored of the log', () => {
-  it('is nothing at first', async () => {
+describe('the stored metadata log', () => {
+  it('is initially empty', async () => {
     expect(await loadMetadata(storage)).toEqual(EMPTY);
   });
 
-  it('comes back as it was, whole or trimmed', async () => {
+  it('loads unchanged, whether complete or trimmed', async () => {
     for (const kept of [1000, 4]) {
       disk = new MemoryDisk();
       storage = await disk.openStorage('meta', OPTIONS);
@@ -79,7 +79,7 @@ describe('what is stored of the log', () => {
     expect(await keys()).toEqual(['e10', 'e7', 'e8', 'e9', 's'].sort(byEpoch));
   });
 
-  it('keeps a vote over a restart, with its newest ballot', async () => {
+  it('keeps a vote and its newest ballot across a restart', async () => {
     const state = await storedLog(2);
     const first = await save(state, withVote(state, 1));
     const second = await save(first, withVote(first, 2));
@@ -93,37 +93,37 @@ describe('what is stored of the log', () => {
   });
 });
 
-describe('a disk that lost something', () => {
+describe('loading the metadata log', () => {
   const entryKey = (epoch: number): Uint8Array => Uint8Array.of(0x65, 0, 0, 0, 0, 0, epoch);
 
   it.each<[string, Uint8Array, (value: Uint8Array) => Uint8Array | undefined]>([
-    ['an entry', entryKey(2), () => undefined],
+    ['a missing entry', entryKey(2), () => undefined],
     [
-      'a bit of an entry',
+      'a flipped bit in an entry',
       entryKey(2),
       (value) => value.map((byte, i) => (i === 20 ? byte ^ 1 : byte)),
     ],
     [
-      'a bit of the checksum',
+      'a flipped bit in the checksum',
       entryKey(3),
       (value) => value.map((byte, i) => (i === 0 ? byte ^ 1 : byte)),
     ],
-    ['the end of an entry', entryKey(3), (value) => value.slice(0, -1)],
-    ['all but two bytes', entryKey(1), (value) => value.slice(0, 2)],
-  ])('%s is refused, not guessed', async (_what, key, change) => {
+    ['a truncated entry', entryKey(3), (value) => value.slice(0, -1)],
+    ['an entry of only two bytes', entryKey(1), (value) => value.slice(0, 2)],
+  ])('fails on %s', async (_what, key, change) => {
     await storedLog(3);
     disk.damage('meta', key, change);
     await expect(loadMetadata(storage)).rejects.toMatchObject({ code: 'KV_STORE_FAILED' });
   });
 
-  it('an entry in the place of another is refused', async () => {
+  it('fails on an entry stored under the wrong epoch', async () => {
     await storedLog(3);
     const third = await storage.get(entryKey(3));
     disk.damage('meta', entryKey(2), () => third);
     await expect(loadMetadata(storage)).rejects.toMatchObject({ code: 'KV_STORE_FAILED' });
   });
 
-  it('what a newer version wrote is told from damage', async () => {
+  it('distinguishes a newer format from corruption', async () => {
     await storedLog(1);
     const text = utf8Encode('{"entry":{},"format":2}');
     const checksum = crc32c(text, crc32c(entryKey(2)));

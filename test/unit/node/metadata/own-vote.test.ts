@@ -13,7 +13,7 @@ import { idOf, initOf, nextEntry, nodeOf } from '../../core/metadata/states.js';
 
 const OPTIONS = { cacheBytes: 1 << 20, writeBufferBytes: 1 << 20, maxFileBytes: 1 << 20 };
 
-it('a node that starts does not give itself its vote, and proposes nothing by itself', async () => {
+it('a starting node neither votes for its own proposals nor proposes changes automatically', async () => {
   const scheduler = new Scheduler(eachTurn);
   let refusal: KvError | undefined = new KvError('KV_NOT_READY', 'the node is starting');
   const fail = (error: KvError): void => expect.fail(error.message);

@@ -21,14 +21,14 @@ const accepted: VoterAnswer = { kind: 'accepted' };
 const silent: VoterAnswer = { kind: 'silent', reason: 'down 14s' };
 const rejected = (round: number): VoterAnswer => ({ kind: 'rejected', ballot: ballot(round) });
 
-/** The proposal after these answers, given as [voter, answer]. */
+/** Returns the proposal after the given [voter, reply] pairs. */
 function afterAnswers(...answers: readonly (readonly [number, VoterAnswer])[]): Proposal {
   const begun = propose(VOTERS, ballot(5), own);
   return answers.reduce((proposal, [n, answer]) => step(proposal, idOf(n), answer), begun);
 }
 
 describe('a proposal', () => {
-  it('asks for promises, then for acceptance by everybody, and is decided by a majority', () => {
+  it('sends prepare, then accept, to all voters, and is decided by a majority', () => {
     const begun = propose(VOTERS, ballot(5), own);
     expect(requestOf(begun)).toEqual({ kind: 'prepare', epoch: 1, ballot: ballot(5) });
     const accepting = afterAnswers([1, promised], [2, promised]);
@@ -43,7 +43,7 @@ describe('a proposal', () => {
     expect(requestOf(decided)).toBeUndefined();
   });
 
-  it('takes up the value accepted at the highest ballot among the promises', () => {
+  it('adopts the value accepted at the highest ballot among the promises', () => {
     const reports = (round: number, entry: typeof own): VoterAnswer => ({
       kind: 'promised',
       accepted: { ballot: ballot(round), entry },
@@ -59,7 +59,7 @@ describe('a proposal', () => {
     }
   });
 
-  it('counts no voter twice, no stranger, and no answer to another phase', () => {
+  it('ignores duplicate replies, non-voters and replies from another phase', () => {
     expect(afterAnswers([1, promised], [1, promised]).phase.kind).toBe('preparing');
     expect(afterAnswers([1, promised], [9, promised]).phase.kind).toBe('preparing');
     expect(afterAnswers([1, accepted], [2, accepted]).phase.kind).toBe('preparing');
@@ -72,7 +72,7 @@ describe('a proposal', () => {
     expect(proposal.phase.kind).toBe('accepting');
   });
 
-  it('goes on after a rejection while a majority is possible, and is outbid after that', () => {
+  it('continues after a rejection while a majority is possible, and is otherwise outbid', () => {
     expect(afterAnswers([2, rejected(7)], [1, promised]).phase.kind).toBe('preparing');
     expect(afterAnswers([2, rejected(7)], [1, promised], [3, promised]).phase.kind).toBe(
       'accepting',
@@ -84,7 +84,7 @@ describe('a proposal', () => {
     expect(afterAnswers([2, rejected(7)], [3, silent]).phase.kind).toBe('outbid');
   });
 
-  it('ends without a majority only when all voters have been heard, or given up', () => {
+  it('reports no majority only after every voter has replied or timed out', () => {
     const two = afterAnswers([2, silent], [3, silent]);
     expect(two.phase.kind).toBe('preparing');
     expect(step(two, idOf(1), promised).phase.kind).toBe('no-majority');
@@ -94,7 +94,7 @@ describe('a proposal', () => {
     );
   });
 
-  it('learns at once from a voter that knows the decision, or a later epoch', () => {
+  it('finishes immediately if a voter knows the decision or a later epoch', () => {
     expect(afterAnswers([3, { kind: 'decided', entry: older }]).phase).toEqual({
       kind: 'decided',
       entry: older,
@@ -106,7 +106,7 @@ describe('a proposal', () => {
     });
   });
 
-  it('says of each voter how it stands', () => {
+  it('reports the state of each voter', () => {
     const proposal = afterAnswers([1, rejected(9)], [2, silent]);
     expect(explainVoters(proposal)).toEqual([
       { nodeId: idOf(1), answers: true, state: 'answers' },

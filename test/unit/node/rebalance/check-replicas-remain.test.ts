@@ -15,15 +15,15 @@ const ORDERS = {
 } as const;
 const LEAVE: MetadataChange = { kind: 'stage-leave', nodeId: idOf(3), isDead: false };
 
-/** Two nodes in one data centre, one in another, and a namespace that is kept in the other one only. */
+/** Two nodes in dc1, one in dc2, and a namespace that is stored only in dc2. */
 const cluster = after(
   after(clusterOf([nodeOf(1), nodeOf(2), nodeOf(3, { dc: 'dc2' })]), { kind: 'open' }),
   { kind: 'create-namespace', namespace: ORDERS },
 );
 
-describe('a plan after which nobody keeps a namespace', () => {
-  it('is refused, with the name of the namespace', () => {
-    const message = 'namespace orders would have no copy: no node is left where it is kept';
+describe('a plan that leaves a namespace without replicas', () => {
+  it('is rejected with the name of the namespace', () => {
+    const message = 'namespace orders would have no replicas: no nodes remain in its data centres';
     const staged = after(cluster, LEAVE);
     expect(() => {
       checkReplicasRemain(staged);
@@ -33,7 +33,7 @@ describe('a plan after which nobody keeps a namespace', () => {
     }).toThrow(message);
   });
 
-  it('is refused with what may be done: nothing is altered that does not exist yet', () => {
+  it('is rejected with advice to alter the namespace only if it already exists', () => {
     const staged = after(cluster, LEAVE);
     const alter = ['kv namespace show orders', 'kv help namespace alter'];
     expect(() => {
@@ -44,7 +44,7 @@ describe('a plan after which nobody keeps a namespace', () => {
     }).toThrow(expect.objectContaining({ hints: ['kv cluster plan'] }));
   });
 
-  it('may be made once the namespace is kept elsewhere too', () => {
+  it('is allowed once the namespace is replicated elsewhere', () => {
     const id = cluster.namespaces[1]?.id ?? 0;
     const moved = [
       { kind: 'stage-replication', namespace: id, replication: { dc1: 2 } } as const,

@@ -8,21 +8,26 @@ import { idOf } from '../../core/metadata/states.js';
 import { fourNodes, ViewsUnderTest } from '../store/clear/views-under-test.js';
 import { StoreUnderTest } from '../store/store-harness.js';
 
-/** What node 2 of four does of a plan, in virtual time; the others say what a test lets them say. */
+/**
+ * Runs the plan driver and follower of node 2 of 4 in virtual time. The test controls the other
+ * nodes' reports.
+ */
 export class DrivenPlan {
   readonly views = new ViewsUnderTest(fourNodes());
   readonly states = new Map<NodeId, LivenessState>();
-  /** Nodes that are up and store no records any more, and those that apply no epoch any more. */
+  /** Nodes that are up but can no longer store records (`data`) or apply epochs (`log`). */
   readonly failed = { data: new Set<NodeId>(), log: new Set<NodeId>() };
-  /** How many hints each node keeps. */
+  /** Number of hints stored on each node. */
   readonly hints = new Map<NodeId, number>();
-  /** Whether all hints are held back, which are for node 1. */
+  /** Whether the hints are paused. All of them are for node 1. */
   areHintsPaused = false;
-  /** Nodes that have just started, and do not know yet what hints they keep. */
+  /** Nodes that have just started and have not loaded their hints yet. */
   readonly recovering = new Set<NodeId>();
-  /** How many ranges each of the others has moved, which then goes on; without it, it has nothing to do. */
+  /**
+   * Ranges moved so far by each other node that is still working. A node without an entry is done.
+   */
   readonly ranges = new Map<NodeId, number>();
-  /** Nodes that do not answer. */
+  /** Nodes that do not respond. */
   readonly silent = new Set<NodeId>();
   /** Groups that node 2 has moved. */
   moved = 0;

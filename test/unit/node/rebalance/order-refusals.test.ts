@@ -5,7 +5,7 @@ import { refuseOutage } from '../../../../src/node/rebalance/order-refusals.js';
 import { after, clusterOf, idOf, nodeOf } from '../../core/metadata/states.js';
 import { ViewsUnderTest } from '../store/clear/views-under-test.js';
 
-/** Three nodes in each of two data centres, and a namespace with six copies beside the default one. */
+/** Three nodes in each of two data centres, with an extra namespace that has six replicas. */
 function sixNodes(defaultLevel: NamespaceSpec['defaultLevel']): ViewsUnderTest {
   const nodes = [1, 2, 3, 4, 5, 6].map((n) => nodeOf(n, { dc: n <= 3 ? 'dc1' : 'dc2' }));
   const usual = { mode: 'lww', replication: undefined, defaultTtlMs: undefined } as const;
@@ -13,7 +13,7 @@ function sixNodes(defaultLevel: NamespaceSpec['defaultLevel']): ViewsUnderTest {
   return new ViewsUnderTest(after(clusterOf(nodes), { kind: 'create-namespace', namespace }));
 }
 
-it('a node is not let go without which one data centre has no quorum, where that is what is asked for', () => {
+it('an outage is refused if a data centre would lose a quorum that the default level needs', () => {
   const stateOf = (nodeId: string): LivenessState => (nodeId === idOf(5) ? 'down' : 'up');
   const order = (level: string, name: string) => () => {
     refuseOutage(sixNodes(level).now, name, { reports: new Map(), stateOf });
@@ -21,7 +21,7 @@ it('a node is not let go without which one data centre has no quorum, where that
   expect(order('quorum', 'n4')).not.toThrow();
   for (const level of ['local-quorum', 'each-quorum']) {
     expect(order(level, 'n4')).toThrow(
-      'without n4, 6 ranges of orders would have no quorum: bring the others back first',
+      'without n4, 6 ranges of orders would have no quorum: bring the other nodes back first',
     );
     expect(order(level, 'n1')).not.toThrow();
   }

@@ -19,8 +19,11 @@ const ORDERS: NamespaceSpec = {
 };
 const GIB = 1024 ** 3;
 
-describe('copies that are lost', () => {
-  /** What is said of the copies when these changes are begun, in a cluster of three nodes in each of two data centres. */
+describe('replicas lost', () => {
+  /**
+   * Returns the replica check's message for these changes, with three nodes in each of two data
+   * centres.
+   */
   function said(...changes: readonly MetadataChange[]): string | undefined {
     const there = [4, 5, 6].map((n) => nodeOf(n, { dc: 'dc2' }));
     const views = new ViewsUnderTest(clusterOf([nodeOf(1), nodeOf(2), nodeOf(3), ...there]));
@@ -31,23 +34,26 @@ describe('copies that are lost', () => {
     return checks.find(({ name }) => name === 'copies')?.message;
   }
 
-  it('in one data centre are not made good by more in another', () => {
-    // The id of a namespace is the epoch that made it.
+  it('in one data centre are not offset by gains in another', () => {
+    // A namespace's id is the epoch that created it.
     const replication = { dc1: 1, dc2: 3 };
     expect(
       said(
         { kind: 'create-namespace', namespace: { ...ORDERS, replication: { dc1: 3, dc2: 1 } } },
         { kind: 'stage-replication', namespace: 8, replication },
       ),
-    ).toBe('orders will have 1 copy in dc1, not 3, as is asked');
+    ).toBe('orders will have 1 replica in dc1, not 3, as requested');
     expect(said({ kind: 'stage-leave', nodeId: idOf(5), isDead: false })).toBe(
-      'default would have 2 copies in dc2, not 3',
+      'default would have 2 replicas in dc2, not 3',
     );
   });
 });
 
-describe('room on the disks', () => {
-  /** Four nodes that keep 30 GiB each, and get more copies of a namespace that may have most of it. */
+describe('the disk space check', () => {
+  /**
+   * Checks a replication increase on four nodes with 30 GiB each. The namespace may hold most of
+   * that data.
+   */
   function checked(
     diskFreeBytes: number | undefined,
     name = ORDERS.name,
@@ -58,37 +64,37 @@ describe('room on the disks', () => {
     const copies = name === ORDERS.name ? 3 : 4;
     views.change({ kind: 'stage-replication', namespace, replication: { dc1: copies } });
     views.change({ kind: 'begin-plan' });
-    // What is compressed on the disk is so on the next one as well.
+    // Data that is compressed on the source disk is also compressed on the target.
     const report = { loadBytes: 90 * GIB, diskBytes: 30 * GIB, diskFreeBytes };
     const reports = new Map([1, 2, 3, 4].map((n) => [idOf(n), report]));
     return diskChecks(views.now, piecesOf(views.now), reports);
   }
 
-  it('is asked for by the namespace default, as if it had all that the nodes keep', () => {
+  it('blocks for the default namespace, assuming that it holds all the data', () => {
     const checks = checked(10 * GIB, 'default');
     expect(checks).toHaveLength(4);
     expect(checks[0]).toEqual({
       name: 'disk',
       passed: false,
-      message: 'n1 has 10 GiB free, and would get up to 10 GiB',
+      message: 'n1 has 10 GiB free but would receive up to 10 GiB',
     });
     expect(blockersOf(checks, 'enabled')).toEqual(checks);
   });
 
-  it('is only warned of for another one, which may have next to nothing', () => {
+  it('only warns for another namespace, which may be nearly empty', () => {
     const checks = checked(50 * GIB);
     expect(checks.map(({ message }) => message)).toContain(
-      'n1 has 50 GiB free, and would get up to 60 GiB if orders has most of the data',
+      'n1 has 50 GiB free but would receive up to 60 GiB if orders has most of the data',
     );
     expect(blockersOf(checks, 'strict')).toEqual([]);
     expect(checked(80 * GIB)).toEqual([
-      { name: 'disk', passed: true, message: 'what is moved fits on the disks' },
+      { name: 'disk', passed: true, message: 'the moved data fits on the disks' },
     ]);
   });
 
-  it('is not said to be there where a node does not tell', () => {
+  it('does not pass if a node does not report its free space', () => {
     expect(checked(undefined)).toEqual([
-      { name: 'nodes', passed: false, message: 'n1 n2 n3 n4 did not say how much room they have' },
+      { name: 'nodes', passed: false, message: 'n1 n2 n3 n4 did not report free disk space' },
     ]);
   });
 });

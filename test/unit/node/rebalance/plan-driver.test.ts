@@ -11,8 +11,8 @@ afterEach(async () => {
   await driven.stop();
 });
 
-describe('ranges that nobody gains', () => {
-  it('are moved again by whoever drives the plan after another one', async () => {
+describe('ranges that no node gains', () => {
+  it('are moved again by a node that takes over as plan driver', async () => {
     driven = await DrivenPlan.open(
       { kind: 'voters', voters: [idOf(1), idOf(2)] },
       { kind: 'stage-replication', namespace: 1, replication: { dc1: 1 } },
@@ -21,7 +21,7 @@ describe('ranges that nobody gains', () => {
     driven.views.step('write-both');
     driven.start();
     await driven.advance(SOON_MS);
-    // Node 1 drives: nothing is left to do for node 2.
+    // Node 1 drives the plan, so node 2 has nothing to do.
     expect([driven.moved, driven.step]).toEqual([0, 'write-both']);
     driven.states.set(idOf(1), 'suspect');
     await driven.advance(SOON_MS);
@@ -30,7 +30,7 @@ describe('ranges that nobody gains', () => {
   });
 });
 
-describe('a node that leaves and keeps hints', () => {
+describe('a leaving node with hints', () => {
   beforeEach(async () => {
     driven = await DrivenPlan.open(
       { kind: 'voters', voters: [idOf(2), idOf(1)] },
@@ -41,29 +41,29 @@ describe('a node that leaves and keeps hints', () => {
     driven.views.step('write-both', 'read-new');
   });
 
-  it('is waited for also while it is only suspected', async () => {
+  it('holds up the plan even while it is suspect', async () => {
     driven.states.set(idOf(4), 'suspect');
     driven.start();
     await driven.advance(SOON_MS);
-    expect(driven.driver.waitsFor).toBe('the hints that n4 keeps to be sent');
+    expect(driven.driver.waitsFor).toBe('n4 to deliver its hints');
     driven.hints.set(idOf(4), 0);
     await driven.advance(SOON_MS);
     expect(driven.step).toBeUndefined();
   });
 
-  it('is waited for, and says so when they are paused', async () => {
+  it('holds up the plan, which reports when the hints are paused', async () => {
     driven.areHintsPaused = true;
     driven.start();
     await driven.advance(SOON_MS);
-    const told = 'the hints that n4 keeps to be sent, which are paused: resume the hints for n1';
+    const told = 'n4 to deliver its hints, which are paused: resume the hints for n1';
     expect(driven.driver.waitsFor).toBe(told);
   });
 
-  it('is waited for also while it has just started, and has not counted them', async () => {
+  it('holds up the plan while it is still loading its hints after startup', async () => {
     driven.recovering.add(idOf(4));
     driven.start();
     await driven.advance(SOON_MS);
-    expect(driven.driver.waitsFor).toBe('the hints that n4 keeps to be sent');
+    expect(driven.driver.waitsFor).toBe('n4 to deliver its hints');
     driven.hints.set(idOf(4), 0);
     driven.recovering.clear();
     await driven.advance(SOON_MS);
@@ -71,7 +71,7 @@ describe('a node that leaves and keeps hints', () => {
   });
 });
 
-describe('a plan has come on', () => {
+describe('a plan makes progress', () => {
   beforeEach(async () => {
     driven = await DrivenPlan.open(
       { kind: 'voters', voters: [idOf(2), idOf(1)] },
@@ -84,7 +84,7 @@ describe('a plan has come on', () => {
     await driven.advance(SOON_MS);
   });
 
-  it('when more of it is done, and not when a node that was silent answers again', async () => {
+  it('when more ranges are done, but not when a silent node responds again', async () => {
     driven.silent.add(idOf(1));
     await driven.advance(SOON_MS);
     driven.silent.clear();
@@ -95,7 +95,7 @@ describe('a plan has come on', () => {
     expect(driven.driver.stalledMs).toBeLessThanOrEqual(SOON_MS);
   });
 
-  it('when one node has done more, though another does not answer', async () => {
+  it('when one node advances, even if another does not respond', async () => {
     driven.silent.add(idOf(1));
     await driven.advance(2 * SOON_MS);
     driven.ranges.set(idOf(3), 3);
@@ -103,7 +103,7 @@ describe('a plan has come on', () => {
     expect(driven.driver.stalledMs).toBeLessThanOrEqual(SOON_MS);
   });
 
-  it('when a node that was started again, and counts anew, has done more since', async () => {
+  it('when a restarted node advances from its reset count', async () => {
     driven.ranges.set(idOf(1), 0);
     await driven.advance(2 * SOON_MS);
     expect(driven.driver.stalledMs).toBeGreaterThan(2 * SOON_MS);
@@ -113,7 +113,7 @@ describe('a plan has come on', () => {
   });
 });
 
-describe('reads go over to new owners', () => {
+describe('the switch of reads to the new owners', () => {
   beforeEach(async () => {
     const single = { name: 'single', mode: 'lww', replication: { dc1: 1 } } as const;
     const [token = 0] = fourNodes().members[0]?.tokens ?? [];
@@ -130,7 +130,7 @@ describe('reads go over to new owners', () => {
   });
 
   it.each(['is down', 'cannot write its log'])(
-    'not while an old one %s without which the plan could not end',
+    'waits while an old owner that the plan needs %s',
     async (how) => {
       if (how === 'is down') driven.states.set(idOf(1), 'down');
       else driven.failed.log.add(idOf(1));
@@ -138,7 +138,7 @@ describe('reads go over to new owners', () => {
       await driven.advance(SOON_MS);
       expect(driven.step).toBe('write-both');
       expect(driven.driver.waitsFor).toBe(
-        'n1 to serve again: all is moved already, and cancelling drops the moved copies',
+        'n1 to serve again: all data has moved, and cancelling drops the new replicas',
       );
       driven.states.set(idOf(1), 'up');
       driven.failed.log.clear();
@@ -147,7 +147,7 @@ describe('reads go over to new owners', () => {
     },
   );
 
-  it('also when the old one has lost its store: it still learns of the step', async () => {
+  it('proceeds if an old owner lost its store, because it can still apply the step', async () => {
     driven.failed.data.add(idOf(1));
     driven.start();
     await driven.advance(SOON_MS);

@@ -20,8 +20,8 @@ function halfDone(): PlanState {
   return state;
 }
 
-describe('what a node has done of a step', () => {
-  it('is done after a pause', () => {
+describe("a node's progress in a step", () => {
+  it('survives a pause', () => {
     const state = new PlanState(PLAN, halfDone());
     expect(state.signal.aborted).toBe(false);
     expect(state.has('group')).toBe(true);
@@ -31,7 +31,7 @@ describe('what a node has done of a step', () => {
   it.each([
     ['another step', { ...PLAN, stepEpoch: 9 }],
     ['another plan', { ...PLAN, id: 9 }],
-  ])('is nothing of %s', (_, plan) => {
+  ])('does not carry over to %s', (_, plan) => {
     const state = new PlanState(plan, halfDone());
     expect(state.has('group')).toBe(false);
     expect(state.report(0, '')).toMatchObject({ ranges: 0, rangesDone: 0, movedBytes: 0 });

@@ -14,7 +14,7 @@ const nameOf = (nodeId: string | undefined): string =>
   state.members.find((member) => member.nodeId === nodeId)?.name ?? 'nobody';
 
 describe('the view of a plan', () => {
-  it('names who drives it: the first voter that is up', () => {
+  it('names the driver: the first voter that is up', () => {
     const driver = (stateOf: (name: string) => LivenessState): string | undefined =>
       plannedViews(state, {
         stateOf: (nodeId) => stateOf(nameOf(nodeId)),

@@ -16,11 +16,11 @@ const AUDIT = {
 } as const;
 const LEAVE = { action: 'leave', node: 'n3' } as const;
 
-/** Two nodes in one data centre and one in another; they say nothing. */
+/** Two nodes in one data centre and one in another. None of them sends reports. */
 let views: ViewsUnderTest;
-/** What others get decided right before the next entry of an order. */
+/** Concurrent changes that commit just before the request's next entry. */
 let meanwhile: MetadataChange[];
-/** The one that is down, when one is. */
+/** The node that is down, if any. */
 let down: NodeId | undefined;
 let admin: TopologyAdmin;
 
@@ -57,50 +57,50 @@ function order(change: TopologyChange, how: Partial<TopologyOrder> = {}): Promis
 async function refusal(change: TopologyChange, how?: Partial<TopologyOrder>): Promise<KvError> {
   const end: unknown = await order(change, how).catch((error: unknown) => error);
   if (end instanceof KvError) return end;
-  throw new Error('it was not refused', { cause: end });
+  throw new Error('the request was not rejected', { cause: end });
 }
 
-describe('an order that begins a plan', () => {
-  it('is refused when a namespace was made meanwhile that would lose all of its copies; it says what stays staged', async () => {
+describe('a request that starts a plan', () => {
+  it('is rejected, but stays staged, if a concurrently created namespace would lose all replicas', async () => {
     meanwhile.push({ kind: 'create-namespace', namespace: AUDIT });
     const { message, outcome, hints } = await refusal(LEAVE, { commit: true });
     expect(views.now.metadata.plan).toBeUndefined();
     expect(message).toBe(
-      'namespace audit would have no copy: no node is left where it is kept; it stays staged',
+      'namespace audit would have no replicas: no nodes remain in its data centres; the change is still staged',
     );
     expect(outcome).toBe('unknown');
     expect(hints).toEqual(['kv cluster plan']);
   });
 
-  it('does not advise to discard the newcomer that is to replace a node: its process would end', async () => {
+  it('does not advise discarding a replacement node, because its process would exit', async () => {
     const member = nodeOf(4);
     views.change({ kind: 'stage-join', member, tokens: [4096 * 9], replaces: undefined });
     meanwhile.push({ kind: 'create-namespace', namespace: AUDIT });
     down = idOf(3);
     const replace = { action: 'replace', node: 'n3', by: 'n4' } as const;
     const { message, hints } = await refusal(replace, { commit: true });
-    expect(message).toContain('it stays staged');
+    expect(message).toContain('the change is still staged');
     expect(hints).toEqual(['kv cluster plan', 'kv cluster commit']);
   });
 });
 
-describe('members that would all leave at once', () => {
+describe('a plan in which all members leave', () => {
   beforeEach(() => {
     const member = nodeOf(4);
     views.change({ kind: 'stage-join', member, tokens: [4096 * 9], replaces: undefined });
   });
 
-  it('are told to let the new nodes join first', async () => {
+  it('is rejected with advice to add the new nodes first', async () => {
     await order({ action: 'leave', node: 'n1' });
     await order({ action: 'leave', node: 'n2' });
     const { message, hints } = await refusal(LEAVE);
-    expect(message).toContain('let the new nodes join first, then let the old ones leave');
+    expect(message).toContain('add the new nodes first, then retire the old ones');
     expect(hints).toEqual(['kv cluster plan']);
     await order({ action: 'commit' });
     expect(views.now.metadata.plan?.changes).toHaveLength(3);
   });
 
-  it('do not begin to, though it was staged by several at the same moment', async () => {
+  it('does not start, even if it was staged by concurrent requests', async () => {
     await order({ action: 'leave', node: 'n1' });
     meanwhile.push({ kind: 'stage-leave', nodeId: idOf(2), isDead: false });
     await order(LEAVE);
@@ -109,14 +109,12 @@ describe('members that would all leave at once', () => {
   });
 });
 
-it('a node is not replaced beside vnodes that are handed on: one of them would have two owners', async () => {
+it('a node cannot be replaced while a rebalance is staged, because a vnode could get two owners', async () => {
   views = new ViewsUnderTest(fourNodes());
   const token = views.now.metadata.members[0]?.tokens[0] ?? 0;
   await order({ action: 'rebalance', moves: [{ token, to: 'n2' }] });
   views.change({ kind: 'stage-join', member: nodeOf(5), tokens: [4096], replaces: undefined });
   const { code, message } = await refusal({ action: 'replace', node: 'n1', by: 'n5' });
   expect(code).toBe('KV_PLAN_REFUSED');
-  expect(message).toBe(
-    'vnodes are staged to be handed on, maybe some of n1: discard that, and replace n1 first',
-  );
+  expect(message).toBe('a staged rebalance may move vnodes of n1: discard it and replace n1 first');
 });

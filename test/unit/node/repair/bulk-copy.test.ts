@@ -25,8 +25,8 @@ function expectEqual(): void {
   expect(replicas.contents()).toEqual([first, first, first]);
 }
 
-describe('who gains a range', () => {
-  it('is given all of it in order, and nobody lists a copy', async () => {
+describe('a replica that gains a range', () => {
+  it('receives it by an ordered scan, without listing records', async () => {
     for (let i = 0; i < 200; i++) await replicas.put(`k${i}`, { ms: 5, value: 'xyz' }, OLD);
     const done = await replicas.repair(MOVE);
     expectEqual();
@@ -36,7 +36,7 @@ describe('who gains a range', () => {
     expect(countOf('scan')).toBeLessThanOrEqual(3);
   });
 
-  it('is given it page by page', async () => {
+  it('receives it page by page', async () => {
     const value = 'x'.repeat(REPAIR_LIMITS.batchBytes / 4);
     for (let i = 0; i < 20; i++) await replicas.put(`k${i}`, { ms: 5, value }, OLD);
     await replicas.repair(MOVE);
@@ -45,7 +45,7 @@ describe('who gains a range', () => {
     expect(replicas.asked.filter((one) => one === '3 apply')).toHaveLength(countOf('scan'));
   });
 
-  it('is given small pages where little may be moved', async () => {
+  it('receives small pages when the rate limit is low', async () => {
     const value = 'x'.repeat(1000);
     for (let i = 0; i < 20; i++) await replicas.put(`k${i}`, { ms: 5, value }, OLD);
     replicas.pageBytes = 5_000;
@@ -54,7 +54,7 @@ describe('who gains a range', () => {
     expect(countOf('scan')).toBe(5);
   });
 
-  it('is given a range that goes over the end of the ring whole', async () => {
+  it('receives all of a range that wraps around the ring', async () => {
     const value = 'x'.repeat(REPAIR_LIMITS.batchBytes / 4);
     for (let i = 0; i < 20; i++) await replicas.put(`k${i}`, { ms: 5, value }, OLD);
     const half = SLOT_COUNT / 2;
@@ -64,11 +64,11 @@ describe('who gains a range', () => {
     ];
     await replicas.repair({ ...MOVE, runs });
     expectEqual();
-    // All is equal at the second look.
+    // The second comparison finds no difference.
     expect(countOf('hashes')).toBe(6);
   });
 
-  it('is given the rest of slots into which somebody wrote meanwhile, and keeps what is newer', async () => {
+  it('receives the rest of slots with concurrent writes, and keeps the newer records', async () => {
     for (let i = 0; i < 50; i++) await replicas.put(`{t}${i}`, { ms: 5 }, OLD);
     await replicas.put('{t}7', { ms: 6 }, [0, 1, 2]);
     await replicas.put('{t}8', { ms: 6 }, [2]);
@@ -78,7 +78,7 @@ describe('who gains a range', () => {
     expect(countOf('fetch')).toBe(1);
   });
 
-  it('gets the newest, whatever the one that was read lacked or had of old', async () => {
+  it('gets the newest records even if the source is stale or incomplete', async () => {
     for (let i = 0; i < 20; i++) await replicas.put(`same${i}`, { ms: 5 }, OLD);
     await replicas.put('a', { ms: 5 }, [0]);
     await replicas.put('b', { ms: 5 }, [1]);
@@ -91,7 +91,7 @@ describe('who gains a range', () => {
     expect(replicas.contents()[2]).toContain('a=v5 b=v5 c=v6 d=x7');
   });
 
-  it('waits for what could not be read where it came from', async () => {
+  it('waits for corrupt records on the source to be healed', async () => {
     for (let i = 0; i < 5; i++) await replicas.put(`{t}${i}`, { ms: 5 }, OLD);
     for (const replica of OLD) replicas.rot(`{t}${replica}`, replica);
     const { clock } = replicas.stores[0]!;
@@ -104,13 +104,13 @@ describe('who gains a range', () => {
     expect(replicas.contents()[2]).toBe('{t}0=v5 {t}1=v5 {t}2=v5 {t}3=v5 {t}4=v5');
   });
 
-  it('has not got a range of which a copy can be read nowhere', async () => {
+  it('does not complete the move if a record is unreadable on every replica', async () => {
     await replicas.put('a', { ms: 5 }, [0]);
     replicas.rot('a', 0);
     await expect(replicas.repair({ ...MOVE, isWhole: false })).rejects.toThrow('cannot be read');
   });
 
-  it('is not given tombstones that everybody else may drop', async () => {
+  it('does not receive tombstones that all other replicas may purge', async () => {
     await replicas.put('a', { ms: 5 }, OLD);
     await replicas.bury('b', 6, OLD);
     await replicas.raiseFloor(10, OLD);
@@ -118,7 +118,7 @@ describe('who gains a range', () => {
     expect(replicas.contents()[2]).toBe('a=v5');
   });
 
-  it('is given it once, though tombstones of the others make the slots differ', async () => {
+  it('receives it only once, although tombstones on the others make the slots differ', async () => {
     for (let i = 0; i < 20; i++) {
       await replicas.put(`{t${i}}a`, { ms: 5 }, OLD);
       await replicas.bury(`{t${i}}b`, 6, OLD);
@@ -127,7 +127,7 @@ describe('who gains a range', () => {
     expect(await replicas.repair(MOVE)).toMatchObject({ sent: 20 });
   });
 
-  it('goes on where a move was cancelled', async () => {
+  it('resumes where a cancelled move stopped', async () => {
     const value = 'x'.repeat(REPAIR_LIMITS.batchBytes / 4);
     for (let i = 0; i < 20; i++) await replicas.put(`k${i}`, { ms: 5, value }, OLD);
     let checks = 0;
@@ -145,22 +145,22 @@ describe('who gains a range', () => {
   });
 });
 
-describe('who has lost a range', () => {
+describe('a replica that lost a range', () => {
   beforeEach(() => {
     replicas.lost = [2];
   });
 
-  it('is given all of it in order, and nobody lists a copy', async () => {
+  it('receives it by an ordered scan, without listing records', async () => {
     for (let i = 0; i < 200; i++) await replicas.put(`k${i}`, { ms: 5, value: 'xyz' }, OLD);
     expect(await replicas.repair()).toMatchObject({ sent: 200, dropped: 0 });
     expectEqual();
     expect([countOf('list'), countOf('sums'), countOf('fetch')]).toEqual([0, 0, 0]);
-    // The driver reads what it holds itself.
+    // The driver scans its own store.
     expect(replicas.asked).toContain('1 scan');
     expect(replicas.asked).not.toContain('2 scan');
   });
 
-  it('does not keep what was deleted, though the one that was read still has it', async () => {
+  it('does not keep a deleted record, although the source still has it', async () => {
     await replicas.put('a', { ms: 5 }, [0]);
     await replicas.put('b', { ms: 5 }, OLD);
     await replicas.raiseFloor(10, [1]);
@@ -169,12 +169,12 @@ describe('who has lost a range', () => {
   });
 });
 
-describe('who is read', () => {
+describe('a bulk copy', () => {
   beforeEach(async () => {
     for (let i = 0; i < 20; i++) await replicas.put(`k${i}`, { ms: 5 }, OLD);
   });
 
-  it('is in the own data centre when somebody there has the range', async () => {
+  it('reads from the local data centre if a replica there has the range', async () => {
     replicas.distances = ['far', 'near', 'here'];
     await replicas.repair(MOVE);
     expect(replicas.asked).toContain('2 scan');
@@ -182,7 +182,7 @@ describe('who is read', () => {
     expect(replicas.asked).not.toContain('3 scan');
   });
 
-  it('is nobody when all others are of a release without scans: then copies are listed', async () => {
+  it('falls back to listing records if no source supports scans', async () => {
     replicas.distances = [undefined, undefined, 'here'];
     await replicas.repair(MOVE);
     expectEqual();
@@ -190,7 +190,7 @@ describe('who is read', () => {
     expect(countOf('list')).toBeGreaterThan(0);
   });
 
-  it('is nobody in a repair that moves nothing', async () => {
+  it('is not used in a repair that moves no range', async () => {
     await replicas.repair();
     expectEqual();
     expect(countOf('scan')).toBe(0);

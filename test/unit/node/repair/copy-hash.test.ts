@@ -14,11 +14,11 @@ function hashed(
   return `${hi} ${lo}`;
 }
 
-it('the hash of a copy is the same for the same copy', () => {
+it('a record hash is deterministic', () => {
   expect(hashed()).toBe(hashed());
 });
 
-it('the hash of a copy tells apart whatever a list would, and seeds', () => {
+it('a record hash depends on the seed and on every field that a listing shows', () => {
   const others = [
     hashed({ checksum: 10 }),
     hashed({ tombstone: true }),

@@ -2,13 +2,13 @@ import { expect, it } from 'vitest';
 import { REPAIR_LIMITS } from '../../../../src/node/repair/repair-limits.js';
 import { RepairingNode } from './repairing-node.js';
 
-it('forgets the marks of namespaces that were dropped, and has the others repaired', async () => {
+it('clears the dirty slots of dropped namespaces, and repairs the others', async () => {
   const node = await RepairingNode.open(2);
   const { marks, under } = node;
   const [first, orders] = [node.create('first'), node.create('orders')];
   const unheard = node.metadata.epoch + 10;
   node.change({ kind: 'drop-namespace', id: first });
-  // More than one look asks about.
+  // More slots than one pass handles.
   for (let slot = 0; slot < 2 * REPAIR_LIMITS.marksAtOnce + 1; slot++)
     marks.owe({ namespace: first, slot });
   marks.owe({ namespace: orders, slot: 7 });
@@ -25,5 +25,5 @@ it('forgets the marks of namespaces that were dropped, and has the others repair
   node.cycle.start();
   await under.scheduler.until(() => !marks.has({ namespace: orders, slot: 7 }), 60_000);
   expect(marks.from(0, 10)).toEqual([{ namespace: unheard, slot: 7 }]);
-  expect(node.told[0]).toBe('2 slots of the ring marked for repair: hints were not kept');
+  expect(node.told[0]).toBe('2 slots marked for repair: hints were dropped');
 });

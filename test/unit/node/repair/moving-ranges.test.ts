@@ -22,12 +22,12 @@ beforeEach(async () => {
   replicas.view = clusterViewOf(changes.reduce((before, change) => after(before, change), state));
 });
 
-describe('a repair of ranges that move', () => {
+describe('a repair of moving ranges', () => {
   it.each([
-    ['whose driver knows it', true],
-    ['whose driver does not', false],
-  ])('%s, purges nothing and lifts no floor', async (_, isMoving) => {
-    // The tombstone of a is gone on the third one.
+    ['knows of the move', true],
+    ['does not know of the move', false],
+  ])('purges nothing and raises no watermark if its driver %s', async (_, isMoving) => {
+    // The third replica has already purged the tombstone of `a`.
     await replicas.bury('a', 5, [0, 1]);
     await replicas.raiseFloor(10, ALL);
     await replicas.put('b', { ms: 20 }, [0]);
@@ -37,19 +37,19 @@ describe('a repair of ranges that move', () => {
     for (const replica of ALL) expect(replicas.watermarkOf('a', replica)).toBe(10);
   });
 
-  it('asks nobody to purge', async () => {
+  it('sends no purge request', async () => {
     await replicas.raiseFloor(10, ALL);
     await replicas.repair({ isMoving: true });
     expect(replicas.asked.filter((question) => question.includes('settle'))).toEqual([]);
   });
 
-  it('leaves with all of them when they were equal', async () => {
+  it('records the repair time on all replicas', async () => {
     await replicas.repair({ floorMs: 50, isMoving: true });
     const run = { from: 0, to: SLOT_COUNT };
     for (const times of replicas.times) expect(times.oldest(1, [run])).toBeGreaterThan(999_000);
   });
 
-  it('brings an old value to one who has no floor', async () => {
+  it('sends an old value to a replica with no watermark', async () => {
     await replicas.put('a', { ms: 5 }, [0, 1]);
     await replicas.raiseFloor(10, [0, 1]);
     await replicas.repair({ isMoving: true });

@@ -13,7 +13,7 @@ beforeEach(async () => {
   replicas = await ThreeReplicas.open();
 });
 
-/** Copies of one slot, spread over its tokens as hashed keys are. */
+/** Fills one slot with records, spread over its tokens like hashed keys. */
 async function fillSlot(where: readonly number[] = ALL): Promise<void> {
   for (let i = 0; i < COPIES; i++) await replicas.put(keyAt(i), { ms: 5 }, where);
 }
@@ -28,34 +28,34 @@ function expectEqual(): string {
   return first ?? '';
 }
 
-describe('a slot that differs in few copies', () => {
-  it('is listed where it differs, and nowhere else', async () => {
+describe('a slot that differs in a few records', () => {
+  it('is listed only in the parts that differ', async () => {
     await fillSlot();
     await replicas.put(keyAt(3), { ms: 6 }, [0]);
     await replicas.put(keyAt(120), { ms: 6 }, [1]);
     expect(await replicas.repair()).toMatchObject({ differing: 1, sent: 4, dropped: 0 });
     expectEqual();
-    // Two copies, and the few that share their parts, of three replicas.
+    // Three replicas list the two records and the few others in the same parts.
     expect(replicas.listed).toBeGreaterThanOrEqual(6);
     expect(replicas.listed).toBeLessThan(60);
     expect(replicas.asked.filter((one) => one === '3 list')).toHaveLength(1);
   });
 
-  it('is summed together with others, in one question', async () => {
+  it('is summed with other slots in one request', async () => {
     for (let i = 0; i < 50; i++) await replicas.put(`k${i}`, { ms: 5 }, [i % 3]);
     expect(await replicas.repair()).toMatchObject({ differing: 50, sent: 100 });
     expectEqual();
     expect(replicas.asked.filter((one) => one === '2 sums')).toHaveLength(1);
   });
 
-  it('is summed in several questions when there are many', async () => {
+  it('is summed in several requests when many slots differ', async () => {
     const slots = REPAIR_LIMITS.sumSlots * 2 + 1;
     for (let i = 0; i < slots; i++) await replicas.put(`k${i}`, { ms: 5 }, [i % 3]);
     expect(await replicas.repair()).toMatchObject({ differing: slots, sent: 2 * slots });
     expect(replicas.asked.filter((one) => one === '2 sums')).toHaveLength(3);
   });
 
-  it('is summed under another seed in each question: what collides once does not for ever', async () => {
+  it('is summed with a new seed in each request, so that a collision does not persist', async () => {
     const seeds = new Set<string>();
     replicas.before = async (_, question) => {
       if (question.kind === 'sums') seeds.add(JSON.stringify(question.seed));
@@ -67,7 +67,7 @@ describe('a slot that differs in few copies', () => {
     expect(seeds.size).toBe(3);
   });
 
-  it('is not listed when nothing differs any more', async () => {
+  it('is not listed if the difference has disappeared', async () => {
     await fillSlot();
     await replicas.put(keyAt(3), { ms: 6 }, [0]);
     replicas.before = async (_, { kind }) => {
@@ -77,13 +77,13 @@ describe('a slot that differs in few copies', () => {
     expect(replicas.listed).toBe(0);
   });
 
-  it('brings every copy to a replica that has none', async () => {
+  it('is sent in full to a replica that has none of it', async () => {
     await fillSlot([0, 1]);
     expect(await replicas.repair()).toMatchObject({ differing: 1, sent: COPIES });
     expectEqual();
   });
 
-  it('is listed page by page over all its parts that differ', async () => {
+  it('is listed page by page across all differing parts', async () => {
     await fillSlot();
     const many = Math.floor(REPAIR_LIMITS.listKeys * 0.7);
     for (let i = 0; i < many; i++) {
@@ -96,7 +96,7 @@ describe('a slot that differs in few copies', () => {
     expect(replicas.listed).toBeLessThan(2 * many + 6 * COPIES);
   });
 
-  it('shows a copy that cannot be read as another one than the others have, and its slot falls to floor 0', async () => {
+  it('treats an unreadable record as a difference, and has its watermark reset on that replica', async () => {
     await fillSlot();
     replicas.heal = (replica, dataKey) => replicas.healFrom(0, replica, dataKey);
     await replicas.raiseFloor(10, ALL);
@@ -108,19 +108,19 @@ describe('a slot that differs in few copies', () => {
   });
 });
 
-it('a copy that no replica can read makes its slot fall to floor 0 on all, listed or not', async () => {
+it("a record that no replica can read resets its slot's watermark on all of them", async () => {
   await fillSlot();
   await replicas.raiseFloor(10, ALL);
   for (const replica of ALL) replicas.rot(keyAt(3), replica);
   await replicas.put(keyAt(120), { ms: 11 }, [0]);
-  await expect(replicas.repair()).rejects.toThrow('3 copies cannot be read');
-  // The part of the copy is listed four times, by all three, before the repair gives up.
+  await expect(replicas.repair()).rejects.toThrow('3 records cannot be read');
+  // All three replicas list the record's part four times before the repair gives up.
   expect(replicas.listed).toBeLessThan(150);
   expect(ALL.map((i) => replicas.watermarkOf(keyAt(3), i))).toEqual([0, 0, 0]);
 });
 
-describe('a slot with more copies than one question may take', () => {
-  it('is listed whole, and those after it are summed', async () => {
+describe('a slot that a partner cannot sum', () => {
+  it('is listed in full, and later slots are still summed', async () => {
     await fillSlot();
     await replicas.put(keyAt(3), { ms: 6 }, [0]);
     await replicas.put('a', { ms: 5 }, [1]);
@@ -137,19 +137,19 @@ describe('a slot with more copies than one question may take', () => {
     expect(replicas.asked.filter((one) => one === '1 sums')).toHaveLength(2);
   });
 
-  it('or of a partner that sums nothing, is no reason to ask for ever', async () => {
+  it('fails the repair instead of looping if the reply has no slots', async () => {
     await replicas.put('a', { ms: 5 }, [0]);
     const ask = async (question: RepairQuestion): Promise<RepairReply> =>
       question.kind === 'sums'
         ? { kind: 'sums', slots: [] }
         : await replicas.partner(1).ask(question);
     const partners = [replicas.partner(0), { name: 'n2', ask }];
-    await expect(replicas.repair({ partners })).rejects.toThrow('n2 sums no slot');
+    await expect(replicas.repair({ partners })).rejects.toThrow('n2 sent no slot sums');
   });
 });
 
-describe('a replica of a release that does not know sums', () => {
-  it('is asked for them once, and then for lists of whole slots', async () => {
+describe('a replica on a release without sums', () => {
+  it('gets one request for sums, then requests to list whole slots', async () => {
     await fillSlot();
     for (let i = 0; i < REPAIR_LIMITS.sumSlots * 2; i++)
       await replicas.put(`k${i}`, { ms: 5 }, [0]);
@@ -162,7 +162,7 @@ describe('a replica of a release that does not know sums', () => {
     expect(replicas.listed).toBeGreaterThan(3 * COPIES);
   });
 
-  it('costs nobody a copy when it takes the place of another one between sums and lists', async () => {
+  it('causes no data loss if it replaces a newer one between summing and listing', async () => {
     await fillSlot();
     await replicas.raiseFloor(10, [0, 2]);
     await replicas.put(keyAt(3), { ms: 11 }, [0]);

@@ -18,15 +18,15 @@ function purging(signal: AbortSignal, after?: Uint8Array): Promise<PurgeEnd> {
   return purgeOf(under.store, under.clock, signal)(1, { floors: [ALL], after });
 }
 
-describe('the purge of a repair', () => {
-  it('says how many tombstones it has removed', async () => {
+describe('a tombstone purge during repair', () => {
+  it('reports how many tombstones it removed', async () => {
     const live = new AbortController().signal;
     const end = await under.scheduler.settle(purging(live), 600_000);
     expect(end).toEqual({ dropped: KEYS.length, until: undefined });
     expect(await under.textOf('k1')).toBe('(missing)');
   });
 
-  it('ends in time for the answer when there is much to do, and goes on where it has ended', async () => {
+  it('stops before the request deadline, and resumes where it stopped', async () => {
     const live = new AbortController().signal;
     const swap = under.store.swap.bind(under.store);
     under.store.swap = (change, done) => {
@@ -46,7 +46,7 @@ describe('the purge of a repair', () => {
     expect(await under.textOf('k599')).toBe('(missing)');
   });
 
-  it('that was stopped before its end is not done: it fails', async () => {
+  it('fails if it is aborted', async () => {
     const stop = new AbortController();
     const ended = expect(purging(stop.signal)).rejects.toMatchObject({ code: 'KV_NOT_READY' });
     await under.scheduler.advance(1);

@@ -17,7 +17,7 @@ beforeEach(async () => {
 });
 
 describe('a repair of equal replicas', () => {
-  it('asks for hashes once, reads nothing, and leaves the time with all owners', async () => {
+  it('requests hashes once, reads no records and stores the repair time on all owners', async () => {
     for (let i = 0; i < 50; i++) await replicas.put(`k${i}`, { ms: 5 }, ALL);
     expect(await replicas.repair()).toEqual({ differing: 0, sent: 0, sentBytes: 0, dropped: 0 });
     expect(replicas.asked.sort()).toEqual(
@@ -29,7 +29,7 @@ describe('a repair of equal replicas', () => {
 });
 
 describe('a repair of replicas that differ', () => {
-  it('leaves all of them with the newest of each key, both ways', async () => {
+  it('leaves the newest version of each key on all of them', async () => {
     await replicas.put('a', { ms: 5 }, [0]);
     await replicas.put('b', { ms: 5 }, ALL);
     await replicas.put('b', { ms: 6 }, [1]);
@@ -45,7 +45,7 @@ describe('a repair of replicas that differ', () => {
     expect(await replicas.repair()).toMatchObject({ differing: 0, sent: 0 });
   });
 
-  it('works on some slots at once, and not on more than its limit', async () => {
+  it('works on several slots concurrently, up to its limit', async () => {
     for (let i = 0; i < 100; i++) await replicas.put(`k${i}`, { ms: 5 }, [0]);
     let [listing, most] = [0, 0];
     const { clock } = replicas.stores[0]!;
@@ -62,7 +62,7 @@ describe('a repair of replicas that differ', () => {
     expect(replicas.contents()).toEqual([first, first, first]);
   });
 
-  it('reads few records before those that were read may be moved', async () => {
+  it('limits how far fetches run ahead of the throttle', async () => {
     for (let i = 0; i < 100; i++) await replicas.put(`k${i}`, { ms: 5 }, [i % 3]);
     const { clock } = replicas.stores[0]!;
     let [unpaid, most, paying, mostPaying] = [0, 0, 0, 0];
@@ -82,7 +82,7 @@ describe('a repair of replicas that differ', () => {
     expect(mostPaying).toBe(1);
   });
 
-  it('ends in all slots when it fails in one', async () => {
+  it('stops in all slots when one fails', async () => {
     for (let i = 0; i < 100; i++) await replicas.put(`k${i}`, { ms: 5 }, [0]);
     const { clock } = replicas.stores[0]!;
     let fetches = 0;
@@ -93,11 +93,11 @@ describe('a repair of replicas that differ', () => {
       if (place === 3) throw new KvError('KV_UNREACHABLE', 'n1 is away');
     };
     await expect(replicas.repair()).rejects.toThrow('n1 is away');
-    // Few of the others had begun before it was known.
+    // Only a few other fetches started before the failure.
     expect(fetches).toBeLessThanOrEqual(3 + REPAIR_LIMITS.fetches);
   });
 
-  it('says while it works how much it has done', async () => {
+  it('reports progress as it runs', async () => {
     for (let i = 0; i < 5; i++) await replicas.put(`k${i}`, { ms: 5 }, [i % 3]);
     const result = await replicas.repair();
     expect(replicas.told.length).toBeGreaterThanOrEqual(10);
@@ -107,7 +107,7 @@ describe('a repair of replicas that differ', () => {
     expect(sent).toEqual([...sent].sort((a, b) => a - b));
   });
 
-  it('moves little more than what differs', async () => {
+  it('sends little more than the differing records', async () => {
     const value = 'x'.repeat(1000);
     for (let i = 0; i < 200; i++) await replicas.put(`k${i}`, { ms: 5, value }, ALL);
     for (let i = 0; i < 5; i++) await replicas.put(`k${i}`, { ms: 6, value }, [0]);
@@ -116,16 +116,16 @@ describe('a repair of replicas that differ', () => {
     expect(sentBytes).toBeLessThan(5 * 2 * 1100);
   });
 
-  it('is throttled by what it moves, not more', async () => {
+  it('charges the throttle only once for each record it moves', async () => {
     const value = 'x'.repeat(REPAIR_LIMITS.batchBytes / 8);
     for (let i = 0; i < 40; i++) await replicas.put(`{t}${i}`, { ms: 5, value }, [0]);
     const { sentBytes } = await replicas.repair();
-    // Two replicas lack what one is asked for.
+    // Each record is fetched once and sent to two replicas.
     expect(replicas.paced).toBeGreaterThan(40 * value.length);
     expect(replicas.paced).toBe(sentBytes / 2);
   });
 
-  it('looks again after a write deadline: what has become equal meanwhile is not listed', async () => {
+  it('rechecks after the write deadline, and skips slots that have converged', async () => {
     await replicas.put('a', { ms: 5 }, [0]);
     await replicas.put('b', { ms: 5 }, [0]);
     const { clock } = replicas.stores[0]!;
@@ -140,7 +140,7 @@ describe('a repair of replicas that differ', () => {
     );
   });
 
-  it('goes through a slot with more copies than one list, and more bytes than one message', async () => {
+  it('handles a slot with more records than one list and more bytes than one message', async () => {
     const inOneSlot = (i: number): string => `{tag}${String(i).padStart(5, '0')}`;
     const many = REPAIR_LIMITS.listKeys + 100;
     for (let i = 0; i < many; i++)
@@ -153,7 +153,7 @@ describe('a repair of replicas that differ', () => {
     expect(first?.split(' ')).toHaveLength(many + 3);
   });
 
-  it('has a copy healed that cannot be read, where a list meets it, and waits for that', async () => {
+  it('requests healing of an unreadable record that it lists, and waits for it', async () => {
     await replicas.put('{t}a', { ms: 5 }, ALL);
     await replicas.put('{t}b', { ms: 5 }, [0]);
     replicas.rot('{t}a', 1);
@@ -162,45 +162,45 @@ describe('a repair of replicas that differ', () => {
     expect(replicas.contents()[1]).toBe('{t}a=v5 {t}b=v5');
   });
 
-  it('puts nothing in the place of a copy that cannot be read, which may hide something newer', async () => {
+  it('does not overwrite an unreadable record, which may be the newest version', async () => {
     await replicas.put('{t}a', { ms: 4 }, [0, 2]);
     await replicas.put('{t}a', { ms: 5 }, [1]);
     await replicas.put('{t}b', { ms: 5 }, [0]);
     replicas.rot('{t}a', 1);
-    await expect(replicas.repair({ floorMs: 3 })).rejects.toThrow('a copy cannot be read');
-    // All else is done; but nobody is told that the owners are equal.
+    await expect(replicas.repair({ floorMs: 3 })).rejects.toThrow('a record cannot be read');
+    // Everything else is repaired, but the range is not recorded as in sync.
     const whole = '{t}a=v4 {t}b=v5';
     expect(replicas.contents()).toEqual([whole, '{t}a=corrupt {t}b=v5', whole]);
     expect(ALL.map((i) => replicas.watermarkOf('{t}a', i))).toEqual([0, 0, 0]);
   });
 
-  it('does not call a range equal of which only a copy that cannot be read holds a key', async () => {
+  it("fails if a key's only record is unreadable", async () => {
     await replicas.put('{t}a', { ms: 5 }, [1]);
     replicas.rot('{t}a', 1);
-    await expect(replicas.repair({ isWhole: false })).rejects.toThrow('a copy cannot be read');
+    await expect(replicas.repair({ isWhole: false })).rejects.toThrow('a record cannot be read');
   });
 
-  it('nor when the hashes there were computed anew without being able to read it', async () => {
+  it("fails if a key's only record is unreadable, even after the hashes were recomputed", async () => {
     await replicas.put('{t}a', { ms: 5 }, [1]);
     replicas.rot('{t}a', 1);
     const { grid, scheduler } = replicas.stores[1]!;
     grid.recompute([pageIdOf(1, replicas.leafOf('{t}a'))]);
     await scheduler.until(() => grid.isComplete(), 60_000);
-    await expect(replicas.repair({ isWhole: false })).rejects.toThrow('a copy cannot be read');
+    await expect(replicas.repair({ isWhole: false })).rejects.toThrow('a record cannot be read');
   });
 
-  it('refuses a record for a copy that has become unreadable since it was listed', async () => {
+  it('does not overwrite a record that became unreadable after it was listed', async () => {
     await replicas.put('{t}a', { ms: 4 }, [0]);
     await replicas.put('{t}a', { ms: 3 }, [1, 2]);
     replicas.before = async (replica, { kind }) => {
       if (kind === 'apply' && replica === 1) replicas.rot('{t}a', 1);
     };
-    await expect(replicas.repair()).rejects.toThrow('cannot be read');
+    await expect(replicas.repair()).rejects.toThrow('the stored record is unreadable');
     expect(replicas.contents()[1]).toBe('{t}a=corrupt');
     expect(replicas.healing).toHaveLength(1);
   });
 
-  it('ends between two slots when it is told to', async () => {
+  it('stops between slots when cancelled', async () => {
     for (let i = 0; i < 20; i++) await replicas.put(`k${i}`, { ms: 5 }, [0]);
     let checks = 0;
     replicas.checkpoint = () => {
@@ -216,7 +216,7 @@ describe('a repair of replicas that differ', () => {
   });
 });
 
-describe('the floor', () => {
+describe('the purge watermark', () => {
   it('rises on all owners when all took part, and only then', async () => {
     await replicas.put('a', { ms: 5 }, [0]);
     await replicas.repair({ isWhole: false, floorMs: 100 });
@@ -225,22 +225,22 @@ describe('the floor', () => {
     expect(ALL.map((i) => replicas.watermarkOf('a', i))).toEqual([100, 100, 100]);
   });
 
-  it('does not rise when a partner has started again since the repair began', async () => {
+  it('does not rise on a partner that restarted during the repair', async () => {
     replicas.before = async (replica, { kind }) => {
       if (kind === 'complete' && replica === 2) replicas.boots = [1, 1, 2];
     };
-    await expect(replicas.repair({ floorMs: 100 })).rejects.toThrow('started again');
+    await expect(replicas.repair({ floorMs: 100 })).rejects.toThrow('restarted during the repair');
     expect(replicas.watermarkOf('a', 2)).toBe(0);
   });
 
-  it('rises on no owner beyond what is old by its own clock, nor by a clock that was not compared', async () => {
+  it("is capped by each owner's own clock, and does not rise on an unverified clock", async () => {
     const oldMs = forgottenAgeMs(DEFAULT_SETTINGS);
     replicas.clocksMs = [oldMs + 100, oldMs + 40, undefined];
     await replicas.repair({ floorMs: 90 });
     expect(ALL.map((i) => replicas.watermarkOf('a', i))).toEqual([90, 40, 0]);
   });
 
-  it('does not rise when anything could not be asked', async () => {
+  it('does not rise if any request failed', async () => {
     await replicas.put('a', { ms: 5 }, [0]);
     replicas.before = async (replica, { kind }) => {
       if (kind === 'apply' && replica === 2) throw new KvError('KV_UNREACHABLE', 'gone');
@@ -249,7 +249,7 @@ describe('the floor', () => {
     expect(ALL.map((i) => replicas.watermarkOf('a', i))).toEqual([0, 0, 0]);
   });
 
-  it('lets tombstones go, and a replica that comes back with what they buried brings nothing back', async () => {
+  it('allows tombstones to be purged without a returning replica resurrecting their values', async () => {
     await replicas.put('a', { ms: 5 }, ALL);
     await replicas.put('b', { ms: 5 }, ALL);
     await replicas.bury('a', 6, ALL);
@@ -266,7 +266,7 @@ describe('the floor', () => {
     expect(replicas.contents()[0]).toBe('b=v5');
   });
 
-  it('does not hide what a complete replica has lost: it gets it back', async () => {
+  it('does not stop a complete replica from recovering a record that it lost', async () => {
     await replicas.put('{t}a', { ms: 5 }, ALL);
     await replicas.repair({ floorMs: 10 });
     await replicas.lose('{t}a', 2);
@@ -274,7 +274,7 @@ describe('the floor', () => {
     expect(replicas.contents()).toEqual(['{t}a=v5', '{t}a=v5', '{t}a=v5']);
   });
 
-  it('of others does not take the tombstone of an owner whose own is lower: what comes late is no news there', async () => {
+  it('of other owners does not purge a tombstone on an owner with a lower one, so late writes stay deleted', async () => {
     await replicas.bury('a', 6, ALL);
     await replicas.raiseFloor(10, [0, 1]);
     await replicas.repair({ isWhole: false });
@@ -286,7 +286,7 @@ describe('the floor', () => {
     expect(replicas.contents()).toEqual(['', '', '']);
   });
 
-  it('of one owner lets nobody else drop a tombstone in another slot', async () => {
+  it('of one slot does not let other owners purge a tombstone in another slot', async () => {
     await replicas.put('a', { ms: 5 }, [0]);
     await replicas.bury('b', 6, [1]);
     const run = { from: replicas.leafOf('a'), to: replicas.leafOf('a') + 1 };

@@ -7,7 +7,7 @@ import { Scheduler } from '../../../../src/sim/scheduler.js';
 import { SimProcess } from '../../../../src/sim/sim-process.js';
 import { after, clusterOfSize, idOf, nodeOf } from '../../core/metadata/states.js';
 
-it('the last living copy answers reads while an empty node takes the place of the dead one', () => {
+it('the last live replica serves reads while an empty node replaces the dead one', () => {
   const before = after(clusterOfSize(2), { kind: 'open' });
   const replaces = idOf(2);
   const tokens = before.members.find(({ nodeId }) => nodeId === replaces)?.tokens ?? [];

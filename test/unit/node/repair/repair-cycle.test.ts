@@ -5,7 +5,7 @@ import { CYCLE_MS, RepairingNode } from './repairing-node.js';
 const DEFAULT = 1;
 const MINUTE_MS = 60_000;
 
-/** From now on another node fails whatever it is asked about these namespaces. */
+/** Makes the other nodes fail every request for these namespaces. */
 function fail(node: RepairingNode, ...namespaces: readonly number[]): void {
   node.before = ({ namespace }) => {
     if (namespaces.includes(namespace)) throw new KvError('KV_STORE_FAILED', 'the disk is broken');
@@ -16,8 +16,8 @@ function failures({ under }: RepairingNode): number {
   return under.metrics.value('kv_node_repair_failures_total');
 }
 
-describe('the cycle of repairs', () => {
-  it('takes up a namespace that is created while it runs, and lets go of one that is dropped', async () => {
+describe('the repair cycle', () => {
+  it('picks up a new namespace and stops repairing a dropped one', async () => {
     const node = await RepairingNode.open(2);
     node.cycle.start();
     await node.under.scheduler.advance(MINUTE_MS);
@@ -34,7 +34,7 @@ describe('the cycle of repairs', () => {
     expect(node.completed(DEFAULT)).toBeGreaterThanOrEqual(3);
   });
 
-  it('goes over ranges with one copy once in a cycle, and forgets deletes there too', async () => {
+  it('visits single-replica ranges once per cycle, and purges their tombstones', async () => {
     const node = await RepairingNode.open(1);
     const orders = node.create('orders');
     await node.under.apply({ key: 'k', ms: 5, tombstone: true });
@@ -48,7 +48,7 @@ describe('the cycle of repairs', () => {
     expect(await node.under.textOf('k')).toBe('(missing)');
   });
 
-  it('forgets nothing by a clock that was never compared with another one', async () => {
+  it('purges nothing until the clock has been compared with a peer', async () => {
     const node = await RepairingNode.open(1);
     node.isCompared = false;
     await node.under.apply({ key: 'k', ms: 5, tombstone: true });
@@ -62,9 +62,9 @@ describe('the cycle of repairs', () => {
     expect(await node.under.textOf('k')).toBe('(missing)');
   });
 
-  it('goes on with the others when some fail from the beginning', async () => {
+  it('continues with other namespaces when some fail from the start', async () => {
     const node = await RepairingNode.open(2);
-    // So many that one of them could be tried again at every look.
+    // Enough failing namespaces that a retry could be due at every check.
     fail(node, ...['a', 'b', 'c', 'd', 'e', 'f', 'g'].map((name) => node.create(name)));
     node.cycle.start();
     await node.under.scheduler.advance(4 * CYCLE_MS);
@@ -72,7 +72,7 @@ describe('the cycle of repairs', () => {
     expect(node.completed(DEFAULT)).toBeGreaterThanOrEqual(4);
   });
 
-  it('has a turn for each while another node keeps coming and going, also for one that has failed', async () => {
+  it('reaches every namespace, including one that failed, while a peer is flapping', async () => {
     const node = await RepairingNode.open(2);
     const [orders, users] = [node.create('orders'), node.create('users')];
     fail(node, users);
@@ -80,14 +80,14 @@ describe('the cycle of repairs', () => {
     await node.under.scheduler.advance(0.49 * CYCLE_MS);
     fail(node);
     node.upMs = 0;
-    // Until the one that has failed is due.
+    // Advance until the failed namespace is due.
     await node.under.scheduler.advance(0.02 * CYCLE_MS);
     expect(node.completed(DEFAULT)).toBeGreaterThan(5);
     expect(node.completed(orders)).toBeGreaterThan(5);
     expect(node.completed(users)).toBeGreaterThan(0);
   });
 
-  it('goes on with the others when one begins to fail, and with that one when it can', async () => {
+  it('continues when one namespace starts failing, and repairs it once it recovers', async () => {
     const node = await RepairingNode.open(2);
     const orders = node.create('orders');
     node.cycle.start();

@@ -19,8 +19,8 @@ function groupsOf(node: number, nodes: number): readonly RepairGroup[] {
   );
 }
 
-describe('groups of ranges', () => {
-  it('are all slots that a node owns, each once, by their owners', () => {
+describe('range groups', () => {
+  it("cover each of a node's slots once, grouped by owner set", () => {
     const nodes = 5;
     const all = Array.from({ length: nodes }, (_, i) => groupsOf(i + 1, nodes)).flat();
     const slots = all.reduce((sum, { runs }) => sum + leavesIn(runs), 0);
@@ -40,7 +40,7 @@ describe('groups of ranges', () => {
   });
 });
 
-describe.each(['leaves', 'joins'] as const)('groups of ranges while a node %s', (what) => {
+describe.each(['leaves', 'joins'] as const)('range groups while a node %s', (what) => {
   const before = after(clusterOfSize(5), { kind: 'open' });
   const mover = what === 'leaves' ? idOf(5) : idOf(6);
   const staged: MetadataChange =
@@ -49,12 +49,12 @@ describe.each(['leaves', 'joins'] as const)('groups of ranges while a node %s', 
       : {
           kind: 'stage-join',
           member: nodeOf(6),
-          // Both cut the range that goes over the end of the ring.
+          // Both tokens split the range that wraps around the ring.
           tokens: [0, 4096 * 500_000],
           replaces: undefined,
         };
 
-  /** The view when the plan has come so far. */
+  /** Returns the view at the given step of the plan. */
   function viewIn(to: 'prepare' | 'write-both' | 'read-new' | 'done'): ClusterView {
     const plan = before.epoch + 2;
     const steps = ['write-both', 'read-new', 'done'] as const;
@@ -72,18 +72,18 @@ describe.each(['leaves', 'joins'] as const)('groups of ranges while a node %s', 
     return view.metadata.namespaces.flatMap((namespace) => repairGroups(view, namespace, {}));
   }
 
-  it('are the same as without one while it is only prepared', () => {
+  it('are unchanged in the prepare step', () => {
     const usual = JSON.stringify(allIn(clusterViewOf(before)));
     expect(JSON.stringify(allIn(viewIn('prepare')))).toBe(usual);
     expect(usual).not.toContain('isMoving');
   });
 
   it.each(['write-both', 'read-new'] as const)(
-    'are all slots of the ring, each with all that are given its writes, in the step %s',
+    'cover the whole ring, each with all its write owners, in step %s',
     (step) => {
       const view = viewIn(step);
       const [namespace] = view.metadata.namespaces;
-      if (namespace === undefined) throw new Error('there is one');
+      if (namespace === undefined) throw new Error('the cluster has no namespace');
       const groups = allIn(view);
       expect(groups.reduce((sum, { runs }) => sum + leavesIn(runs), 0)).toBe(LEAF_COUNT);
       for (const { owners, runs, isMoving = false } of groups)
@@ -100,7 +100,7 @@ describe.each(['leaves', 'joins'] as const)('groups of ranges while a node %s', 
     },
   );
 
-  it('leave the ranges that do not move as they are', () => {
+  it('do not split ranges that are not moving', () => {
     const usual = new Set(
       clusterViewOf(before)
         .ring.ranges()
@@ -111,7 +111,7 @@ describe.each(['leaves', 'joins'] as const)('groups of ranges while a node %s', 
       for (const { from } of runs) expect(from === 0 || usual.has(from * SLOT_SIZE)).toBe(true);
   });
 
-  it('are those of the ring after it when it is done', () => {
+  it('match the new ring once the plan is done', () => {
     const done = viewIn('done');
     const bare = clusterViewOf({ ...done.metadata, plan: undefined });
     expect(allIn(done)).toEqual(allIn(bare));
@@ -120,7 +120,7 @@ describe.each(['leaves', 'joins'] as const)('groups of ranges while a node %s', 
 });
 
 describe('the driver of a group', () => {
-  it('is one that all agree on, and is alive; nobody when nobody is', () => {
+  it('is a live owner, or undefined if none is alive', () => {
     for (const group of groupsOf(1, 5)) {
       const driver = driverOf(group, () => true);
       expect(group.owners).toContain(driver);
@@ -131,7 +131,7 @@ describe('the driver of a group', () => {
     }
   });
 
-  it('is another one for another group: the work is shared', () => {
+  it('varies between groups, so that the work is shared', () => {
     const drivers = new Set(groupsOf(1, 5).map((group) => driverOf(group, () => true)));
     expect(drivers.size).toBeGreaterThan(1);
   });

@@ -28,14 +28,14 @@ const JOB: RepairJobRecord = {
   cursor: { plan: '00c0ffee00c0ffee', next: 7, again: [1, 5] },
 };
 
-describe('a repair that is kept', () => {
-  it('is read as it was written', () => {
+describe('a stored repair job', () => {
+  it('round-trips through its encoding', () => {
     expect(decodeRepairJob(encodeRepairJob(JOB))).toEqual(JOB);
     const plain: RepairJobRecord = { ...JOB, scope: {}, resumedAtMs: undefined, state: 'done' };
     expect(decodeRepairJob(encodeRepairJob(plain))).toEqual(plain);
   });
 
-  it('has whole milliseconds, a problem of bounded length, and a key of any', () => {
+  it('truncates fractional milliseconds and long problem texts, but not keys', () => {
     const key = new Uint8Array(60_000).fill(7);
     const long = { ...JOB, tookMs: 1.5, problem: 'x'.repeat(5000), scope: { key } };
     const read = decodeRepairJob(encodeRepairJob(long));
@@ -43,7 +43,7 @@ describe('a repair that is kept', () => {
     expect(read.problem).toHaveLength(1000);
   });
 
-  it('keeps of more failed groups than are counted only that it was begun', () => {
+  it('resets its cursor when too many groups have failed', () => {
     const cursor = { ...JOB.cursor, next: 9000, again: Array.from({ length: 5000 }, (_, i) => i) };
     expect(decodeRepairJob(encodeRepairJob({ ...JOB, cursor })).cursor).toEqual({
       ...{ plan: JOB.cursor.plan, next: 0, again: [] },
@@ -51,10 +51,10 @@ describe('a repair that is kept', () => {
   });
 
   it.each([
-    ['of another format', (text: string) => text.replace('"format":1', '"format":2')],
-    ['with an unknown field', (text: string) => text.replace('"id"', '"new":1,"id"')],
-    ['in a state that nobody knows', (text: string) => text.replace('"running"', '"asleep"')],
-  ])('is refused when it is one %s', (_, change) => {
+    ['another format', (text: string) => text.replace('"format":1', '"format":2')],
+    ['an unknown field', (text: string) => text.replace('"id"', '"new":1,"id"')],
+    ['an unknown state', (text: string) => text.replace('"running"', '"asleep"')],
+  ])('is rejected if it has %s', (_, change) => {
     const bytes = utf8Encode(change(utf8Decode(encodeRepairJob(JOB))));
     expect(() => decodeRepairJob(bytes)).toThrow(
       expect.objectContaining({ code: 'KV_FORMAT_UNKNOWN' }) as Error,

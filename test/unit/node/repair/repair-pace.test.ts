@@ -11,12 +11,12 @@ const MOST = REPAIR_LIMITS.bytesPerSecond;
 
 let nowMs: number;
 let pace: RepairPace;
-/** What the partner does with the next question. */
+/** How the partner handles the next request. */
 let takesMs: number;
 let queuedBytes: number;
 let refusals: number;
 let clients: ClientLoad;
-/** Whether records are read there, and none are written. */
+/** Whether the partner only reads records, rather than writing them. */
 let reads: boolean;
 let code: 'KV_OVERLOADED' | 'KV_UNREACHABLE' | 'KV_READ_TIMEOUT';
 let asked: number;
@@ -50,7 +50,7 @@ async function ask(question: RepairQuestion = APPLY, nodeId = 'b'): Promise<void
   await pace.watch(nodeId, partner, wait).ask(question);
 }
 
-/** Some answers, each so late that the rate may change with it. */
+/** Sends several requests, far enough apart that each reply can change the rate. */
 async function askOften(times: number): Promise<void> {
   for (let i = 0; i < times; i++) {
     nowMs += REPAIR_LIMITS.paceMs;
@@ -58,7 +58,7 @@ async function askOften(times: number): Promise<void> {
   }
 }
 
-/** Clients have been served for so long that the highest rate is known to keep nobody waiting. */
+/** Serves clients for long enough that the rate reaches its maximum. */
 async function serveClients(): Promise<void> {
   clients = 'served';
   await askOften(50);
@@ -69,27 +69,27 @@ function rateOf(nodeId: string): number | undefined {
   return pace.slowest([nodeId])?.bytesPerSecond;
 }
 
-describe('the rate of repairs to a node', () => {
-  it('is the highest while the node answers as usual', async () => {
+describe('the repair rate to a node', () => {
+  it('stays at the maximum while the node replies normally', async () => {
     await askOften(20);
     expect(pace.slowest(['a', 'b'])).toEqual({ nodeId: 'a', bytesPerSecond: MOST, why: '' });
   });
 
-  it('halves when the node refuses, and the question is asked again after a while', async () => {
+  it('halves when the node rejects a request, which is retried after a delay', async () => {
     refusals = 2;
     await ask();
     expect(asked).toBe(3);
     expect(waits).toEqual([REPAIR_LIMITS.refusedMs, 2 * REPAIR_LIMITS.refusedMs]);
-    // It was halved at each refusal that came a while after the one before, and is doubled by the answer after that.
+    // Rejections halve the rate at most once per interval, and the successful reply doubles it.
     expect(rateOf('b')).toBe(MOST);
     refusals = Infinity;
     await expect(ask()).rejects.toThrow('not now');
     expect(pace.slowest(['a', 'b'])).toMatchObject({ nodeId: 'b' });
-    expect(pace.slowest(['b'])?.why).toContain('refuses');
+    expect(pace.slowest(['b'])?.why).toContain('overloaded');
     expect(rateOf('a')).toBe(MOST);
   });
 
-  it('halves when the answer takes much longer than usual, not when it always does', async () => {
+  it('halves when a reply is much slower than usual, but not when all are slow', async () => {
     takesMs = 150;
     await serveClients();
     takesMs = 700;
@@ -98,7 +98,7 @@ describe('the rate of repairs to a node', () => {
     expect(pace.slowest(['b'])?.why).toContain('slowly');
   });
 
-  it('does not halve for what takes a few times as long, and is still short', async () => {
+  it('does not halve for a reply that is slower than usual but still fast', async () => {
     takesMs = 1;
     await serveClients();
     takesMs = REPAIR_LIMITS.slowMs;
@@ -106,29 +106,29 @@ describe('the rate of repairs to a node', () => {
     expect(rateOf('b')).toBe(MOST);
   });
 
-  it('halves for what takes very long, also when nothing else is known', async () => {
+  it('halves for every very slow reply', async () => {
     await serveClients();
     takesMs = REPAIR_LIMITS.slowestMs + 1;
     await askOften(2);
     expect(rateOf('b')).toBe(MOST / 4);
   });
 
-  it('halves while much waits to be written there', async () => {
+  it('halves while the node has a long write queue', async () => {
     await serveClients();
     queuedBytes = REPAIR_LIMITS.busyBytes + 1;
     await askOften(1);
     expect(pace.slowest(['b'])).toMatchObject({ bytesPerSecond: MOST / 2 });
-    expect(pace.slowest(['b'])?.why).toContain('much to write');
+    expect(pace.slowest(['b'])?.why).toContain('long write queue');
   });
 
-  it('does not halve for a disk that is slow, or has much to write, where nobody is served', async () => {
+  it('does not halve for a slow or busy disk on a node without clients', async () => {
     queuedBytes = REPAIR_LIMITS.busyBytes + 1;
     takesMs = REPAIR_LIMITS.slowestMs + 1;
     await askOften(5);
     expect(pace.slowest(['b'])).toEqual({ nodeId: 'b', bytesPerSecond: MOST, why: '' });
   });
 
-  it('halves once for what is seen at one time', async () => {
+  it('halves at most once per interval', async () => {
     await serveClients();
     queuedBytes = REPAIR_LIMITS.busyBytes + 1;
     nowMs += REPAIR_LIMITS.paceMs;
@@ -136,7 +136,7 @@ describe('the rate of repairs to a node', () => {
     expect(rateOf('b')).toBe(MOST / 2);
   });
 
-  it('has a least, and rises again by steps up to the highest', async () => {
+  it('has a minimum, and rises in steps back to the maximum', async () => {
     await serveClients();
     queuedBytes = REPAIR_LIMITS.busyBytes + 1;
     await askOften(50);
@@ -150,7 +150,7 @@ describe('the rate of repairs to a node', () => {
     expect(pace.slowest(['b'])).toEqual({ nodeId: 'b', bytesPerSecond: MOST, why: '' });
   });
 
-  it('is halved soon after it has risen, when it was too much', async () => {
+  it('halves right after an increase that was too much', async () => {
     await serveClients();
     queuedBytes = REPAIR_LIMITS.busyBytes + 1;
     await askOften(3);
@@ -162,7 +162,7 @@ describe('the rate of repairs to a node', () => {
     expect(rateOf('b')).toBe(Math.floor(before / 2));
   });
 
-  it('begins low at a node that serves clients, and rises in small steps', async () => {
+  it('starts low on a node that serves clients, and rises in small steps', async () => {
     clients = 'served';
     await ask();
     expect(pace.slowest(['b'])).toMatchObject({
@@ -176,7 +176,7 @@ describe('the rate of repairs to a node', () => {
     expect(rateOf('b')).toBe(MOST);
   });
 
-  it('halves when clients wait there, also where records are only read', async () => {
+  it('halves when clients are waiting, even on a node that only reads records', async () => {
     clients = 'served';
     await askOften(10);
     const before = rateOf('b') ?? 0;
@@ -187,7 +187,7 @@ describe('the rate of repairs to a node', () => {
     expect(pace.slowest(['b'])?.why).toContain('clients waiting');
   });
 
-  it('rises fast again when no clients come any more', async () => {
+  it('recovers quickly when client traffic stops', async () => {
     clients = 'late';
     await askOften(10);
     expect(rateOf('b')).toBe(REPAIR_LIMITS.leastBytesPerSecond);
@@ -196,14 +196,14 @@ describe('the rate of repairs to a node', () => {
     expect(pace.slowest(['b'])).toEqual({ nodeId: 'b', bytesPerSecond: MOST, why: '' });
   });
 
-  it('is the highest again of a node that has not been asked for a while: it holds nobody down', async () => {
+  it('resets to the maximum after a period without requests', async () => {
     clients = 'late';
     await askOften(5);
     nowMs += 60_001;
     expect(pace.slowest(['b'])).toEqual({ nodeId: 'b', bytesPerSecond: MOST, why: '' });
   });
 
-  it('does not begin low each time when clients come now and then', async () => {
+  it('does not restart low when client traffic is intermittent', async () => {
     clients = 'served';
     await askOften(40);
     expect(rateOf('b')).toBe(MOST);
@@ -214,7 +214,7 @@ describe('the rate of repairs to a node', () => {
     expect(rateOf('b')).toBe(MOST);
   });
 
-  it('is known of the node that takes least of all', async () => {
+  it('is reported for the slowest node', async () => {
     expect(pace.slowestOfAll()).toBeUndefined();
     await ask(APPLY, 'a');
     refusals = 1;
@@ -223,15 +223,15 @@ describe('the rate of repairs to a node', () => {
   });
 });
 
-describe('a question that is not answered', () => {
-  it('ends the repair when it is refused too often', async () => {
+describe('a failed repair request', () => {
+  it('fails the repair after too many rejections', async () => {
     refusals = Infinity;
     await expect(ask()).rejects.toThrow('not now');
     expect(asked).toBe(5);
     expect(waits.at(-1)).toBe(REPAIR_LIMITS.refusedMostMs);
   });
 
-  it('is not asked again when it is the last one, or the node is away', async () => {
+  it('is not retried if it is the final request or the node is unreachable', async () => {
     refusals = Infinity;
     await expect(ask(COMPLETE)).rejects.toThrow('not now');
     code = 'KV_UNREACHABLE';
@@ -240,7 +240,7 @@ describe('a question that is not answered', () => {
     expect(waits).toEqual([]);
   });
 
-  it('in time slows the next repair', async () => {
+  it('slows the next repair if it timed out', async () => {
     refusals = Infinity;
     code = 'KV_READ_TIMEOUT';
     await expect(ask()).rejects.toThrow('not now');

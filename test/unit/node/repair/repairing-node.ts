@@ -31,10 +31,13 @@ import { TreeUnderTest } from '../store/hash-tree/tree-harness.js';
 
 const DAY_MS = 24 * 3_600_000;
 
-/** In what time the node repairs each range once. */
+/** The period in which the node repairs each range once. */
 export const CYCLE_MS = 3_600_000;
 
-/** The node that drives the repairs of a small cluster, in virtual time; the others are up, and hold what it holds. */
+/**
+ * The node that drives repairs in a small cluster, in virtual time. The other nodes are up and hold
+ * the same data.
+ */
 export class RepairingNode {
   readonly under: TreeUnderTest;
   readonly times: RepairTimes;
@@ -42,13 +45,13 @@ export class RepairingNode {
   readonly cycle: RepairCycle;
   readonly marked: DirtySlotRepair;
   readonly told: string[] = [];
-  /** What the other nodes were asked, in order. */
+  /** Requests sent to the other nodes, in order. */
   readonly asked: RepairRequest[] = [];
-  /** Sees each question before another node does. */
+  /** Sees each request before its recipient does. */
   before: (request: RepairRequest) => void = () => undefined;
-  /** For how long the other nodes have been up. */
+  /** How long the other nodes have been up. */
   upMs = Infinity;
-  /** Whether the node has heard another clock. */
+  /** Whether the node has compared its clock with a peer's. */
   isCompared = true;
   #view: ReturnType<typeof clusterViewOf>;
 
@@ -100,7 +103,7 @@ export class RepairingNode {
 
   readonly #answer: RepairReplica['answer'];
 
-  /** The node in an open cluster of so many; it does nothing yet. */
+  /** Creates the node in an open cluster of the given size, without starting it. */
   static async open(nodes: number): Promise<RepairingNode> {
     const under = await TreeUnderTest.open();
     await under.complete();
@@ -113,12 +116,12 @@ export class RepairingNode {
     return this.#view.metadata;
   }
 
-  /** The next epoch, which the node knows at once. */
+  /** Applies a change as the next epoch. */
   change(change: MetadataChange): void {
     this.#view = clusterViewOf(after(this.metadata, change), this.#view);
   }
 
-  /** Gives the id of a new namespace. */
+  /** Creates a namespace and returns its id. */
   create(name: string): number {
     const replication = undefined;
     const namespace = { name, mode: 'lww', replication, defaultTtlMs: undefined } as const;
@@ -129,13 +132,13 @@ export class RepairingNode {
     return this.metadata.epoch;
   }
 
-  /** How long ago all of a namespace was last equal on its owners, in ms; undefined when it is not known. */
+  /** Returns the time in ms since the whole namespace was last in sync, or undefined if unknown. */
   ageOf(namespace: number): number | undefined {
     const atMs = this.times.oldest(namespace, [{ from: 0, to: LEAF_COUNT }]);
     return atMs === 0 ? undefined : 100 * DAY_MS + this.under.clock.monotonicMs() - atMs;
   }
 
-  /** Repairs of a namespace that another node was told to be complete. */
+  /** Counts the `complete` requests sent to other nodes for a namespace. */
   completed(namespace: number): number {
     return this.asked.filter(
       (one) => one.namespace === namespace && one.question.kind === 'complete',
@@ -154,7 +157,7 @@ export class RepairingNode {
 
   #peers(): PeerDirectory {
     const nothing = (): never => {
-      throw new Error('only repairs travel here');
+      throw new Error('this link carries only repair requests');
     };
     const link: PeerLink = {
       address: { host: 'h', port: 1 },
@@ -176,15 +179,15 @@ export class RepairingNode {
   }
 }
 
-/** All ranges have the same owners, and thus one driver. */
+/** All ranges have the same owners, so they have one driver. */
 function driverIn(view: ClusterView): NodeId {
   const groups = view.metadata.namespaces.flatMap((one) => repairGroups(view, one, {}));
   const [driver] = groups.map((group) => driverOf(group, () => true));
-  assert(driver !== undefined, 'somebody owns the ring');
+  assert(driver !== undefined, 'the ring has an owner');
   return driver;
 }
 
-/** Everybody is up, and has been for so long. */
+/** Reports that every node has been up for `forMs`. */
 function liveness(forMs: () => number): LivenessService {
   return {
     stateOf: () => 'up',

@@ -20,11 +20,13 @@ const ENTRY: StorageEntry = {
 
 interface Scene {
   readonly reader: SlotReader;
-  /** Entries that were read. */
+  /** Number of entries read. */
   readonly read: () => number;
 }
 
-/** A replica of which each slot holds so many copies, each of which takes so long to read. */
+/**
+ * Creates a replica whose slots hold the given record counts. Each record takes `eachMs` to read.
+ */
 async function sceneOf(copies: readonly number[], eachMs = 0): Promise<Scene> {
   const { store } = await TreeUnderTest.open();
   let [nowMs, read] = [0, 0];
@@ -46,29 +48,29 @@ async function sceneOf(copies: readonly number[], eachMs = 0): Promise<Scene> {
   return { reader, read: () => read };
 }
 
-describe('the sums of slots', () => {
-  it('are told of as many slots as have so many copies together', async () => {
+describe('slot sums', () => {
+  it('cover as many slots as fit in the record limit', async () => {
     const { reader, read } = await sceneOf([10, REPAIR_LIMITS.sumKeys - 20, 10, 10]);
     const sums = await reader.sums(1, { slots: [1, 2, 3, 4], seed: SEED });
     expect(sums.map((of) => of !== undefined)).toEqual([true, true]);
-    // The next one is not begun: it would be as large as the others, and read for nothing.
+    // The next slot is not started: at the size of the others, it would not fit.
     expect(read()).toBe(REPAIR_LIMITS.sumKeys - 10);
   });
 
-  it('are told of those before one that is larger than they were', async () => {
+  it('stop before an unexpectedly large slot', async () => {
     const { reader, read } = await sceneOf([10, REPAIR_LIMITS.sumKeys, 10]);
     const sums = await reader.sums(1, { slots: [1, 2, 3], seed: SEED });
     expect(sums.map((of) => of !== undefined)).toEqual([true]);
     expect(read()).toBe(REPAIR_LIMITS.sumKeys);
   });
 
-  it('are told of as many slots as there is time for', async () => {
+  it('cover as many slots as fit in the time limit', async () => {
     const { reader } = await sceneOf([10, 10, 10], REPAIR_LIMITS.sumMs / 15);
     const sums = await reader.sums(1, { slots: [1, 2, 3], seed: SEED });
     expect(sums.map((of) => of !== undefined)).toEqual([true]);
   });
 
-  it('are not told of a slot with more copies than that, or that takes longer', async () => {
+  it('are omitted for a slot that exceeds either limit on its own', async () => {
     const large = await sceneOf([REPAIR_LIMITS.sumKeys + 1, 1]);
     expect(await large.reader.sums(1, { slots: [1, 2], seed: SEED })).toEqual([undefined]);
     expect(large.read()).toBe(REPAIR_LIMITS.sumKeys);
@@ -78,8 +80,8 @@ describe('the sums of slots', () => {
   });
 });
 
-describe('a scan of slots', () => {
-  it('ends before the time of a question is over, and says how far it came', async () => {
+describe('a slot scan', () => {
+  it('stops before the request deadline, and reports its position', async () => {
     const { reader, read } = await sceneOf([10, 10], REPAIR_LIMITS.sumMs / 5);
     const runs = [
       { from: 1, to: 2 },

@@ -24,49 +24,49 @@ import { TreeUnderTest } from '../store/hash-tree/tree-harness.js';
 
 const NAMESPACE = 1;
 const WHOLE_RING = [{ from: 0, to: LEAF_COUNT }];
-/** Long after what the tests write. */
+/** Much later than any version that the tests write. */
 const NOW_MS = 100 * 24 * 3_600_000;
 const LIMIT_MS = 600_000;
 
-/** A value, or `v5` at 5 ms when only the time matters. */
+/** A value and its timestamp. The value defaults to `v5` at 5 ms. */
 interface TestValue {
   readonly ms: number;
   readonly value?: string;
 }
 
-/** Three stores that hold the same ranges, and a repair between them; the first one drives. */
+/** Three stores that hold the same ranges and can repair each other. The first one drives. */
 export class ThreeReplicas {
   readonly stores: readonly TreeUnderTest[];
   readonly #random = new Prng(1);
   readonly asked: string[] = [];
-  /** What is read at once of a range that moves. */
+  /** Page size for a moving range. */
   pageBytes: number = REPAIR_LIMITS.batchBytes;
-  /** Bytes that the repair announced to its pace, and what waits for them. */
+  /** Bytes that the repair charged to its throttle. Each charge awaits `onPace`. */
   paced = 0;
   onPace = async (): Promise<void> => undefined;
-  /** All that the repair said that it had done so far. */
+  /** Progress reports from the repair. */
   readonly told: RangeRepairResult[] = [];
   boots = [1, 1, 1];
-  /** When each store says that its slots were repaired. */
+  /** The repair times of each store. */
   readonly times: RepairTimes[] = [];
   checkpoint = (): void => undefined;
-  /** Replicas of a release that passes over what it does not know. */
+  /** Replicas on an older release, which ignores unknown fields. */
   old: readonly number[] = [];
-  /** Replicas that say that they have lost what they held. */
+  /** Replicas that report data loss. */
   lost: readonly number[] = [];
-  /** How far those are that can be asked for all that they hold. */
+  /** The distance to each replica that supports scans. */
   distances: readonly RepairPartner['scans'][] = ['here', 'near', 'near'];
-  /** What all of them know of the cluster. */
+  /** The cluster view that all replicas share. */
   view: ClusterView = clusterViewOf(clusterOfSize(3));
-  /** What each takes for the time; undefined for one whose clock was not compared with another one. */
+  /** Each replica's clock, or undefined if it has not been compared with a peer's. */
   clocksMs: (number | undefined)[] = [NOW_MS, NOW_MS, NOW_MS];
-  /** Copies that were told in lists. */
+  /** Number of records returned in lists. */
   listed = 0;
-  /** Healings that were asked for. */
+  /** Requested heals. */
   readonly healing: Promise<void>[] = [];
-  /** What stands for the coordinator: nothing is healed. */
+  /** Stands in for the coordinator. By default it heals nothing. */
   heal: (replica: number, dataKey: Uint8Array) => Promise<void> = async () => undefined;
-  /** Sees each question before the replica does. */
+  /** Sees each request before the replica does. */
   before: (replica: number, question: RepairQuestion) => Promise<void> = async () => undefined;
 
   private constructor(stores: readonly TreeUnderTest[]) {
@@ -95,7 +95,7 @@ export class ThreeReplicas {
     await this.#write(key, { ms, value: new Uint8Array(0), tombstone: true }, where);
   }
 
-  /** Takes the copy of a key away from one store, as no production code would. */
+  /** Removes a record from one store to simulate data loss. */
   async lose(key: string, replica: number): Promise<void> {
     const { store } = this.stores[replica]!;
     await new Promise<ApplyOutcome>((done) => {
@@ -103,11 +103,11 @@ export class ThreeReplicas {
     });
   }
 
-  /** Puts the copy of one replica in the place of a rotten one, as a healing does that a quorum of the others has agreed to. */
+  /** Replaces a corrupt record with another replica's, as a heal does after a quorum read. */
   async healFrom(from: number, replica: number, dataKey: Uint8Array): Promise<void> {
     const parts = decodeDataKey(dataKey);
     const held = await readCopy(this.stores[from]!.store, parts, LIMIT_MS);
-    assert(held.kind === 'found', 'the other one has it');
+    assert(held.kind === 'found', 'the source replica has the record');
     const mutation = {
       ...parts,
       record: held.record.encoded,
@@ -119,7 +119,7 @@ export class ThreeReplicas {
     });
   }
 
-  /** Flips a bit of the copy of a key. */
+  /** Flips a bit of a key's record. */
   rot(key: string, replica: number): void {
     this.stores[replica]!.disk.damage(SHARD_FOLDER, keyOf(key), (value) => {
       value[18]! ^= 4;
@@ -172,14 +172,14 @@ export class ThreeReplicas {
     };
   }
 
-  /** What each store holds, key by key: `a=v5`, `b=x7` for a tombstone. */
+  /** Returns each store's contents as text: `a=v5` for a value, `b=x7` for a tombstone. */
   contents(): readonly string[] {
     return this.stores.map(({ disk }) =>
       disk
         .keys(SHARD_FOLDER, DATA_KEYS)
         .map((dataKey) => {
           const value = disk.valueOf(SHARD_FOLDER, dataKey);
-          assert(value !== undefined, 'it was just listed');
+          assert(value !== undefined, 'the key was just listed');
           const record = decodeRecord(dataKey, value);
           const name = utf8Decode(decodeDataKey(dataKey).key);
           if (typeof record === 'string') return `${name}=${record}`;
@@ -288,7 +288,10 @@ export class ThreeReplicas {
   }
 }
 
-/** The data key under which a test's key is kept: keys with one `{tag}` have one token, those like `@12:a` are of one slot. */
+/**
+ * Returns the data key for a test key. Keys with the same `{tag}` share a token, and keys like
+ * `@12:a` share a slot.
+ */
 function keyOf(name: string): Uint8Array {
   const key = utf8Encode(name);
   const offset = /^@(\d+):/.exec(name)?.[1];
@@ -296,7 +299,7 @@ function keyOf(name: string): Uint8Array {
   return encodeDataKey({ namespace: NAMESPACE, token, key });
 }
 
-/** What a release before sums reads of a question. */
+/** Returns the request as a release without sums decodes it. */
 function asOldRelease(question: RepairQuestion): RepairQuestion {
   if (question.kind === 'list') return { ...question, parts: [] };
   if (question.kind !== 'sums') return question;

@@ -31,7 +31,7 @@ type Asked =
   | ({ readonly kind: 'read' } & Partial<ReadRequest>)
   | ({ readonly kind: 'write'; readonly record: Uint8Array } & Partial<WriteRequest>);
 
-/** Asks the replica of n1, as a peer would; time passes only while the scheduler runs. */
+/** Sends a request to n1's replica, as a peer would. Time passes only while the scheduler runs. */
 function begin(
   request: Asked,
   remainingMs = 1_000,
@@ -60,7 +60,7 @@ function recordOf(at: Version, value = 'v', key = 'k'): Uint8Array {
   return encodeRecord(dataKey, { version: at, tombstone: false, value: utf8Encode(value) });
 }
 
-describe('a client that stamps older than what deletes are forgotten by', () => {
+describe('a write with a version as old as the tombstone purge age', () => {
   const nowMs = 20 * 24 * 3_600_000;
   const oldest = nowMs - forgottenAgeMs(DEFAULT_SETTINGS);
   let knownMs: number | undefined;
@@ -76,32 +76,32 @@ describe('a client that stamps older than what deletes are forgotten by', () => 
     return await ask({ kind: 'write', record, ...rest }, 1_000, replica);
   }
 
-  it('is told a newer version, above which it stamps again, and has its write however long that takes', async () => {
+  it('is superseded by a version new enough for even the slowest retry to succeed', async () => {
     const reply = await write(oldest);
-    assert(reply.kind === 'superseded', 'it is too old');
+    assert(reply.kind === 'superseded', 'the version is too old');
     expect(reply.version.ms).toBeLessThan(nowMs);
     expect(await ask({ kind: 'read' })).toMatchObject({ record: undefined });
     knownMs = nowMs + LIMITS.clientTotalMs;
     expect(await write(reply.version.ms + 1)).toMatchObject({ kind: 'written' });
   });
 
-  it('has its write when it is younger by a millisecond', async () => {
+  it('is accepted if it is one millisecond newer', async () => {
     expect(await write(oldest + 1)).toMatchObject({ kind: 'written' });
   });
 
-  it('has its write when it comes as a hint, or by a repair', async () => {
+  it('is accepted as a hint or a repair', async () => {
     expect(await write(oldest - 1, { background: true })).toMatchObject({ kind: 'written' });
     expect(await write(oldest, { repair: true })).toMatchObject({ kind: 'written' });
   });
 
-  it('has its write while the node does not know the time', async () => {
+  it('is accepted while the node does not know the time', async () => {
     knownMs = undefined;
     expect(await write(oldest)).toMatchObject({ kind: 'written' });
   });
 });
 
 describe('a replica', () => {
-  it('writes, and says what it holds as a record or as its digest', async () => {
+  it('stores a write, and returns the record or its digest', async () => {
     const record = recordOf(version(5_000));
     expect(await ask({ kind: 'write', record })).toMatchObject({ kind: 'written' });
     expect(await ask({ kind: 'read' })).toMatchObject({ kind: 'value', record });
@@ -114,7 +114,7 @@ describe('a replica', () => {
     });
   });
 
-  it('merges the clocks of requests and records, and shows its own in replies', async () => {
+  it('merges the clocks of requests and records, and includes its own in replies', async () => {
     const ahead = n1.process.wallMs() + 5_000;
     const read = await ask({ kind: 'read', stamp: { ms: ahead, logical: 7 } });
     expect(read).toMatchObject({ kind: 'value', stamp: { ms: ahead, logical: 7 } });
@@ -123,7 +123,7 @@ describe('a replica', () => {
     expect(n1.hlc.issue().ms).toBeGreaterThanOrEqual(ahead + 100);
   });
 
-  it('does not let a damaged record move its clock', async () => {
+  it('does not let a corrupt record advance its clock', async () => {
     const before = n1.hlc.read();
     const record = recordOf(version(before.ms + 1_000_000));
     record[record.length - 1]! ^= 1;
@@ -134,7 +134,7 @@ describe('a replica', () => {
     expect(n1.hlc.read().ms).toBeLessThan(before.ms + 1_000);
   });
 
-  it('refuses a plan older than the last change of placement, but not one older than another epoch', async () => {
+  it('fences a plan only if it is older than the last placement change', async () => {
     const { placementEpoch, epoch } = cluster.state;
     expect(placementEpoch).toBeLessThan(epoch);
     expect(await ask({ kind: 'read', epoch: placementEpoch })).toMatchObject({ kind: 'value' });
@@ -150,7 +150,7 @@ describe('a replica', () => {
     expect(await cluster.copyOn('n1', 'k')).toBe('missing');
   });
 
-  it('refuses what it does not own, and namespaces that do not exist', async () => {
+  it('fences keys that it does not own and namespaces that do not exist', async () => {
     cluster = await TestCluster.start({ nodes: 5 });
     n1 = cluster.node('n1');
     const foreign = Array.from({ length: 100 }, (_, i) => `key-${i}`).find(
@@ -162,7 +162,7 @@ describe('a replica', () => {
     expect(await ask({ kind: 'read', namespace: 77 })).toMatchObject({ kind: 'fenced' });
   });
 
-  it('catches up with a newer plan before it judges it, and fails when that takes too long', async () => {
+  it('catches up with a newer plan before checking it, and fails if that takes too long', async () => {
     const next = cluster.without('n3');
     const record = recordOf(version(5_000));
     const request = { kind: 'write', epoch: next.epoch, record } as const;
@@ -174,7 +174,7 @@ describe('a replica', () => {
     expect(reply).toMatchObject({ kind: 'written' });
   });
 
-  it('confirms and answers nothing of what it took on before the owners changed', async () => {
+  it('fences requests that were in flight when the owners changed', async () => {
     const writing = begin({ kind: 'write', record: recordOf(version(5_000)) });
     const reading = begin({ kind: 'read' });
     const next = cluster.without('n3');
@@ -184,7 +184,7 @@ describe('a replica', () => {
     expect(await cluster.scheduler.settle(reading, 1_000)).toEqual(fenced);
   });
 
-  it('drops a request whose time is over before it is begun', async () => {
+  it('drops a request that expired before it started', async () => {
     const record = recordOf(version(5_000));
     expect(await ask({ kind: 'write', record }, 0)).toMatchObject({
       kind: 'failed',
@@ -193,14 +193,14 @@ describe('a replica', () => {
     expect(await cluster.copyOn('n1', 'k')).toBe('missing');
   });
 
-  it('drops a write whose time ended while it waited for the disk', async () => {
+  it('drops a write that expired while waiting for the disk', async () => {
     let release = (): void => undefined;
     n1.diskHeld = new Promise((resolve) => {
       release = resolve;
     });
     const slow = begin({ kind: 'write', record: recordOf(version(5_000)) });
     await cluster.scheduler.advance(10);
-    // These wait for the batch that the first one is in, and for the reads under way.
+    // This write waits for the first write's batch and for the reads in progress.
     const waiting = begin({ kind: 'write', record: recordOf(version(6_000)) }, 100);
     await cluster.scheduler.advance(150);
     n1.diskHeld = undefined;
@@ -211,7 +211,7 @@ describe('a replica', () => {
     expect(await cluster.copyOn('n1', 'k')).toMatchObject({ version: version(5_000) });
   });
 
-  it('of a cluster that was never opened answers missing, and takes no write', async () => {
+  it('in an unopened cluster reports keys as missing and rejects writes', async () => {
     cluster = await TestCluster.start({ opened: false });
     n1 = cluster.node('n1');
     await cluster.plant('n1', 'k', { version: version(5_000), value: 'v' });
@@ -227,7 +227,7 @@ describe('a replica', () => {
     });
   });
 
-  it('refuses keys and values over the limits, but heals with what passed them once', async () => {
+  it('rejects oversized keys and values, but accepts an oversized value in a repair', async () => {
     const key = 'k'.repeat(LIMITS.keyBytes + 1);
     const long = recordOf(version(5_000), 'v', key);
     expect(await ask({ kind: 'write', key: utf8Encode(key), record: long })).toMatchObject({
@@ -244,7 +244,7 @@ describe('a replica', () => {
     });
   });
 
-  it('tells a corrupt copy from a missing one, keeps it from plain writes, and replaces it by a repair', async () => {
+  it('distinguishes a corrupt record from a missing one, and lets only a repair replace it', async () => {
     await cluster.plant('n1', 'k', { version: version(5_000), value: 'v' });
     cluster.damage('n1', 'k');
     expect(await ask({ kind: 'read' })).toEqual({ kind: 'corrupt' });
@@ -254,14 +254,14 @@ describe('a replica', () => {
     expect(await ask({ kind: 'read' })).toMatchObject({ kind: 'value', record });
   });
 
-  it('takes a repair that is older than its copy for done', async () => {
+  it('acknowledges a repair that is older than its record', async () => {
     await cluster.plant('n1', 'k', { version: version(5_000), value: 'v' });
     const record = recordOf(version(4_000));
     expect(await ask({ kind: 'write', record, repair: true })).toMatchObject({ kind: 'written' });
     expect(await cluster.copyOn('n1', 'k')).toMatchObject({ version: version(5_000) });
   });
 
-  it('whose disk failed acknowledges nothing more', async () => {
+  it('acknowledges no writes after its disk fails', async () => {
     n1.disk.failWrites(SHARD_FOLDER);
     for (let i = 0; i < 2; i++)
       expect(await ask({ kind: 'write', record: recordOf(version(5_000 + i)) })).toMatchObject({

@@ -6,7 +6,7 @@ import { SHARD_FOLDER } from '../../../../src/node/store/store.js';
 import { TreeUnderTest } from './hash-tree/tree-harness.js';
 import { coordinates, dataKeyOf } from './store-harness.js';
 
-describe('a key that the index does not show', () => {
+describe('a key that is absent from the index', () => {
   let under: TreeUnderTest;
 
   beforeEach(async () => {
@@ -21,12 +21,12 @@ describe('a key that the index does not show', () => {
     await under.store.close();
   });
 
-  /** As a damaged table does it: without an error. */
+  /** Hides a key without an error, as a damaged table does. */
   function hide(key: string): void {
     under.disk.damage(SHARD_FOLDER, dataKeyOf(key), () => undefined);
   }
 
-  /** Reads a key again and again while its slot is written. */
+  /** Reads a key repeatedly during writes to its slot. */
   async function readDuringWrites(key: string): Promise<Set<string>> {
     const answers = new Set<string>();
     const write = async (): Promise<void> => {
@@ -39,11 +39,11 @@ describe('a key that the index does not show', () => {
     return answers;
   }
 
-  it('is missing if it was never written, also while its slot changes', async () => {
+  it('is missing if it was never written, even while its slot changes', async () => {
     expect(await readDuringWrites('{t}never')).toEqual(new Set(['(missing)']));
   });
 
-  it('is not missing if it is hidden, also while its slot changes', async () => {
+  it('is not missing if it is hidden, even while its slot changes', async () => {
     hide('{t}b');
     expect(await readDuringWrites('{t}b')).toEqual(new Set(['(failed)']));
   });
@@ -60,7 +60,7 @@ describe('a key that the index does not show', () => {
     expect(await under.textOf('{t}b')).toBe('(corrupt)');
   });
 
-  it('is not missing if many hidden keys are read at once', async () => {
+  it('is not missing if many hidden keys are read concurrently', async () => {
     const keys = Array.from({ length: 600 }, (_, i) => `k${i}`);
     await Promise.all(keys.map((key) => under.apply({ key, ms: 5 })));
     keys.forEach(hide);
@@ -69,7 +69,7 @@ describe('a key that the index does not show', () => {
   });
 
   it.each(['list', 'sums'] as const)(
-    'fails the %s of its slot for a repair if it is hidden',
+    "fails a repair's %s request for its slot if it is hidden",
     async (kind) => {
       const { clock, store } = under;
       const reader = new SlotReader({ clock, store, ownId: 'n1', heal: () => undefined });
@@ -82,7 +82,7 @@ describe('a key that the index does not show', () => {
     },
   );
 
-  it('has a large slot checked again after 1 ms for each record', async () => {
+  it('triggers a recheck of a large slot only after 1 ms per record', async () => {
     await Promise.all(Array.from({ length: 98 }, (_, i) => under.apply({ key: `{t}${i}`, ms: 5 })));
     expect(await under.textOf('{t}never')).toBe('(missing)');
     hide('{t}b');

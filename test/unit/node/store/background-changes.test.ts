@@ -18,7 +18,7 @@ beforeEach(async () => {
 });
 
 describe('a swap', () => {
-  it('replaces the copy that is expected, by something older as well, or removes it', async () => {
+  it('replaces the expected record, even with an older one, or removes it', async () => {
     await under.apply({ ms: 5 });
     expect(await under.swap({ ms: 5 }, { ms: 4 })).toEqual(WRITTEN);
     expect(await under.textOf()).toBe('v4');
@@ -28,7 +28,7 @@ describe('a swap', () => {
     expect(await under.textOf()).toBe('(missing)');
   });
 
-  it('leaves another copy alone, and one that differs by its value only', async () => {
+  it('leaves any other record alone, even one that differs only in value', async () => {
     await under.apply({ ms: 5, value: 'a' });
     const superseded = { kind: 'superseded', version: { ms: 5 } };
     expect(await under.swap({ ms: 4 }, undefined)).toMatchObject(superseded);
@@ -36,13 +36,13 @@ describe('a swap', () => {
     expect(await under.textOf()).toBe('a');
   });
 
-  it('of a copy that is gone is done already', async () => {
+  it('of a missing record succeeds without writing', async () => {
     const before = under.store.sequence();
     expect(await under.swap({ ms: 5 }, undefined)).toEqual(WRITTEN);
     expect(under.store.sequence()).toBe(before);
   });
 
-  it('of an entry removes it unless it belongs to a copy that came before or comes after', async () => {
+  it('of an index entry removes it unless it belongs to a record written before or after', async () => {
     const stale = tombstoneKey(dataKeyOf());
     const belongsTo = ({ tombstone }: RecordHead): boolean => tombstone;
     const clean = (): Promise<ApplyOutcome> =>
@@ -51,7 +51,7 @@ describe('a swap', () => {
     under.disk.damage(SHARD_FOLDER, stale, () => stampValue({ ms: 3, logical: 0 }));
     expect(await clean()).toEqual(WRITTEN);
     expect(entry()).toBeUndefined();
-    // All of it in one batch.
+    // All three go into one batch.
     const tombstone = { ms: 5, tombstone: true, priority: 'background' } as const;
     const first = [clean(), under.apply(tombstone), clean()];
     expect(await Promise.all(first)).toEqual([WRITTEN, WRITTEN, WRITTEN]);
@@ -65,7 +65,7 @@ describe('a swap', () => {
     expect(await under.textOf()).toBe('(missing)');
   });
 
-  it('of an entry leaves it beside a copy that cannot be read', async () => {
+  it('of an index entry keeps it if its record is unreadable', async () => {
     await under.apply({ ms: 5, tombstone: true });
     const entry = tombstoneKey(dataKeyOf());
     under.disk.damage(SHARD_FOLDER, dataKeyOf(), (value) => value.fill(9, 3, 6));
@@ -77,7 +77,7 @@ describe('a swap', () => {
     expect(await under.textOf()).toBe('(corrupt)');
   });
 
-  it('is decided after the writes before it, in the batch under way and in its own', async () => {
+  it('is decided after earlier writes, in the batch in flight and in its own', async () => {
     await under.apply({ ms: 5 });
     under.gate.shut('sync');
     const first = under.apply({ ms: 6 });
@@ -90,7 +90,7 @@ describe('a swap', () => {
     expect(await under.textOf()).toBe('(missing)');
   });
 
-  it('asks when it is decided whether it may be made, in the order of all that was decided before', async () => {
+  it('checks its precondition when it is decided, in order with other mutations', async () => {
     await under.apply({ ms: 5 });
     const mine = new KvError('KV_EPOCH_CHANGED', 'mine');
     let refusal: KvError | undefined;
@@ -116,13 +116,13 @@ describe('a swap', () => {
     refusal = mine;
     const later = under.apply({ ms: 5 });
     await under.gate.open();
-    // It was decided before, and what is written after it is news.
+    // The removal was already decided, so the later write stores the record again.
     expect(await second).toEqual(WRITTEN);
     expect(await later).toEqual(WRITTEN);
     expect(await under.textOf()).toBe('v5');
   });
 
-  it('takes a corrupt copy only when it takes any', async () => {
+  it('removes a corrupt record if it expects "any", but not if it expects a version', async () => {
     await under.apply({ ms: 5 });
     under.disk.damage(SHARD_FOLDER, dataKeyOf(), (value) => {
       value[20]! ^= 4;
@@ -133,7 +133,7 @@ describe('a swap', () => {
     expect(await under.textOf()).toBe('(missing)');
   });
 
-  it('takes nothing but a corrupt copy when it is for one', async () => {
+  it('that expects "corrupt" removes only a corrupt record', async () => {
     await under.apply({ ms: 5 });
     expect(await under.swap('corrupt', undefined)).toEqual(WRITTEN);
     expect(await under.textOf()).not.toBe('(missing)');
@@ -146,8 +146,8 @@ describe('a swap', () => {
   });
 });
 
-describe('what is kept beside the records', () => {
-  it('is not written when that is refused at its turn, and the rest of its batch is', async () => {
+describe('system data', () => {
+  it('is skipped if its precondition fails, while the rest of its batch is written', async () => {
     const mine = new KvError('KV_EPOCH_CHANGED', 'mine');
     const put = (key: string): SystemWrite => ({
       operations: [{ type: 'put', key: utf8Encode(key), value: utf8Encode('v') }],
@@ -163,7 +163,7 @@ describe('what is kept beside the records', () => {
 
   const KEY = utf8Encode('g1');
 
-  it('is written whole with a batch, and is there after a crash', async () => {
+  it('is written atomically with a batch and survives a crash', async () => {
     const put = { type: 'put', key: KEY, value: utf8Encode('x') } as const;
     expect(await under.writeSystem({ operations: [put], priority: 'background' })).toEqual(WRITTEN);
     await under.crash();
@@ -174,7 +174,7 @@ describe('what is kept beside the records', () => {
     expect(seen).toEqual(['g1=x']);
   });
 
-  it('is told every change with what was before, in the batch that makes it', async () => {
+  it('is derived from every change and its previous record, in the same batch', async () => {
     const told: string[] = [];
     under.derivations.push({
       derive: (changes, sequence) => {
@@ -192,7 +192,7 @@ describe('what is kept beside the records', () => {
       expect(utf8Decode(value)).toBe(`at ${from + 2}`);
   });
 
-  it('is told of the copy that the batch under way leaves', async () => {
+  it('is derived from the record that the batch in flight writes', async () => {
     const told: string[] = [];
     under.derivations.push({
       derive: (changes, sequence) => {

@@ -12,7 +12,7 @@ const flip = (value: Uint8Array): Uint8Array => {
   return value;
 };
 
-describe('the rotten copies of a store', () => {
+describe("a store's corrupt records", () => {
   let under: StoreUnderTest;
 
   beforeEach(async () => {
@@ -21,7 +21,7 @@ describe('the rotten copies of a store', () => {
     for (const key of ['a', 'b']) under.disk.damage(SHARD_FOLDER, dataKeyOf(key), flip);
   });
 
-  it('are counted when they are met, each once', async () => {
+  it('are counted once each, when found', async () => {
     expect(under.store.rotten.report()).toEqual({ rotten: 0, unhealed: 0 });
     for (const key of ['a', 'a', 'c']) await under.textOf(key);
     await under.apply({ key: 'a', ms: 9 });
@@ -31,7 +31,7 @@ describe('the rotten copies of a store', () => {
     expect(under.metrics.value('kv_store_unhealed_copies')).toBe(2);
   });
 
-  it('count as healed when something takes their place, and not again when they are merely refused', async () => {
+  it('count as healed when replaced, but not when a write to them is rejected', async () => {
     for (const key of ['a', 'b']) await under.textOf(key);
     await under.apply({ key: 'a', ms: 5, repair: true });
     await under.apply({ key: 'b', ms: 9 });
@@ -40,7 +40,7 @@ describe('the rotten copies of a store', () => {
     expect(under.store.rotten.report()).toEqual({ rotten: 2, unhealed: 1 });
   });
 
-  it('are rotten again when they rot again', async () => {
+  it('count as unhealed if they are corrupted again', async () => {
     await under.textOf('a');
     await under.apply({ key: 'a', ms: 5, repair: true });
     under.disk.damage(SHARD_FOLDER, dataKeyOf('a'), flip);
@@ -49,8 +49,8 @@ describe('the rotten copies of a store', () => {
   });
 });
 
-describe('the memory of rotten copies', () => {
-  it('is told for a day after a copy was met last', () => {
+describe('corrupt record tracking', () => {
+  it('reports a record for a day after it was last seen', () => {
     let nowMs = 0;
     const copies = new CorruptRecords({ monotonicMs: () => nowMs });
     copies.note(utf8Encode('a'));

@@ -15,7 +15,7 @@ let events: string[];
 let metrics: MetricsRecorder;
 let log: LogRecorder;
 let reserve: DiskReserve;
-/** Whether the disk can be asked. */
+/** Whether free-space queries succeed. */
 let answers: boolean;
 
 function reserveOf(reserveBytes: number): DiskReserve {
@@ -46,8 +46,8 @@ async function leave(freeBytes: number | undefined): Promise<void> {
   await scheduler.advance(STORE_LIMITS.diskLookMs);
 }
 
-describe('the reserve of a disk', () => {
-  it('is looked at before the first write, and again every few seconds', async () => {
+describe('the disk reserve', () => {
+  it('is checked before the first write and every few seconds', async () => {
     disk.setFreeBytes(RESERVE - 1);
     await reserve.start();
     expect(reserve.fullness()).toMatchObject({ code: 'KV_DISK_FULL' });
@@ -56,21 +56,21 @@ describe('the reserve of a disk', () => {
     expect(reserve.freeBytes()).toBe(10 * RESERVE);
     await leave(0);
     expect(reserve.fullness()?.message).toBe(
-      '0 B free, --disk-reserve keeps 977 KiB; make space, or start the node with a smaller --disk-reserve',
+      '0 B free, --disk-reserve is 977 KiB; free some space, or start the node with a smaller --disk-reserve',
     );
   });
 
-  it('is told of at both edges, once, with a quarter between them', async () => {
+  it('emits one event per transition, with a hysteresis of a quarter', async () => {
     await reserve.start();
     for (const free of [RESERVE, RESERVE - 1, 5, RESERVE, RESERVE * 1.25 - 1]) await leave(free);
     expect(reserve.fullness()).toBeDefined();
     expect(events).toEqual([expect.stringMatching(/^bad: .*--disk-reserve/)]);
     for (const free of [RESERVE * 1.25, RESERVE, RESERVE * 2]) await leave(free);
     expect(reserve.fullness()).toBeUndefined();
-    expect(events.slice(1)).toEqual(['info: there is space on the disk again: it takes writes']);
+    expect(events.slice(1)).toEqual(['info: disk space is available again; accepting writes']);
   });
 
-  it('counts what it refuses, and shows what it knows', async () => {
+  it('exports its rejections and state as metrics', async () => {
     disk.setFreeBytes(7);
     await reserve.start();
     expect(reserve.refuse()).toBeDefined();
@@ -87,7 +87,7 @@ describe('the reserve of a disk', () => {
     expect(metrics.value('kv_disk_full_refusals_total')).toBe(2);
   });
 
-  it('of nothing refuses nothing, and a disk that does not say is taken to have space', async () => {
+  it('rejects nothing if it is zero or the free space is unknown', async () => {
     const none = reserveOf(0);
     disk.setFreeBytes(0);
     await none.start();
@@ -97,21 +97,19 @@ describe('the reserve of a disk', () => {
     expect(reserve.fullness()).toBeUndefined();
   });
 
-  it('stays as it was while the disk cannot be asked, which is logged', async () => {
+  it('keeps its state and logs the error if the free-space query fails', async () => {
     disk.setFreeBytes(1);
     await reserve.start();
     answers = false;
     await leave(10 * RESERVE);
     expect(reserve.fullness()).toBeDefined();
-    expect(log.lines.map(({ message }) => message)).toEqual([
-      'the free space of the disk could not be read',
-    ]);
+    expect(log.lines.map(({ message }) => message)).toEqual(['could not read the free disk space']);
     answers = true;
     await leave(10 * RESERVE);
     expect(reserve.fullness()).toBeUndefined();
   });
 
-  it('is looked at no more once it is stopped', async () => {
+  it('is no longer checked once stopped', async () => {
     await reserve.start();
     reserve.stop();
     await leave(0);

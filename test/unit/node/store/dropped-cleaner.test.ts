@@ -48,7 +48,7 @@ afterEach(async () => {
   await under.scheduler.settle(cleaner.stop(), 60_000);
 });
 
-/** Writes a record of any namespace. */
+/** Writes a record to the given namespace. */
 async function put(namespace: number, name: string): Promise<void> {
   const place = { ...coordinates(name), namespace };
   const version = { ms: 5, logical: 0, writerHi: 0, writerLo: 1 };
@@ -70,8 +70,8 @@ function left(): readonly number[] {
   return [1, 2, 3, 4].map((namespace) => counts.get(namespace) ?? 0);
 }
 
-describe('what is cleaned after namespaces', () => {
-  it('is all of those that were dropped: not of those that are there, nor of those not heard of yet', async () => {
+describe('the dropped namespace cleaner', () => {
+  it('removes all records of dropped namespaces, and none of existing or not yet known ones', async () => {
     cleaner.start();
     await under.scheduler.until(() => left()[1] === 0 && left()[2] === 0, 60_000);
     expect(left()).toEqual([600, 0, 0, 600]);
@@ -79,7 +79,7 @@ describe('what is cleaned after namespaces', () => {
     await under.scheduler.until(() => counted() === 1200, 60_000);
   });
 
-  it('goes more slowly while clients wait', async () => {
+  it('slows down while clients are waiting', async () => {
     clients = 'late';
     cleaner.start();
     const timeOf = async (place: number): Promise<number> => {
@@ -93,7 +93,7 @@ describe('what is cleaned after namespaces', () => {
     expect(lateMs).toBeGreaterThan(4 * (await timeOf(2)));
   });
 
-  it('are rotten copies too, and what comes late', async () => {
+  it('also removes corrupt records and late writes', async () => {
     const { key, token } = coordinates('k7');
     under.disk.failReads(SHARD_FOLDER, encodeDataKey({ namespace: 2, token, key }));
     cleaner.start();

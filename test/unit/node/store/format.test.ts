@@ -8,7 +8,7 @@ import {
 import { MemoryDisk } from '../../../../src/sim/memory-disk.js';
 import { utf8Encode } from '../../../../src/stdx/bytes.js';
 
-it('a new directory begins with the first format, and is accepted from then on', async () => {
+it('a new directory starts with format 1 and is accepted from then on', async () => {
   const disk = new MemoryDisk();
   await checkFormat(disk);
   expect(await disk.readFile(FORMAT_FILE)).toEqual(utf8Encode('kv-data 1\n'));
@@ -19,7 +19,7 @@ it('a new directory begins with the first format, and is accepted from then on',
 });
 
 it.each(['kv-data 3\n', '', 'kv-data 1', '\u0000garbage'])(
-  'a directory of the format %j is refused and left alone',
+  'a directory with format %j is rejected and left unchanged',
   async (format) => {
     const disk = new MemoryDisk();
     await disk.replaceFile(FORMAT_FILE, utf8Encode(format));

@@ -14,7 +14,7 @@ let hlc: DurableHlc;
 let offsetMs: number | undefined;
 let hasPeers: boolean;
 
-/** Makes the clock of the next life; it is not started. */
+/** Creates the clock for the next boot, without starting it. */
 function make(): void {
   const { clock, store, unlikely } = under;
   const { buggify } = unlikely;
@@ -33,7 +33,7 @@ async function start(): Promise<void> {
   await hlc.start();
 }
 
-/** The node dies, and its clock begins again. */
+/** Crashes the node and starts a new clock. */
 async function restart(): Promise<void> {
   hlc.stop();
   await under.crash();
@@ -48,7 +48,7 @@ beforeEach(async () => {
 });
 
 describe('issued versions', () => {
-  it('rise, carry the writer id of the shard, and follow the wall clock', async () => {
+  it("increase, carry the shard's writer id and follow the wall clock", async () => {
     const first = hlc.issue();
     const { hi, lo } = under.store.writerId();
     const ms = under.clock.wallMs();
@@ -58,14 +58,14 @@ describe('issued versions', () => {
     expect(hlc.issue()).toEqual({ ...first, ms: ms + 60_000 });
   });
 
-  it('are above what was observed, also when that is ahead', () => {
+  it('are above every observed timestamp, even one that is ahead', () => {
     const ms = under.clock.wallMs() + 400;
     hlc.observe({ ms, logical: 7 });
     expect(hlc.issue()).toMatchObject({ ms, logical: 8 });
     expect(hlc.read()).toEqual({ ms, logical: 8 });
   });
 
-  it('never come twice, though crashes and steps back of the wall clock follow each other', async () => {
+  it('never repeat across crashes and backward steps of the wall clock', async () => {
     const all: Version[] = [];
     for (let life = 0; life < 8; life++) {
       for (let i = 0; i < 50; i++) all.push(hlc.issue());
@@ -76,14 +76,15 @@ describe('issued versions', () => {
       await under.crash();
       await start();
       all.push(hlc.issue());
-      // This life began ahead of the wall clock; time catches up before the next one would pass the bound.
+      // This boot started ahead of the wall clock. Let time catch up, so that the next stays within
+      // the skew limit.
       await under.scheduler.advance(20_000);
     }
     for (let i = 1; i < all.length; i++)
       expect(compareVersions(all[i]!, all[i - 1]!)).toBeGreaterThan(0);
   });
 
-  it('never come twice, though a run began far behind what the one before had issued, and ended', async () => {
+  it('never repeat after a run whose clock was far behind the previous one', async () => {
     hlc.observe({ ms: under.clock.wallMs() + 8_000, logical: 0 });
     await expect.poll(() => hlc.issue()).toBeDefined();
     const last = hlc.issue();
@@ -91,12 +92,12 @@ describe('issued versions', () => {
     await restart();
     under.clock.jumpClock(HOUR_MS);
     await restart();
-    // The ceiling of the first run is further ahead than stamps may be.
+    // The first run's ceiling is further ahead than the skew limit allows.
     await under.scheduler.advance(5_000);
     expect(compareVersions(hlc.issue(), last)).toBeGreaterThan(0);
   });
 
-  it('after a crash begin at the ceiling, at most the reserve ahead of the wall clock', async () => {
+  it('start at the ceiling after a crash, at most the reserve ahead of the wall clock', async () => {
     const last = hlc.issue();
     await under.crash();
     await start();
@@ -105,7 +106,7 @@ describe('issued versions', () => {
     expect(next.ms).toBeLessThanOrEqual(under.clock.wallMs() + LIMITS.hlcReserveMs);
   });
 
-  it('after a clean close begin at the wall clock', async () => {
+  it('start at the wall clock after a clean close', async () => {
     hlc.issue();
     await hlc.close();
     expect(() => hlc.issue()).toThrow(expect.objectContaining({ code: 'KV_NOT_READY' }));
@@ -118,14 +119,14 @@ describe('issued versions', () => {
 });
 
 describe('the ceiling', () => {
-  it('is durable before stamps come near it, without anyone waiting', async () => {
+  it('is persisted ahead of time, so that no request waits', async () => {
     for (let second = 0; second < 30; second++) {
       await under.scheduler.advance(1000);
       expect(hlc.issue().ms).toBe(under.clock.wallMs());
     }
   });
 
-  it('holds stamps under it while the disk stalls, and refuses them when they lag too far', async () => {
+  it('caps timestamps while the disk stalls, and refuses them once they lag too far', async () => {
     under.gate.shut('sync');
     await under.scheduler.advance(LIMITS.hlcReserveMs + 3_000);
     const held = hlc.issue();
@@ -138,7 +139,7 @@ describe('the ceiling', () => {
     expect(hlc.issue().ms).toBe(under.clock.wallMs());
   });
 
-  it('is raised at once for an observed stamp beyond it', async () => {
+  it('is raised immediately for an observed timestamp beyond it', async () => {
     const ms = under.clock.wallMs() + LIMITS.hlcReserveMs + 2_000;
     hlc.observe({ ms, logical: 0 });
     expect(() => hlc.issue()).toThrow(expect.objectContaining({ code: 'KV_NOT_READY' }));
@@ -146,7 +147,7 @@ describe('the ceiling', () => {
     expect(hlc.issue()).toMatchObject({ ms, logical: 1 });
   });
 
-  it('that cannot be written ends the issuing of versions', async () => {
+  it('stops versions from being issued if it cannot be written', async () => {
     under.disk.failWrites(SHARD_FOLDER);
     await under.scheduler.advance(LIMITS.hlcTickMs * 2);
     expect(() => hlc.issue()).toThrow(expect.objectContaining({ code: 'KV_STORE_FAILED' }));
@@ -154,8 +155,8 @@ describe('the ceiling', () => {
   });
 });
 
-describe('skew', () => {
-  it.each([1, -1])('a clock beyond the bound off its peers (%i) issues nothing', (sign) => {
+describe('with skew beyond the limit', () => {
+  it.each([1, -1])('a clock that is off from its peers (%i) issues nothing', (sign) => {
     offsetMs = sign * clockSkewMaxMs;
     hlc.issue();
     offsetMs = sign * (clockSkewMaxMs + 1);
@@ -164,7 +165,7 @@ describe('skew', () => {
     hlc.issue();
   });
 
-  it('a stamp far ahead is observed and read, but nothing is stamped above it', () => {
+  it('a future timestamp is observed and read, but nothing is issued above it', () => {
     const ms = under.clock.wallMs() + clockSkewMaxMs + 1;
     hlc.observe({ ms, logical: 3 });
     expect(hlc.read()).toEqual({ ms, logical: 3 });
@@ -172,13 +173,13 @@ describe('skew', () => {
   });
 });
 
-describe('a clock that was started before any peer has told its own', () => {
+describe('a clock started before any peer reported its time', () => {
   beforeEach(async () => {
     hasPeers = true;
     await restart();
   });
 
-  it('reads and issues no time of its own, but lets the node know it', async () => {
+  it('does not advance or issue versions, but exposes the local time', async () => {
     const before = hlc.read();
     await under.scheduler.advance(60_000);
     expect(hlc.read()).toEqual(before);
@@ -187,14 +188,14 @@ describe('a clock that was started before any peer has told its own', () => {
     expect(() => hlc.issue()).toThrow(expect.objectContaining({ code: 'KV_NOT_READY' }));
   });
 
-  it('reserves nothing, also when it observes a later time', async () => {
+  it('reserves nothing, even when it observes a later time', async () => {
     const ceilingMs = under.store.ceilingMs();
     hlc.observe({ ms: under.clock.wallMs() + HOUR_MS, logical: 0 });
     await under.scheduler.advance(3_000);
     expect((await under.crash()).ceilingMs()).toBe(ceilingMs);
   });
 
-  it('follows the time as soon as one has, and goes on when that one is gone', async () => {
+  it('advances once a peer reports, and continues when that peer is gone', async () => {
     await under.scheduler.advance(60_000);
     offsetMs = 0;
     hlc.read();
@@ -215,7 +216,7 @@ describe('a clock that has not been compared with its peers yet', () => {
     make();
   });
 
-  it('issues nothing, reads what it has observed, and leaves its own wall clock out', async () => {
+  it('issues nothing, and reads only observed timestamps', async () => {
     expect(hlc.read()).toEqual({ ms: 0, logical: 0 });
     expect(() => hlc.issue()).toThrow(/not been compared with its peers/);
     const seen = { ms: under.clock.wallMs() - HOUR_MS, logical: 7 };
@@ -225,7 +226,7 @@ describe('a clock that has not been compared with its peers yet', () => {
     expect((await under.crash()).ceilingMs()).toBe(0);
   });
 
-  it('leaves the ceiling of the run before as it is, however it ends', async () => {
+  it("leaves the previous run's ceiling unchanged, however it stops", async () => {
     await hlc.start();
     hlc.issue();
     await under.scheduler.advance(3_000);
@@ -242,7 +243,7 @@ describe('a clock that has not been compared with its peers yet', () => {
     expect((await under.reopen()).ceilingMs()).toBe(ceiling);
   });
 
-  it('follows the time of its peers from the start when they find it wrong', async () => {
+  it("follows its peers' time from the start if the local clock is wrong", async () => {
     const rightMs = under.clock.wallMs();
     under.clock.jumpClock(HOUR_MS);
     offsetMs = HOUR_MS;
@@ -260,13 +261,13 @@ describe.each([HOUR_MS, -HOUR_MS])('a clock that is stepped by %d ms while it ru
     under.clock.jumpClock(stepMs);
   });
 
-  it('reads the time of its peers, and goes on with it', async () => {
+  it("keeps following its peers' time", async () => {
     expect(hlc.read().ms).toBe(rightMs());
     await under.scheduler.advance(60_000);
     expect(hlc.read().ms).toBe(rightMs());
   });
 
-  it('reserves ceilings from it, and issues again when it is set right', async () => {
+  it("reserves ceilings by its peers' time, and issues again once corrected", async () => {
     await under.scheduler.advance(60_000);
     under.clock.jumpClock(-stepMs);
     offsetMs = 0;
@@ -276,7 +277,7 @@ describe.each([HOUR_MS, -HOUR_MS])('a clock that is stepped by %d ms while it ru
   });
 });
 
-describe('a clock that trusted itself, and is found wrong when the first peers are heard', () => {
+describe('a clock that started alone and is found wrong by its first peers', () => {
   beforeEach(async () => {
     hlc.stop();
     under = await StoreUnderTest.open();
@@ -284,7 +285,7 @@ describe('a clock that trusted itself, and is found wrong when the first peers a
     await start();
   });
 
-  it('takes the reserve back that nothing was issued or read of', async () => {
+  it('releases the unused part of its reserve', async () => {
     offsetMs = HOUR_MS;
     await under.scheduler.advance(LIMITS.hlcTickMs);
     under.clock.jumpClock(-HOUR_MS);
@@ -294,7 +295,7 @@ describe('a clock that trusted itself, and is found wrong when the first peers a
     expect(ms).toBeLessThanOrEqual(under.clock.wallMs() + LIMITS.hlcReserveMs);
   });
 
-  it('takes nothing back that it has issued', async () => {
+  it('never goes below a version that it issued', async () => {
     await under.scheduler.advance(30_000);
     const issued = hlc.issue();
     offsetMs = HOUR_MS;
@@ -304,7 +305,7 @@ describe('a clock that trusted itself, and is found wrong when the first peers a
     expect(compareVersions(hlc.issue(), issued)).toBeGreaterThan(0);
   });
 
-  it('issues nothing of the reserve that it is taking back', async () => {
+  it('issues nothing from a reserve that it is releasing', async () => {
     under.gate.shut('sync');
     offsetMs = HOUR_MS;
     await under.scheduler.advance(LIMITS.hlcTickMs);

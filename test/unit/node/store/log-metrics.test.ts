@@ -20,7 +20,7 @@ const told = (log: LogFigures | undefined): readonly number[] => {
   return [...gauges, ...counters].map((name) => metrics.value(`kv_store_log_${name}`));
 };
 
-it('the metrics of a store say what its log says of itself', () => {
+it('store metrics export the record log statistics', () => {
   expect(told(LOG)).toEqual([140, 100, 2, 7, 1, 170, 60, 30]);
   expect(told(undefined)).toEqual([0, 0, 0, 0, 0, 0, 0, 0]);
 });

@@ -8,7 +8,7 @@ const batchKb = STORE_LIMITS.writerBatchBytes / KB;
 const shareKb = STORE_LIMITS.writerBackgroundBatchBytes / KB;
 
 function pending(sizeBytes: number): PendingMutation {
-  // The queue looks at the size alone.
+  // The queue uses only the size.
   return { sizeBytes } as PendingMutation;
 }
 
@@ -17,7 +17,7 @@ function fill(queue: MutationQueue, live: readonly number[], background: readonl
   for (const kb of background) expect(queue.push(pending(kb * KB), 'background')).toBe(true);
 }
 
-/** Takes one batch and tells its kilobytes, live and background. */
+/** Takes one batch and returns its live and background sizes in KiB. */
 function takeBatch(queue: MutationQueue): { live: number; background: number } {
   queue.beginBatch();
   const taken = { live: 0, background: 0 };
@@ -32,54 +32,54 @@ function takeBatch(queue: MutationQueue): { live: number; background: number } {
 
 const many = (count: number, kb: number): number[] => Array.from({ length: count }, () => kb);
 
-describe('what a batch takes', () => {
-  it('live mutations alone fill it', () => {
+describe('a batch', () => {
+  it('can be filled by live mutations alone', () => {
     const queue = new MutationQueue();
     fill(queue, many(2 * batchKb, 1), []);
     expect(takeBatch(queue)).toEqual({ live: batchKb, background: 0 });
     expect(queue.sizeBytes).toBe(batchKb * KB);
   });
 
-  it('background mutations alone fill it', () => {
+  it('can be filled by background mutations alone', () => {
     const queue = new MutationQueue();
     fill(queue, [], many(2 * batchKb, 1));
     expect(takeBatch(queue)).toEqual({ live: 0, background: batchKb });
   });
 
-  it('with both waiting the background gets its share and no more', () => {
+  it('limits background mutations to their share when both kinds are waiting', () => {
     const queue = new MutationQueue();
     fill(queue, many(3 * batchKb, 1), many(3 * batchKb, 1));
     const expected = { live: batchKb - shareKb, background: shareKb };
     expect([takeBatch(queue), takeBatch(queue)]).toEqual([expected, expected]);
   });
 
-  it('what the background does not need, the live ones get', () => {
+  it('gives the unused background share to live mutations', () => {
     const queue = new MutationQueue();
     fill(queue, many(2 * batchKb, 1), many(10, 1));
     expect(takeBatch(queue)).toEqual({ live: batchKb - 10, background: 10 });
     expect(takeBatch(queue)).toEqual({ live: batchKb, background: 0 });
   });
 
-  it('a record larger than a batch is a batch of its own', () => {
+  it('holds an oversized record on its own', () => {
     const queue = new MutationQueue();
     fill(queue, [1, 5 * batchKb, 1], []);
     const sizes = [takeBatch(queue), takeBatch(queue), takeBatch(queue)].map(({ live }) => live);
     expect(sizes).toEqual([1, 5 * batchKb, 1]);
   });
 
-  it('background records larger than their share get it over several batches, and are not starved', () => {
+  it('takes background records larger than their share often enough not to starve them', () => {
     const queue = new MutationQueue();
     fill(queue, many(20 * batchKb, 1), many(4, batchKb));
     const taken = many(16, 0).map(() => takeBatch(queue).background);
     const total = taken.reduce((sum, kb) => sum + kb, 0);
     expect(total).toBe(4 * batchKb);
-    // Never two in a row: the live ones wait for one at most.
+    // Never two in a row: live mutations wait for at most one.
     expect(taken.some((kb, i) => kb > 0 && (taken[i + 1] ?? 0) > 0)).toBe(false);
   });
 });
 
-describe('the bound', () => {
-  it('refuses what would pass it, per priority', () => {
+describe('the queue', () => {
+  it('rejects mutations beyond the limit for their priority', () => {
     const queue = new MutationQueue();
     fill(queue, many(STORE_LIMITS.writerQueueBytes / KB / 1024, 1024), []);
     expect(queue.push(pending(1), 'live')).toBe(false);
@@ -95,7 +95,7 @@ describe('the bound', () => {
     expect(queue.push(pending(1), 'background')).toBe(false);
   });
 
-  it('drained, it is empty', () => {
+  it('is empty after a drain', () => {
     const queue = new MutationQueue();
     fill(queue, [1, 2], [3]);
     expect(queue.drain().map(({ sizeBytes }) => sizeBytes / KB)).toEqual([1, 2, 3]);

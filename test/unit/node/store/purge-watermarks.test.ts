@@ -31,7 +31,7 @@ async function bury(ms: number, key = 'k'): Promise<ApplyOutcome> {
   });
 }
 
-/** The background has no room any more, until the function is called that it gives. */
+/** Fills the background queue. Returns a function that drains it. */
 async function fillQueue(): Promise<() => Promise<void>> {
   const large = await under.fillBackground();
   return async () => {
@@ -44,8 +44,8 @@ beforeEach(async () => {
   under = await StoreUnderTest.open();
 });
 
-describe('a floor', () => {
-  it('makes what is at or below it no news: a repair is done, a client stamps again above it', async () => {
+describe('a purge watermark', () => {
+  it('drops writes at or below it: a repair succeeds, and a client must restamp', async () => {
     await under.store.floors.raise(NAMESPACE, [runOf()], 10);
     expect(await under.apply({ ms: 10, repair: true })).toEqual(WRITTEN);
     const refused = await under.apply({ ms: 10 });
@@ -55,7 +55,7 @@ describe('a floor', () => {
     expect(await under.textOf()).toBe('v11');
   });
 
-  it('leaves what is held as it is, and knows it again', async () => {
+  it('keeps stored records, and still acknowledges a retry of them', async () => {
     await under.apply({ ms: 5 });
     await under.store.floors.raise(NAMESPACE, [runOf()], 10);
     expect(await under.textOf()).toBe('v5');
@@ -63,7 +63,7 @@ describe('a floor', () => {
     expect(await under.apply({ ms: 4 })).toMatchObject({ kind: 'superseded', version: { ms: 5 } });
   });
 
-  it('makes tombstones at or below it as good as gone, and no others', async () => {
+  it('hides only tombstones at or below it', async () => {
     await bury(10);
     await bury(11, 'other');
     expect(await under.textOf()).toBe('');
@@ -72,7 +72,7 @@ describe('a floor', () => {
     expect((await under.read('other')).kind).toBe('found');
   });
 
-  it('is one slot wide, of one namespace, and still there after a crash', async () => {
+  it('applies to one slot of one namespace, and survives a crash', async () => {
     await under.store.floors.raise(NAMESPACE, [runOf()], 10);
     await under.crash();
     expect(await under.apply({ ms: 9 })).toMatchObject({ kind: 'superseded' });
@@ -80,13 +80,13 @@ describe('a floor', () => {
     expect(under.store.floors.within(NAMESPACE + 1, runOf())).toEqual([{ ...runOf(), value: 0 }]);
   });
 
-  it('never sinks by being raised less', async () => {
+  it('is never lowered by a smaller raise', async () => {
     await under.store.floors.raise(NAMESPACE, [runOf()], 10);
     await under.store.floors.raise(NAMESPACE, [runOf()], 9);
     expect(under.store.floors.within(NAMESPACE, runOf())).toEqual([{ ...runOf(), value: 10 }]);
   });
 
-  it('is lost by a slot with a copy that cannot be read, also after a crash: a repair may bring what it lost', async () => {
+  it('is durably reset in a slot with an unreadable record, so that repair can restore the record', async () => {
     await under.apply({ ms: 5 });
     await under.store.floors.raise(NAMESPACE, [runOf(), runOf('other')], 10);
     under.disk.damage(SHARD_FOLDER, dataKeyOf(), (value) => {
@@ -102,7 +102,7 @@ describe('a floor', () => {
     expect(await under.textOf()).toBe('v5');
   });
 
-  it('is lost by the repair itself that finds the copy unreadable', async () => {
+  it('is also reset when the repair itself finds the record unreadable', async () => {
     await under.apply({ ms: 5 });
     await under.store.floors.raise(NAMESPACE, [runOf()], 10);
     under.disk.damage(SHARD_FOLDER, dataKeyOf(), (value) => {
@@ -113,7 +113,7 @@ describe('a floor', () => {
     expect(await under.textOf()).toBe('v5');
   });
 
-  it('that is forgotten is 0 on the disk when that is said, even if an earlier try came to nothing', async () => {
+  it('is 0 on disk once its reset completes, even if an earlier attempt failed', async () => {
     await under.store.floors.raise(NAMESPACE, [runOf(), runOf('other')], 10);
     const room = await fillQueue();
     const reset = under.store.floors.resetRun(NAMESPACE, runOf());
@@ -127,7 +127,7 @@ describe('a floor', () => {
     expect(under.store.floors.within(NAMESPACE, runOf('other'))[0]?.value).toBe(10);
   });
 
-  it('that had to wait to be written does not undo what was written since', async () => {
+  it('whose write was delayed does not undo later changes', async () => {
     await under.store.floors.raise(NAMESPACE, [runOf()], 10);
     const room = await fillQueue();
     const raised = under.store.floors.raise(NAMESPACE, [runOf('other')], 10);
@@ -140,7 +140,7 @@ describe('a floor', () => {
     expect(under.store.floors.within(NAMESPACE, runOf('other'))[0]?.value).toBe(10);
   });
 
-  it('that is damaged on the disk begins at 0, and is told', async () => {
+  it('that is damaged on disk is reset to 0 and logged', async () => {
     await under.store.floors.raise(NAMESPACE, [runOf()], 10);
     const key = Uint8Array.of(0x6d, 0x66, 0, 0, 0, NAMESPACE);
     under.disk.damage(SHARD_FOLDER, key, (value) => {
@@ -149,6 +149,6 @@ describe('a floor', () => {
     });
     await under.crash();
     expect(await under.apply({ ms: 9 })).toEqual(WRITTEN);
-    expect(JSON.stringify(under.log)).toContain('floors of a namespace are damaged');
+    expect(JSON.stringify(under.log)).toContain('purge watermarks of a namespace are damaged');
   });
 });

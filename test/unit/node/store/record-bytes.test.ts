@@ -11,7 +11,7 @@ beforeEach(async () => {
   under = await StoreUnderTest.open();
 });
 
-/** What the store counts, which is what a walk over all records finds. */
+/** Returns the store's byte count, after checking it against a full scan. */
 async function counted(): Promise<number> {
   let bytes = 0;
   for await (const { key, value } of under.store.scan(DATA_KEYS))
@@ -47,7 +47,7 @@ it.each(['lost', 'kept'] as const)('the count survives a crash (%s)', async (und
   void cutOff;
 });
 
-it('is made anew after batches that did not carry it', async () => {
+it('the count is recomputed after batches that did not store it', async () => {
   await under.apply({ key: 'a', ms: 1, value: new Uint8Array(1000) });
   const size = await counted();
   await under.store.close();

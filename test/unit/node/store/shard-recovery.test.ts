@@ -13,7 +13,7 @@ let under: StoreUnderTest;
 const failsWith = async (text: string): Promise<void> => {
   const failure = { code: 'KV_STORE_FAILED', message: expect.stringContaining(text) as string };
   await expect(under.reopen()).rejects.toMatchObject(failure);
-  // The folder was closed again: the refusal is the same the next time.
+  // The failed open released the folder, so a second attempt fails in the same way.
   await expect(under.reopen()).rejects.toMatchObject(failure);
 };
 
@@ -33,48 +33,48 @@ beforeEach(async () => {
   await under.store.close();
 });
 
-describe('a store that lost something acknowledged does not open', () => {
-  it('a batch in the middle is named, and so is the next step', async () => {
+describe('a store refuses to open', () => {
+  it('with a batch missing in the middle, and names the batch and the fix', async () => {
     damage(markerKey(5), lose);
     await failsWith('Batch 5 is missing');
     await failsWith('replace the node, or start it with --accept-loss');
   });
 
-  it('several batches in the middle, and the first one', async () => {
+  it('with several batches missing, including the first', async () => {
     for (const sequence of [1, 2, 3]) damage(markerKey(sequence), lose);
     await failsWith('Batches 1 to 3 are missing');
   });
 
-  it('all markers', async () => {
+  it('with all markers missing', async () => {
     for (let sequence = 1; sequence <= 10; sequence++) damage(markerKey(sequence), lose);
-    await failsWith('The sequence of batches is damaged');
+    await failsWith("The store's batch sequence is damaged");
   });
 
-  it('a damaged newest marker', async () => {
+  it('with a damaged newest marker', async () => {
     damage(markerKey(10), flip);
-    await failsWith('The marker 10 is damaged');
+    await failsWith("The store's marker 10 is damaged");
   });
 
   it.each([
     ['damaged', flip],
     ['gone', lose],
-    ['of another length', (value: Uint8Array) => value.subarray(1)],
-  ])('a writer id that is %s', async (_how, change) => {
+    ['the wrong length', (value: Uint8Array) => value.subarray(1)],
+  ])('with a writer id that is %s', async (_how, change) => {
     damage(WRITER_KEY, change);
-    await failsWith('The writer id is damaged');
+    await failsWith("The store's writer id is damaged");
   });
 
-  it('a damaged ceiling of the clock', async () => {
+  it('with a damaged clock ceiling', async () => {
     await under.reopen();
     await under.store.reserveCeiling(77);
     await under.store.close();
     damage(CEILING_KEY, flip);
-    await failsWith('The ceiling of the clock is damaged');
+    await failsWith("The store's clock ceiling is damaged");
   });
 });
 
-describe('a whole store opens', () => {
-  it('with the sequence and the ceiling of the last run', async () => {
+describe('opening a store', () => {
+  it('restores the sequence and ceiling of the last run', async () => {
     await under.reopen();
     expect(under.store.sequence()).toBe(10);
     expect(under.store.ceilingMs()).toBe(0);
@@ -85,7 +85,7 @@ describe('a whole store opens', () => {
     expect(under.store.ceilingMs()).toBe(99);
   });
 
-  it('after a write that was cut off: its number is used again', async () => {
+  it('reuses the sequence number of an interrupted write', async () => {
     await under.reopen();
     under.gate.shut('sync');
     void under.apply({ ms: 99 });
@@ -97,8 +97,8 @@ describe('a whole store opens', () => {
     expect(under.store.sequence()).toBe(11);
   });
 
-  it('a value sealed for one key is not accepted under another', async () => {
+  it('rejects a value that was sealed for another key', async () => {
     damage(CEILING_KEY, () => sealU48(WRITER_KEY, 5));
-    await failsWith('The ceiling of the clock is damaged');
+    await failsWith("The store's clock ceiling is damaged");
   });
 });

@@ -11,8 +11,8 @@ beforeEach(async () => {
 
 const written = { kind: 'written' };
 
-describe('durability', () => {
-  it('nothing is acknowledged or shown before it is synced, and a crash then loses it', async () => {
+describe('a store', () => {
+  it('neither acknowledges nor shows a write before its sync, and may lose it in a crash', async () => {
     under.gate.shut('sync');
     let acknowledged = false;
     void under.apply({ ms: 5 }).then(() => (acknowledged = true));
@@ -26,7 +26,7 @@ describe('durability', () => {
     expect(await under.textOf()).toBe('(missing)');
   });
 
-  it('a batch that reached the disk before the crash is there, though nobody was told', async () => {
+  it('keeps an unacknowledged batch that reached the disk before a crash', async () => {
     under.gate.shut('sync');
     void under.apply({ ms: 5 });
     await turn();
@@ -36,7 +36,7 @@ describe('durability', () => {
     expect(await under.textOf()).toBe('v5');
   });
 
-  it('what was acknowledged is there after every crash', async () => {
+  it('keeps acknowledged writes through every crash', async () => {
     for (let ms = 1; ms <= 20; ms++) {
       expect(await under.apply({ ms })).toEqual(written);
       await under.crash();
@@ -44,7 +44,7 @@ describe('durability', () => {
     }
   });
 
-  it('the number of the last durable batch rises by one per batch, over restarts', async () => {
+  it('increments its durable sequence once per batch, across restarts', async () => {
     const start = under.store.sequence();
     for (let i = 1; i <= 5; i++) {
       await under.apply({ ms: i });
@@ -54,18 +54,19 @@ describe('durability', () => {
     expect(under.store.sequence()).toBe(start + 5);
   });
 
-  it('the writer id is drawn once, and another shard has another one', async () => {
+  it('draws its writer id once, and a different one for each shard', async () => {
     const id = under.store.writerId();
     expect((await under.crash()).writerId()).toEqual(id);
-    // The chance of the next run differs, so a new shard shows that the id was read and not drawn again.
+    // Each open uses a different seed. A new shard gets a new id, so the id above was read from
+    // disk.
     under.disk = new MemoryDisk();
     expect((await under.reopen()).writerId()).not.toEqual(id);
   });
 });
 
-describe('failures', () => {
+describe('a store that cannot take a write', () => {
   it.each(['write', 'sync'] as const)(
-    'after a failed %s nothing is acknowledged, the node is told once, and reads go on',
+    'after a failed %s acknowledges nothing, notifies the node once and still serves reads',
     async (how) => {
       await under.apply({ ms: 5 });
       under.disk.failWrites(SHARD_FOLDER, how);
@@ -93,7 +94,7 @@ describe('failures', () => {
     },
   );
 
-  it('beyond the bound of waiting bytes the answer is overloaded, at once', async () => {
+  it('because its queue is full immediately reports overload', async () => {
     under.gate.shut('read');
     const value = new Uint8Array(1024 * 1024);
     const kinds: string[] = [];
@@ -110,13 +111,13 @@ describe('failures', () => {
     expect(under.store.queueBytes()).toBe(0);
   });
 
-  it('work that nobody waits for any more is dropped before it is done', async () => {
+  it('before its deadline drops it', async () => {
     under.gate.shut('sync');
     const first = under.apply({ ms: 5 });
     await turn();
     const large = new Uint8Array(1024 * 1024);
     const deadlineMs = under.clock.monotonicMs() + 10;
-    // The first fills the next batch, so the second still waits when its time is over.
+    // The first write fills the next batch, so the second is still queued at its deadline.
     const [filler, late] = [
       under.apply({ key: 'a', ms: 6, value: large }),
       under.apply({ key: 'b', ms: 6, deadlineMs }),
@@ -130,7 +131,7 @@ describe('failures', () => {
     expect(await under.textOf('b')).toBe('(missing)');
   });
 
-  it('a close finishes what was accepted and refuses the rest', async () => {
+  it('because it is closing rejects it, but finishes those already accepted', async () => {
     under.gate.shut('sync');
     const accepted = under.apply({ ms: 5 });
     await turn();

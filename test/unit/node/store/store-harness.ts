@@ -28,7 +28,7 @@ export function turn(): Promise<void> {
   return new Promise((resolve) => setImmediate(resolve));
 }
 
-/** Holds steps of a disk back, and lets them go one by one. */
+/** Blocks disk operations and releases them one by one. */
 export class Gate {
   readonly steps: DiskStep[] = [];
   readonly #shut = new Set<DiskStep>();
@@ -44,13 +44,13 @@ export class Gate {
     for (const step of steps) this.#shut.add(step);
   }
 
-  /** Opens for good. */
+  /** Releases all waiting steps and stops blocking. */
   async open(): Promise<void> {
     this.#shut.clear();
     while (this.#waiting.length > 0) await this.release();
   }
 
-  /** Lets the oldest waiting step go, or the one at `index`. */
+  /** Releases the oldest waiting step, or the one at `index`. */
   async release(index = 0): Promise<void> {
     const [next] = this.#waiting.splice(index, 1);
     next?.open();
@@ -87,7 +87,7 @@ export function dataKeyOf(name = 'k'): Uint8Array {
   return encodeDataKey(coordinates(name));
 }
 
-/** A whole mutation from the few things that a test cares about. */
+/** Builds a complete mutation from the fields that a test sets. */
 export function mutation(shape: Shape): Mutation {
   const { key = 'k', ms, writer = 1, repair = false, priority = 'live', deadlineMs } = shape;
   const { tombstone = false, expiresAtMs } = shape;
@@ -101,11 +101,11 @@ export function mutation(shape: Shape): Mutation {
 /** The record that a mutation carries. */
 export function copyOf(shape: Shape): StoredRecord {
   const record = decodeRecord(dataKeyOf(shape.key), mutation(shape).record);
-  assert(typeof record === 'object', 'it was just encoded');
+  assert(typeof record === 'object', 'the record was just encoded');
   return record;
 }
 
-/** A store over a disk in memory, with the parts around it. */
+/** A store on an in-memory disk, with its dependencies. */
 export class StoreUnderTest {
   gate = new Gate();
   readonly scheduler = new Scheduler(eachTurn);
@@ -113,7 +113,7 @@ export class StoreUnderTest {
   readonly failures: KvError[] = [];
   readonly metrics = new MetricsRecorder();
   readonly log = new LogRecorder();
-  /** What the store is asked to do the unlikely way. */
+  /** Controls the store's buggify points. */
   readonly unlikely = new UnlikelyBranches();
   readonly derivations: Derivation[] = [];
   openDerivations: NonNullable<StoreParts['derivations']> = async () => this.derivations;
@@ -127,7 +127,7 @@ export class StoreUnderTest {
     return under;
   }
 
-  /** Opens the store on what is on the disk now. */
+  /** Opens the store on the current disk contents. */
   async reopen(): Promise<Store> {
     const { clock, disk, metrics } = this;
     const { buggify } = this.unlikely;
@@ -153,7 +153,7 @@ export class StoreUnderTest {
     return new Promise((resolve) => this.store.apply(mutation(shape), resolve));
   }
 
-  /** Swaps the copy of a key for one of `by`, or removes it. */
+  /** Replaces a key's record with `by`, or removes it. */
   swap(
     expected: Shape | 'any' | 'corrupt',
     by: Shape | undefined,
@@ -175,7 +175,10 @@ export class StoreUnderTest {
     });
   }
 
-  /** Three writes that leave the background no room: one is synced when the gate opens, one gathered, and one waits. */
+  /**
+   * Fills the background queue with three writes: one blocked in its sync, one batched and one
+   * queued.
+   */
   async fillBackground(): Promise<readonly Promise<ApplyOutcome>[]> {
     const value = new Uint8Array(STORE_LIMITS.writerBackgroundQueueBytes + 1);
     const large: Promise<ApplyOutcome>[] = [];

@@ -19,33 +19,33 @@ const flip = (value: Uint8Array): Uint8Array => {
   return value;
 };
 
-describe('one mutation after the other', () => {
-  it('what is written is read, and what is not is missing', async () => {
+describe('a store', () => {
+  it('returns a written record, and reports other keys as missing', async () => {
     expect(await under.apply({ ms: 5, value: 'five' })).toEqual(written);
     expect(await under.textOf()).toBe('five');
     expect(await under.textOf('other')).toBe('(missing)');
   });
 
-  it('an older record is superseded by the version that is held, and changes nothing', async () => {
+  it('rejects an older record as superseded by the stored version', async () => {
     await under.apply({ ms: 5 });
     expect(await under.apply({ ms: 4 })).toEqual({ kind: 'superseded', version: versionAt(5) });
     expect(await under.textOf()).toBe('v5');
   });
 
-  it('an older repair counts as written, and changes nothing', async () => {
+  it('acknowledges an older repair without applying it', async () => {
     await under.apply({ ms: 5 });
     expect(await under.apply({ ms: 4, repair: true })).toEqual(written);
     expect(await under.textOf()).toBe('v5');
   });
 
-  it('the same record again is written without another batch', async () => {
+  it('acknowledges a repeated record without another batch', async () => {
     await under.apply({ ms: 5 });
     const before = under.store.sequence();
     expect(await under.apply({ ms: 5 })).toEqual(written);
     expect(under.store.sequence()).toBe(before);
   });
 
-  it('of two records with one version the same one stays, in either order', async () => {
+  it('keeps the same one of two records with equal versions, in either order', async () => {
     const other = await StoreUnderTest.open();
     const kinds = [
       await under.apply({ ms: 5, value: 'a' }),
@@ -57,7 +57,7 @@ describe('one mutation after the other', () => {
     expect(kinds.sort()).toEqual(['superseded', 'written', 'written', 'written']);
   });
 
-  it('keys with equal bytes in other namespaces or under other tokens are other keys', async () => {
+  it('separates equal keys by namespace and token', async () => {
     const one = mutation({ ms: 5 });
     await under.apply({ ms: 5 });
     for (const other of [
@@ -69,7 +69,7 @@ describe('one mutation after the other', () => {
     }
   });
 
-  it('a record that does not match its key is refused before anything is done', async () => {
+  it('rejects a record that does not match its key', async () => {
     const { record } = mutation({ key: 'other', ms: 5 });
     const outcome = await new Promise<ApplyOutcome>((resolve) =>
       under.store.apply({ ...mutation({ ms: 5 }), record }, resolve),
@@ -79,8 +79,8 @@ describe('one mutation after the other', () => {
   });
 });
 
-describe('unreadable copies', () => {
-  it('a corrupt copy is neither found nor missing', async () => {
+describe('an unreadable record', () => {
+  it('is reported as corrupt, not as found or missing', async () => {
     await under.apply({ ms: 5 });
     under.disk.damage(SHARD_FOLDER, dataKeyOf(), flip);
     expect(await under.textOf()).toBe('(corrupt)');
@@ -88,14 +88,14 @@ describe('unreadable copies', () => {
     expect(under.metrics.value('kv_store_corrupt_records_total')).toBe(1);
   });
 
-  it('a normal write over a corrupt copy is refused, because it might hide a newer one', async () => {
+  it('blocks a normal write, because it might be the newer version', async () => {
     await under.apply({ ms: 5 });
     under.disk.damage(SHARD_FOLDER, dataKeyOf(), flip);
     expect(await under.apply({ ms: 6 })).toEqual({ kind: 'corrupt' });
     expect(await under.textOf()).toBe('(corrupt)');
   });
 
-  it('a repair replaces a corrupt copy, and writes in its batch go on from there', async () => {
+  it('is replaced by a repair, and later writes in the batch see the replacement', async () => {
     await under.apply({ ms: 5 });
     under.disk.damage(SHARD_FOLDER, dataKeyOf(), flip);
     const outcomes = await Promise.all([
@@ -113,7 +113,7 @@ describe('unreadable copies', () => {
     expect(await under.textOf()).toBe('v6');
   });
 
-  it('a block that cannot be read makes its keys corrupt, and no others', async () => {
+  it('in a bad block does not affect other keys', async () => {
     await Promise.all(['a', 'b', 'c'].map((key) => under.apply({ key, ms: 5 })));
     under.disk.failReads(SHARD_FOLDER, dataKeyOf('b'));
     const texts = ['a', 'b', 'c', 'd'].map((key) => under.textOf(key));
@@ -124,7 +124,7 @@ describe('unreadable copies', () => {
     expect(await under.apply({ key: 'b', ms: 7, repair: true })).toEqual(written);
   });
 
-  it('a whole record of a newer format is not touched, and said to be one', async () => {
+  it('in a newer format is reported as such and left unchanged', async () => {
     under.disk.damage(SHARD_FOLDER, dataKeyOf(), () => {
       const content = { version: { ms: 5, logical: 0, writerHi: 0, writerLo: 1 }, tombstone: true };
       const bytes = encodeRecord(dataKeyOf(), { ...content, value: new Uint8Array() });
@@ -140,8 +140,8 @@ describe('unreadable copies', () => {
   });
 });
 
-describe('mutations that run together', () => {
-  it('several of one key in one batch are decided as if one came after the other', async () => {
+describe('concurrent mutations', () => {
+  it('of one key in one batch are decided in order', async () => {
     const before = under.store.sequence();
     const shapes = [{ ms: 3 }, { ms: 7 }, { ms: 5 }, { ms: 5, repair: true }, { ms: 8 }, { ms: 8 }];
     const outcomes = await Promise.all(shapes.map((shape) => under.apply(shape)));
@@ -157,7 +157,7 @@ describe('mutations that run together', () => {
     expect(under.store.sequence()).toBe(before + 1);
   });
 
-  it('a mutation sees what the batch under way writes, although the storage does not show it yet', async () => {
+  it('see the batch in flight before it is visible in storage', async () => {
     under.gate.shut('sync');
     const first = under.apply({ ms: 5 });
     await turn();
@@ -171,7 +171,7 @@ describe('mutations that run together', () => {
     expect(await under.textOf()).toBe('v6');
   });
 
-  it('the next batch is read while the one before syncs', async () => {
+  it('do their reads while the previous batch syncs', async () => {
     under.gate.shut('sync');
     const first = under.apply({ key: 'a', ms: 5 });
     await turn();
@@ -182,7 +182,7 @@ describe('mutations that run together', () => {
     expect([await first, await second]).toEqual([written, written]);
   });
 
-  it('all that comes in one turn is one read and one synced batch', async () => {
+  it('in one event-loop turn share one read and one synced batch', async () => {
     under.gate.steps.length = 0;
     await Promise.all(Array.from({ length: 100 }, (_, i) => under.apply({ key: `k${i}`, ms: 5 })));
     expect(under.gate.steps).toEqual(['read', 'sync']);
@@ -194,7 +194,7 @@ describe('mutations that run together', () => {
 });
 
 describe('small mutations of large values', () => {
-  it('are written in more than one batch, so that not all of what they replace is in memory', async () => {
+  it('are split into batches to limit the memory used by the records that they replace', async () => {
     const keys = Array.from({ length: 200 }, (_, i) => `k${i}`);
     const value = new Uint8Array(300 * 1024);
     for (const key of keys) await under.apply({ key, ms: 1, value });
@@ -206,8 +206,8 @@ describe('small mutations of large values', () => {
   });
 });
 
-describe('the size on the disk', () => {
-  it('counts what was written at once, and is measured again after a while', async () => {
+describe('the size on disk', () => {
+  it('includes new writes immediately, and is remeasured periodically', async () => {
     expect(under.store.diskBytes()).toBe(0);
     await under.apply({ ms: 1, value: new Uint8Array(50_000) });
     expect(under.store.diskBytes()).toBeGreaterThan(50_000);

@@ -3,12 +3,13 @@ import { Prng } from '../../../../src/stdx/prng.js';
 import { StoreUnderTest, turn } from './store-harness.js';
 
 /**
- * Peers remember the sequence that a node tells of its store, and refuse its disk when that holds less. So a disk that has
- * lost nothing it promised must never hold less.
+ * Peers remember the store sequence that a node reports, and reject the node if it later has a
+ * lower one. A disk that has lost no acknowledged write must therefore never fall below the
+ * reported sequence.
  */
-describe('the sequence that a store tells', () => {
+describe('the sequence that a store reports', () => {
   it.each([1, 2, 3, 4, 5])(
-    'is never ahead of what a crash at that moment leaves (seed %i)',
+    'is never ahead of the sequence that survives a crash (seed %i)',
     async (seed) => {
       const prng = new Prng(seed);
       const under = await StoreUnderTest.open();

@@ -22,13 +22,13 @@ async function putAll(): Promise<void> {
 }
 
 describe('a writer that takes short batches', () => {
-  it('acknowledges the same, in one batch for each mutation that came at once', async () => {
+  it('writes each concurrent mutation in its own batch', async () => {
     const before = under.store.sequence();
     await putAll();
     expect(under.store.sequence()).toBe(before + 1);
 
     unlikely.choose('store.short-batch');
-    // The next batch begins with the last one.
+    // The next batch is started along with the previous one, so one more write is needed first.
     await under.apply({ key: 'last', ms: 5 });
     const short = under.store.sequence();
     const again = KEYS.map((key) => under.apply({ key, ms: 6 }));
@@ -37,7 +37,7 @@ describe('a writer that takes short batches', () => {
     for (const key of KEYS) expect(await under.textOf(key)).toBe('v6');
   });
 
-  it('goes on after a mutation whose deadline has passed', async () => {
+  it('continues after a mutation whose deadline has passed', async () => {
     unlikely.choose('store.short-batch');
     under.gate.shut('sync');
     const first = under.apply({ key: 'first', ms: 1 });
@@ -53,7 +53,7 @@ describe('a writer that takes short batches', () => {
     expect(await unread).toMatchObject({ kind: 'failed', error: { code: 'KV_WRITE_TIMEOUT' } });
   });
 
-  it('leaves what a key was written to in between as it would be otherwise', async () => {
+  it('resolves concurrent writes to one key as usual', async () => {
     unlikely.choose('store.short-batch');
     const outcomes = [5, 3, 7, 6].map((ms) => under.apply({ ms }));
     const kinds = (await Promise.all(outcomes)).map(({ kind }) => kind);
@@ -63,7 +63,7 @@ describe('a writer that takes short batches', () => {
 });
 
 describe('a writer that delays a flush', () => {
-  it('acknowledges nothing, and shows nothing, before it is synced', async () => {
+  it('neither acknowledges nor shows the write before it is synced', async () => {
     const before = under.store.sequence();
     unlikely.choose('store.delayed-flush', 1);
     let outcome: string | undefined;
@@ -78,7 +78,7 @@ describe('a writer that delays a flush', () => {
     expect(await under.textOf()).toBe('v5');
   });
 
-  it('loses it in a crash, as nothing was said of it', async () => {
+  it('loses the unacknowledged write in a crash', async () => {
     unlikely.choose('store.delayed-flush', 1);
     void under.apply({ ms: 5 });
     await under.scheduler.advance(50);
@@ -86,7 +86,7 @@ describe('a writer that delays a flush', () => {
     expect(await under.textOf()).toBe('(missing)');
   });
 
-  it('finishes it before it closes', async () => {
+  it('finishes the flush before it closes', async () => {
     unlikely.choose('store.delayed-flush', 1);
     const put = under.apply({ ms: 5 });
     await turn();
@@ -99,7 +99,7 @@ describe('a writer that delays a flush', () => {
 });
 
 describe('a reader that takes short batches', () => {
-  it('answers all the same', async () => {
+  it('returns the same results', async () => {
     await putAll();
     const readsOf = async (): Promise<number> => {
       const before = under.gate.steps.length;
@@ -112,7 +112,7 @@ describe('a reader that takes short batches', () => {
   });
 });
 
-describe('a reserve of the clock', () => {
+describe('a clock ceiling', () => {
   const start = async (): Promise<DurableHlc> => {
     const hlc = new DurableHlc({
       clock: under.clock,
@@ -138,7 +138,7 @@ describe('a reserve of the clock', () => {
     expect(hlc.issue().ms).toBe(under.clock.wallMs());
   });
 
-  it('that is raised late holds stamps under it, each still above all before, until it is raised', async () => {
+  it('that is raised late caps timestamps, which still increase', async () => {
     const hlc = await start();
     unlikely.choose('clock.late-reserve');
     let last = hlc.issue();

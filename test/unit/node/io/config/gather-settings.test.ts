@@ -34,7 +34,7 @@ function inVariables(env: Readonly<Record<string, string>>): Values {
   return valuesOf(gatherSettings({ flags: {}, env, file: undefined }));
 }
 
-/** What is told of a file, with its path left out. */
+/** Returns the error lines for a settings file, without its path. */
 function complaint(content: string | Uint8Array): readonly string[] {
   try {
     inFile(content);
@@ -44,8 +44,8 @@ function complaint(content: string | Uint8Array): readonly string[] {
   throw new Error('the file was accepted');
 }
 
-describe('variables of a node', () => {
-  it('are not those that Kubernetes sets for a service called kv-node', () => {
+describe('environment variables', () => {
+  it('are ignored if Kubernetes sets them for a service named kv-node', () => {
     const service = {
       KV_NODE_SERVICE_HOST: '10.96.0.12',
       KV_NODE_SERVICE_PORT: '7400',
@@ -67,13 +67,13 @@ describe('variables of a node', () => {
     ['KV_NODE_PORT', 'KV_NODE_LISTEN'],
     ['KV_NODE_DATA_DIRECTORY', 'KV_NODE_DATA_DIR'],
     ['KV_NODE_SEEDS', 'KV_NODE_JOIN'],
-  ])('are refused when there is no such setting: %s', (name, meant) => {
+  ])('are rejected if there is no such setting: %s', (name, meant) => {
     expect(() => inVariables({ [name]: '7400' })).toThrow(
       `unknown setting: ${name}: did you mean ${meant}?`,
     );
   });
 
-  it('lose their outer white space, and are not set when they are empty', () => {
+  it('are trimmed, and count as unset if empty', () => {
     const env = { KV_NODE_NAME: ' n1\r', KV_NODE_DISK_RESERVE: '1GiB\r\n', KV_NODE_RACK: '' };
     expect(
       inVariables({ ...env, KV_NODE_JOIN: '', KV_NODE_INIT: '\r', KV_NODE_NONE: ' ' }),
@@ -95,18 +95,18 @@ describe('a path', () => {
     expect(inFile(`data-dir = "${text}"\nready-file = '${text}'`)).toEqual(expected);
   });
 
-  it('is refused when it begins with the home directory of another user', () => {
+  it("is rejected if it starts with another user's home directory", () => {
     expect(() => inVariables({ KV_NODE_DATA_DIR: '~kv/data' })).toThrow(
-      'KV_NODE_DATA_DIR: "~kv/data" is not valid: write the home directory of kv in full, or ./~kv/data for that name',
+      `KV_NODE_DATA_DIR: "~kv/data" is not valid: use the full path of kv's home directory, or ./~kv/data for the literal name`,
     );
   });
 
-  it('is refused when characters of it were lost', () => {
+  it('is rejected if some characters could not be decoded', () => {
     expect(() => inVariables({ KV_NODE_DATA_DIR: '/var/M\uFFFDller' })).toThrow(/UTF-8/);
   });
 });
 
-describe('a file of settings', () => {
+describe('a settings file', () => {
   const text = 'name = "n1"\r\ndata-dir = "/var/Müller"\r\n';
   const settings = { name: 'n1', 'data-dir': '/var/Müller' };
 
@@ -117,34 +117,34 @@ describe('a file of settings', () => {
     ['UTF-16 without a byte order mark', Buffer.from(text, 'utf16le')],
     ['UTF-16, big-endian', Buffer.from(`\uFEFF${text}`, 'utf16le').swap16()],
     ['UTF-16, big-endian, without a byte order mark', Buffer.from(text, 'utf16le').swap16()],
-    ['UTF-8 with the line ends of old Macs', Buffer.from(text.replaceAll('\r\n', '\r'))],
+    ['UTF-8 with CR line endings', Buffer.from(text.replaceAll('\r\n', '\r'))],
   ])('may be saved as %s', (_encoding, bytes) => {
     expect(inFile(bytes)).toEqual(settings);
   });
 
-  it('that is saved as ANSI is refused where a value would change, with the way to save it', () => {
+  it('saved as ANSI is rejected, with the fix, if a value would be misread', () => {
     expect(complaint(Buffer.from('init = true\ndata-dir = "Müller"\n', 'latin1'))).toEqual([
-      '2:12: data-dir: the file is not UTF-8 but ANSI (Windows-1252) or another old encoding: save it as UTF-8',
+      '2:12: data-dir: the file uses ANSI (Windows-1252) or another legacy encoding: save it as UTF-8',
       '  2 | data-dir = "M\uFFFDller"',
       '    |            ^',
     ]);
     expect(inFile(Buffer.from('# für n1\nname = "n1"\n', 'latin1'))).toEqual({ name: 'n1' });
   });
 
-  it('that is saved as ANSI, and was misread before, names the directory that has the data', () => {
+  it('saved as ANSI and previously misread names the directory that has the data', () => {
     const misread = join(dir, 'M\uFFFDller');
     mkdirSync(misread);
     const [first] = complaint(Buffer.from(`data-dir = "${join(dir, 'Müller')}"`, 'latin1'));
-    expect(first).toContain(`the data of this node is in ${JSON.stringify(misread)}: rename`);
+    expect(first).toContain(`this node's data is in ${JSON.stringify(misread)}: rename`);
   });
 
-  it('tells every error with its place, in the order of the lines', () => {
+  it('reports every error with its position, in line order', () => {
     const content = ['name = n1', 'disk-reserve = 0.5', '', 'log-levl = "info"', 'rack = "r1"'];
     expect(complaint(content.join('\r\n'))).toEqual([
       '1:8: put text in quotes ("n1")',
       '  1 | name = n1',
       '    |        ^',
-      '2:16: disk-reserve: "0.5" is not valid: add a unit, as in 512MiB, 2GiB or 0',
+      '2:16: disk-reserve: "0.5" is not valid: add a unit, such as 512MiB, 2GiB or 0',
       '  2 | disk-reserve = 0.5',
       '    |                ^',
       '4:1: unknown setting: key log-levl: did you mean log-level?',
@@ -159,27 +159,27 @@ describe('a file of settings', () => {
     ['join = [\n  "a:1",\n  "b",\n]', '1:8: join: "a:1,b" is not valid: "b": use HOST'],
     ['name = """\\\n  n1"""\nvnodes = 0', '3:10: vnodes'],
     ['listen.host = "a"', '1:15: listen: use one value, not a table'],
-    ['rack = "r"\n[node]\nname = "n1"', '2:1: settings stand in no table: remove [node]'],
-    ['rack = "r"\nrack = "s"', '2:1: this key is in the file twice'],
+    ['rack = "r"\n[node]\nname = "n1"', '2:1: settings belong at the top level: remove [node]'],
+    ['rack = "r"\nrack = "s"', '2:1: duplicate key'],
     ['join = ["a:1"\nname = "n1"\nrack = "r"', '2:1: expected comma or end of structure'],
     ['name = "n1', '1:11: control characters'],
-    ['name = \u201Cn1\u201D', '1:8: write straight quotes'],
+    ['name = \u201Cn1\u201D', '1:8: use straight quotes'],
     ['name =\u00A0"n1"', '1:7: replace the no-break space'],
     ['```toml', '1:1: remove the line with ```'],
-    ['init = True', '1:8: write true or false'],
-    ['data-dir = "C:\\kv"', '1:16: write a path with backslashes in single quotes'],
-    ['name: n1', '1:5: write KEY = VALUE'],
+    ['init = True', '1:8: use true or false'],
+    ['data-dir = "C:\\kv"', '1:16: put a path with backslashes in single quotes'],
+    ['name: n1', '1:5: use KEY = VALUE'],
     ['port = 7400', '1:1: unknown setting: key port: did you mean listen?'],
     ['name = ["a", "b"]', '1:8: name: use one value, not a list'],
-    ['join = [7400]', '1:8: join: put each value of the list in quotes'],
+    ['join = [7400]', '1:8: join: put each list item in quotes'],
     ['name = 2026-01-01', '1:8: name: put the value in quotes'],
-  ])('tells where %j is wrong', (content, told) => {
+  ])('locates the error in %j', (content, told) => {
     const lines = complaint(`${content}\n`);
     expect(lines[0]).toContain(told);
     expect(lines).toHaveLength(3);
   });
 
-  it('that is no text, or not there, is refused', () => {
+  it('is rejected if it is binary or missing', () => {
     expect(() => inFile(Uint8Array.of(1, 0, 0, 2, 0, 0, 3))).toThrow(`${file} is not a text file`);
     const none = join(dir, 'none.toml');
     expect(() => gatherSettings({ flags: {}, env: {}, file: none })).toThrow(
@@ -220,12 +220,12 @@ describe('a value', () => {
       },
     ],
     ['name = ["n1"]', { name: 'n1' }],
-  ])('is read as it is meant: %s', (content, expected) => {
+  ])('is parsed as intended: %s', (content, expected) => {
     expect(inFile(content)).toEqual(expected);
   });
 
   it.each(['0.5', '100', '1048575', '"100"', '10MB'])(
-    'of a size is refused without a clear unit: %s',
+    'for a size is rejected without a clear unit: %s',
     (size) => {
       const shown = size.startsWith('"') || size.endsWith('B') ? size : `"${size}"`;
       const content = size.endsWith('B') ? `"${size}"` : size;

@@ -12,11 +12,11 @@ function reserveOf(sources: { readonly flag?: string; readonly variable?: string
   return nodeConfig(gatherSettings({ flags, env, file: undefined })).diskReserveBytes;
 }
 
-describe('the address for others', () => {
+describe('the advertised address', () => {
   const advertiseOf = (flags: Readonly<Record<string, string>>): string =>
     nodeConfig(gatherSettings({ flags, env: {}, file: undefined })).advertise;
 
-  it('is the host that is given, or that of --listen', () => {
+  it('is the --advertise host, or else the --listen host', () => {
     expect(advertiseOf({ listen: '10.0.0.1:7400' })).toBe('10.0.0.1');
     expect(advertiseOf({ listen: '0.0.0.0:7400', advertise: 'n1.example.org' })).toBe(
       'n1.example.org',
@@ -25,21 +25,21 @@ describe('the address for others', () => {
   });
 
   it.each(['0.0.0.0', '0', '::', '::0', '0:0:0:0:0:0:0:0'])('is never %s', (host) => {
-    expect(() => advertiseOf({ advertise: host })).toThrow(/^--advertise: .*every interface/);
+    expect(() => advertiseOf({ advertise: host })).toThrow(/^--advertise: .*wildcard address/);
     const listen = host.includes(':') ? `[${host}]:7400` : `${host}:7400`;
-    expect(() => advertiseOf({ listen })).toThrow(/every interface: give --advertise HOST/);
+    expect(() => advertiseOf({ listen })).toThrow(/all interfaces: set --advertise HOST/);
   });
 });
 
-describe('the reserve of the disk', () => {
-  it('is 512 MiB, or a size given by a flag before a variable', () => {
+describe('the disk reserve', () => {
+  it('defaults to 512 MiB, and a flag overrides a variable', () => {
     expect(reserveOf({})).toBe(STORE_LIMITS.diskReserveBytes);
     expect(reserveOf({})).toBe(GIB / 2);
     expect(reserveOf({ variable: '2GiB' })).toBe(2 * GIB);
     expect(reserveOf({ variable: '2GiB', flag: '0' })).toBe(0);
   });
 
-  it('is refused when it is no size, with the place where it was given', () => {
+  it('is rejected if it is not a size, naming its source', () => {
     expect(() => reserveOf({ variable: '10 MB' })).toThrow(
       'KV_NODE_DISK_RESERVE: "10 MB" is not valid: use a size such as 512MiB, 2GiB or 0',
     );

@@ -70,7 +70,7 @@ const SNAPSHOT: ClusterMetadata = {
 };
 const BALLOT = { round: 3, nodeId: ID };
 
-describe('the frames of the control stream', () => {
+describe('control stream frames', () => {
   const requests: ControlRequest[] = [
     { kind: 'gossip-digests', digests: DIGESTS, complete: true, wallMs: 1_767_225_600_123 },
     { kind: 'gossip-digests', digests: [], complete: false, wallMs: 0 },
@@ -86,7 +86,7 @@ describe('the frames of the control stream', () => {
     { kind: 'probed', alive: false },
   ];
 
-  it('give back every request and reply, several in one frame', () => {
+  it('round-trip every request and reply, several per frame', () => {
     const writer = new ProtoWriter(64);
     for (const [index, request] of requests.entries())
       controlCodec.writeRequest(writer, { id: index + 1, remainingMs: 500, request });
@@ -98,14 +98,14 @@ describe('the frames of the control stream', () => {
     expect(frame.replies.map(({ reply }) => reply)).toEqual(replies);
   });
 
-  it('give back an error', () => {
+  it('round-trip an error', () => {
     const writer = new ProtoWriter(64);
     controlCodec.writeReply(writer, { id: 1, reply: new KvError('KV_NOT_READY', 'draining') });
     const [first] = decodePeerFrame(writer.finish(), controlCodec).replies;
     expect(first?.reply).toMatchObject({ code: 'KV_NOT_READY', message: 'draining' });
   });
 
-  it('without a known kind are no frames', () => {
+  it('are invalid without a known kind', () => {
     const writer = new ProtoWriter(64);
     const start = writer.begin(3);
     writer.uint(1, 7);
@@ -114,12 +114,12 @@ describe('the frames of the control stream', () => {
   });
 });
 
-describe('the frames of the data stream', () => {
+describe('data stream frames', () => {
   it.each([
     ['a write', { repair: false }],
     ['a repair', { repair: true }],
     ['a hint', { repair: false, background: true }],
-  ])('are none with %s whose record is too short to have a version', (_, kind) => {
+  ])('are invalid with %s whose record is too short to hold a version', (_, kind) => {
     const decoded = (bytes: number): unknown => {
       const writer = new ProtoWriter(64);
       const record = new Uint8Array(bytes);
@@ -133,7 +133,7 @@ describe('the frames of the data stream', () => {
   });
 });
 
-describe('the messages of the metadata log', () => {
+describe('metadata log messages', () => {
   const requests: MetaRequest[] = [
     { kind: 'prepare', epoch: 5, ballot: BALLOT },
     { kind: 'accept', epoch: 5, ballot: BALLOT, entry: ENTRY },
@@ -157,20 +157,20 @@ describe('the messages of the metadata log', () => {
     ...(report === undefined ? [] : [{ kind: 'report' as const, report }]),
   ];
 
-  it.each(requests)('give back the request $kind', (request) => {
+  it.each(requests)('round-trip the request $kind', (request) => {
     const message = { hello: undefined, remainingMs: 500, body: metaRequestBody(request) };
     const travelled = RequestMessage.decode(RequestMessage.encode(message).finish());
     expect(metaRequestOf(travelled.body)).toEqual(request);
   });
 
-  it.each(replies)('give back the reply $kind', (reply) => {
+  it.each(replies)('round-trip the reply $kind', (reply) => {
     const message = { hello: undefined, body: metaReplyBody(reply) };
     const { body } = ResponseMessage.decode(ResponseMessage.encode(message).finish());
     if (body?.$case === 'refused') throw new Error('a reply became a refusal');
     expect(metaReplyOf(body)).toEqual(reply);
   });
 
-  it('with an entry of a newer format are refused with its code', () => {
+  it('fail with KV_FORMAT_UNKNOWN if an entry has a newer format', () => {
     const entry = new TextEncoder().encode('{"format":99,"entry":{}}');
     expect(() => metaRequestOf({ $case: 'learn', value: { entry } })).toThrow(
       expect.objectContaining({ code: 'KV_FORMAT_UNKNOWN' }),

@@ -13,10 +13,10 @@ import { LogRecorder, MetricsRecorder } from '../../../../../src/sim/recorders.j
 const WAITING = 50_000;
 
 function notAsked(): never {
-  throw new Error('a stream does not ask for this');
+  throw new Error('the stream must not call this');
 }
 
-/** A call without a connection: frames are emitted by the test, and what is written goes nowhere. */
+/** Creates a call without a connection. The test emits the frames, and writes are discarded. */
 function openCall(): FrameServerCall {
   const stream = new Duplex({
     read: () => undefined,
@@ -37,7 +37,7 @@ function openCall(): FrameServerCall {
   });
 }
 
-it('a stream answers any number of waiting requests that are refused at once', () => {
+it('a stream replies to any number of queued requests that are rejected synchronously', () => {
   const env = { log: new LogRecorder().logger('test'), metrics: new MetricsRecorder() };
   const call = openCall();
   const first: ((answer: string) => void)[] = [];

@@ -14,7 +14,7 @@ import { controlCodec } from '../../../../../src/rpc/wire/control-codec.js';
 import { decodePeerFrame } from '../../../../../src/rpc/wire/peer-frame.js';
 import { utf8Decode, utf8Encode } from '../../../../../src/stdx/bytes.js';
 
-/** Recorded from nodes of that version: test/fixtures/wire-1/README.md. */
+/** Reads a fixture recorded from version 1 nodes; see test/fixtures/wire-1/README.md. */
 function linesOf(name: string): readonly string[] {
   const url = new URL(`../../../../fixtures/wire-1/${name}`, import.meta.url);
   return readFileSync(url, 'utf8').trimEnd().split('\n');
@@ -23,8 +23,8 @@ function linesOf(name: string): readonly string[] {
 const [snapshot = ''] = linesOf('snapshot.ndjson');
 const state = decodeSnapshot(utf8Encode(snapshot));
 
-describe('a node of wire version 1', () => {
-  it('is admitted by its hello, and admits ours', () => {
+describe('a node with wire version 1', () => {
+  it('sends a hello that this version accepts, and accepts ours', () => {
     const [hex = ''] = linesOf('hello.hex');
     const { hello } = decodePeerFrame(Buffer.from(hex, 'hex'), controlCodec);
     if (hello === undefined) throw new Error('the first frame is a hello');
@@ -40,14 +40,14 @@ describe('a node of wire version 1', () => {
     );
   });
 
-  it('has a log that gives the same state here, and reads what is written here of it', () => {
+  it('has a log that replays to the same state and re-encodes to the same bytes', () => {
     const entries = linesOf('log.ndjson').map((line) => decodeEntry(utf8Encode(line)));
     expect(entries.reduce(appendEntry, EMPTY_LOG).state).toEqual(state);
     expect(entries.map((entry) => utf8Decode(encodeEntry(entry)))).toEqual(linesOf('log.ndjson'));
     expect(utf8Decode(encodeSnapshot(state))).toBe(snapshot);
   });
 
-  it('had plans: one let a node in, one let a node go', () => {
+  it('has a snapshot with one finished join plan and one finished leave plan', () => {
     expect(state.members.map(({ name, state: is }) => `${name} ${is}`)).toEqual([
       'n1 normal',
       'n2 removed',

@@ -4,7 +4,7 @@ import { SparseLookup } from '../../../../../src/node/io/level/level-storage.js'
 const KEYS = Array.from({ length: 100 }, (_, i) => Uint8Array.of(1, i));
 const VALUE = Uint8Array.of(7);
 
-it('takes one look for many keys between which little lies', async () => {
+it('uses one scan for many keys in a sparse range', async () => {
   const lookup = new SparseLookup(async () => [
     [Uint8Array.of(1, 3), VALUE],
     [Uint8Array.of(1, 3, 0), VALUE],
@@ -13,7 +13,7 @@ it('takes one look for many keys between which little lies', async () => {
   expect(found?.flatMap((value, i) => (value === undefined ? [] : [i]))).toEqual([3]);
 });
 
-it('leaves a full range, and those after it, to others', async () => {
+it('declines a dense range and the lookups that follow it', async () => {
   let looks = 0;
   const lookup = new SparseLookup(async (_first, _last, limit) => {
     looks += 1;
@@ -23,7 +23,7 @@ it('leaves a full range, and those after it, to others', async () => {
   expect(looks).toBe(1);
 });
 
-it('leaves keys out of order, and a few keys, to others', async () => {
+it('declines unsorted keys and small batches', async () => {
   const lookup = new SparseLookup(async () => []);
   expect(await lookup.find(KEYS.toReversed())).toBeUndefined();
   expect(await lookup.find(KEYS.slice(0, 20))).toBeUndefined();

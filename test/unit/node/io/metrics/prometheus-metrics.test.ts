@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import { PrometheusMetrics } from '../../../../../src/node/io/metrics/prometheus-metrics.js';
 
-describe('a counter of what is counted elsewhere', () => {
-  it('is told as a counter, with what there is when somebody looks', async () => {
+describe('a counter backed by a callback', () => {
+  it('is exported as a counter with its value at scrape time', async () => {
     const metrics = new PrometheusMetrics();
     let bytes = 5;
     metrics.counterFrom({ name: 'kv_moved_total', help: 'Moved.' }, () => bytes);
@@ -15,8 +15,8 @@ describe('a counter of what is counted elsewhere', () => {
   });
 });
 
-describe('gauges of things that come and go', () => {
-  it('are told for those that are there when somebody looks, and for no others', async () => {
+describe('gauges with a changing label set', () => {
+  it('are exported only for the labels present at scrape time', async () => {
     const metrics = new PrometheusMetrics();
     let phis = new Map([
       ['n1', 0.5],

@@ -20,11 +20,11 @@ afterEach(() => {
   rmSync(dir, { recursive: true, force: true });
 });
 
-/** Puts a file in the place of the full disk, and gives what is written to it. */
+/** Replaces the full device with a file. Returns a function that reads the file. */
 function makeRoom(): () => string {
   const file = join(dir, 'log');
   closeSync(fd);
-  // The lowest number that is free: the one that was closed.
+  // open() returns the lowest free descriptor, which is the one just closed.
   expect(openSync(file, 'w')).toBe(fd);
   return () => readFileSync(file, 'utf8');
 }
@@ -35,7 +35,7 @@ describe.each(['json', 'pretty'] as const)('the %s log on a full disk', (format)
     return PinoLogger.create(format === 'json' ? lines : pretty(lines, false), 'info', 'n1');
   };
 
-  it('ends nobody, and is written once there is room', () => {
+  it('does not crash the process, and is written once space is free', () => {
     const log = logger();
     for (const message of ['first', 'second', 'third']) log.info(message);
     const written = makeRoom();
@@ -43,7 +43,7 @@ describe.each(['json', 'pretty'] as const)('the %s log on a full disk', (format)
     expect(written()).toMatch(/^.*first.*\n.*second.*\n.*third.*\n.*fourth.*\n$/);
   });
 
-  it('keeps 1 MiB of lines, and goes on after it has lost others', () => {
+  it('buffers 1 MiB of lines, and continues after dropping the rest', () => {
     const log = logger();
     const long = 'x'.repeat(1000);
     for (let i = 0; i < 2000; i++) log.info(`${i} ${long}`);

@@ -11,7 +11,7 @@ afterEach(() => {
   facts.close();
 });
 
-it('the delay of an event loop that is free is less than the time between two looks at it', async () => {
+it('the delay of an idle event loop is less than the sampling interval', async () => {
   await vi.waitFor(() => {
     const delayMs = facts.eventLoopDelayP99Ms();
     expect(delayMs).toBeGreaterThan(0);
@@ -19,7 +19,7 @@ it('the delay of an event loop that is free is less than the time between two lo
   });
 });
 
-it('the recent delay is that since it was asked for last', async () => {
+it('the recent delay covers the time since the previous query', async () => {
   const someLooks = (): Promise<void> => new Promise((resolve) => setTimeout(resolve, 60));
   await someLooks();
   const untilMs = performance.now() + 200;

@@ -7,7 +7,10 @@ import { idOf } from '../../../core/metadata/states.js';
 import { ClearUnderTest } from './clear-harness.js';
 import { fourNodes, ViewsUnderTest } from './views-under-test.js';
 
-/** A token in each of the 16 parts of the ring of four nodes; node 1 owns none of the first, the fifth and so on. */
+/**
+ * One token in each of the 16 ranges of a four-node ring. Node 1 does not own the first, the fifth
+ * and so on.
+ */
 export const PARTS = Array.from({ length: 16 }, (_, i) => (i * RING_SIZE) / 16 + 5_000);
 export const FOREIGN = PARTS.filter((_, i) => i % 4 === 0);
 export const OWN = PARTS.filter((_, i) => i % 4 !== 0);
@@ -18,12 +21,12 @@ export const slotsOf = (tokens: readonly number[]): readonly number[] => tokens.
 export class CleanerUnderTest extends ClearUnderTest {
   views!: ViewsUnderTest;
   cleaner!: UnownedRangeCleaner;
-  /** Whether the node serves clients, and whether they wait. */
+  /** The client load that the cleaner sees. */
   clients: ClientLoad = 'none';
-  /** Looks at the disk. */
+  /** Number of store scans. */
   scans = 0;
 
-  /** It is one of four nodes, and does nothing yet. */
+  /** Creates the cleaner in a four-node cluster, without starting it. */
   static override async open(): Promise<CleanerUnderTest> {
     const under = new CleanerUnderTest();
     await under.reopen();
@@ -31,7 +34,7 @@ export class CleanerUnderTest extends ClearUnderTest {
     return under;
   }
 
-  /** Another cleaner, in a cluster. */
+  /** Replaces the cleaner with a new one for the given metadata. */
   enter(metadata: ClusterMetadata | undefined, scan?: Store['scan']): void {
     const { store, clock, metrics, log } = this;
     this.views = new ViewsUnderTest(metadata);
@@ -68,12 +71,12 @@ export class CleanerUnderTest extends ClearUnderTest {
     return this.metrics.value(`kv_store_leftover_${name}`);
   }
 
-  /** What was logged. */
+  /** Returns the log as text. */
   told(): string {
     return JSON.stringify(this.log.lines.map(({ level, message }) => [level, message]));
   }
 
-  /** Whether the node is written to for a token of the default namespace. */
+  /** Whether the node receives writes for a token of the default namespace. */
   isOwn(token: number): boolean {
     return this.views.now.ownersOf(this.views.namespace, token).write.includes(idOf(1));
   }

@@ -15,7 +15,7 @@ import { SHARD_FOLDER } from '../../../../../src/node/store/store.js';
 import { utf8Encode } from '../../../../../src/stdx/bytes.js';
 import { TreeUnderTest } from '../hash-tree/tree-harness.js';
 
-/** A record where a test wants it, whatever its key hashes to. */
+/** A record at a chosen token, regardless of its key's hash. */
 export interface PutShape {
   readonly namespace?: number;
   readonly token: number;
@@ -27,15 +27,15 @@ export interface PutShape {
   readonly repair?: boolean;
 }
 
-/** The data key of such a record. */
+/** Returns the data key of a `PutShape`. */
 export function keyAt({ namespace = 1, token, name = 'k' }: PutShape): Uint8Array {
   return encodeDataKey({ namespace, token, key: utf8Encode(name) });
 }
 
-/** A store with its grid and its times of repair, parts of which are cleared. */
+/** A store with its hash tree and repair times, for tests that clear ranges. */
 export class ClearUnderTest extends TreeUnderTest {
   times!: RepairTimes;
-  /** Records that were told to be gone. */
+  /** Number of records reported as removed. */
   removed = 0;
 
   static override async open(cacheBytes?: number): Promise<ClearUnderTest> {
@@ -91,12 +91,12 @@ export class ClearUnderTest extends TreeUnderTest {
     return clearRanges(parts, { namespace, runs, refuses }, signal);
   }
 
-  /** Clears, and lets as much virtual time pass as that takes. */
+  /** Clears slots, advancing virtual time until it finishes. */
   async cleared(...args: Parameters<ClearUnderTest['clear']>): Promise<number> {
     return await this.scheduler.settle(this.clear(...args), 600_000);
   }
 
-  /** Lets looks at the disk go until removals are with the writer, whose own look waits. */
+  /** Releases disk reads until removals reach the writer, whose own read stays blocked. */
   async removalsWait(): Promise<void> {
     const { gate, scheduler, store } = this;
     gate.shut('read');
@@ -114,10 +114,13 @@ export class ClearUnderTest extends TreeUnderTest {
     return [...new Set(own.map(({ token }) => slotOf(token)))].sort((a, b) => a - b);
   }
 
-  /** Makes the copy of a key one that cannot be read, however often: a bit that flips twice would make it whole again. */
+  /**
+   * Corrupts a record. Sets a bit instead of flipping it, so that a second call does not restore
+   * the record.
+   */
   rot(shape: PutShape): void {
     this.disk.damage(SHARD_FOLDER, keyAt(shape), (value) => {
-      // The highest bit of the writer, which no record of a test has.
+      // The highest bit of the writer id, which no test record sets.
       value[12]! |= 0x80;
       return value;
     });

@@ -20,12 +20,12 @@ afterEach(async () => {
   expect(under.views.listeners).toBe(0);
 });
 
-describe('what a node is asked to clear', () => {
+describe('an on-demand clear', () => {
   const never = new AbortController().signal;
   const [token] = FOREIGN as [number];
   const run = { from: slotOf(token), to: slotOf(token) + 1 };
 
-  it('goes before a plan writes there, whatever it is', async () => {
+  it('removes everything in a range before a plan writes there', async () => {
     await under.putAll();
     under.views.change(LEAVE, { kind: 'begin-plan' });
     expect(await under.cleaner.holdsAnything(1, [run])).toBe(true);
@@ -36,7 +36,7 @@ describe('what a node is asked to clear', () => {
     expect(under.counted('records_total')).toBe(1);
   });
 
-  it('stays when it is its own by now, or when it knows no cluster', async () => {
+  it('is rejected if the node now owns the range or has no cluster', async () => {
     await under.putAll();
     const own = { from: slotOf(OWN[0]!), to: slotOf(OWN[0]!) + 1 };
     const refused = { code: 'KV_EPOCH_CHANGED' };
@@ -51,12 +51,12 @@ describe('what a node is asked to clear', () => {
     expect(under.slots()).toHaveLength(16);
   });
 
-  it('goes although its namespace was dropped meanwhile', async () => {
+  it('works even if the namespace has been dropped', async () => {
     await under.put({ namespace: 2, token });
     expect(await under.scheduler.settle(under.cleaner.clear(2, [run], never), 60_000)).toBe(1);
   });
 
-  it('makes it interrupt what it does by itself, which goes on later; both never run at once', async () => {
+  it('interrupts background cleanup, which resumes afterwards', async () => {
     await under.putAll(PARTS, 600);
     under.cleaner.start();
     await under.scheduler.until(() => under.counted('records_total') > 0, SOON);
@@ -70,7 +70,7 @@ describe('what a node is asked to clear', () => {
     expect(under.counted('records_total')).toBe(4 * 600);
   });
 
-  it('waits for its turn, one thing at a time', async () => {
+  it('waits for the previous one to finish', async () => {
     await under.putAll(FOREIGN, 600);
     const order: string[] = [];
     const runs = FOREIGN.slice(0, 2).map((one) => ({ from: slotOf(one), to: slotOf(one) + 1 }));
@@ -83,7 +83,7 @@ describe('what a node is asked to clear', () => {
     expect(order).toEqual(['0 600 3', '1 600 2']);
   });
 
-  it('ends with its signal, before its turn or in the midst of it, and with the node', async () => {
+  it('stops on its abort signal, whether queued or running, and when the node stops', async () => {
     await under.putAll(FOREIGN, 600);
     const ended = { code: 'KV_NOT_READY' };
     const [first, second] = [new AbortController(), new AbortController()];

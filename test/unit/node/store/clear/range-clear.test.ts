@@ -21,7 +21,7 @@ beforeEach(async () => {
   under = await ClearUnderTest.open();
 });
 
-/** Records of all kinds in the run, more than one page of them. */
+/** Fills the run with records of all kinds, by default more than one page of them. */
 async function fill(count = 600): Promise<void> {
   const shapes = Array.from({ length: count }, (_, i) => {
     const at = { token: inRun(i), name: `k${i}`, ms: 10 + (i % 7) };
@@ -42,8 +42,8 @@ async function rootsAreThoseOfAnEmptyStore(): Promise<void> {
   expect(verdict).toMatchObject({ differing: [], unknown: 0 });
 }
 
-describe('ranges that are cleared', () => {
-  it('have no records, no entries and no hash any more, whatever the records were', async () => {
+describe('clearing ranges', () => {
+  it('removes records of every kind, with their index entries and hashes', async () => {
     await fill();
     await under.complete();
     expect(await under.cleared([RUN])).toBe(600);
@@ -54,7 +54,7 @@ describe('ranges that are cleared', () => {
     expect(await under.cleared([RUN])).toBe(0);
   });
 
-  it('end where they end, also at both ends of the ring, and in their namespace', async () => {
+  it('stays within the ranges and the namespace, including at both ends of the ring', async () => {
     const outside = [0, 99, 200, SLOT_COUNT - 1].map((slot) => ({ token: slot * SLOT_SIZE }));
     const lastOfSlots = [{ token: 100 * SLOT_SIZE - 1 }, { token: RING_SIZE - 1 }];
     const inside = [{ token: 100 * SLOT_SIZE }, { token: 200 * SLOT_SIZE - 1 }];
@@ -74,7 +74,7 @@ describe('ranges that are cleared', () => {
     expect((await under.grid.verify()).differing).toEqual([]);
   });
 
-  it('lose copies that cannot be read, or are of a newer version, and those count as healed', async () => {
+  it('removes unreadable and newer-format records, and counts the corrupt ones as healed', async () => {
     await fill(6);
     const [rotten, unknown] = [keyAt({ token: inRun(2), name: 'k2' }), { token: inRun(3) }];
     under.rot({ token: inRun(2), name: 'k2' });
@@ -89,7 +89,7 @@ describe('ranges that are cleared', () => {
     await rootsAreThoseOfAnEmptyStore();
   });
 
-  it('lose entries of tombstones that belong to no record, and keep none of their own', async () => {
+  it('removes orphaned tombstone index entries only within the ranges', async () => {
     const at = keyAt({ token: inRun(7) });
     const outside = keyAt({ token: RUN.to * SLOT_SIZE });
     for (const key of [at, outside])
@@ -99,7 +99,7 @@ describe('ranges that are cleared', () => {
     expect(under.disk.valueOf(SHARD_FOLDER, tombstoneKey(outside))).toBeDefined();
   });
 
-  it('leave a tombstone its entry that came after the look at the records', async () => {
+  it('keeps the index entry of a tombstone written after the record scan', async () => {
     const late = { token: inRun(7), tombstone: true };
     const key = tombstoneKey(keyAt(late));
     under.disk.damage(SHARD_FOLDER, key, () => stampValue({ ms: 3, logical: 0 }));
@@ -116,7 +116,7 @@ describe('ranges that are cleared', () => {
     expect(indexEntries(under)).toEqual(wantedEntries(under));
   });
 
-  it('lose what was still on its way to the disk behind the look', async () => {
+  it('removes a write that was still in flight behind the scan', async () => {
     await fill();
     under.gate.shut('sync');
     const clearing = under.clear([RUN]);
@@ -128,7 +128,7 @@ describe('ranges that are cleared', () => {
     expect(under.slots()).toEqual([]);
   });
 
-  it('forget how far they were complete, and when they were repaired, also on the disk', async () => {
+  it('durably resets their watermarks and repair times', async () => {
     const around = { from: 50, to: 250 };
     await under.store.floors.raise(1, [around], 40);
     await under.store.floors.raise(2, [around], 40);
@@ -142,12 +142,12 @@ describe('ranges that are cleared', () => {
       expect(under.times.oldest(1, [{ from: 50, to: 100 }])).toBe(70);
       expect(under.times.oldest(1, [{ from: 199, to: 200 }])).toBe(0);
     }
-    // What comes back is news.
+    // A record below the old watermark is accepted again.
     expect((await under.put({ token: inRun(1), ms: 30, repair: true })).kind).toBe('written');
     expect(under.slots()).toEqual([101]);
   });
 
-  it('never have a floor when they have lost a record, wherever a crash comes, and are empty after another run', async () => {
+  it('resets the watermark before removing any record, and can be rerun after a crash at any point', async () => {
     let crashes = 0;
     for (const underWay of ['lost', 'kept'] as const)
       for (let syncs = 0; syncs < 7; syncs++) {
@@ -184,8 +184,8 @@ describe('ranges that are cleared', () => {
   });
 });
 
-describe('a clearing', () => {
-  it('ends when it is told to, says so, and leaves the rest to another one', async () => {
+describe('a clear', () => {
+  it('fails when aborted, and leaves the rest to the next one', async () => {
     await fill();
     const abort = new AbortController();
     const clearing = under.clear([RUN], { signal: abort.signal });
@@ -198,7 +198,7 @@ describe('a clearing', () => {
     expect(await under.cleared([RUN])).toBe(600 - removed);
   });
 
-  it('does nothing at all when its signal came before', async () => {
+  it('does nothing if it is already aborted', async () => {
     await fill(3);
     await under.store.floors.raise(1, [RUN], 9);
     const clearing = under.clear([RUN], { signal: AbortSignal.abort() });
@@ -207,7 +207,7 @@ describe('a clearing', () => {
     expect(under.slots()).toHaveLength(3);
   });
 
-  it('waits for room in the store, and goes on', async () => {
+  it('waits for room in the store queue, then continues', async () => {
     await fill(100);
     const large = await under.fillBackground();
     const clearing = under.clear([RUN]);
@@ -221,13 +221,13 @@ describe('a clearing', () => {
     expect(await under.scheduler.settle(clearing, 600_000)).toBe(100);
   });
 
-  it('takes no time for ranges that are empty', async () => {
+  it('takes no time for empty ranges', async () => {
     const runs = Array.from({ length: 500 }, (_, i) => ({ from: 2 * i, to: 2 * i + 1 }));
     expect(await under.clear(runs)).toBe(0);
     expect(under.scheduler.nowMs()).toBe(0);
   });
 
-  it('takes fewer of large records at once', async () => {
+  it('removes fewer records per page when they are large', async () => {
     const value = new Uint8Array(50 * 1024);
     for (let i = 0; i < 9; i++) await under.put({ token: inRun(i), value });
     const clearing = under.clear([RUN]);
@@ -236,7 +236,7 @@ describe('a clearing', () => {
     expect(await under.scheduler.settle(clearing, 600_000)).toBe(9);
   });
 
-  it('leaves what its order refuses when the writer decides, though it was to go when it was read', async () => {
+  it('keeps a scanned record if its precondition fails by the time the writer decides', async () => {
     await fill(3);
     let isOwner = false;
     const mine = new KvError('KV_EPOCH_CHANGED', 'mine');
@@ -244,7 +244,7 @@ describe('a clearing', () => {
     const failure = expect(clearing).rejects.toBe(mine);
     await under.removalsWait();
     isOwner = true;
-    // The very same copy arrives again: it is there, and nothing has to be written for it.
+    // The same record arrives again. It is already stored, so it needs no write.
     const again = under.put({ token: inRun(2), name: 'k2', ms: 12 });
     await under.gate.open();
     expect((await again).kind).toBe('written');
@@ -253,7 +253,7 @@ describe('a clearing', () => {
     expect(under.removed).toBe(0);
   });
 
-  it('refuses entries beside the records likewise', async () => {
+  it('applies its precondition to index entries too', async () => {
     const key = tombstoneKey(keyAt({ token: inRun(7) }));
     under.disk.damage(SHARD_FOLDER, key, () => stampValue({ ms: 3, logical: 0 }));
     const mine = new KvError('KV_EPOCH_CHANGED', 'mine');
@@ -272,10 +272,10 @@ describe('a clearing', () => {
   });
 });
 
-describe('the look whether anything is held', () => {
+describe('holdsAnything', () => {
   const holds = (runs = [RUN]): Promise<boolean> => holdsAnything(under.store, 1, runs);
 
-  it('sees records of any kind in the slots, and a floor above 0, and nothing of others', async () => {
+  it('detects any record or non-zero watermark, only in the given slots and namespace', async () => {
     expect(await holds()).toBe(false);
     await under.put({ token: RUN.to * SLOT_SIZE });
     await under.put({ namespace: 2, token: inRun(1) });

@@ -11,7 +11,7 @@ import { fourNodes } from './views-under-test.js';
 
 const ALL = { from: 0, to: SLOT_COUNT };
 const SOON = STORE_LIMITS.leftoverAfterMs + 2_000;
-/** Node 5 comes. */
+/** Node 5 joins. */
 const JOIN: MetadataChange = {
   kind: 'stage-join',
   member: nodeOf(5),
@@ -31,8 +31,8 @@ afterEach(async () => {
   expect(under.views.listeners).toBe(0);
 });
 
-describe('what is removed as a leftover', () => {
-  it('is what lies in ranges of other nodes alone, some time after the start', async () => {
+describe('the unowned range cleaner', () => {
+  it('removes only the records of unowned ranges, after a startup delay', async () => {
     await under.putAll();
     await under.store.floors.raise(1, [ALL], 3);
     await under.times.note(1, [ALL], 70);
@@ -43,7 +43,7 @@ describe('what is removed as a leftover', () => {
     expect(under.slots()).toEqual(slotsOf(OWN));
     expect(under.counted('records_total')).toBe(4);
     expect(under.counted('ranges')).toBe(0);
-    expect(under.told()).toContain('records of ranges of other nodes are removed');
+    expect(under.told()).toContain('removing the records of unowned ranges');
     for (const slot of slotsOf(PARTS)) {
       const isOwn = slotsOf(OWN).includes(slot);
       const run = { from: slot, to: slot + 1 };
@@ -54,9 +54,9 @@ describe('what is removed as a leftover', () => {
     expect((await under.grid.verify()).differing).toEqual([]);
   });
 
-  it('goes more slowly while clients wait, but for what a plan asks for', async () => {
+  it('slows down while clients are waiting, except for clears that a plan requests', async () => {
     const slots = slotsOf(FOREIGN.slice(0, 1)).map((slot) => ({ from: slot, to: slot + 1 }));
-    /** Virtual ms that it takes to remove 640 records. */
+    /** Returns the virtual time in ms taken to remove 640 records. */
     const timeOf = async (clients: ClientLoad, work: () => unknown): Promise<number> => {
       under.clients = clients;
       await under.putAll(FOREIGN.slice(0, 1), 640);
@@ -80,7 +80,7 @@ describe('what is removed as a leftover', () => {
     expect(lateMs).toBe(8 * askedMs);
   });
 
-  it('is of each namespace what its own replication says', async () => {
+  it("follows each namespace's own replication", async () => {
     const namespace = {
       name: 'few',
       mode: 'lww',
@@ -92,7 +92,7 @@ describe('what is removed as a leftover', () => {
     const id = under.views.now.metadata.epoch;
     await under.putAll();
     for (const token of PARTS) await under.put({ namespace: id, token });
-    // One that nobody has, and one that is not heard of yet, are not the business of this worker.
+    // This cleaner ignores namespaces that do not exist or are not known yet.
     for (const other of [2, id + 1]) await under.put({ namespace: other, token: PARTS[0]! });
     under.cleaner.start();
     await under.scheduler.advance(SOON);
@@ -103,7 +103,7 @@ describe('what is removed as a leftover', () => {
     );
   });
 
-  it('is nothing while that may be the last copy, or nobody can tell: outside of a cluster, before it is open, when the node is removed', async () => {
+  it('removes nothing unless the node owns tokens in an open cluster, because it may hold the last replica', async () => {
     const whole = fourNodes();
     const closed = { ...whole, opened: false };
     const [first, ...others] = whole.members as [Member, ...Member[]];
@@ -127,7 +127,7 @@ describe('what is removed as a leftover', () => {
     }
   });
 
-  it('is found in however many ranges it lies', async () => {
+  it('finds records in any number of ranges', async () => {
     const parts = Array.from({ length: 128 }, (_, i) => (i * RING_SIZE) / 128 + 5_000);
     under.enter(fourNodes(32));
     await under.putAll(parts);
@@ -146,8 +146,8 @@ describe('what is removed as a leftover', () => {
   });
 });
 
-describe('the time of a look', () => {
-  it('is after a plan that is done, never while it runs', async () => {
+describe('a cleanup pass', () => {
+  it('runs after a plan finishes, never during it', async () => {
     under.cleaner.start();
     await under.scheduler.advance(SOON);
     await under.putAll();
@@ -167,7 +167,7 @@ describe('the time of a look', () => {
     expect(under.slots()).toEqual(slotsOf(kept));
   });
 
-  it('is after one that was cancelled, when the new owners have been given something', async () => {
+  it('runs after a cancelled plan that sent data to the new owners', async () => {
     await under.putAll(OWN);
     under.views.change(LEAVE, { kind: 'begin-plan' });
     under.cleaner.start();
@@ -180,7 +180,7 @@ describe('the time of a look', () => {
     expect(under.slots()).toEqual(slotsOf(OWN));
   });
 
-  it('is once a while, and costs one look at the disk per empty range then', async () => {
+  it('runs periodically, with no scans in between', async () => {
     under.cleaner.start();
     await under.scheduler.advance(SOON);
     const before = under.scans;
@@ -192,7 +192,7 @@ describe('the time of a look', () => {
     expect(under.slots()).toEqual(slotsOf(OWN));
   });
 
-  it('is a minute after one that has failed', async () => {
+  it('is retried a minute after a failure', async () => {
     await under.putAll();
     let failures = 1;
     const { store } = under;
@@ -202,7 +202,7 @@ describe('the time of a look', () => {
     });
     under.cleaner.start();
     await under.scheduler.advance(SOON);
-    expect(under.told()).toContain('it is tried again');
+    expect(under.told()).toContain('will retry');
     expect(under.slots()).toHaveLength(16);
     await under.scheduler.advance(STORE_LIMITS.leftoverAgainMs);
     expect(under.slots()).toEqual(slotsOf(OWN));
@@ -214,8 +214,8 @@ function failing(): AsyncIterable<StorageEntry> {
   return { [Symbol.asyncIterator]: () => ({ next: () => Promise.reject(error) }) };
 }
 
-describe('a plan that begins in the midst of it', () => {
-  it('ends it at the next page; it goes on after the plan', async () => {
+describe('a plan that starts during cleanup', () => {
+  it('suspends it from the next page until the plan is over', async () => {
     await under.putAll(PARTS, 600);
     under.cleaner.start();
     await under.scheduler.until(() => under.counted('records_total') > 0, SOON);
@@ -233,7 +233,7 @@ describe('a plan that begins in the midst of it', () => {
     expect(under.told()).not.toContain('warn');
   });
 
-  it('does not lose what is written here for the new owner, even if it is the very copy that was to go', async () => {
+  it('loses no write to the new owner, even of a record that was about to be removed', async () => {
     await under.putAll(FOREIGN);
     under.cleaner.start();
     await under.removalsWait();

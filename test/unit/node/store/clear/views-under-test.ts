@@ -9,12 +9,15 @@ import type { ClusterView } from '../../../../../src/node/services.js';
 import { assert } from '../../../../../src/stdx/assert.js';
 import { after, initOf, nodeOf } from '../../../core/metadata/states.js';
 
-/** Tokens of node `n` of four, in turns, so that each range has three of them one after the other. */
+/**
+ * Returns the tokens of node `n` of four, interleaved so that three consecutive nodes own each
+ * range.
+ */
 function tokensOf(n: number, vnodes: number): readonly number[] {
   return Array.from({ length: vnodes }, (_, i) => ((4 * i + n - 1) * RING_SIZE) / (4 * vnodes));
 }
 
-/** Four nodes, each of which owns no copy of a quarter of the ring, in a cluster that holds data. */
+/** An open cluster of four nodes, each of which replicates three quarters of the ring. */
 export function fourNodes(vnodes = 4): ClusterMetadata {
   let state = after(undefined, initOf(nodeOf(1), tokensOf(1, vnodes)));
   for (const n of [2, 3, 4])
@@ -22,7 +25,7 @@ export function fourNodes(vnodes = 4): ClusterMetadata {
   return after(state, { kind: 'open' });
 }
 
-/** The cluster as a node knows it, changed by a test. */
+/** A node's cluster view, controlled by a test. */
 export class ViewsUnderTest {
   #view: ClusterView | undefined;
   readonly #listeners = new Set<(view: ClusterView) => void>();
@@ -52,11 +55,11 @@ export class ViewsUnderTest {
   /** The default namespace. */
   get namespace(): Namespace {
     const [namespace] = this.now.metadata.namespaces;
-    assert(namespace !== undefined, 'there is always one');
+    assert(namespace !== undefined, 'the default namespace exists');
     return namespace;
   }
 
-  /** Applies entries, one after the other. */
+  /** Applies the changes in order. */
   change(...changes: readonly MetadataChange[]): void {
     for (const change of changes) {
       this.#view = clusterViewOf(after(this.#view?.metadata, change));
@@ -64,7 +67,7 @@ export class ViewsUnderTest {
     }
   }
 
-  /** The plan that runs makes steps. */
+  /** Advances the running plan through the given steps. */
   step(...steps: readonly Extract<MetadataChange, { kind: 'step-plan' }>['to'][]): void {
     for (const to of steps)
       this.change({ kind: 'step-plan', plan: this.now.metadata.plan?.id ?? 0, to });

@@ -29,7 +29,7 @@ beforeEach(async () => {
   under = await TreeUnderTest.open();
 });
 
-/** Writes so many keys, each as a batch of its own. */
+/** Writes `count` keys, one per batch. */
 async function fill(count: number, ms = 1): Promise<void> {
   for (let i = 0; i < count; i++) await under.apply({ key: `k${i}`, ms });
 }
@@ -39,7 +39,7 @@ function tokensOf(count: number): readonly number[] {
 }
 
 describe('a leaf', () => {
-  it('is the hash of its records as soon as they are acknowledged, and of what replaces them', async () => {
+  it('matches its records as soon as each change is acknowledged', async () => {
     expect(await under.leafOf(TOKEN)).toEqual(NO_RECORDS);
     await under.apply({ ms: 1 });
     expect(await under.leafOf(TOKEN)).toEqual(itemHash(dataKeyOf(), copyOf({ ms: 1 })));
@@ -59,7 +59,7 @@ describe('a leaf', () => {
     expect(under.disk.keys(SHARD_FOLDER, keys.DELTAS).length).toBe(deltas);
   });
 
-  it('of another namespace is another', async () => {
+  it('is separate for each namespace', async () => {
     await under.apply({ ms: 1 });
     expect(await under.leafOf(TOKEN, 2)).toEqual(NO_RECORDS);
   });
@@ -85,7 +85,7 @@ describe('a batch', () => {
 });
 
 describe('a range', () => {
-  it('that goes over the end of the ring folds into the records in it, and so do its pieces', async () => {
+  it('that wraps around the ring hashes to its records, whole or in pieces', async () => {
     await fill(40);
     const tokens = tokensOf(40);
     const slot = (token: number): number => leafOf(token) * 4096;
@@ -119,7 +119,7 @@ describe('a range', () => {
 });
 
 describe('after a crash', () => {
-  it('each page gets the changes that it lacks, and no other', async () => {
+  it('each page replays only the deltas that it lacks', async () => {
     await fill(30);
     under.unlikely.choose('grid.early-page', 20);
     await fill(30, 2);
@@ -135,7 +135,7 @@ describe('after a crash', () => {
 });
 
 describe('the cache', () => {
-  it('keeps its bound, whatever the number of pages, and the grid is right', async () => {
+  it('stays within its limit for any number of pages, and the tree stays correct', async () => {
     under = await TreeUnderTest.open(20 * PAGE_LEAVES * 8);
     for (let round = 1; round <= 2; round++) await fill(120, round);
     expect(under.metrics.value('kv_store_grid_cache_bytes')).toBeLessThanOrEqual(
@@ -149,8 +149,8 @@ describe('the cache', () => {
   });
 });
 
-describe('what is not known', () => {
-  it('of a store from before the grid is built, while writes go on, and nothing is said before', async () => {
+describe('the hash tree', () => {
+  it('is built for an older store during writes, and returns no root until then', async () => {
     const before = await StoreUnderTest.open();
     for (let i = 0; i < 20; i++) await before.apply({ key: `k${i}`, ms: 1 });
     under = await TreeUnderTest.openOn(before);
@@ -167,7 +167,7 @@ describe('what is not known', () => {
     expect(await under.held(1, tokensOf(30))).toEqual(under.naive());
   });
 
-  it('of a page that lost count over a corrupt copy is computed again, also after a crash', async () => {
+  it('recomputes a page in which a corrupt record was replaced, even after a crash', async () => {
     await fill(10);
     under.disk.damage(SHARD_FOLDER, dataKeyOf('k3'), (value) => value.fill(1, 3, 5));
     const repair = under.apply({ key: 'k3', ms: 4, repair: true });
@@ -181,7 +181,7 @@ describe('what is not known', () => {
     expect(under.disk.keys(SHARD_FOLDER, keys.UNKNOWN_PAGES)).toEqual([]);
   });
 
-  it('of a page that is damaged is computed again when it is met', async () => {
+  it('recomputes a damaged page when it is read', async () => {
     under.unlikely.choose('grid.early-page');
     await fill(10);
     await fill(10, 2);
@@ -197,18 +197,18 @@ describe('what is not known', () => {
   it.each([
     ['its state', (): Uint8Array => keys.STATE_KEY],
     ['a delta', (): Uint8Array => under.disk.keys(SHARD_FOLDER, keys.DELTAS)[3]!],
-  ])('is all of the grid when %s is damaged; it is built anew, once', async (_, which) => {
+  ])('is rebuilt once when %s is damaged', async (_, which) => {
     under.unlikely.choose('grid.early-page');
     await fill(10);
     under.unlikely.stop();
     await fill(10, 2);
-    // Its page is on the disk, and there will be no record by which it would be found.
+    // The page stays on disk, but no record will lead the rebuild to it.
     expect(await under.swap('any', undefined, 'k4')).toEqual(WRITTEN);
     under.disk.damage(SHARD_FOLDER, which(), (value) => value.fill(9, 0, 3));
     await under.crash();
     expect(under.grid.isComplete()).toBe(false);
     const warned = (): number =>
-      under.log.lines.filter(({ message }) => message.includes('built anew')).length;
+      under.log.lines.filter(({ message }) => message.includes('rebuilding it')).length;
     expect(warned()).toBe(1);
     await under.complete();
     expect(await under.held(1, tokensOf(10))).toEqual(under.naive());
@@ -219,7 +219,7 @@ describe('what is not known', () => {
 });
 
 describe('a verification', () => {
-  it('tells the leaves that differ from their records, while writes go on', async () => {
+  it('reports leaves that differ from their records, during writes', async () => {
     await fill(10);
     under.disk.damage(SHARD_FOLDER, dataKeyOf('k3'), () => mutation({ key: 'k3', ms: 7 }).record);
     under.disk.damage(SHARD_FOLDER, dataKeyOf('k6'), (value) => value.fill(1, 3, 5));
@@ -237,7 +237,7 @@ describe('a verification', () => {
     });
   });
 
-  it('tells the leaf of a copy that could not be read when its page was computed, and can be now', async () => {
+  it('reports the leaf of a record that became readable after its page was computed', async () => {
     await fill(10);
     const { token } = coordinates('k3');
     const leaves = [{ namespace: 1, leaf: leafOf(token) }];
@@ -251,7 +251,7 @@ describe('a verification', () => {
     flip();
     under.grid.recompute(pages);
     await under.complete();
-    // One without any record there has another hash: repair finds out.
+    // The hash differs from that of an empty leaf, so repair detects the record.
     expect(await under.leafOf(token)).not.toEqual(NO_RECORDS);
     expect(await under.grid.verify()).toMatchObject({ differing: [], unreadable: 1, unknown: 0 });
     flip();
@@ -262,7 +262,7 @@ describe('a verification', () => {
     expect(await under.grid.verify()).toMatchObject({ differing: [], unreadable: 0, unknown: 0 });
   });
 
-  it('looks at the leaves that it is asked for', async () => {
+  it('checks only the requested leaves', async () => {
     await fill(10);
     under.disk.damage(SHARD_FOLDER, dataKeyOf('k3'), () => mutation({ key: 'k3', ms: 7 }).record);
     const leaf = leafOf(coordinates('k3').token);
@@ -277,7 +277,7 @@ describe('a verification', () => {
     expect(await under.grid.verify({ namespace: 2, runs: ALL })).toMatchObject({ pages: 0 });
   });
 
-  it('and all that is under way ends when the grid stops', async () => {
+  it('is aborted when the tree stops', async () => {
     await fill(3);
     under.gate.shut('read');
     const verdict = expect(under.grid.verify()).rejects.toMatchObject({ code: 'KV_NOT_READY' });

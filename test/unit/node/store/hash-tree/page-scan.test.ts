@@ -35,21 +35,21 @@ function change(scan: PageScan): void {
 }
 
 describe('a page that is computed while it changes', () => {
-  it('is what was read, and what changed since', () => {
+  it('combines the scanned records with later changes', () => {
     const scan = scanOf(OLD.encoded);
     expect(scan.result()).toEqual(leavesOf(OLD));
     change(scan);
     expect(scan.result()).toEqual(leavesOf(NEW));
   });
 
-  it('does not see what changes in others', () => {
+  it('ignores changes to other pages', () => {
     const scan = scanOf(OLD.encoded);
     scan.watch.see(ID + 1, PLACE, itemHash(KEY, NEW));
     scan.watch.see(ID + 1, PLACE, undefined);
     expect(scan.result()).toEqual(leavesOf(OLD));
   });
 
-  it('differs from one without the record where that cannot be read, and is in doubt when its leaf changes', () => {
+  it('hashes an unreadable record differently from an absent one, and has no result if its leaf changes', () => {
     const rotten = OLD.encoded.slice();
     rotten[3]! ^= 1;
     const scan = scanOf(rotten);
@@ -62,7 +62,7 @@ describe('a page that is computed while it changes', () => {
     expect(scan.result()).toBeUndefined();
   });
 
-  it('is in doubt when a corrupt copy was replaced, that was perhaps read before it was corrupt', () => {
+  it('has no result if a corrupt record was replaced, because the scan may have read it intact', () => {
     const scan = scanOf(OLD.encoded);
     scan.watch.see(ID, PLACE, undefined);
     scan.watch.see(ID, PLACE, itemHash(KEY, NEW));

@@ -12,10 +12,10 @@ import { StoreUnderTest } from '../store-harness.js';
 /** The whole ring. */
 export const ALL = [{ from: 0, to: LEAF_COUNT }];
 
-/** A store that keeps its hash grid. */
+/** A store that maintains a hash tree. */
 export class TreeUnderTest extends StoreUnderTest {
   grid!: HashTree;
-  /** Room for few pages, so that most of them come and go. */
+  /** Page cache size. A small value forces frequent evictions. */
   cacheBytes: number | undefined;
 
   static override async open(cacheBytes?: number): Promise<TreeUnderTest> {
@@ -25,7 +25,7 @@ export class TreeUnderTest extends StoreUnderTest {
     return under;
   }
 
-  /** A store that has records and never kept a grid, until now. */
+  /** Adds a hash tree to a store that has records but never had a tree. */
   static async openOn(before: StoreUnderTest, cacheBytes?: number): Promise<TreeUnderTest> {
     await before.store.close();
     const under = new TreeUnderTest();
@@ -48,7 +48,7 @@ export class TreeUnderTest extends StoreUnderTest {
     return store;
   }
 
-  /** Lets the grid compute what it does not know. */
+  /** Advances time until the tree has computed all unknown pages. */
   async complete(): Promise<void> {
     await this.scheduler.until(() => this.grid.isComplete(), 60_000);
   }
@@ -60,12 +60,12 @@ export class TreeUnderTest extends StoreUnderTest {
     return leaves && hashAt(leaves, 0);
   }
 
-  /** The leaves that have records, by a plain look at the disk: each with the hash of what can be read. */
+  /** Computes the non-empty leaves directly from the readable records on disk. */
   naive(): Map<string, bigint> {
     const leaves = new Map<string, bigint>();
     for (const key of this.disk.keys(SHARD_FOLDER, DATA_KEYS)) {
       const value = this.disk.valueOf(SHARD_FOLDER, key);
-      assert(value !== undefined, 'it was just listed');
+      assert(value !== undefined, 'the key was just listed');
       const record = decodeRecord(key, value);
       if (typeof record === 'string') continue;
       const { namespace, token } = decodeDataKey(key);
@@ -75,7 +75,7 @@ export class TreeUnderTest extends StoreUnderTest {
     return leaves;
   }
 
-  /** The leaves of some tokens, as far as they have records, by the grid; undefined when it does not know them all. */
+  /** Returns the tree's non-empty leaves for the tokens, or undefined if any is unknown. */
   async held(
     namespace: number,
     tokens: readonly number[],

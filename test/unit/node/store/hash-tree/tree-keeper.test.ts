@@ -9,13 +9,13 @@ import { TreeUnderTest } from './tree-harness.js';
 
 const KEYS = Array.from({ length: 10 }, (_, i) => `k${i}`);
 const TOKENS = KEYS.map((key) => coordinates(key).token);
-/** Where nothing can be read, and all others: none of them is in its page. */
+/** The unreadable key. No other key shares its page. */
 const DAMAGED = 'k3';
 const OTHERS = TOKENS.filter((token) => token !== coordinates(DAMAGED).token);
 
 let under: TreeUnderTest;
 
-/** Reading fails where the damaged key lies, from now on. */
+/** Makes every scan fail at the damaged key. */
 function damage(): void {
   const read: MemoryStorage['iterate'] = Reflect.get(MemoryStorage.prototype, 'iterate');
   vi.spyOn(MemoryStorage.prototype, 'iterate').mockImplementation(async function* (
@@ -30,7 +30,7 @@ function damage(): void {
 }
 
 async function expectOthersKnown(): Promise<void> {
-  // Pages without records in front of the damage are not told from it, and each is rested for.
+  // Empty pages just before the damage fail in the same way, and each adds a backoff.
   await under.scheduler.advance(3_600_000);
   expect((await under.held(1, OTHERS))?.size).toBe(OTHERS.length);
   expect(await under.leafOf(coordinates(DAMAGED).token)).toBeUndefined();
@@ -43,7 +43,7 @@ async function expectAllKnownOnceHealed(): Promise<void> {
 }
 
 describe('a page whose records cannot be read', () => {
-  it('holds up no other one that is to be computed again', async () => {
+  it('does not block recomputing other pages', async () => {
     under = await TreeUnderTest.open();
     for (const key of KEYS) await under.apply({ key, ms: 1 });
     damage();
@@ -53,7 +53,7 @@ describe('a page whose records cannot be read', () => {
     await expectAllKnownOnceHealed();
   });
 
-  it('holds up no other one that was never built, also after a crash', async () => {
+  it('does not block building other pages, even after a crash', async () => {
     const before = await StoreUnderTest.open();
     for (const key of KEYS) await before.apply({ key, ms: 1 });
     damage();

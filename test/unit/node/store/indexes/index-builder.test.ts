@@ -20,7 +20,7 @@ function build(signal = new AbortController().signal): Promise<void> {
   return under.scheduler.settle(buildIndexes({ store, clock, pace }, signal), 60_000);
 }
 
-/** Leaves the store as one from before the indexes. */
+/** Makes the store look as if it predates the indexes. */
 async function forgetIndexes(): Promise<void> {
   for (const prefix of [0x74, 0x78]) {
     const range = { gte: Uint8Array.of(prefix), lt: Uint8Array.of(prefix + 1) };
@@ -44,7 +44,7 @@ async function fill(): Promise<void> {
   );
 }
 
-it('a store from before the indexes is indexed once, and from then on it is known to be', async () => {
+it('a store that predates the indexes is indexed only once', async () => {
   await fill();
   const whole = indexEntries(under);
   await forgetIndexes();
@@ -57,13 +57,13 @@ it('a store from before the indexes is indexed once, and from then on it is know
   expect(under.store.sequence()).toBe(sequence);
 });
 
-it('a store that was made with them is not walked through', async () => {
+it('a store created with indexes is not scanned', async () => {
   const sequence = under.store.sequence();
   await build();
   expect(under.store.sequence()).toBe(sequence);
 });
 
-it('what is written meanwhile is indexed too, and what was overwritten is not', async () => {
+it('a build indexes concurrent writes, but not the records that they overwrite', async () => {
   await fill();
   await forgetIndexes();
   const building = build();
@@ -75,7 +75,7 @@ it('what is written meanwhile is indexed too, and what was overwritten is not', 
   expect(indexEntries(under)).toEqual(wantedEntries(under));
 });
 
-it('cut off, it begins again and ends whole', async () => {
+it('an interrupted build restarts and completes', async () => {
   await fill();
   await forgetIndexes();
   const abort = new AbortController();
@@ -89,7 +89,7 @@ it('cut off, it begins again and ends whole', async () => {
   expect(indexEntries(under)).toEqual(wantedEntries(under));
 });
 
-it('records that rot or are of a newer version are left alone', async () => {
+it('a build skips records that it cannot decode', async () => {
   await fill();
   await forgetIndexes();
   const keys = under.disk.keys(SHARD_FOLDER, {

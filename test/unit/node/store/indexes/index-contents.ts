@@ -12,7 +12,7 @@ import type { StoreUnderTest } from '../store-harness.js';
 const X_KEYS = { gte: Uint8Array.of(0x78), lt: Uint8Array.of(0x79) };
 const T_KEYS = { gte: Uint8Array.of(0x74), lt: Uint8Array.of(0x75) };
 
-/** The entries of both indexes as they lie on the disk, in order: `key=value` in hex. */
+/** Returns the entries of both indexes on disk, in order, as hex `key=value`. */
 export function indexEntries({ disk }: StoreUnderTest): readonly string[] {
   return [T_KEYS, X_KEYS].flatMap((range) =>
     disk.keys(SHARD_FOLDER, range).map((key) => {
@@ -22,7 +22,7 @@ export function indexEntries({ disk }: StoreUnderTest): readonly string[] {
   );
 }
 
-/** The entries that the records on the disk call for, found without the code that keeps them. */
+/** Derives the expected entries from the records on disk, independently of the indexing code. */
 export function wantedEntries({ disk }: StoreUnderTest): readonly string[] {
   const entries: string[] = [];
   for (const dataKey of disk.keys(SHARD_FOLDER, DATA_KEYS)) {

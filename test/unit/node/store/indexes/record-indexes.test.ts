@@ -24,8 +24,8 @@ const xEntry = (expiresAtMs: number): string =>
 const tEntry = (ms: number): string =>
   `${toHex(tombstoneKey(dataKeyOf()))}=${toHex(stampValue({ ms, logical: 0 }))}`;
 
-describe('the keys of the indexes', () => {
-  it('begin with what they are sorted by, and give back what they were made of', () => {
+describe('index keys', () => {
+  it('start with their sort field and round-trip', () => {
     const dataKey = dataKeyOf();
     const key = expiryKey({ expiresAtMs: 0x0102_0304_0506, dataKey });
     expect(toHex(key)).toBe(`78010203040506${toHex(dataKey)}`);
@@ -36,7 +36,7 @@ describe('the keys of the indexes', () => {
     expect(compareBytes(expiryKey({ expiresAtMs: 6, dataKey }), expiryBound(7))).toBeLessThan(0);
   });
 
-  it('are nothing when they are not whole', () => {
+  it('decode to undefined when malformed', () => {
     const key = expiryKey({ expiresAtMs: 5, dataKey: dataKeyOf() });
     expect(readExpiryKey(key.subarray(0, 16))).toBeUndefined();
     expect(readExpiryKey(key.subarray(7))).toBeUndefined();
@@ -50,13 +50,13 @@ describe('the keys of the indexes', () => {
   });
 });
 
-describe('a copy is in the index that it belongs to, and in no other', () => {
-  it('a value without expiry is in none', async () => {
+describe('the record indexes', () => {
+  it('omit a value without an expiry', async () => {
     await under.apply({ ms: 1 });
     expect(indexEntries(under)).toEqual([]);
   });
 
-  it('a value with an expiry, under it, until something newer takes its place', async () => {
+  it('list a value under its expiry until a newer version replaces it', async () => {
     await under.apply({ ms: 1, expiresAtMs: 50 });
     expect(indexEntries(under)).toEqual([xEntry(50)]);
     await under.apply({ ms: 2, expiresAtMs: 90 });
@@ -69,7 +69,7 @@ describe('a copy is in the index that it belongs to, and in no other', () => {
     expect(indexEntries(under)).toEqual([]);
   });
 
-  it('a tombstone, with its newest stamp, until it is purged or written over', async () => {
+  it('list a tombstone with its newest timestamp until it is purged or overwritten', async () => {
     await under.apply({ ms: 1, tombstone: true });
     await under.apply({ ms: 2, tombstone: true });
     expect(indexEntries(under)).toEqual([tEntry(2)]);
@@ -80,13 +80,13 @@ describe('a copy is in the index that it belongs to, and in no other', () => {
     expect(indexEntries(under)).toEqual([]);
   });
 
-  it('a copy whose value was swept moves from the one to the other', async () => {
+  it('move a swept record from the expiry index to the tombstone index', async () => {
     await under.apply({ ms: 1, expiresAtMs: 50 });
     await under.swap({ ms: 1, expiresAtMs: 50 }, { ms: 1, expiresAtMs: 50, tombstone: true });
     expect(indexEntries(under)).toEqual([tEntry(1)]);
   });
 
-  it('several changes of one key in one batch leave the entries of the last', async () => {
+  it('reflect only the last change to a key in a batch', async () => {
     await Promise.all([
       under.apply({ ms: 1, expiresAtMs: 50 }),
       under.apply({ ms: 2, tombstone: true }),
@@ -96,7 +96,7 @@ describe('a copy is in the index that it belongs to, and in no other', () => {
   });
 });
 
-describe('over a copy that cannot be read', () => {
+describe('replacing an unreadable record', () => {
   const rot = (): void => {
     under.disk.damage(SHARD_FOLDER, dataKeyOf(), (value) => {
       value[20]! ^= 4;
@@ -104,14 +104,14 @@ describe('over a copy that cannot be read', () => {
     });
   };
 
-  it('the entry of a tombstone goes, since it is known by its key alone', async () => {
+  it('removes its tombstone entry, which depends only on the key', async () => {
     await under.apply({ ms: 1, tombstone: true });
     rot();
     await under.apply({ ms: 2, repair: true });
     expect(indexEntries(under)).toEqual([]);
   });
 
-  it('the entry by expiry stays beside that of the copy that takes its place', async () => {
+  it('leaves its expiry entry beside the new one', async () => {
     await under.apply({ ms: 1, expiresAtMs: 50 });
     rot();
     await under.apply({ ms: 2, repair: true, expiresAtMs: 70 });

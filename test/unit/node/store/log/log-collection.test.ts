@@ -3,8 +3,8 @@ import { MemoryDisk } from '../../../../../src/sim/memory-disk.js';
 import { Prng } from '../../../../../src/stdx/prng.js';
 import { contentOf, countsOf, drawBatch, openLog } from './log-harness.js';
 
-describe('a log storage that writes the same keys again and again', () => {
-  it('keeps its log bounded, its counts exact, and all that it holds', async () => {
+describe('a log storage under repeated overwrites', () => {
+  it('keeps its log bounded, its counts exact and its contents intact', async () => {
     const disk = new MemoryDisk();
     const random = new Prng(7);
     const expected = new Map<string, number>();
@@ -23,14 +23,14 @@ describe('a log storage that writes the same keys again and again', () => {
     }
   });
 
-  it('has the same records when its index is gone, and no hint less', async () => {
+  it('keeps the same records and all hints when its index is lost', async () => {
     const disk = new MemoryDisk();
     const random = new Prng(8);
     const expected = new Map<string, number>();
     for (let run = 0; run < 5; run++) {
       const storage = await openLog(disk);
       const content = await contentOf(storage);
-      // What is made from the records is not in the log, and a hint that was removed may be back.
+      // Derived keys are not in the log, and a removed hint may come back.
       for (const [name, version] of expected)
         if (!name.startsWith('x')) expect(content.get(name), name).toBe(version);
       for (const name of content.keys())

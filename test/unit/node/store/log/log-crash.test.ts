@@ -9,7 +9,7 @@ import { contentOf, countsOf, drawBatch, INDEX_OPTIONS, openLog } from './log-ha
 
 const BATCHES = 30;
 
-/** A disk whose process dies at a step, as it is told. */
+/** A disk whose process dies at a chosen step. */
 class MortalDisk {
   readonly disk = new MemoryDisk({ hold: () => this.#step() });
   #die: () => void = () => undefined;
@@ -19,7 +19,7 @@ class MortalDisk {
     this.#left = steps;
   }
 
-  /** True when it was done before the process died. */
+  /** Returns true if the work finished before the process died. */
   async lives(work: Promise<unknown>): Promise<boolean> {
     const died = new Promise<boolean>((resolve) => {
       this.#die = () => {
@@ -37,7 +37,9 @@ class MortalDisk {
   }
 }
 
-/** One store through a workload, a crash, crashes during recovery, and crashes during a rebuild. */
+/**
+ * Runs one store through a workload, a crash, crashes during recovery and crashes during a rebuild.
+ */
 class CrashRun {
   readonly #mortal = new MortalDisk();
   readonly #workload = new Prng(1);
@@ -63,7 +65,7 @@ class CrashRun {
     await index.close();
   }
 
-  /** Returns whether the workload ended before the crash. */
+  /** Returns whether the workload finished before the crash. */
   async crashAt(step: number): Promise<boolean> {
     const isOver = await this.#crash(step, () => this.#write());
     const content = await this.#recover(step);

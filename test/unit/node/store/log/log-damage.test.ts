@@ -101,7 +101,7 @@ describe('a damaged frame', () => {
     await expectRebuildToKeep(await contentOf(storage));
   });
 
-  it('does not keep its segment, and a rebuild does not revive what it removed', async () => {
+  it('does not pin its segment, and a rebuild does not revive the keys that it deleted', async () => {
     await put(storage, 'dsmall', 1);
     await putMany('dkey', 6);
     await storage.write([
@@ -137,7 +137,7 @@ describe('after an accepted loss', () => {
     return await contentOf(storage);
   }
 
-  it('of a frame, new writes do not overwrite the frames behind it', async () => {
+  it('of a frame, new writes do not overwrite later frames', async () => {
     await put(storage, 'dsmall', 1);
     await put(storage, 'dbehind', 1);
     changeInLog(disk, 'dsmall', -1);
@@ -172,19 +172,19 @@ it('a log with records is not deleted when the directory claims format 1', async
   expect((await contentOf(await openLog(disk))).get('dkey')).toBe(1);
 });
 
-describe('a rebuild that meets a damaged segment header', () => {
+describe('a rebuild that finds a damaged segment header', () => {
   function damageHeader(name: string): void {
     const part = { name: segmentName(placeOf(disk, name).segment), position: 0, length: 1 };
     disk.logFiles('log').damage(part, () => Uint8Array.of(0));
   }
 
-  it('needs none of a sealed segment', async () => {
+  it('succeeds if the segment is sealed', async () => {
     await putMany('dkey', 10);
     damageHeader('dkey0');
     await expectRebuildToKeep(await contentOf(storage));
   });
 
-  it('refuses to take the newest segment for an empty one', async () => {
+  it('fails rather than treating the newest segment as empty', async () => {
     await putMany('dkey', 11);
     await put(storage, 'dsmall', 1);
     await storage.close();

@@ -14,8 +14,8 @@ import {
   putGarbage,
 } from './log-harness.js';
 
-describe('what a log says of itself', () => {
-  it('is its size, what is needed of it, and what was freed', async () => {
+describe('log statistics', () => {
+  it('report total, live and freed bytes', async () => {
     const storage = await openLog(new MemoryDisk());
     await put(storage, 'dkept', 1);
     await fillWithGarbage(storage);
@@ -26,14 +26,14 @@ describe('what a log says of itself', () => {
     expect(figures.writtenBytes).toBeGreaterThan(60 * LARGE);
     expect(figures.writtenBytes - figures.movedBytes).toBeLessThan(70 * LARGE);
     expect(figures.freedSegments).toBeGreaterThan(5);
-    // Headers of segments are not counted as written.
+    // Segment headers are not counted as written.
     const overheadBytes = 24 * (figures.segments + figures.freedSegments);
     expect(figures.bytes + figures.freedBytes).toBe(figures.writtenBytes + overheadBytes);
     expect(figures.indexedBytes).toBeGreaterThan(60 * 40);
     await storage.close();
   });
 
-  it('names a segment that cannot be freed, until what could not be read was replaced', async () => {
+  it('report a stuck segment until its unreadable record is replaced', async () => {
     const disk = new MemoryDisk();
     const storage = await openLog(disk);
     await put(storage, 'drotten', 1);
@@ -49,7 +49,7 @@ describe('what a log says of itself', () => {
     await storage.close();
   });
 
-  it('has why its index was made again', async () => {
+  it('report why the index was rebuilt', async () => {
     const disk = new MemoryDisk();
     const first = await openLog(disk);
     await put(first, 'dkept', 1);
@@ -65,14 +65,14 @@ describe('what a log says of itself', () => {
   });
 });
 
-describe('a store from before the log', () => {
+describe('a format 1 store', () => {
   async function storeWithoutLog(disk: MemoryDisk): Promise<void> {
     const index = await disk.openStorage('index', INDEX_OPTIONS);
     for (let i = 0; i < 30; i++) await put(index, `d${i}`, i);
     await index.close();
   }
 
-  it('says how much is to be moved, and what that waits for', async () => {
+  it('reports how much is left to migrate, and what it is waiting for', async () => {
     const disk = new MemoryDisk();
     await storeWithoutLog(disk);
     disk.setFreeBytes(1e9);
@@ -88,7 +88,7 @@ describe('a store from before the log', () => {
     await storage.close();
   });
 
-  it('moves what could not be read when that is healed', async () => {
+  it('migrates an unreadable record once it is healed', async () => {
     const disk = new MemoryDisk();
     await storeWithoutLog(disk);
     disk.damageRaw('index', keyOf('d7'), (value) => value.fill(1, 50, 60));
@@ -96,9 +96,7 @@ describe('a store from before the log', () => {
     const clock = new SimProcess('log', scheduler);
     const storage = await openLog(disk, { hasLog: false, clock });
     await scheduler.advance(60_000);
-    expect(storage.logFigures().migration?.waitsFor).toBe(
-      'copies that cannot be read to be healed',
-    );
+    expect(storage.logFigures().migration?.waitsFor).toBe('corrupt records to be healed');
     await put(storage, 'd7', 100);
     await scheduler.until(() => storage.logFigures().migration === undefined, 2 * 86_400_000);
     await storage.close();

@@ -19,7 +19,7 @@ import { readU32be, utf8Decode, utf8Encode, writeU32be } from '../../../../../sr
 import type { Prng } from '../../../../../src/stdx/prng.js';
 import { turn } from '../store-harness.js';
 
-/** Small enough that a few writes begin segments and take checkpoints. */
+/** Limits small enough that a few writes roll segments and take checkpoints. */
 const SMALL_LOG: LogLimits = {
   segmentBytes: { most: 16 * 1024, least: 4 * 1024 },
   checkpoint: { bytes: 8 * 1024, operations: 40, ms: 60_000 },
@@ -29,7 +29,10 @@ const SMALL_LOG: LogLimits = {
   keyFileShare: 0.25,
 };
 
-/** Time passes with each reading. Short timers fire at once, long ones when nothing else is left to do. */
+/**
+ * A clock that advances on each reading. Short timers fire immediately, long ones when nothing else
+ * is pending.
+ */
 function hastyClock(): Clock {
   let nowMs = 0;
   return {
@@ -86,28 +89,28 @@ export async function openLog(
   return storage;
 }
 
-/** Everything that a store holds but what the log keeps for itself. */
+/** All keys except the log's internal ones. */
 const ALL = { gte: Uint8Array.of(0), lt: Uint8Array.of(0xff) };
 
-/** A key whose values lie in the log, or one whose values do not. */
+/** Encodes a test key. Its first letter decides whether its values are stored in the log. */
 export function keyOf(name: string): Uint8Array {
   return utf8Encode(name);
 }
 
-/** A value as records have it: it ends with a checksum over its key and itself. */
+/** Builds a value that, like a record, ends with a checksum of its key and body. */
 export function valueOf(key: Uint8Array, version: number, length: number): Uint8Array {
   const body = new Uint8Array(Math.max(4, length)).fill(version % 251);
   writeU32be(body, 0, version);
   return seal(key, body);
 }
 
-/** The version that a value was written with; undefined when it is not whole. */
+/** Returns the version in a value, or undefined if the value is corrupt. */
 function versionOf(key: Uint8Array, value: Uint8Array): number | undefined {
   const body = unseal(key, value);
   return body && readU32be(body, 0);
 }
 
-/** What a storage shows: keys with the versions of their values. */
+/** Returns every key in a storage with the version of its value. */
 export async function contentOf(
   storage: Pick<LogStorage, 'iterate'>,
 ): Promise<Map<string, number>> {
@@ -117,7 +120,10 @@ export async function contentOf(
   return content;
 }
 
-/** A batch of changes to few keys, small and large ones mixed, and what it makes of a content. */
+/**
+ * Draws a batch of small and large changes to a few keys, with a function that applies it to a
+ * model.
+ */
 export function drawBatch(
   random: Prng,
   version: number,
@@ -149,7 +155,10 @@ export function drawBatch(
   return { operations, apply };
 }
 
-/** What the log counts as needed of each segment, and what a look at every entry of the index gives; of a storage that was closed. */
+/**
+ * Returns the live bytes per segment of a closed storage, as the log counted them and as recounted
+ * from the index.
+ */
 export async function countsOf(disk: Disk): Promise<{
   readonly counted: ReadonlyMap<number, number>;
   readonly recounted: ReadonlyMap<number, number>;
@@ -164,7 +173,7 @@ export async function countsOf(disk: Disk): Promise<{
   for (const range of [DATA_KEYS, HINT_KEYS])
     for await (const { key, value } of index.iterate(range)) {
       const place = decodeIndexEntry(key, value)?.place;
-      assert(place !== undefined, 'an entry can be read');
+      assert(place !== undefined, 'the index entry decodes');
       recounted.set(place.segment, (recounted.get(place.segment) ?? 0) + logBytesOf(key, place));
     }
   await index.close();
@@ -174,25 +183,25 @@ export async function countsOf(disk: Disk): Promise<{
 
 export const LARGE = 2500;
 
-/** Writes a version of a value, which is a large one unless its key is `dsmall`. */
+/** Writes a version of a value. The value is large unless its key is `dsmall`. */
 export async function put(storage: Storage, name: string, version: number): Promise<void> {
   const key = keyOf(name);
   const value = valueOf(key, version, name === 'dsmall' ? 200 : LARGE);
   await storage.write([{ type: 'put', key, value }], { sync: true });
 }
 
-/** Only values are needed of a log: what else is in it is garbage at once. */
+/** Writes a derived key. Only values are live in the log, so this is garbage immediately. */
 export async function putGarbage(storage: LogStorage): Promise<void> {
   await storage.write([{ type: 'put', key: keyOf('x'), value: new Uint8Array(4 * LARGE) }]);
 }
 
-/** Overwrites other keys until the collector has been through all that is worth it. */
+/** Overwrites other keys until the collector has processed every segment worth collecting. */
 export async function fillWithGarbage(storage: Storage): Promise<void> {
   for (let i = 0; i < 60; i++) await put(storage, `dother${i % 3}`, i);
   for (let i = 0; i < 50; i++) await turn();
 }
 
-/** Where the index says that a value is. */
+/** Returns a value's location according to the index. */
 export function placeOf(disk: MemoryDisk, name: string): Place {
   const key = keyOf(name);
   const held = disk.rawValue('index', key);
@@ -201,7 +210,7 @@ export function placeOf(disk: MemoryDisk, name: string): Place {
   return place;
 }
 
-/** Flips a bit of a value; with a negative offset, of the directory of its frame. */
+/** Flips a bit of a value or, with a negative offset, of its frame's directory. */
 export function changeInLog(disk: MemoryDisk, name: string, offset = 100): void {
   const { segment, position } = placeOf(disk, name);
   const part = { name: segmentName(segment), position: position + offset, length: 1 };

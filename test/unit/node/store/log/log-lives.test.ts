@@ -9,12 +9,15 @@ import { contentOf, drawBatch, openLog } from './log-harness.js';
 const SEEDS = 40;
 const LIVES = 6;
 const BATCHES = 60;
-/** A process dies before it has come so far. */
+/** A process dies within this many disk steps. */
 const MOST_STEPS = 250;
 
 type Content = ReadonlyMap<string, number>;
 
-/** A log storage whose processes end at any step: killed, or with a power cut that leaves any part of what was not durable. */
+/**
+ * A log storage whose process dies at random steps, by a kill or by a power cut that keeps any part
+ * of the unsynced data.
+ */
 class ManyLives {
   readonly #random: Prng;
   readonly #chance: SeededRandom;
@@ -23,7 +26,7 @@ class ManyLives {
   #death = new Deferred<undefined>();
   #hasLog = false;
   #acknowledged: Content = new Map();
-  /** What would be there with the batch under way. */
+  /** The content if the batch in flight was written. */
   #underWay: Content = new Map();
 
   constructor(seed: number) {
@@ -59,7 +62,7 @@ class ManyLives {
     const storage = await openLog(this.#disk, { hasLog: this.#hasLog });
     this.#hasLog = true;
     const content = await contentOf(storage);
-    // What was not acknowledged is there whole, or not at all; and once it was seen, it stays.
+    // An unacknowledged batch is applied entirely or not at all. Once seen, it stays.
     if (!isSame(content, this.#underWay)) expect(content).toEqual(this.#acknowledged);
     this.#acknowledged = content;
     this.#underWay = content;
@@ -74,7 +77,7 @@ class ManyLives {
   }
 }
 
-it('a log storage has all that was acknowledged after any row of kills and power cuts', async () => {
+it('a log storage keeps every acknowledged write through any sequence of kills and power cuts', async () => {
   for (let seed = 1; seed <= SEEDS; seed++) await new ManyLives(seed).run();
 });
 

@@ -6,7 +6,7 @@ import { Prng } from '../../../../../src/stdx/prng.js';
 import { turn } from '../store-harness.js';
 import { contentOf, drawBatch, INDEX_OPTIONS, openLog } from './log-harness.js';
 
-/** A store as releases without a log have written it. */
+/** Writes a store as releases without a record log did. */
 async function storeWithoutLog(disk: MemoryDisk, random: Prng): Promise<Map<string, number>> {
   const expected = new Map<string, number>();
   const index = await disk.openStorage('index', INDEX_OPTIONS);
@@ -19,8 +19,8 @@ async function storeWithoutLog(disk: MemoryDisk, random: Prng): Promise<Map<stri
   return expected;
 }
 
-describe('a store from before the log', () => {
-  it('opens with all that it holds, and moves it into a log beside other writes', async () => {
+describe('a format 1 store', () => {
+  it('opens with all its data, and migrates it into the log alongside other writes', async () => {
     const disk = new MemoryDisk();
     const random = new Prng(3);
     const expected = await storeWithoutLog(disk, random);
@@ -39,12 +39,12 @@ describe('a store from before the log', () => {
       if (!name.startsWith('x')) expect(rebuilt.get(name), name).toBe(version);
   });
 
-  it('has it also after crashes in the midst of that', async () => {
+  it('keeps its data through crashes during the migration', async () => {
     for (let seed = 0; seed < 40; seed++) {
       const disk = new MemoryDisk();
       const random = new SeededRandom(seed);
       const expected = await storeWithoutLog(disk, new Prng(seed));
-      // Until the format is noted every start begins again, and nothing is moved.
+      // Until the new format is recorded, each startup restarts the migration and moves nothing.
       for (const hasLog of [false, false, true, true, true]) {
         const storage = await openLog(disk, { hasLog, isStarted: hasLog });
         expect(await contentOf(storage), `seed ${seed}`).toEqual(expected);

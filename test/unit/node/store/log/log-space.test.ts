@@ -15,7 +15,7 @@ const VALUE_BYTES = 4096;
 const BATCH = 10;
 const HOUR_MS = 3_600_000;
 const NEVER = new AbortController().signal;
-/** The production shares, with sizes scaled down to 8 MB of data. */
+/** The production ratios, with sizes scaled down to 8 MB of data. */
 const LIMITS: LogLimits = {
   ...LOG_LIMITS,
   segmentBytes: { ...LOG_LIMITS.segmentBytes, least: 64 * 1024 },
@@ -58,7 +58,7 @@ class LoadedLog {
     return this.scheduler.settle(work, HOUR_MS);
   }
 
-  /** Bytes of all files of the log, in values. */
+  /** Returns the total size of the log files, in multiples of the value size. */
   size(): number {
     return (
       this.disk
@@ -68,7 +68,7 @@ class LoadedLog {
     );
   }
 
-  /** Writes at full speed, and returns the largest size on the way. */
+  /** Writes at full speed and returns the peak size. */
   async write(count: number, change: (n: number) => readonly BatchOperation[]): Promise<number> {
     let peak = 0;
     for (let n = 0; n < count; n += BATCH) {

@@ -14,7 +14,7 @@ import { dataKeyOf, mutation, StoreUnderTest } from '../store-harness.js';
 const REASON = /^The file shard-0\/.* has 1 unreadable keys$/;
 const OPTIONS = { cacheBytes: 1 << 20, writeBufferBytes: 1 << 20, maxFileBytes: 1 << 20 };
 
-describe('an index with a part that cannot be read', () => {
+describe('a partly unreadable index', () => {
   const key = dataKeyOf('a');
   let under: StoreUnderTest;
   let disk: MemoryDisk;
@@ -36,7 +36,7 @@ describe('an index with a part that cannot be read', () => {
     disk.failReads(SHARD_FOLDER, key);
   });
 
-  it('is made again after a crash', async () => {
+  it('is rebuilt after a crash', async () => {
     disk.crash();
     expect(await open()).toMatch(REASON);
     expect(await storage.get(key)).toEqual(mutation({ key: 'a', ms: 1 }).record);
@@ -49,7 +49,7 @@ describe('an index with a part that cannot be read', () => {
     expect(await open()).toMatch(REASON);
   });
 
-  it('is rebuilt when the last run noted damage that a compaction has hidden since', async () => {
+  it('is rebuilt if the last run recorded damage that a compaction later hid', async () => {
     disk.healReads(SHARD_FOLDER);
     await storage.close();
     await noteRun(disk, { state: 'damaged', detail: 'found earlier' });
@@ -75,9 +75,9 @@ describe('an index with a part that cannot be read', () => {
   });
 });
 
-describe('the check of a large store at a start', () => {
+describe('the startup check of a large store', () => {
   const NAMES = ['000003.ldb', '000005.ldb', '000008.ldb', '000013.ldb', '000021.ldb'];
-  /** So many are checked at one start. */
+  /** Number of tables checked per startup. */
   const AT_ONCE = 2;
   let disk: MemoryDisk;
   let seen: string[];
@@ -110,7 +110,7 @@ describe('the check of a large store at a start', () => {
     });
   }
 
-  it('ends after some seconds, and the next one goes on there, so that all are checked in the end', async () => {
+  it('stops at its time limit and resumes at the next startup, eventually covering all tables', async () => {
     const all: string[] = [];
     for (let i = 0; i < 3; i++) {
       await start();
@@ -130,7 +130,7 @@ describe('the check of a large store at a start', () => {
   });
 });
 
-it('a note of the last run is read as it was written, and one that is garbled restarts the check', async () => {
+it('the last-run note round-trips, and a malformed one restarts the check', async () => {
   const disk = new MemoryDisk();
   expect(await readRun(disk)).toEqual({ state: 'checked', detail: '' });
   for (const state of ['checked', 'damaged'] as const)

@@ -6,7 +6,7 @@ import { SeededRandom } from '../../../../../src/sim/seeded-random.js';
 
 const OPTIONS = { cacheBytes: 1, writeBufferBytes: 1, maxFileBytes: 1 };
 
-it('a store that begins anew takes nothing for complete, also when a crash follows at once', async () => {
+it('a reset after data loss durably removes all purge watermarks', async () => {
   const disk = new MemoryDisk();
   const storage = await disk.openStorage('shard', OPTIONS);
   const value = Uint8Array.of(1);

@@ -65,7 +65,7 @@ function rot(name: string): void {
 }
 
 describe('a scrub', () => {
-  it('reads every record within a cycle, spread over it, and then those that came since', async () => {
+  it('spreads a read of every record over one cycle, and covers new records in the next', async () => {
     await under.scheduler.advance(CYCLE_MS / 2);
     const { progress, records } = scrubber.view();
     expect(progress).toBeGreaterThan(0.3);
@@ -78,7 +78,7 @@ describe('a scrub', () => {
     expect(under.metrics.value('kv_store_scrubbed_records_total')).toBeGreaterThan(2 * RECORDS);
   });
 
-  it('that has ended is not taken for one that has not when the clock is set back', async () => {
+  it('still counts as finished after the clock is set back', async () => {
     const age = (): number => under.metrics.value('kv_store_scrub_age_seconds');
     expect(age()).toBe(-1);
     await under.scheduler.advance(CYCLE_MS + 60_000);
@@ -87,7 +87,7 @@ describe('a scrub', () => {
     expect(age()).toBe(0);
   });
 
-  it('has a rotten copy healed, and asks again until it is', async () => {
+  it('requests healing of a corrupt record until it is healed', async () => {
     rot('k7');
     rot('k1234');
     await under.scheduler.advance(CYCLE_MS + 60_000);
@@ -101,7 +101,7 @@ describe('a scrub', () => {
     expect(healed).toEqual([]);
   });
 
-  it('takes a slot with a rotten copy for incomplete', async () => {
+  it('resets the watermark of a slot with a corrupt record', async () => {
     const { namespace, token } = coordinates('k7');
     const slot = token >>> 12;
     const run = { from: slot, to: slot + 1 };
@@ -111,7 +111,7 @@ describe('a scrub', () => {
     expect(under.store.floors.within(namespace, run)).toEqual([{ ...run, value: 0 }]);
   });
 
-  it('goes on where it was when the node starts again', async () => {
+  it('resumes from its position after a restart', async () => {
     await under.scheduler.advance(CYCLE_MS / 2);
     await under.scheduler.settle(scrubber.stop(), 60_000);
     const { progress } = scrubber.view();
@@ -123,7 +123,7 @@ describe('a scrub', () => {
     expect(scrubber.view().endedRecords).toBe(RECORDS);
   });
 
-  it('goes on behind a part that cannot be read, says so, and takes its slots for incomplete', async () => {
+  it('skips an unreadable region, reports it and resets its watermarks', async () => {
     const broken = { gte: dataBound(1, 0x40000000), lt: dataBound(1, 0x48000000) };
     await under.scheduler.settle(scrubber.stop(), 60_000);
     scrubber = scrubberOf(withBadBlock(under.store, broken));
@@ -143,7 +143,7 @@ describe('a scrub', () => {
   });
 });
 
-/** As LevelDB: a scan that gets to such a part fails, wherever it began. */
+/** Fails any scan that reaches the given range, as LevelDB does at a bad block. */
 function withBadBlock(
   store: BackgroundStore,
   { gte, lt }: Pick<KeyRange, 'gte' | 'lt'>,

@@ -5,9 +5,9 @@ import { DurableHlc } from '../../../../../src/node/store/hlc-service.js';
 import { Sweeper } from '../../../../../src/node/store/expiry-sweeper.js';
 import { StoreUnderTest } from '../store-harness.js';
 
-/** How long after its expiry a value is due. */
+/** How long after its expiry a value becomes due for sweeping. */
 export const MARGIN_MS = DEFAULT_SETTINGS.clockSkewMaxMs + LIMITS.clientTotalMs;
-/** Within this time a value that is due has been swept, also one that was passed by. */
+/** The time within which a due value is swept, even if an earlier pass missed it. */
 export const SWEPT_MS = STORE_LIMITS.sweepAgainMs + STORE_LIMITS.sweepEveryMs + 1_000;
 
 /** A store with its clock and its sweeper. */
@@ -15,7 +15,7 @@ export class SweptStore {
   readonly under: StoreUnderTest;
   hlc!: DurableHlc;
   sweeper!: Sweeper;
-  /** How far the own clock is off its peers. */
+  /** The local clock's offset from its peers. */
   clockOffsetMs = 0;
   hasHeardClocks = true;
 
@@ -29,7 +29,7 @@ export class SweptStore {
     return swept;
   }
 
-  /** Starts clock and sweeper on the store that is open. */
+  /** Starts the clock and the sweeper on the open store. */
   begin(): void {
     const { clock, store, unlikely, log, metrics } = this.under;
     const settings = (): typeof DEFAULT_SETTINGS => DEFAULT_SETTINGS;
@@ -49,7 +49,7 @@ export class SweptStore {
     this.sweeper.start();
   }
 
-  /** The process ends here and begins again, with what the disk has kept. */
+  /** Crashes the process and restarts it from the disk contents. */
   async crash(): Promise<void> {
     void this.sweeper.stop();
     this.hlc.stop();

@@ -21,8 +21,8 @@ const copy = async (key?: string): Promise<object> => {
   return { tombstone, expiresAtMs, bytes: value.length, ms: version.ms };
 };
 
-describe('a value that expired', () => {
-  it('is dropped once no clock and no attempt can count on it; version and expiry stay', async () => {
+describe('an expired value', () => {
+  it('is dropped after the clock skew and retry margin, but its version and expiry stay', async () => {
     const expiresAtMs = store.nowMs() + 1_000;
     await under.apply({ ms: 5, expiresAtMs, value: 'hello' });
     await store.advance(1_000 + MARGIN_MS - 1_500);
@@ -34,16 +34,16 @@ describe('a value that expired', () => {
     expect(indexEntries(under)).toEqual(wantedEntries(under));
   });
 
-  it('is read once for that', async () => {
+  it('is read only once by the sweep', async () => {
     await under.apply({ ms: 5, expiresAtMs: store.nowMs() });
     under.gate.steps.length = 0;
     await store.advance(MARGIN_MS + SWEPT_MS);
     expect(store.swept()).toBe(1);
-    // Its entry in the index, and the copy.
+    // One read for the index entry and one for the record.
     expect(under.gate.steps.filter((step) => step === 'read')).toHaveLength(2);
   });
 
-  it('shadows what is older as before, and gives way to what is newer', async () => {
+  it('still shadows older versions, and is replaced by newer ones', async () => {
     await under.apply({ ms: 5, expiresAtMs: store.nowMs() });
     await store.advance(MARGIN_MS + SWEPT_MS);
     expect(await under.apply({ ms: 4 })).toMatchObject({ kind: 'superseded', version: { ms: 5 } });
@@ -51,7 +51,7 @@ describe('a value that expired', () => {
     expect(await under.textOf()).toBe('new');
   });
 
-  it('is taken for written by an attempt of its write that comes after the sweep', async () => {
+  it('counts as written when its write is retried after the sweep', async () => {
     const expiresAtMs = store.nowMs();
     await under.apply({ ms: 5, expiresAtMs });
     await store.advance(MARGIN_MS + SWEPT_MS);
@@ -62,7 +62,7 @@ describe('a value that expired', () => {
     expect(await copy()).toMatchObject({ tombstone: true });
   });
 
-  it('is kept when a longer life was written over it', async () => {
+  it('is not swept if it was overwritten with a later expiry', async () => {
     await under.apply({ ms: 5, expiresAtMs: store.nowMs() + 1_000 });
     await under.apply({ ms: 6, expiresAtMs: store.nowMs() + 3_600_000, value: 'longer' });
     await store.advance(MARGIN_MS + SWEPT_MS);
@@ -70,7 +70,7 @@ describe('a value that expired', () => {
     expect(store.swept()).toBe(0);
   });
 
-  it('is swept also when it comes after the walk has passed it', async () => {
+  it('is swept even if it arrives behind the sweep position', async () => {
     const longAgoMs = store.nowMs() - 1_000_000;
     await under.apply({ key: 'a', ms: 5, expiresAtMs: store.nowMs() - MARGIN_MS });
     await store.advance(SWEPT_MS);
@@ -79,7 +79,7 @@ describe('a value that expired', () => {
     expect(store.swept()).toBe(2);
   });
 
-  it('is swept after a crash in the midst of it', async () => {
+  it('is swept after a crash during the sweep', async () => {
     const keys = Array.from({ length: 300 }, (_, i) => `k${i}`);
     await Promise.all(
       keys.map((key, i) => under.apply({ key, ms: 1 + i, expiresAtMs: store.nowMs() + i })),
@@ -94,8 +94,8 @@ describe('a value that expired', () => {
   });
 });
 
-describe('nothing is due', () => {
-  it('while no other clock has been heard', async () => {
+describe('nothing is swept', () => {
+  it('before the clock has been compared with a peer', async () => {
     store.hasHeardClocks = false;
     await store.crash();
     await under.apply({ ms: 5, expiresAtMs: store.nowMs() - 3_600_000 });
@@ -106,14 +106,14 @@ describe('nothing is due', () => {
     expect(store.swept()).toBe(1);
   });
 
-  it('by a stamp from the future alone', async () => {
+  it('because of a future timestamp alone', async () => {
     await under.apply({ ms: 5, expiresAtMs: store.nowMs() + 3_000_000 });
     store.hlc.observe({ ms: store.nowMs() + 3_600_000, logical: 0 });
     await store.advance(SWEPT_MS);
     expect(store.swept()).toBe(0);
   });
 
-  it('by a clock of this machine that is an hour ahead of the others', async () => {
+  it('because the local clock is an hour ahead of its peers', async () => {
     store.clockOffsetMs = 3_600_000;
     await under.apply({ ms: 5, expiresAtMs: store.nowMs() - 3_000_000 });
     await store.advance(SWEPT_MS);
@@ -121,8 +121,8 @@ describe('nothing is due', () => {
   });
 });
 
-describe('entries that belong to no copy', () => {
-  it('are removed, and the copy that rot had hidden is left as it is', async () => {
+describe('stale expiry index entries', () => {
+  it('are removed without touching the record that replaced a corrupt one', async () => {
     const [staleMs, laterMs] = [store.nowMs() - MARGIN_MS - 5_000, store.nowMs() + 3_600_000];
     await under.apply({ ms: 5, expiresAtMs: staleMs });
     under.disk.damage(SHARD_FOLDER, dataKeyOf(), (value) => value.fill(9, 3, 6));
@@ -134,14 +134,14 @@ describe('entries that belong to no copy', () => {
     expect(under.metrics.value('kv_store_stale_index_entries_total')).toBe(1);
   });
 
-  it('are removed when they are no entries at all', async () => {
+  it('are removed if they are malformed', async () => {
     const key = expiryKey({ expiresAtMs: 7, dataKey: Uint8Array.of(1, 2, 3) });
     under.disk.damage(SHARD_FOLDER, key, () => new Uint8Array());
     await store.advance(SWEPT_MS);
     expect(indexEntries(under)).toEqual([]);
   });
 
-  it('stay while the copy cannot be read: somebody may heal it to what they say', async () => {
+  it('stay while the record is unreadable, because healing may make them valid', async () => {
     await under.apply({ ms: 5, expiresAtMs: store.nowMs() - MARGIN_MS });
     under.disk.damage(SHARD_FOLDER, dataKeyOf(), (value) => value.fill(9, 3, 6));
     await store.advance(SWEPT_MS);
@@ -150,7 +150,7 @@ describe('entries that belong to no copy', () => {
 });
 
 describe('the sweeper', () => {
-  it('leaves most of the time to others: it rests longer than it works', async () => {
+  it('rests longer than it works', async () => {
     const keys = Array.from({ length: 640 }, (_, i) => `k${i}`);
     await Promise.all(keys.map((key) => under.apply({ key, ms: 1, expiresAtMs: store.nowMs() })));
     let workMs = 0;
@@ -187,7 +187,7 @@ describe('the sweeper', () => {
     expect(await largestStep(STORE_LIMITS.sweepBehindMs + 60_000)).toBe(64);
   });
 
-  it('ends at once when it is stopped, and sweeps nothing more', async () => {
+  it('stops immediately and sweeps nothing more', async () => {
     await store.sweeper.stop();
     await under.apply({ ms: 5, expiresAtMs: store.nowMs() - MARGIN_MS });
     await store.advance(SWEPT_MS);
@@ -195,19 +195,19 @@ describe('the sweeper', () => {
     await under.store.close();
   });
 
-  it('tells of a store that cannot be walked, and tries again later', async () => {
+  it('logs a failed scan and retries later', async () => {
     await under.store.close();
     await store.advance(5_000);
     expect(under.metrics.value('kv_store_sweep_failures_total')).toBe(1);
     expect(under.log.lines.map(({ message }) => message)).toContain(
-      'expired values could not be swept; it is tried again',
+      'could not sweep expired values; will retry',
     );
     await under.reopen();
     await store.advance(STORE_LIMITS.sweepAfterFailureMs);
     expect(under.metrics.value('kv_store_sweep_failures_total')).toBe(2);
   });
 
-  it('waits when the store takes nothing more, because it failed or because its queue is full', async () => {
+  it('backs off when the store has failed or its queue is full', async () => {
     const large = new Uint8Array(9 * 1024 * 1024);
     await under.apply({ ms: 5, expiresAtMs: store.nowMs() });
     under.gate.shut('sync');
@@ -221,7 +221,7 @@ describe('the sweeper', () => {
     expect(under.gate.steps.length - readsBefore).toBeLessThan(30);
     await under.gate.open();
     await Promise.all(fillers);
-    // It rests for several times as long as it had to wait.
+    // The sweeper rests for several times as long as it waited.
     await store.advance(60_000);
     expect(store.swept()).toBe(1);
 
@@ -231,7 +231,7 @@ describe('the sweeper', () => {
     expect(under.metrics.value('kv_store_sweep_failures_total')).toBe(1);
   });
 
-  it('passes by a copy whose block cannot be read, and sweeps it when it can', async () => {
+  it('skips a record in an unreadable block, and sweeps it once it is readable', async () => {
     await under.apply({ ms: 5, expiresAtMs: store.nowMs() });
     under.disk.failReads(SHARD_FOLDER, dataKeyOf());
     await store.advance(MARGIN_MS + SWEPT_MS);

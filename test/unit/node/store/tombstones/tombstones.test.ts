@@ -44,7 +44,7 @@ async function deleteAll(): Promise<void> {
 }
 
 describe('a purge', () => {
-  it('removes what is stamped up to the floor, and nothing that is younger or no tombstone', async () => {
+  it('removes only tombstones at or below the watermark', async () => {
     await deleteAll();
     await under.apply({ key: 'value', ms: 1 });
     const done = await purge(400);
@@ -57,7 +57,7 @@ describe('a purge', () => {
     expect(await purge(400)).toMatchObject({ purged: 0, kept: 200, isWhole: true });
   });
 
-  it('leaves the entry of a tombstone that comes after the look at its copy', async () => {
+  it('keeps the index entry of a tombstone written after its record was read', async () => {
     const { store, clock } = under;
     const entry = tombstoneKey(dataKeyOf());
     under.disk.damage(SHARD_FOLDER, entry, () => stampValue({ ms: 3, logical: 0 }));
@@ -76,20 +76,20 @@ describe('a purge', () => {
     };
     const parts = { store: late, clock, pace: pace() };
     await under.scheduler.settle(purgeTombstones(parts, { ...ALL, upToMs: 3 }, live()), 60_000);
-    // One change, or a crash after the first would leave the tombstone without its entry.
+    // This must be one change: a crash between two would leave the tombstone without its entry.
     expect(changes).toBe(1);
     expect(indexEntries(under)).toEqual(wantedEntries(under));
     expect(indexEntries(under)).toHaveLength(1);
   });
 
-  it('removes copies that were swept as well', async () => {
+  it('also removes swept records', async () => {
     await under.apply({ ms: 5, expiresAtMs: 50 });
     await under.swap({ ms: 5, expiresAtMs: 50 }, { ms: 5, expiresAtMs: 50, tombstone: true });
     expect(await purge(5)).toMatchObject({ purged: 1 });
     expect(await under.textOf()).toBe('(missing)');
   });
 
-  it('keeps to its namespace and its tokens, round the end of the ring too', async () => {
+  it('stays within its namespace and token range, even one that wraps around the ring', async () => {
     await deleteAll();
     const token = (key: string): number => coordinates(key).token;
     const [low, high] = [0x4000_0000, 0xc000_0000];
@@ -104,7 +104,7 @@ describe('a purge', () => {
     expect(await count()).toMatchObject({ count: 0 });
   });
 
-  it('leaves a tombstone alone that was written over while it was looked at', async () => {
+  it('keeps a value that overwrites a tombstone during the purge', async () => {
     await under.apply({ ms: 5, tombstone: true });
     under.gate.shut('sync');
     const write = under.apply({ ms: 6, value: 'new' });
@@ -116,7 +116,7 @@ describe('a purge', () => {
     expect(await under.textOf()).toBe('new');
   });
 
-  it('stops when it is told to, and says that it is not whole', async () => {
+  it('stops when aborted, and reports that it is incomplete', async () => {
     await deleteAll();
     const abort = new AbortController();
     const purging = purge(1e6, ALL, abort.signal);
@@ -129,7 +129,7 @@ describe('a purge', () => {
     expect(await count()).toMatchObject({ count: KEYS.length - done.purged });
   });
 
-  it('is the same after a crash in the midst of it', async () => {
+  it('can be rerun after a crash', async () => {
     await deleteAll();
     const { store, clock } = under;
     void purgeTombstones({ store, clock, pace: pace() }, { ...ALL, upToMs: 1e6 }, live());
@@ -141,7 +141,7 @@ describe('a purge', () => {
     for (const key of KEYS) expect(await under.textOf(key)).toBe('(missing)');
   });
 
-  it('waits for room in the store, and goes on', async () => {
+  it('waits for room in the store queue, then continues', async () => {
     await deleteAll();
     const filler = new Uint8Array(9 * 1024 * 1024);
     under.gate.shut('sync');
@@ -155,15 +155,15 @@ describe('a purge', () => {
     await Promise.all(large);
   });
 
-  it('ends with the error of a store that has failed', async () => {
+  it('fails if the store has failed', async () => {
     await deleteAll();
     under.disk.failWrites(SHARD_FOLDER);
     await expect(purge(1e6)).rejects.toMatchObject({ code: 'KV_STORE_FAILED' });
   });
 });
 
-describe('entries that belong to no tombstone', () => {
-  it('are removed by a purge, and a copy that cannot be read is left alone', async () => {
+describe('stale tombstone index entries', () => {
+  it('are removed by a purge, unless their record is unreadable', async () => {
     await under.apply({ key: 'value', ms: 1 });
     await under.apply({ key: 'rotten', ms: 1, tombstone: true });
     under.disk.damage(SHARD_FOLDER, dataKeyOf('rotten'), (bytes) => bytes.fill(9, 3, 6));
@@ -176,7 +176,7 @@ describe('entries that belong to no tombstone', () => {
     expect(await under.textOf('value')).toBe('v1');
   });
 
-  it('are removed when their key is none', async () => {
+  it('are removed if their key is malformed', async () => {
     const key = tombstoneKey(encodeDataKey({ namespace: 1, token: 9, key: new Uint8Array(0) }));
     under.disk.damage(SHARD_FOLDER, key, () => new Uint8Array());
     await purge(5);
@@ -184,8 +184,8 @@ describe('entries that belong to no tombstone', () => {
   });
 });
 
-describe('a count', () => {
-  it('says how many there are and how old the oldest is', async () => {
+describe('a tombstone count', () => {
+  it('reports the total and the oldest timestamp', async () => {
     expect(await count()).toEqual({ count: 0, oldest: undefined, isWhole: true });
     await deleteAll();
     await purge(7);
@@ -193,7 +193,7 @@ describe('a count', () => {
     expect(await count()).toEqual({ count: KEYS.length - 7, oldest, isWhole: true });
   });
 
-  it('that is cancelled says that it is not whole', async () => {
+  it('reports that it is incomplete when cancelled', async () => {
     await deleteAll();
     expect(await count(ALL, AbortSignal.abort())).toMatchObject({ isWhole: false });
   });

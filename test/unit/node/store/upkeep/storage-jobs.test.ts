@@ -9,14 +9,14 @@ import { TreeUnderTest } from '../hash-tree/tree-harness.js';
 import { coordinates, dataKeyOf } from '../store-harness.js';
 
 const MIB = 1024 * 1024;
-/** Bytes that the engine claims to have in any range that it is asked for. */
+/** The size that the engine reports for every range. */
 const CELL_BYTES = 20 * MIB;
 
 let under: TreeUnderTest;
 let jobs: StorageJobs;
 let compacted: Pick<KeyRange, 'gte' | 'lt'>[];
 let told: string[];
-/** What the engine has in memory and in tables. */
+/** Bytes that the engine has in memory and in tables. */
 let memoryBytes: number;
 let tableBytes: number;
 let flushes: number;
@@ -63,7 +63,7 @@ const status = (kind: StorageJobKind) => jobs.handle({ kind, action: 'status', r
 const stop = (kind: StorageJobKind) => jobs.handle({ kind, action: 'stop', range: undefined });
 
 describe('a compaction', () => {
-  it('goes over all keys part by part, with as much rest as work, and says how far it is', async () => {
+  it('covers all keys in parts, rests as long as it works and reports progress', async () => {
     expect(status('compact')).toMatchObject({ state: 'none' });
     start('compact');
     await under.scheduler.advance(10_000);
@@ -77,19 +77,19 @@ describe('a compaction', () => {
     expect(compacted.at(-1)?.lt).toEqual(Uint8Array.of(0xff));
     for (const [i, { gte }] of compacted.slice(1).entries()) expect(gte).toEqual(compacted[i]?.lt);
     expect(told).toEqual([
-      'a compaction of the store has begun',
+      'a compaction of the store has started',
       'a compaction of the store is done',
     ]);
   });
 
-  it('does not count as growth what was in memory only', async () => {
+  it('does not count flushed memtable data as growth', async () => {
     start('compact');
     await under.scheduler.advance(300_000);
     const sizes = { beforeBytes: 27 * MIB, afterBytes: 27 * MIB };
     expect(status('compact')).toMatchObject({ state: 'done', ...sizes });
   });
 
-  it('that runs is not begun a second time', async () => {
+  it('is not started again while it runs', async () => {
     start('compact');
     await under.scheduler.advance(3_000);
     const again = start('compact');
@@ -97,7 +97,7 @@ describe('a compaction', () => {
     expect(told).toHaveLength(1);
   });
 
-  it('stops between two parts, and may be begun anew', async () => {
+  it('stops between parts, and can be restarted', async () => {
     start('compact');
     await under.scheduler.advance(4_500);
     expect(stop('compact').state).toBe('running');
@@ -109,7 +109,7 @@ describe('a compaction', () => {
     expect(start('compact')).toMatchObject({ state: 'running', doneParts: 0 });
   });
 
-  it('ends with the node', async () => {
+  it('stops with the node', async () => {
     start('compact');
     await under.scheduler.advance(1_500);
     await under.scheduler.settle(jobs.stop(), 5_000);
@@ -120,7 +120,7 @@ describe('a compaction', () => {
     { start: 0x10000000, end: 0x30000000 },
     { start: 0xf0000000, end: 0x10000000 },
     { start: 0xf0000000, end: 0 },
-  ])('of a range holds exactly the records of its tokens: %o', async (range) => {
+  ])('of a range covers exactly the records of its tokens: %o', async (range) => {
     const engine = { approximateSize: async () => CELL_BYTES };
     const parts = await planCompaction(engine, { namespaces: [1], range });
     for (let i = 0; i < 2_000; i++) {
@@ -137,7 +137,7 @@ describe('a compaction', () => {
 });
 
 describe('a flush', () => {
-  it('compacts nothing, which is what has LevelDB write its memory to tables', async () => {
+  it('writes the memtable to tables without compacting', async () => {
     start('flush');
     await under.scheduler.advance(2_000);
     expect(status('flush')).toMatchObject({ state: 'done', parts: 1, doneParts: 1 });
@@ -157,7 +157,7 @@ describe('a verification', () => {
     return status('verify');
   }
 
-  it('of a store whose grid is right finds nothing', async () => {
+  it('finds nothing when the hash tree is correct', async () => {
     start('verify');
     const { state, verdict, parts, doneParts } = await ended();
     expect([state, doneParts]).toEqual(['done', parts]);
@@ -165,7 +165,7 @@ describe('a verification', () => {
     expect(verdict?.pages).toBeGreaterThan(100);
   });
 
-  it('finds a slot that differs, has it computed again, and finds nothing any more', async () => {
+  it('finds a mismatched slot and has it recomputed', async () => {
     const dataKey = dataKeyOf('k7');
     under.disk.damage('shard-0', dataKey, () => undefined);
     start('verify');
@@ -173,15 +173,15 @@ describe('a verification', () => {
       differing: 1,
       slots: [new DataView(dataKey.buffer).getUint32(5) >>> 12],
     });
-    expect(told.at(-1)).toContain('the hashes of 1 slots are not those of their records');
+    expect(told.at(-1)).toContain('the hashes of 1 slots do not match their records');
     expect(under.metrics.value('kv_store_verify_differing_slots_total')).toBe(1);
     await under.complete();
     start('verify');
     expect((await ended()).verdict).toMatchObject({ differing: 0, unknown: 0 });
   });
 
-  it('has all slots of a part computed again that differ, also more than it names', async () => {
-    // Of the first of its 128 parts.
+  it('recomputes all mismatched slots in a part, even more than it lists', async () => {
+    // Keys in the first of the 128 parts.
     const names = Array.from({ length: 20_000 }, (_, i) => `n${i}`);
     const keys = names.filter((key) => coordinates(key).token < 2 ** 25);
     await Promise.all(keys.map((key) => under.apply({ key, ms: 1 })));
@@ -193,7 +193,7 @@ describe('a verification', () => {
     expect((await ended()).verdict).toMatchObject({ differing: 0, unknown: 0 });
   });
 
-  it('of a range looks at nothing else', async () => {
+  it('of a range checks only that range', async () => {
     const dataKey = dataKeyOf('k7');
     const token = new DataView(dataKey.buffer).getUint32(5);
     under.disk.damage('shard-0', dataKey, () => undefined);
@@ -204,7 +204,7 @@ describe('a verification', () => {
     expect((await ended()).verdict).toMatchObject({ differing: 1 });
   });
 
-  it('of other records is refused while one runs, and does not keep that one alive', async () => {
+  it("of another range is rejected while one runs, without renewing the running job's lease", async () => {
     under.gate.shut('read');
     const range = { start: 0, end: 0x1000 };
     start('verify', range);
@@ -214,7 +214,7 @@ describe('a verification', () => {
       expect.objectContaining({
         code: 'KV_NOT_READY',
         message: expect.stringMatching(
-          /^a verification of 0x00000000\.\.0x00001000 is under way on n1: try again/,
+          /^a verification of 0x00000000\.\.0x00001000 is running on n1: retry when it finishes/,
         ) as string,
       }),
     );
@@ -224,13 +224,13 @@ describe('a verification', () => {
     expect(start('verify')).toMatchObject({ state: 'running', range: undefined });
   });
 
-  it('about which nobody asks any more ends', async () => {
+  it('stops when no client polls it', async () => {
     under.gate.shut('read');
     start('verify');
     await under.scheduler.advance(STORE_LIMITS.verifyLeaseMs + 1);
     await under.gate.open();
     await under.scheduler.advance(60_000);
     expect(status('verify')).toMatchObject({ state: 'failed' });
-    expect(status('verify').reason).toContain('nobody asks');
+    expect(status('verify').reason).toContain('no client is waiting');
   });
 });
