@@ -1,0 +1,1 @@
+export function renderCliDocs(manifest: unknown): Promise<string>;
