@@ -1,8 +1,10 @@
 /**
- * A dashboard over a made-up cluster, as a process of its own: the tests run it in a terminal, and so can you:
- * node --import tsx test/tui/dashboard-process.ts [nodes] [view]
+ * Runs the dashboard on a fake cluster in its own process. The tests start it in a terminal; to
+ * start it by hand:
  *
- * Keys of its own: K kills the node that is viewed first, T sends SIGTERM, X is a defect.
+ *     node --import tsx test/tui/dashboard-process.ts [nodes] [view]
+ *
+ * Extra keys: K kills the initially viewed node, T sends SIGTERM, X throws an uncaught error.
  */
 process.env['NODE_ENV'] = 'production';
 
@@ -15,7 +17,7 @@ const source = new LivingSource(() =>
   nodes === 6 ? SIX_NODES : { nodes, second: 0, states: { n17: ['down', 20] } },
 );
 
-/** These keys mean nothing to the dashboard; what is read here is read by it too. */
+/** The dashboard also receives the extra keys, but ignores them. */
 const read = process.stdin.read.bind(process.stdin);
 process.stdin.read = (size?: number): unknown => {
   const typed: unknown = read(size);

@@ -5,7 +5,7 @@ import { ScriptedSource } from './scripted-source.js';
 import { MANY_NODES } from './states.js';
 
 describe('the dashboard in a terminal', () => {
-  it('takes the terminal, shows the cluster, and gives the terminal back on q', async () => {
+  it('takes over the terminal, shows the cluster and restores the terminal on q', async () => {
     let quits = 0;
     const { tty, done, see } = open({ onQuit: () => (quits += 1) });
     await see('4 up, 1 down, 1 joining');
@@ -40,7 +40,7 @@ describe('the dashboard in a terminal', () => {
     expect(tty.stdout.listenerCount('resize')).toBe(0);
   });
 
-  it('closes from outside without calling onQuit', async () => {
+  it('closes on abort without calling onQuit', async () => {
     const closing = new AbortController();
     let quits = 0;
     const { tty, done, see } = open({ signal: closing.signal, onQuit: () => (quits += 1) });
@@ -51,10 +51,10 @@ describe('the dashboard in a terminal', () => {
     expect(tty.written().endsWith(LEAVE)).toBe(true);
   });
 
-  it('gives the terminal back before it fails by a defect', async () => {
+  it('restores the terminal before it fails with an unexpected error', async () => {
     const source = new ScriptedSource((node) => {
       const tick = greeting(node);
-      // A view that no node sends: drawing it throws.
+      // A malformed view, which makes rendering throw.
       return { ...tick, status: { ...tick.status, ranges: undefined as never } };
     });
     const { tty, done } = open({}, [80, 24], source);
@@ -63,15 +63,15 @@ describe('the dashboard in a terminal', () => {
     expect(tty.isRaw()).toBe(false);
   });
 
-  it('draws on the screen what the frame says, also after every key', async () => {
+  it('draws each view within the screen width', async () => {
     const { tty, see } = open({ ascii: true, color: false });
     await see('alerts');
     for (const [key, seen] of [
       ['2', 'replica sets'],
       ['3', 'PHI suspect'],
-      ['M', 'who sees whom'],
-      ['4', 'how the others see'],
-      ['5', 'kept for n4'],
+      ['M', 'peer liveness'],
+      ['4', 'how peers see'],
+      ['5', 'hints for n4'],
       ['6', 'r-7c1e'],
       ['7', 'severity: all'],
       ['?', 'type a command'],
@@ -82,18 +82,18 @@ describe('the dashboard in a terminal', () => {
     }
   });
 
-  it('runs a pasted command and moves by escape sequences', async () => {
+  it('handles arrow key sequences and a pasted command', async () => {
     const { tty, see } = open();
     await see('alerts');
     tty.type('\x1b[B\x1b[B');
     await see(/^> {2}n3 /m);
     tty.type(':node n5\r');
-    await see('how the others see n5');
+    await see('how peers see n5');
     tty.type('\x1b');
     await see('alerts');
   });
 
-  it('filters while it is typed', async () => {
+  it('filters as you type', async () => {
     const { tty, see } = open();
     await see('alerts');
     tty.type('/down');
@@ -112,8 +112,8 @@ describe('the dashboard in a terminal', () => {
   });
 });
 
-describe('sizes', () => {
-  it('a terminal that is too small is told so, and it runs on', async () => {
+describe('a resized dashboard', () => {
+  it('reports a terminal that is too small and keeps running', async () => {
     const { tty, see, done } = open({}, [20, 5]);
     expect(await see('have 20x5')).toBe('need 60x15\nhave 20x5\n\n\n');
     tty.resize(80, 24);
@@ -126,7 +126,7 @@ describe('sizes', () => {
     await done;
   });
 
-  it('fills the screen after each change of size, and the last row is the keys', async () => {
+  it('fills the screen and keeps the key hints in the last row', async () => {
     const { tty, see } = open();
     await see('alerts');
     for (const [columns, rows] of [
@@ -146,8 +146,8 @@ describe('sizes', () => {
 });
 
 describe('the viewed node', () => {
-  it('is followed by another when it is lost, and the old data stays meanwhile', async () => {
-    // n2 is asked next, and says nothing for the while that the test looks.
+  it('is replaced when it is lost, and its data stays on screen meanwhile', async () => {
+    // The dashboard tries n2 next, which stays silent until the test sends a tick.
     const source = new ScriptedSource((node) => (node === 'n2' ? undefined : greeting(node)));
     const { see } = open({}, [80, 24], source);
     await see('@n1');
@@ -160,7 +160,7 @@ describe('the viewed node', () => {
     expect(source.asked).toEqual([undefined, 'n2']);
   });
 
-  it('is searched among all nodes, those that are up first', async () => {
+  it('is chosen from all nodes, live ones first', async () => {
     const source = new ScriptedSource(greeting);
     for (const name of ['n2', 'n3', 'n5']) source.refusing.add(name);
     const { see } = open({}, [80, 24], source);
@@ -171,12 +171,12 @@ describe('the viewed node', () => {
     expect(source.asked).toEqual([undefined, 'n2', 'n3', 'n5', 'n6']);
   });
 
-  it('is asked again and again when no node answers at first', async () => {
+  it('is retried if no node replies at startup', async () => {
     const source = new ScriptedSource(greeting);
     source.refusing.add('n1');
     const { see } = open({}, [80, 24], source);
     const screen = await see(/no node reached for \ds {3}connection refused/);
-    expect(screen).toContain('no node answers yet; asking again');
+    expect(screen).toContain('no node has replied yet; retrying');
     source.refusing.clear();
     await see('@n1');
   });
@@ -189,7 +189,7 @@ describe('the viewed node', () => {
     expect(source.asked).toEqual([undefined, 'n3']);
   });
 
-  it('is asked with the interval that + sets', async () => {
+  it('is watched at the interval set with +', async () => {
     const { tty, source, see } = open();
     await see('alerts');
     tty.type('+');
@@ -198,7 +198,7 @@ describe('the viewed node', () => {
     expect(source.intervals).toEqual([1000, 1250]);
   });
 
-  it('tells what happened before it was asked', async () => {
+  it('supplies events from before the dashboard started', async () => {
     const source = new ScriptedSource(greeting);
     source.past = [fakeEvent(77, 9, { node: 'n5', message: 'long ago' })];
     const { see } = open({ initialView: 'events' }, [80, 24], source);

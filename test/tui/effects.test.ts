@@ -6,26 +6,26 @@ import type { HintsDone } from '../../src/core/views/hint-views.js';
 import { Deferred } from '../../src/stdx/deferred.js';
 import { ENTER, LEAVE, open } from './open-dashboard.js';
 
-describe('beside the view', () => {
-  it('the owners of a key are looked up, and a failure is told', async () => {
+describe('the dashboard', () => {
+  it("looks up a key's owners and reports a failed lookup", async () => {
     const { tty, source, see } = open({ initialView: 'ring' });
     await see('replica sets');
     tty.type('guser:1042\r');
     const screen = await see('quorum 2 of 3 reachable');
     expect(screen).toMatch(/ 1 n2 primary +up +present +1\.4 KiB/);
     expect(screen).toContain('0x6b3f90c2 41.9%');
-    source.ownersError = new Error('KV_UNREACHABLE: no node answered');
+    source.ownersError = new Error('KV_UNREACHABLE: no node responded');
     tty.type('gother\r');
-    await see('KV_UNREACHABLE: no node answered');
+    await see('KV_UNREACHABLE: no node responded');
     tty.type('\x1b');
     await tty.waitFor((text) => !text.includes('key other'), 'no key');
   });
 
-  it('has every node that answers act on its hints, and tells what they did', async () => {
+  it('sends a hint command to every responding node and reports the results', async () => {
     const { tty, source, see, answer } = open({ initialView: 'hints' });
-    await see('kept for n4');
+    await see('hints for n4');
     tty.type('P');
-    await see('kv hints pause n4  y do it');
+    await see('kv hints pause n4  y confirm');
     expect(source.acted).toEqual([]);
     const one = new Deferred<HintsDone>();
     source.answerHints = async ({ name }) =>
@@ -37,7 +37,7 @@ describe('beside the view', () => {
     );
     tty.type('P');
     answer('y');
-    await see('not yet: kv hints pause n4 is still under way');
+    await see('wait: kv hints pause n4 is still running');
     expect(source.acted).toHaveLength(5);
     one.resolve({ node: 'n1', hints: 5 });
     await see('45 hints for n4 paused');
@@ -47,10 +47,10 @@ describe('beside the view', () => {
     };
     tty.type('P');
     answer('y');
-    await see('not on n3: KV_UNREACHABLE: connection refused; else 4 hints for n4 paused');
+    await see('failed on n3: KV_UNREACHABLE: connection refused; others: 4 hints for n4 paused');
   });
 
-  it('copies the selected row by OSC 52', async () => {
+  it('copies the selected row with OSC 52', async () => {
     const { tty, see } = open();
     await see('alerts');
     tty.type('jc');
@@ -58,7 +58,7 @@ describe('beside the view', () => {
     expect(tty.written()).toContain(`\x1b]52;c;${Buffer.from('n2').toString('base64')}\x07`);
   });
 
-  it('suspends on ctrl-z: gives the terminal back, stops the group, and takes the terminal again', async () => {
+  it('restores the terminal on ctrl-z, stops the process group and redraws on resume', async () => {
     const { tty, see } = open();
     await see('alerts');
     const before = tty.written().length;
@@ -76,7 +76,7 @@ describe('beside the view', () => {
     expect(tty.isAlternate()).toBe(true);
   });
 
-  it('draws everything again on ctrl-l', async () => {
+  it('redraws the screen on ctrl-l', async () => {
     const { tty, see } = open();
     await see('alerts');
     const before = tty.written().length;
@@ -94,7 +94,7 @@ describe('a snapshot', () => {
     rmSync(folder, { recursive: true });
   });
 
-  it('is saved as facts and as text, and never over another', async () => {
+  it('is saved as JSON and text, and never overwrites a file', async () => {
     const { tty, see } = open({ folder });
     await see('alerts');
     tty.type('p\x13');
@@ -107,7 +107,7 @@ describe('a snapshot', () => {
       result: { view: 'overview' },
     });
     expect(readFileSync(join(folder, text), 'utf8')).toContain('ranges 640: 324 full');
-    // Frozen, so that the second one has the same name.
+    // The display is frozen, so the second snapshot gets the same name.
     tty.type('\x13');
     await see('not saved: EEXIST');
   });

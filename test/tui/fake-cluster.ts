@@ -14,25 +14,25 @@ import type { AlertView, StatusView } from '../../src/core/views/status-views.js
 import type { PlannedChangeView } from '../../src/core/views/topology-views.js';
 import { fakePlanReport, fakePlanView, type FakePlan } from './fake-plan.js';
 
-/** A made-up cluster at one moment; the same description always gives the same facts. */
+/** A fake cluster at one moment. The same description always produces the same tick. */
 export interface FakeCluster {
   readonly nodes: number;
   /** Seconds since the first tick: counters and noise depend on it. */
   readonly second: number;
   readonly viewedFrom?: string;
-  /** States other than up, by name, with the seconds since when. */
+  /** Nodes that are not up, by name: the state and the seconds spent in it. */
   readonly states?: Readonly<Record<string, readonly [ShownState, number]>>;
-  /** Names of nodes that somebody works on. */
+  /** Names of the nodes in maintenance mode. */
   readonly maintained?: readonly string[];
   readonly events?: readonly EventView[];
   readonly racks?: boolean;
-  /** What each of the nodes that are up keeps for a node that missed writes, by the name of that node. */
+  /** The hints that each live node stores, by target name. */
   readonly hints?: Readonly<Record<string, FakeHints>>;
-  /** Slots that need repair, by the name of the node that marked them. */
+  /** Dirty slot counts, by reporting node. */
   readonly marks?: Readonly<Record<string, number>>;
   readonly staged?: readonly PlannedChangeView[];
   readonly plan?: FakePlan;
-  /** What each node says of its log. */
+  /** The record log figures that each node reports. */
   readonly log?: Partial<LogFigures>;
 }
 
@@ -49,7 +49,7 @@ const HINT_WINDOW_S = 10_800;
 /** Local time, so that a frame shows the same clock everywhere. */
 export const START_MS = new Date(2026, 10, 22, 13, 2, 11).getTime();
 
-/** Noise of 0..1 that is the same in every run. */
+/** Deterministic noise in 0..1. */
 function noise(...seed: readonly number[]): number {
   let mixed = 0x9e3779b9;
   for (const part of seed) mixed = Math.imul(mixed ^ (part + 0x7f4a7c15), 0x85ebca6b) >>> 0;
@@ -79,7 +79,7 @@ function sighting(cluster: FakeCluster, i: number, by: number): SightingView {
     name: nameOf(i),
     liveness,
     forMs: forS * 1000,
-    reason: liveness === 'down' ? 'no answer to 1 direct and 3 indirect probes' : '',
+    reason: liveness === 'down' ? 'no reply to 1 direct and 3 indirect probes' : '',
     boot: 3 + (i % 4),
     heartbeat: 218_000 + 7 * i + cluster.second - (liveness === 'up' ? 0 : forS),
     heartbeatAgeMs: ageMs,
@@ -136,14 +136,14 @@ function report(cluster: FakeCluster, i: number): NodeReport | undefined {
     },
     gossipRound: 218_441 + cluster.second,
     planReport: fakePlanReport(cluster.plan, nameOf(i), cluster.second),
-    // Made when asked for: with 300 nodes there are 90,000.
+    // Computed lazily: 300 nodes have 90,000 entries.
     get sightings() {
       return Array.from({ length: cluster.nodes }, (_, other) => sighting(cluster, other, i));
     },
   };
 }
 
-/** The holders keep alike, but not the same. */
+/** Each holder reports slightly different figures. */
 function hintsOn(cluster: FakeCluster, i: number): readonly HintReport[] {
   const [state] = stateOf(cluster, i);
   return Object.entries(cluster.hints ?? {}).flatMap(([target, kept]): HintReport[] => {
@@ -279,7 +279,7 @@ function gossipNode(cluster: FakeCluster, node: NodeView, i: number): GossipNode
   };
 }
 
-/** One tick of the made-up cluster. */
+/** One tick of the fake cluster. */
 export function fakeTick(cluster: FakeCluster): WatchTick {
   const view = status(cluster);
   const { nodes, ring } = view;
@@ -314,7 +314,7 @@ export function fakeTick(cluster: FakeCluster): WatchTick {
   };
 }
 
-/** Something that happened so many seconds before the start. */
+/** An event `secondsAgo` seconds before the first tick. */
 export function fakeEvent(
   sequence: number,
   secondsAgo: number,
@@ -330,7 +330,7 @@ export function fakeEvent(
   };
 }
 
-/** The cluster of the drawings: six nodes, one of them down, one joining. */
+/** The cluster in the golden frames: six nodes, one down and one joining. */
 export const SIX_NODES: FakeCluster = {
   nodes: 6,
   second: 0,
@@ -340,7 +340,7 @@ export const SIX_NODES: FakeCluster = {
     fakeEvent(1, 600, { message: 'n6 joins with 128 vnodes', kind: 'metadata' }),
     fakeEvent(2, 196, { message: 'n4 suspected (phi 1.6)', severity: 'warn' }),
     fakeEvent(3, 192, {
-      message: 'n4 down: no answer to 1 direct and 3 indirect probes',
+      message: 'n4 down: no reply to 1 direct and 3 indirect probes',
       severity: 'bad',
     }),
     fakeEvent(4, 31, { message: 'stream to n4 broke: connection refused', kind: 'transport' }),

@@ -20,7 +20,7 @@ export const LEAVES: PlannedChangeView = {
   ...{ kind: 'leave', node: 'n5', text: 'n5 leaves' },
 };
 
-/** A plan of a made-up cluster; n6 moves what it moves, at 12 MiB and 4 ranges a second. */
+/** A fake plan in which n6 receives 12 MiB and 4 ranges per second. */
 export interface FakePlan {
   readonly id?: number;
   readonly step?: PlanView['step'];
@@ -29,11 +29,10 @@ export interface FakePlan {
   readonly waitsFor?: string;
   readonly driver?: string;
   readonly changes?: readonly PlannedChangeView[];
-  /** Why n6 does not go on. */
+  /** Why n6 is blocked. */
   readonly nodeWaitsFor?: string;
-  /** Of n6, when the first tick comes. */
+  /** Ranges that n6 has completed at the first tick. */
   readonly rangesDone?: number;
-  /** Per second. */
   readonly bytesPerSecond?: number;
 }
 
@@ -88,7 +87,7 @@ function node(name: string, figures: Partial<PlanNodeView>): PlanNodeView {
   };
 }
 
-/** What n6 joining moves: from n3, which is alone in its rack. */
+/** The preview of n6 joining. Its data comes from n3, the only other node in its rack. */
 export function fakeTopology(
   plan: FakePlan | undefined,
   staged: readonly PlannedChangeView[] = [],
@@ -114,7 +113,7 @@ export function fakeTopology(
       checks:
         plan === undefined
           ? [
-              { name: 'running', passed: true, message: 'no other plan runs' },
+              { name: 'running', passed: true, message: 'no other plan is running' },
               { name: 'up', passed: false, message: 'n4 is not up' },
             ]
           : [],
@@ -122,7 +121,7 @@ export function fakeTopology(
   };
 }
 
-/** A repair of the made-up cluster. */
+/** A repair job in the fake cluster. */
 export function fakeRepair(figures: Partial<RepairJobView> = {}): RepairJobView {
   return {
     ...{ id: 'r-7c1e', node: 'n2', scope: 'every range', state: 'running' },

@@ -7,7 +7,7 @@ import type { SourceNode, TickOptions, TickSource } from '../../src/tui/source.j
 import { fakeTick, type FakeCluster } from './fake-cluster.js';
 import { fakeTopology } from './fake-plan.js';
 
-/** The owners of any key in the made-up cluster. */
+/** The owners of any key in the fake cluster. */
 export function fakeOwners(key: Uint8Array, viewedFrom = 'n1'): OwnersView {
   const owner = {
     forMs: 41_000,
@@ -59,11 +59,11 @@ export function fakeOwners(key: Uint8Array, viewedFrom = 'n1'): OwnersView {
   };
 }
 
-/** A cluster that lives: one tick per interval, made from what `at` says of each second. */
+/** A real-time source that emits one tick per interval, built from `at(second)`. */
 export class LivingSource implements TickSource {
   readonly #at: (second: number) => FakeCluster;
   readonly #startMs = performance.now();
-  /** Nodes that do not answer. */
+  /** Nodes that do not respond. */
   readonly dead = new Set<string>();
   readonly #streams = new Map<AbortController, string>();
 
@@ -112,7 +112,7 @@ export class LivingSource implements TickSource {
     return Promise.resolve(this.#at(0).events ?? []);
   }
 
-  /** Breaks the streams of a node, and refuses new ones. */
+  /** Breaks a node's streams and refuses new ones. */
   kill(name: string): void {
     this.dead.add(name);
     for (const [stream, viewed] of this.#streams) if (viewed === name) stream.abort();

@@ -13,7 +13,7 @@ const { nodes } = fakeTick({
 }).status;
 
 describe('nextCandidate', () => {
-  it('takes nodes that are up before suspects before those that are down, and none twice', () => {
+  it('returns each node once, in the order up, suspect, down', () => {
     const tried = new Set<string>();
     const order: string[] = [];
     for (;;) {
@@ -25,13 +25,16 @@ describe('nextCandidate', () => {
     expect(order).toEqual(['n2', 'n3', 'n5', 'n6', 'n1', 'n4']);
   });
 
-  it('names where the node listens', () => {
+  it("includes the node's address", () => {
     expect(nextCandidate(nodes, new Set())).toEqual({ name: 'n2', address: '10.0.0.12:7400' });
   });
 });
 
 describe('a viewed node that is silent for too long', () => {
-  /** Follows n1, which says nothing after its first tick; `stop` is as SIGSTOP, a while, and SIGCONT. */
+  /**
+   * Follows n1, which goes silent after its first tick. `stop` simulates SIGSTOP, a delay and
+   * SIGCONT.
+   */
   async function followed() {
     vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
     let nowMs = 0;
@@ -69,7 +72,7 @@ describe('a viewed node that is silent for too long', () => {
     expect(source.asked).toEqual([undefined, 'n2']);
   });
 
-  it('is asked again when it was this process that was stopped', async () => {
+  it('is retried if the dashboard process was paused', async () => {
     const { source, pass, stop } = await followed();
     stop(5000);
     await pass(4000);
@@ -77,7 +80,7 @@ describe('a viewed node that is silent for too long', () => {
     expect(source.asked).toEqual([undefined, 'n1']);
   });
 
-  it('is asked again when it has closed the connection to this process while that was stopped', async () => {
+  it('is retried if it closed the connection while the dashboard process was paused', async () => {
     const { source, pass, stop } = await followed();
     stop(60_000);
     source.break();
@@ -89,17 +92,17 @@ describe('a viewed node that is silent for too long', () => {
   });
 });
 
-describe('deadlines', () => {
+describe('waiting for a promise', () => {
   const never = new Promise<string>(() => undefined);
 
-  it('end what never ends', async () => {
+  it('fails at the deadline', async () => {
     await expect(withDeadline(never, 1, 'too late')).rejects.toThrow('too late');
     await expect(withDeadline(Promise.resolve('in time'), 1000, 'too late')).resolves.toBe(
       'in time',
     );
   });
 
-  it('an abort ends it too, also one that came before', async () => {
+  it('stops on abort, even if the signal was already aborted', async () => {
     const controller = new AbortController();
     const waiting = unlessAborted(never, controller.signal);
     controller.abort();

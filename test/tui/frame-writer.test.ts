@@ -2,7 +2,7 @@ import headless from '@xterm/headless';
 import { describe, expect, it } from 'vitest';
 import { FrameWriter } from '../../src/tui/frame-writer.js';
 
-/** A terminal of a size that can change, and may be slow. */
+/** A resizable terminal that can apply backpressure. */
 class SlowScreen {
   columns: number;
   rows: number;
@@ -37,7 +37,7 @@ class SlowScreen {
     this.#terminal.resize(columns, rows);
   }
 
-  /** What a person sees after all that was written. */
+  /** The visible lines after all writes so far. */
   async lines(): Promise<readonly string[]> {
     const text = this.written.splice(0).join('');
     await new Promise<void>((resolve) => this.#terminal.write(text, resolve));
@@ -56,7 +56,7 @@ function open(columns: number, rows: number): { screen: SlowScreen; writer: Fram
 }
 
 describe('the frame writer', () => {
-  it('sends only the lines that changed, at once on the screen', async () => {
+  it('sends only changed lines, as one synchronised update', async () => {
     const { screen, writer } = open(20, 4);
     writer.show('one\ntwo\nthree'.split('\n'));
     expect(await screen.lines()).toEqual(['one', 'two', 'three', '']);
@@ -72,12 +72,12 @@ describe('the frame writer', () => {
     writer.show('a\nb\nc'.split('\n'));
     await screen.lines();
     writer.show('12345\n数据!\n\x1b[7m12345\x1b[27m'.split('\n'));
-    // There the cursor still is on the last cell, and most terminals would erase that.
+    // The cursor stays on the last cell, so most terminals would erase that cell.
     expect(screen.written.join('')).not.toContain('\x1b[K');
     expect(await screen.lines()).toEqual(['12345', '数据!', '12345']);
   });
 
-  it('draws everything anew in another size, and nothing beyond it', async () => {
+  it('redraws everything after a resize, within the new size', async () => {
     const { screen, writer } = open(20, 6);
     writer.show('1\n2\n3\n4\n5\n6'.split('\n'));
     await screen.lines();
@@ -104,7 +104,7 @@ describe('the frame writer', () => {
     expect(await screen.lines()).toEqual(['3', '']);
   });
 
-  it('writes nothing while paused, and everything when it goes on', async () => {
+  it('writes nothing while paused and redraws on resume', async () => {
     const { screen, writer } = open(20, 2);
     writer.show(['1']);
     await screen.lines();

@@ -62,7 +62,7 @@ describe('golden frames', () => {
     );
   });
 
-  it('a question before something is done', async () => {
+  it('a confirmation prompt', async () => {
     const bench = seasoned([80, 24], 'hints');
     bench.press('P');
     await expect(picture(frame(bench.state, LOOKS.mono), 'mono')).toMatchFileSnapshot(
@@ -156,7 +156,7 @@ describe('every frame', () => {
     rows: fc.integer({ min: 1, max: 70 }),
   });
 
-  it('has exactly the rows of the screen, and no line wider than it, after any keys', () => {
+  it('matches the screen height and fits its width after any keys', () => {
     const six = seasoned([80, 24], 'overview');
     const many = seasoned([80, 24], 'overview', { ...MISSED_WRITES, ...MANY_NODES });
     const changing = atJobs([80, 24]);
@@ -182,7 +182,7 @@ describe('every frame', () => {
     );
   });
 
-  it('has the same words with and without colour, and only ASCII when that is asked for', () => {
+  it('has the same text with and without colour, and only ASCII in ASCII mode', () => {
     const changing = ['ring', 'jobs', 'overview'] as const;
     for (const { state } of [
       ...VIEWS.map((view) => seasoned([120, 40], view)),
@@ -193,12 +193,12 @@ describe('every frame', () => {
       expect(frame(state, LOOKS.mono).map(plain)).toEqual(colour);
       expect(frame(state, LOOKS.ascii).map(plain).join('')).toMatch(/^[\x20-\x7e]*$/);
       const mono = frame(state, LOOKS.mono).map((line) => LOOKS.mono.paint(line));
-      // Bold, faint, inverse and their ends: nothing that colours.
+      // Only bold, faint, inverse and their resets are allowed.
       expect(mono.join('').replace(/\x1b\[(1|2|7|22|27)m/g, '')).not.toContain('\x1b');
     }
   });
 
-  it('names of any script keep the columns straight', () => {
+  it('keeps columns aligned for names in any script', () => {
     const bench = seasoned([80, 24], 'overview');
     const { tick } = bench.state.facts;
     if (tick === undefined) throw new Error('a seasoned bench has facts');
@@ -214,7 +214,7 @@ describe('every frame', () => {
 });
 
 describe('a terminal that is too small', () => {
-  it('says what is needed in one line, or in two', () => {
+  it('shows the required size in one or two lines', () => {
     expect(text(new Bench(52, 12)).trimEnd()).toBe('terminal too small: need 60x15, have 52x12');
     expect(text(new Bench(20, 5)).split('\n').slice(0, 2)).toEqual(['need 60x15', 'have 20x5']);
     expect(text(new Bench(1, 1))).toBe('n');
@@ -223,7 +223,7 @@ describe('a terminal that is too small', () => {
     );
   });
 
-  it('takes no key but those that leave', () => {
+  it('ignores all keys except quit', () => {
     const bench = new Bench(20, 5);
     expect(bench.press('2', 'p', ':')).toEqual([]);
     expect(bench.state.view).toBe('overview');
@@ -231,8 +231,8 @@ describe('a terminal that is too small', () => {
   });
 });
 
-describe('time', () => {
-  it('moves the age of heartbeats and phi between two ticks', () => {
+describe('as time passes, the display', () => {
+  it('advances heartbeat ages and phi between ticks', () => {
     const bench = seasoned([80, 24], 'gossip');
     const age = (): number => Number(/n2 .*? ([\d.]+)s /.exec(text(bench))?.[1]);
     const phi = (): number => Number(/n2 .*s [━─]+ +([\d.]+)/.exec(text(bench))?.[1]);
@@ -242,7 +242,7 @@ describe('time', () => {
     expect(phi()).toBeGreaterThan(phiBefore + 0.15);
   });
 
-  it('stands still while frozen, and says for how long', () => {
+  it('does not change while frozen, and shows for how long', () => {
     const bench = seasoned([80, 24], 'gossip');
     bench.press('p');
     const body = (): string => text(bench).split('\n').slice(1).join('\n');
@@ -258,7 +258,7 @@ describe('time', () => {
     expect(body()).not.toBe(before);
   });
 
-  it('greys what is old, and says how old it is', () => {
+  it('dims stale data and shows its age', () => {
     const bench = seasoned([80, 24], 'overview');
     const sinceMs = bench.state.now.monoMs;
     bench.do({
@@ -274,7 +274,7 @@ describe('time', () => {
     expect([...roles]).toEqual(['dim']);
   });
 
-  it('ages do not go on for long without a tick: nobody knows whether they did', () => {
+  it('stops extrapolating ages when a tick is overdue', () => {
     const bench = seasoned([80, 24], 'gossip');
     const phis = (): readonly number[] =>
       [...text(bench).matchAll(/ ([\d.]+)[ !][━─]/g)].map(([, phi]) => Number(phi));
@@ -284,13 +284,13 @@ describe('time', () => {
     for (const [i, phi] of phis().entries()) expect(phi).toBeLessThanOrEqual(before[i]!);
   });
 
-  it('a stream without ticks is called so before it is given up', () => {
+  it('reports a silent stream before giving up on it', () => {
     const bench = seasoned([80, 24], 'overview').wait(3.2);
     expect(text(bench)).toContain('no tick from n1 for 3.6s');
   });
 });
 
-describe('what a node takes on the disk', () => {
+describe("a node's disk usage", () => {
   const told = (columns: number, log: NonNullable<FakeCluster['log']>): string =>
     /on disk +(.*\S)/.exec(text(seasoned([columns, 24], 'node', { ...QUIET, log })))?.[1] ?? '';
 
@@ -305,9 +305,9 @@ describe('what a node takes on the disk', () => {
     [
       { migration: { leftBytes: 1024 ** 3, waitsFor: '2.0 GiB of free space' } },
       '319 GiB, 1.0 GiB to upgrade',
-      ': waits for 2.0 GiB of free space',
+      ': needs 2.0 GiB of free space',
     ],
-  ])('is told with what there is to it: %j', (log, first, rest) => {
+  ])('includes the state of the record log: %j', (log, first, rest) => {
     expect(told(120, log)).toBe(first + rest);
     expect(told(80, log).startsWith(first)).toBe(true);
   });

@@ -10,8 +10,8 @@ const lines = ({ state }: Bench): readonly string[] => frame(state, theme).map(p
 const lineOf = (bench: Bench, start: RegExp): string =>
   lines(bench).find((line) => start.test(line)) ?? '';
 
-describe('the view of hints', () => {
-  it('is reached by its number, by a command and by tab, and names the nodes that missed most first', () => {
+describe('the hints view', () => {
+  it('opens by number, command or tab, and lists the largest backlog first', () => {
     const bench = seasoned([80, 24], 'overview', MISSED_WRITES);
     bench.press('5');
     expect(bench.state.view).toBe('hints');
@@ -23,7 +23,7 @@ describe('the view of hints', () => {
     expect(bench.state.view).toBe('hints');
   });
 
-  it('adds up what all holders keep, and takes the window that closes first', () => {
+  it('sums the hints of all holders and shows the window that closes first', () => {
     const bench = seasoned([120, 24], 'hints', MISSED_WRITES);
     expect(lineOf(bench, /^. {2}n5 /)).toMatch(
       /n5 +up +1736 +3\.4 MiB +1m34s +2h58m +replaying +5\.0 MiB\/s +n1 n2 n3 n6/,
@@ -32,20 +32,20 @@ describe('the view of hints', () => {
     expect(lineOf(bench, /^. {2}n6 /)).toMatch(/paused +- +n1 n2 n3 n5/);
   });
 
-  it('says how many slots need repair, and who marked them', () => {
+  it('shows how many slots need repair and which nodes report them', () => {
     const bench = seasoned([80, 24], 'hints', MISSED_WRITES);
-    expect(lineOf(bench, /repair/)).toBe(' ! 13 slots need repair   marked by n1 12, n3 1');
+    expect(lineOf(bench, /repair/)).toBe(' ! 13 slots need repair   reported by n1 12, n3 1');
     bench.tick(fakeTick({ ...MISSED_WRITES, marks: { n3: 1 } }));
-    expect(lineOf(bench, /repair/)).toBe(' ! 1 slot needs repair   marked by n3 1');
+    expect(lineOf(bench, /repair/)).toBe(' ! 1 slot needs repair   reported by n3 1');
     bench.tick(fakeTick({ ...MISSED_WRITES, marks: {} }));
     expect(lineOf(bench, /repair/)).toBe(' no slot needs repair');
   });
 
-  it('shows who keeps what for the selected node, and what can be done', () => {
+  it('shows the holders for the selected node and suggests a command', () => {
     const bench = seasoned([80, 24], 'hints', MISSED_WRITES);
     bench.press('j', 'j');
     const shown = lines(bench);
-    const from = shown.findIndex((line) => line.includes('kept for n6'));
+    const from = shown.findIndex((line) => line.includes('hints for n6'));
     expect(shown.slice(from + 2, from + 6).map((line) => line.trim().split(/ +/)[0])).toEqual([
       'n1',
       'n2',
@@ -57,16 +57,16 @@ describe('the view of hints', () => {
     expect(lineOf(bench, /try:/)).toBe(' try: kv hints replay n5');
   });
 
-  it('says that nothing is kept, and of whom that is not known', () => {
+  it('reports that no hints are stored and names nodes that did not reply', () => {
     const bench = seasoned([80, 24], 'hints', { nodes: 3, second: 0 });
-    expect(lines(bench).join('\n')).toContain('no node keeps hints: nobody has missed a write');
+    expect(lines(bench).join('\n')).toContain('no node stores hints: no missed writes to replay');
     const cluster = { nodes: 3, second: 0, states: { n2: ['down', 9] } } as const;
     const alone = seasoned([80, 24], 'hints', cluster);
-    expect(lineOf(alone, /nothing is kept/)).toBe(' nothing is kept   not known of n2');
-    expect(lines(alone).join('\n')).toContain('no node that answered keeps hints');
+    expect(lineOf(alone, /no hints stored/)).toBe(' no hints stored   no reply from n2');
+    expect(lines(alone).join('\n')).toContain('no hints on responding nodes');
   });
 
-  it('lets the ages go on between two ticks, up to the end of the window', () => {
+  it('advances ages between ticks', () => {
     const bench = seasoned([120, 24], 'hints', MISSED_WRITES);
     const oldest = (): string => lineOf(bench, /^. {2}n6 /);
     expect(oldest()).toMatch(/ 33s /);
@@ -74,7 +74,7 @@ describe('the view of hints', () => {
     expect(oldest()).toMatch(/ 34s /);
   });
 
-  it('filters by what it shows, also by a holder', () => {
+  it('filters by the displayed text', () => {
     const bench = seasoned([80, 24], 'hints', MISSED_WRITES);
     bench.press('/', ...Array.from('paused'), 'enter');
     const targets = (): readonly string[] =>
@@ -84,7 +84,7 @@ describe('the view of hints', () => {
     expect(lines(bench).join('\n')).toContain('no hints match the filter');
   });
 
-  it('leads to the node that missed the writes, if it is still a member', () => {
+  it('opens the target node if it is still a member', () => {
     const bench = seasoned([80, 24], 'hints', MISSED_WRITES);
     bench.press('j', 'enter');
     expect(bench.state).toMatchObject({ view: 'node', node: 'n5' });
@@ -98,8 +98,8 @@ describe('the view of hints', () => {
   });
 });
 
-describe('the column of hints among the nodes', () => {
-  it('says how many writes others keep for a node, and is there only when some do', () => {
+describe('the hints column of the overview', () => {
+  it('counts the hints for each node and is hidden when there are none', () => {
     const bench = seasoned([80, 24], 'overview', MISSED_WRITES);
     expect(lineOf(bench, /NODE +STATE/)).toMatch(/HINT/);
     expect(lineOf(bench, /^.x n4 /)).toMatch(/61\.8k *$/);
@@ -109,7 +109,7 @@ describe('the column of hints among the nodes', () => {
   });
 });
 
-describe('what is done with hints', () => {
+describe('a hint action', () => {
   const at = (target: string, size: readonly [number, number] = [80, 24]): Bench => {
     const bench = seasoned(size, 'hints', MISSED_WRITES);
     while (!lineOf(bench, /^>/).includes(target)) bench.press('j');
@@ -117,10 +117,10 @@ describe('what is done with hints', () => {
   };
   const last = (bench: Bench): string => lines(bench).at(-1)?.trimEnd() ?? '';
 
-  it('is asked first, with the command that does the same, and done by y alone', () => {
+  it('prompts with the equivalent command and runs only on y', () => {
     const bench = at('n5');
     expect(bench.press('r')).toEqual([]);
-    expect(last(bench)).toBe('  kv hints replay n5  y do it  esc leave it'.slice(1));
+    expect(last(bench)).toBe('  kv hints replay n5  y confirm  esc back'.slice(1));
     expect(bench.press('j', 'enter', '5', 'space')).toEqual([]);
     expect(lineOf(bench, /^>/)).toContain('n5');
     expect(bench.press('y')).toEqual([
@@ -129,30 +129,30 @@ describe('what is done with hints', () => {
     expect(last(bench)).toContain('r replay');
     for (const no of ['esc', 'n', 'q', 'ctrl-c']) {
       expect(bench.press('P', no, 'y')).toEqual([]);
-      expect(last(bench)).toContain('P hold back');
+      expect(last(bench)).toContain('P pause hints');
     }
   });
 
-  it('holds hints back, and lets those go on that are held back', () => {
+  it('toggles between pause and resume', () => {
     expect(at('n5').press('P', 'y')).toMatchObject([{ act: { action: 'pause', target: 'n5' } }]);
     expect(at('n6').press('P', 'y')).toMatchObject([{ act: { action: 'resume', target: 'n6' } }]);
   });
 
-  it('is not a replay of what cannot be sent now', () => {
+  it('does not replay paused hints or hints for a down node', () => {
     const paused = at('n6');
     expect(paused.press('r', 'y')).toEqual([]);
     expect(last(paused)).toBe(' the hints for n6 are paused: P resumes them');
     const down = at('n4');
     expect(down.press('r', 'y')).toEqual([]);
-    expect(last(down)).toBe(' n4 is down: its hints are sent when it is back');
+    expect(last(down)).toBe(' n4 is down: hints replay when it is up');
   });
 
-  it('is nothing where nothing is kept', () => {
+  it('does nothing without hints', () => {
     const bench = seasoned([80, 24], 'hints', { nodes: 3, second: 0 });
     expect(bench.press('r', 'y', 'P', 'y')).toEqual([]);
   });
 
-  it('leaves the order to S, which r reverses elsewhere', () => {
+  it('takes over r, so only S reverses the sort in this view', () => {
     const bench = at('n5');
     bench.press('S');
     expect(bench.state.places.hints.reverse).toBe(true);
@@ -160,7 +160,7 @@ describe('what is done with hints', () => {
     expect(bench.state.places.overview.reverse).toBe(true);
   });
 
-  it('has its keys in sight however narrow it is', () => {
+  it('keeps the confirmation keys visible on a narrow screen', () => {
     for (const [columns, rows] of [
       [80, 24],
       [60, 15],
@@ -171,7 +171,7 @@ describe('what is done with hints', () => {
         question: { of: 'hints', action: 'replay', target: 'n'.repeat(90) },
       });
       expect(last(bench).length).toBeLessThanOrEqual(columns);
-      expect(last(bench)).toMatch(/^ kv hints replay n+.* y do it {2}esc leave it$/);
+      expect(last(bench)).toMatch(/^ kv hints replay n+.* y confirm {2}esc back$/);
     }
   });
 });

@@ -12,8 +12,8 @@ const planned = (viewedFrom: string): ReturnType<typeof fakeTick> =>
 
 const changing = (): ScriptedSource => new ScriptedSource(planned);
 
-describe('what is asked for beside the ticks', () => {
-  it('is asked while it is looked at, of every node that answers, and never elsewhere', async () => {
+describe('job polling', () => {
+  it('queries every responding node, and only while a view needs it', async () => {
     const { tty, source, see } = open({}, [80, 24], changing());
     await see('plan p-12: n6 joins');
     expect(source.jobsAsked).toEqual([]);
@@ -28,37 +28,37 @@ describe('what is asked for beside the ticks', () => {
       'n5 repairs',
       'n6 repairs',
     ]);
-    // On that very stream, without waiting for a tick.
+    // It neither reopens the stream nor waits for a tick.
     expect(source.asked).toHaveLength(1);
-    // Asked a moment ago: no tick and no key makes it ask again.
+    // The last poll is recent, so neither a tick nor a key triggers another.
     source.send(planned('n1'));
     tty.type('jk');
     expect(source.jobsAsked).toHaveLength(6);
   });
 
-  it('is only what moves in the view of the ring, and nothing when nothing changes it', async () => {
+  it('fetches only the topology in the ring view, and nothing if the ring is stable', async () => {
     const { tty, source, see } = open({ initialView: 'ring' }, [80, 24], changing());
     await see('joining, gets 49.8%');
     expect(source.jobsAsked).toEqual(['n1 topology']);
     source.send(fakeTick({ ...SIX_NODES, second: 1 }));
-    await tty.waitFor((screen) => !screen.includes('AFTER'), 'a ring that stays');
+    await tty.waitFor((screen) => !screen.includes('AFTER'), 'a stable ring');
     source.send(fakeTick({ ...SIX_NODES, second: 2 }));
     tty.type('jk');
     expect(source.jobsAsked).toEqual(['n1 topology']);
   });
 
-  it('is asked at once when another plan runs, and its failure is told once', async () => {
+  it('reports a failure once and fetches a new plan immediately', async () => {
     const source = changing();
-    source.topologyAnswer = () => Promise.reject(new Error('KV_UNREACHABLE: no answer'));
+    source.topologyAnswer = () => Promise.reject(new Error('KV_UNREACHABLE: no response'));
     const { see } = open({ initialView: 'ring' }, [80, 24], source);
-    await see('what moves is not known: KV_UNREACHABLE: no answer');
+    await see('cannot load the plan: KV_UNREACHABLE: no response');
     source.topologyAnswer = async () => fakeTopology({ id: 20 });
     source.send(fakeTick({ ...SIX_NODES, second: 1, plan: { id: 20 } }));
     await see('joining, gets 49.8%');
     expect(source.jobsAsked).toEqual(['n1 topology', 'n1 topology']);
   });
 
-  it('is not asked twice at a time, and not while the display stands still', async () => {
+  it('never overlaps requests and stops while the display is frozen', async () => {
     const source = changing();
     const late = new Deferred<TopologyView>();
     source.topologyAnswer = () => late.promise;
@@ -72,13 +72,13 @@ describe('what is asked for beside the ticks', () => {
     late.resolve(fakeTopology({}));
     source.send(planned('n1'));
     tty.type('6');
-    await see('a plan changes the ring');
+    await see('a plan is running');
     expect(source.jobsAsked).toEqual(['n1 topology']);
     tty.type('p');
     await see('r-7c1e');
   });
 
-  it('takes turns among the nodes of a large cluster', async () => {
+  it('queries a large cluster a few nodes at a time', async () => {
     const source = new ScriptedSource((viewedFrom) =>
       fakeTick({ nodes: 40, second: 0, viewedFrom }),
     );
@@ -88,40 +88,40 @@ describe('what is asked for beside the ticks', () => {
   });
 });
 
-describe('what is done about a plan', () => {
-  it('is asked of the viewed node once it is agreed to, and then looked at anew', async () => {
+describe('a plan action', () => {
+  it('goes to the viewed node after confirmation, then refreshes the plan', async () => {
     const { tty, source, see, answer } = open({ initialView: 'jobs' }, [80, 24], changing());
     await see('+ n6   joining');
     tty.type('z');
-    await see('kv job pause p-12  y do it');
-    await see('nothing is moved until it is resumed');
+    await see('kv job pause p-12  y confirm');
+    await see('no data moves until you resume');
     const before = source.jobsAsked.length;
     answer('y');
-    await see('p-12 waits: nothing is moved until z lets it go on');
+    await see('p-12 paused: no data moves until you press z again');
     expect(source.jobsAsked[before]).toBe('n1 pause 12');
-    await tty.waitFor(() => source.jobsAsked.slice(before).includes('n1 topology'), 'a new look');
-    // Not because a while has passed: there was but one new stream.
+    await tty.waitFor(() => source.jobsAsked.slice(before).includes('n1 topology'), 'a refresh');
+    // Only one new stream was opened, so the action caused the refresh, not a timeout.
     expect(source.asked).toHaveLength(2);
     tty.type('C');
     answer('y');
-    await see('p-12 is cancelled: the ring is as it was before');
+    await see('p-12 cancelled: the ring is unchanged');
     expect(source.jobsAsked).toContain('n1 cancel 12');
   });
 
-  it('is nothing when the question comes up in the midst of pasted text', async () => {
+  it('cannot be confirmed by pasted text', async () => {
     const { tty, source, see, answer } = open({ initialView: 'jobs' }, [80, 24], changing());
     await see('+ n6   joining');
-    // In one piece, and in several.
+    // A paste can arrive in one chunk or several.
     tty.type('Copy');
     tty.type('y');
-    await see('kv job cancel p-12  y do it');
+    await see('kv job cancel p-12  y confirm');
     expect(source.jobsAsked).not.toContain('n1 cancel 12');
     answer('y');
-    await see('p-12 is cancelled: the ring is as it was before');
+    await see('p-12 cancelled: the ring is unchanged');
     expect(source.jobsAsked).toContain('n1 cancel 12');
   });
 
-  it('tells why it was refused', async () => {
+  it('shows why it was refused', async () => {
     const source = changing();
     const { tty, see, answer } = open({ initialView: 'jobs' }, [80, 24], source);
     await see('+ n6   joining');
@@ -132,21 +132,21 @@ describe('what is done about a plan', () => {
   });
 });
 
-describe('what is done about a repair', () => {
-  it('is asked of the node that drives it, and how it has ended is told', async () => {
+describe('a repair action', () => {
+  it('goes to the driving node and reports the outcome', async () => {
     const { tty, source, see, answer } = open({ initialView: 'jobs' }, [80, 24], changing());
     await see('r-7c1e');
     tty.type('jC');
     answer('y');
-    await see('r-7c1e is cancelled: what it has done stays so');
+    await see('r-7c1e cancelled: completed work is kept');
     expect(source.jobsAsked).toContain('n2 cancel r-7c1e');
     source.cancelAnswer = async () => fakeRepair({ state: 'done' });
     tty.type('C');
     answer('y');
-    await see('r-7c1e has ended already (done)');
+    await see('r-7c1e has already ended (done)');
     source.cancelAnswer = async () => undefined;
     tty.type('C');
     answer('y');
-    await see('n2 knows nothing of r-7c1e any more');
+    await see('n2 no longer has a record of r-7c1e');
   });
 });

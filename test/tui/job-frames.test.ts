@@ -7,13 +7,13 @@ describe('golden frames of plans and repairs', () => {
   for (const [columns, rows] of SIZES) {
     for (const look of ['colour', 'mono', 'ascii'] as const) {
       const at = `${columns}x${rows}-${look}`;
-      it(`a plan that runs and repairs at ${at}`, async () => {
+      it(`a running plan and repairs at ${at}`, async () => {
         const { state } = atJobs([columns, rows]);
         const golden = `frames/plan-${at}.txt`;
         await expect(picture(frame(state, LOOKS[look]), look)).toMatchFileSnapshot(golden);
       });
 
-      it(`the ring while it changes at ${at}`, async () => {
+      it(`a changing ring at ${at}`, async () => {
         const { state } = atJobs([columns, rows], A_PLAN, 'ring');
         const golden = `frames/changing-${at}.txt`;
         await expect(picture(frame(state, LOOKS[look]), look)).toMatchFileSnapshot(golden);
@@ -21,7 +21,7 @@ describe('golden frames of plans and repairs', () => {
     }
   }
 
-  it('a repair, and a question about it', async () => {
+  it('a repair with a confirmation prompt', async () => {
     const bench = atJobs([80, 24]);
     bench.press('j', 'C');
     await expect(picture(frame(bench.state, LOOKS.colour), 'colour')).toMatchFileSnapshot(
@@ -29,14 +29,14 @@ describe('golden frames of plans and repairs', () => {
     );
   });
 
-  it('what is staged', async () => {
+  it('staged changes', async () => {
     const { state } = atJobs([80, 24], STAGED);
     await expect(picture(frame(state, LOOKS.colour), 'colour')).toMatchFileSnapshot(
       'frames/staged-80x24-colour.txt',
     );
   });
 
-  it('the overview of a cluster whose ring changes', async () => {
+  it('the overview during a ring change', async () => {
     const { state } = atJobs([80, 24], A_PLAN, 'overview');
     await expect(picture(frame(state, LOOKS.colour), 'colour')).toMatchFileSnapshot(
       'frames/overview-plan-80x24-colour.txt',

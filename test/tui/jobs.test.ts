@@ -19,8 +19,8 @@ const rule = (bench: Bench): string => lines(bench).at(-2) ?? '';
 const withPlan = (plan: FakeCluster['plan'], second = 33): ReturnType<typeof fakeTick> =>
   fakeTick({ ...SIX_NODES, second, events: [], ...(plan === undefined ? {} : { plan }) });
 
-describe('the view of jobs', () => {
-  it('is reached by its number, by a command and by tab', () => {
+describe('the jobs view', () => {
+  it('opens by number, command or tab', () => {
     const bench = atJobs([80, 24], A_PLAN, 'overview');
     bench.press('6');
     expect(bench.state.view).toBe('jobs');
@@ -30,7 +30,7 @@ describe('the view of jobs', () => {
     expect(bench.state.view).toBe('jobs');
   });
 
-  it('tells of a plan its state, step, progress, bytes, rate, driver, and what it changes', () => {
+  it("shows a plan's state, step, progress, bytes, rate, driver and changes", () => {
     const bench = atJobs([120, 24]);
     expect(lineOf(bench, /p-12 /)).toMatch(
       /^> {2}p-12 +running write-both +64% #+\.+ +410\/640 +161 GiB +1\d MiB\/s n1 +n6 joins$/,
@@ -39,25 +39,25 @@ describe('the view of jobs', () => {
       /^ 64% 410 of 640 ranges {3}161 GiB of 259 GiB moved {3}1\d MiB\/s {3}about 5\ds left$/,
     );
     expect(lineOf(bench, /driven by/)).toBe(
-      ' writes go to the old owners and to the new ones, reads to the old ones   driven by n1',
+      ' writes go to old and new owners, reads to the old owners   driven by n1',
     );
   });
 
-  it('tells of a repair what it does, what it has done, and for how long', () => {
+  it("shows a repair's step, results and duration", () => {
     const bench = atJobs([80, 24]);
     bench.press('j');
     expect(lineOf(bench, /r-7c1e +running/)).toMatch(
       /^> {2}r-7c1e running hash +62% #+\.+ +38 MiB +3\.0 MiB\/s n2 +every range$/,
     );
     const shown = text(bench);
-    expect(shown).toContain(' now compares hashes: 0x6b210000 n1 n2 n3');
-    expect(shown).toContain('375 same, 27 repaired, 0 failed; 316 partial (without n4)');
-    expect(shown).toContain(' moved 2114 records, 38 MiB; removed 3 dead copies   3.0 MiB/s now');
-    expect(shown).toMatch(/ driven by n2 {3}began [\d:]{8}, worked 1h27m/);
+    expect(shown).toContain(' now comparing hashes: 0x6b210000 n1 n2 n3');
+    expect(shown).toContain('375 in sync, 27 repaired, 0 failed; 316 partial (without n4)');
+    expect(shown).toContain(' moved 2114 records, 38 MiB; removed 3 dead records   3.0 MiB/s now');
+    expect(shown).toMatch(/ driven by n2 {3}started [\d:]{8}, ran for 1h27m/);
     expect(shown).toContain(' try: kv repair watch r-7c1e');
   });
 
-  it('lists what runs before what has ended, and has nothing to stop of the latter', () => {
+  it('lists running jobs first and does not cancel a finished job', () => {
     const bench = atJobs([80, 24]);
     const ids = lines(bench).flatMap((line) => /^[> ][x! ] ([pr]-\w+) /.exec(line)?.[1] ?? []);
     expect(ids).toEqual(['p-12', 'r-7c1e', 'r-0b52']);
@@ -66,43 +66,43 @@ describe('the view of jobs', () => {
     expect(bench.press('y')).toEqual([]);
   });
 
-  it('says what is in the way of a plan, and only marks it when there is a reason', () => {
+  it('shows what blocks a plan, with a warning only if a cause is given', () => {
     const bench = atJobs([80, 24]);
-    expect(text(bench)).toContain('\n nothing is in its way\n');
+    expect(text(bench)).toContain('\n not blocked\n');
     bench.tick(withPlan({ waitsFor: 'n6' }));
-    expect(text(bench)).toContain('\n waits for n6\n');
+    expect(text(bench)).toContain('\n waiting for n6\n');
     expect(lineOf(bench, /p-12 /)).toMatch(/^> {2}p-12/);
-    bench.tick(withPlan({ waitsFor: 'n6: too few owners answer' }));
-    expect(text(bench)).toContain('\n ! waits for n6: too few owners answer\n');
+    bench.tick(withPlan({ waitsFor: 'n6: too few owners respond' }));
+    expect(text(bench)).toContain('\n ! waiting for n6: too few owners respond\n');
     expect(lineOf(bench, /p-12 /)).toMatch(/^>! p-12/);
     bench.tick(withPlan({ nodeWaitsFor: 'the disk of n6 is full' }));
-    expect(text(bench)).toContain('\n ! waits for n6: the disk of n6 is full\n');
+    expect(text(bench)).toContain('\n ! waiting for n6: the disk of n6 is full\n');
     bench.tick(withPlan({ driver: '' }));
-    expect(text(bench)).toContain('nobody can drive it: no voter is up');
+    expect(text(bench)).toContain('no driver: no voter is up');
   });
 
-  it('says why a repair does not come on, and what slows it down', () => {
+  it('shows why a repair is stalled or throttled', () => {
     const bench = atJobs([80, 24]);
     const job = fakeRepair({ problem: 'n4 refused', slowedBy: 'n3 is busy', restarts: 1 });
     bench.do({ type: 'repairs', answers: [{ node: 'n2', jobs: [job], problem: '' }] });
     bench.press('j');
     expect(lineOf(bench, /r-7c1e +resumed/)).toMatch(/^>! /);
     expect(text(bench)).toContain('\n ! n4 refused\n');
-    expect(text(bench)).toContain('\n ! slowed down to 8.0 MiB/s: n3 is busy\n');
+    expect(text(bench)).toContain('\n ! throttled to 8.0 MiB/s: n3 is busy\n');
     expect(text(bench)).toContain('\n resumed after a restart of n2\n');
   });
 
-  it('keeps what a node said that does not answer any more, and says so', () => {
+  it('keeps the last report of an unresponsive node and names the node', () => {
     const bench = atJobs([80, 24], SIX_NODES);
     bench.do({
       type: 'repairs',
-      answers: [{ node: 'n2', jobs: undefined, problem: 'no answer' }],
+      answers: [{ node: 'n2', jobs: undefined, problem: 'no reply' }],
     });
     expect(text(bench)).toContain('r-7c1e');
-    expect(lineOf(bench, /repairs not known/)).toContain('repairs not known of n2 n4');
+    expect(lineOf(bench, /no repair status/)).toContain('no repair status from n2 n4');
   });
 
-  it('shows what each node has to do with the plan: now, after, and how far', () => {
+  it("shows each affected node's current share, planned share and progress", () => {
     const bench = atJobs([80, 24]);
     expect(lineOf(bench, /^ \+ n6 /)).toMatch(
       /joining +0\.0% +49\.8% +49\.8% +259 GiB +410\/640 +161 GiB +1\d MiB\/s$/,
@@ -111,7 +111,7 @@ describe('the view of jobs', () => {
     expect(lineOf(bench, /^ {3}n1 +up /)).toBe('');
   });
 
-  it('shows what is staged with what would move and what speaks against it', () => {
+  it('shows staged changes with their data movement and failed checks', () => {
     const bench = atJobs([80, 24], STAGED);
     expect(text(bench)).toContain(' 2 changes are staged');
     expect(text(bench)).toContain('-- staged: n6 waits to join, n5 waits to leave ---');
@@ -119,15 +119,15 @@ describe('the view of jobs', () => {
     expect(lineOf(bench, /^ - n5 /)).toMatch(/50\.0% +0\.0%/);
     expect(lineOf(bench, /try:/)).toBe(' try: kv cluster plan');
     bench.press('C');
-    expect(last(bench)).toMatch(/^ not begun yet: /);
+    expect(last(bench)).toMatch(/^ not started: /);
     expect(bench.press('y', 'z', 'y')).toEqual([]);
   });
 
-  it('says that nothing runs, what can be begun, and what plans did before', () => {
+  it('suggests a command and lists earlier plans when idle', () => {
     const bench = seasoned([80, 24], 'jobs', { nodes: 3, second: 0 });
-    expect(text(bench)).toContain(' nothing runs\n\n no plan changes the ring, and nobody has');
+    expect(text(bench)).toContain(' no jobs running\n\n no topology changes or manual repairs');
     expect(lineOf(bench, /try:/)).toBe(' try: kv repair --dry-run');
-    expect(text(bench)).not.toContain('before');
+    expect(text(bench)).not.toContain('history');
     const step = { kind: 'metadata', message: 'epoch 9: plan 7: the ring has changed' } as const;
     bench.do({
       type: 'events',
@@ -142,17 +142,17 @@ describe('the view of jobs', () => {
     ]);
   });
 
-  it('says what became of the plan before beside the repairs that have ended', () => {
+  it("shows the last plan's outcome above finished repairs", () => {
     const bench = seasoned([80, 24], 'jobs', { nodes: 3, second: 0 });
     const job = fakeRepair({ state: 'done', step: '' });
     bench.do({ type: 'repairs', answers: [{ node: 'n2', jobs: [job], problem: '' }] });
-    expect(lines(bench)[3]).toBe(' nothing runs');
+    expect(lines(bench)[3]).toBe(' no jobs running');
     const message = 'epoch 9: plan 7: the ring has changed';
     bench.do({ type: 'events', events: [fakeEvent(1, 9, { kind: 'metadata', message })] });
-    expect(lines(bench)[3]).toBe(' nothing runs   plan 7: the ring has changed');
+    expect(lines(bench)[3]).toBe(' no jobs running   plan 7: the ring has changed');
   });
 
-  it('filters by what it shows', () => {
+  it('filters by the displayed text', () => {
     const bench = atJobs([80, 24]);
     bench.press('/', ...Array.from('every'), 'enter');
     expect(text(bench)).toContain('> ');
@@ -162,7 +162,7 @@ describe('the view of jobs', () => {
     expect(text(bench)).toContain('no job matches the filter');
   });
 
-  it('leads to the node that drives a job', () => {
+  it('opens the node that drives a job', () => {
     const bench = atJobs([80, 24]);
     bench.press('j', 'enter');
     expect(bench.state).toMatchObject({ view: 'node', node: 'n2' });
@@ -173,7 +173,7 @@ describe('the view of jobs', () => {
     expect(staged.state.view).toBe('jobs');
   });
 
-  it('keeps its lines in their places while a plan goes on, waits, and is paused', () => {
+  it('keeps its lines in place as a plan runs, waits and pauses', () => {
     const bench = atJobs([80, 24]);
     const places = (): readonly number[] =>
       [/^ rate/, /NODE +STATE/, /try:/].map((what) =>
@@ -187,7 +187,7 @@ describe('the view of jobs', () => {
     }
   });
 
-  it('keeps its columns in their places when what runs alone is paused', () => {
+  it('keeps its columns in place when the only job is paused', () => {
     const bench = seasoned([80, 24], 'jobs', A_PLAN);
     const at = (): number => lineOf(bench, /JOB +STATE/).indexOf('STEP');
     const before = at();
@@ -195,7 +195,7 @@ describe('the view of jobs', () => {
     expect(at()).toBe(before);
   });
 
-  it('is still while it is frozen', () => {
+  it('does not change while frozen', () => {
     const bench = atJobs([80, 24]);
     bench.press('p');
     const body = (): string => lines(bench).slice(1).join('\n');
@@ -208,57 +208,57 @@ describe('the view of jobs', () => {
   });
 });
 
-describe('what is done with jobs', () => {
-  it('is asked first, with the command that does the same and what comes of it', () => {
+describe('a job action', () => {
+  it('prompts with the equivalent command and its effect', () => {
     const bench = atJobs([80, 24]);
     expect(bench.press('z')).toEqual([]);
-    expect(last(bench)).toBe(' kv job pause p-12  y do it  esc leave it');
-    expect(rule(bench)).toContain('nothing is moved until it is resumed; reads and writes go on');
+    expect(last(bench)).toBe(' kv job pause p-12  y confirm  esc back');
+    expect(rule(bench)).toContain('no data moves until you resume; reads and writes continue');
     expect(bench.press('j', 'enter')).toEqual([]);
     expect(bench.press('y')).toMatchObject([
       { type: 'act', act: { of: 'plan', action: 'pause', plan: 12 } },
     ]);
     expect(bench.press('C', 'esc', 'y', 'P', 'n', 'y')).toEqual([]);
     bench.tick(withPlan({ paused: true }));
-    expect(text(bench)).toContain(' paused until somebody resumes it');
+    expect(text(bench)).toContain(' paused by an operator');
     expect(bench.press('P', 'y')).toMatchObject([{ act: { action: 'resume', plan: 12 } }]);
     bench.tick(withPlan({ paused: true, pausedFor: 'n6' }));
-    expect(text(bench)).toContain(' paused: n6 joins and is down; start it, or cancel the plan');
+    expect(text(bench)).toContain(' paused: joining node n6 is down; start it or cancel the plan');
   });
 
-  it('cancels a plan, saying who has to be started anew, unless all data is moved', () => {
+  it('cancels a plan and names the nodes to restart, unless all data has moved', () => {
     const bench = atJobs([80, 24]);
     bench.press('C');
-    expect(last(bench)).toBe(' kv job cancel p-12  y do it  esc leave it');
-    expect(rule(bench)).toContain('n6 to be started anew, with an empty directory');
+    expect(last(bench)).toBe(' kv job cancel p-12  y confirm  esc back');
+    expect(rule(bench)).toContain('restart n6 with an empty directory');
     expect(bench.press('y')).toMatchObject([{ act: { of: 'plan', action: 'cancel', plan: 12 } }]);
     bench.tick(withPlan({ step: 'read-new' }));
     expect(bench.press('C', 'y')).toEqual([]);
-    expect(last(bench)).toBe(' all data is moved: p-12 ends within seconds');
+    expect(last(bench)).toBe(' all data has moved: p-12 finishes in seconds');
     bench.tick(withPlan({ changes: [LEAVES] }));
     bench.press('C');
-    expect(rule(bench)).toMatch(/^-- the ring stays as it was -+$/);
+    expect(rule(bench)).toMatch(/^-- the ring is unchanged -+$/);
   });
 
-  it('stops a repair on the node that drives it; a repair does not wait', () => {
+  it('cancels a repair on its driving node but cannot pause it', () => {
     const bench = atJobs([80, 24]);
     expect(bench.press('j', 'z', 'y')).toEqual([]);
-    expect(last(bench)).toBe(' a repair does not wait: C stops it');
+    expect(last(bench)).toBe(' repairs cannot be paused: C cancels');
     bench.press('C');
-    expect(last(bench)).toBe(' kv repair cancel r-7c1e  y do it  esc leave it');
+    expect(last(bench)).toBe(' kv repair cancel r-7c1e  y confirm  esc back');
     expect(bench.press('y')).toMatchObject([
       { act: { of: 'repair', action: 'cancel', job: 'r-7c1e', node: 'n2' } },
     ]);
   });
 
-  it('is nothing where nothing runs', () => {
+  it('does nothing without jobs', () => {
     const bench = seasoned([80, 24], 'jobs', { nodes: 3, second: 0 });
     expect(bench.press('z', 'y', 'C', 'y', 'enter')).toEqual([]);
   });
 });
 
-describe('a ring that changes', () => {
-  it('is told in one line by the header, the overview and the ring', () => {
+describe('a ring change', () => {
+  it('is summarised in the header, the overview and the ring view', () => {
     const bench = atJobs([80, 24], A_PLAN, 'overview');
     expect(lines(bench)[0]).toMatch(
       /^ orders-prod @n1 {2}DEGRADED {2}plan 64% +r 13\.0k {2}w 4\.5k /,
@@ -268,7 +268,7 @@ describe('a ring that changes', () => {
     bench.press('2');
     expect(lines(bench)).toContain(line);
     bench.tick(withPlan({ waitsFor: 'n6: no room' }));
-    expect(lines(bench)).toContain(`${line.replace('64', '64')}   waits for n6: no room`);
+    expect(lines(bench)).toContain(`${line}   waiting for n6: no room`);
     bench.tick(withPlan({ paused: true, rangesDone: 410 }));
     expect(lines(bench)[0]).toContain('plan paused');
     expect(lines(bench)).toContain(`${line}   paused`);
@@ -280,7 +280,7 @@ describe('a ring that changes', () => {
     expect(lines(bench)[0]).toMatch(/r 1\d\.\dk\/s 3\.\dms/);
   });
 
-  it('shows who joins and who leaves, and what each owns now and after', () => {
+  it('shows joining and leaving nodes with their current and planned shares', () => {
     const bench = atJobs([80, 24], { ...SIX_NODES, plan: { changes: [JOINS, LEAVES] } }, 'ring');
     expect(lineOf(bench, /NODE +STATE/)).toMatch(/PRIMARY +HOLDS +AFTER$/);
     expect(lineOf(bench, /^ \+ F n6 /)).toMatch(/joining, gets 49\.8% +0\.0% +0\.0% +49\.8%$/);
@@ -290,7 +290,7 @@ describe('a ring that changes', () => {
     expect(bench.state.places.ring.sort).toBe('after');
   });
 
-  it('marks also a dead node that is removed, or replaced, as one that leaves', () => {
+  it('marks a removed or replaced dead node as leaving', () => {
     const removed = { ...JOINS, kind: 'remove', node: 'n4', text: 'n4 is removed' } as const;
     const bench = atJobs([80, 24], { ...SIX_NODES, staged: [removed] }, 'ring');
     expect(lineOf(bench, /^ - D n4 +down/)).not.toBe('');
@@ -300,11 +300,11 @@ describe('a ring that changes', () => {
     expect(lineOf(bench, /^ \+ F n6 /)).not.toBe('');
   });
 
-  it('has a column for it as soon as it changes, and fills it when what moves is known', () => {
+  it('adds the AFTER column immediately and fills it when the preview arrives', () => {
     const bench = seasoned([80, 24], 'ring', A_PLAN);
     expect(lineOf(bench, /NODE +STATE/)).toMatch(/AFTER$/);
     expect(lineOf(bench, /n1 +up/)).toMatch(/ 50\.9% +-$/);
-    // Of another plan: it says nothing of this one.
+    // The preview of another plan is ignored.
     bench.do({ type: 'topology', topology: fakeTopology({ id: 3 }) });
     expect(lineOf(bench, /n1 +up/)).toMatch(/ 50\.9% +-$/);
     bench.do({ type: 'topology', topology: fakeTopology({}) });

@@ -13,14 +13,14 @@ const NO_KEY = { ctrl: false, meta: false, shift: false, tab: false } as Key;
 const theme = makeTheme({ color: false, ascii: true });
 const lastLine = ({ state }: Bench): string => plain(frame(state, theme).at(-1) ?? []).trimEnd();
 
-describe('strokes', () => {
-  it('are taken apart when the terminal delivers several at once', () => {
+describe('keystrokes', () => {
+  it('are split when several arrive in one chunk', () => {
     expect(strokesOf('/n1\r', NO_KEY)).toEqual(['/', 'n', '1', 'enter']);
     expect(strokesOf('a b\x7f\x13', NO_KEY)).toEqual(['a', 'space', 'b', 'backspace', 'ctrl-s']);
     expect(strokesOf('数é', NO_KEY)).toEqual(['数', 'é']);
   });
 
-  it('are named where the terminal has a key for them', () => {
+  it('have names for special keys', () => {
     expect(strokesOf('', { ...NO_KEY, upArrow: true })).toEqual(['up']);
     expect(strokesOf('', { ...NO_KEY, escape: true, meta: true })).toEqual(['esc']);
     expect(strokesOf('', { ...NO_KEY, tab: true, shift: true })).toEqual(['shift-tab']);
@@ -29,7 +29,7 @@ describe('strokes', () => {
     expect(strokesOf('[', NO_KEY)).toEqual(['[']);
   });
 
-  it('of a mouse, of alt and of unknown sequences do nothing', () => {
+  it('exclude mouse, alt and unknown sequences', () => {
     expect(strokesOf('[<0;12;5M', NO_KEY)).toEqual([]);
     expect(strokesOf('x', { ...NO_KEY, meta: true })).toEqual([]);
   });
@@ -50,7 +50,7 @@ describe('bindings', () => {
     expect(effects).toEqual([]);
   });
 
-  it('reach what is outside of the state', () => {
+  it('return effects for actions outside the state', () => {
     const bench = seasoned([80, 24], 'overview');
     expect(bench.press('j', 'c')).toEqual([{ type: 'copy', text: 'n2' }]);
     expect(bench.press('V')).toEqual([{ type: 'view-from', name: 'n2' }]);
@@ -67,7 +67,7 @@ describe('bindings', () => {
 });
 
 describe('the prompt', () => {
-  it('takes the keys before the view does', () => {
+  it('receives keys before the view does', () => {
     const bench = seasoned([80, 24], 'overview');
     bench.press(':', 'q');
     expect(lastLine(bench)).toBe(' :q   quit');
@@ -75,7 +75,7 @@ describe('the prompt', () => {
     expect(bench.state.prompt).toBeUndefined();
   });
 
-  it('runs commands, also shortened ones', () => {
+  it('runs full and abbreviated commands', () => {
     const bench = seasoned([80, 24], 'overview');
     const run = (line: string): readonly unknown[] =>
       bench.press(':', ...strokesOf(line, NO_KEY), 'enter');
@@ -94,20 +94,20 @@ describe('the prompt', () => {
     expect(run('q')).toEqual([{ type: 'quit' }]);
   });
 
-  it('says what is wrong with a command', () => {
+  it('explains an invalid command', () => {
     const bench = seasoned([80, 24], 'overview');
     const says = (line: string): string => {
       bench.press(':', ...strokesOf(line, NO_KEY), 'enter');
       return lastLine(bench).trim();
     };
-    expect(says('bogus')).toBe('no command bogus: ? lists them');
+    expect(says('bogus')).toBe('unknown command bogus: ? lists commands');
     expect(says('node n99')).toBe('no node n99');
     expect(says('view')).toBe(':view NAME');
     expect(says('interval soon')).toBe('not a duration: soon');
     expect(says('sort colour')).toMatch(/^sort by: node state rack load/);
   });
 
-  it('completes names, and can be corrected', () => {
+  it('supports completion and editing', () => {
     const bench = seasoned([80, 24], 'overview');
     bench.press(':', 'n', 'tab');
     expect(bench.state.prompt?.text).toBe('node ');

@@ -6,7 +6,7 @@ import { seasoned } from './states.js';
 
 const theme = makeTheme({ color: false, ascii: true });
 
-it('a node in maintenance is told from one that is down by itself, up or not', () => {
+it('a node in maintenance has its own marker, whether it is up or down', () => {
   const bench = seasoned([80, 24], 'overview', {
     nodes: 4,
     second: 0,

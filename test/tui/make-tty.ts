@@ -2,7 +2,7 @@ import { EventEmitter } from 'node:events';
 import type { ReadStream, WriteStream } from 'node:tty';
 import headless from '@xterm/headless';
 
-/** A terminal in memory: what is written to it is interpreted as a real one would, what is typed into it is read. */
+/** An in-memory terminal that interprets output like a real one and accepts typed input. */
 export interface Tty {
   readonly stdin: ReadStream;
   readonly stdout: WriteStream;
@@ -14,13 +14,13 @@ export interface Tty {
   readonly isRaw: () => boolean;
   readonly type: (keys: string) => void;
   readonly resize: (columns: number, rows: number) => void;
-  /** Resolves when the screen is as wanted; fails with the screen in its message when it does not become so. */
+  /** Resolves when the screen matches. On timeout, rejects with the screen in the message. */
   readonly waitFor: (wanted: (screen: string) => boolean, what: string) => Promise<string>;
 }
 
 const PATIENCE_MS = 10_000;
 
-/** A keyboard as Ink uses it. */
+/** The part of stdin that Ink uses. */
 class Keyboard extends EventEmitter {
   readonly isTTY = true;
   isRaw = false;
@@ -110,7 +110,7 @@ export function makeTty(columns: number, rows: number): Tty {
       look();
     });
   return {
-    // As much of the streams as Ink and the dashboard use.
+    // These implement only the stream members that Ink and the dashboard use.
     stdin: keyboard as unknown as ReadStream,
     stdout: output as unknown as WriteStream,
     written: () => output.text,

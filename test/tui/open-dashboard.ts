@@ -4,7 +4,7 @@ import { fakeTick, SIX_NODES } from './fake-cluster.js';
 import { makeTty, type Tty } from './make-tty.js';
 import { ScriptedSource } from './scripted-source.js';
 
-/** How the terminal is taken, and how it is given back. */
+/** Escape sequences that take over and restore the terminal. */
 export const ENTER = '\x1b[?1049h';
 export const LEAVE = '\x1b[?7h\x1b[?25h\x1b[?1049l';
 
@@ -12,18 +12,18 @@ export const LEAVE = '\x1b[?7h\x1b[?25h\x1b[?1049l';
 export const greeting = (viewedFrom: string): ReturnType<typeof fakeTick> =>
   fakeTick({ ...SIX_NODES, viewedFrom });
 
-/** Longer than it takes to read a question. */
+/** Longer than the delay before a prompt accepts confirmation. */
 const READING_MS = 500;
 const now = performance.now.bind(performance);
 
-/** A dashboard on a terminal in memory. */
+/** A dashboard on an in-memory terminal. */
 export interface Running {
   readonly tty: Tty;
   readonly source: ScriptedSource;
   readonly done: Promise<void>;
-  /** Waits until that is on the screen. */
+  /** Waits until the text is on the screen. */
   readonly see: (text: string | RegExp) => Promise<string>;
-  /** Answers a question as somebody does who has read it; its clock goes on by so much, and nobody waits. */
+  /** Answers a prompt after advancing the dashboard's clock by the reading time. Does not sleep. */
   readonly answer: (key: string) => void;
 }
 

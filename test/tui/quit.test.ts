@@ -15,7 +15,7 @@ function owner(isUsed: boolean): Bench {
   bench.state = { ...bench.state, stopsCluster: true };
   if (isUsed) return bench;
   const tick = fakeTick(SIX_NODES);
-  // The first node counts the dashboard itself.
+  // The first node counts the dashboard as a client.
   const nodes = tick.status.nodes.map((node) => {
     if (node.report === undefined) return node;
     const { reads, writes } = node.report;
@@ -31,13 +31,13 @@ function owner(isUsed: boolean): Bench {
 const QUIT = [{ type: 'quit' }];
 
 describe('q', () => {
-  it('quits at once where the cluster goes on', () => {
+  it('quits immediately if the cluster keeps running', () => {
     const bench = seasoned([80, 24], 'overview');
     expect(footer(bench)).toMatch(/q quit$/);
     expect(bench.press('q')).toEqual(QUIT);
   });
 
-  it('says that it stops the cluster, and stops one without clients at once', () => {
+  it('is labelled "stop cluster" and stops an idle cluster immediately', () => {
     const bench = owner(false);
     expect(footer(bench)).toMatch(/q stop cluster$/);
     expect(bench.press('q')).toEqual(QUIT);
@@ -56,7 +56,7 @@ describe('q', () => {
     },
   );
 
-  it('leaves ctrl-c as the way out that does not ask', () => {
+  it('can be bypassed with ctrl-c, which never prompts', () => {
     const bench = owner(true);
     expect(bench.press('ctrl-c')).toEqual(QUIT);
     bench.press('q');

@@ -7,7 +7,7 @@ function open(): TerminalSession {
   return session;
 }
 
-/** After the dashboard: the old screen, a cursor, wrapping lines, and a terminal that echoes and edits. */
+/** Checks that the original screen, cursor, line wrapping, echo and line editing are restored. */
 function expectAsItWas(session: TerminalSession, screen: string): void {
   expect(session.isAlternate).toBe(false);
   expect(screen).toMatch(/^before\n/);
@@ -22,7 +22,7 @@ function expectAsItWas(session: TerminalSession, screen: string): void {
 }
 
 describe('a real terminal', { timeout: 120_000 }, () => {
-  it('sees a node lost and replaced, is resized, and is as it was after q', async () => {
+  it('shows a failover, handles resizes and is restored after q', async () => {
     const session = open();
     await session.see('4 up, 1 down, 1 joining');
     expect(session.isAlternate).toBe(true);
@@ -42,7 +42,7 @@ describe('a real terminal', { timeout: 120_000 }, () => {
     expectAsItWas(session, screen);
   });
 
-  it('is as it was after SIGTERM, and the process ends by it', async () => {
+  it('is restored when SIGTERM terminates the process', async () => {
     const session = open();
     await session.see('4 up, 1 down, 1 joining');
     session.type('T');
@@ -51,7 +51,7 @@ describe('a real terminal', { timeout: 120_000 }, () => {
     expectAsItWas(session, screen);
   });
 
-  it('is as it was after a crash, and shows the error where it can be read', async () => {
+  it('is restored after a crash and shows the error on the main screen', async () => {
     const session = open();
     await session.see('4 up, 1 down, 1 joining');
     session.type('X');

@@ -11,21 +11,21 @@ const theme = makeTheme({ color: false, ascii: true });
 const text = ({ state }: Bench): string => frame(state, theme).map(plain).join('\n');
 const visible = ({ state }: Bench): number => currentView(state).visible(state);
 
-describe('the column that orders the rows', () => {
-  it.each([60, 80, 120])('is there with its whole title, in %i columns', (columns) => {
+describe('the sort column', () => {
+  it.each([60, 80, 120])('shows its full title at %i columns', (columns) => {
     for (const { view } of TABS) {
       const bench = seasoned([columns, 24], view);
       for (const { id } of currentView(bench.state).sorts(bench.state)) {
         bench.do({ type: 'sort', column: id });
-        // A title that is cut ends in `~`, without the arrow.
+        // A truncated title ends in `~` instead of the arrow.
         expect(text(bench), `${view} by ${id}`).toMatch(/[A-Za-z\d][v^]( |$)/m);
       }
     }
   });
 });
 
-describe('moving', () => {
-  it('scrolls through 300 nodes and draws only those in sight', () => {
+describe('the node table', () => {
+  it('scrolls through 300 nodes and draws only the visible rows', () => {
     const bench = seasoned([80, 24], 'overview', MANY_NODES);
     expect(text(bench)).toContain('1-10/300');
     bench.press('G');
@@ -48,7 +48,7 @@ describe('moving', () => {
     expect(spans(300)).toBeLessThan(1.1 * spans(30));
   });
 
-  it('stays with the node when the order changes', () => {
+  it('keeps the selected node when the sort order changes', () => {
     const bench = seasoned([80, 24], 'overview', MANY_NODES);
     bench.press('j', 'j', 's', 's', 's', 's');
     expect(selectedId(bench.state)).toBe('n3');
@@ -56,7 +56,7 @@ describe('moving', () => {
     expect(text(bench)).toMatch(/^> {2}n3 /m);
   });
 
-  it('takes the place of a node that is gone', () => {
+  it('selects the nearest row when the selected node disappears', () => {
     const bench = seasoned([80, 24], 'overview');
     bench.press('G', 'k');
     expect(selectedId(bench.state)).toBe('n5');
@@ -65,8 +65,8 @@ describe('moving', () => {
   });
 });
 
-describe('filtering and ordering', () => {
-  it('works while it is typed, and n and N go round through what is left', () => {
+describe('a table', () => {
+  it('filters as you type and cycles through matches with n and N', () => {
     const bench = seasoned([80, 24], 'overview', MANY_NODES);
     bench.press('/', 'n', '2', '9');
     expect(currentView(bench.state).ids(bench.state)).toHaveLength(11);
@@ -77,7 +77,7 @@ describe('filtering and ordering', () => {
     expect(selectedId(bench.state)).toBe('n29');
   });
 
-  it('shows the others after !, and everything again after esc', () => {
+  it('inverts the filter with ! and clears it with esc', () => {
     const bench = seasoned([80, 24], 'overview');
     bench.press('/', '!', 'u', 'p', 'enter');
     expect(currentView(bench.state).ids(bench.state)).toEqual(['n4', 'n6']);
@@ -87,7 +87,7 @@ describe('filtering and ordering', () => {
     expect(currentView(bench.state).ids(bench.state)).toHaveLength(6);
   });
 
-  it('orders by each column in turn, reverses, and returns to the order of the cluster', () => {
+  it('sorts by each column in turn, reverses and returns to the default order', () => {
     const bench = seasoned([80, 24], 'ring');
     const ids = (): readonly string[] => currentView(bench.state).ids(bench.state);
     const before = ids();
@@ -104,7 +104,7 @@ describe('filtering and ordering', () => {
 });
 
 describe('views', () => {
-  it('are reached by digit, by tab, and back', () => {
+  it('are switched with digits, tab and -', () => {
     const bench = seasoned([80, 24], 'overview');
     const after = (...strokes: string[]): string => {
       bench.press(...strokes);
@@ -126,29 +126,29 @@ describe('views', () => {
     expect(after('?')).toBe('events');
   });
 
-  it('esc leads from a node back to where it was opened, also through help', () => {
+  it('return from node details to the originating view on esc, even after help', () => {
     const bench = seasoned([80, 24], 'gossip');
     bench.press('j', 'enter');
-    expect(text(bench)).toContain('how the others see n2');
+    expect(text(bench)).toContain('how peers see n2');
     bench.press(']', '?', 'esc');
     expect(bench.state.view).toBe('node');
-    expect(text(bench)).toContain('how the others see n3');
+    expect(text(bench)).toContain('how peers see n3');
     bench.press('esc');
     expect(bench.state.view).toBe('gossip');
     expect(selectedId(bench.state)).toBe('n2');
   });
 
-  it('help names the keys of the view it was opened from first', () => {
+  it('have their own keys listed first in help', () => {
     const bench = seasoned([80, 24], 'ring');
     bench.press('?');
-    expect(text(bench)).toMatch(/ring +g +type a key/);
+    expect(text(bench)).toMatch(/ring +g +look up a key/);
     bench.press('/', 'O', 'S', 'C');
     expect(currentView(bench.state).ids(bench.state)).toEqual(['everywhere c']);
   });
 });
 
 describe('events', () => {
-  it('are kept once each, newest first, also when they arrive twice or late', () => {
+  it('are listed once each, newest first, even if they arrive twice or late', () => {
     const bench = seasoned([80, 24], 'events');
     const late = fakeEvent(1, 300, { node: 'n2', message: 'late' });
     bench.do({ type: 'events', events: [...(SIX_NODES.events ?? []), late] });
@@ -158,35 +158,35 @@ describe('events', () => {
     expect(text(bench).indexOf('late')).toBeLessThan(text(bench).indexOf('n6 joins'));
   });
 
-  it('counts those that never arrived, and not the start of a new count', () => {
+  it('count as missed after a sequence gap, but not after a sequence reset', () => {
     const at = (sequence: number, secondsAgo: number): ReturnType<typeof fakeEvent> =>
       fakeEvent(sequence, secondsAgo, { message: 'x' });
     expect(missedEvents([at(1, 9), at(2, 8), at(6, 7)])).toBe(3);
     expect(missedEvents([at(7, 9), at(1, 8), at(2, 7)])).toBe(0);
   });
 
-  it('stay where the reader is, until he follows again', () => {
+  it('do not move the selection until following resumes', () => {
     const bench = seasoned([80, 24], 'events');
     bench.press('j');
     const chosen = selectedId(bench.state);
     const fresh = fakeEvent(9, -40, { message: 'fresh' });
     bench.tick(fakeTick({ ...SIX_NODES, second: 41, events: [fresh] }));
     expect(selectedId(bench.state)).toBe(chosen);
-    expect(text(bench)).toContain('f follows again');
+    expect(text(bench)).toContain('f to follow');
     bench.press('f');
     expect(text(bench)).toMatch(/^> .*fresh/m);
   });
 
-  it('are limited by severity and shown whole', () => {
+  it('can be filtered by severity and shown in full', () => {
     const bench = seasoned([80, 24], 'events');
     bench.press('v', 'v');
     expect(currentView(bench.state).ids(bench.state)).toHaveLength(1);
     bench.press('w', 't');
-    expect(text(bench)).toContain('whole text');
+    expect(text(bench)).toContain('full text');
     expect(text(bench)).toContain('3m41s');
   });
 
-  it('keeps no more than the bound', () => {
+  it('are limited to the latest 5000', () => {
     const bench = seasoned([80, 24], 'events');
     const events = Array.from({ length: 6000 }, (_, i) =>
       fakeEvent(i + 10, -i, { message: String(i) }),
@@ -198,7 +198,7 @@ describe('events', () => {
 });
 
 describe('history', () => {
-  it('remembers sixty ticks, and leaves a gap where a node was silent', () => {
+  it('keeps 60 ticks and leaves a gap where a node was silent', () => {
     const bench = new Bench(80, 24);
     for (let second = 0; second < 70; second++) {
       const states = second === 68 ? { n2: ['down', 1] as const } : {};

@@ -14,16 +14,16 @@ interface Stream {
   wake: () => void;
 }
 
-/** A source that says what the test tells it to, when it tells it. */
+/** A source whose replies and timing the test controls. */
 export class ScriptedSource implements TickSource {
-  /** Every node that was asked for ticks, in order. */
+  /** The node of each `watch` call, in order. */
   readonly asked: (string | undefined)[] = [];
   readonly intervals: number[] = [];
-  /** Nodes that refuse at once. */
+  /** Nodes that refuse connections. */
   readonly refusing = new Set<string>();
   past: readonly EventView[] = [];
   ownersError: Error | undefined;
-  /** What the first stream sends as soon as it is open. */
+  /** The tick that a stream sends as soon as it opens. */
   readonly #greeting: (node: string) => WatchTick | undefined;
   #stream: Stream | undefined;
 
@@ -73,9 +73,9 @@ export class ScriptedSource implements TickSource {
     return fakeOwners(key);
   }
 
-  /** What it was asked to do with hints. */
+  /** The hint commands received. */
   readonly acted: string[] = [];
-  /** What a node answers when it is asked that. */
+  /** Produces a node's reply to a hint command. */
   answerHints = async (node: SourceNode): Promise<HintsDone> => ({ node: node.name, hints: 10 });
 
   async hints(action: HintsAction, target: string, node: SourceNode): Promise<HintsDone> {
@@ -83,7 +83,9 @@ export class ScriptedSource implements TickSource {
     return await this.answerHints(node);
   }
 
-  /** What it was asked about plans and repairs: `n1 topology`, `n2 repairs`, `n1 pause 12`. */
+  /**
+   * The plan and repair requests received, such as `n1 topology`, `n2 repairs` or `n1 pause 12`.
+   */
   readonly jobsAsked: string[] = [];
   topologyAnswer = async (): Promise<TopologyView> => fakeTopology({});
   repairsAnswer = async (node: SourceNode): Promise<readonly RepairJobView[]> =>

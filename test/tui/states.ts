@@ -7,7 +7,7 @@ import { initialState, type State, type ViewName } from '../../src/tui/state.js'
 import { fakeTick, SIX_NODES, START_MS, type FakeCluster } from './fake-cluster.js';
 import { fakeRepair, fakeTopology, LEAVES, JOINS } from './fake-plan.js';
 
-/** A dashboard without a terminal: a state that actions and keys are applied to at moments that the test chooses. */
+/** Dashboard state without a terminal. The test applies actions and keys and controls the clock. */
 export class Bench {
   state: State;
   #seconds = 0;
@@ -36,7 +36,10 @@ export class Bench {
     return this.do({ type: 'link', link: { kind: 'live', node: tick.status.viewedFrom } });
   }
 
-  /** Applies the actions of the strokes, and gives the effects back; questions are read before they are answered. */
+  /**
+   * Applies the keystrokes and returns their effects. Allows reading time before answering a
+   * prompt.
+   */
   press(...strokes: readonly Stroke[]): readonly unknown[] {
     const effects: unknown[] = [];
     for (const stroke of strokes) {
@@ -50,14 +53,14 @@ export class Bench {
   }
 }
 
-/** A dashboard that has seen half a minute of a cluster, and is 0.4 s past its last tick. */
+/** A dashboard with 30 s of history, 0.4 s after its last tick. */
 export function seasoned(
   [columns, rows]: readonly [number, number],
   view: ViewName,
   cluster: FakeCluster = SIX_NODES,
 ): Bench {
   const bench = new Bench(columns, rows, view);
-  // A long history of a large cluster takes long to make.
+  // A long history is slow to build for a large cluster.
   const seconds = cluster.nodes > 100 ? 5 : 30;
   for (let second = 0; second < seconds; second++) {
     const events = second === 0 ? (cluster.events ?? []) : [];
@@ -75,7 +78,7 @@ export const MANY_NODES: FakeCluster = {
   events: SIX_NODES.events ?? [],
 };
 
-/** Three nodes that missed writes: one is sent them, one is not to be sent them, and for one the time is over. */
+/** Three hint targets: one replaying, one paused and one whose hint window has closed. */
 export const MISSED_WRITES: FakeCluster = {
   nodes: 6,
   second: 0,
@@ -88,13 +91,15 @@ export const MISSED_WRITES: FakeCluster = {
   marks: { n1: 12, n3: 1 },
 };
 
-/** A node joins by a plan that runs. */
+/** A running plan in which one node joins. */
 export const A_PLAN: FakeCluster = { ...SIX_NODES, plan: {} };
 
-/** Two changes that wait to be begun. */
+/** Two staged changes. */
 export const STAGED: FakeCluster = { ...SIX_NODES, staged: [JOINS, LEAVES] };
 
-/** A dashboard that looks at jobs: what moves was asked for, and one node drives a repair while another one has ended one. */
+/**
+ * A dashboard with job data loaded: the plan preview, one running repair and one finished repair.
+ */
 export function atJobs(
   size: readonly [number, number],
   cluster: FakeCluster = A_PLAN,

@@ -5,7 +5,7 @@ import { wantsAscii, wantsColor } from '../../src/tui/theme.js';
 const tty = { isTTY: true };
 
 describe('terminalProblem', () => {
-  it('names what stands in the way of a dashboard, or nothing', () => {
+  it('returns the reason why the dashboard cannot run, if any', () => {
     expect(terminalProblem({ stdin: tty, stdout: tty }, { TERM: 'xterm' })).toBeUndefined();
     expect(terminalProblem({ stdin: {}, stdout: tty }, {})).toBe(
       'standard input is not a terminal',
@@ -17,8 +17,8 @@ describe('terminalProblem', () => {
   });
 });
 
-describe('the look', () => {
-  it('is ASCII where line drawing is not certain', () => {
+describe('the theme', () => {
+  it('uses ASCII unless line drawing is known to work', () => {
     expect(wantsAscii({ LANG: 'C.UTF-8', TERM: 'xterm' })).toBe(false);
     expect(wantsAscii({ LANG: 'de_DE.utf8' })).toBe(false);
     expect(wantsAscii({ LANG: 'en_US.UTF-8', LC_ALL: 'C' })).toBe(true);
@@ -26,7 +26,7 @@ describe('the look', () => {
     expect(wantsAscii({})).toBe(true);
   });
 
-  it('has no colour where that is asked for', () => {
+  it('respects NO_COLOR and FORCE_COLOR', () => {
     expect(wantsColor({})).toBe(true);
     expect(wantsColor({ NO_COLOR: '1' })).toBe(false);
     expect(wantsColor({ NO_COLOR: '' })).toBe(true);

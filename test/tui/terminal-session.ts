@@ -5,7 +5,7 @@ import headless from '@xterm/headless';
 const root = fileURLToPath(new URL('../..', import.meta.url));
 const PATIENCE_MS = 60_000;
 
-/** A shell in a real terminal, that has said something and then runs a command. */
+/** A shell in a real terminal that prints one line and then runs a command. */
 export class TerminalSession {
   readonly #pty: IPty;
   readonly #terminal = new headless.Terminal({ cols: 80, rows: 24, allowProposedApi: true });
@@ -13,7 +13,7 @@ export class TerminalSession {
   #drawn: () => void = () => undefined;
 
   constructor(command: string) {
-    // It waits at the end: what a shell prints last may be lost when it ends.
+    // The shell waits at the end, because its last output can be lost when it exits.
     const script = `echo before; ${command}; echo "exit=$?"; stty -a; echo END; read -r _`;
     this.#pty = spawn('bash', ['--norc', '-c', script], {
       name: 'xterm-256color',

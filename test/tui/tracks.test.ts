@@ -25,7 +25,7 @@ function planFor(seconds: number, plan: FakePlan = {}): Tracks {
   return tracks;
 }
 
-/** As `status`, but n5 gets as much as n6, and one of the nodes may not answer. */
+/** Like `status`, but n5 receives as much as n6, and the node `silent` does not respond. */
 function twoGaining(second: number, silent?: string): StatusView {
   const { nodes, ...rest } = status(second);
   const planReport = nodes.find(({ name }) => name === 'n6')?.report?.planReport;
@@ -37,14 +37,14 @@ function twoGaining(second: number, silent?: string): StatusView {
   return { ...rest, nodes: seen };
 }
 
-describe('the track of a plan', () => {
-  it('gives the rate of the last seconds, of the plan and of each node', () => {
+describe('plan progress tracking', () => {
+  it('gives the recent rate of the plan and of each node', () => {
     const tracks = planFor(30);
     expect(rateOf(tracks.get('p-12'))).toBe(12 * MIB);
     expect(rateOf(tracks.get('p-12/n6'))).toBe(12 * MIB);
     expect(rateOf(tracks.get('p-12/n1'))).toBe(0);
     expect(tracks.has('p-12/n4')).toBe(false);
-    // Of the last ten seconds: what was before does not count.
+    // Only the last ten seconds count.
     let slow = tracks;
     for (let second = 31; second <= 41; second++) slow = trackPlan(slow, status(30), 1000 * second);
     expect(rateOf(slow.get('p-12'))).toBe(0);
@@ -54,7 +54,7 @@ describe('the track of a plan', () => {
     ]);
   });
 
-  it('knows no rate until it was looked at twice, and no end before there is a base for it', () => {
+  it('needs two samples for a rate and five seconds for a time estimate', () => {
     expect(rateOf(planFor(0).get('p-12'))).toBeUndefined();
     expect(rateOf(undefined)).toBeUndefined();
     expect(leftMsOf(planFor(4).get('p-12'))).toBeUndefined();
@@ -63,7 +63,7 @@ describe('the track of a plan', () => {
     expect(leftMsOf(planFor(10, { paused: true }).get('p-12'))).toBeUndefined();
   });
 
-  it('begins anew with each step, and when a node has started again', () => {
+  it('resets on each step and after a node restart', () => {
     const tracks = planFor(10);
     const stepped = trackPlan(tracks, status(11, { step: 'read-new' }), 11_000);
     expect(stepped.get('p-12')?.points).toHaveLength(1);
@@ -72,7 +72,7 @@ describe('the track of a plan', () => {
     expect(rateOf(again.get('p-12'))).toBeUndefined();
   });
 
-  it('counts a node that does not answer with what it said last, and does not take all of that for new afterwards', () => {
+  it("uses a silent node's last report and shows no spike when the node returns", () => {
     let tracks = NO_TRACKS;
     const look = (second: number, silent?: string): void => {
       tracks = trackPlan(tracks, twoGaining(second, silent), 1000 * second);
@@ -86,19 +86,19 @@ describe('the track of a plan', () => {
     expect(rateOf(tracks.get('p-12'))).toBe(24 * MIB);
     expect(rateOf(tracks.get('p-12/n6'))).toBe(12 * MIB);
     expect(leftMsOf(tracks.get('p-12'))).toBeCloseTo(leftMs - 2000, 6);
-    // One that stays away holds nothing up: what the others do is still told.
+    // A node that stays silent does not hide the progress of the others.
     for (let second = 23; second <= 40; second++) look(second, 'n6');
     expect(rateOf(tracks.get('p-12'))).toBe(12 * MIB);
   });
 
-  it('begins anew when a node is heard for the first time, which may have moved much before', () => {
+  it("resets on a node's first report, which may include earlier progress", () => {
     const before = trackPlan(NO_TRACKS, twoGaining(0, 'n6'), 0);
     const tracks = trackPlan(before, twoGaining(1), 1000);
     expect(rateOf(tracks.get('p-12'))).toBeUndefined();
     expect(rateOf(trackPlan(tracks, twoGaining(2), 2000).get('p-12'))).toBe(24 * MIB);
   });
 
-  it('is forgotten when the plan has ended, and is bounded', () => {
+  it('keeps a bounded history and drops it when the plan ends', () => {
     const tracks = planFor(200);
     expect(tracks.get('p-12')?.points).toHaveLength(60);
     const { plan: _plan, ...six } = { ...SIX_NODES, plan: undefined };
@@ -109,8 +109,8 @@ describe('the track of a plan', () => {
   });
 });
 
-describe('the track of a repair', () => {
-  it('gives its rate while it runs, stays beside that of a plan, and goes with it', () => {
+describe('repair progress tracking', () => {
+  it('gives the rate independently of the plan and drops it with the job', () => {
     let tracks = planFor(3);
     tracks = trackRepairs(tracks, [fakeRepair({ sentBytes: 10 })], 3000);
     tracks = trackRepairs(tracks, [fakeRepair({ sentBytes: 2010 })], 5000);

@@ -54,7 +54,7 @@ describe('fit', () => {
     );
   });
 
-  it('drops the column with the greatest number first, and squeezes none before', () => {
+  it('drops the column with the highest drop rank before shrinking any below its minimum', () => {
     const columns = [
       { min: 10, max: 10, drop: 0 },
       { min: 10, max: 10, drop: 2 },
@@ -76,7 +76,7 @@ describe('fit', () => {
 });
 
 describe('lines', () => {
-  it('a clipped line never exceeds its width, a padded one has exactly it', () => {
+  it('fit the width when clipped and match it when padded', () => {
     fc.assert(
       fc.property(fc.array(texts), fc.nat(60), (parts, width) => {
         const line = parts.map((part) => span(clean(part)));
@@ -89,11 +89,11 @@ describe('lines', () => {
     );
   });
 
-  it('text from elsewhere cannot move the cursor, hide, or reverse itself', () => {
+  it('replace control, invisible and bidirectional characters in untrusted text', () => {
     expect(clean('a\x1b[2Jb\r\n\u202ec\u200b\x9b')).toBe('a?[2Jb???c??');
   });
 
-  it('wrapped text keeps every word, and no line exceeds its width', () => {
+  it('wrap within the width without losing text', () => {
     fc.assert(
       fc.property(fc.string({ maxLength: 200 }), fc.integer({ min: 1, max: 40 }), (text, width) => {
         const lines = wrap(clean(text), width);
@@ -134,7 +134,7 @@ describe('bars', () => {
     expect(text(38)).toBe('━━━━┿━━━');
   });
 
-  it('stacked ones fill their width, and show a part however small', () => {
+  it('fill their width when stacked and show even the smallest part', () => {
     fc.assert(
       fc.property(
         fc.tuple(fc.nat(1000), fc.nat(1000), fc.nat(1000)),
@@ -153,7 +153,7 @@ describe('bars', () => {
 });
 
 describe('histogram', () => {
-  it('counts every known sample once, in classes that double', () => {
+  it('counts every defined sample once, in buckets that double in size', () => {
     const buckets = histogram([0.1, 0.5, 0.9, 3, 1e9, undefined], 0.5, 4);
     expect(buckets).toEqual([
       { below: 0.5, count: 1 },
@@ -171,7 +171,7 @@ describe('scrolling', () => {
     total: fc.nat(1000),
   });
 
-  it('keeps the selected row in sight and the window in the list', () => {
+  it('keeps the selected row visible and the window within the list', () => {
     fc.assert(
       fc.property(list, fc.nat(999), (old, wanted) => {
         const selected = old.total === 0 ? undefined : wanted % old.total;
@@ -185,7 +185,7 @@ describe('scrolling', () => {
     );
   });
 
-  it('has a thumb that is at the ends only when nothing is hidden there', () => {
+  it('puts the thumb at an end only when no rows are hidden there', () => {
     const bars = (top: number): string =>
       scrollbar({ top, visible: 5, total: 100 }, { thumb: '#', track: '|' }).join('');
     expect(bars(0)).toBe('#||||');
@@ -199,7 +199,7 @@ describe('scrolling', () => {
 });
 
 describe('rules and tables', () => {
-  it('a rule has exactly its width, whatever its labels', () => {
+  it('draw a rule at exactly its width for any labels', () => {
     fc.assert(
       fc.property(texts, texts, fc.integer({ min: 4, max: 90 }), (title, note, width) => {
         const labels = { title: [span(clean(title))], note: [span(clean(note))] };
@@ -208,7 +208,7 @@ describe('rules and tables', () => {
     );
   });
 
-  it('every line of a table has exactly the width of the table', () => {
+  it('draw every table line at exactly the table width', () => {
     const names = fc.array(texts, { maxLength: 30 });
     fc.assert(
       fc.property(
@@ -245,7 +245,7 @@ describe('rules and tables', () => {
     );
   });
 
-  it('orders names as people count, and puts what is not known last in both directions', () => {
+  it('sort names naturally, with unknown values last in both directions', () => {
     const column = { sort: (row: string) => (row === '-' ? undefined : row) } as Column<string>;
     expect(sortRows(['n10', '-', 'n9', 'n1'], column, false)).toEqual(['n1', 'n9', 'n10', '-']);
     expect(sortRows(['n10', '-', 'n9', 'n1'], column, true)).toEqual(['n10', 'n9', 'n1', '-']);
@@ -253,7 +253,7 @@ describe('rules and tables', () => {
 });
 
 describe('token bar', () => {
-  it('names for each cell the node that is the first replica of most of it', () => {
+  it('assigns each cell to the node that is primary for most of it', () => {
     const { ring } = fakeTick(SIX_NODES);
     const quarter = 2 ** 30;
     const ranges = [

@@ -5,7 +5,7 @@ import { NODE_SETTINGS, variableOf } from '../../src/node/io/config/node-setting
 
 const page = readFileSync(new URL('../../docs/configuration.md', import.meta.url), 'utf8');
 
-/** The cells of every row whose first cell is code that begins so. */
+/** The cells of every table row whose first cell is code that matches `begin`. */
 function rowsOf(begin: RegExp): readonly (readonly string[])[] {
   return page
     .split('\n')
@@ -19,7 +19,7 @@ function rowsOf(begin: RegExp): readonly (readonly string[])[] {
     .filter(([first = '']) => begin.test(first));
 }
 
-/** A flag as the manifest of commands describes it. */
+/** A flag in the command manifest. */
 interface Flag {
   readonly name: string;
   readonly env?: string;
@@ -37,7 +37,7 @@ function flagsWithVariable(): readonly Flag[] {
 }
 
 describe('docs/configuration.md', () => {
-  it('has a row for every setting of a node, with what `--help` says', () => {
+  it('has a row for every node setting that matches `--help`', () => {
     const settings = NODE_SETTINGS.map((setting) => [
       setting.name,
       `--${setting.name}`,
@@ -49,7 +49,7 @@ describe('docs/configuration.md', () => {
     expect(rowsOf(/^[a-z]/)).toEqual(settings);
   });
 
-  it('has a row for every variable of the commands, with its flag, value and default', () => {
+  it('has a row for every CLI variable, with its flag, value and default', () => {
     const rows = new Map(rowsOf(/^KV_/).map((row) => [row[0], row]));
     expect([...rows.keys()]).toEqual(CLI_VARIABLES);
     for (const { name, env, helpValue, summary } of flagsWithVariable()) {

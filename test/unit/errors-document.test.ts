@@ -6,15 +6,15 @@ import { ALERTS, type AlertCode, type AlertRow } from '../../src/core/alert-code
 import { ERRORS, type ErrorCode, type ErrorRow } from '../../src/core/errors.js';
 
 const page = readFileSync(new URL('../../docs/errors.md', import.meta.url), 'utf8');
-const rows = Object.entries(ERRORS) as [ErrorCode, ErrorRow][]; // keys of the table
+const rows = Object.entries(ERRORS) as [ErrorCode, ErrorRow][]; // Object.entries loses the key type
 
-/** The commands that help with a code, as the page lists them. */
+/** The suggested commands for a code, formatted as on the page. */
 function commandsOf(code: ErrorCode | AlertCode): string {
   const commands = nextCommands(code).map((command) => `\`${command}\``);
   return commands.length === 0 ? '' : ` Try ${commands.join(', ')}.`;
 }
 
-/** What the page says of one code, as one line per paragraph. */
+/** The section for one code, one line per paragraph. */
 function sectionOf(code: string): readonly string[] {
   const section = page.split(/^### /m).find((text) => text.startsWith(`${code}\n`)) ?? '';
   return section
@@ -24,13 +24,13 @@ function sectionOf(code: string): readonly string[] {
 }
 
 describe('docs/errors.md', () => {
-  it('has a section for every code of the table, in its order, and for nothing else', () => {
+  it('has exactly one section per error code, in table order', () => {
     const titles = [...page.matchAll(/^### (.*)$/gm)].map((match) => match[1]);
 
     expect(titles).toEqual(rows.map(([code]) => code));
   });
 
-  it.each(rows)('says of %s what the table says', (code, row) => {
+  it.each(rows)('matches the table for %s', (code, row) => {
     const retry = row.retryable ? 'retryable' : 'not retryable';
 
     expect(sectionOf(code)).toEqual([
@@ -41,14 +41,14 @@ describe('docs/errors.md', () => {
     ]);
   });
 
-  it('explains every exit code there is', () => {
+  it('explains every exit code', () => {
     const explained = [...page.matchAll(/^\| (\d+) +\|/gm)].map((match) => Number(match[1]));
     const used = new Set([...rows.map(([, row]) => row.exit), ...Object.values(EXIT)]);
 
     expect(explained).toEqual([...used].sort((a, b) => a - b));
   });
 
-  it('says which commands end with a code that is no failure of theirs', () => {
+  it('names the commands whose exit code reports a result, not an error', () => {
     const row = (exit: number): string =>
       page.split('\n').find((line) => line.startsWith(`| ${exit} `)) ?? '';
 
@@ -57,10 +57,10 @@ describe('docs/errors.md', () => {
     expect(row(EXIT.unsound)).toContain('`storage verify`: something differs');
   });
 
-  it('has a row for every code of an alert or a warning, with what the table says', () => {
+  it('has a row that matches the table for every alert and warning', () => {
     const cells = [...page.matchAll(/^\| `(KV_\w+)` +\|([^|]*)\|([^|]*)\|$/gm)];
     const told = cells.map(([, code, means = '', next = '']) => [code, means.trim(), next.trim()]);
-    const alerts = Object.entries(ALERTS) as [AlertCode, AlertRow][]; // keys of the table
+    const alerts = Object.entries(ALERTS) as [AlertCode, AlertRow][]; // Object.entries loses the key type
 
     expect(told).toEqual(
       alerts.map(([code, { means, next }]) => [code, means, next + commandsOf(code)]),

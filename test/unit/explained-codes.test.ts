@@ -8,7 +8,7 @@ import { ALERTS } from '../../src/core/alert-codes.js';
 
 const src = fileURLToPath(new URL('../../src', import.meta.url));
 
-/** The sources without the table itself. */
+/** All source files except the alert table. */
 const sources = readdirSync(src, { recursive: true, encoding: 'utf8' })
   .filter((file) => /\.tsx?$/.test(file) && !file.endsWith('alert-codes.ts'))
   .map((file) => readFileSync(join(src, file), 'utf8'));
@@ -22,7 +22,7 @@ function namesIn(pattern: RegExp): ReadonlySet<string> {
 const named = namesIn(/'(KV_[A-Z_]*[A-Z])'/g);
 
 describe('kv explain', () => {
-  it('knows every code that the sources name', () => {
+  it('covers every code used in the sources', () => {
     const codes = new Set<string>(allCodes().map(({ code }) => code));
 
     expect([...named].filter((name) => !codes.has(name) && !CLI_VARIABLES.includes(name))).toEqual(
@@ -30,7 +30,7 @@ describe('kv explain', () => {
     );
   });
 
-  it('knows no alert that nothing tells of', () => {
+  it('has no unused alerts', () => {
     expect(Object.keys(ALERTS).filter((code) => !named.has(code))).toEqual([]);
   });
 
@@ -42,15 +42,15 @@ describe('kv explain', () => {
     expect(codes).toContain('KV_USAGE');
   });
 
-  it.each(['KV_RECOVERING', 'recovering', 'Recovering'])('takes %s for an alert', (text) => {
+  it.each(['KV_RECOVERING', 'recovering', 'Recovering'])('recognises %s as an alert', (text) => {
     expect(explained(text)).toMatchObject({ kind: 'alert', code: 'KV_RECOVERING' });
   });
 
-  it('takes an error for one', () => {
+  it('recognises an error code', () => {
     expect(explained('disk-full')).toMatchObject({ kind: 'error', code: 'KV_DISK_FULL', exit: 75 });
   });
 
-  it('names the nearest code of both tables', () => {
+  it('suggests the closest error or alert code', () => {
     expect(() => explained('KV_REPAIR_LAET')).toThrow(/did you mean KV_REPAIR_LATE\?/);
     expect(() => explained('KV_UNAVALABLE')).toThrow(/did you mean KV_UNAVAILABLE\?/);
   });

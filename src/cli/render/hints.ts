@@ -42,7 +42,7 @@ const COLUMNS: readonly Column<TargetHints>[] = [
   },
   { title: 'REPLAY', cell: ({ state }) => state },
   { title: 'RATE', align: 'right', cell: rateOf, drop: 1 },
-  { title: 'ON', cell: ({ holders }) => holders.map(({ node }) => node).join(' ') },
+  { title: 'HOLDERS', cell: ({ holders }) => holders.map(({ node }) => node).join(' ') },
 ];
 
 function rateOf({ state, bytesPerSecond }: TargetHints): string {

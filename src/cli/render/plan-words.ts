@@ -25,7 +25,7 @@ export function discardedText(changes: readonly PlannedChangeView[], width: numb
   const again =
     joiners.length === 1
       ? `${names} will exit; to retry, start it with --join (you can reuse its directory)`
-      : `${names} will exit; to retry, start them with --join (you can reuse their directories)`;
+      : `${names} will exit; to retry, start them with --join (directories are reusable)`;
   const lines = joiners.length === 0 ? [] : wrapText(again, width - 2);
   return document([`Discarded: ${changesText(changes)}.`, ...lines.map((line) => `  ${line}`)]);
 }

@@ -173,9 +173,7 @@ const COLUMNS: readonly Column<RepairJobView>[] = [
 function awayText({ away, partial }: RepairJobView): string {
   if (away.length === 0) return '';
   const names = away.map((node) => cleanText(node)).join(' ');
-  return partial > 0
-    ? ` (without ${names})`
-    : `; ${names} ${away.length === 1 ? 'was' : 'were'} unavailable`;
+  return partial > 0 ? ` (without ${names})` : `; ${names} unavailable`;
 }
 
 function marked(text: string, { paint, width }: Look): readonly string[] {

@@ -54,8 +54,8 @@ function heldParts(
 ): readonly string[] {
   return [
     `${begin} ${formatShare(share)} of the keys:`,
-    `primary of ${countOf(primary, 'range')} (${formatShare(primaryShare)}),`,
-    `replica of ${replica}`,
+    `primary for ${countOf(primary, 'range')} (${formatShare(primaryShare)}),`,
+    `replica for ${replica}`,
   ];
 }
 

@@ -99,7 +99,8 @@ function amplificationOf({ writeAmplification }: Row): string {
 }
 
 function scrubOf({ progress, endedAtMs }: ScrubView, nowMs: number): string {
-  const last = endedAtMs === undefined ? '' : `, last ${formatDuration(nowMs - endedAtMs)} ago`;
+  const last =
+    endedAtMs === undefined ? '' : `, last pass ${formatDuration(nowMs - endedAtMs)} ago`;
   return progress === 1 ? `read${last}` : `${formatShare(progress)} read${last}`;
 }
 
@@ -173,7 +174,7 @@ function troubleLines(
     lines.push(['bad', `${node} rejects writes: ${cleanText(writesRefused)}`]);
   if (recovery !== undefined) lines.push(['bad', `${node} ${recoveryText(recovery)}`]);
   const forGood = recovery === undefined ? '' : lostForGoodText(recovery);
-  if (forGood !== '') lines.push(['bad', `${node} ${cleanText(forGood)}`]);
+  if (forGood !== '') lines.push(['bad', `${node}: ${cleanText(forGood)}`]);
   if (scrub.unreadable > 0) lines.push(['bad', `${node} ${unreadableText(scrub.unreadable, log)}`]);
   if (rotten.rotten > 0)
     lines.push([rotten.unhealed > 0 ? 'bad' : 'warn', `${node} ${corruptionText(rotten)}`]);

@@ -89,7 +89,7 @@ function heldBack({ ranges, graceMs, atMs }: Row): string {
 function reasonOf({ heldBy, away, graceMs }: RangeRow): string {
   switch (heldBy) {
     case 'owner-away':
-      return `${away.join(' ')} unavailable`;
+      return `${away.join(' ')} not up`;
     case 'not-repaired':
       return 'not repaired yet';
     case 'grace':

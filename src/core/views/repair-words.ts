@@ -45,7 +45,7 @@ export function repairProblem({
   if (problem !== '') return problem;
   if (state !== 'running' || idleMs < STUCK_MS) return undefined;
   const what = step === 'sync' ? 'syncing records' : `at ${step || 'the start'}`;
-  const where = at === '' ? '' : ` of ${at}`;
+  const where = at === '' ? '' : ` (${at})`;
   return `no progress for ${formatDuration(idleMs)}: stuck ${what}${where}`;
 }
 

@@ -93,9 +93,9 @@ function headLine(gossip: GossipView, width: number): Line {
   const { hash, agreed, asked } = gossip.ring;
   const releases = new Set(gossip.nodes.map(({ release }) => release));
   const parts: readonly Line[] = [
-    [span('view from '), span(clean(gossip.viewedFrom), 'bold')],
+    [span('view of '), span(clean(gossip.viewedFrom), 'bold')],
     [span(`round ${gossip.round}`)],
-    [span(`every ${formatInterval(gossip.intervalMs)} to ${gossip.fanout}`)],
+    [span(`every ${formatInterval(gossip.intervalMs)}, fanout ${gossip.fanout}`)],
     [
       span(`ring ${hash.slice(0, 8)}: `),
       span(`${agreed} of ${asked} agree`, agreed === asked ? undefined : 'warn'),

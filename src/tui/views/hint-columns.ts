@@ -42,7 +42,7 @@ export function hintColumns(context: HintColumnContext): readonly Column<TargetH
     },
     {
       id: 'is',
-      title: 'IS',
+      title: 'STATE',
       align: 'left',
       ...{ min: 7, max: 12, drop: 4 },
       cell: (row) => [targetWord(row, context)],

@@ -103,7 +103,7 @@ function diskFact({ diskBytes, loadBytes, log }: NodeReport): Fact {
   if (log.migration === undefined) return told(`${formatSize(garbageBytes)} of it garbage`);
   const { leftBytes, waitsFor } = log.migration;
   const left = `${formatSize(leftBytes)} to upgrade`;
-  return waitsFor === '' ? told(left) : told(`${left}: waiting for ${waitsFor}`, 'warn');
+  return waitsFor === '' ? told(left) : told(`${left}: needs ${waitsFor}`, 'warn');
 }
 
 function offset({ clockOffsetMs }: NodeReport): string {

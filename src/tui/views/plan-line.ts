@@ -26,7 +26,7 @@ export function planLine(
   ];
   const line = [span(' '), ...joinFitting(parts, width - 2)];
   const room = width - lineWidth(line) - 4;
-  return why === '' || room < 12
+  return why === '' || room < 14
     ? line
     : [...line, span('   '), ...clip([span(why, plan.paused ? 'warn' : 'dim')], room, glyphs.cut)];
 }

@@ -22,7 +22,7 @@ export function repairDetail(job: RepairJobView, rate: number | undefined): Deta
       ...warning(repairProblem(job), state === 'running' ? 'warn' : 'bad'),
       [
         span(
-          ` ${count(job.done)} of ${count(job.ranges)} ranges: ${count(job.done - job.repaired - job.failed)} same, ${count(job.repaired)} repaired, `,
+          ` ${count(job.done)}/${count(job.ranges)} ranges: ${count(job.done - job.repaired - job.failed)} in sync, ${count(job.repaired)} repaired, `,
         ),
         span(`${count(job.failed)} failed`, job.failed > 0 ? 'bad' : undefined),
         span(`; ${count(job.partial)} partial${awayText(job)}`),

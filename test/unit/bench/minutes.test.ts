@@ -1,9 +1,9 @@
 import { describe, expect, it, vi } from 'vitest';
 import { Minutes } from '../../../bench/sustained/minutes.js';
 
-describe('the minutes of a load', () => {
-  it('are told once each, with what was due in them', () => {
-    // A start to which a minute cannot be added exactly.
+describe('per-minute load figures', () => {
+  it('are reported once each and cover the operations due in that minute', () => {
+    // Adding a minute to this start time causes a rounding error.
     const startMs = 10_915.498;
     let tookMs = 0;
     vi.spyOn(performance, 'now').mockImplementation(() => startMs + tookMs);

@@ -6,8 +6,8 @@ import { STORE_OPTIONS } from '../../../src/node/store/store-options.js';
 
 const MIB = 1024 ** 2;
 
-describe('the options of the bench of sustained load', () => {
-  it('are half an hour with the sizes of the store when none is given', () => {
+describe('the sustained load benchmark options', () => {
+  it("default to 30 minutes and the store's sizes", () => {
     const { cacheBytes, writeBufferBytes, maxFileBytes } = STORE_OPTIONS;
     const sizes = { cacheBytes, writeBufferBytes, maxFileBytes };
     const bounds = { dataBytes: 1024 * MIB, diskBytes: 6 * 1024 * MIB };
@@ -15,7 +15,7 @@ describe('the options of the bench of sustained load', () => {
     expect(parseOptions([])).toEqual(expected);
   });
 
-  it('are what is given', () => {
+  it('are parsed from flags', () => {
     const words = '--minutes 0.5 --rate=200 --write-buffer 16MiB --max-file-size 8MiB --json';
     const expected = {
       ...{ minutes: 0.5, rate: 200, json: true },
@@ -31,13 +31,13 @@ describe('the options of the bench of sustained load', () => {
     ['--cache 512MiB', '--data must be at least 4 times the cache'],
     ['--max-disk 2GiB', '--max-disk must be at least 4 times --data'],
     ['--rounds 3', "Unknown option '--rounds'"],
-  ])('refuse %s', (words, reason) => {
+  ])('reject %s', (words, reason) => {
     expect(() => parseOptions(words.split(' '))).toThrow(reason);
   });
 });
 
-describe('the search for a rate', () => {
-  /** Windows of a store whose p99 is under the goal up to `capacity` puts per second. */
+describe('the rate search', () => {
+  /** Searches against a store that meets the p99 goal up to `capacity` puts per second. */
   const searched = (capacity: (window: number) => number, windows: number): RateSearch => {
     const search = new RateSearch();
     for (let window = 0; window < windows; window++)
@@ -45,7 +45,7 @@ describe('the search for a rate', () => {
     return search;
   };
 
-  it.each([12, 60, 100, 430, 2_000])('holds a rate just below the most: %i', (most) => {
+  it.each([12, 60, 100, 430, 2_000])('settles just below a capacity of %i', (most) => {
     const search = searched(() => most, 60);
     expect(search.holding).toBe(true);
     expect(search.found).toBe(search.rate);
@@ -53,23 +53,23 @@ describe('the search for a rate', () => {
     expect(search.rate).toBeGreaterThan(most / 1.06);
   });
 
-  it('finds none when the least rate fails', () => {
+  it('finds no rate if the minimum fails', () => {
     expect(searched(() => 0, 60).found).toBeUndefined();
   });
 
-  it('does not take one slow window for a failure', () => {
+  it('tolerates one slow window', () => {
     const search = searched((window) => (window === 3 ? 0 : 430), 60);
     expect(search.rate).toBeGreaterThan(430 / 1.06);
   });
 
-  it('backs off when the rate that it holds fails after all', () => {
+  it('backs off if the settled rate starts to fail', () => {
     const search = searched((window) => (window < 40 ? 430 : 300), 60);
     expect(search.holding).toBe(true);
     expect(search.rate).toBeLessThanOrEqual(300);
     expect(search.rate).toBeGreaterThan(300 * 0.9);
   });
 
-  it('takes a rate that is not kept up with for too much, however quick its answers', () => {
+  it('rejects a rate at which the load falls behind, even with low latency', () => {
     const search = new RateSearch();
     search.judge({ p99Ms: 1, behind: true });
     search.judge({ p99Ms: 1, behind: true });
@@ -77,7 +77,7 @@ describe('the search for a rate', () => {
   });
 });
 
-describe('the meter of stalls', () => {
+describe('the stall meter', () => {
   const stallsOf = (events: readonly (readonly ['due' | 'answer', number])[]): number[] => {
     const stalls: number[] = [];
     const meter = new StallMeter((ms) => stalls.push(ms));
@@ -88,24 +88,24 @@ describe('the meter of stalls', () => {
     return stalls;
   };
 
-  it('counts from when something was due, not from the last answer', () => {
+  it('measures from the due time, not from the last reply', () => {
     const quiet = [['due', 0], ['answer', 5], ['due', 1_000], ['answer', 1_005]] as const; // prettier-ignore
     expect(stallsOf(quiet)).toEqual([]);
     const late = [['due', 0], ['answer', 5], ['due', 1_000], ['answer', 1_150]] as const; // prettier-ignore
     expect(stallsOf(late)).toEqual([150]);
   });
 
-  it('is one stall however many waited in it', () => {
+  it('counts one stall however many requests waited', () => {
     const events = [['due', 0], ['due', 10], ['answer', 200], ['answer', 200]] as const; // prettier-ignore
     expect(stallsOf(events)).toEqual([200]);
   });
 
-  it('sees no stall while answers come, however late each is', () => {
+  it('counts no stall while replies keep arriving, however late', () => {
     const events = [['due', 0], ['due', 50], ['answer', 90], ['due', 95], ['answer', 180]] as const; // prettier-ignore
     expect(stallsOf(events)).toEqual([]);
   });
 
-  it('does not count the time before the last answer for what was begun late', () => {
+  it('does not count time before the last reply for a request that started late', () => {
     const events = [['due', 0], ['answer', 300], ['due', 10], ['answer', 350]] as const; // prettier-ignore
     expect(stallsOf(events)).toEqual([300]);
   });

@@ -6,17 +6,17 @@ import { noPlan, runningPlan } from './example-plans.js';
 import { runCommand } from './run-command.js';
 
 it.each([
-  ['done', 'p-43 does not run: it is done (n6 joins)', 2],
+  ['done', 'p-43 is not running: it is done (n6 joins)', 2],
   ['cancelled', 'p-43 cancelled: n6 joins', undefined],
 ] as const)(
-  'a plan that has ended before the question was answered is not cancelled again: it is %s',
+  'kv job cancel reports the outcome of a plan that ended during the prompt: %s',
   async (end, says, exit) => {
     const ended: EndedPlan = { id: 43, end, epoch: 50, changes: ['n6 joins'] };
     const views = [runningPlan(), { ...noPlan, ended: [ended] }];
     const nodes = {
       topology: async () => views.shift() ?? noPlan,
       changeTopology: async () => {
-        throw new KvError('KV_EPOCH_CHANGED', 'plan 43 is not under way');
+        throw new KvError('KV_EPOCH_CHANGED', 'plan 43 is not running');
       },
     };
     const run = await runCommand(JobCancel, ['p-43', '--yes'], { nodes });

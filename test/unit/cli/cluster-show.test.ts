@@ -4,7 +4,7 @@ import { DESCRIBE } from '../../integration/example-views.js';
 import { exampleStatus } from './example-views.js';
 import { runCommand } from './run-command.js';
 
-it('a cluster is shown with the copies that it is set to, not with those of the namespace default', async () => {
+it("kv cluster show reports the cluster's replication factor, not the default namespace's", async () => {
   const nodes = {
     status: async () => ({ ...exampleStatus, replicationFactor: 1 }),
     describe: async () => ({ ...DESCRIBE, replicationFactor: 3 }),

@@ -14,11 +14,11 @@ describe('colour', () => {
     ['under KV_NO_COLOR', terminal, { KV_NO_COLOR: '1' }, false],
     ['in a pipe under FORCE_COLOR', pipe, { FORCE_COLOR: '1' }, true],
     ['under FORCE_COLOR=0', terminal, { FORCE_COLOR: '0' }, false],
-  ] as const)('%s is as expected', (...[, stream, env, expected]) => {
+  ] as const)('is detected correctly %s', (...[, stream, env, expected]) => {
     expect(wantsColour('auto', stream, env)).toBe(expected);
   });
 
-  it('follows the flag before all else', () => {
+  it('gives the flag precedence', () => {
     expect(wantsColour('always', pipe, { NO_COLOR: '1' })).toBe(true);
     expect(wantsColour('never', terminal, { FORCE_COLOR: '1' })).toBe(false);
   });
@@ -28,9 +28,9 @@ describe('line drawing', () => {
   it.each([
     ['in a UTF-8 terminal', terminal, { LANG: 'en_US.UTF-8' }, true],
     ['where LC_ALL overrides', terminal, { LC_ALL: 'C', LANG: 'en_US.UTF-8' }, false],
-    ['on the console of Linux', terminal, { LANG: 'C.utf8', TERM: 'linux' }, false],
+    ['on the Linux console', terminal, { LANG: 'C.utf8', TERM: 'linux' }, false],
     ['in a pipe', pipe, { LANG: 'en_US.UTF-8' }, false],
-  ] as const)('%s is as expected', (...[, stream, env, expected]) => {
+  ] as const)('is detected correctly %s', (...[, stream, env, expected]) => {
     expect(showsUnicode(stream, env)).toBe(expected);
   });
 });

@@ -3,14 +3,14 @@ import { describe, expect, it } from 'vitest';
 import { askOnTerminal, confirmByName, confirmYes } from '../../../src/cli/confirm.js';
 import { Interrupted } from '../../../src/cli/exit-codes.js';
 
-const base = { name: 'n4', what: '3 hints are given up.', given: undefined, interactive: true };
+const base = { name: 'n4', what: 'This deletes 3 hints.', given: undefined, interactive: true };
 
-describe('what is dangerous', () => {
-  it('goes on when the name is typed or given, and asks only when it is not given', async () => {
+describe('confirmation by name', () => {
+  it('accepts a typed name, and skips the prompt when --confirm gives it', async () => {
     const asked: string[] = [];
     const ask = async (question: string): Promise<string> => (asked.push(question), ' n4\n');
     await confirmByName(base, ask);
-    expect(asked).toEqual(['3 hints are given up. To proceed, type n4: ']);
+    expect(asked).toEqual(['This deletes 3 hints. To proceed, type n4: ']);
     await confirmByName({ ...base, given: 'n4' }, ask);
     expect(asked).toHaveLength(1);
   });
@@ -18,8 +18,8 @@ describe('what is dangerous', () => {
   it.each([
     [{ given: 'n5' }, '"n5" is not n4'],
     [{ given: '' }, '"" is not n4'],
-    [{ interactive: false }, 'nobody can be asked here'],
-  ])('is not done with %j', async (options, why) => {
+    [{ interactive: false }, 'cannot prompt here'],
+  ])('fails with %j', async (options, why) => {
     const refusal = confirmByName({ ...base, ...options }, async () => 'y');
     await expect(refusal).rejects.toMatchObject({
       code: 'KV_NOT_CONFIRMED',
@@ -28,7 +28,7 @@ describe('what is dangerous', () => {
     });
   });
 
-  it('is not done when something else is typed', async () => {
+  it('fails when anything else is typed', async () => {
     await expect(confirmByName(base, async () => 'yes')).rejects.toMatchObject({
       code: 'KV_NOT_CONFIRMED',
       row: { exit: 7 },
@@ -36,23 +36,23 @@ describe('what is dangerous', () => {
   });
 });
 
-describe('a question on a terminal', () => {
-  /** Asks, types, and gives what came of it and what the terminal shows. */
+describe('a terminal prompt', () => {
+  /** Types `keys` at a prompt and returns any error and the terminal output. */
   async function typed(keys: string) {
     const input = new PassThrough();
     const output = Object.assign(new PassThrough(), { isTTY: true });
     const refusal = confirmByName(base, (question) => askOnTerminal(question, { input, output }));
     input.write(keys);
     const thrown: unknown = await refusal.catch((error: unknown) => error);
-    // Bytes that the stream was given as text.
+    // The stream returns the written text as a Buffer.
     return { thrown, shown: String(output.read()) };
   }
 
-  it('is answered by a line', async () => {
+  it('reads one line', async () => {
     expect((await typed('n4\r')).thrown).toBeUndefined();
   });
 
-  it('that Ctrl-C ends says that nothing was done, on a line of its own', async () => {
+  it('ends the line on Ctrl-C and reports that nothing was done', async () => {
     const { thrown, shown } = await typed('n\x03');
 
     expect(thrown).toBeInstanceOf(Interrupted);
@@ -60,7 +60,7 @@ describe('a question on a terminal', () => {
     expect(shown).toMatch(/\n$/);
   });
 
-  it('that Ctrl-D ends is not confirmed, on a line of its own', async () => {
+  it('ends the line on Ctrl-D and does not confirm', async () => {
     const { thrown, shown } = await typed('\x04');
 
     expect(thrown).toMatchObject({
@@ -71,23 +71,23 @@ describe('a question on a terminal', () => {
   });
 });
 
-describe('what is mild', () => {
-  const mild = { what: 'Begin this plan', given: false, interactive: true };
+describe('yes/no confirmation', () => {
+  const mild = { what: 'Start this plan', given: false, interactive: true };
 
-  it('goes on with y or --yes, and asks only when that is not given', async () => {
+  it('accepts yes, and skips the prompt with --yes', async () => {
     const asked: string[] = [];
     const ask = async (question: string): Promise<string> => (asked.push(question), ' Yes');
     await confirmYes(mild, ask);
-    expect(asked).toEqual(['Begin this plan? [y/N] ']);
+    expect(asked).toEqual(['Start this plan? [y/N] ']);
     await confirmYes({ ...mild, given: true, interactive: false }, ask);
     expect(asked).toHaveLength(1);
   });
 
   it.each([
-    ['', true, 'it was not answered with y'],
-    ['yeah', true, 'it was not answered with y'],
-    ['y', false, 'nobody can be asked here'],
-  ])('is not done with %j where somebody can be asked: %j', async (typed, interactive, why) => {
+    ['', true, 'the answer was not y'],
+    ['yeah', true, 'the answer was not y'],
+    ['y', false, 'cannot prompt here'],
+  ])('fails with %j when interactive is %j', async (typed, interactive, why) => {
     const refusal = confirmYes({ ...mild, interactive }, async () => typed);
     await expect(refusal).rejects.toMatchObject({
       code: 'KV_NOT_CONFIRMED',

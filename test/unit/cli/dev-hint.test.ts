@@ -14,20 +14,20 @@ function stateOf(dir: string): DevState {
   return { version: 1, dir, pid: 1, mode: 'background', nodes };
 }
 
-describe('a command that is suggested for a local cluster', () => {
-  it('is short for the usual directory', () => {
+describe('a suggested command for a local cluster', () => {
+  it('needs no flags for the default directory', () => {
     expect(devHint(usual, 'kv dev start n2')).toBe('kv dev start n2');
     expect(nodesHint(stateOf(usual), 'kv status')).toBe('kv status');
   });
 
-  it('names any other directory, as a shell takes it', () => {
+  it('includes any other directory, quoted for the shell', () => {
     expect(devHint('/tmp/a', 'npx kv dev start n2')).toBe('npx kv dev start --dir /tmp/a n2');
     expect(devHint("/tmp/it's $& mine", 'kv dev up')).toBe(
       String.raw`kv dev up --dir '/tmp/it'\''s $& mine'`,
     );
   });
 
-  it('names a node that runs, as none would be found elsewhere', () => {
+  it('includes the endpoint of a running node for any other directory', () => {
     expect(nodesHint(stateOf('/tmp/a'), 'kv status')).toBe('kv status -e 127.0.0.1:7402');
   });
 });

@@ -7,8 +7,8 @@ import { Scheduler } from '../../../src/sim/scheduler.js';
 import { SimCluster } from '../../../src/sim/sim-cluster.js';
 import { healthyStatus } from './example-views.js';
 
-describe('a node that is named', () => {
-  it('and does not answer is told apart from a wrong address', async () => {
+describe('a named node that does not respond', () => {
+  it('is not reported as a wrong address', async () => {
     const scheduler = new Scheduler(eachTurn);
     const cluster = new SimCluster(scheduler, 3);
     await cluster.boot(3);
@@ -21,11 +21,11 @@ describe('a node that is named', () => {
     const error = await scheduler.settle(asked, 60_000);
     expect(error).toMatchObject({
       code: 'KV_UNREACHABLE',
-      message: 'n2 did not answer (10.0.0.2:7400: connection refused)',
+      message: 'n2 did not respond (10.0.0.2:7400: connection refused)',
       hints: ['kv status'],
     });
-    if (!(error instanceof KvError)) throw new Error('it was just found to be one');
-    // Nothing is said of addresses, whether they were named or not.
+    if (!(error instanceof KvError)) throw new Error('expected a KvError');
+    // The error gives no advice about endpoints, whether or not the user specified them.
     for (const named of [true, false])
       expect(unreachableError(error, named)).toMatchObject({
         message: error.message,
@@ -34,8 +34,8 @@ describe('a node that is named', () => {
   });
 });
 
-describe('a name that no node has', () => {
-  it('is refused in the same words by whoever is asked', async () => {
+describe('an unknown node name', () => {
+  it('gets the same error from every command', async () => {
     const scheduler = new Scheduler(eachTurn);
     const cluster = new SimCluster(scheduler, 4);
     await cluster.boot(3);
@@ -49,9 +49,12 @@ describe('a name that no node has', () => {
         60_000,
       );
     const { admin } = cluster.at('n1').node;
-    const refused = { code: 'KV_USAGE', message: 'no node is called n9: there are n1, n2, n3' };
+    const refused = {
+      code: 'KV_USAGE',
+      message: 'node n9 does not exist: the cluster has n1, n2, n3',
+    };
     const nobody = async (): Promise<never> => {
-      throw new Error('nobody is to be asked');
+      throw new Error('no node should be queried');
     };
     expect(await refusal(askNodes(client, 'n9', nobody))).toMatchObject(refused);
     expect(await refusal(admin.node('n9'))).toMatchObject(refused);
@@ -61,8 +64,8 @@ describe('a name that no node has', () => {
   });
 });
 
-describe('nodes that are known already', () => {
-  it('are asked one after the other, and those that do not answer are told', async () => {
+describe('askEach', () => {
+  it('queries nodes in order and reports those that do not respond', async () => {
     const scheduler = new Scheduler(eachTurn);
     const cluster = new SimCluster(scheduler, 5);
     await cluster.boot(3);
@@ -84,7 +87,7 @@ describe('nodes that are known already', () => {
     });
   });
 
-  it('are asked on when the answer of one to an order is lost, which is not to be sent again', async () => {
+  it('continues with the next node after a lost response, which is not retryable', async () => {
     const ask = async ({ name }: { readonly name: string }): Promise<string> => {
       if (name === 'n1') throw new KvError('KV_ANSWER_LOST', 'lost', { outcome: 'unknown' });
       return name;

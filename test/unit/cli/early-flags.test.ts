@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { earlyFlags } from '../../../src/cli/early-flags.js';
 
-describe('the flags that are read before the command line is parsed', () => {
+describe('early flag parsing', () => {
   it.each([
     [[], 'table'],
     [['--json'], 'json'],
@@ -15,7 +15,7 @@ describe('the flags that are read before the command line is parsed', () => {
     [['-o'], 'table'],
     [['--', '--json'], 'table'],
     [['k', '--', '-o', 'json'], 'table'],
-  ] as const)('%j prints as %s', (argv, format) => {
+  ] as const)('reads %j as format %s', (argv, format) => {
     expect(earlyFlags(argv).format).toBe(format);
   });
 
@@ -26,7 +26,7 @@ describe('the flags that are read before the command line is parsed', () => {
     [['--color=always'], 'always'],
     [['--color=always', '--no-color'], 'never'],
     [['--', '--no-color'], 'auto'],
-  ] as const)('%j colours %s', (argv, colour) => {
+  ] as const)('reads %j as colour %s', (argv, colour) => {
     expect(earlyFlags(argv).colour).toBe(colour);
   });
 });

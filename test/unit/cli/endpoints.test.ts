@@ -8,7 +8,7 @@ import { KvError } from '../../../src/core/errors.js';
 
 const local = { host: '127.0.0.1', port: 7400 };
 
-describe('the nodes to ask', () => {
+describe('the endpoints', () => {
   let home: string;
 
   beforeAll(async () => {
@@ -27,7 +27,7 @@ describe('the nodes to ask', () => {
     ...{ peer: '127.0.0.1:8401', http: '127.0.0.1:9401' },
   });
 
-  it('are those that are given, in their order', () => {
+  it('are the given addresses, in order', () => {
     expect(chooseEndpoints('n1:7401, [::1]:7402, n3', {})).toEqual({
       endpoints: [
         { host: 'n1', port: 7401 },
@@ -38,13 +38,13 @@ describe('the nodes to ask', () => {
     });
   });
 
-  it('are the default one when nothing else is known', () => {
+  it('fall back to the default address', () => {
     const env = { XDG_STATE_HOME: join(home, 'none') };
 
     expect(chooseEndpoints(undefined, env)).toEqual({ endpoints: [local], named: false });
   });
 
-  it('are also the living nodes of the local cluster', async () => {
+  it('include the running nodes of the local cluster', async () => {
     await record({
       ...{ version: 1, dir: home, pid: process.pid, mode: 'background' },
       nodes: [
@@ -61,7 +61,7 @@ describe('the nodes to ask', () => {
   });
 
   it.each(['', '{"version":1', '{}', '{"version":1,"pid":1,"nodes":[{}]}'])(
-    'do not depend on what %j means',
+    'ignore the invalid state file %j',
     async (text) => {
       await writeFile(join(home, 'kv/dev/state.json'), text);
 
@@ -79,23 +79,23 @@ describe('the nodes to ask', () => {
   );
 });
 
-describe('a cluster that did not answer', () => {
+describe('the error for an unreachable cluster', () => {
   const refused = new KvError('KV_UNREACHABLE', '127.0.0.1:7400: connection refused');
 
-  it('leads to how to start one when no endpoint was named', () => {
+  it('suggests starting a cluster if no endpoint was given', () => {
     expect(unreachableError(refused, false)).toMatchObject({
       code: 'KV_UNREACHABLE',
-      message: 'no node answered: 127.0.0.1:7400: connection refused',
+      message: 'no node responded: 127.0.0.1:7400: connection refused',
       hints: ['kv dev up', 'kv help status'],
     });
   });
 
-  it('leads nowhere else when one was', () => {
+  it('suggests nothing if an endpoint was given', () => {
     expect(unreachableError(refused, true).hints).toEqual([]);
   });
 
-  it('keeps the words of an error that says what happened to a key', () => {
-    const error = new KvError('KV_UNREACHABLE', 'k was not read: n1:7400: no answer');
+  it('keeps a message that reports the outcome for a key', () => {
+    const error = new KvError('KV_UNREACHABLE', 'k was not read: n1:7400: no response');
 
     expect(unreachableError(error, true).message).toBe(error.message);
   });

@@ -30,8 +30,8 @@ const silent: ReplicaOutcome = { kind: 'pending', name: 'n4', waitedMs: 2000 };
 const text = (error: KvError, writes = true, debug = false): string =>
   errorText(error, { width: 80, paint: plainPaint, writes, debug });
 
-describe('an error', () => {
-  it('of a write that was refused says who is alive and what to try', () => {
+describe('the error text', () => {
+  it('for a rejected write lists the replica states and what to try', () => {
     const error = unavailable('write', all, [
       { name: 'n2', state: 'up', forMs: undefined },
       { name: 'n3', state: 'up', forMs: undefined },
@@ -50,7 +50,7 @@ describe('an error', () => {
     );
   });
 
-  it('of a write that may have applied says so', () => {
+  it('for a timed-out write reports an unknown outcome', () => {
     const error = explainFailedWrite({
       requirement,
       outcomes: [ok('n2'), ok('n3'), silent],
@@ -63,7 +63,7 @@ describe('an error', () => {
     expect(text(operationError(error, put))).toBe(
       `Error: cart:9 may not be written: all needs 3 of 3 replicas, 2 confirmed
   n2 ok 1.2ms   n3 ok 1.2ms   n4 no answer in 2.0s
-  outcome  unknown to your level: it may be read; a retry is safe
+  outcome  unknown at this level: it may be visible; a retry is safe
   code     KV_WRITE_TIMEOUT
   try      kv put cart:9 v -c quorum
            kv status
@@ -72,7 +72,7 @@ describe('an error', () => {
     );
   });
 
-  it('of one full disk names the level that the others can meet, and blames nobody else', () => {
+  it('for one full disk blames only that replica and suggests a level the others can meet', () => {
     const full = { kind: 'failed', code: 'KV_DISK_FULL', message: '0 B free' } as const;
     const failed = (outcomes: readonly ReplicaOutcome[]): string =>
       text(
@@ -95,7 +95,7 @@ describe('an error', () => {
     expect(failed([fullAt('n2'), fullAt('n3'), ok('n4')])).not.toContain('-c quorum');
   });
 
-  it('of a read has no outcome', () => {
+  it('for a read has no outcome', () => {
     const error = explainFailedRead({
       requirement,
       outcomes: [silent, ok('n2'), ok('n3')],
@@ -109,7 +109,7 @@ describe('an error', () => {
     );
   });
 
-  it('of the command line is one line, its code, and what to do', () => {
+  it('for a usage error has only the message, the code and the next step', () => {
     const error = new KvError('KV_KEY_INVALID', 'the key is empty: use 1 to 2048 bytes');
 
     expect(text(operationError(error, put))).toBe(
@@ -120,7 +120,7 @@ describe('an error', () => {
     );
   });
 
-  it('has a stack trace only when it is asked for', () => {
+  it('has a stack trace only in debug mode', () => {
     const error = new KvError('KV_INTERNAL', 'no', { cause: new TypeError('the reason') });
 
     expect(text(error)).not.toMatch(/^ +at /m);
@@ -128,7 +128,7 @@ describe('an error', () => {
     expect(text(error, false, true)).toContain('TypeError: the reason');
   });
 
-  it('keeps its replicas within the width', () => {
+  it('wraps the replica list to the width', () => {
     const replicas = Array.from({ length: 9 }, (_, i) => ({
       node: `node-number-${i}`,
       state: 'down',
@@ -140,7 +140,7 @@ describe('an error', () => {
     expect(lines.join(' ').match(/node-number/g)).toHaveLength(9);
   });
 
-  it('cannot move the cursor of the one who reads it', () => {
+  it('contains no escape sequences from untrusted text', () => {
     const evil = 'a\u001B[2Jb';
     const replicas = [{ node: evil, state: evil, detail: evil }];
 

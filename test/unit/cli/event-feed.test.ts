@@ -17,8 +17,8 @@ function event(sequence: number, more: Partial<EventView> = {}): EventView {
 const numbers = (events: readonly EventView[]): readonly number[] =>
   events.map(({ sequence }) => sequence);
 
-describe('the events of a node that is looked at again and again', () => {
-  it('are told once', () => {
+describe('the event feed', () => {
+  it('returns each event once', () => {
     const feed = new EventFeed(0);
     expect(numbers(feed.take('n1', [event(1), event(2)]).events)).toEqual([1, 2]);
     expect(numbers(feed.take('n1', [event(1), event(2), event(3)]).events)).toEqual([3]);
@@ -26,14 +26,14 @@ describe('the events of a node that is looked at again and again', () => {
     expect(numbers(feed.take('n2', [event(1)]).events)).toEqual([1]);
   });
 
-  it('are counted when they came and went between two looks', () => {
+  it('counts events missed between two polls', () => {
     const feed = new EventFeed(0);
     feed.take('n1', [event(1)]);
     expect(feed.take('n1', [event(5), event(6)])).toMatchObject({ missed: 3 });
     expect(feed.take('n1', [event(5), event(6)])).toMatchObject({ missed: 0 });
   });
 
-  it('begin anew with a restart, whether it has fewer of them by then or more', () => {
+  it('detects a restart whether the node then has fewer events or more', () => {
     const feed = new EventFeed(0);
     feed.take('n1', [event(1), event(2)]);
     const fewer = [event(1, { atMs: 9_000 })];
@@ -42,7 +42,7 @@ describe('the events of a node that is looked at again and again', () => {
     expect(feed.take('n1', more)).toEqual({ events: more, missed: 0 });
   });
 
-  it('may be none, before the first and ever after', () => {
+  it('accepts an empty poll at any time', () => {
     const feed = new EventFeed(0);
     expect(feed.take('n1', [])).toEqual({ events: [], missed: 0 });
     feed.take('n1', [event(4)]);
@@ -50,16 +50,16 @@ describe('the events of a node that is looked at again and again', () => {
     expect(numbers(feed.take('n1', [event(4), event(5)]).events)).toEqual([5]);
   });
 
-  it('are those since the beginning, of a node that was silent then', () => {
+  it('skips events from before its start for a node that was unreachable then', () => {
     const feed = new EventFeed(5_000);
     feed.take('n1', []);
     expect(numbers(feed.take('n2', [event(4), event(5), event(6)]).events)).toEqual([5, 6]);
-    // n1 had none before: whatever its clock says, these are new.
+    // n1 had no events at the last poll, so these are new regardless of its clock.
     expect(numbers(feed.take('n1', [event(1)]).events)).toEqual([1]);
   });
 });
 
-describe('the events that are wanted', () => {
+describe('selected events', () => {
   const all = { severity: 'info', kind: undefined, sinceMs: 0 } as const;
   const events = [
     event(3, { severity: 'bad' }),
@@ -67,7 +67,7 @@ describe('the events that are wanted', () => {
     event(2, { severity: 'warn' }),
   ];
 
-  it('are in the order in which they happened', () => {
+  it('are in chronological order', () => {
     expect(numbers(chosenEvents(events, all))).toEqual([1, 2, 3]);
   });
 
@@ -76,7 +76,7 @@ describe('the events that are wanted', () => {
     [{ severity: 'bad' as const }, [3]],
     [{ kind: 'store' as const }, [1]],
     [{ sinceMs: 2_000 }, [2, 3]],
-  ])('%j', (filter, wanted) => {
+  ])('match the filter %j', (filter, wanted) => {
     expect(numbers(chosenEvents(events, { ...all, ...filter }))).toEqual(wanted);
   });
 });

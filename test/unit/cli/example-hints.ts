@@ -3,7 +3,7 @@ import type { HintReport } from '../../../src/core/views/hint-views.js';
 const DOWN_MS = 192_000;
 const COUNTS: Readonly<Record<string, number>> = { n1: 212_000, n2: 186_000 };
 
-/** What a node of the invented cluster keeps for n4, a little over 2 KiB each. */
+/** The hints that `holder` stores for n4 in the example cluster, just over 2 KiB each. */
 export function keptForN4(holder: string): readonly HintReport[] {
   const count = COUNTS[holder];
   if (count === undefined) return [];

@@ -66,9 +66,9 @@ const PREVIEW = {
   movedMs: 4_144_000,
   nodes: NODES,
   checks: [
-    { name: 'running', passed: true, message: 'no other plan runs' },
+    { name: 'running', passed: true, message: 'no other plan is running' },
     { name: 'up', passed: false, message: 'n4 is not up' },
-    { name: 'disk', passed: false, message: 'n6 would get 259 GiB and has 300 GiB free' },
+    { name: 'disk', passed: false, message: 'n6 has 300 GiB free but would receive up to 259 GiB' },
   ],
 } as const;
 
@@ -76,7 +76,7 @@ export const stagedPlan: TopologyView = { ...NONE, staged: [JOINS, LEAVES], prev
 
 export const noPlan: TopologyView = NONE;
 
-/** How far n6 says that it is. */
+/** The progress that n6 reports. */
 export function report(figures: Partial<PlanReport> = {}): PlanReport {
   return {
     ...{ plan: 43, stepEpoch: 44, isDone: false, ranges: 640, rangesDone: 402 },
@@ -85,7 +85,7 @@ export function report(figures: Partial<PlanReport> = {}): PlanReport {
   };
 }
 
-/** The same as a plan that runs; `figures` are those of n6. */
+/** The staged changes as a running plan. `figures` overrides the progress of n6. */
 export function runningPlan(
   plan: Partial<PlanView> = {},
   figures: Partial<PlanReport> = {},

@@ -1,6 +1,6 @@
 import type { RepairJobState, RepairJobView } from '../../../src/core/views/repair-views.js';
 
-/** A repair of nothing. */
+/** A repair job with no ranges. */
 export function repairJob(id: string, state: RepairJobState): RepairJobView {
   return {
     ...{ id, state, node: 'n1', scope: 'every range', startedAtMs: 0, tookMs: 0, restarts: 0 },

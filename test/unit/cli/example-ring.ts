@@ -61,7 +61,7 @@ function described(): readonly DescribedNode[] {
 
 const nodes = described();
 
-/** What a node answers while nothing is planned. */
+/** A node's responses when nothing is planned. */
 export const ringAnswers: RingAnswers = {
   described: { ...DESCRIBE, epoch: EPOCH, nodes },
   namespaces: {
@@ -79,12 +79,12 @@ export const ringAnswers: RingAnswers = {
   },
 };
 
-/** The same with changes that wait. */
+/** A node's responses with staged changes. */
 export function stagedAnswers(...staged: readonly PlannedChangeView[]): RingAnswers {
   return { ...ringAnswers, status: { ...ringAnswers.status, staged } };
 }
 
-/** The same with changes that are made. */
+/** A node's responses with a running plan. */
 export function plannedAnswers(...changes: readonly PlannedChangeView[]): RingAnswers {
   const plan: PlanView = {
     ...{ id: 43, step: 'write-both', paused: false, changes },

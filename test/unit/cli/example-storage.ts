@@ -12,7 +12,7 @@ import { NO_JOB } from '../../../src/node/store/upkeep/storage-job.js';
 const MIB = 1024 * 1024;
 const GIB = 1024 * MIB;
 const DAY_MS = 86_400_000;
-/** When the examples were asked for. */
+/** The time at which the examples were taken. */
 export const STORAGE_AT_MS = Date.UTC(2026, 10, 22, 13, 2, 11);
 
 const log: LogFigures = {
@@ -55,7 +55,7 @@ const n1: StorageView = {
   recovery: undefined,
 };
 
-/** One that is well, one of an older release, one with everything that can be wrong. */
+/** A healthy node, a node on an older release, and a node with every possible problem. */
 export const exampleStorage: readonly StorageView[] = [
   n1,
   {
@@ -90,7 +90,7 @@ export const exampleStorage: readonly StorageView[] = [
     diskFreeBytes: Math.round(300 * MIB),
     recovery: { forMs: 240_000, ranges: 64, back: 61, alone: 8, aloneIn: ['r1'] },
     writesRefused:
-      '300 MiB free, --disk-reserve keeps 512 MiB; make space, or start the node with a smaller --disk-reserve',
+      '300 MiB free, --disk-reserve is 512 MiB; free some space, or start the node with a smaller --disk-reserve',
     jobs: [
       {
         ...{ ...NO_JOB, node: 'n3', kind: 'compact', state: 'running', tookMs: 60_000 },
@@ -174,7 +174,7 @@ export const exampleTombstones: readonly TombstonesView[] = [
   },
 ];
 
-/** Three namespaces on each of two nodes, with names and owners that take much room, and few deletes; n3 has none at all. */
+/** Two nodes with three namespaces each, long names and few tombstones. n3 has no tombstones. */
 export const manyTombstones: readonly TombstonesView[] = [
   on('n1', [named('default', 41_220), named('sessions-of-visitors', 0), away('orders')]),
   on('n2', [

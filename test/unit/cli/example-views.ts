@@ -12,7 +12,7 @@ import type { TraceView } from '../../../src/core/views/trace-views.js';
 import { utf8Encode } from '../../../src/stdx/bytes.js';
 import { keptForN4 } from './example-hints.js';
 
-// One invented cluster: six nodes in three racks, n4 down, n6 joining.
+// The example cluster: six nodes in three racks, n4 down, n6 joining.
 const GIB = 1024 ** 3;
 const DAY_MS = 24 * 3_600_000;
 
@@ -98,7 +98,7 @@ function node(one: Example): NodeView {
     liveness: down ? 'down' : 'up',
     membership: one.state === 'joining' ? 'joining' : 'normal',
     forMs: down ? DOWN_MS : one.upMs,
-    reason: down ? 'no answer to 1 direct and 3 indirect probes' : '',
+    reason: down ? 'no reply to 1 direct and 3 indirect probes' : '',
     viewing: one.name === 'n1',
     address: `${address}:7400`,
     peerAddress: `${address}:8400`,
@@ -111,7 +111,7 @@ function node(one: Example): NodeView {
     phi: one.name === 'n1' ? undefined : down ? 38.2 : 0.44,
     heartbeatAgeMs: down ? DOWN_MS : 400,
     report: down ? undefined : report(one),
-    error: down ? { code: 'KV_UNREACHABLE', message: '10.0.0.14:8400: no answer' } : undefined,
+    error: down ? { code: 'KV_UNREACHABLE', message: '10.0.0.14:8400: no response' } : undefined,
     maintenance: false,
   };
 }
@@ -136,13 +136,13 @@ export const exampleStatus: StatusView = {
       severity: 'bad',
       code: 'KV_NODE_DOWN',
       node: 'n4',
-      message: 'down 3m12s (no answer to 1 direct and 3 indirect probes)',
+      message: 'down 3m12s (no reply to 1 direct and 3 indirect probes)',
       hints: ['kv node show n4', 'kv gossip'],
     },
   ],
 };
 
-/** The same cluster on three nodes in one rack, with nothing wrong. */
+/** A healthy variant with three nodes in one rack. */
 export const healthyStatus: StatusView = {
   ...exampleStatus,
   cluster: 'kv',
@@ -238,7 +238,7 @@ export const exampleOwners: OwnersView = {
       sizeBytes: undefined,
       version: undefined,
       expiresAtMs: undefined,
-      error: { code: 'KV_UNREACHABLE', message: '10.0.0.14:8400: no answer' },
+      error: { code: 'KV_UNREACHABLE', message: '10.0.0.14:8400: no response' },
     },
   ],
 };
@@ -251,7 +251,7 @@ function gossipNode(one: Example): GossipNodeView {
     name: one.name,
     liveness: down ? 'down' : 'up',
     forMs: down ? DOWN_MS : one.upMs,
-    reason: down ? 'silent 6.1 s' : 'heartbeats arrive',
+    reason: down ? 'silent 6.1 s' : 'sends heartbeats',
     boot: 3,
     heartbeat: 218_440,
     heartbeatAgeMs: self ? 0 : down ? DOWN_MS : 400,

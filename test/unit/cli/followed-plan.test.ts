@@ -25,7 +25,7 @@ const described: DescribeView = {
   namespaces: [],
 };
 
-/** A node that says this of its plans, one after the other, and then nothing. */
+/** A node that returns these topology views in order and then stops responding. */
 function saying(
   views: readonly (TopologyView | undefined)[],
   silent: () => void = () => undefined,
@@ -37,29 +37,29 @@ function saying(
       const view = left.shift();
       if (view !== undefined) return view;
       silent();
-      throw new KvError('KV_UNREACHABLE', 'n1:7400: no answer');
+      throw new KvError('KV_UNREACHABLE', 'n1:7400: no response');
     },
   };
 }
 
-describe('a plan that is followed while no node answers', () => {
-  it('is painted below what is said of that, not over it', async () => {
-    // Two questions find the plan; the next ones follow it.
+describe('watching a plan while no node responds', () => {
+  it('draws progress below the warning, not over it', async () => {
+    // The first two requests find the plan; the rest watch it.
     const nodes = saying([running, running, running, undefined, running, ended]);
     const { stderr, exit } = await runCommand(JobWatch, ['p-43'], { nodes, onTerminal: true });
     expect(exit).toBeUndefined();
-    const [, after = ''] = stderr.split('asking again, the plan goes on\n');
+    const [, after = ''] = stderr.split('retrying while the plan continues\n');
     expect(after).not.toBe('');
     expect(after.startsWith('\x1b[')).toBe(false);
   });
 
-  it('is not said to have failed when they are away for too long', async () => {
+  it('times out without reporting the plan as failed', async () => {
     let nowMs = 0;
     const clock = vi.spyOn(performance, 'now').mockImplementation(() => nowMs);
     const nodes = saying([running, running], () => (nowMs += 61_000));
     const { stderr, exit } = await runCommand(JobWatch, ['p-43'], { nodes });
     clock.mockRestore();
-    expect(stderr).toContain('n1:7400: no answer; plan p-43 goes on\n  outcome  unknown');
+    expect(stderr).toContain('n1:7400: no response; plan p-43 continues\n  outcome  unknown');
     expect(stderr).toContain(
       'try      kv job watch p-43 -e n1:7400\n           kv status -e n1:7400\n',
     );

@@ -27,8 +27,8 @@ async function threeNodes(seed: number) {
   };
 }
 
-describe('a client that asks for the status again and again', () => {
-  it('goes to a node that it has learned of when the one it was given is killed', async () => {
+describe('a client that polls the status', () => {
+  it('switches to a discovered node when its endpoint is killed', async () => {
     const { cluster, connect, settle } = await threeNodes(11);
     const client = new RoamingClient([endpoint('n1')], async (endpoints) => connect(endpoints));
 
@@ -40,10 +40,10 @@ describe('a client that asks for the status again and again', () => {
   });
 });
 
-describe('what feeds the dashboard', () => {
+describe('the dashboard source', () => {
   const interval = { intervalMs: 1000 };
 
-  it('shows the view of the node that is wanted', async () => {
+  it('returns the view of the requested node', async () => {
     const { connect, settle } = await threeNodes(12);
     const source = new DashboardSource([endpoint('n1')], connect);
     const node = { name: 'n3', address: 'n3:7400' };
@@ -51,7 +51,7 @@ describe('what feeds the dashboard', () => {
     const ticks = source.watch({ node, ...interval }, controller.signal)[Symbol.asyncIterator]();
 
     const first = await settle(ticks.next());
-    // A tick, since the stream has not ended.
+    // The stream has not ended, so the value is a tick.
     expect((first.value as WatchTick).status.viewedFrom).toBe('n3');
     controller.abort();
     expect(await settle(ticks.next())).toMatchObject({ done: true });
@@ -59,7 +59,7 @@ describe('what feeds the dashboard', () => {
     source.close();
   });
 
-  it('finds a living node among its endpoints, and leaves what follows when it is lost to the dashboard', async () => {
+  it('finds a live endpoint and leaves failover to the dashboard', async () => {
     const { cluster, connect, settle } = await threeNodes(13);
     cluster.kill('n1');
     const endpoints = [endpoint('n1'), endpoint('n2'), endpoint('n3')];
@@ -74,7 +74,7 @@ describe('what feeds the dashboard', () => {
     source.close();
   });
 
-  it('says of every endpoint why it is of no use', async () => {
+  it('reports why each endpoint failed', async () => {
     const { cluster, connect, settle } = await threeNodes(14);
     cluster.kill('n1');
     cluster.kill('n2');
@@ -87,7 +87,7 @@ describe('what feeds the dashboard', () => {
     });
   });
 
-  it('gets to each endpoint in the end, although the dashboard gives up while one before keeps silent', async () => {
+  it('eventually tries every endpoint, even if the dashboard times out on silent ones', async () => {
     const { cluster, connect, scheduler } = await threeNodes(19);
     for (const name of ['n1', 'n2']) cluster.at(name).process.pause();
     const endpoints = [endpoint('n1'), endpoint('n2'), endpoint('n3')];
@@ -100,7 +100,7 @@ describe('what feeds the dashboard', () => {
       void firstOf(ticks).then((tick) => {
         if (tick !== undefined) viewed.push(tick.status.viewedFrom);
       });
-      // Two dials of 2 s take longer.
+      // Shorter than two connection timeouts of 2 s.
       await scheduler.advance(3_900);
       givingUp.abort();
     }
@@ -108,7 +108,7 @@ describe('what feeds the dashboard', () => {
     source.close();
   });
 
-  it('uses one connection for a node, however often it is asked', async () => {
+  it('reuses one connection per node', async () => {
     const { connect, count, settle } = await threeNodes(15);
     const source = new DashboardSource([endpoint('n1')], connect);
     for (let i = 0; i < 3; i++) await settle(source.events(10, undefined));
@@ -117,7 +117,7 @@ describe('what feeds the dashboard', () => {
     source.close();
   });
 
-  it('asks the node that is wanted of plans and repairs, and has them changed by it', async () => {
+  it('sends plan and repair requests to the requested node', async () => {
     const { connect, settle } = await threeNodes(17);
     const source = new DashboardSource([endpoint('n1')], connect);
     const node = { name: 'n3', address: 'n3:7400' };
@@ -134,18 +134,18 @@ describe('what feeds the dashboard', () => {
     source.close();
   });
 
-  it('does not take the repairs of a node for those of another that has its address', async () => {
+  it('rejects repairs from a different node at the same address', async () => {
     const { connect, settle } = await threeNodes(18);
     const source = new DashboardSource([endpoint('n1')], connect);
 
     await expect(settle(source.repairs({ name: 'n2', address: 'n3:7400' }))).rejects.toMatchObject({
       code: 'KV_UNREACHABLE',
-      message: 'n3 answers at n3:7400',
+      message: 'n3 now has the address n3:7400',
     });
     source.close();
   });
 
-  it('cannot ask a node whose address is none', async () => {
+  it('fails for a node with an invalid address', async () => {
     const { connect } = await threeNodes(16);
     const source = new DashboardSource([endpoint('n1')], connect);
 

@@ -15,7 +15,7 @@ describe('a key on the command line', () => {
     ['AP8Q', 'base64', bytes(0, 255, 16)],
     ['AP8', 'base64', bytes(0, 255)],
     ['-_8', 'base64', bytes(251, 255)],
-  ] as const)('%s in %s is its bytes', (text, encoding, key) => {
+  ] as const)('is decoded from %s in %s', (text, encoding, key) => {
     expect(parseKey(text, encoding)).toEqual(key);
   });
 
@@ -24,10 +24,10 @@ describe('a key on the command line', () => {
     ['', 'hex', 'KV_KEY_INVALID', 'the key is empty'],
     ['x'.repeat(2049), 'utf8', 'KV_KEY_INVALID', 'the key has 2049 bytes: use 1 to 2048'],
     ['ж'.repeat(1025), 'utf8', 'KV_KEY_INVALID', 'the key has 2050 bytes'],
-    ['abc', 'hex', 'KV_USAGE', 'is not hex'],
-    ['a*b=', 'base64', 'KV_USAGE', 'is not base64'],
+    ['abc', 'hex', 'KV_USAGE', 'is not valid hex'],
+    ['a*b=', 'base64', 'KV_USAGE', 'is not valid base64'],
     ['a\uFFFDb', 'utf8', 'KV_USAGE', '--key-encoding hex'],
-  ] as const)('%j in %s is refused with %s', (...[text, encoding, code, message]) => {
+  ] as const)('%j in %s is rejected with %s', (...[text, encoding, code, message]) => {
     expect(() => parseKey(text, encoding)).toThrow(
       expect.objectContaining({ code, message: expect.stringContaining(message) as string }),
     );
@@ -37,7 +37,7 @@ describe('a key on the command line', () => {
     expect(parseKey('x'.repeat(2048), 'utf8')).toHaveLength(2048);
   });
 
-  it('comes back as it was, whatever the bytes and the encoding', () => {
+  it('round-trips for any bytes and encoding', () => {
     fc.assert(
       fc.property(
         fc.uint8Array({ minLength: 1, maxLength: 64 }),
@@ -53,7 +53,7 @@ describe('a key on the command line', () => {
 });
 
 describe('a value in JSON', () => {
-  it('is text when it is UTF-8 and base64 when it is not, and says which', () => {
+  it('is text if it is UTF-8 and base64 otherwise, and names the encoding', () => {
     expect(encodeValue(utf8Encode('\u0000ü'))).toEqual({
       value: '\u0000ü',
       valueEncoding: 'utf8',
@@ -62,7 +62,7 @@ describe('a value in JSON', () => {
   });
 });
 
-describe('a key in a sentence', () => {
+describe('a key in a message', () => {
   it.each([
     [utf8Encode('user:1042'), 'user:1042'],
     [bytes(255, 0), '0xff00'],
@@ -73,12 +73,12 @@ describe('a key in a sentence', () => {
     expect(showKey(key)).toBe(text);
   });
 
-  it('is cut when it is long', () => {
+  it('is truncated when it is long', () => {
     expect(showKey(utf8Encode('x'.repeat(2048)))).toBe(`${'x'.repeat(59)}…`);
   });
 });
 
-describe('a key in a command to paste', () => {
+describe('a key in a suggested command', () => {
   it.each([
     [utf8Encode('user:1042'), 'user:1042 v -c quorum'],
     [utf8Encode("it's"), String.raw`'it'\''s' v -c quorum`],
@@ -86,12 +86,12 @@ describe('a key in a command to paste', () => {
     [utf8Encode('-x y'), "-c quorum -- '-x y' v"],
     [utf8Encode('a b'), "'a b' v -c quorum"],
     [bytes(255, 0), 'ff00 v --key-encoding hex -c quorum'],
-  ])('%j is in kv put %s', (key, words) => {
+  ])('%j gives kv put %s', (key, words) => {
     const command = keyCommand('kv put', key, { operands: ['v'], flags: ['-c quorum'] });
     expect(command).toBe(`kv put ${words}`);
   });
 
-  it('is quoted so that a shell gives it back', () => {
+  it('is quoted for the shell', () => {
     expect(shellQuote('$(rm -rf /)')).toBe("'$(rm -rf /)'");
   });
 });

@@ -23,8 +23,8 @@ function failure(known: KnownRepairs, id: string | undefined): unknown {
   }
 }
 
-describe('a repair that is looked for', () => {
-  it('is the one that is named, or the newest that runs, else the newest', () => {
+describe('looking up a repair', () => {
+  it('returns the named one, else the newest running one, else the newest', () => {
     const [done, running] = [repair('r-2', 'done'), repair('r-1', 'running')];
     const known = { found: [done, running], missing: SILENT };
     expect(knownRepair(known, undefined)).toBe(running);
@@ -32,39 +32,39 @@ describe('a repair that is looked for', () => {
     expect(knownRepair({ found: [done], missing: [] }, undefined)).toBe(done);
   });
 
-  it('and is not known is a wrong name when all nodes have answered', () => {
+  it('fails with a usage error if all nodes responded and none has it', () => {
     const known = { found: [repair('r-2', 'done')], missing: [] };
-    const wrong = { code: 'KV_USAGE', message: 'no repair is called r-298e' };
+    const wrong = { code: 'KV_USAGE', message: 'repair r-298e not found' };
     expect(failure(known, 'r-298e')).toMatchObject(wrong);
     expect(failure({ found: [], missing: [] }, undefined)).toMatchObject({
       code: 'KV_USAGE',
-      message: 'no repair was asked for',
+      message: 'no repair has been requested',
     });
   });
 
-  it('and is not known may be there while a node is silent', () => {
+  it('fails as unavailable if an unresponsive node may have it', () => {
     const named = failure({ found: [repair('r-2', 'done')], missing: SILENT }, 'r-298e');
     expect(named).toMatchObject({
       code: 'KV_UNAVAILABLE',
-      message: 'no repair r-298e is known; n1 did not answer',
+      message: 'repair r-298e not found; n1 did not respond',
       hints: ['kv status', 'kv repair list'],
     });
     expect(named instanceof KvError && named.row.exit).toBe(75);
     expect(failure({ found: [], missing: SILENT }, undefined)).toMatchObject({
       code: 'KV_UNAVAILABLE',
-      message: 'no repair is known; n1 did not answer',
+      message: 'no repair found; n1 did not respond',
     });
   });
 });
 
-describe('a repair that is to be cancelled', () => {
-  it('says that it has ended already, also when that was at the last moment', () => {
+describe('cancelling a repair', () => {
+  it('reports that it has already ended, even if it ended during the request', () => {
     expect(endedText(repairJob('r-1', 'running'), repairJob('r-1', 'cancelled'))).toBe('');
-    const done = 'r-1 has ended already (done)';
+    const done = 'r-1 has already ended (done)';
     expect(endedText(repairJob('r-1', 'done'), repairJob('r-1', 'done'))).toBe(done);
     expect(endedText(repairJob('r-1', 'running'), repairJob('r-1', 'done'))).toBe(done);
     expect(endedText(repairJob('r-1', 'cancelled'), repairJob('r-1', 'cancelled'))).toBe(
-      'r-1 has ended already (cancelled)',
+      'r-1 has already ended (cancelled)',
     );
   });
 });

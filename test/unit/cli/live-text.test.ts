@@ -12,8 +12,8 @@ function painted(screen: { readonly isTTY: boolean; readonly rows: number }): {
   return { live, written };
 }
 
-describe('lines that are painted over', () => {
-  it('take the place of those before, and go at the end', async () => {
+describe('live text', () => {
+  it('replaces the previous lines and is erased at the end', async () => {
     const { live, written } = painted({ isTTY: true, rows: 24 });
     await live.show('a\nb\n');
     await live.show('c\n');
@@ -22,13 +22,13 @@ describe('lines that are painted over', () => {
     expect(written).toEqual(['a\nb\n', '\x1b[2F\x1b[Jc\n', '\x1b[1F\x1b[J']);
   });
 
-  it('are never more than the terminal has rows for', async () => {
+  it('never exceeds the terminal height', async () => {
     const { live, written } = painted({ isTTY: true, rows: 3 });
     await live.show('a\nb\nc\nd\n');
     expect(written).toEqual(['a\nb\n']);
   });
 
-  it('are not painted where there is no terminal', async () => {
+  it('is not drawn without a terminal', async () => {
     const { live, written } = painted({ isTTY: false, rows: 24 });
     await live.show('a\n');
     await live.end();

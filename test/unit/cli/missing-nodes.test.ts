@@ -3,13 +3,13 @@ import { MissingNodes } from '../../../src/cli/missing-nodes.js';
 
 const down = { node: 'n4', error: { code: 'KV_UNREACHABLE', message: 'it is down' } };
 
-it('a node that goes and comes back is told of once each, and never again when it is removed', () => {
+it('a missing node is reported once when it fails and once when it returns, but not when it is removed', () => {
   const nodes = new MissingNodes();
 
   expect(nodes.take([], ['n1', 'n4'])).toEqual([]);
   expect(nodes.take([down], ['n1'])).toEqual(['n4: it is down']);
   expect(nodes.take([down], ['n1'])).toEqual([]);
-  expect(nodes.take([], ['n1', 'n4'])).toEqual(['n4 answers again']);
+  expect(nodes.take([], ['n1', 'n4'])).toEqual(['n4 is responding again']);
   expect(nodes.take([down], ['n1'])).toHaveLength(1);
   expect(nodes.take([], ['n1'])).toEqual([]);
 });

@@ -10,7 +10,7 @@ import { DESCRIBE } from '../../integration/example-views.js';
 const [node] = DESCRIBE.nodes;
 assert(node !== undefined, 'the example has a node');
 
-describe('a replication on the command line', () => {
+describe('the --replication value', () => {
   it('is one number for all data centres, or one for each', () => {
     expect(parseReplication('3')).toBe(3);
     expect(parseReplication('dc1=3,dc2=1')).toEqual({ dc1: 3, dc2: 1 });
@@ -30,11 +30,11 @@ describe('a replication on the command line', () => {
     'a=1=2',
     '__proto__=2',
     'a b=2',
-  ])('%j is refused', (text) => {
+  ])('%j is rejected', (text) => {
     expect(() => parseReplication(text)).toThrow(expect.objectContaining({ code: 'KV_USAGE' }));
   });
 
-  it('of one number is that of every data centre in which there are nodes', () => {
+  it('applies a single number to every data centre that has nodes', () => {
     const nodes = [
       { ...node, dc: 'b' },
       { ...node, dc: 'a' },
@@ -45,7 +45,7 @@ describe('a replication on the command line', () => {
     expect(replicationIn({ a: 1 }, { ...DESCRIBE, nodes })).toEqual({ a: 1 });
   });
 
-  it('is compared with what the namespace asks for, or else the cluster', () => {
+  it("is compared with the namespace's setting, or else the cluster's", () => {
     const described = { ...DESCRIBE, nodes: [{ ...node, dc: 'a' }], replicationFactor: 3 };
     expect(replicationNow({ replication: undefined }, described)).toEqual({ a: 3 });
     expect(replicationNow({ replication: { a: 2 } }, described)).toEqual({ a: 2 });

@@ -23,11 +23,11 @@ const failing = (code: ErrorCode) => async (): Promise<never> => {
 };
 const healthy = { status: async () => healthyStatus };
 
-describe('an order that nodes refuse', () => {
+describe('a command that nodes reject', () => {
   it.each([
     ['compact', Compact],
     ['storage flush', StorageFlush],
-  ])('is not done: the exit code of %s is 75', async (_, command) => {
+  ])('exits with 75: %s', async (_, command) => {
     const refusing = { ...healthy, storageJob: failing('KV_NOT_READY') };
     const refused = await runCommand(command, [], { nodes: refusing });
     expect(refused).toMatchObject({ exit: 75 });
@@ -39,15 +39,15 @@ describe('an order that nodes refuse', () => {
   it.each([
     ['KV_OVERLOADED', 75],
     ['KV_ANSWER_LOST', 76],
-  ] as const)('about hints with %s ends with %i', async (code, exit) => {
+  ] as const)('maps %s from a hint purge to exit code %i', async (code, exit) => {
     const nodes = { status: async () => exampleStatus, hints: failing(code) };
     const run = await runCommand(HintsPurge, ['n4', '--confirm', 'n4'], { nodes });
     expect(run).toMatchObject({ exit, stdout: '0 hints purged\n' });
   });
 });
 
-describe('work on stores', () => {
-  it('that is interrupted before a node was asked goes on nowhere', async () => {
+describe('a storage command', () => {
+  it('reports no ongoing work if interrupted before it reaches a node', async () => {
     const status = (): Promise<never> => {
       process.emit('SIGINT');
       return new Promise(() => undefined);
@@ -58,9 +58,9 @@ describe('work on stores', () => {
   });
 
   it.each([
-    [[], 'n1 compact begins'],
+    [[], 'n1 compact starting'],
     [['-q'], ''],
-  ])('says how far it is, unless it is to be quiet: %j', async (flags, says) => {
+  ])('shows progress unless it is quiet: %j', async (flags, says) => {
     let nowMs = 0;
     vi.spyOn(performance, 'now').mockImplementation(() => (nowMs += 1_000));
     const jobs: StorageJobView[] = [{ ...done, state: 'running' }];
@@ -73,15 +73,15 @@ describe('work on stores', () => {
   });
 });
 
-it('hints that are paused before there are any are said to be so', async () => {
+it('kv hints pause explains its effect when there are no hints yet', async () => {
   const hints = async (): Promise<HintsDone> => ({ node: 'n1', hints: 0 });
   const run = await runCommand(HintsPause, ['n1'], { nodes: { ...healthy, hints } });
   expect(run.stdout).toBe(
-    'nothing is kept yet; what is from now on is paused until it is resumed\n',
+    'no hints are stored yet; replay of new hints is paused until you resume it\n',
   );
 });
 
-it('how far a repair is says whom it did not ask: a newer one may be there', async () => {
+it('kv repair status names unreachable nodes, which may have a newer repair', async () => {
   const repair = async (): Promise<RepairAnswer> => ({
     node: 'n1',
     plan: undefined,
@@ -94,32 +94,32 @@ it('how far a repair is says whom it did not ask: a newer one may be there', asy
   expect(named.stderr).toBe('');
 });
 
-it('a write that is a hint alone was written by nobody', () => {
+it('a write stored only as a hint lists no replicas', () => {
   const version = { ms: 1, logical: 0, writerHi: 0, writerLo: 1 };
   const told = { coordinator: 'n1', warnings: [], trace: undefined };
   const result: WriteResult = { kind: 'written', acks: [], tookMs: 3, version, ...told };
   const key = utf8Encode('k');
   const text = renderWritten('written', [{ key, result }], PLAIN_LOOK);
-  expect(text).toMatch(/^k written as a hint alone in 3/);
+  expect(text).toMatch(/^k written only as a hint in 3/);
 });
 
-describe('the question before hints are given up', () => {
+describe('the prompt before purging hints', () => {
   const purge = async (...flags: readonly string[]): Promise<string> => {
     const nodes = { status: async () => exampleStatus };
     return (await runCommand(HintsPurge, ['n4', ...flags], { nodes })).stderr;
   };
 
-  it('names as many as are meant', async () => {
-    expect(await purge()).toContain('398000 hints (911 MiB) for n4 are given up');
+  it('counts only the selected hints', async () => {
+    expect(await purge()).toContain('398000 hints (911 MiB) for n4 will be deleted');
     expect(await purge('--holder', 'n1')).toContain(
-      '212000 hints (485 MiB) on n1 for n4 are given up',
+      '212000 hints (485 MiB) on n1 for n4 will be deleted',
     );
     expect(await purge('--holder', '00000000000000n2')).toContain('186000 hints');
-    expect(await purge('--holder', 'n3')).toContain('0 hints on n3 for n4 are given up');
-    expect(await purge()).toContain('that is lost for good');
+    expect(await purge('--holder', 'n3')).toContain('0 hints on n3 for n4 will be deleted');
+    expect(await purge()).toContain('will be permanently lost');
   });
 
-  it('is not asked when no node is called like the holder', async () => {
-    expect(await purge('--holder', 'n9')).toMatch(/^Error: no node is called n9/);
+  it('is skipped if the holder does not exist', async () => {
+    expect(await purge('--holder', 'n9')).toMatch(/^Error: node n9 does not exist/);
   });
 });

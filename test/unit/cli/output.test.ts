@@ -2,7 +2,7 @@ import { Writable } from 'node:stream';
 import { describe, expect, it } from 'vitest';
 import { Output, ReaderGone } from '../../../src/cli/output.js';
 
-/** A stream that keeps what it gets, or fails with this code. */
+/** A stream that records its input, or fails with `code`. */
 function sink(code?: string): { readonly stream: Writable; readonly text: () => string } {
   const chunks: Buffer[] = [];
   const stream = new Writable({
@@ -11,13 +11,13 @@ function sink(code?: string): { readonly stream: Writable; readonly text: () => 
       done(code === undefined ? null : Object.assign(new Error(`${code}: no`), { code }));
     },
   });
-  // What bin/run.js does with the event is not the matter here.
+  // In production, bin/run.js handles this event.
   stream.on('error', () => undefined);
   return { stream, text: () => Buffer.concat(chunks).toString() };
 }
 
 describe('output', () => {
-  it('keeps data and notes apart', async () => {
+  it('writes data and notes to separate streams', async () => {
     const [data, notes] = [sink(), sink()];
     const output = new Output(data.stream, notes.stream);
     await output.data('value');
@@ -27,7 +27,7 @@ describe('output', () => {
     expect([data.text(), notes.text()]).toEqual(['value\n', 'remark\n']);
   });
 
-  it('waits until the stream has taken what it was given', async () => {
+  it('waits until the stream has accepted a write', async () => {
     let release: (() => void) | undefined;
     const slow = new Writable({
       write(_chunk, _encoding, done) {
@@ -44,7 +44,7 @@ describe('output', () => {
     expect(written).toBe(true);
   });
 
-  it('tells a reader that is gone from a disk that is full', async () => {
+  it('distinguishes a closed pipe from a full disk', async () => {
     await expect(new Output(sink('EPIPE').stream, sink().stream).data('x')).rejects.toThrow(
       ReaderGone,
     );

@@ -15,8 +15,8 @@ function after(
   };
 }
 
-describe('a plan that runs no more', () => {
-  it('is done when all that it was to change is so', () => {
+describe('a plan that has ended', () => {
+  it('is done if all its changes took effect', () => {
     const made = after(
       { n4: 'removed', n5: 'removed', n6: 'normal', n7: 'normal' },
       { dc1: 3, dc2: 2 },
@@ -24,7 +24,7 @@ describe('a plan that runs no more', () => {
     expect(planEnd(CHANGES, made)).toBe('done');
   });
 
-  it('was cancelled when something is not', () => {
+  it('was cancelled if any change did not', () => {
     expect(planEnd([join], after({ n6: 'removed' }))).toBe('cancelled');
     expect(planEnd([replace], after({ n4: 'normal', n7: 'removed' }))).toBe('cancelled');
     expect(planEnd([leave], after({ n5: 'normal' }))).toBe('cancelled');
@@ -32,7 +32,7 @@ describe('a plan that runs no more', () => {
     expect(planEnd([replication], after({}, { dc1: 3 }))).toBe('cancelled');
   });
 
-  it('is judged by its own node where a new one has the name by now', () => {
+  it('is judged by the original node if a new node reuses the name', () => {
     const nodes = [
       { name: 'n5', membership: 'removed' },
       { name: 'n5', membership: 'joining' },
@@ -41,12 +41,12 @@ describe('a plan that runs no more', () => {
     expect(planEnd([{ ...join, node: 'n5' }], { nodes, namespaces: [] })).toBe('cancelled');
   });
 
-  it('is not found by its name, and a repair is sent to its own commands', () => {
+  it('cannot be looked up as a running job, and neither can a repair', () => {
     const running = runningPlan();
     expect(planOfJob(running, 'p-43')).toBe(running.plan);
     const find = (job: string) => () => planOfJob(noPlan, job);
-    expect(find('p-43')).toThrow('plan p-43 does not run');
+    expect(find('p-43')).toThrow('plan p-43 is not running');
     expect(find('r-7c1e')).toThrow('r-7c1e is a repair');
-    expect(find('x')).toThrow('no job is called x');
+    expect(find('x')).toThrow('job x not found');
   });
 });

@@ -3,12 +3,12 @@ import { MemberAsker } from '../../../src/cli/member-asker.js';
 import { followPlan } from '../../../src/cli/plan-follower.js';
 import { ChangingCluster } from '../../scenarios/cluster/changing-cluster.js';
 
-describe('whoever stops following a plan', () => {
-  it('is told nothing of it any more, though the answer was on its way', async () => {
+describe('an aborted plan watch', () => {
+  it('reports nothing more, even for a response in flight', async () => {
     const cluster = await ChangingCluster.of(3);
     await cluster.join('n4');
     const { plan } = await cluster.order('n1', { action: 'commit' });
-    if (plan === undefined) throw new Error('a plan has begun');
+    if (plan === undefined) throw new Error('expected a plan to start');
     const { client } = cluster.client('c1');
     const asker = new MemberAsker(client, await cluster.run(client.describe()));
     const leaving = new AbortController();
@@ -33,13 +33,13 @@ describe('whoever stops following a plan', () => {
   });
 });
 
-describe('a rebalance that is cancelled', () => {
-  it('is told as such, though nothing of the ring says so', async () => {
+describe('a cancelled rebalance', () => {
+  it('is reported as cancelled, although membership does not show it', async () => {
     const cluster = await ChangingCluster.of(3);
     const member = cluster.view('n1').metadata.members.find(({ name }) => name === 'n1');
     const moves = (member?.tokens ?? []).slice(0, 1).map((token) => ({ token, to: 'n2' }));
     const { plan } = await cluster.order('n1', { action: 'rebalance', moves }, { commit: true });
-    if (plan === undefined) throw new Error('a plan has begun');
+    if (plan === undefined) throw new Error('expected a plan to start');
     await cluster.order('n1', { action: 'cancel', plan: plan.id });
     const { client } = cluster.client('c1');
     const asker = new MemberAsker(client, await cluster.run(client.describe()));

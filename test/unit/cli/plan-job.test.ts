@@ -2,8 +2,8 @@ import { describe, expect, it } from 'vitest';
 import { planOfJob } from '../../../src/cli/plan-job.js';
 import { noPlan, runningPlan } from './example-plans.js';
 
-describe('a plan that is named', () => {
-  it('and has ended is told with how it did', () => {
+describe('looking up a plan by id', () => {
+  it('reports the outcome if the plan has ended', () => {
     const view = {
       ...noPlan,
       ended: [
@@ -15,13 +15,13 @@ describe('a plan that is named', () => {
       expect.objectContaining({ code: 'KV_USAGE', message });
 
     expect(() => planOfJob(view, 'p-3')).toThrow(
-      refused('p-3 does not run: it was cancelled (n5 joins)'),
+      refused('p-3 is not running: it was cancelled (n5 joins)'),
     );
     expect(() => planOfJob(view, 'p-11')).toThrow(
-      refused('p-11 does not run: it is done (n6 joins, n5 leaves)'),
+      refused('p-11 is not running: it is done (n6 joins, n5 leaves)'),
     );
     expect(() => planOfJob(view, 'p-4')).toThrow(
-      refused('plan p-4 does not run: it has ended, or there never was one'),
+      refused('plan p-4 is not running: it has ended or never existed'),
     );
     expect(planOfJob(runningPlan(), 'p-43').id).toBe(43);
   });

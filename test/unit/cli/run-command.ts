@@ -6,27 +6,27 @@ import { KvError } from '../../../src/core/errors.js';
 
 const root = fileURLToPath(new URL('../../..', import.meta.url));
 
-/** What a command said, and how it ended. */
+/** A command's output and exit code. */
 export interface CommandRun {
   readonly stdout: string;
   readonly stderr: string;
-  /** Undefined is 0. */
+  /** Undefined means 0. */
   readonly exit: typeof process.exitCode;
 }
 
-/** The class of a command, as far as it is started here. */
+/** The part of a command class needed to run it. */
 interface Runnable {
   run(argv: string[], root: string): Promise<unknown>;
 }
 
 interface Surroundings {
-  /** What nodes say, whichever is asked; all else is not answered. */
+  /** The calls that every node serves. Other calls fail as unreachable. */
   readonly nodes: Partial<ClientConnection>;
   /** Standard error is a terminal. */
   readonly onTerminal?: boolean;
 }
 
-/** Runs a command in this process, its connections answered by the test; the spies go with those of the test. */
+/** Runs a command in this process against stub connections, then restores the spies. */
 export async function runCommand(
   command: Runnable,
   argv: readonly string[],
@@ -48,13 +48,13 @@ export async function runCommand(
   }
 }
 
-/** Keeps what is written to a stream from it. */
+/** Captures writes to a stream instead of printing them. */
 function listen(stream: NodeJS.WriteStream): {
   readonly said: () => string;
   readonly mockRestore: () => void;
 } {
   const chunks: string[] = [];
-  // What comes second is an encoding or the callback.
+  // The second argument is an encoding or the callback.
   const keep = (chunk: string | Uint8Array, done?: string | (() => void)): boolean => {
     chunks.push(typeof chunk === 'string' ? chunk : Buffer.from(chunk).toString());
     if (typeof done === 'function') done();
@@ -65,16 +65,16 @@ function listen(stream: NodeJS.WriteStream): {
 }
 
 const silent = (): Promise<never> =>
-  Promise.reject(new KvError('KV_UNREACHABLE', 'n1:7400: no answer'));
+  Promise.reject(new KvError('KV_UNREACHABLE', 'n1:7400: no response'));
 
 const SILENT: Omit<ClientConnection, 'endpoint'> = {
   state: () => 'ready',
   close: () => undefined,
   operate: (_request, _remainingMs, done) => {
-    done(new KvError('KV_UNREACHABLE', 'n1:7400: no answer'));
+    done(new KvError('KV_UNREACHABLE', 'n1:7400: no response'));
   },
   watch: () => {
-    throw new Error('nobody is to watch');
+    throw new Error('unexpected watch call');
   },
   ...{ describe: silent, status: silent, ring: silent, repair: silent, owners: silent },
   ...{ gossip: silent, node: silent, events: silent, hints: silent, storage: silent },

@@ -21,7 +21,7 @@ describe('a seed that breaks a rule', () => {
   const shares: number[] = [];
 
   beforeAll(async () => {
-    // A write that counts as acknowledged as soon as one replica has answered is lost by the first crash.
+    // Planted bug: one replica's reply acknowledges a write, so the first fault can lose it.
     const verdict = vi.spyOn(WriteQuorum.prototype, 'verdict').mockImplementation(function (
       this: WriteQuorum,
     ) {
@@ -51,44 +51,44 @@ describe('a seed that breaks a rule', () => {
     verdict.mockRestore();
   }, 120_000);
 
-  it('is told at once, and at the end with its story, the smallest scenario and the command', () => {
+  it('is reported immediately, and at the end with a timeline, minimal scenario and replay command', () => {
     expect(told.length).toBe(campaign.totals.found);
     const [found] = campaign.found;
     expect(found?.violations[0]?.rule).toBe('acknowledged-write-lost');
     const text = renderCampaign(campaign, replay, PLAIN_LOOK);
     expect(text).toContain(`rules broken by ${campaign.totals.found} of 2 seeds`);
     expect(text).toContain(`acknowledged-write-lost at `);
-    expect(text).toMatch(/story.*: what happened to \S+\n +\d+\.\d{3}s {2}/);
+    expect(text).toMatch(/timeline.* for key \S+\n +\d+\.\d{3}s {2}/);
     expect(text).toContain('smallest scenario found');
     expect(text).toMatch(
-      /save the scenario as FILE, and kv sim run .* --faults FILE --ring-changes/,
+      /save the scenario as FILE, then run kv sim run .* --faults FILE --ring-changes/,
     );
     expect(found?.minimized).toContain('Breaks acknowledged-write-lost with seed');
     expect(text).toContain(`replay: kv sim run --seed ${found?.seed ?? 0}`);
   });
 
-  it('is named by its rules when it is the only one', () => {
+  it('is summarised by its broken rules if it is the only seed', () => {
     const totals = { ...campaign.totals, seeds: 1, found: 1 };
     const one = { ...campaign, totals, lines: campaign.lines.slice(0, 1) };
     const text = renderCampaign(one, replay, PLAIN_LOOK);
     expect(text).toMatch(/^seed 5 {2}broken: acknowledged-write-lost.* {2}trace /);
   });
 
-  it('says how far it is while it runs', () => {
+  it('reports progress while it runs', () => {
     expect(shares.length).toBeGreaterThan(campaign.totals.seeds * 5);
     expect(Math.max(...shares)).toBeLessThan(1);
   });
 
-  it('has a story with what clients were told, what replicas stored, and the faults', () => {
+  it('has a timeline of client results, replica writes and faults', () => {
     const story = campaign.found[0]?.story.map(({ who, what }) => `${who} ${what}`).join('\n');
-    expect(story).toMatch(/c\d begins put #\d+ of c\d\.\d+ at /);
-    expect(story).toMatch(/c\d ends #\d+: acknowledged at /);
+    expect(story).toMatch(/c\d starts put #\d+ of c\d\.\d+ at /);
+    expect(story).toMatch(/c\d finishes #\d+: acknowledged at /);
     expect(story).toMatch(/n\d has stored c\d\.\d+ at /);
     expect(story).toMatch(/n\d finds (nothing|c\d\.\d+ at \S+) in its own store/);
     expect(story).toMatch(/FAULT partition/);
   });
 
-  it('is minimized to a scenario that can be read again, and is no larger', () => {
+  it('shrinks to a valid scenario that is no larger', () => {
     const smallest = parseScenario(campaign.found[0]?.minimized ?? '');
     expect(smallest.faults.length).toBeLessThanOrEqual(2);
     expect(smallest.nodes).toBeLessThanOrEqual(5);

@@ -28,7 +28,7 @@ const holder: Partial<ClientConnection> = {
 it.each([
   [[], Buffer.from([255, 0, 10])],
   [['--hex'], Buffer.from('ff000a')],
-])('a value is written to a file as it is wanted: %j', async (flags, bytes) => {
+])('kv get --out writes the value in the requested format: %j', async (flags, bytes) => {
   const out = join(folder, 'value');
   const run = await runCommand(Get, ['k', '--out', out, ...flags], { nodes: holder });
   expect(run).toEqual({ stdout: '', stderr: '', exit: undefined });

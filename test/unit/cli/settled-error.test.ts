@@ -6,7 +6,7 @@ import { KvError } from '../../../src/core/errors.js';
 import { utf8Encode } from '../../../src/stdx/bytes.js';
 
 const refused = new KvError('KV_UNAVAILABLE', 'all needs 3 of 3 replicas, 2 are alive');
-const late = new KvError('KV_WRITE_TIMEOUT', 'no answer', { outcome: 'unknown' });
+const late = new KvError('KV_WRITE_TIMEOUT', 'no response', { outcome: 'unknown' });
 
 const done = (key: string): Settled<string> => ({
   ...{ kind: 'done', key: utf8Encode(key), result: '' },
@@ -16,18 +16,18 @@ const failed = (key: string, error: unknown): Settled<string> => ({
 });
 const deletion = { kind: 'delete', level: 'all', given: [], operands: [] } as const;
 
-describe('the error of several keys', () => {
-  it('is that of the key of which nobody knows, and says what became of each', () => {
+describe('the error for several keys', () => {
+  it("leads with the key whose outcome is unknown and lists each key's outcome", () => {
     const settled = [failed('a', refused), failed('b', late), done('c')];
 
     expect(settledError(settled, deletion)).toMatchObject({
       code: 'KV_WRITE_TIMEOUT',
       outcome: 'unknown',
-      message: 'b may not be deleted: no answer\ndeleted: c\nmay be deleted: b\nnot deleted: a',
+      message: 'b may not be deleted: no response\ndeleted: c\nmay be deleted: b\nnot deleted: a',
     });
   });
 
-  it('does not say that nothing was applied when something was', () => {
+  it('reports not_applied only if no key was changed', () => {
     expect(settledError([failed('a', refused), done('c')], deletion)).toMatchObject({
       code: 'KV_UNAVAILABLE',
       outcome: 'unknown',
@@ -37,7 +37,7 @@ describe('the error of several keys', () => {
     });
   });
 
-  it('says which were read, and has no outcome for them', () => {
+  it('lists the keys that were read without counting them as applied', () => {
     const settled = [done('a'), failed('b', refused)];
 
     expect(settledError(settled, { ...deletion, kind: 'get' })).toMatchObject({
@@ -46,7 +46,7 @@ describe('the error of several keys', () => {
     });
   });
 
-  it('stays short however many they are', () => {
+  it('stays short for any number of keys', () => {
     const many = Array.from({ length: 1_000 }, (_, i) => done(`k${i}`));
 
     expect(settledError([...many, failed('a', refused)], deletion)).toMatchObject({
@@ -55,7 +55,7 @@ describe('the error of several keys', () => {
   });
 });
 
-describe('the command to try instead', () => {
+describe('the suggested command', () => {
   const given = givenFlags([
     { type: 'arg', input: 'cart:9' },
     { type: 'flag', flag: 'namespace', input: 'orders' },
@@ -67,14 +67,14 @@ describe('the command to try instead', () => {
   it.each([
     ['cart:9', `kv put cart:9 '{"n":1}' -n orders -e db1:7400 --ttl 1h -c quorum`],
     ['-foo', `kv put -n orders -e db1:7400 --ttl 1h -c quorum -- -foo '{"n":1}'`],
-  ])('is about the same data for %s', (key, command) => {
+  ])('keeps the value and flags for key %s', (key, command) => {
     const put = { kind: 'put', level: 'all', given, operands: ['{"n":1}'] } as const;
     const error = settledError([failed(key, refused)], put);
 
     expect(error).toMatchObject({ hints: [command] });
   });
 
-  it('is left out for a value that cannot be typed, and for a delete', () => {
+  it('is omitted for a value that cannot be typed, and for a delete', () => {
     const put = { ...deletion, kind: 'put', operands: undefined } as const;
 
     expect(settledError([failed('k', refused)], put)).toMatchObject({ hints: [] });

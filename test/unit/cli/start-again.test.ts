@@ -14,8 +14,8 @@ function again(
   return startAgain(settingsOf(flags, env), { dataDir, file: undefined });
 }
 
-describe('the command that starts a node again', () => {
-  it('has the flags that the node was started with, so that it keeps its name and its ports', () => {
+describe('the suggested restart command', () => {
+  it('repeats the original flags, so the node keeps its name and ports', () => {
     const flags = { name: 'n2', listen: '10.0.0.2:7500', 'data-dir': '/var/kv/n2' };
 
     expect(again(flags)).toBe(
@@ -23,29 +23,29 @@ describe('the command that starts a node again', () => {
     );
   });
 
-  it('quotes what a shell would take apart', () => {
+  it('quotes arguments for the shell', () => {
     expect(again({ 'data-dir': "/it's/my data" })).toBe(
       `kv node start --data-dir '/it'\\''s/my data'`,
     );
   });
 
-  it('names the directory that was chosen when none was given', () => {
+  it('includes the default directory if none was given', () => {
     expect(again({ name: 'n2' })).toBe('kv node start --data-dir ./kv-data/n2 --name n2');
   });
 
-  it('has what variables said as flags: another shell may not have them', () => {
+  it('turns environment variables into flags, because another shell may lack them', () => {
     expect(again({ name: 'n2' }, { KV_NODE_NAME: 'other', KV_NODE_HTTP_LISTEN: 'n2:9001' })).toBe(
       'kv node start --data-dir ./kv-data/n2 --name n2 --http-listen n2:9001',
     );
   });
 
-  it('leaves out what is for the first start of a node alone', () => {
+  it('omits flags that apply only to the first start', () => {
     expect(again({ init: true, 'cluster-name': 'shop', join: 'a:1', rack: 'r2' })).toBe(
       'kv node start --data-dir ./kv-data/n2 --rack r2',
     );
   });
 
-  it('names the file that settings came from, and not what is in it', () => {
+  it('names the settings file instead of repeating its contents', () => {
     const dir = mkdtempSync(join(tmpdir(), 'kv-again-'));
     const file = join(dir, 'n2.toml');
     try {

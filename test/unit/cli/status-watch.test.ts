@@ -13,7 +13,7 @@ import { exampleStatus } from './example-views.js';
 const lost = new KvError('KV_UNREACHABLE', 'n1: connection refused');
 const foreign = new KvError('KV_NOT_A_KV_NODE', 'n1 does not speak gRPC');
 
-/** A watch of answers given in turn, the last of them for good, and what it said. */
+/** A watch that gets these responses in order, repeating the last, and a log of its reports. */
 function watchOf(
   answers: readonly (Health | KvError)[],
   options: Partial<StatusWatch> = {},
@@ -38,47 +38,47 @@ function watchOf(
 
 const never = new AbortController().signal;
 
-describe('waiting for a cluster to be well', () => {
-  it('ends when it is', async () => {
+describe('waiting for a healthy cluster', () => {
+  it('returns when the cluster is healthy', async () => {
     const { watch, said } = watchOf(['CRITICAL', 'DEGRADED', 'HEALTHY']);
 
     await expect(watchStatus(watch, never)).resolves.toMatchObject({ kind: 'reached' });
     expect(said).toEqual(['CRITICAL', 'DEGRADED', 'HEALTHY']);
   });
 
-  it('goes on while nobody answers, from the first question on', async () => {
+  it('keeps polling while no node responds, even at the start', async () => {
     const { watch, said } = watchOf([lost, 'DEGRADED', lost, 'HEALTHY']);
 
     await watchStatus(watch, never);
     expect(said).toEqual(['KV_UNREACHABLE', 'DEGRADED', 'KV_UNREACHABLE', 'HEALTHY']);
   });
 
-  it('says what it saw last when the time is up', async () => {
+  it('returns the last status on timeout', async () => {
     const { watch } = watchOf(['DEGRADED'], { timeoutMs: 1 });
     const end = await watchStatus(watch, never);
 
     expect(end).toMatchObject({ kind: 'timeout', last: { health: 'DEGRADED' } });
   });
 
-  it('looks once more when the time is up before the next look', async () => {
+  it('polls once more if the timeout falls before the next poll', async () => {
     const { watch } = watchOf(['DEGRADED', 'HEALTHY'], { timeoutMs: 5, intervalMs: 3_600_000 });
 
     await expect(watchStatus(watch, never)).resolves.toMatchObject({ kind: 'reached' });
   });
 
-  it('does not wait for what cannot get better', async () => {
+  it('fails immediately on a permanent error', async () => {
     await expect(watchStatus(watchOf([foreign]).watch, never)).rejects.toBe(foreign);
   });
 });
 
-describe('watching without an end', () => {
-  it('fails at once when not even the first question is answered', async () => {
+describe('a continuous watch', () => {
+  it('fails immediately if the first request fails', async () => {
     const { watch } = watchOf([lost], { until: undefined });
 
     await expect(watchStatus(watch, never)).rejects.toBe(lost);
   });
 
-  it('survives a node that is lost later, and ends when it is told to', async () => {
+  it('survives a later failure and stops on abort', async () => {
     const controller = new AbortController();
     const { watch, said } = watchOf(['HEALTHY', lost, 'HEALTHY'], {
       until: undefined,
@@ -95,7 +95,7 @@ describe('watching without an end', () => {
   });
 });
 
-describe('a health', () => {
+describe('the health state', () => {
   it.each([
     ['HEALTHY', 'healthy', true],
     ['DEGRADED', 'healthy', false],
@@ -117,7 +117,7 @@ describe('a health', () => {
 });
 
 describe('snapshots', () => {
-  it('follow each other with a blank line between them in a pipe', () => {
+  it('are separated by a blank line in a pipe', () => {
     const text = new WatchText({});
 
     expect(text.next('a\n') + text.next('b\n')).toBe('a\n\nb\n');
@@ -134,11 +134,11 @@ describe('snapshots', () => {
 
   it.each([
     ['a\nb\nc\nd\ne\n', ['a', 'b', '… 3 more lines']],
-    // Eleven cells take two rows of ten; colour takes none.
+    // Eleven cells wrap to two rows of ten. Colour codes have no width.
     ['a\n12345678901\nc\n', ['a', '… 2 more lines']],
     ['a\n\u001B[31m1234567890\u001B[39m\nc\n', ['a', '\u001B[31m1234567890\u001B[39m', 'c']],
     ['a\nb\n12345678901\n', ['a', 'b', '… 1 more line']],
-  ])('say how much of them a terminal has no rows for: %j', (snapshot, shown) => {
+  ])('count the lines that do not fit on the terminal: %j', (snapshot, shown) => {
     const text = new WatchText({ isTTY: true, rows: 4, columns: 10 });
     const lines = text.next(snapshot).split('\u001B[K\n').slice(0, -1);
 

@@ -13,8 +13,8 @@ const running: StorageJobView = {
 };
 const done: StorageJobView = { ...running, state: 'done', doneParts: 4 };
 
-describe('a job that is followed', () => {
-  it('is started once, and asked for until it has ended', async () => {
+describe('a watched storage job', () => {
+  it('is started once and polled until it ends', async () => {
     const answers = [running, running, done];
     const asked: string[] = [];
     const seen: StorageJobView[] = [];
@@ -31,7 +31,7 @@ describe('a job that is followed', () => {
     expect(seen).toHaveLength(2);
   });
 
-  it('is asked for no more, and no other is begun, once the user has interrupted', async () => {
+  it('sends no more requests after an interrupt', async () => {
     const abort = new AbortController();
     const asked: string[] = [];
     const following = followJob(
@@ -50,7 +50,7 @@ describe('a job that is followed', () => {
     expect(asked).toEqual(['start']);
   });
 
-  it('is not taken for one of other records, which the node may be at', async () => {
+  it('is not confused with a job on another range', async () => {
     const range = { start: 0, end: 4096 };
     const follow = async (job: StorageJobView) =>
       await followJob(
@@ -62,15 +62,15 @@ describe('a job that is followed', () => {
     expect(await follow({ ...done, range: { ...range } })).toMatchObject({ state: 'done' });
   });
 
-  it('says how far it is in one line', () => {
-    expect(progressOf({ ...running, parts: 0, doneParts: 0 })).toBe('n1 verify begins');
+  it('shows its progress on one line', () => {
+    expect(progressOf({ ...running, parts: 0, doneParts: 0 })).toBe('n1 verify starting');
     expect(progressOf(running)).toBe(
       'n1 verify [######..................]  1 of 4 parts  25%  eta 12s',
     );
   });
 });
 
-describe('a verdict', () => {
+describe('the exit code of a verification', () => {
   const clean: VerdictView = { pages: 9, differing: 0, slots: [], unreadable: 0, unknown: 0 };
   const of = (verdict: Partial<VerdictView>): StorageJobView => ({
     ...done,
@@ -79,7 +79,7 @@ describe('a verdict', () => {
 
   const all = (...answers: readonly StorageJobView[]) => ({ answers, missing: [] });
 
-  it('is 75 when not all that was asked for was compared', () => {
+  it('is 75 if the comparison was incomplete', () => {
     const error = { code: 'KV_UNREACHABLE', message: 'it is down' };
     expect(verdictExit({ answers: [of({})], missing: [{ node: 'n2', error }] })).toBe(75);
     expect(verdictExit(all(of({}), { ...of({}), state: 'stopped' }))).toBe(75);
@@ -87,9 +87,9 @@ describe('a verdict', () => {
     expect(verdictExit(all({ ...NO_JOB, node: 'n1', kind: 'verify' }))).toBe(75);
   });
 
-  it('is good when all is whole', () => {
+  it('is 0 if everything is intact', () => {
     expect(verdictExit(all(of({})))).toBeUndefined();
-    expect(verdictLines(of({}))).toEqual(['n1 whole: 9 pages compared in 4.0s']);
+    expect(verdictLines(of({}))).toEqual(['n1 intact: 9 pages compared in 4.0s']);
   });
 
   it.each([
@@ -97,15 +97,15 @@ describe('a verdict', () => {
       { differing: 7, slots: [1, 0x6b210, 3, 4, 5, 6] },
       /DIFFERS.*7 slots.*0x00001000 0x6b210000.*\.\./,
     ],
-    [{ unreadable: 2 }, /cannot read records of 2 slots/],
-  ])('is 5, with what to do next, for %o', (verdict, says) => {
+    [{ unreadable: 2 }, /cannot read records in 2 slots/],
+  ])('is 5, with advice, for %o', (verdict, says) => {
     expect(verdictExit(all(of({}), of(verdict)))).toBe(5);
     const [first, second] = verdictLines(of(verdict));
     expect(first).toMatch(says);
     expect(second).toMatch(/verify the node again/);
   });
 
-  it('is 74 when the work failed', () => {
+  it('is 74 if the job failed', () => {
     expect(verdictExit(all({ ...done, state: 'failed', reason: 'gone' }))).toBe(74);
     expect(verdictLines({ ...done, state: 'failed', reason: 'gone' })).toEqual(['n1 failed: gone']);
   });
@@ -119,6 +119,6 @@ it.each([
   ['0x6b210000', undefined],
   ['0x1..0x123456789', undefined],
   ['a..g', undefined],
-])('%s is the range of tokens %o', (text, span) => {
+])('%s parses as the token range %o', (text, span) => {
   expect(parseTokenRange(text)).toEqual(span);
 });

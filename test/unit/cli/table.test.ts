@@ -22,7 +22,7 @@ const rows: readonly Row[] = [
 ];
 
 describe('a table', () => {
-  it('aligns text at the left and numbers at the right, two blanks apart', () => {
+  it('aligns text left and numbers right, two spaces apart', () => {
     expect(renderTable(columns, rows, PLAIN_LOOK)).toEqual([
       'NAME      COUNT  NOTE',
       'n1            5  short',
@@ -30,7 +30,7 @@ describe('a table', () => {
     ]);
   });
 
-  it('drops a column that may go before it cuts one that may not', () => {
+  it('drops an optional column before truncating a required one', () => {
     expect(renderTable(columns, rows, { ...PLAIN_LOOK, width: 16 })).toEqual([
       'NAME      COUNT',
       'n1            5',
@@ -38,7 +38,7 @@ describe('a table', () => {
     ]);
   });
 
-  it('cuts the widest column when nothing may go', () => {
+  it('truncates the widest column if none can be dropped', () => {
     expect(renderTable(columns, rows, { ...PLAIN_LOOK, width: 11 })).toEqual([
       'NAME  COUNT',
       'n1        5',
@@ -46,29 +46,29 @@ describe('a table', () => {
     ]);
   });
 
-  it('drops and cuts nothing where lines are not bounded', () => {
+  it('drops and truncates nothing if the width is unbounded', () => {
     expect(renderTable(columns, rows, { ...PLAIN_LOOK, width: 11, bounded: false })).toEqual(
       renderTable(columns, rows, PLAIN_LOOK),
     );
   });
 
-  it('keeps a text with a line break in its row', () => {
+  it('keeps a cell with a line break on one line', () => {
     const broken = [{ name: 'a\nb', count: 1, note: '' }];
     expect(renderTable(columns, broken, PLAIN_LOOK)[1]).toBe('a b       1');
   });
 
-  it('leaves the names of the columns out when they are not wanted', () => {
+  it('can omit the header', () => {
     expect(renderTable(columns, rows.slice(0, 1), { ...PLAIN_LOOK, header: false })).toEqual([
       'n1  5  short',
     ]);
   });
 
-  it('without rows is its header alone, and nothing without that', () => {
+  it('prints at most the header if there are no rows', () => {
     expect(renderTable(columns, [], PLAIN_LOOK)).toEqual(['NAME  COUNT  NOTE']);
     expect(renderTable(columns, [], { ...PLAIN_LOOK, header: false })).toEqual([]);
   });
 
-  it('shows columns for wide output only there, whatever the width', () => {
+  it('shows wide columns only in wide format, regardless of the width', () => {
     const wide: readonly Column<Row>[] = [
       ...columns,
       { title: 'MORE', cell: () => 'x'.repeat(200), wide: true },
@@ -78,7 +78,7 @@ describe('a table', () => {
     expect(renderTable(wide, rows, { ...PLAIN_LOOK, wide: true })[1]).toContain('x'.repeat(200));
   });
 
-  it('never exceeds the width, and has one line per row, whatever is in it', () => {
+  it('fits the width and has one line per row for any content', () => {
     const text = fc.string({ unit: 'grapheme', maxLength: 60 });
     fc.assert(
       fc.property(

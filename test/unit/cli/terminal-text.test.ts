@@ -8,18 +8,18 @@ const terminal = { isTTY: true, columns: 60 };
 const hints = ['kv cluster plan', 'kv cluster commit --checks enabled --endpoint 192.0.2.1:7400'];
 const error = new KvError(
   'KV_PLAN_REFUSED',
-  'the plan was not begun: n4 is not up; n6 would get 259 GiB and has 300 GiB free',
+  'the plan was not started: n4 is not up; n6 would get 259 GiB and has 300 GiB free',
   { hints },
 );
 const look = { width: 60, writes: true, debug: false };
 
-describe('what is said on standard error', () => {
-  it('is broken between words on a terminal and goes on under its text, but commands stay whole', () => {
+describe('text on standard error', () => {
+  it('wraps with a hanging indent on a terminal, except for commands', () => {
     const text = errorText(error, { ...look, paint: (_role, part) => part });
 
     expect(terminalText(text, terminal)).toBe(
-      `Error: the plan was not begun: n4 is not up; n6 would get
-  259 GiB and has 300 GiB free
+      `Error: the plan was not started: n4 is not up; n6 would
+  get 259 GiB and has 300 GiB free
   outcome  not applied
   code     KV_PLAN_REFUSED
   try      kv cluster plan
@@ -29,7 +29,7 @@ describe('what is said on standard error', () => {
     );
   });
 
-  it('stays one line elsewhere, and as it is where it has room', () => {
+  it('is unchanged in a pipe or if it fits', () => {
     const text = errorText(error, { ...look, paint: colourPaint });
 
     expect(terminalText(text, { isTTY: false, columns: 60 })).toBe(text);
@@ -38,7 +38,7 @@ describe('what is said on standard error', () => {
     expect(terminalText(painted, terminal)).toBe(painted);
   });
 
-  it('is broken at 80 columns on a terminal that does not know its size', () => {
+  it('wraps at 80 columns if the terminal size is unknown', () => {
     const words = 'word '.repeat(30).trim();
     const lines = terminalText(words, { isTTY: true, columns: 0 }).split('\n');
 

@@ -14,7 +14,7 @@ const manifest = JSON.parse(
 ) as Manifest;
 const commands = Object.values(manifest.commands);
 
-/** What is suggested for a line of which the words before the first flag name no command. */
+/** The suggestions for a command line whose words before the first flag match no command. */
 function suggested(line: string, asksHelp = false): readonly string[] {
   const typed = line.split(' ');
   const flag = typed.findIndex((word) => word.startsWith('-'));
@@ -54,7 +54,7 @@ describe('an unknown command', () => {
     ['member-status', 'kv node list'],
     ['getendpoints k', 'kv ring owners k'],
     ['tpstats', 'kv help node show'],
-  ])('%s, as other tools say it, is %s', (line, command) => {
+  ])('%s from another tool maps to %s', (line, command) => {
     expect(suggested(line)).toEqual([command]);
   });
 
@@ -64,25 +64,28 @@ describe('an unknown command', () => {
     ['delet x', 'kv help delete'],
     ['stop', 'kv help dev down'],
     ['truncatehints n3', 'kv help hints purge'],
-  ])('%s is answered with %s: pasting it deletes and stops nothing', (line, command) => {
+  ])('%s suggests %s, which is safe to paste', (line, command) => {
     expect(suggested(line)).toEqual([command]);
   });
 
-  it.each(['ls', 'ls user:', 'keys *', 'scan 0'])('%s is told what is listed here', (line) => {
-    expect(suggested(line)).toEqual(['kv namespace list', 'kv node list']);
-  });
+  it.each(['ls', 'ls user:', 'keys *', 'scan 0'])(
+    '%s suggests the available list commands',
+    (line) => {
+      expect(suggested(line)).toEqual(['kv namespace list', 'kv node list']);
+    },
+  );
 
-  it('that is only a flag does not stand for a command', () => {
+  it('that starts with a flag gets a safe suggestion', () => {
     expect(suggested('-v')).toEqual(['kv --version']);
     expect(suggested('-e db1:7400 get x')).toEqual(['kv get x -e db1:7400']);
     expect(suggested('-e db1:7400 delete x')).toEqual(['kv help']);
   });
 
-  it('in a question for help is answered with the help of the right one', () => {
+  it('in a help request suggests help for the matching command', () => {
     expect(suggested('set', true)).toEqual(['kv help put']);
   });
 
-  it('of another tool stands for a command that there is', () => {
+  it('from another tool always maps to an existing command', () => {
     const words = readFileSync(new URL('../../../src/cli/other-words.ts', import.meta.url), 'utf8');
     const table = words.slice(words.indexOf('{'), words.indexOf('};'));
     const names = [...table.matchAll(/^ {2}'?([a-z -]+)'?: '/gm)].map(([, name = '']) => name);

@@ -15,21 +15,21 @@ let folder: string;
 let file: string;
 const fds: number[] = [];
 
-/** Standard input that holds these bytes, with the descriptor of a path. */
+/** Standard input that yields `chunks` and has a file descriptor for `path`. */
 function input(path: string, ...chunks: readonly Uint8Array[]): Input {
   const fd = openSync(path, 'r');
   fds.push(fd);
   return { fd, open: () => Readable.from(chunks) };
 }
 
-/** Standard input as it is in a loop that has read the first line of a file. */
+/** Standard input inside a shell loop that has already read part of the file. */
 function partlyRead(...chunks: readonly Uint8Array[]): Input {
   const stdin = input(file, ...chunks);
   readSync(stdin.fd, new Uint8Array(1));
   return stdin;
 }
 
-/** What the user was told, in this test. */
+/** The notes printed during the current test. */
 let told: string[] = [];
 
 function readValue(source: ValueSource, stdin: Input): Promise<Uint8Array> {
@@ -72,7 +72,7 @@ describe('the value of put', () => {
     expect([...value]).toEqual([255, 0, 10]);
   });
 
-  it('is what --value says, even -', async () => {
+  it('is the literal text of --value, even -', async () => {
     const stdin = input('/dev/null');
     const literal = async (text: string): Promise<string> =>
       Buffer.from(
@@ -83,7 +83,7 @@ describe('the value of put', () => {
     expect(told).toEqual([]);
   });
 
-  it('is announced with its length and the way to store a literal - when it is standard input', async () => {
+  it('from standard input prints a note with its length and how to store a literal -', async () => {
     await readValue({ argument: '-', file: undefined }, input(file, Uint8Array.from([1, 2])));
 
     expect(told).toEqual([
@@ -91,7 +91,7 @@ describe('the value of put', () => {
     ]);
   });
 
-  it('is announced as the rest of a list when a shell loop has read a part of standard input', async () => {
+  it('from partly read standard input prints a note about shell loops', async () => {
     await readValue({ argument: '-', file: undefined }, partlyRead(Uint8Array.from([1])));
 
     expect(told).toEqual([
@@ -99,7 +99,7 @@ describe('the value of put', () => {
     ]);
   });
 
-  it('is missed when it is left out in a shell loop that reads the same file', async () => {
+  it('must not be omitted in a shell loop that reads the same file', async () => {
     let opened = false;
     const { fd } = partlyRead();
     const stdin = {
@@ -113,11 +113,11 @@ describe('the value of put', () => {
     await expect(readValue({ argument: undefined, file: undefined }, stdin)).rejects.toEqual(
       failure('KV_USAGE', 'as in a shell loop; use --value="$VALUE"'),
     );
-    // Where the position is not known, what is left of the file is read to find it out.
+    // Outside Linux, finding the file position requires reading the rest of the file.
     expect(opened).toBe(process.platform !== 'linux');
   });
 
-  it('is standard input byte for byte when it is -, whatever is behind it', async () => {
+  it('is the exact bytes of any standard input when it is -', async () => {
     const stdin = input('/dev/null', Uint8Array.from([255]), Uint8Array.from([10, 13]));
 
     expect([...(await readValue({ argument: '-', file: undefined }, stdin))]).toEqual([
@@ -125,16 +125,16 @@ describe('the value of put', () => {
     ]);
   });
 
-  it('is standard input when it is left out and that is a file', async () => {
+  it('defaults to standard input if that is a file', async () => {
     const stdin = input(file, Uint8Array.from([1, 2, 3]));
 
     expect([...(await readValue({ argument: undefined, file: undefined }, stdin))]).toEqual([
       1, 2, 3,
     ]);
-    expect(told).toEqual(['value: 3 bytes from standard input, as no VALUE was given']);
+    expect(told).toEqual(['value: 3 bytes from standard input, because no VALUE was given']);
   });
 
-  it('is missed, with the help to read, when standard input is /dev/null', async () => {
+  it('is reported missing, with a pointer to help, if standard input is /dev/null', async () => {
     await expect(
       readValue({ argument: undefined, file: undefined }, input('/dev/null')),
     ).rejects.toMatchObject({
@@ -143,29 +143,29 @@ describe('the value of put', () => {
     });
   });
 
-  it('is missed when standard input is closed', async () => {
+  it('is reported missing if standard input is closed', async () => {
     const fd = openSync('/dev/null', 'r');
     closeSync(fd);
     const stdin = { fd, open: () => Readable.from([]) };
 
     await expect(readValue({ argument: undefined, file: undefined }, stdin)).rejects.toEqual(
-      failure('KV_USAGE', 'no VALUE is given'),
+      failure('KV_USAGE', 'no VALUE was given'),
     );
   });
 
-  it('is not taken from an argument that lost bytes', async () => {
+  it('is rejected if the argument was not valid UTF-8', async () => {
     await expect(
       readValue({ argument: 'a\uFFFD', file: undefined }, input('/dev/null')),
     ).rejects.toEqual(failure('KV_USAGE', '--file'));
   });
 
-  it('comes from one place only', async () => {
+  it('must have only one source', async () => {
     await expect(readValue({ argument: 'v', file }, input('/dev/null'))).rejects.toEqual(
       failure('KV_USAGE', 'only one of VALUE, --value and --file'),
     );
   });
 
-  it('is read no further than any cluster would take', async () => {
+  it('is read only up to the hard size limit', async () => {
     const chunk = new Uint8Array(1024 * 1024);
     let read = 0;
     const endless = Readable.from(
@@ -179,12 +179,12 @@ describe('the value of put', () => {
 
     await expect(
       readValue({ argument: '-', file: undefined }, { fd: 0, open: () => endless }),
-    ).rejects.toEqual(failure('KV_VALUE_TOO_LARGE', 'more than 16 MiB'));
+    ).rejects.toEqual(failure('KV_VALUE_TOO_LARGE', 'larger than 16 MiB'));
     expect(read).toBeLessThan(2 * LIMITS.valueBytesHard);
   });
 
   it.each([
-    ['a file that is not there', () => join(folder, 'none'), 'there is none'],
+    ['a missing file', () => join(folder, 'none'), 'no such file'],
     ['a directory', () => folder, 'it is a directory'],
   ])('cannot be read from %s', async (_what, path, why) => {
     await expect(

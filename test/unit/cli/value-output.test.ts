@@ -27,14 +27,14 @@ describe('a value on standard output', () => {
     expect(printableValue(read('k', undefined), pipe)).toHaveLength(0);
   });
 
-  it('has a newline after it on a terminal, unless it is wanted raw', () => {
+  it('ends with a newline on a terminal, unless --raw is set', () => {
     const text = read('k', utf8Encode('v'));
 
     expect(utf8Decode(printableValue(text, terminal))).toBe('v\n');
     expect(utf8Decode(printableValue(text, { ...terminal, raw: true }))).toBe('v');
   });
 
-  it('is not written to a terminal when it is binary, unless that is forced', () => {
+  it('needs --raw or --hex on a terminal if it is binary', () => {
     expect(() => printableValue(read('k', binary), terminal)).toThrow(
       expect.objectContaining({
         code: 'KV_USAGE',
@@ -52,7 +52,7 @@ describe('a value on standard output', () => {
     );
   });
 
-  it('counts as binary when a terminal would obey it', () => {
+  it('counts as binary if it contains escape sequences', () => {
     expect(() => printableValue(read('k', utf8Encode('\u001B[2J')), terminal)).toThrow('binary');
     expect(utf8Decode(printableValue(read('k', utf8Encode('a\tb\r\nü')), terminal))).toBe(
       'a\tb\r\nü\n',
@@ -61,14 +61,14 @@ describe('a value on standard output', () => {
 });
 
 describe('several values on standard output', () => {
-  it('are framed by their lengths, without those that are not there', () => {
+  it('are length-prefixed, and missing keys are omitted', () => {
     const reads = [read('a', utf8Encode('x\ny')), read('gone', undefined), read('b', binary)];
     const framed = frameValues(reads, { ...pipe, encoding: 'utf8' });
 
     expect([...framed]).toEqual([...utf8Encode('a\t3\nx\ny\nb\t3\n'), ...binary, 10]);
   });
 
-  it('have the length of what is written, and their keys in the encoding asked for', () => {
+  it('use the encoded length and the requested key encoding', () => {
     const framed = frameValues([read('a', binary)], { ...pipe, hex: true, encoding: 'hex' });
 
     expect(utf8Decode(framed)).toBe('61\t6\nff000a\n');

@@ -5,8 +5,8 @@ import { devDir } from '../../../src/cli/dev/dev-dir.js';
 import { CLI_VARIABLES, trimVariables, variableNotes } from '../../../src/cli/variables.js';
 import { isSwitchedOn, readVariable } from '../../../src/stdx/variables.js';
 
-describe('a variable', () => {
-  it('has no outer white space, and is not set when nothing is left', () => {
+describe('an environment variable', () => {
+  it('is trimmed, and counts as unset if blank', () => {
     const env = { A: ' 5s\r\n', B: ' \r', C: '' };
     expect(['A', 'B', 'C', 'D'].map((name) => readVariable(env, name))).toEqual([
       '5s',
@@ -23,13 +23,13 @@ describe('a variable', () => {
     ['False', false],
     ['off', false],
     ['', false],
-  ])('with %j turns on what it is for: %s', (text, isOn) => {
+  ])('set to %j is the boolean %s', (text, isOn) => {
     expect(isSwitchedOn({ KV_DEBUG: text }, 'KV_DEBUG')).toBe(isOn);
   });
 });
 
-describe('the variables of commands', () => {
-  it('are trimmed before flags are parsed, and no others', () => {
+describe('CLI environment variables', () => {
+  it('are trimmed before flag parsing, unlike other variables', () => {
     const env = { KV_TIMEOUT: '5s\r', KV_NODE_CONFIG: ' a.toml', KV_ENDPOINTS: ' ', OTHER: ' x ' };
     trimVariables(env);
     expect(env).toEqual({
@@ -40,7 +40,7 @@ describe('the variables of commands', () => {
     });
   });
 
-  it('are all that the flags of commands name', () => {
+  it('include every variable that a flag refers to', () => {
     const manifest = readFileSync(new URL('../../../oclif.manifest.json', import.meta.url), 'utf8');
     const named = [...manifest.matchAll(/"env": "(\w+)"/g)].map(([, name = '']) => name);
     const known = [...CLI_VARIABLES, 'KV_NODE_CONFIG'];
@@ -48,18 +48,18 @@ describe('the variables of commands', () => {
     expect(named.filter((name) => !known.includes(name))).toEqual([]);
   });
 
-  it('are noted when KV_ENDPOINTS is empty and no endpoint is given', () => {
-    const note = 'KV_ENDPOINTS is set but empty: the default endpoint 127.0.0.1:7400 is used';
+  it('cause a note if KV_ENDPOINTS is empty and no endpoint is given', () => {
+    const note = 'KV_ENDPOINTS is set but empty: using the default endpoint 127.0.0.1:7400';
     expect(variableNotes({ KV_ENDPOINTS: '' }, undefined)).toEqual([note]);
     expect(variableNotes({ KV_ENDPOINTS: '\r' }, undefined)).toEqual([note]);
     expect(variableNotes({ KV_ENDPOINTS: '' }, 'n1:7400')).toEqual([]);
     expect(variableNotes({}, undefined)).toEqual([]);
   });
 
-  it('are noted when a name is misspelt, unless Kubernetes or another program has set it', () => {
+  it('cause a note if misspelt, unless Kubernetes or another program set them', () => {
     expect(variableNotes({ KV_ENDPOINT: 'n1:7400', KV_NAMESPCE: 'a' }, undefined)).toEqual([
-      'KV_ENDPOINT is not a variable of kv: did you mean KV_ENDPOINTS?',
-      'KV_NAMESPCE is not a variable of kv: did you mean KV_NAMESPACE?',
+      'KV_ENDPOINT is not a kv variable: did you mean KV_ENDPOINTS?',
+      'KV_NAMESPCE is not a kv variable: did you mean KV_NAMESPACE?',
     ]);
     const others = {
       ...{ KV_SERVICE_HOST: '10.0.0.1', KV_SERVICE_PORT: '7400', KV_PORT: 'tcp://10.0.0.1:7400' },
@@ -72,7 +72,7 @@ describe('the variables of commands', () => {
 });
 
 describe('the directory of the local cluster', () => {
-  it('is below the home directory, also when XDG_STATE_HOME says so with ~', () => {
+  it('is under the home directory by default, or if XDG_STATE_HOME starts with ~', () => {
     expect(devDir(undefined, {})).toBe(`${homedir()}/.local/state/kv/dev`);
     expect(devDir(undefined, { XDG_STATE_HOME: ' ' })).toBe(`${homedir()}/.local/state/kv/dev`);
     expect(devDir(undefined, { XDG_STATE_HOME: '~/state' })).toBe(`${homedir()}/state/kv/dev`);

@@ -8,7 +8,7 @@ import { acknowledged, ScriptedNodes } from './scripted-nodes.js';
 const DOORS = ['door1', 'door2'];
 const INNER = ['inner1', 'inner2', 'inner3'];
 
-/** Every door leads to a node that knows only the addresses inside. */
+/** Each external endpoint leads to a node that advertises only internal addresses. */
 function viewFrom(door: string): DescribeView | undefined {
   if (!DOORS.includes(door)) return undefined;
   const nodes = INNER.map((name, i) => ({
@@ -22,7 +22,7 @@ function viewFrom(door: string): DescribeView | undefined {
 
 describe('a client that cannot reach the addresses that nodes advertise', () => {
   it.each(['broken', 'connecting'] as const)(
-    'goes on through the endpoints that it was given, in turn, while those are %s',
+    'rotates through its configured endpoints while direct connections are %s',
     async (state) => {
       const nodes = new ScriptedNodes(
         (asked) =>

@@ -11,10 +11,10 @@ import {
   type ScriptedOptions,
 } from './scripted-nodes.js';
 
-/** As plain JavaScript passes arguments: without types. */
+/** Bypasses type checks, like a plain JavaScript caller. */
 const untyped = (value: unknown): never => value as never;
 
-/** Nodes that keep what they are told. */
+/** Nodes that act as an in-memory store. */
 const store = (options?: ScriptedOptions): ScriptedNodes =>
   new ScriptedNodes(answerAsStore(new Map()), options);
 
@@ -25,7 +25,7 @@ const problemOf = async (call: Promise<unknown>): Promise<unknown> =>
   );
 
 describe('a key or a value', () => {
-  it('is UTF-8 when it is a string, so that keys of one length stay apart', async () => {
+  it('is encoded as UTF-8 if it is a string, so keys of equal length stay distinct', async () => {
     const nodes = store();
     const { client } = nodes;
     await nodes.end(client.put('alice', 'secret'));
@@ -41,9 +41,9 @@ describe('a key or a value', () => {
   it.each<readonly [what: string, given: BytesLike]>([
     ['a Buffer', Buffer.from('xabcx').subarray(1, 4)],
     ['an ArrayBuffer', Uint8Array.from([97, 98, 99]).buffer],
-    ['a Uint8Array of another realm', runInNewContext('Uint8Array.from([97, 98, 99])') as never],
+    ['a Uint8Array from another realm', runInNewContext('Uint8Array.from([97, 98, 99])') as never],
     [
-      'an ArrayBuffer of another realm',
+      'an ArrayBuffer from another realm',
       runInNewContext('Uint8Array.of(97, 98, 99).buffer') as never,
     ],
   ])('is the bytes of %s', async (_what, given) => {
@@ -53,7 +53,7 @@ describe('a key or a value', () => {
   });
 
   it.each([5, 100, 1_000, 10_000])(
-    'of %i bytes is copied, out of an array and out of an ArrayBuffer',
+    'of %i bytes is copied from a Uint8Array or an ArrayBuffer',
     (length) => {
       const given = new Uint8Array(length).fill(1);
       const copies = [bytesOf('value', given), bytesOf('value', given.buffer)];
@@ -64,7 +64,7 @@ describe('a key or a value', () => {
     },
   );
 
-  it('is sent as it was when the call was made, also by a retry', async () => {
+  it('is captured at call time, including for retries', async () => {
     const values: string[] = [];
     const nodes = new ScriptedNodes((asked, number) => {
       if (asked.request.kind === 'put') values.push(utf8Decode(asked.request.value));
@@ -94,7 +94,7 @@ describe('a key or a value', () => {
       'a Float32Array: pass its bytes, new Uint8Array(x.buffer, x.byteOffset, x.byteLength)',
     ],
     [() => 'a', 'a function'],
-  ])('is refused when it is %o, before anything is sent', async (given, told) => {
+  ])('is rejected before sending if it is %o', async (given, told) => {
     const nodes = store();
     const { client } = nodes;
     const wanted = 'must be a string, a Uint8Array or an ArrayBuffer, not';
@@ -112,10 +112,10 @@ describe('a key or a value', () => {
     expect(nodes.asked).toEqual([]);
   });
 
-  it('is refused when UTF-8 cannot hold the string', async () => {
+  it('is rejected if UTF-8 cannot encode it', async () => {
     const { client } = store();
     const half = '👋'.slice(0, 1);
-    await expect(client.put(half, 'v')).rejects.toThrow(/^key contains half of a surrogate pair/);
+    await expect(client.put(half, 'v')).rejects.toThrow(/^key contains an unpaired surrogate/);
     await expect(client.put('k', half)).rejects.toThrow(TypeError);
   });
 });
@@ -131,14 +131,14 @@ describe('an option', () => {
       { signal: new AbortController() },
       'signal must be an AbortSignal, such as controller.signal, not an AbortController',
     ],
-    [{ timeoutms: 5 }, 'there is no option "timeoutms": use timeoutMs'],
+    [{ timeoutms: 5 }, 'unknown option "timeoutms": use timeoutMs'],
     [
       { consistency: 'one' },
-      'there is no option "consistency": the options are level, namespace, trace, timeoutMs, signal, ttlMs',
+      'unknown option "consistency": valid options are level, namespace, trace, timeoutMs, signal, ttlMs',
     ],
     [null, 'the options must be an object, not null'],
     ['quorum', 'the options must be an object, not the string "quorum"'],
-  ])('of an operation is refused: %o', async (options, told) => {
+  ])('of an operation is rejected if invalid: %o', async (options, told) => {
     const nodes = store({ strict: true });
     const { client } = nodes;
     for (const call of [
@@ -151,7 +151,7 @@ describe('an option', () => {
     expect(nodes.asked).toEqual([]);
   });
 
-  it('may be undefined or null, and an object with the options of a write serves reads too', async () => {
+  it('may be undefined or null, and reads accept write options', async () => {
     const nodes = store({ strict: true });
     const options = { level: undefined, namespace: untyped(null), timeoutMs: 1000, ttlMs: 60_000 };
     await nodes.end(nodes.client.put('k', 'v', options));
@@ -170,22 +170,22 @@ describe('an option', () => {
     [{ endpoints: undefined }, 'endpoints must be an array, not undefined'],
     [
       { clock: undefined },
-      'clock must be the clock of systemEnv() from kv/system-env, not undefined',
+      'clock must be the clock from systemEnv() in kv/system-env, not undefined',
     ],
     [{ routing: 'ring' }, 'routing must be "token" or "any", not the string "ring"'],
-    [{ timeout: 5 }, 'there is no option "timeout": use timeoutMs'],
-  ])('of a client is refused: %o', (options, told) => {
+    [{ timeout: 5 }, 'unknown option "timeout": use timeoutMs'],
+  ])('of a client is rejected if invalid: %o', (options, told) => {
     const { process } = store();
     const good = { endpoints: [], transport: {}, clock: process, random: {}, strict: true };
     expect(() => new KvClient(untyped({ ...good, ...options }))).toThrow(new TypeError(told));
   });
 
-  it('may give a port as text, as the environment has it', async () => {
+  it('may give a port as a string, such as from an environment variable', async () => {
     const nodes = store({ endpoints: [{ host: 'n1', port: untyped('7401') }] });
     expect(await nodes.end(nodes.client.put('k', 'v'))).toMatchObject({ kind: 'written' });
   });
 
-  it('that does not exist is ignored by a client that is not strict', async () => {
+  it('with an unknown name is ignored unless the client is strict', async () => {
     const nodes = store(untyped({ httpPort: 80 }));
     await nodes.end(nodes.client.put('k', 'v', untyped({ retries: 3 })));
     expect(await nodes.end(nodes.client.get('k'))).toMatchObject({ found: true });

@@ -5,8 +5,8 @@ import { ScriptedNodes } from './scripted-nodes.js';
 
 const KEY = utf8Encode('k');
 
-describe('a client that is closed', () => {
-  it('does not send a write again, and says that it may have applied', async () => {
+describe('a closed client', () => {
+  it('does not retry a write and reports an unknown outcome', async () => {
     const nodes: ScriptedNodes = new ScriptedNodes(() => {
       nodes.client.close();
       return new KvError('KV_WRITE_TIMEOUT', 'the link was closed', { outcome: 'unknown' });
@@ -16,8 +16,8 @@ describe('a client that is closed', () => {
     expect(nodes.asked).toHaveLength(1);
   });
 
-  it('ends a write that waits to be sent again', async () => {
-    const nodes = new ScriptedNodes(() => new KvError('KV_OVERLOADED', 'too much to do'));
+  it('fails a write that is waiting to be retried', async () => {
+    const nodes = new ScriptedNodes(() => new KvError('KV_OVERLOADED', 'overloaded'));
     const write = nodes.client.put(KEY, KEY);
     await nodes.scheduler.advance(2);
     nodes.client.close();
@@ -26,7 +26,7 @@ describe('a client that is closed', () => {
     expect(nodes.asked).toHaveLength(1);
   });
 
-  it('connects to nobody, and asks no further node', async () => {
+  it('opens no connections and tries no other node', async () => {
     const nodes = new ScriptedNodes(() => undefined);
     let asked = 0;
     const question = nodes.client.askAny(() => {

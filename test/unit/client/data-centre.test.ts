@@ -35,13 +35,13 @@ function viewOf(name: string): DescribeView {
   return { ...DESCRIBE, nodeId: name, nodes: NAMES.map(node), namespaces };
 }
 
-/** A client that was given a node of each data centre. */
+/** A client with one endpoint in each data centre. */
 function clientOf(script: Script, options: ScriptedOptions = {}): ScriptedNodes {
   const endpoints = ['east1', 'west1'].map((host) => ({ host, port: 1 }));
   return new ScriptedNodes(script, { endpoints, routing: 'token', describe: viewOf, ...options });
 }
 
-/** The nodes that were asked to write 40 keys, one after the other. */
+/** Writes 40 keys in sequence and returns the nodes that received requests. */
 async function askedToWrite(
   nodes: ScriptedNodes,
   options: { readonly level: string; readonly namespace?: string },
@@ -60,8 +60,8 @@ const refusedBy =
       ? new KvError('KV_UNREACHABLE', `${asked.node}: connection refused`)
       : acknowledged(asked);
 
-describe('a client of a cluster over two data centres', () => {
-  it('stays in that of the first endpoint that answered, and uses all of its nodes', async () => {
+describe('a client of a cluster with two data centres', () => {
+  it('uses every node in the data centre of the first endpoint that responds', async () => {
     expect(await askedToWrite(clientOf(acknowledged), { level: 'local-quorum' })).toEqual(EAST);
     const describeWest = (name: string): DescribeView | undefined =>
       name === 'east1' ? undefined : viewOf(name);
@@ -69,19 +69,19 @@ describe('a client of a cluster over two data centres', () => {
     expect(await askedToWrite(nodes, { level: 'local-quorum' })).toEqual(WEST);
   });
 
-  it('stays in the one that it is told, from the first operation on', async () => {
+  it('uses the configured data centre from the first operation', async () => {
     const nodes = clientOf(acknowledged, { dc: 'west' });
     expect(await askedToWrite(nodes, { level: 'local-one' })).toEqual(WEST);
   });
 
-  it('sends a key that has no copy there to all nodes there in turn', async () => {
+  it('rotates through local nodes for keys without a local replica', async () => {
     const options = { level: 'quorum', namespace: 'western' };
     const nodes = clientOf(acknowledged);
-    // Until the ring is known the first endpoint takes all.
+    // The first endpoint gets every request until the ring is known.
     expect(await askedToWrite(nodes, options)).toEqual(EAST);
   });
 
-  it('leaves it when no node there answers, but for a local level, and says so', async () => {
+  it('fails over to the other data centre, except at a local level', async () => {
     const quorum = clientOf(refusedBy(EAST));
     const key = utf8Encode('k');
     const put = await quorum.end(quorum.client.put(key, key, { level: 'quorum' }));
@@ -93,32 +93,32 @@ describe('a client of a cluster over two data centres', () => {
     expect(failed).toHaveProperty(
       'message',
       expect.stringMatching(
-        /^(east\d: connection refused; ){3}local-quorum asks no node outside of data centre east$/,
+        /^(east\d: connection refused; ){3}local-quorum only uses nodes in data centre east$/,
       ),
     );
     expect(local.asked.filter((asked) => !EAST.includes(asked.node))).toEqual([]);
   });
 
-  it('says that it knows no node of a data centre that there is not', async () => {
+  it('reports no known endpoints for an unknown data centre', async () => {
     const nodes = clientOf(acknowledged, { dc: 'north' });
     const key = utf8Encode('k');
     const failed = await nodes.end(nodes.client.put(key, key, { level: 'local-one' }));
     expect(failed).toMatchObject({
       code: 'KV_UNREACHABLE',
-      message: 'no endpoint is known; local-one asks no node outside of data centre north',
+      message: 'no known endpoints; local-one only uses nodes in data centre north',
     });
     expect(nodes.asked).toEqual([]);
     expect(await nodes.end(nodes.client.put(key, key))).toMatchObject({ kind: 'written' });
   });
 
-  it('that asks only the endpoints given stays there, too', async () => {
+  it('also stays local with routing any', async () => {
     const nodes = clientOf(refusedBy(['east1']), { routing: 'any' });
     expect(await askedToWrite(nodes, { level: 'local-quorum' })).toEqual(['east1']);
     const western = clientOf(acknowledged, { routing: 'any', dc: 'west' });
     expect(await askedToWrite(western, { level: 'local-quorum' })).toEqual(['west1']);
   });
 
-  it('ends an operation in time when no node tells where it is', async () => {
+  it('fails a local operation if no node reports its data centre', async () => {
     const nodes = clientOf(acknowledged, { describe: () => undefined });
     const key = utf8Encode('k');
     const failed = await nodes.end(nodes.client.put(key, key, { level: 'local-one' }));
@@ -128,7 +128,7 @@ describe('a client of a cluster over two data centres', () => {
 });
 
 describe('a client of a cluster in one data centre', () => {
-  it('reaches it by endpoints that the cluster does not know, also at a local level', async () => {
+  it('can use unadvertised endpoints, even at a local level', async () => {
     const endpoints = [{ host: 'forwarded', port: 1 }];
     const eastern = (): DescribeView => ({
       ...viewOf('east1'),

@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import { KvError } from '../../../src/core/errors.js';
 import { ScriptedNodes } from './scripted-nodes.js';
 
-it('an error of a node names the line of the program that called', async () => {
+it("the stack of a node's error includes the caller", async () => {
   const nodes = new ScriptedNodes(() => new KvError('KV_LEVEL_UNKNOWN', 'no such level'));
   async function saveUser(): Promise<void> {
     await nodes.client.put('k', 'v');

@@ -4,10 +4,10 @@ import { KvError } from '../../../src/core/errors.js';
 import { utf8Decode, utf8Encode } from '../../../src/stdx/bytes.js';
 import { answerAsStore, ScriptedNodes } from './scripted-nodes.js';
 
-/** As plain JavaScript passes arguments: without types. */
+/** Bypasses type checks, like a plain JavaScript caller. */
 const untyped = (value: unknown): never => value as never;
 
-/** Nodes that keep what they are told, and refuse every key that begins with `bad`. */
+/** Nodes that act as an in-memory store but reject keys starting with `bad`. */
 function storeIn(values: Map<string, Uint8Array>): ScriptedNodes {
   const answer = answerAsStore(values);
   return new ScriptedNodes((asked) => {
@@ -19,7 +19,7 @@ function storeIn(values: Map<string, Uint8Array>): ScriptedNodes {
 }
 
 describe('many keys in one call', () => {
-  it('are written, read in their order, and deleted', async () => {
+  it('can be written, read in order and deleted', async () => {
     const values = new Map<string, Uint8Array>();
     const nodes = storeIn(values);
     const { client, scheduler } = nodes;
@@ -32,7 +32,7 @@ describe('many keys in one call', () => {
     expect([...values.keys()]).toEqual(['p0']);
   });
 
-  it('fail one by one: the error has those that failed, and the answers of the others', async () => {
+  it('fail individually, and the error carries both failures and results', async () => {
     const values = new Map<string, Uint8Array>();
     const nodes = storeIn(values);
     const { client } = nodes;
@@ -61,16 +61,16 @@ describe('many keys in one call', () => {
     expect(read).toMatchObject({ results: [undefined, { value: utf8Encode('4') }] });
   });
 
-  it('are all checked before the first one is sent', async () => {
+  it('are all validated before the first is sent', async () => {
     const nodes = storeIn(new Map());
     const { client } = nodes;
     const wanted = 'must be a string, a Uint8Array or an ArrayBuffer, not';
     for (const [call, told] of [
       [() => client.getMany(untyped(['a', 5])), `keys[1] ${wanted} the number 5: use String(...)`],
-      [() => client.getMany(untyped('abc')), 'keys must be an array, or a Set'],
-      [() => client.getMany('a', untyped('b')), 'keys must be an array, or a Set'],
-      [() => client.deleteMany(untyped(null)), 'keys must be an array, or a Set'],
-      [() => client.deleteMany(untyped(Buffer.from('a'))), 'keys must be an array, or a Set'],
+      [() => client.getMany(untyped('abc')), 'keys must be an array or a Set'],
+      [() => client.getMany('a', untyped('b')), 'keys must be an array or a Set'],
+      [() => client.deleteMany(untyped(null)), 'keys must be an array or a Set'],
+      [() => client.deleteMany(untyped(Buffer.from('a'))), 'keys must be an array or a Set'],
       [
         () => client.putMany(untyped([['a', 'b'], ['c']])),
         'entries[1] must be an array [key, value]',
@@ -78,14 +78,14 @@ describe('many keys in one call', () => {
       [() => client.putMany(untyped([['a', null]])), `the value of entries[0] ${wanted} null`],
       [
         () => client.putMany(untyped({ a: 'b' })),
-        'entries must be a Map, or an array of [key, value]: use Object.entries(...)',
+        'entries must be a Map or an array of [key, value]: use Object.entries(...)',
       ],
     ] as const)
       await expect(call()).rejects.toThrow(new TypeError(told));
     expect(nodes.asked).toEqual([]);
   });
 
-  it('keep the last value of a key that stands twice, whichever write comes first', async () => {
+  it('keep the last value of a duplicate key in any write order', async () => {
     const values = new Map<string, Uint8Array>();
     const nodes = storeIn(values);
     const entries = ['old', 'older', 'new'].map((value) => ['k', value] as const);
@@ -94,7 +94,7 @@ describe('many keys in one call', () => {
     expect(written).toEqual(entries.map(() => utf8Encode('new')));
   });
 
-  it('do not wait for the time limit of each when no node answers', async () => {
+  it('do not each wait for a timeout when no node responds', async () => {
     const nodes = new ScriptedNodes(() => undefined);
     const keys = Array.from({ length: 20_000 }, (_, i) => `k${i}`);
     const beganMs = nodes.scheduler.nowMs();
@@ -108,7 +108,7 @@ describe('many keys in one call', () => {
     });
   });
 
-  it('that are cancelled all say so', async () => {
+  it('all report cancellation after an abort', async () => {
     const nodes = new ScriptedNodes(() => undefined);
     const keys = Array.from({ length: 5000 }, (_, i) => `k${i}`);
     const failed = await nodes.end(nodes.client.getMany(keys, { signal: AbortSignal.abort() }));

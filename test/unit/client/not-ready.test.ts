@@ -6,11 +6,14 @@ import { acknowledged, ScriptedNodes } from './scripted-nodes.js';
 const KEY = utf8Encode('k');
 const OPERATIONS = 5_000;
 
-/** Writes one after the other, `pauseMs` apart, while n1 serves no clients; gives how often n1 was asked all the same. */
+/**
+ * Writes in sequence, `pauseMs` apart, while n1 is drained. Returns the number of requests sent to
+ * n1.
+ */
 async function askedWhileDrained(pauseMs: number): Promise<number> {
   const nodes = new ScriptedNodes((asked) =>
     asked.node === 'n1'
-      ? new KvError('KV_NOT_READY', 'the node is drained: it takes no clients')
+      ? new KvError('KV_NOT_READY', 'the node is drained: it rejects clients')
       : acknowledged(asked),
   );
   for (let i = 0; i < OPERATIONS; i++) {
@@ -21,13 +24,13 @@ async function askedWhileDrained(pauseMs: number): Promise<number> {
 }
 
 describe('a node that is not ready for clients', () => {
-  it('is asked once a second by a client that asks much, and no operation fails over it', async () => {
+  it('is tried once a second by a busy client, without failing any operation', async () => {
     const asked = await askedWhileDrained(1);
     expect(asked).toBeGreaterThan(1);
     expect(asked).toBeLessThan(20);
   });
 
-  it('costs a client that asks little no operation either, however long it lasts', async () => {
+  it('fails no operation of a mostly idle client, however long it stays drained', async () => {
     expect(await askedWhileDrained(2_000)).toBe(OPERATIONS);
   });
 });

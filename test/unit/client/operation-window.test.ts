@@ -7,7 +7,7 @@ import { acknowledged, ScriptedNodes } from './scripted-nodes.js';
 const VALUE = utf8Encode('v');
 const keyOf = (i: number): Uint8Array => utf8Encode(`key ${i}`);
 
-/** How an operation ended: its error, or nothing. */
+/** Resolves to the operation's error, or undefined on success. */
 const endOf = (operation: Promise<unknown>): Promise<KvError | undefined> =>
   operation.then(
     () => undefined,
@@ -17,8 +17,8 @@ const endOf = (operation: Promise<unknown>): Promise<KvError | undefined> =>
     },
   );
 
-describe('a client that is given many operations at once', () => {
-  it('keeps a bounded number under way, in order, and each has its own time limit', async () => {
+describe('a client with many concurrent operations', () => {
+  it('sends them in order, bounds those in flight and times each separately', async () => {
     const count = 20_000;
     let [ended, most] = [0, 0];
     const nodes = new ScriptedNodes(
@@ -26,7 +26,7 @@ describe('a client that is given many operations at once', () => {
         most = Math.max(most, number + 1 - ended);
         return acknowledged(asked);
       },
-      // All of them take 20 s, four times the time limit of one.
+      // Together they take 20 s, four times the operation timeout.
       { serveMs: 1 },
     );
     const puts = Array.from({ length: count }, async (_, i) => {
@@ -57,7 +57,7 @@ describe('a client that is given many operations at once', () => {
     expect(errors).toEqual(Array(2_000).fill(undefined));
   });
 
-  it('fails those that wait together with those under way when no node answers', async () => {
+  it('fails queued operations along with those in flight when no node responds', async () => {
     const nodes = new ScriptedNodes(() => undefined);
     const puts = Array.from({ length: 1_000 }, (_, i) =>
       endOf(nodes.client.put(keyOf(i), VALUE, { timeoutMs: 3_000 })),
@@ -67,20 +67,20 @@ describe('a client that is given many operations at once', () => {
     expect(Array.isArray(errors) && errors.at(-1)).toMatchObject({
       code: 'KV_UNREACHABLE',
       outcome: 'not_applied',
-      message: 'no node has answered for 3.0s; the operation was not sent',
+      message: 'no node has responded for 3.0s; the operation was not sent',
     });
   });
 
-  it.each([0, -5])('says that a time limit of %d ms leaves no time', async (timeoutMs) => {
+  it.each([0, -5])('treats a timeout of %d ms as expired', async (timeoutMs) => {
     const nodes = new ScriptedNodes(acknowledged);
     expect(await nodes.end(nodes.client.put('k', 'v', { timeoutMs }))).toMatchObject({
       outcome: 'not_applied',
-      message: `a time limit of ${timeoutMs} ms leaves no time; the operation was not sent`,
+      message: `the timeout of ${timeoutMs} ms has already expired; the operation was not sent`,
     });
     expect(nodes.asked).toEqual([]);
   });
 
-  it('fails those that wait when it is closed', async () => {
+  it('fails queued operations when it is closed', async () => {
     const nodes = new ScriptedNodes(() => undefined);
     const puts = Array.from({ length: 1_000 }, (_, i) => endOf(nodes.client.put(keyOf(i), VALUE)));
     await nodes.scheduler.advance(1);
@@ -95,11 +95,11 @@ describe('a client that is given many operations at once', () => {
   });
 });
 
-describe('the queue of a client', () => {
+describe('the client queue', () => {
   it.each([
     ['bytes', { operations: 100, bytes: 9 * 1024 }, 9],
     ['operations', { operations: 5, bytes: 1024 ** 2 }, 5],
-  ])('refuses at once what is over its bound of %s, and says what to do', (_, bounds, queued) => {
+  ])('rejects immediately, with advice, above its limit on %s', (_, bounds, queued) => {
     const window = new OperationWindow({ monotonicMs: () => 0 }, bounds);
     const refused: KvError[] = [];
     let sent = 0;
@@ -115,14 +115,14 @@ describe('the queue of a client', () => {
       {
         code: 'KV_OVERLOADED',
         outcome: 'not_applied',
-        message: `the queue of this client is full: ${queued} operations, ${queued}.0 KiB; await some of them before you start more`,
+        message: `the client queue is full: ${queued} operations, ${queued}.0 KiB; await some before starting more`,
       },
     ]);
   });
 });
 
-describe('an operation with a signal', () => {
-  it('fails at once when it waits, and is never sent', async () => {
+describe('aborting an operation', () => {
+  it('fails it immediately without sending it if it is queued', async () => {
     const nodes = new ScriptedNodes(() => undefined);
     const cancel = new AbortController();
     const puts = Array.from({ length: 1_000 }, (_, i) =>
@@ -139,7 +139,7 @@ describe('an operation with a signal', () => {
     expect(nodes.asked.some(({ request }) => request.key.join() === keyOf(950).join())).toBe(false);
   });
 
-  it('says of a write under way that it may have applied, and not of a read', async () => {
+  it('gives an unknown outcome for a write in flight, but not for a read', async () => {
     const nodes = new ScriptedNodes(() => undefined);
     const cancel = new AbortController();
     const { signal } = cancel;
@@ -158,7 +158,7 @@ describe('an operation with a signal', () => {
     expect(nodes.asked).toHaveLength(2);
   });
 
-  it('that has ended is not touched by it any more', async () => {
+  it('has no effect after it has finished', async () => {
     const nodes = new ScriptedNodes(acknowledged);
     const cancel = new AbortController();
     const put = await nodes.end(nodes.client.put(keyOf(1), VALUE, { signal: cancel.signal }));
@@ -167,12 +167,12 @@ describe('an operation with a signal', () => {
   });
 });
 
-describe('an operation that nodes are too busy for', () => {
-  it('is tried again until its own time limit, however often that is', async () => {
+describe('an operation on overloaded nodes', () => {
+  it('is retried until its timeout, with no limit on attempts', async () => {
     const busyMs = 25_000;
     const nodes: ScriptedNodes = new ScriptedNodes((asked) =>
       nodes.scheduler.nowMs() < busyMs
-        ? new KvError('KV_OVERLOADED', 'too much to do')
+        ? new KvError('KV_OVERLOADED', 'overloaded')
         : acknowledged(asked),
     );
     const put = nodes.client.put(keyOf(1), VALUE, { timeoutMs: 30_000 });

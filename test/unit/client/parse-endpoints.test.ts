@@ -6,19 +6,19 @@ it.each([
   ['kv.example.com', [{ host: 'kv.example.com', port: 7400 }]],
   ['[::1]:7401, [::1]', [7401, 7400].map((port) => ({ host: '::1', port }))],
   [' n1:1 ,\tn2:2,\r\n', [1, 2].map((port) => ({ host: `n${port}`, port }))],
-])('%j names nodes, and a missing port is 7400', (text, endpoints) => {
+])('%j parses as endpoints with default port 7400', (text, endpoints) => {
   expect(parseEndpoints(text)).toEqual(endpoints);
 });
 
 it.each([
-  ['', 'an empty text'],
-  [' , ', 'an empty text'],
+  ['', 'an empty string'],
+  [' , ', 'an empty string'],
   ['n1:0', '"n1:0"'],
   ['n1:65536', '"n1:65536"'],
   ['n1:port', '"n1:port"'],
   ['::1', '"::1"'],
   ['http://n1:7400', '"http://n1:7400"'],
-])('%j is refused with the part that is wrong', (text, told) => {
+])('%j is rejected with an error that names the invalid part', (text, told) => {
   const message = `${told} is not an address: use HOST:PORT, such as 127.0.0.1:7400 or [::1]:7400`;
   expect(() => parseEndpoints(text)).toThrow(
     expect.objectContaining({ code: 'KV_USAGE', message }),

@@ -18,7 +18,7 @@ import {
 const KEY = utf8Encode('k');
 const VALUE = utf8Encode('v');
 
-/** A version of somebody whose clock is so far ahead of that of the client. */
+/** A version from a writer whose clock is `byMs` ahead of the client's. */
 function ahead({ request }: Asked, byMs = 400): Version {
   return { ms: versionOf(request).ms + byMs, logical: 3, writerHi: 7, writerLo: 7 };
 }
@@ -36,14 +36,14 @@ function written(result: WriteResult | KvError): WriteResult {
   return result;
 }
 
-/** What the operation failed with. */
+/** Returns the error of an operation that must have failed. */
 function failed(result: WriteResult | KvError): KvError {
   if (result instanceof KvError) return result;
-  throw new Error('it succeeded');
+  throw new Error('expected the write to fail');
 }
 
-describe('a write that is superseded', () => {
-  it('is stamped again above what superseded it, and sent to the same node at once', async () => {
+describe('a superseded write', () => {
+  it('is restamped above the newer version and resent to the same node immediately', async () => {
     const { nodes, result } = await put((asked, number) =>
       number === 0 ? supersededBy(ahead(asked), 'unknown') : acknowledged(asked),
     );
@@ -56,7 +56,7 @@ describe('a write that is superseded', () => {
     expect(nodes.scheduler.nowMs()).toBeLessThan(5);
   });
 
-  it('lifts the clock of its client, so that the next write is above it from the start', async () => {
+  it("advances the client's clock, so the next write needs no restamp", async () => {
     const { nodes } = await put((asked, number) =>
       number === 0 ? supersededBy(ahead(asked)) : acknowledged(asked),
     );
@@ -65,7 +65,7 @@ describe('a write that is superseded', () => {
     expect(nodes.stamps().toSorted(compareVersions)).toEqual(nodes.stamps());
   });
 
-  it('shows in the trace what it was stamped again above, which need not be a version of the key', async () => {
+  it('traces the version it was restamped above, which need not belong to the key', async () => {
     const { nodes, result } = await put(
       (asked, number) => (number === 0 ? supersededBy(ahead(asked)) : acknowledged(asked)),
       { trace: true },
@@ -77,7 +77,7 @@ describe('a write that is superseded', () => {
     ]);
   });
 
-  it('keeps its stamp once an attempt has an unknown outcome, and says why it ended', async () => {
+  it('keeps its version after an unknown outcome and explains the failure', async () => {
     const { nodes, result } = await put((asked, number) =>
       number === 0 ? undefined : supersededBy(ahead(asked)),
     );
@@ -86,11 +86,11 @@ describe('a write that is superseded', () => {
     const error = failed(result);
     expect(error).toMatchObject({ code: 'KV_WRITE_TIMEOUT', outcome: 'unknown' });
     expect(error.message).toContain(
-      'it was not stamped again: an earlier attempt may have been acknowledged',
+      'not retried with a newer version: an earlier attempt may have been acknowledged',
     );
   });
 
-  it('keeps its second stamp, too, once an attempt with it has an unknown outcome', async () => {
+  it('also keeps its second version after an unknown outcome', async () => {
     const { nodes, result } = await put((asked, number) =>
       number === 1 ? undefined : supersededBy(ahead(asked)),
     );
@@ -100,7 +100,7 @@ describe('a write that is superseded', () => {
   });
 
   it.each(['unknown', 'not_applied'] as const)(
-    'and then refused is %s, as what the first stamp came to',
+    'keeps the first outcome, %s, if the retry is rejected',
     async (outcome) => {
       const { result } = await put((asked, number) =>
         number === 0
@@ -113,7 +113,7 @@ describe('a write that is superseded', () => {
   );
 
   it.each(['unknown', 'not_applied'] as const)(
-    'again and again ends after a bounded number of stamps, %s',
+    'fails at the restamp limit with outcome %s',
     async (outcome) => {
       const { nodes, result } = await put((asked) => supersededBy(ahead(asked, 1), outcome));
       expect(nodes.asked).toHaveLength(LIMITS.restamps + 1);
@@ -122,22 +122,24 @@ describe('a write that is superseded', () => {
     },
   );
 
-  it('is not stamped again after its deadline', async () => {
+  it('is not restamped after its deadline', async () => {
     const { nodes, result } = await put((asked) => supersededBy(ahead(asked, 1)), {
       timeoutMs: 4,
     });
     expect(nodes.asked).toHaveLength(4);
-    expect(failed(result).message).toContain('it was not stamped again: the time is over');
+    expect(failed(result).message).toContain(
+      'not retried with a newer version: the operation timed out',
+    );
   });
 
-  it('by nobody knows what is not sent again', async () => {
+  it('is not retried if the newer version is unknown', async () => {
     const { nodes, result } = await put(() => new KvError('KV_SUPERSEDED', 'superseded'));
     expect(nodes.asked).toHaveLength(1);
     expect(failed(result).code).toBe('KV_SUPERSEDED');
   });
 });
 
-/** What a node may do with an attempt. */
+/** The ways a node can handle an attempt. */
 type Step =
   | 'superseded'
   | 'left-behind'
@@ -157,7 +159,7 @@ const STEPS: readonly Step[] = [
   'acknowledged',
 ];
 
-/** After these a replica may hold the stamp that was sent. */
+/** After these steps, a replica may hold the version that was sent. */
 const MAY_APPLY: ReadonlySet<Step> = new Set(['left-behind', 'silent', 'overloaded']);
 
 function scripted(steps: readonly Step[]): Script {
@@ -170,7 +172,7 @@ function scripted(steps: readonly Step[]): Script {
       case 'silent':
         return undefined;
       case 'refused':
-        return new KvError('KV_NOT_READY', 'it drains');
+        return new KvError('KV_NOT_READY', 'the node is draining');
       case 'unavailable':
         return new KvError('KV_UNAVAILABLE', 'too few replicas');
       case 'overloaded':
@@ -181,8 +183,8 @@ function scripted(steps: readonly Step[]): Script {
   };
 }
 
-describe('any write, whatever nodes answer', () => {
-  it('gets a new stamp only right after it was superseded, above that, and never after an unknown outcome', async () => {
+describe('for any sequence of responses, a write', () => {
+  it('is restamped only when superseded, to a higher version, and never after an unknown outcome', async () => {
     let restamps = 0;
     let kept = 0;
     const scripts = fc.array(fc.constantFrom(...STEPS), { minLength: 1, maxLength: 12 });
@@ -195,7 +197,7 @@ describe('any write, whatever nodes answer', () => {
         for (const [i, stamp] of stamps.slice(1).entries()) {
           unknown ||= done[i] === 'silent' || done[i] === 'overloaded';
           const superseded = done[i] === 'superseded' || done[i] === 'left-behind';
-          // After an unknown outcome a superseded write has ended.
+          // A write that is superseded after an unknown outcome is not resent.
           expect(superseded && unknown).toBe(false);
           if (superseded) {
             restamps += 1;

@@ -5,10 +5,10 @@ import { DESCRIBE } from '../../integration/example-views.js';
 import { acknowledged, ScriptedNodes } from './scripted-nodes.js';
 
 const ALL = ['n1', 'n2', 'n3', 'n4', 'n5'];
-/** A copy of the ring is older than a client likes after this. */
+/** Long enough for the client to refresh its ring. */
 const OLD_MS = 11_000;
 
-/** What a node tells that believes these alive, of a cluster of those. */
+/** The view of a node that considers only `living` alive among `members`. */
 function viewOf(living: readonly string[], members = ALL, epoch = 7): DescribeView {
   const nodes = members.map((name, i): DescribedNode => ({
     ...DESCRIBE.nodes[0]!,
@@ -23,7 +23,7 @@ function viewOf(living: readonly string[], members = ALL, epoch = 7): DescribeVi
   return { ...DESCRIBE, epoch, nodeId: members[0]!, nodes };
 }
 
-/** A client of nodes that tell what `views` has of them now. */
+/** A client of nodes that each return their current entry in `views`. */
 function clientOf(views: ReadonlyMap<string, DescribeView>): ScriptedNodes {
   return new ScriptedNodes(acknowledged, {
     routing: 'token',
@@ -31,7 +31,7 @@ function clientOf(views: ReadonlyMap<string, DescribeView>): ScriptedNodes {
   });
 }
 
-/** The nodes that take writes of 40 keys, once the client has looked at the ring. */
+/** The nodes that coordinate 40 writes after the client has fetched the ring. */
 async function coordinators(nodes: ScriptedNodes): Promise<readonly string[]> {
   const write = async (key: string): Promise<unknown> =>
     await nodes.end(nodes.client.put(utf8Encode(key), utf8Encode('v')));
@@ -43,20 +43,20 @@ async function coordinators(nodes: ScriptedNodes): Promise<readonly string[]> {
 }
 
 describe("a client's copy of the ring", () => {
-  it('is that of one node while most are alive', async () => {
+  it('comes from one node while most nodes are alive', async () => {
     const nodes = clientOf(new Map([['n1', viewOf(['n1', 'n2', 'n3'])]]));
     expect(await coordinators(nodes)).toEqual(['n1', 'n2', 'n3']);
     expect(nodes.described).toEqual(['n1']);
   });
 
-  it('is that of whoever sees more nodes alive when one says that most are down', async () => {
+  it('comes from a node that sees more live peers if the first reports most as down', async () => {
     const views = new Map(ALL.map((name) => [name, viewOf(ALL.slice(1))]));
     views.set('n1', viewOf(['n1']));
     const nodes = clientOf(views);
     expect(await coordinators(nodes)).toEqual(ALL.slice(1));
   });
 
-  it('escapes from a node that was cut off later, though that one says that all others are down', async () => {
+  it('recovers from the view of an isolated node that reports all others as down', async () => {
     const views = new Map([['n1', viewOf(['n1'])]]);
     const nodes = clientOf(views);
     expect(await coordinators(nodes)).toEqual(['n1']);
@@ -65,7 +65,7 @@ describe("a client's copy of the ring", () => {
     expect(await coordinators(nodes)).toEqual(ALL.slice(1));
   });
 
-  it('is not replaced by one of an older epoch, whoever else answers', async () => {
+  it('is never replaced by an older epoch', async () => {
     const views = new Map(ALL.map((name) => [name, viewOf(ALL)]));
     const nodes = clientOf(views);
     expect(await coordinators(nodes)).toEqual(ALL);
@@ -79,7 +79,7 @@ describe("a client's copy of the ring", () => {
     expect(await coordinators(nodes)).toEqual(['n4', 'n5']);
   });
 
-  it('of another cluster replaces it at any epoch', async () => {
+  it('is replaced by the ring of another cluster at any epoch', async () => {
     const views = new Map([['n1', viewOf(ALL)]]);
     const nodes = clientOf(views);
     expect(await coordinators(nodes)).toEqual(ALL);

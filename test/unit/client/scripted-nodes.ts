@@ -11,30 +11,32 @@ import { SimProcess } from '../../../src/sim/sim-process.js';
 import { assert } from '../../../src/stdx/assert.js';
 import { utf8Decode } from '../../../src/stdx/bytes.js';
 
-/** One request as it reached a node. */
+/** A request and the node that received it. */
 export interface Asked {
   readonly node: string;
   readonly request: ClientRequest;
 }
 
-/** What a node says to a request; undefined: nothing, ever. */
+/** Returns a node's response to a request, or undefined to never respond. */
 export type Script = (asked: Asked, number: number) => ClientResult | KvError | undefined;
 
-/** How long a node takes to answer. */
 const ANSWER_MS = 1;
 
 export interface ScriptedOptions extends Partial<
   Pick<ClientOptions, 'endpoints' | 'routing' | 'dc' | 'strict'>
 > {
-  /** What a node tells of its cluster; undefined: it cannot be reached. */
+  /** Returns a node's description of its cluster, or undefined if the node is unreachable. */
   readonly describe?: (node: string) => DescribeView | undefined;
-  /** The state of the connection to a node; `ready` without it. */
+  /** The state of the connection to a node. Defaults to `ready`. */
   readonly state?: (node: string) => ReturnType<ClientConnection['state']>;
-  /** The nodes serve one request after the other, each in this time; without it every answer takes 1 ms, as errors do. */
+  /**
+   * If set, requests are served one at a time and each takes this long. Otherwise responses take 1
+   * ms, as errors always do.
+   */
   readonly serveMs?: number;
 }
 
-/** A client of nodes, n1 and n2 unless others are given, that answer as a script says, over virtual time. */
+/** A client of scripted nodes (n1 and n2 by default) that runs in virtual time. */
 export class ScriptedNodes {
   readonly scheduler = new Scheduler(eachTurn);
   readonly process = new SimProcess('c1', this.scheduler);
@@ -61,12 +63,12 @@ export class ScriptedNodes {
     });
   }
 
-  /** The stamps of the writes that were sent, in their order. */
+  /** The versions of the writes sent, in order. */
   stamps(): readonly Version[] {
     return this.asked.map(({ request }) => versionOf(request));
   }
 
-  /** Lets virtual time pass until the operation ends; gives its result or its error. */
+  /** Advances virtual time until the operation ends, and returns its result or error. */
   async end<T>(operation: Promise<T>): Promise<T | KvError> {
     const caught = operation.catch((error: unknown): KvError => {
       if (error instanceof KvError) return error;
@@ -77,7 +79,7 @@ export class ScriptedNodes {
 
   #transport(describe: (node: string) => DescribeView | undefined): ClientTransport {
     const refuse = (): never => {
-      throw new Error('scripted nodes answer operations only');
+      throw new Error('scripted nodes serve only operations');
     };
     const silent = (): Promise<never> => Promise.reject(new KvError('KV_UNREACHABLE', 'scripted'));
     return {
@@ -139,12 +141,12 @@ export class ScriptedNodes {
   }
 }
 
-/** What the connection says of a write that nobody answered. */
+/** The connection's error for a write that got no response. */
 function silence(): KvError {
-  return new KvError('KV_WRITE_TIMEOUT', 'the node did not answer', { outcome: 'unknown' });
+  return new KvError('KV_WRITE_TIMEOUT', 'the node did not respond', { outcome: 'unknown' });
 }
 
-/** The answer of a coordinator whose replicas hold something newer. */
+/** A coordinator's response when its replicas hold a newer version. */
 export function supersededBy(
   version: Version,
   outcome: 'unknown' | 'not_applied' = 'not_applied',
@@ -155,7 +157,7 @@ export function supersededBy(
   });
 }
 
-/** The answer of a coordinator that has done as it was asked. */
+/** A coordinator's response to a successful write. */
 export function acknowledged({ node, request }: Asked): ClientResult {
   return {
     kind: 'written',
@@ -187,7 +189,7 @@ export function versionOf(request: ClientRequest): Version {
   return request.version;
 }
 
-/** Answers as a store would that keeps `values` by the text of their keys. */
+/** Responds like a store backed by `values`, which is indexed by key text. */
 export function answerAsStore(values: Map<string, Uint8Array>): (asked: Asked) => ClientResult {
   return (asked) => {
     const { request } = asked;

@@ -6,8 +6,8 @@ import { acknowledged, ScriptedNodes } from './scripted-nodes.js';
 
 const KEY = utf8Encode('k');
 
-it('a stopped node to which the queue is full is not asked first for long', async () => {
-  // The first operation waits in the queue, which takes no other one.
+it('the client soon stops preferring a paused node whose queue is full', async () => {
+  // The first operation fills the queue.
   const nodes = new ScriptedNodes((asked, number) => {
     if (asked.node !== 'n1') return acknowledged(asked);
     return number === 0 ? undefined : new QueueFull();

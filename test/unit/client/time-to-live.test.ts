@@ -3,7 +3,7 @@ import { utf8Encode } from '../../../src/stdx/bytes.js';
 import { acknowledged, ScriptedNodes } from './scripted-nodes.js';
 
 it.each([0, -1, 1.5, Number.NaN, 2 ** 48, 86_400_000 * 999_999_999])(
-  'a value that cannot live %d ms is refused before anything is sent',
+  'a TTL of %d ms is rejected before anything is sent',
   async (ttlMs) => {
     const nodes = new ScriptedNodes(acknowledged);
     const put = nodes.client.put(utf8Encode('k'), utf8Encode('v'), { ttlMs });
@@ -12,14 +12,14 @@ it.each([0, -1, 1.5, Number.NaN, 2 ** 48, 86_400_000 * 999_999_999])(
   },
 );
 
-it('the refusal of a time to live says what is possible', async () => {
+it('the error for an invalid TTL describes valid values', async () => {
   const { client } = new ScriptedNodes(acknowledged);
   await expect(client.put('k', 'v', { ttlMs: 1.5 })).rejects.toThrow(
-    'a time to live of 1.5 ms is not possible: use a whole number of milliseconds, at least 1',
+    'a time to live of 1.5 ms is invalid: use a whole number of milliseconds, at least 1',
   );
 });
 
-it('a value that can live to the end of time is written', async () => {
+it('the maximum TTL is accepted', async () => {
   const nodes = new ScriptedNodes(acknowledged);
   const ttlMs = 2 ** 48 - 1 - nodes.process.wallMs();
   const put = nodes.client.put(utf8Encode('k'), utf8Encode('v'), { ttlMs });

@@ -37,12 +37,12 @@ describe("a client's copy of the ring", () => {
     expect(count(map, 'orders')).toBe(1);
   });
 
-  it('takes the default replication for a namespace that it does not know, as of a node that tells none', () => {
+  it('uses the default replication if the namespace is unknown or the node reports none', () => {
     expect(count(new TokenMap(view), 'new')).toBe(4);
     expect(count(new TokenMap({ ...view, namespaces: [] }), 'default')).toBe(4);
   });
 
-  it('goes on with the ring of its epoch, with nodes as they are now, and takes that of a newer one', () => {
+  it('refreshes liveness within an epoch and rebuilds for a newer epoch', () => {
     const before = new TokenMap(view);
     const nodes = view.nodes.map((one) => ({ ...one, liveness: 'down' as const }));
     const again = new TokenMap({ ...view, nodes }, before).replicasOf(utf8Encode('k'), 'default');
@@ -51,7 +51,7 @@ describe("a client's copy of the ring", () => {
     expect(count(new TokenMap(fewer, before), 'default')).toBe(2);
   });
 
-  it('has no replicas while nobody owns anything', () => {
+  it('has no replicas while no node owns tokens', () => {
     const nodes = view.nodes.map((one) => ({ ...one, tokens: [] }));
     expect(count(new TokenMap({ ...view, nodes }), 'default')).toBe(0);
   });

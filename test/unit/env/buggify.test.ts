@@ -6,7 +6,7 @@ import { BUGGIFY_POINTS } from '../../../src/env/buggify.js';
 
 const source = fileURLToPath(new URL('../../../src/node', import.meta.url));
 
-it('every point at which the unlikely may happen is asked about at one place', async () => {
+it('every buggify point is used in exactly one place', async () => {
   const asked: string[] = [];
   for (const path of await readdir(source, { recursive: true }))
     if (path.endsWith('.ts')) {

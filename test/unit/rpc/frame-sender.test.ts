@@ -20,7 +20,7 @@ const FORMAT: FrameFormat<Item> = {
   },
 };
 
-/** A stream that takes a frame only when it is told to, as a network does. */
+/** A stream that completes a write only when the test calls `take`, like a slow network. */
 class SlowStream {
   readonly frames: Buffer[] = [];
   readonly #written: ((error?: Error) => void)[] = [];
@@ -31,7 +31,7 @@ class SlowStream {
     return true;
   }
 
-  /** Takes the oldest frame, and returns what it holds at that moment. */
+  /** Completes the oldest write and returns a copy of the frame's current bytes. */
   take(): Buffer {
     const [frame, written] = [this.frames.shift(), this.#written.shift()];
     assert(frame !== undefined && written !== undefined, 'there is a frame to take');
@@ -43,7 +43,7 @@ class SlowStream {
 
 const item = (size: number, fill = 1): Item => ({ bytes: new Uint8Array(size).fill(fill) });
 
-/** The items in a frame, with chunks put together. */
+/** The items in these frames, with chunks reassembled. */
 function itemsIn(frames: readonly Buffer[], assembly = new ChunkAssembly()): Uint8Array[] {
   return frames.flatMap((frame) => {
     const items: Uint8Array[] = [];
@@ -72,7 +72,7 @@ describe('a frame sender', () => {
     sender.open(stream);
   });
 
-  it('sends all items of one turn in one frame, and nothing before the turn ends', async () => {
+  it('batches the items of one event-loop turn into one frame at its end', async () => {
     for (let i = 0; i < 100; i++) sender.push(item(10, i));
     await Promise.resolve();
     expect(stream.frames).toEqual([]);
@@ -83,7 +83,7 @@ describe('a frame sender', () => {
     );
   });
 
-  it('keeps every frame within the size of frames', async () => {
+  it('keeps every frame within the size limit', async () => {
     for (let i = 0; i < 40; i++) sender.push(item(20_000, i));
     await nextTurn();
     expect(stream.frames.length).toBeGreaterThan(1);
@@ -92,7 +92,7 @@ describe('a frame sender', () => {
     expect(itemsIn(stream.frames)).toHaveLength(40);
   });
 
-  it('cuts what is larger than a frame into chunks that give it back', async () => {
+  it('splits an oversized item into chunks that reassemble correctly', async () => {
     const large = item(1_000_000);
     large.bytes.forEach((_, i, bytes) => (bytes[i] = i % 251));
     sender.push(item(5, 7));
@@ -107,7 +107,7 @@ describe('a frame sender', () => {
     expect(Buffer.compare(items[1]!, large.bytes)).toBe(0);
   });
 
-  it('keeps back what the network does not take, counts it, and goes on when it does', async () => {
+  it('queues and counts items under backpressure, then resumes', async () => {
     for (let i = 0; i < 100; i++) sender.push(item(100_000));
     const all = sender.queuedBytes();
     expect(all).toBeGreaterThanOrEqual(100 * 100_000);
@@ -121,7 +121,7 @@ describe('a frame sender', () => {
     expect(sender.queuedBytes()).toBe(0);
   });
 
-  it('leaves out what was cancelled while it waited', async () => {
+  it('skips items cancelled while queued', async () => {
     sender.push({ ...item(5), cancelled: true });
     await nextTurn();
     expect(stream.frames).toEqual([]);
@@ -131,7 +131,7 @@ describe('a frame sender', () => {
     expect(itemsIn(stream.frames)).toHaveLength(1);
   });
 
-  it('holds what is pushed before there is a stream', async () => {
+  it('queues items until a stream opens', async () => {
     const early = new FrameSender(FORMAT);
     early.push(item(5));
     await nextTurn();
@@ -139,7 +139,7 @@ describe('a frame sender', () => {
     expect(itemsIn(stream.frames)).toHaveLength(1);
   });
 
-  it('does not write over a frame before the network has taken it', async () => {
+  it("does not reuse a frame's buffer before its write completes", async () => {
     const others = [new SlowStream(), new SlowStream()];
     const senders = others.map((other) => {
       const another = new FrameSender(FORMAT);
@@ -151,7 +151,7 @@ describe('a frame sender', () => {
         for (let i = 0; i < 4; i++) another.push(item(60_000, round * 2 + index));
       await nextTurn();
       for (const [index, other] of others.entries()) {
-        // One frame stays with the network, while its buffer's neighbours are used again.
+        // One frame stays in flight while the other buffers are reused.
         const keep = round % 2;
         while (other.frames.length > keep) {
           const first = itemsIn([other.take()])[0]!;
@@ -162,7 +162,7 @@ describe('a frame sender', () => {
     }
   });
 
-  it('forgets everything when it is reset', async () => {
+  it('drops all queued items on reset', async () => {
     for (let i = 0; i < 100; i++) sender.push(item(100_000));
     await nextTurn();
     sender.reset();

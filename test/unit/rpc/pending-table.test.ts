@@ -4,7 +4,7 @@ import { PendingTable, type Awaited } from '../../../src/rpc/pending-table.js';
 import { Scheduler } from '../../../src/sim/scheduler.js';
 import { SimProcess } from '../../../src/sim/sim-process.js';
 
-describe('a table of what waits for answers', () => {
+describe('the pending request table', () => {
   let scheduler: Scheduler;
   let table: PendingTable<Awaited>;
   let expired: { name: string; atMs: number }[];
@@ -27,7 +27,7 @@ describe('a table of what waits for answers', () => {
     return id ?? -1;
   };
 
-  it('gives back an entry once, under its own id', () => {
+  it('returns each entry once, by id', () => {
     const kept = entry('a', 100);
     const id = table.add(kept);
     const other = add('b', 100);
@@ -38,7 +38,7 @@ describe('a table of what waits for answers', () => {
     expect(table.take(12_345)).toBeUndefined();
   });
 
-  it('never gives an id again, though it uses its place again', () => {
+  it('never reuses an id, although it reuses slots', () => {
     const ids = new Set<number>();
     for (let i = 0; i < 1000; i++) {
       const id = add(`${i}`, 100);
@@ -48,7 +48,7 @@ describe('a table of what waits for answers', () => {
     expect(ids.size).toBe(1000);
   });
 
-  it('expires each entry at its deadline, never before, in whatever order they came', async () => {
+  it('expires each entry at its deadline, never earlier, in any insertion order', async () => {
     for (const deadlineMs of [300, 100, 200, 1000, 150]) add(`${deadlineMs}`, deadlineMs);
     await scheduler.advance(2000);
     expect(expired.map(({ name }) => name)).toEqual(['100', '150', '200', '300', '1000']);
@@ -59,7 +59,7 @@ describe('a table of what waits for answers', () => {
     expect(table.size).toBe(0);
   });
 
-  it('does not expire what was taken, or drained', async () => {
+  it('does not expire taken or drained entries', async () => {
     expect(table.take(add('taken', 100))).toBeDefined();
     add('drained', 100);
     expect(table.drain()).toHaveLength(1);
@@ -70,7 +70,7 @@ describe('a table of what waits for answers', () => {
     expect(expired).toMatchObject([{ name: 'later' }]);
   });
 
-  it('sets one timer for all, and none when nothing waits', async () => {
+  it('uses one timer for all entries and none when empty', async () => {
     for (let i = 0; i < 1000; i++) add(`${i}`, 500);
     const before = scheduler.executed();
     await scheduler.advance(10_000);
@@ -78,7 +78,7 @@ describe('a table of what waits for answers', () => {
     expect(scheduler.executed() - before).toBe(1);
   });
 
-  it('lets answers that came while the process stood still be read before deadlines pass', () => {
+  it('lets replies that arrived during a process pause be read before it expires entries', () => {
     let nowMs = 0;
     const timers: (() => void)[] = [];
     const stalling = new PendingTable<Awaited>({

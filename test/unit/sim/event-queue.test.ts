@@ -7,9 +7,9 @@ interface Due {
   readonly added: number;
 }
 
-describe('the events of a simulation', () => {
-  it('come by their time, and those of one time in the order in which they were added', () => {
-    // Times from a few, so that many are equal; undefined takes the next one.
+describe('the event queue', () => {
+  it('orders events by time, then by insertion', () => {
+    // A small range of times produces many ties. Undefined means take the next event.
     const steps = fc.array(fc.option(fc.integer({ min: 0, max: 9 }), { nil: undefined }), {
       maxLength: 200,
     });

@@ -6,7 +6,7 @@ import { utf8Decode, utf8Encode } from '../../../src/stdx/bytes.js';
 
 const OPTIONS = { cacheBytes: 1, writeBufferBytes: 1, maxFileBytes: 1 };
 
-it('a copy of a disk shows all that the store had when it was opened', async () => {
+it('a disk copy contains everything the store held when it was opened', async () => {
   const disk = new MemoryDisk();
   const followed = followedLog(disk, disk);
   const storage = await followed.openStorage(SHARD_FOLDER, OPTIONS);

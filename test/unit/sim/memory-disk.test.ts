@@ -31,7 +31,7 @@ async function namesAfterReopen(from = disk): Promise<string> {
 }
 
 describe('a crash', () => {
-  it('loses what was written without a sync, also before a synced write, and only that', async () => {
+  it('loses exactly the unsynced writes, even those before a synced write', async () => {
     await put(map, 'a', true);
     await put(map, 'b', false);
     await put(map, 'c', true);
@@ -40,7 +40,7 @@ describe('a crash', () => {
     expect(await namesAfterReopen()).toBe('a c');
   });
 
-  it('takes nothing that was written before a flush, and any of what came after its begin', async () => {
+  it('keeps writes from before a flush but can lose writes made during it', async () => {
     await put(map, 'a', false);
     gate.shut('sync');
     const flushed = map.flush();
@@ -52,32 +52,32 @@ describe('a crash', () => {
     expect(await namesAfterReopen()).toBe('a');
   });
 
-  it('takes what was not synced also after a close', async () => {
+  it('loses unsynced writes even after a close', async () => {
     await put(map, 'a', false);
     await map.close();
     disk.crash();
     expect(await namesAfterReopen()).toBe('');
   });
 
-  it('without one, a close keeps everything', async () => {
+  it('is needed to lose data: a close alone keeps everything', async () => {
     await put(map, 'a', false);
     await map.close();
     expect(await namesAfterReopen()).toBe('a');
   });
 
-  it('leaves any of the batches that were not synced, each whole', async () => {
+  it('can keep any subset of unsynced batches, each atomically', async () => {
     for (const name of ['a', 'b', 'c', 'd']) await put(map, name, false);
     const batch = ['e', 'b'].map((name) => ({ type: 'del', key: utf8Encode(name) }) as const);
     await map.write([...batch, { type: 'put', key: utf8Encode('f'), value: utf8Encode('f') }], {
       sync: false,
     });
-    // Of a b c d and the last one, in this order.
+    // Whether a, b, c, d and the last batch survive.
     const left = [false, true, true, false, true];
     disk.crash(() => left.shift() ?? false);
     expect(await namesAfterReopen()).toBe('c f');
   });
 
-  it('ends the session of its process: what that still asks is never answered', async () => {
+  it("ends the process's disk session, so its later calls never settle", async () => {
     const other = new MemoryDisk();
     const session = other.session(() => undefined);
     await session.replaceFile('f', utf8Encode('1'));
@@ -97,7 +97,7 @@ describe('a crash', () => {
   it.each([
     ['lost', ''],
     ['kept', 'a'],
-  ] as const)('may find the batch under way %s', async (underWay, names) => {
+  ] as const)('can leave the batch in flight %s', async (underWay, names) => {
     gate.shut('sync');
     void put(map, 'a');
     void put(map, 'b');
@@ -107,7 +107,7 @@ describe('a crash', () => {
     expect(await namesAfterReopen()).toBe(names);
   });
 
-  it('silences what was under way and what is asked for later, and frees the lock', async () => {
+  it('leaves pending and later calls unsettled and releases the lock', async () => {
     gate.shut('sync', 'read', 'file');
     let answers = 0;
     const count = (): void => void (answers += 1);
@@ -132,8 +132,8 @@ describe('a crash', () => {
   });
 });
 
-describe('ordered failures', () => {
-  it('a batch whose write failed is nowhere; one whose sync failed may be back after a reopen', async () => {
+describe('with injected failures,', () => {
+  it('a failed write is lost, but a batch whose sync failed may reappear on reopen', async () => {
     for (const how of ['write', 'sync'] as const) {
       disk = new MemoryDisk();
       map = await disk.openStorage('map', OPTIONS);
@@ -154,7 +154,7 @@ describe('ordered failures', () => {
     expect(await namesAfterReopen()).toBe('');
   });
 
-  it('reads of one key fail until healed, and a check finds that', async () => {
+  it('reads of a key fail until healed, and a table check detects it', async () => {
     const damage = async (): Promise<unknown> => {
       for await (const table of disk.checkTables('map')) return table.damage;
       return 'no table';
@@ -169,7 +169,7 @@ describe('ordered failures', () => {
     expect(await map.getMany(keys)).toEqual([undefined, utf8Encode('a')]);
   });
 
-  it('files cannot be replaced until healed, and keep what they hold', async () => {
+  it('files keep their content and cannot be replaced until healed', async () => {
     await disk.replaceFile('boot', utf8Encode('1'));
     disk.failFiles(true);
     const replaced = disk.replaceFile('boot', utf8Encode('2'));
@@ -180,14 +180,14 @@ describe('ordered failures', () => {
     expect(await disk.readFile('boot')).toEqual(utf8Encode('2'));
   });
 
-  it('free space is what the test says', async () => {
+  it('the test controls the free space', async () => {
     expect(await disk.freeBytes()).toBeUndefined();
     disk.setFreeBytes(5);
     expect(await disk.freeBytes()).toBe(5);
   });
 });
 
-it('a copy is an image of what is durable, and goes its own way', async () => {
+it('a disk copy is an independent image of the durable state', async () => {
   await put(map, 'a');
   await disk.replaceFile('boot', utf8Encode('1'));
   await put(map, 'unsynced', false);

@@ -20,7 +20,10 @@ beforeEach(async () => {
   log = await disk.openLog('log');
 });
 
-/** A file as the next process finds it: a letter for each page, `.` for one of zeros; undefined when it is not there. */
+/**
+ * A file's content after a reopen: one letter per page, `.` for a zeroed page. Undefined if the
+ * file is missing.
+ */
 async function pagesAfterReopen(name = 'a', from = disk): Promise<string | undefined> {
   const folder = await from.openLog('log');
   const file = (await folder.list()).find((each) => each.name === name);
@@ -33,7 +36,7 @@ async function pagesAfterReopen(name = 'a', from = disk): Promise<string | undef
   return letters;
 }
 
-/** Whole pages, each full of its letter. */
+/** One page per letter, filled with that letter. */
 function pages(letters: string): Uint8Array {
   const content = new Uint8Array(letters.length * PAGE);
   for (let i = 0; i < letters.length; i++)
@@ -41,7 +44,7 @@ function pages(letters: string): Uint8Array {
   return content;
 }
 
-/** Crashes while a change is under way, of which these pieces get to the disk. */
+/** Crashes during a change. `survives` decides which pieces reach the disk. */
 async function crashDuring(change: () => Promise<void>, survives: Survivors): Promise<void> {
   gate.shut('sync');
   void change();
@@ -50,12 +53,12 @@ async function crashDuring(change: () => Promise<void>, survives: Survivors): Pr
   await gate.open();
 }
 
-/** The first answers are given, the last one from then on. */
+/** Returns the given decisions in order, then repeats the last. */
 function answers(...given: boolean[]): Survivors {
   return () => (given.length > 1 ? given.shift() : given[0]) ?? false;
 }
 
-/** Only pieces of these kinds get to the disk. */
+/** Only pieces of these kinds reach the disk. */
 function only(...kinds: CrashPiece[]): Survivors {
   return (piece) => kinds.includes(piece);
 }
@@ -78,20 +81,20 @@ describe('a crash during a write to a log file', () => {
     expect(await pagesAfterReopen()).toBe(left);
   });
 
-  it('keeps what was there before in pages that are written in place', async () => {
+  it('keeps the old content of pages whose overwrite is lost', async () => {
     await log.write('a', 2 * PAGE, pages('c'));
     await crashDuring(() => log.write('a', 0, pages('xyz')), answers(false, true, false));
     expect(await pagesAfterReopen()).toBe('ayc');
   });
 
-  it('keeps the old end of a page that was longer after it', async () => {
+  it('keeps the old bytes of a partial page that the write extended', async () => {
     await log.write('a', 2 * PAGE, text('old'));
     await crashDuring(() => log.write('a', 2 * PAGE + 3, text('new')), only('length'));
     log = await disk.openLog('log');
     expect(utf8Decode(await log.read('a', 2 * PAGE, 9))).toBe('old\0\0\0');
   });
 
-  it('leaves nothing of a write that had not begun', async () => {
+  it('leaves nothing of a write that had not started', async () => {
     await crashDuring(async () => {
       void log.write('a', 0, pages('x'));
       await log.write('a', PAGE, pages('y'));
@@ -100,7 +103,7 @@ describe('a crash during a write to a log file', () => {
   });
 });
 
-it('what a killed process was writing is seen by the next one, though a crash may still take it', async () => {
+it("a killed process's unsynced write is visible after a restart, but a crash can still lose it", async () => {
   await log.create('a', pages('a'));
   gate.shut('sync');
   void log.write('a', PAGE, pages('bc'));
@@ -114,23 +117,23 @@ it('what a killed process was writing is seen by the next one, though a crash ma
   expect(await pagesAfterReopen()).toBe('ab.');
 });
 
-describe('a crash during a change of names or lengths', () => {
+describe('a crash during a create, remove or truncate', () => {
   beforeEach(async () => {
     await log.create('a', pages('ab'));
   });
 
   it.each([
-    ['no file', only('page', 'length'), undefined],
-    ['an empty one', only('name'), ''],
-    ['one without its data', only('name', 'length'), '..'],
-    ['the whole one', () => true, 'xy'],
-  ] as const)('may leave of a new file %s', async (_, survives, left) => {
+    ['missing', only('page', 'length'), undefined],
+    ['empty', only('name'), ''],
+    ['without its data', only('name', 'length'), '..'],
+    ['complete', () => true, 'xy'],
+  ] as const)('may leave a new file %s', async (_, survives, left) => {
     await crashDuring(() => log.create('new', pages('xy')), survives);
     expect(await pagesAfterReopen('new')).toBe(left);
     expect(await pagesAfterReopen()).toBe('ab');
   });
 
-  it('may leave a removed file, or not', async () => {
+  it('may or may not remove the file', async () => {
     await crashDuring(
       () => log.remove('a'),
       () => false,
@@ -144,7 +147,7 @@ describe('a crash during a change of names or lengths', () => {
     expect(await pagesAfterReopen()).toBeUndefined();
   });
 
-  it('may leave a file that was cut in its old length, or not', async () => {
+  it('may or may not truncate the file', async () => {
     await crashDuring(
       () => log.cut('a', PAGE),
       () => false,
@@ -162,7 +165,7 @@ describe('a crash during a change of names or lengths', () => {
   });
 });
 
-it('whatever a crash leaves of the last changes, all that was resolved is there', async () => {
+it('every completed change survives any crash', async () => {
   const random = new SeededRandom(7);
   const left = new Set<string>();
   for (let round = 0; round < 200; round++) {
@@ -181,14 +184,14 @@ it('whatever a crash leaves of the last changes, all that was resolved is there'
   expect([...left].sort()).toEqual(['ab', 'ab.', 'ab..', 'ab.d', 'abc', 'abc.', 'abcd']);
 });
 
-describe('a change that fails', () => {
+describe('a failed change', () => {
   const failed = { code: 'KV_STORE_FAILED' };
 
   beforeEach(async () => {
     await log.create('a', pages('a'));
   });
 
-  it('may be seen after a failed sync, though a crash takes it unless it is written again', async () => {
+  it('may be visible after a failed sync, but a crash loses it unless it is rewritten', async () => {
     disk.failWrites('log', 'sync');
     await expect(log.write('a', PAGE, pages('bc'))).rejects.toMatchObject(failed);
     await log.close();
@@ -200,7 +203,7 @@ describe('a change that fails', () => {
     expect(await pagesAfterReopen()).toBe('a.c');
   });
 
-  it('leaves half of it when the disk takes no more, and every later one fails', async () => {
+  it('is half written after a write error, and all later changes fail', async () => {
     disk.failWrites('log', 'write');
     await expect(log.write('a', PAGE, pages('bcde'))).rejects.toMatchObject(failed);
     disk.healWrites('log');
@@ -209,7 +212,7 @@ describe('a change that fails', () => {
     expect(await pagesAfterReopen()).toBe('abc');
   });
 
-  it('fails once, or until the disk is healed', async () => {
+  it('recurs until a reopen or until the disk is healed, as configured', async () => {
     for (const until of ['opened', 'healed'] as const) {
       disk.failWrites('log', 'write', until);
       await expect(log.write('a', 0, pages('x'))).rejects.toMatchObject(failed);
@@ -224,7 +227,7 @@ describe('a change that fails', () => {
     await log.write('a', 0, pages('b'));
   });
 
-  it('may leave names that a crash takes back', async () => {
+  it('may remove a file that a crash restores', async () => {
     disk.failWrites('log', 'sync');
     await expect(log.remove('a')).rejects.toMatchObject(failed);
     expect(await log.list()).toEqual([]);
@@ -232,7 +235,7 @@ describe('a change that fails', () => {
     expect(await pagesAfterReopen()).toBe('a');
   });
 
-  it('finds no space when the files have grown into all of it, until one is removed', async () => {
+  it('reports a full disk, counting file growth and removal', async () => {
     await log.create('b', pages('b'));
     disk.setFreeBytes(3 * PAGE);
     await log.write('a', PAGE, pages('xy'));
@@ -248,14 +251,14 @@ describe('the files of a log folder', () => {
     await log.create('a', text('abcdef'));
   });
 
-  it('can be damaged in a part, for good', async () => {
+  it('can be permanently corrupted in part', async () => {
     disk.logFiles('log').damage({ name: 'a', position: 2, length: 2 }, () => text('XY'));
     disk.crash();
     log = await disk.openLog('log');
     expect(await log.read('a', 0, 9)).toEqual(text('abXYef'));
   });
 
-  it('can have a part that cannot be read', async () => {
+  it('can have an unreadable region', async () => {
     const files = disk.logFiles('log');
     files.failReads({ name: 'a', position: 2, length: 2 });
     await expect(log.read('a', 0, 3)).rejects.toBeInstanceOf(StoreDamage);
@@ -269,7 +272,7 @@ describe('the files of a log folder', () => {
     await expect(log.read('a', 0, 3)).rejects.toBeInstanceOf(StoreDamage);
   });
 
-  it('are of their own in a copy of the disk', async () => {
+  it('are independent in a disk copy', async () => {
     const copy = disk.copy();
     await log.write('a', 0, text('x'));
     const folder = await copy.openLog('log');

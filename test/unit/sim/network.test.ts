@@ -29,7 +29,8 @@ const ADDRESS = { host: 'n2', port: 7001 };
 
 function transportOf(process: SimProcess, address: PeerAddress): Transport {
   const transport = network.transportOf(process, address);
-  const answer = (): Promise<never> => Promise.reject(new KvError('KV_NOT_READY', 'not asked'));
+  const answer = (): Promise<never> =>
+    Promise.reject(new KvError('KV_NOT_READY', 'unexpected request'));
   transport.start(
     {
       admit: () => undefined,
@@ -69,7 +70,7 @@ describe('a message', () => {
     expect(arrived).toEqual(['there 3', 'back 8']);
   });
 
-  it('is lost, and comes twice, as often as it is said', async () => {
+  it('is lost or duplicated at the configured rates', async () => {
     network.options = { latencyMs: () => 1, loss: () => 0.2, duplicates: () => 0.1 };
     sendMany(1000);
     await scheduler.advance(10);
@@ -81,7 +82,7 @@ describe('a message', () => {
     expect(duplicated).toBeLessThan(120);
   });
 
-  it('waits for those before it where the link is narrow', async () => {
+  it('queues behind earlier messages when bandwidth is limited', async () => {
     network.options = { latencyMs: () => 5, loss: () => 0, bytesPerMs: 10 };
     send('a');
     send('b');
@@ -89,7 +90,7 @@ describe('a message', () => {
     expect(arrived).toEqual(['a 15', 'b 25']);
   });
 
-  it('is not sent by the dead, and does not reach them', async () => {
+  it('is neither sent nor received by a dead process', async () => {
     send('to the dead', { from: n2, to: n1 });
     n1.kill();
     send('from the dead');
@@ -99,7 +100,7 @@ describe('a message', () => {
 });
 
 describe('a cut', () => {
-  it('stops one direction, until it was healed as often as it was cut', async () => {
+  it('blocks one direction until every cut on it is healed', async () => {
     network.cut('n1', 'n2');
     network.cut('n1', 'n2');
     send('there');
@@ -117,7 +118,7 @@ describe('a cut', () => {
 });
 
 describe('a clog', () => {
-  it('holds what arrives, and lets all of it through at its end, in order', async () => {
+  it('holds messages and delivers them in order when it ends', async () => {
     network.rules.clog('n1', 'n2');
     send('a');
     await scheduler.advance(1);
@@ -130,7 +131,7 @@ describe('a clog', () => {
 });
 
 describe('a reset', () => {
-  it('loses some of what is on its way, and nothing that is sent later', async () => {
+  it('loses some messages in flight and none sent later', async () => {
     sendMany(100);
     await scheduler.advance(1);
     network.reset('n1', 'n2');
@@ -145,7 +146,7 @@ describe('a reset', () => {
 });
 
 describe('a link', () => {
-  it('to a process that ends while its hello is on the way is broken, and does not wait for ever', async () => {
+  it('breaks instead of hanging if the peer exits during the hello', async () => {
     transportOf(n2, ADDRESS);
     const link = transportOf(n1, { host: 'n1', port: 7001 }).link(ADDRESS);
     const told = link.meta({ kind: 'pull', after: 0 }, 1_000).catch((error: unknown) => error);

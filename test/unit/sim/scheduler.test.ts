@@ -16,8 +16,8 @@ function note(name: string): () => void {
   };
 }
 
-describe('virtual time', () => {
-  it('runs events by time, and equal times in the order in which they were set', async () => {
+describe('the scheduler', () => {
+  it('runs events by time, then in scheduling order', async () => {
     scheduler.after(20, note('late'));
     scheduler.after(10, note('first'));
     scheduler.after(10, note('second'));
@@ -41,14 +41,14 @@ describe('virtual time', () => {
     expect(seen).toEqual(['microtask 10', 'event 10']);
   });
 
-  it('runs no event that was taken back', async () => {
+  it('skips cancelled events', async () => {
     scheduler.after(10, note('cancelled')).cancel();
     scheduler.after(20, note('kept'));
     await scheduler.advance(30);
     expect(seen).toEqual(['kept 20']);
   });
 
-  it('stops where a condition holds, and says when it never did', async () => {
+  it('stops when a condition holds and reports if it never does', async () => {
     scheduler.after(10, note('a'));
     scheduler.after(20, note('b'));
     expect(await scheduler.reached(() => seen.length === 1, 100)).toBe(true);
@@ -58,8 +58,8 @@ describe('virtual time', () => {
     await expect(scheduler.until(() => false, 100)).rejects.toThrow(/did not come true/);
   });
 
-  it('comes to the end of a span whose rest is lost in rounding', async () => {
-    // From 2^19 on the next number is too far away to add the rest of a span that the numbers below could tell.
+  it('advances time even for a delay that would round to zero', async () => {
+    // At 2^19, adjacent floats are further apart than this delay.
     await scheduler.advance(2 ** 19);
     scheduler.after(2 ** -35, note('rest'));
     await scheduler.advance(1);
@@ -67,14 +67,14 @@ describe('virtual time', () => {
     expect(Number(seen[0]?.split(' ')[1])).toBeGreaterThan(2 ** 19);
   });
 
-  it('passes on what an event throws', async () => {
+  it('propagates errors thrown by events', async () => {
     scheduler.after(10, () => {
       throw new Error('a defect');
     });
     await expect(scheduler.advance(20)).rejects.toThrow('a defect');
   });
 
-  it('has another trace as soon as one event comes at another time', async () => {
+  it('has a different trace hash if one event time changes', async () => {
     const hashes = await Promise.all(
       [10, 10, 11].map(async (atMs) => {
         const own = new Scheduler(eachTurn);

@@ -19,8 +19,8 @@ function ranAfter(delayMs: number): ReturnType<SimProcess['after']> {
   return process.after(delayMs, () => ran.push(scheduler.nowMs()));
 }
 
-describe('a process that stands still', () => {
-  it('runs what was due when it goes on, in order, and not what was cancelled meanwhile', async () => {
+describe('a paused process', () => {
+  it('runs overdue timers in order on resume, except cancelled ones', async () => {
     ranAfter(10);
     const cancelled = ranAfter(20);
     process.after(15, () => {
@@ -34,7 +34,7 @@ describe('a process that stands still', () => {
     expect(ran).toEqual([100]);
   });
 
-  it('runs nothing more once it is dead', async () => {
+  it('runs nothing after it is killed', async () => {
     ranAfter(10);
     process.pause();
     await scheduler.advance(20);
@@ -47,7 +47,7 @@ describe('a process that stands still', () => {
 });
 
 describe('the clock of a machine', () => {
-  it('may be stepped without moving what is measured', async () => {
+  it('can jump without affecting monotonic time', async () => {
     const before = process.wallMs();
     process.jumpClock(HOUR_MS);
     await scheduler.advance(50);
@@ -55,7 +55,7 @@ describe('the clock of a machine', () => {
     expect(process.monotonicMs()).toBe(50);
   });
 
-  it('may drift: timers follow it, and it stays where it is when the drift ends', async () => {
+  it('can drift, which affects timers, and keeps its offset when the drift ends', async () => {
     process.clock.drift(500_000);
     ranAfter(30);
     await scheduler.advance(100);
@@ -66,7 +66,7 @@ describe('the clock of a machine', () => {
     expect(process.monotonicMs()).toBe(160);
   });
 
-  it('shows true time after it was set right', async () => {
+  it('shows the true time after it is corrected', async () => {
     const right = new SimProcess('n2', scheduler);
     process.clock.drift(-1000);
     process.jumpClock(-HOUR_MS);

@@ -2,8 +2,8 @@ import { describe, expect, it } from 'vitest';
 import { eachAtOnce } from '../../../src/stdx/at-once.js';
 import { Deferred } from '../../../src/stdx/deferred.js';
 
-describe('work for many items', () => {
-  it('is done for all of them, in their order, and for so many at once at most', async () => {
+describe('eachAtOnce', () => {
+  it('starts all items in order, within the concurrency limit', async () => {
     const begun: number[] = [];
     let underWay = 0;
     let most = 0;
@@ -18,7 +18,7 @@ describe('work for many items', () => {
     expect(most).toBe(3);
   });
 
-  it('ends with the first failure, when what had begun is over, and begins nothing more', async () => {
+  it('starts nothing after a failure and rejects once running items finish', async () => {
     const slow = new Deferred<void>();
     const begun: string[] = [];
     let isOver = false;
@@ -37,7 +37,7 @@ describe('work for many items', () => {
     expect(begun).toEqual(['slow', 'failing']);
   });
 
-  it('is over at once when there is none', async () => {
+  it('resolves immediately for no items', async () => {
     await eachAtOnce([], 4, () => Promise.reject(new Error('nothing to do')));
   });
 });

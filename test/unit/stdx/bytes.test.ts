@@ -21,13 +21,13 @@ import {
 const bytes = (...values: number[]): Uint8Array => Uint8Array.from(values);
 
 describe('text', () => {
-  it('is encoded as UTF-8 and decoded back, with a leading U+FEFF kept', () => {
+  it('round-trips through UTF-8, keeping a leading U+FEFF', () => {
     expect(utf8Encode('é€')).toEqual(bytes(0xc3, 0xa9, 0xe2, 0x82, 0xac));
     expect(utf8Decode(utf8Encode('\ufeffkey'))).toBe('\ufeffkey');
     expect(utf8DecodeStrict(utf8Encode('\ufeffkey'))).toBe('\ufeffkey');
   });
 
-  it('is undefined for bytes that are not UTF-8, or marked where it is only shown', () => {
+  it('decodes invalid UTF-8 as undefined when strict, and as U+FFFD otherwise', () => {
     expect(utf8DecodeStrict(bytes(0x61, 0xff))).toBeUndefined();
     expect(utf8DecodeStrict(bytes(0xc0, 0x80))).toBeUndefined();
     expect(utf8Decode(bytes(0x61, 0xff))).toBe('a\ufffd');
@@ -35,20 +35,20 @@ describe('text', () => {
 });
 
 describe('byte strings', () => {
-  it('are ordered bytewise unsigned, a prefix first', () => {
+  it('sort by unsigned bytes, with a prefix first', () => {
     expect(compareBytes(bytes(0x7f), bytes(0x80))).toBeLessThan(0);
     expect(compareBytes(bytes(1, 2), bytes(1, 2, 0))).toBeLessThan(0);
     expect(compareBytes(bytes(2), bytes(1, 255))).toBeGreaterThan(0);
     expect(compareBytes(bytes(1, 2), bytes(1, 2))).toBe(0);
   });
 
-  it('are equal when length and content are', () => {
+  it('are equal if length and content match', () => {
     expect(equalBytes(bytes(1, 2), bytes(1, 2))).toBe(true);
     expect(equalBytes(bytes(1, 2), bytes(1, 3))).toBe(false);
     expect(equalBytes(bytes(1), bytes(1, 0))).toBe(false);
   });
 
-  it('are joined into a fresh array', () => {
+  it('are concatenated into a new array', () => {
     const part = bytes(1, 2);
     const whole = concatBytes(part, bytes(), bytes(3));
     part[0] = 9;
@@ -57,19 +57,19 @@ describe('byte strings', () => {
 });
 
 describe('hex digits', () => {
-  it('are two per byte, and read in either case', () => {
+  it('are written two per byte and parsed case-insensitively', () => {
     expect(toHex(bytes(0, 0x0f, 0xa5))).toBe('000fa5');
     expect(fromHex('000FA5')).toEqual(bytes(0, 0x0f, 0xa5));
     expect(fromHex('')).toEqual(bytes());
   });
 
-  it('are refused when odd in number or no hex at all', () => {
+  it('are rejected for an odd length or invalid characters', () => {
     expect(fromHex('abc')).toBeUndefined();
     expect(fromHex('0x')).toBeUndefined();
     expect(fromHex(' a')).toBeUndefined();
   });
 
-  it('are eight for a 32-bit number, signed or not', () => {
+  it('are padded to eight for a signed or unsigned 32-bit number', () => {
     expect(hex32(0)).toBe('00000000');
     expect(hex32(0x9f3c21aa | 0)).toBe('9f3c21aa');
   });
@@ -87,14 +87,14 @@ describe('big-endian integers', () => {
     expect(readU48be(target, 6)).toBe(0xf1f2_f3f4_f5f6);
   });
 
-  it('are never read or written outside their bytes', () => {
+  it('are bounds-checked on read and write', () => {
     const target = new Uint8Array(4);
     expect(() => readU32be(target, 1)).toThrow(AssertionFailure);
     expect(() => readU16be(target, -1)).toThrow(AssertionFailure);
     expect(() => writeU48be(target, 0, 1)).toThrow(AssertionFailure);
   });
 
-  it('are never cut to fit their field', () => {
+  it('are never truncated to fit their field', () => {
     const target = new Uint8Array(8);
     expect(() => writeU16be(target, 0, 0x1_0000)).toThrow(AssertionFailure);
     expect(() => writeU32be(target, 0, -1)).toThrow(AssertionFailure);

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { formatAge, formatLasting, formatRate, formatShare } from '../../../src/stdx/figures.js';
 
-describe('figures for people', () => {
+describe('in human-readable form,', () => {
   it.each([
     [0, '0'],
     [0.04, '0'],
@@ -40,7 +40,7 @@ describe('figures for people', () => {
     [0, '1s'],
     [4_700, '4s'],
     [192_400, '3m12s'],
-  ])('what has lasted %d ms has lasted %s', (ms, text) => {
+  ])('an elapsed time of %d ms is %s', (ms, text) => {
     expect(formatLasting(ms)).toBe(text);
   });
 });

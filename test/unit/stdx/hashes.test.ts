@@ -35,15 +35,15 @@ describe('crc32c', () => {
   it.each([
     ['32 zero bytes', new Uint8Array(32), '8a9136aa'],
     ['32 bytes of ones', new Uint8Array(32).fill(0xff), '62a8ab43'],
-    ['32 counting up', counting(32), '46dd794e'],
-    ['32 counting down', counting(32).reverse(), '113fdb5c'],
+    ['32 ascending bytes', counting(32), '46dd794e'],
+    ['32 descending bytes', counting(32).reverse(), '113fdb5c'],
     ['the digits 1 to 9', utf8Encode('123456789'), 'e3069283'],
     ['nothing', new Uint8Array(), '00000000'],
-  ])('of %s is as published', (_, bytes, expected) => {
+  ])('of %s matches the published value', (_, bytes, expected) => {
     expect(hex32(crc32c(bytes))).toBe(expected);
   });
 
-  it('goes on over a second array', () => {
+  it('continues across arrays', () => {
     expect(crc32c(utf8Encode('6789'), crc32c(utf8Encode('12345')))).toBe(0xe3069283);
   });
 });
@@ -63,7 +63,7 @@ describe('hash64', () => {
     [16, '7336aad25f7bf3b5'],
     [31, '863c7f155c34117c'],
     [35, 'f9efd4e13aea6bd8'],
-  ])('of %i bytes is as published', (length, expected) => {
+  ])('of %i bytes matches the published value', (length, expected) => {
     const { hi, lo } = hash64(counting(length), { hi: 0x07060504, lo: 0x03020100 });
     const output = new Uint8Array(8);
     const view = new DataView(output.buffer);
@@ -72,14 +72,14 @@ describe('hash64', () => {
     expect(toHex(output)).toBe(expected);
   });
 
-  it('differs under another key', () => {
+  it('depends on the key', () => {
     const bytes = utf8Encode('user:1042');
     expect(hash64(bytes, { hi: 0, lo: 1 })).not.toEqual(hash64(bytes, { hi: 0, lo: 2 }));
     expect(hash64(bytes, { hi: 1, lo: 1 })).not.toEqual(hash64(bytes, { hi: 0, lo: 1 }));
   });
 });
 
-it('the CRC-32C of a long array, at any offset, equals that of its bytes one by one', () => {
+it('the CRC-32C of a long array at any offset equals the byte-by-byte result', () => {
   const all = Uint8Array.from({ length: 600 }, (_, i) => Math.imul(i, 2_654_435_761) >>> 24);
   for (let length = 250; length < 590; length++) {
     const bytes = all.subarray(length % 7);

@@ -3,7 +3,7 @@ import { AssertionFailure } from '../../../src/stdx/assert.js';
 import { LruCache } from '../../../src/stdx/lru-cache.js';
 
 describe('a cache bounded by entries', () => {
-  it('forgets what was not used for longest, where a get is a use and a look is none', () => {
+  it('evicts the least recently used entry, counting get() but not has() as a use', () => {
     const cache = new LruCache<string, number>({ maxEntries: 2 });
     cache.set('a', 1);
     cache.set('b', 2);
@@ -16,7 +16,7 @@ describe('a cache bounded by entries', () => {
     expect(cache.size).toBe(2);
   });
 
-  it('replaces a value in place of a second entry', () => {
+  it('replaces the value of an existing key', () => {
     const cache = new LruCache<string, number>({ maxEntries: 2 });
     cache.set('a', 1);
     cache.set('a', 2);
@@ -24,7 +24,7 @@ describe('a cache bounded by entries', () => {
     expect(cache.get('a')).toBe(2);
   });
 
-  it('forgets on request', () => {
+  it('supports delete and clear', () => {
     const cache = new LruCache<string, number>({ maxEntries: 2 });
     cache.set('a', 1);
     expect(cache.delete('a')).toBe(true);
@@ -40,7 +40,7 @@ describe('a cache bounded by bytes', () => {
   const make = (): LruCache<string, string> =>
     new LruCache<string, string>({ maxEntries: 100, maxBytes: 10, sizeOf: (text) => text.length });
 
-  it('forgets as many as needed', () => {
+  it('evicts as many entries as needed', () => {
     const cache = make();
     cache.set('a', '1234');
     cache.set('b', '1234');
@@ -49,7 +49,7 @@ describe('a cache bounded by bytes', () => {
     expect([cache.has('a'), cache.has('b'), cache.has('c')]).toEqual([false, false, true]);
   });
 
-  it('does not keep a value that can never fit, nor throws out others for it', () => {
+  it('skips an oversized value without evicting other keys', () => {
     const cache = make();
     cache.set('a', '1234');
     cache.set('b', '12345678901');
@@ -61,7 +61,7 @@ describe('a cache bounded by bytes', () => {
   });
 });
 
-it('refuses limits that make no cache', () => {
+it('a cache rejects invalid limits', () => {
   expect(() => new LruCache({ maxEntries: 0 })).toThrow(AssertionFailure);
   expect(() => new LruCache({ maxEntries: 1, maxBytes: 1 })).toThrow(AssertionFailure);
 });

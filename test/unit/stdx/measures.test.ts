@@ -20,7 +20,7 @@ describe('a histogram', () => {
     expect(Math.abs(wide.percentile(50) / 500 - 1)).toBeLessThan(0.01);
   });
 
-  it('knows count, mean and extremes exactly', () => {
+  it('tracks count, mean, minimum and maximum exactly', () => {
     const histogram = new Histogram();
     for (const ms of [0.5, 1.5, 700]) histogram.record(ms);
     const { count, minMs, meanMs, maxMs } = histogram.snapshot();
@@ -35,7 +35,7 @@ describe('a histogram', () => {
     expect(histogram.percentile(33)).toBe(0.5);
   });
 
-  it('takes what is out of range to the nearest bound', () => {
+  it('clamps out-of-range samples', () => {
     const histogram = new Histogram();
     for (const ms of [-1, Number.NaN, 1e12]) histogram.record(ms);
     expect(histogram.snapshot().minMs).toBe(0);
@@ -43,7 +43,7 @@ describe('a histogram', () => {
     expect(histogram.count).toBe(3);
   });
 
-  it('forgets on reset', () => {
+  it('is empty after a reset', () => {
     const histogram = new Histogram();
     histogram.record(5);
     histogram.reset();
@@ -58,14 +58,14 @@ describe('a rate', () => {
     expect(rate.perSecond(20_000)).toBeCloseTo(10, 0);
   });
 
-  it('divides by the time that has passed while that is shorter than the window', () => {
+  it('divides by the elapsed time until a full window has passed', () => {
     const rate = new Rate(5_000, { windowMs: 10_000, slots: 10 });
     rate.add(5_000, 30);
     expect(rate.perSecond(7_000)).toBe(15);
     expect(rate.perSecond(5_000)).toBe(30);
   });
 
-  it('forgets what left the window, also after a long silence', () => {
+  it('drops events outside the window, even after a long idle period', () => {
     const rate = new Rate(0, { windowMs: 10_000, slots: 10 });
     rate.add(0, 1000);
     expect(rate.perSecond(9_999)).toBeGreaterThan(90);
@@ -74,13 +74,13 @@ describe('a rate', () => {
     expect(rate.perSecond(1_000_500)).toBeCloseTo(10 / 9.5, 5);
   });
 
-  it('refuses a window without slots', () => {
+  it('rejects a window with too few slots', () => {
     expect(() => new Rate(0, { windowMs: 1000, slots: 1 })).toThrow(AssertionFailure);
   });
 });
 
 describe('a backoff', () => {
-  it('draws from the upper half of a bound that doubles up to its maximum, and begins again after a success', () => {
+  it('draws from the upper half of a bound that doubles up to a maximum, until it is reset', () => {
     const draws = [0, 0.999, 0.5, 0, 0, 0];
     const backoff = new Backoff({ baseMs: 100, maxMs: 500, random: () => draws.shift() ?? 0 });
     const delays = [backoff.nextMs(), backoff.nextMs(), backoff.nextMs(), backoff.nextMs()];
@@ -89,7 +89,7 @@ describe('a backoff', () => {
     expect(backoff.nextMs()).toBe(50);
   });
 
-  it('refuses bounds that are none', () => {
+  it('rejects invalid bounds', () => {
     const random = (): number => 0;
     expect(() => new Backoff({ baseMs: 0, maxMs: 10, random })).toThrow(AssertionFailure);
     expect(() => new Backoff({ baseMs: 20, maxMs: 10, random })).toThrow(AssertionFailure);

@@ -2,8 +2,8 @@ import { getEventListeners } from 'node:events';
 import { describe, expect, it } from 'vitest';
 import { onAbort } from '../../../src/stdx/on-abort.js';
 
-describe('who waits for a signal', () => {
-  it('is called when it comes, all through one listener', () => {
+describe('abort callbacks', () => {
+  it('all run through one listener', () => {
     const controller = new AbortController();
     const called: number[] = [];
     for (let i = 0; i < 20; i++) onAbort(controller.signal, () => called.push(i));
@@ -12,7 +12,7 @@ describe('who waits for a signal', () => {
     expect(called).toEqual(Array.from({ length: 20 }, (_, i) => i));
   });
 
-  it('is not called when it has gone, and the last one takes the listener along', () => {
+  it('can unsubscribe, and the last one removes the listener', () => {
     const { signal } = new AbortController();
     const called: string[] = [];
     const goes = ['a', 'b'].map((name) => onAbort(signal, () => called.push(name)));
@@ -24,7 +24,7 @@ describe('who waits for a signal', () => {
     expect(called).toEqual([]);
   });
 
-  it('may come again after all others have gone', () => {
+  it('can subscribe after all others have unsubscribed', () => {
     const controller = new AbortController();
     const called: string[] = [];
     const go = onAbort(controller.signal, () => called.push('first'));
@@ -35,7 +35,7 @@ describe('who waits for a signal', () => {
     expect(called).toEqual(['second']);
   });
 
-  it('may go while the others are called', () => {
+  it('can unsubscribe while others are running', () => {
     const controller = new AbortController();
     const called: string[] = [];
     onAbort(controller.signal, () => {

@@ -5,14 +5,14 @@ import { Prng } from '../../../src/stdx/prng.js';
 const draw = (prng: Prng, count: number): number[] =>
   Array.from({ length: count }, () => prng.nextU32());
 
-it('gives the same stream for the same seed and another for another', () => {
+it('produces a stream determined by the seed', () => {
   expect(draw(new Prng(7), 50)).toEqual(draw(new Prng(7), 50));
   expect(draw(new Prng(7), 50)).not.toEqual(draw(new Prng(8), 50));
   expect(draw(Prng.named('alpha'), 50)).toEqual(draw(Prng.named('alpha'), 50));
   expect(draw(Prng.named('alpha'), 50)).not.toEqual(draw(Prng.named('beta'), 50));
 });
 
-it('keeps the streams that seeds of recorded runs rely on', () => {
+it('keeps its output stable, because recorded seeds depend on it', () => {
   expect(draw(new Prng(1), 4)).toMatchInlineSnapshot(`
     [
       393288148,
@@ -32,7 +32,7 @@ it('sets every bit half of the time', () => {
   for (const count of ones) expect(Math.abs(count - 10_000)).toBeLessThan(400);
 });
 
-it('draws floats from [0, 1) whose mean is a half', () => {
+it('draws floats from [0, 1) with a mean of 0.5', () => {
   const prng = new Prng(3);
   const floats = Array.from({ length: 20_000 }, () => prng.nextFloat());
   expect(Math.min(...floats)).toBeGreaterThanOrEqual(0);
@@ -40,7 +40,7 @@ it('draws floats from [0, 1) whose mean is a half', () => {
   expect(floats.reduce((sum, value) => sum + value, 0) / floats.length).toBeCloseTo(0.5, 2);
 });
 
-it('draws integers below a bound, each as often as the others', () => {
+it('draws integers uniformly below a bound', () => {
   const prng = new Prng(4);
   const counts = new Array<number>(6).fill(0);
   for (let i = 0; i < 60_000; i++) counts[prng.int(6)]! += 1;
@@ -49,14 +49,14 @@ it('draws integers below a bound, each as often as the others', () => {
   expect(prng.int(2 ** 32)).toBeLessThan(2 ** 32);
 });
 
-it('refuses a bound that has no integers below it', () => {
+it('rejects an invalid bound', () => {
   const prng = new Prng(4);
   for (const bound of [0, -1, 1.5, 2 ** 32 + 1]) {
     expect(() => prng.int(bound)).toThrow(AssertionFailure);
   }
 });
 
-it('shuffles a copy, and reaches every order', () => {
+it('shuffles a copy and can produce every permutation', () => {
   const prng = new Prng(5);
   const items = ['a', 'b', 'c'];
   const orders = new Set(Array.from({ length: 200 }, () => prng.shuffle(items).join('')));
@@ -64,7 +64,7 @@ it('shuffles a copy, and reaches every order', () => {
   expect(items).toEqual(['a', 'b', 'c']);
 });
 
-it('forks a stream that is its own: drawing from it leaves the parent alone', () => {
+it('forks an independent stream that does not affect its parent', () => {
   const parent = new Prng(6);
   const twin = new Prng(6);
   const child = parent.fork();

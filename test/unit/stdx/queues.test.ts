@@ -5,7 +5,7 @@ import { Heap } from '../../../src/stdx/heap.js';
 import { RingBuffer } from '../../../src/stdx/ring-buffer.js';
 
 describe('a heap', () => {
-  it('gives the least first, whatever the order of arrival', () => {
+  it('pops the smallest item first for any insertion order', () => {
     const heap = new Heap<number>((a, b) => a - b);
     for (const item of [5, 1, 4, 1, 3]) heap.push(item);
     expect(heap.peek()).toBe(1);
@@ -24,7 +24,7 @@ describe('a heap', () => {
 });
 
 describe('a queue', () => {
-  it('gives items in the order of arrival, over many times its compaction', () => {
+  it('keeps insertion order across many compactions', () => {
     const queue = new FifoQueue<number>();
     const seen: (number | undefined)[] = [];
     for (let item = 0; item < 10_000; item += 2) {
@@ -51,7 +51,7 @@ describe('a queue', () => {
 });
 
 describe('a ring buffer', () => {
-  it('keeps the newest in order and counts what it dropped', () => {
+  it('keeps the newest items in order and counts dropped ones', () => {
     const buffer = new RingBuffer<number>(3);
     expect(buffer.toArray()).toEqual([]);
     buffer.push(1);
@@ -64,7 +64,7 @@ describe('a ring buffer', () => {
     expect(buffer.size).toBe(3);
   });
 
-  it('refuses to hold nothing', () => {
+  it('rejects a capacity of zero', () => {
     expect(() => new RingBuffer(0)).toThrow(AssertionFailure);
   });
 });

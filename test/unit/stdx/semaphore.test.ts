@@ -21,7 +21,7 @@ describe('a deferred promise', () => {
 });
 
 describe('a semaphore', () => {
-  it('lets as many in as it has permits, and the others in order of arrival', async () => {
+  it('grants its permits immediately, then serves waiters in order', async () => {
     const semaphore = new Semaphore({ permits: 2, maxWaiting: 10 });
     const order: string[] = [];
     await semaphore.acquire();
@@ -41,7 +41,7 @@ describe('a semaphore', () => {
     expect(semaphore.tryAcquire()).toBe(true);
   });
 
-  it('sheds what would wait beyond its bound', async () => {
+  it('rejects waiters beyond its limit', async () => {
     const semaphore = new Semaphore({ permits: 1, maxWaiting: 1 });
     await semaphore.acquire();
     const second = semaphore.acquire();
@@ -50,7 +50,7 @@ describe('a semaphore', () => {
     await second;
   });
 
-  it('lets a waiter leave when its signal aborts, and gives its turn to the next', async () => {
+  it('removes an aborted waiter and serves the next', async () => {
     const semaphore = new Semaphore({ permits: 1, maxWaiting: 10 });
     await semaphore.acquire();
     const deadline = new AbortController();
@@ -64,7 +64,7 @@ describe('a semaphore', () => {
     expect(semaphore.free).toBe(0);
   });
 
-  it('does not lose a permit when the abort comes right after the turn', async () => {
+  it('does not lose a permit if the abort comes just after the grant', async () => {
     const semaphore = new Semaphore({ permits: 1, maxWaiting: 10 });
     await semaphore.acquire();
     const deadline = new AbortController();
@@ -76,7 +76,7 @@ describe('a semaphore', () => {
     expect(semaphore.free).toBe(1);
   });
 
-  it('does not begin to wait for a signal that has aborted', async () => {
+  it('rejects immediately if the signal has already aborted', async () => {
     const semaphore = new Semaphore({ permits: 1, maxWaiting: 10 });
     await expect(semaphore.acquire(AbortSignal.abort(new Error('gone')))).rejects.toThrow('gone');
     expect(semaphore.free).toBe(1);

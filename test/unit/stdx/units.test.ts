@@ -17,7 +17,7 @@ describe('durations', () => {
   });
 
   it.each(['', '5', 's', '-1s', '1s1h', '1 s', '1.s', '.5s', '1e3s', '1s ', '2x'])(
-    '%j is no duration',
+    '%j is not a duration',
     (text) => {
       expect(parseDuration(text)).toBeUndefined();
     },
@@ -62,7 +62,7 @@ describe('sizes', () => {
   });
 
   it.each(['', 'KiB', '10MB', '-1', '1.KiB', '1  KiB', '1 KiBs', '0x10'])(
-    '%j is no size',
+    '%j is not a size',
     (text) => {
       expect(parseSize(text)).toBeUndefined();
     },

@@ -12,7 +12,7 @@ const EVENTS: readonly EventView[] = [
     node: 'n1',
     kind: 'gossip',
     severity: 'bad',
-    message: 'n4 is down (silent 6.2 s, no answer to 1 direct and 1 indirect probe), in rack a',
+    message: 'n4 is down (silent 6.2 s, no reply to 1 direct and 1 indirect probe), in rack a',
   },
   {
     sequence: 7,
@@ -20,7 +20,7 @@ const EVENTS: readonly EventView[] = [
     node: 'n10',
     kind: 'transport',
     severity: 'warn',
-    message: 'a frame that does not parse\u001b[31m',
+    message: 'a malformed frame\u001b[31m',
   },
   {
     sequence: 2,
@@ -32,19 +32,19 @@ const EVENTS: readonly EventView[] = [
   },
 ];
 
-describe('events as lines', () => {
-  it('have the day above the first one of it, and keep to the width', () => {
+describe('event lines', () => {
+  it('have a heading for each day and wrap to the width', () => {
     expect(new EventLines(PLAIN_LOOK).lines(EVENTS)).toEqual([
       '2026-11-22 UTC',
-      'x 23:59:58 n1  gossip    n4 is down (silent 6.2 s, no answer to 1 direct and 1',
+      'x 23:59:58 n1  gossip    n4 is down (silent 6.2 s, no reply to 1 direct and 1',
       '                         indirect probe), in rack a',
       '2026-11-23 UTC',
-      '! 00:00:03 n10 transport a frame that does not parse?[31m',
+      '! 00:00:03 n10 transport a malformed frame?[31m',
       '  00:00:04 n1  hint      12 hints for n4 were delivered',
     ]);
   });
 
-  it('tell the day once, however often more of them come', () => {
+  it('do not repeat the heading for later events of the same day', () => {
     const lines = new EventLines(PLAIN_LOOK);
     expect(lines.lines(EVENTS.slice(1, 2))).toHaveLength(2);
     expect(lines.lines(EVENTS.slice(1, 2))).toHaveLength(1);
@@ -52,8 +52,8 @@ describe('events as lines', () => {
 
   it('are one line each in a pipe, with date and time', () => {
     expect(new EventLines({ ...PLAIN_LOOK, bounded: false }).lines(EVENTS)).toEqual([
-      'x 2026-11-22T23:59:58Z n1  gossip    n4 is down (silent 6.2 s, no answer to 1 direct and 1 indirect probe), in rack a',
-      '! 2026-11-23T00:00:03Z n10 transport a frame that does not parse?[31m',
+      'x 2026-11-22T23:59:58Z n1  gossip    n4 is down (silent 6.2 s, no reply to 1 direct and 1 indirect probe), in rack a',
+      '! 2026-11-23T00:00:03Z n10 transport a malformed frame?[31m',
       '  2026-11-23T00:00:04Z n1  hint      12 hints for n4 were delivered',
     ]);
   });

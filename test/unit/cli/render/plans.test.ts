@@ -42,27 +42,26 @@ const views: Readonly<Record<string, (look: Look) => string>> = {
 
 const names = Object.keys(views);
 
-/** The text that was looked at and found right. */
 function golden(name: string): string {
   return readFileSync(new URL(`golden/${name}.txt`, import.meta.url), 'utf8');
 }
 
-describe('the text of a plan', () => {
-  it.each(names)('%s is as drawn', (name) => {
+describe('plan output', () => {
+  it.each(names)('%s matches its golden file', (name) => {
     expect(views[name]!(PLAIN_LOOK)).toBe(golden(name));
   });
 
   it.each([
     [{ copiedRanges: 0, movedBytes: 0 }, '640 of 768 ranges, and nothing is copied'],
     [{ copiedRanges: 12, movedBytes: 0 }, '640 of 768 ranges, of which 12 are copied'],
-  ])('does not say how long it takes to copy nothing that is known of: %j', (figures, said) => {
+  ])('omits the time estimate when no bytes are known to move: %j', (figures, said) => {
     const preview = stagedPlan.preview && { ...stagedPlan.preview, ...figures };
     const frame = { checks: 'enabled', next } as const;
     const text = renderPlan({ ...stagedPlan, preview }, frame, PLAIN_LOOK);
     expect(text).toContain(`${said}\n`);
   });
 
-  it.each(names)('%s says the same without its colours, in 80 columns', (name) => {
+  it.each(names)('%s has the same text in colour and fits 80 columns', (name) => {
     const plain = stripVTControlCharacters(views[name]!({ ...PLAIN_LOOK, paint: colourPaint }));
     expect(plain).toBe(golden(name));
     expect(plain.split('\n').filter((line) => textWidth(line) > 80 || /\s$/.test(line))).toEqual(
@@ -70,14 +69,14 @@ describe('the text of a plan', () => {
     );
   });
 
-  it('warns of a check that fails, unless it is asked for: then it holds the plan back', () => {
+  it('shows a failed check as FAIL if it is enforced and WARN otherwise', () => {
     const text = (checks: 'strict' | 'enabled'): string =>
       renderPlan(stagedPlan, { checks, next: [] }, PLAIN_LOOK);
     expect(text('enabled')).toContain('WARN  n4 is not up\n');
     expect(text('strict')).toContain('FAIL  n4 is not up\n');
   });
 
-  it('names a commit only as it would not be refused', () => {
+  it('suggests a commit only if it would be accepted', () => {
     const failed = (...checks: PlanCheck['name'][]): PlanCheck[] =>
       checks.map((name) => ({ name, passed: false, message: '' }));
     expect(stagedCommands(failed('maintenance'), 'strict')).toEqual(['kv cluster commit']);
@@ -87,25 +86,25 @@ describe('the text of a plan', () => {
     expect(stagedCommands(failed('up', 'dead'), 'strict')).toEqual(['kv status']);
   });
 
-  it('is not called staged before it is', () => {
+  it('does not label a dry run as staged', () => {
     const frame = { checks: 'strict', next: [], isTried: true } as const;
     expect(renderPlan(stagedPlan, frame, PLAIN_LOOK)).toMatch(/^changes {2}n6 joins\n/);
   });
 
-  it('says why it waits: paused, as its driver says, or as a node says', () => {
+  it('shows whether a pause, the driver or a node explains a wait', () => {
     const of = (...[plan, figures]: Parameters<typeof runningPlan>): string =>
       planFrame(runningPlan(plan, figures), PLAIN_LOOK);
-    expect(of({ paused: true })).toContain('\npaused until somebody resumes it\n');
+    expect(of({ paused: true })).toContain('\npaused by an operator\n');
     expect(of({ paused: true, pausedFor: 'n6' })).toContain(
-      '\npaused: n6 joins and is down; start it, or cancel the plan\n',
+      '\npaused: joining node n6 is down; start it or cancel the plan\n',
     );
-    expect(of({ waitsFor: 'n6: too few owners' })).toContain('\nwaits for n6: too few owners\n');
-    const told = of({ waitsFor: '' }, { waitsFor: 'the step to be applied by n2' });
-    expect(told).toContain('\nwaits for n6: the step to be applied by n2\n');
-    expect(of({ waitsFor: '' })).not.toContain('waits');
+    expect(of({ waitsFor: 'n6: too few owners' })).toContain('\nwaiting for n6: too few owners\n');
+    const told = of({ waitsFor: '' }, { waitsFor: 'n2 to apply the step' });
+    expect(told).toContain('\nwaiting for n6: n2 to apply the step\n');
+    expect(of({ waitsFor: '' })).not.toContain('waiting');
   });
 
-  it('is one line where nothing can be painted over', () => {
+  it('is one line without a terminal', () => {
     expect(planLine(running)).toBe(
       'p-43  write-both  62%  402/640 ranges  161 GiB  n6 joins, n5 leaves',
     );
@@ -114,7 +113,7 @@ describe('the text of a plan', () => {
     );
   });
 
-  it('counts only what nodes have done of the step that the plan is in', () => {
+  it('counts only progress in the current step', () => {
     const lagging = report({ stepEpoch: 43, ranges: 100, rangesDone: 100 });
     const { plan, preview } = runningPlan();
     const nodes = preview.nodes.map((node) =>
@@ -124,39 +123,39 @@ describe('the text of a plan', () => {
     expect(line).toContain('402/640 ranges');
   });
 
-  it('names what waits in the words of each kind of change', () => {
+  it('describes each kind of staged change', () => {
     expect(waitingText(CHANGES).split(', ')).toEqual([
       'n6 waits to join',
       'n5 waits to leave',
       'n4 waits to be removed',
       'n7 waits to replace n4',
-      'namespace orders waits for dc1=3,dc2=2 copies',
+      'namespace orders waits for dc1=3,dc2=2 replicas',
     ]);
   });
 });
 
-describe('what is taken back', () => {
-  it('says what becomes of those that waited to join, and how they try again', () => {
+describe('discard output', () => {
+  it('explains that joining nodes will exit and how to retry', () => {
     const [joins, leaves, , replaces] = CHANGES;
     expect(discardedText([leaves], 80)).toBe('Discarded: n5 leaves.\n');
     expect(discardedText([joins, leaves], 80)).toBe(
       `Discarded: n6 joins, n5 leaves.
-  n6 ends; to try again, start it with --join (the same directory will do)
+  n6 will exit; to retry, start it with --join (you can reuse its directory)
 `,
     );
     expect(discardedText([joins, replaces], 80)).toBe(
       `Discarded: n6 joins, n7 replaces n4.
-  n6 n7 end; to try again, start them with --join (the same directories will do)
+  n6 n7 will exit; to retry, start them with --join (directories are reusable)
 `,
     );
   });
 });
 
 describe('the status while the ring changes', () => {
-  it('says what waits and how far the plan is, and which commands show more', () => {
+  it('shows staged changes, plan progress and follow-up commands', () => {
     expect(planChangeLines(status, PLAIN_LOOK)).toEqual([
       'n6 waits to join, n5 waits to leave',
-      'plan p-43: write-both, 62% of ranges, waits for n6',
+      'plan p-43: write-both, 62% of ranges, waiting for n6',
     ]);
     expect(planChangeCommands(status)).toEqual(['kv cluster plan', 'kv job watch p-43']);
     expect(planChangeLines(exampleStatus, PLAIN_LOOK)).toEqual([]);
@@ -164,9 +163,9 @@ describe('the status while the ring changes', () => {
 });
 
 describe('a list of jobs', () => {
-  it('says that nothing runs, and who did not answer', () => {
-    expect(renderJobRows([], [], PLAIN_LOOK)).toBe('nothing runs\n');
+  it('reports that no jobs are running and names unresponsive nodes', () => {
+    expect(renderJobRows([], [], PLAIN_LOOK)).toBe('no running jobs\n');
     const missing = [{ node: 'n2', error: { code: 'KV_UNREACHABLE', message: '' } }];
-    expect(renderJobRows([], missing, PLAIN_LOOK)).toBe('nothing runs; n2 did not answer\n');
+    expect(renderJobRows([], missing, PLAIN_LOOK)).toBe('no running jobs; n2 did not respond\n');
   });
 });

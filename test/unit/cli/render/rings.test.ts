@@ -85,24 +85,23 @@ const views: Readonly<Record<string, (look: Look) => string>> = {
 
 const names = Object.keys(views);
 
-/** The text that was looked at and found right. */
 function golden(name: string): string {
   return readFileSync(new URL(`golden/${name}.txt`, import.meta.url), 'utf8');
 }
 
-describe('the text about a ring', () => {
-  it.each(names)('%s is as drawn', (name) => {
+describe('ring output', () => {
+  it.each(names)('%s matches its golden file', (name) => {
     expect(views[name]!(PLAIN_LOOK)).toBe(golden(name));
   });
 
-  it.each(names)('%s says the same without its colours', (name) => {
+  it.each(names)('%s has the same text in colour', (name) => {
     const coloured = views[name]!({ ...PLAIN_LOOK, paint: colourPaint });
 
     expect(stripVTControlCharacters(coloured)).toBe(golden(name));
   });
 
   it.each(names.flatMap((name) => [80, 100, 132].map((width) => [name, width] as const)))(
-    '%s keeps to %i columns',
+    '%s fits %i columns',
     (name, width) => {
       const lines = views[name]!({ ...PLAIN_LOOK, width }).split('\n');
 
@@ -110,13 +109,13 @@ describe('the text about a ring', () => {
     },
   );
 
-  it.each(names)('%s has no blanks at the end of a line', (name) => {
+  it.each(names)('%s has no trailing spaces', (name) => {
     const lines = views[name]!(PLAIN_LOOK).split('\n');
 
     expect(lines.filter((line) => /\s$/.test(line))).toEqual([]);
   });
 
-  it('has the next owners and the data centre where it may be wide', () => {
+  it('includes the next owners and the data centre in wide format', () => {
     const wide = { ...PLAIN_LOOK, wide: true };
 
     expect(ranges(both, { node: 'n2' }, wide)).toContain('NEXT OWNERS');

@@ -15,7 +15,7 @@ const streams: PlanReport['streams'] = [
   { namespace: 'sessions', from, to: [], ranges: 1, movedBytes: 0, forMs: 200 },
 ];
 
-/** A cluster in which n6 moves these, for the plan that runs or another one; without any when it is null. */
+/** A cluster in which n6 reports these streams. Pass null for no running plan. */
 function moving(
   told: Partial<PlanReport> = { streams },
   plan: PlanView | null = runningPlan().plan,
@@ -31,40 +31,37 @@ function moving(
   };
 }
 
-describe('what is moved while the ring changes', () => {
-  it('is a row for each group of ranges, with how fast it goes', () => {
+describe('the stream list', () => {
+  it('has one row per group of ranges, with its rate', () => {
     expect(renderStreams(moving(), PLAIN_LOOK)).toMatchInlineSnapshot(`
-      "ON  FROM      TO  NAMESPACE  RANGES    MOVED       RATE    FOR
+      "ON  FROM      TO  NAMESPACE  RANGES    MOVED       RATE    AGE
       n6  n1 n2 n3  n6  default        37  120 MiB  8.0 MiB/s    15s
       n6  n1 n2 n3  -   sessions        1      0 B          -  200ms
-      at most 64 MiB/s to each node that gains ranges
+      at most 64 MiB/s per receiving node
       "
     `);
   });
 
-  it('says once for each node why it gets less than it might', () => {
+  it('shows once per node why it is throttled', () => {
     const slowedBy = 'n1 keeps clients waiting';
     expect(renderStreams(moving({ streams, slowedBy }), PLAIN_LOOK)).toContain(
-      '\nn6 gets less than it might: n1 keeps clients waiting\nat most',
+      '\nn6 is throttled: n1 keeps clients waiting\nat most',
     );
   });
 
-  it('is nothing without a plan, and nothing of another plan', () => {
-    const none =
-      'nothing is moved: no plan runs\nat most 64 MiB/s to each node that gains ranges\n';
+  it('is empty without a plan and ignores streams of another plan', () => {
+    const none = 'no active streams: no plan is running\nat most 64 MiB/s per receiving node\n';
     expect(renderStreams(moving({}, null), PLAIN_LOOK)).toBe(none);
     const other = renderStreams(moving({ streams, plan: 12 }), PLAIN_LOOK);
-    expect(other).toMatch(/^nothing is moved now: plan p-43 \(n6 joins, n5 leaves\), write-both\n/);
+    expect(other).toMatch(/^no active streams: plan p-43 \(n6 joins, n5 leaves\), write-both\n/);
   });
 
-  it('says why nothing moves', () => {
+  it('explains why no data is moving', () => {
     const { plan } = runningPlan({ paused: true });
-    expect(renderStreams(moving({}, plan), PLAIN_LOOK)).toContain(
-      '\npaused until somebody resumes it\n',
-    );
+    expect(renderStreams(moving({}, plan), PLAIN_LOOK)).toContain('\npaused by an operator\n');
   });
 
-  it('is told to programs with the rate, and who did not answer', () => {
+  it('includes rates and unresponsive nodes in JSON', () => {
     const { result, partial } = streamsFacts(moving());
     expect(result).toMatchObject({
       job: 'p-43',

@@ -54,7 +54,7 @@ const ranges = [
   { start: 0xff384000, end: 0x01545000, replicas: ['n2', 'n1', 'n3'] },
 ];
 
-/** n1 replays to n4, n2 is held back; and some were lost. */
+/** n1 is replaying to n4, n2 is paused, and some hints were dropped. */
 const replaying: StatusView = {
   ...exampleStatus,
   nodes: exampleStatus.nodes.map((node) => {
@@ -75,7 +75,7 @@ const readOnlyStatus: StatusView = {
   ranges: { ...healthyStatus.ranges, readOnly: healthyStatus.ranges.total },
 };
 
-/** One copy has expired, and one does soon. */
+/** The value has expired on one replica and expires soon on another. */
 const expiringOwners = {
   ...exampleOwners,
   replicas: exampleOwners.replicas.map((owner, i) => ({
@@ -121,24 +121,23 @@ const views: Readonly<Record<string, (look: Look) => string>> = {
 
 const names = Object.keys(views);
 
-/** The text that was looked at and found right. */
 function golden(name: string): string {
   return readFileSync(new URL(`golden/${name}.txt`, import.meta.url), 'utf8');
 }
 
-describe('the text of a view', () => {
-  it.each(names)('%s is as drawn', (name) => {
+describe('the view', () => {
+  it.each(names)('%s matches its golden file', (name) => {
     expect(views[name]!(PLAIN_LOOK)).toBe(golden(name));
   });
 
-  it.each(names)('%s says the same without its colours', (name) => {
+  it.each(names)('%s has the same text in colour', (name) => {
     const coloured = views[name]!({ ...PLAIN_LOOK, paint: colourPaint });
 
     expect(stripVTControlCharacters(coloured)).toBe(golden(name));
   });
 
   it.each(names.flatMap((name) => [60, 80, 100, 132].map((width) => [name, width] as const)))(
-    '%s keeps to %i columns',
+    '%s fits %i columns',
     (name, width) => {
       const lines = views[name]!({ ...PLAIN_LOOK, width }).split('\n');
 
@@ -146,7 +145,7 @@ describe('the text of a view', () => {
     },
   );
 
-  it.each(names)('%s has no blanks at the end of a line', (name) => {
+  it.each(names)('%s has no trailing spaces', (name) => {
     const lines = views[name]!(PLAIN_LOOK).split('\n');
 
     expect(lines.filter((line) => /\s$/.test(line))).toEqual([]);
@@ -154,22 +153,22 @@ describe('the text of a view', () => {
 });
 
 describe('a wide view', () => {
-  it('shows what 80 columns have no room for', () => {
+  it('shows the fields that do not fit in 80 columns', () => {
     const wide = renderStatus(exampleStatus, { ...PLAIN_LOOK, wide: true });
 
     expect(wide).toContain('10.0.0.13:9400');
-    expect(wide).toContain('10.0.0.14:8400: no answer');
+    expect(wide).toContain('10.0.0.14:8400: no response');
     expect(renderStatus(exampleStatus, PLAIN_LOOK)).not.toContain('10.0.0.13:9400');
   });
 
-  it('of deletes has the namespaces without any too', () => {
+  it('includes namespaces without tombstones', () => {
     const wide = renderTombstones(manyTombstones, { ...PLAIN_LOOK, wide: true });
 
     expect(wide.match(/^n\d +(default|orders|sessions-of-visitors) /gm)).toHaveLength(8);
-    expect(wide).not.toContain('not shown');
+    expect(wide).not.toContain('hidden');
   });
 
-  it('shows whole versions', () => {
+  it('shows full versions', () => {
     const wide = renderOwners(exampleOwners, { offline: false }, { ...PLAIN_LOOK, wide: true });
 
     expect(wide).toContain('01a2044a7bba0003-7a26c5eac7adda10');
@@ -177,7 +176,7 @@ describe('a wide view', () => {
 });
 
 describe('a view without its header', () => {
-  it('has the rows alone', () => {
+  it('has only the rows', () => {
     const text = renderNodeList(exampleStatus, { ...PLAIN_LOOK, header: false });
 
     expect(text.split('\n').map((line) => line.slice(0, 4))).toEqual([
@@ -188,7 +187,7 @@ describe('a view without its header', () => {
 });
 
 describe('a ring', () => {
-  it('is drawn with blocks where they can be shown', () => {
+  it('is drawn with block characters on a Unicode terminal', () => {
     expect(renderRing(exampleRing, { ...PLAIN_LOOK, unicode: true })).toContain('▇▄▁█▅▂█▆▃');
   });
 });
@@ -211,7 +210,7 @@ describe('a view in a pipe', () => {
   const pipe: Look = { ...PLAIN_LOOK, bounded: false };
   const name = '製品カタログ-'.repeat(12);
 
-  it('shows every name whole', () => {
+  it('never truncates names', () => {
     const nodes = exampleStatus.nodes.map((node) => ({ ...node, name }));
     const status = { ...exampleStatus, nodes };
     const gossip = { ...exampleGossip, nodes: exampleGossip.nodes.map((n) => ({ ...n, name })) };
@@ -235,8 +234,8 @@ describe('a view in a pipe', () => {
   });
 });
 
-describe('what comes from elsewhere', () => {
-  it('cannot move the cursor of the one who reads it', () => {
+describe('untrusted text', () => {
+  it('cannot inject escape sequences or reverse the text direction', () => {
     const evil = 'x\u001B[2Jx\u202Ex';
     const status = {
       ...exampleStatus,

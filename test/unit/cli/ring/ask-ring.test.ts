@@ -5,7 +5,7 @@ import type { AdminCalls } from '../../../../src/core/admin-calls.js';
 import { ringAnswers } from '../example-ring.js';
 import { exampleRing } from '../example-views.js';
 
-/** A client of one node, whose description is of one epoch after the other. */
+/** A client for one node whose `describe` returns these epochs in order. */
 function clientOf(epochs: readonly number[]): Pick<KvClient, 'askAny'> {
   let asked = 0;
   const { described, namespaces, status } = ringAnswers;
@@ -18,25 +18,25 @@ function clientOf(epochs: readonly number[]): Pick<KvClient, 'askAny'> {
     status: async () => status,
     ring: async () => exampleRing,
   };
-  // The node answers what is asked of it here.
+  // The stub implements every call that these tests make.
   return { askAny: async (question) => await question(node as AdminCalls, 1000) };
 }
 
-describe('what is asked of the ring', () => {
-  it('is asked again until all answers are of one epoch', async () => {
+describe('reading the ring', () => {
+  it('retries until all responses have the same epoch', async () => {
     const answers = await askRing(clientOf([40, 41, 42]));
 
     expect(answers.described.epoch).toBe(42);
   });
 
-  it('is given up when it keeps changing', async () => {
+  it('gives up if the ring keeps changing', async () => {
     await expect(askRing(clientOf([40]))).rejects.toMatchObject({ code: 'KV_EPOCH_CHANGED' });
     await expect(askRingView(clientOf([40]), { all: true })).rejects.toMatchObject({
       code: 'KV_EPOCH_CHANGED',
     });
   });
 
-  it('comes with what the node says of the ring itself', async () => {
+  it("includes the node's own ring view", async () => {
     const { ring } = await askRingView(clientOf([42]), { all: false });
 
     expect(ring).toEqual(exampleRing);

@@ -41,13 +41,13 @@ function thrownBy(act: () => unknown): Partial<KvError> {
   try {
     act();
   } catch (error) {
-    return error as KvError; // what is asserted of it is its code
+    return error as KvError; // callers assert on its code
   }
   return {};
 }
 
 describe('the ranges of a node', () => {
-  it('are all where it is an owner, each with what the node is to it', () => {
+  it('are those it owns, each with its role', () => {
     const { ranges, held } = rangesView(ringPicture(ringAnswers), { ...ALL, node: 'n2' });
     const all = rangesView(ringPicture(ringAnswers), ALL).ranges;
 
@@ -60,7 +60,7 @@ describe('the ranges of a node', () => {
     expect(ranges.every(({ next }) => next === undefined)).toBe(true);
   });
 
-  it('are those that it gains too while a plan runs, and say who gains and loses them', () => {
+  it('include those it gains in a plan, with the nodes that gain and lose them', () => {
     const { ranges } = rangesView(ringPicture(both), { ...ALL, node: 'n6', moving: true });
 
     expect(ranges.length).toBeGreaterThan(0);
@@ -73,14 +73,14 @@ describe('the ranges of a node', () => {
     }
   });
 
-  it('may be asked for by its id, and not of a node or namespace that is not there', () => {
+  it('can be requested by node id, but not for an unknown node or namespace', () => {
     const picture = ringPicture(ringAnswers);
     const node = picture.now.members[0]?.nodeId;
 
     expect(rangesView(picture, { ...ALL, node }).node).toBe('n1');
     expect(thrownBy(() => rangesView(picture, { ...ALL, node: 'n9' }))).toMatchObject({
       code: 'KV_USAGE',
-      message: 'no node is called n9: there are n1, n2, n3, n4, n5, n6',
+      message: 'node n9 does not exist: the cluster has n1, n2, n3, n4, n5, n6',
     });
     expect(thrownBy(() => rangesView(picture, { ...ALL, namespace: 'order' }))).toMatchObject({
       code: 'KV_NAMESPACE_UNKNOWN',
@@ -88,21 +88,21 @@ describe('the ranges of a node', () => {
   });
 });
 
-describe('what is planned of a ring', () => {
-  it('is read from what is staged as from a plan', () => {
+describe('the planned ring', () => {
+  it('is the same for staged changes and a running plan', () => {
     const ranges = (answers: RingAnswers) => rangesView(ringPicture(answers), ALL).ranges;
 
     expect(ranges(stagedAnswers(JOIN, LEAVE))).toEqual(ranges(both));
   });
 
-  it('gives a node that replaces another one its place', () => {
+  it('gives a replacement the place of the replaced node', () => {
     const picture = ringPicture(plannedAnswers(REPLACE));
     const owners = picture.pending?.layout.members.filter(({ tokens }) => tokens.length > 0);
 
     expect(owners?.map(({ name }) => name)).toEqual(['n1', 'n2', 'n3', 'n5', 'n6']);
   });
 
-  it('is what changes in one namespace, and the others that change are named', () => {
+  it('shows the changes in one namespace and names other affected namespaces', () => {
     const picture = ringPicture(stagedAnswers(FEWER));
 
     expect(diffView(picture, undefined)).toMatchObject({
@@ -116,7 +116,7 @@ describe('what is planned of a ring', () => {
     expect(diffView(ringPicture(ringAnswers), undefined).moves).toBeUndefined();
   });
 
-  it('adds up to what the nodes gain and lose, in shares and in bytes', () => {
+  it("has movements that add up to the nodes' gains, in shares and in bytes", () => {
     const { moves } = diffView(ringPicture(both), undefined);
     const { nodes } = balance(both);
     assert(moves !== undefined, 'a plan runs');
@@ -132,7 +132,7 @@ describe('what is planned of a ring', () => {
     expect(bytes / (moves.bytes ?? Number.NaN)).toBeCloseTo(1, 6);
   });
 
-  it('of a node whose tokens are not told is left out, with a warning', () => {
+  it("is omitted, with a warning, if a joining node's tokens are unknown", () => {
     const { described } = ringAnswers;
     const nodes = described.nodes.map((node) => ({ ...node, plannedTokens: [] }));
     const picture = ringPicture({ ...stagedAnswers(JOIN), described: { ...described, nodes } });
@@ -142,7 +142,7 @@ describe('what is planned of a ring', () => {
     expect(ringPicture(both).warnings).toEqual([]);
   });
 
-  it('is told beside the ring: who joins and leaves, and what each node will hold', () => {
+  it("lists joining and leaving nodes and each node's future share", () => {
     const planned = plannedRing(ringPicture(both), exampleRing);
 
     expect(planned).toMatchObject({ job: 'p-43', step: 'write-both', ranges: [] });
@@ -156,7 +156,7 @@ describe('what is planned of a ring', () => {
 });
 
 describe('the balance of a ring', () => {
-  it('is of each rack where there are several, and of all', () => {
+  it('is reported overall, and per rack if there are several', () => {
     const { groups, nodes } = balance(ringAnswers);
 
     expect(groups.map(({ rack, now }) => [rack, now.nodes])).toEqual([
@@ -177,8 +177,8 @@ describe('the balance of a ring', () => {
   });
 });
 
-describe('a ring that is tried', () => {
-  it('puts new nodes into the racks that have the fewest, with as many tokens as most have', () => {
+describe('a ring simulation', () => {
+  it('adds nodes to the smallest racks, with the most common token count', () => {
     const { add } = trial(ringAnswers, { ...adding(3), remove: ['n4'] });
 
     expect(add.map(({ node, rack, vnodes }) => [node, rack, vnodes])).toEqual([
@@ -188,14 +188,14 @@ describe('a ring that is tried', () => {
     ]);
   });
 
-  it('puts them where it is told, with as many tokens as it is told', () => {
+  it('uses the given racks and token count', () => {
     const { add, nodes } = trial(ringAnswers, { ...adding(3, ['x', 'y'], 'dc1'), vnodes: 16 });
 
     expect(add.map(({ rack }) => rack)).toEqual(['x', 'y', 'x']);
     expect(nodes.find(({ node }) => node === 'new3')?.next?.vnodes).toBe(16);
   });
 
-  it('puts them on the host that all nodes share, else each on one of its own', () => {
+  it('adds nodes on the shared host if there is only one, and on new hosts otherwise', () => {
     const sharing = (host: (name: string) => string): RingAnswers => {
       const { described } = ringAnswers;
       const nodes = described.nodes.map((node) => ({ ...node, rack: 'a', host: host(node.name) }));
@@ -205,11 +205,11 @@ describe('a ring that is tried', () => {
       trial(answers, adding(1)).nodes.find(({ node }) => node === 'new1')?.next?.holds ?? 0;
 
     expect(held(sharing(() => 'h1'))).toBeLessThan(0.75);
-    // There are three hosts then, and each has one of the three copies.
+    // That makes three hosts, each with one of the three replicas.
     expect(held(sharing((name) => (name === 'n1' ? 'h2' : 'h1')))).toBe(1);
   });
 
-  it('is the same each time, moves no more than the new node holds, and says what it costs', () => {
+  it("is deterministic, moves only the new node's share and reports the cost", () => {
     const view = trial(ringAnswers, adding(1));
     const held = view.nodes.find(({ node }) => node === 'new1')?.next?.holds ?? 0;
 
@@ -219,7 +219,7 @@ describe('a ring that is tried', () => {
     expect(view.copiesNext).toEqual({ dc1: 3 });
   });
 
-  it('marks who would join and who would leave; a balance who is to', () => {
+  it('marks joining and leaving nodes, as the balance view does', () => {
     const becoming = ({ nodes }: Balance) =>
       nodes.flatMap(({ node, becomes }) => (becomes === undefined ? [] : [[node, becomes]]));
 
@@ -234,20 +234,20 @@ describe('a ring that is tried', () => {
     ]);
   });
 
-  it('begins with the ring after what is planned', () => {
+  it('starts from the ring after the planned changes', () => {
     const { nodes } = trial(both, adding(1));
 
     expect(nodes.map(({ node }) => node)).toEqual(['n1', 'n2', 'n3', 'n4', 'n6', 'new1']);
     expect(thrownBy(() => trial(both, { remove: ['n5'] })).code).toBe('KV_USAGE');
   });
 
-  it('says how many copies there can be', () => {
+  it('reports the achievable replica count', () => {
     const { copiesNext } = trial(ringAnswers, { remove: ['n1', 'n2', 'n3'] });
 
     expect(copiesNext).toEqual({ dc1: 2 });
   });
 
-  it('is refused when nobody would be left, or the data centre is not there', () => {
+  it('is refused if no node would remain or the data centre is unknown', () => {
     const remove = ['n1', 'n2', 'n3', 'n4', 'n5'];
 
     expect(thrownBy(() => trial(ringAnswers, { remove }))).toMatchObject({
@@ -256,7 +256,7 @@ describe('a ring that is tried', () => {
     expect(trial(ringAnswers, { ...adding(2), remove }).copiesNext).toEqual({ dc1: 2 });
     expect(thrownBy(() => trial(ringAnswers, adding(1, [], 'dc9')))).toMatchObject({
       code: 'KV_USAGE',
-      message: '--dc: no node is in dc9: there are dc1',
+      message: '--dc: dc9 has no nodes: choose from dc1',
     });
   });
 });

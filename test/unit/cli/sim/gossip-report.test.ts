@@ -41,7 +41,7 @@ const REPORT: GossipReport = {
 };
 
 describe('the plan of kv sim gossip', () => {
-  it('runs whole nodes while they are few, a model beyond, and the other when asked', () => {
+  it('uses full nodes for small clusters and a model for large ones, unless overridden', () => {
     expect(gossipPlan(FLAGS)).toEqual({
       nodes: 100,
       losses: [0, 0.01, 0.05, 0.2],
@@ -58,7 +58,7 @@ describe('the plan of kv sim gossip', () => {
     expect(gossipPlan({ ...FLAGS, nodes: '5000' }).lengthMs).toBe(12_000);
   });
 
-  it('takes a length in minutes or hours, and losses with or without a sign', () => {
+  it('accepts minutes or hours, and loss rates with or without a percent sign', () => {
     expect(gossipPlan({ ...FLAGS, hours: '24' }).lengthMs).toBe(86_400_000);
     expect(gossipPlan({ ...FLAGS, minutes: '0.5' }).lengthMs).toBe(30_000);
     expect(gossipPlan({ ...FLAGS, loss: '5%, 12.5' }).losses).toEqual([0.05, 0.125]);
@@ -80,50 +80,50 @@ describe('the plan of kv sim gossip', () => {
     [{ minutes: '0' }, '--minutes takes a number from 0.05 to 10080, not "0"'],
     [{ hours: '169' }, '--hours takes a number from 0.001 to 168, not "169"'],
     [{ seed: 'x' }, '--seed takes whole numbers'],
-  ])('refuses %j', (flags, says) => {
+  ])('rejects %j', (flags, says) => {
     expect(() => gossipPlan({ ...FLAGS, ...flags })).toThrow(says);
   });
 });
 
-describe('the goals of gossip', () => {
-  it('are judged by the worst at up to 5 % loss, whatever happens beyond', () => {
+describe('the gossip goals', () => {
+  it('use the worst result at up to 5 % loss', () => {
     expect(gossipGoals(REPORT)).toEqual([
-      { goal: 'an update reaches all within 6 rounds', met: true },
+      { goal: 'an update reaches all nodes within 6 rounds', met: true },
       { goal: 'no false death in 1m (the goal is 1h)', met: true },
       { goal: 'no message over 64 KiB', met: true },
     ]);
   });
 
-  it('are missed by one round more, one death, one byte more', () => {
+  it('fail on one extra round, one death or one extra byte', () => {
     const worse = { rounds: [5, 7], deaths: 1, largestMessageBytes: 65_537 };
     const goals = gossipGoals({ ...REPORT, rows: [{ ...ROW, ...worse }] });
     expect(goals.map(({ met }) => met)).toEqual([false, false, false]);
   });
 
-  it('are not judged where only more is lost', () => {
+  it('are omitted if every loss rate is higher', () => {
     expect(gossipGoals({ ...REPORT, rows: [{ ...ROW, lossPercent: 20 }] })).toEqual([]);
   });
 });
 
 describe('the report of kv sim gossip', () => {
-  it('is as drawn', () => {
+  it('matches its snapshot', () => {
     expect(renderGossipReport(REPORT, PLAIN_LOOK)).toMatchInlineSnapshot(`
-      "300 nodes   fanout 3, a round each 1.0s   seed 1   one exchange 0.3ms of a core
-      suspicions and deaths (all false) in 1m by a model of what nodes know
+      "300 nodes   fanout 3, a round every 1.0s   seed 1   0.3ms CPU per exchange
+      suspicions and deaths (all false) in 1m, using a model of each node
       LOSS  ROUNDS   BYTES   CPU  PER NODE  LARGEST  SUSPECTED  DEAD
         5%     5/6  82 MiB  1.4s  56 KiB/s   21 KiB         15     0
        20%       6  82 MiB  1.4s  56 KiB/s   21 KiB      12.3k     2
       ROUNDS (median/worst of 5), BYTES and CPU:
-      until an update has reached all, of all nodes
+      cluster totals until an update reaches all nodes
       at up to 5% loss
-        yes  an update reaches all within 6 rounds
+        yes  an update reaches all nodes within 6 rounds
         yes  no false death in 1m (the goal is 1h)
         yes  no message over 64 KiB
       "
     `);
   });
 
-  it('has a row for each loss, in which more is lost, and the same figures for the same seed', async () => {
+  it('has one row per loss rate and the same figures for the same seed', async () => {
     const plan = gossipPlan({ ...FLAGS, nodes: '8', loss: '0,30', minutes: '0.2' });
     const told: string[] = [];
     const tell = async (text: () => string): Promise<void> => void told.push(text());
@@ -133,7 +133,7 @@ describe('the report of kv sim gossip', () => {
     expect(report.rows.map(({ lossPercent }) => lossPercent)).toEqual([0, 30]);
     expect(report.rows[0]).toMatchObject({ suspicions: 0, deaths: 0 });
     expect(report.rows[0]?.cpuMsToReachAll).toBeGreaterThan(0);
-    expect(told).toContain('30 % loss: update 5 of 5 spreads');
+    expect(told).toContain('30 % loss: propagating update 5 of 5');
     const again = await measureGossip({ ...plan, losses: [0.3] }, tell);
     expect(comparable(again.rows)).toEqual(comparable(report.rows.slice(1)));
   });

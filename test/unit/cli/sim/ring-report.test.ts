@@ -34,7 +34,7 @@ const REPORT: RingReport = {
 };
 
 describe('the plan of kv sim ring', () => {
-  it('is one seed unless a range is asked for', () => {
+  it('has one seed unless a range is given', () => {
     expect(ringPlan(FLAGS)).toEqual({
       nodes: 300,
       vnodes: 128,
@@ -57,41 +57,41 @@ describe('the plan of kv sim ring', () => {
     [{ rf: '0' }, '--rf takes a number from 1 to 300, not "0"'],
     [{ nodes: '3', racks: '4' }, '--racks takes a number from 1 to 3, not "4"'],
     [{ seeds: '1..101' }, '--seeds takes a number from 1 to 100, not 101'],
-    [{ seeds: '5..1' }, '--seeds ends before it begins'],
-  ])('refuses %j', (flags, says) => {
+    [{ seeds: '5..1' }, '--seeds ends before it starts'],
+  ])('rejects %j', (flags, says) => {
     expect(() => ringPlan({ ...FLAGS, ...flags })).toThrow(says);
   });
 });
 
 describe('the report of kv sim ring', () => {
-  it('is as drawn', () => {
+  it('matches its snapshot', () => {
     expect(renderRingReport(REPORT, PLAIN_LOOK)).toMatchInlineSnapshot(`
       "300 nodes x 128 vnodes   rf 3   1 rack   seed 1
-      TOKENS                              ALLOCATED  RANDOM
-      copies held, most over mean            1.0052  1.1688
-      primary ranges, most over mean         1.0285  1.3321
-      one node added: copies that move        0.33%   0.33%
-        in fair shares of one node            1.000   1.000
-        copies held then, most over mean     1.0051  1.0051
-      one node removed: copies that move      0.33%   0.33%
-        in fair shares of one node            1.001   1.001
-        copies held then, most over mean     1.0316  1.0316
-      distinct replica sets                   38057   37859
-      pairs that cost a range its quorum     84.30%  84.30%
+      TOKENS                               ALLOCATED  RANDOM
+      replicas held, max/mean                 1.0052  1.1688
+      primary ranges, max/mean                1.0285  1.3321
+      one node added: replicas moved           0.33%   0.33%
+        relative to one node's fair share      1.000   1.000
+        replicas held after, max/mean         1.0051  1.0051
+      one node removed: replicas moved         0.33%   0.33%
+        relative to one node's fair share      1.001   1.001
+        replicas held after, max/mean         1.0316  1.0316
+      distinct replica sets                    38057   37859
+      node pairs that break a quorum          84.30%  84.30%
       "
     `);
   });
 
-  it('says so when there are racks, several seeds, or nobody could be removed', () => {
+  it('handles racks, several seeds and a ring with no removable node', () => {
     const text = renderRingReport(
       { ...REPORT, racks: 3, seeds: [3, 4, 5], random: { ...STUDY, removed: undefined } },
       PLAIN_LOOK,
     );
-    expect(text).toContain('3 racks (copies: worst inside any rack)\nmedians of seeds 3..5\n');
-    expect(text).toMatch(/one node removed: copies that move +0\.33% +-\n/);
+    expect(text).toContain('3 racks (replicas: worst rack)\nmedians of seeds 3..5\n');
+    expect(text).toMatch(/one node removed: replicas moved +0\.33% +-\n/);
   });
 
-  it('compares both kinds of tokens on the same ring, and tells every join', async () => {
+  it('compares allocated and random tokens and reports progress for every join', async () => {
     const told: string[] = [];
     const plan = ringPlan({ ...FLAGS, nodes: '10', vnodes: '8', seeds: '1..3' });
     const report = await measureRing(plan, async (text) => void told.push(text()));

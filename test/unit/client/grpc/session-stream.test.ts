@@ -7,7 +7,7 @@ import type { ClientRequest } from '../../../../src/core/operations.js';
 import { Connection } from '../../../../src/rpc/connection.js';
 import { utf8Encode } from '../../../../src/stdx/bytes.js';
 
-it('an operation for which the queue has no room is refused as by nobody but the connection', () => {
+it('a full session queue rejects an operation with QueueFull', () => {
   const env = systemEnv();
   const stream = new SessionStream(new Connection({ host: '127.0.0.1', port: 1 }, env.clock), env);
   const request: ClientRequest = {
@@ -22,7 +22,7 @@ it('an operation for which the queue has no room is refused as by nobody but the
   };
   const ends: unknown[] = [];
   for (let i = 0; i < 2; i++) stream.operate(request, 1_000, (result) => ends.push(result));
-  // Nothing was sent yet: what is queued ends with the stream.
+  // Nothing has been sent yet. The queued operation ends when the stream closes.
   expect(ends).toEqual([expect.any(QueueFull)]);
   stream.close();
 });

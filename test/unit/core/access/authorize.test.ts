@@ -12,13 +12,13 @@ const ACTIONS: readonly (readonly [Action, Role])[] = [
 const callerWith = (roles: readonly Role[]): Caller => ({ kind: 'client', id: 'x', roles });
 
 describe('authorize', () => {
-  it.each(ACTIONS)('allows to %s to a %s, and to nobody without that role', (action, role) => {
+  it.each(ACTIONS)('allows %s only with the role %s', (action, role) => {
     expect(authorize(callerWith([role]), action)).toBeUndefined();
     const others = ANONYMOUS_ROLES.filter((other) => other !== role);
     expect(authorize(callerWith(others), action)).toMatchObject({ code: 'KV_FORBIDDEN' });
   });
 
-  it('allows everything to a caller that nothing is known of, for now', () => {
+  it('allows every action for an anonymous caller', () => {
     for (const [action] of ACTIONS)
       expect(authorize(callerWith(ANONYMOUS_ROLES), action)).toBeUndefined();
   });

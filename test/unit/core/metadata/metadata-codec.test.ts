@@ -54,15 +54,15 @@ const CHANGES: readonly MetadataChange[] = [
 
 const asText = (value: object): Uint8Array => utf8Encode(JSON.stringify(value));
 
-describe('the bytes of the log', () => {
-  it('give back every kind of entry', () => {
+describe('the metadata codec', () => {
+  it('round-trips every kind of entry', () => {
     for (const change of CHANGES) {
       const entry = nextEntry(undefined, change);
       expect(decodeEntry(encodeEntry(entry))).toEqual(entry);
     }
   });
 
-  it('give back states, acceptors and descriptions of nodes', () => {
+  it('round-trips snapshots, acceptor states and node descriptors', () => {
     const state = after(clusterOfSize(3), { kind: 'open' });
     expect(decodeSnapshot(encodeSnapshot(state))).toEqual(state);
     const named = {
@@ -84,7 +84,7 @@ describe('the bytes of the log', () => {
     expect(decodeDescriptor(encodeDescriptor(nodeOf(4)))).toEqual(nodeOf(4));
   });
 
-  it('tell the oldest format that knows what is in them', () => {
+  it('writes the oldest format that supports the entry', () => {
     const formats = CHANGES.map((change): unknown => {
       const parsed: unknown = JSON.parse(utf8Decode(encodeEntry(nextEntry(undefined, change))));
       return parsed;
@@ -94,7 +94,7 @@ describe('the bytes of the log', () => {
     );
   });
 
-  it('are the same for equal values, whatever the order of their fields', () => {
+  it('encodes equal values identically, regardless of field order', () => {
     const entry = nextEntry(undefined, { kind: 'open' });
     const { change, id, epoch } = entry;
     expect(encodeEntry({ change, id, epoch })).toEqual(encodeEntry(entry));
@@ -104,14 +104,14 @@ describe('the bytes of the log', () => {
   });
 });
 
-describe('bytes that are no entry', () => {
+describe('decoding an entry', () => {
   const entry = { epoch: 2, id: idOf(1), change: { kind: 'open' } };
   it.each<[string, Uint8Array, string]>([
     ['garbage', Uint8Array.of(0xff, 0x00, 0x7b), 'metadata entry is not UTF-8'],
-    ['no JSON', utf8Encode('{"format":1'), 'metadata entry is not JSON'],
+    ['invalid JSON', utf8Encode('{"format":1'), 'metadata entry is not JSON'],
     ['null', utf8Encode('null'), 'metadata entry is not an object'],
-    ['no format', asText({ entry }), 'metadata entry.format is missing'],
-    ['a later format', asText({ format: 5, entry, more: 1 }), 'has format 5'],
+    ['a missing format', asText({ entry }), 'metadata entry.format is missing'],
+    ['a newer format', asText({ format: 5, entry, more: 1 }), 'has format 5'],
     [
       'a missing field',
       asText({ format: 1, entry: { ...entry, id: undefined } }),
@@ -124,20 +124,24 @@ describe('bytes that are no entry', () => {
       '"split"',
     ],
     ['a fraction', asText({ format: 1, entry: { ...entry, epoch: 1.5 } }), 'epoch is not a whole'],
-    ['a negative', asText({ format: 1, entry: { ...entry, epoch: -1 } }), 'epoch is not a whole'],
     [
-      'a list that is none',
+      'a negative number',
+      asText({ format: 1, entry: { ...entry, epoch: -1 } }),
+      'epoch is not a whole',
+    ],
+    [
+      'a string in place of a list',
       asText({ format: 1, entry: { ...entry, change: { kind: 'voters', voters: 'x' } } }),
       'change.voters is not a list',
     ],
     [
-      'a prototype in disguise',
+      'a __proto__ field',
       utf8Encode(
         '{"format":1,"entry":{"__proto__":{},"epoch":2,"id":"x","change":{"kind":"open"}}}',
       ),
       'unknown field "__proto__"',
     ],
-  ])('%s', (_what, bytes, message) => {
+  ])('rejects %s', (_what, bytes, message) => {
     expect(() => decodeEntry(bytes)).toThrow(
       expect.objectContaining({ code: 'KV_FORMAT_UNKNOWN' }),
     );

@@ -11,7 +11,7 @@ import {
 } from '../../../../src/core/metadata/metadata-log.js';
 import { initOf, nextEntry, nodeOf } from './states.js';
 
-/** A log of so many epochs: a beginning, then new releases of n1. */
+/** A log with `epochs` entries: init, then release updates of n1. */
 function logOf(epochs: number, maxKept = 1000): MetadataLog {
   let log = appendEntry(EMPTY_LOG, nextEntry(undefined, initOf(nodeOf(1))));
   while (epochOf(log) < epochs) {
@@ -24,21 +24,21 @@ function logOf(epochs: number, maxKept = 1000): MetadataLog {
 const epochsOf = (log: Pick<MetadataLog, 'entries'>): readonly number[] =>
   log.entries.map((entry) => entry.epoch);
 
-describe('the log', () => {
-  it('begins at epoch 0, with no state', () => {
+describe('the metadata log', () => {
+  it('starts at epoch 0 with no state', () => {
     expect(epochOf(EMPTY_LOG)).toBe(0);
     expect(EMPTY_LOG.state).toBeUndefined();
     expect(logAfter(EMPTY_LOG, 0, 10)).toEqual({ snapshot: undefined, entries: [] });
   });
 
-  it('finds the entry of an epoch that it keeps', () => {
+  it('finds a retained entry by epoch', () => {
     const log = logOf(9, 4);
     expect(epochsOf(log)).toEqual([7, 8, 9]);
     expect(entryAt(log, 8)?.epoch).toBe(8);
     for (const epoch of [0, 1, 6, 10]) expect(entryAt(log, epoch)).toBeUndefined();
   });
 
-  it('never keeps more entries than it may, nor fewer than half once it has had them', () => {
+  it('trims to between half its limit and its limit', () => {
     for (let epochs = 1; epochs < 40; epochs++) {
       const { length } = logOf(epochs, 8).entries;
       expect(length).toBeLessThanOrEqual(8);
@@ -51,15 +51,15 @@ describe('the log', () => {
     for (const kept of [1, 2, 3, 8, 16]) expect(logOf(30, kept).state).toEqual(whole.state);
   });
 
-  it('refuses an entry whose id it has', () => {
+  it('rejects a duplicate entry id', () => {
     const log = logOf(3);
     const entry = { ...nextEntry(log.state, { kind: 'open' }), id: log.entries[1]!.id };
     expect(() => appendEntry(log, entry)).toThrow('an entry was decided for two epochs');
   });
 });
 
-describe('what a node that is behind is sent', () => {
-  it('is what follows its epoch, at most so many entries', () => {
+describe('a lagging node', () => {
+  it('receives the entries after its epoch, up to the limit', () => {
     const log = logOf(10);
     expect(epochsOf(logAfter(log, 7, 100))).toEqual([8, 9, 10]);
     expect(epochsOf(logAfter(log, 0, 3))).toEqual([1, 2, 3]);
@@ -67,11 +67,11 @@ describe('what a node that is behind is sent', () => {
     expect(logAfter(log, 50, 100)).toEqual({ snapshot: undefined, entries: [] });
   });
 
-  it('is a snapshot first when the entries after its epoch are gone', () => {
+  it('receives a snapshot first if those entries were trimmed', () => {
     const log = logOf(20, 4);
     const { snapshot, entries } = logAfter(log, 3, 100);
     expect(snapshot).toBe(log.base);
-    if (snapshot === undefined) throw new Error('there is a snapshot');
+    if (snapshot === undefined) throw new Error('expected a snapshot');
     expect(entries.reduce(appendEntry, logFromSnapshot(snapshot)).state).toEqual(log.state);
     const last = (log.base?.epoch ?? 0) - 1;
     expect(logAfter(log, last, 100).snapshot).toBe(log.base);

@@ -26,8 +26,8 @@ function refusal(change: MetadataChange, state: ClusterMetadata = withOrders()) 
   return expect(() => after(state, change));
 }
 
-describe('a namespace that is created', () => {
-  it('has the epoch that created it for its id, and moves no data', () => {
+describe('a new namespace', () => {
+  it('takes its creation epoch as its id and moves no data', () => {
     const state = withOrders({ replication: { dc1: 2 }, defaultTtlMs: 1000 });
     expect(namespaceNamed(state.namespaces, 'orders')).toEqual({
       id: 4,
@@ -40,41 +40,45 @@ describe('a namespace that is created', () => {
     expect(state.placementEpoch).toBe(clusterOfSize(3).placementEpoch);
   });
 
-  it('has its own replication, as far as there are nodes', () => {
+  it('has its own replication, capped by the node count', () => {
     const state = withOrders({ replication: { dc1: 5 } });
     expect(effectiveReplication(state, namespaceNamed(state.namespaces, 'orders'))).toEqual({
       dc1: 3,
     });
   });
 
-  it('has a name that no other one has', () => {
+  it('needs a unique, valid name', () => {
     refusal(create('orders')).toThrow(expect.objectContaining({ code: 'KV_NAMESPACE_EXISTS' }));
     refusal(create('default')).toThrow(expect.objectContaining({ code: 'KV_NAMESPACE_EXISTS' }));
     for (const name of ['a b', '', '-n', '.', '..', '__proto__', 'x'.repeat(65)])
-      refusal(create(name)).toThrow(`namespace ${JSON.stringify(name)} is not a name`);
+      refusal(create(name)).toThrow(`namespace ${JSON.stringify(name)} is not a valid name`);
   });
 
   it.each<[string, Partial<NamespaceSpec>, string]>([
-    ['a data centre that is not there', { replication: { dc2: 3 } }, 'there is dc1'],
+    ['an unknown data centre', { replication: { dc2: 3 } }, 'the cluster has dc1'],
     ['no data centre', { replication: {} }, 'names no data centre'],
-    ['no copy', { replication: { dc1: 0 } }, 'asks for 0 copies in dc1: use 1 to 9'],
-    ['too many copies', { replication: { dc1: 10 } }, 'asks for 10 copies'],
-    ['half a copy', { replication: { dc1: 1.5 } }, 'asks for 1.5 copies'],
-    ['no life', { defaultTtlMs: 0 }, 'a default time to live of 0 ms'],
-    ['a life of centuries', { defaultTtlMs: 1e14 }, 'a default time to live of'],
+    ['no replicas', { replication: { dc1: 0 } }, 'asks for 0 replicas in dc1: use 1 to 9'],
+    ['too many replicas', { replication: { dc1: 10 } }, 'asks for 10 replicas'],
+    ['a fractional replica count', { replication: { dc1: 1.5 } }, 'asks for 1.5 replicas'],
+    ['a TTL of zero', { defaultTtlMs: 0 }, 'a default time to live of 0 ms'],
+    ['a TTL of centuries', { defaultTtlMs: 1e14 }, 'a default time to live of'],
     ['an unknown level', { defaultLevel: 'quorom' }, 'did you mean quorum?'],
     [
-      'a level beyond its copies',
+      'level two and one replica',
       { replication: { dc1: 1 }, defaultLevel: 'two' },
-      'other has 1 copy',
+      'other has 1 replica',
     ],
-    ['a level beyond its copies', { replication: { dc1: 2 }, defaultLevel: 'three' }, '2 copies'],
-    ['a level of writes only', { defaultLevel: 'any' }, 'any is for writes only'],
-  ])('is refused with %s', (_what, spec, message) => {
+    [
+      'level three and two replicas',
+      { replication: { dc1: 2 }, defaultLevel: 'three' },
+      '2 replicas',
+    ],
+    ['a write-only level', { defaultLevel: 'any' }, 'any is for writes only'],
+  ])('is rejected with %s', (_what, spec, message) => {
     refusal(create('other', spec)).toThrow(message);
   });
 
-  it('may be in a data centre of its own', () => {
+  it('can be limited to one data centre', () => {
     const nodes = [nodeOf(1), nodeOf(2, { dc: 'dc2' })];
     const state = after(clusterOf(nodes), create('orders', { replication: { dc2: 1 } }));
     expect(effectiveReplication(state, namespaceNamed(state.namespaces, 'orders'))).toEqual({
@@ -83,29 +87,33 @@ describe('a namespace that is created', () => {
     });
   });
 
-  it('is one of 256 at most', () => {
+  it('is rejected above the limit of 256', () => {
     let state = clusterOfSize(1);
     for (let i = 1; i < 256; i++) state = after(state, create(`n${i}`));
-    refusal(create('one-more'), state).toThrow('there are 256 namespaces already');
+    refusal(create('one-more'), state).toThrow(
+      'the cluster has reached the limit of 256 namespaces',
+    );
   });
 });
 
-describe('a name that no namespace has', () => {
-  it('is told with some of those that there are', () => {
+describe('the error for an unknown namespace', () => {
+  it('lists a few existing namespaces and truncates a long name', () => {
     let state = clusterOfSize(1);
     for (let i = 1; i < 9; i++) state = after(state, create(`number-${i}`));
     expect(() => namespaceNamed(state.namespaces, 'other')).toThrow(
-      'there is default, number-1, number-2, number-3, number-4 and 4 more',
+      'the cluster has default, number-1, number-2, number-3, number-4 and 4 more',
     );
     const long = 'x'.repeat(4 * 1024 * 1024);
-    expect(() => namespaceNamed(state.namespaces, long)).toThrow(/called x{32}\.\.\.: there is/);
+    expect(() => namespaceNamed(state.namespaces, long)).toThrow(
+      /namespace x{32}\.\.\. does not exist: the cluster has/,
+    );
   });
 });
 
-describe('a namespace that is altered', () => {
+describe('altering a namespace', () => {
   const alter = { kind: 'alter-namespace', id: 4, defaultTtlMs: 5, defaultLevel: 'one' } as const;
 
-  it('has the new defaults, and all else as before', () => {
+  it('changes only its defaults', () => {
     const state = after(withOrders({ replication: { dc1: 2 } }), alter);
     expect(namespaceNamed(state.namespaces, 'orders')).toMatchObject({
       id: 4,
@@ -115,12 +123,12 @@ describe('a namespace that is altered', () => {
     });
   });
 
-  it('may be the default one', () => {
+  it('works for the default namespace', () => {
     const state = after(withOrders(), { ...alter, id: 1 });
     expect(namespaceNamed(state.namespaces, 'default')).toMatchObject({ defaultLevel: 'one' });
   });
 
-  it('is there, and gets defaults that can be', () => {
+  it('requires an existing namespace and valid defaults', () => {
     refusal({ ...alter, id: 9 }).toThrow(expect.objectContaining({ code: 'KV_NAMESPACE_UNKNOWN' }));
     refusal({ ...alter, defaultLevel: 'any' }).toThrow('any is for writes only');
     const few = withOrders({ replication: { dc1: 1 } });
@@ -129,22 +137,22 @@ describe('a namespace that is altered', () => {
   });
 });
 
-describe('a namespace that is dropped', () => {
-  it('is gone, and another one when it is made again', () => {
+describe('dropping a namespace', () => {
+  it('removes it, and recreating it assigns a new id', () => {
     const dropped = after(withOrders(), { kind: 'drop-namespace', id: 4 });
     expect(dropped.namespaces.map(({ name }) => name)).toEqual(['default']);
     const again = after(dropped, create('orders'));
     expect(namespaceNamed(again.namespaces, 'orders').id).toBe(6);
   });
 
-  it('is not the default one, and was there', () => {
-    refusal({ kind: 'drop-namespace', id: 1 }).toThrow('the namespace default is always there');
-    refusal({ kind: 'drop-namespace', id: 5 }).toThrow('the namespace with the id 5 was dropped');
+  it('fails for the default namespace or a missing one', () => {
+    refusal({ kind: 'drop-namespace', id: 1 }).toThrow('the default namespace cannot be dropped');
+    refusal({ kind: 'drop-namespace', id: 5 }).toThrow('the namespace with id 5 was dropped');
   });
 });
 
-describe('the format of metadata', () => {
-  it('is the first one until a namespace is made, so that older releases can read it', () => {
+describe('the metadata format', () => {
+  it('stays at 1 until a namespace is created, so older releases can read it', () => {
     const before = clusterOfSize(3);
     expect(before.minFormat).toBe(1);
     expect(withOrders().minFormat).toBe(2);
@@ -153,7 +161,7 @@ describe('the format of metadata', () => {
     });
   });
 
-  it('is told by a snapshot, and one that is newer is refused', () => {
+  it('is recorded in snapshots, and a newer one is rejected', () => {
     const state = withOrders({ replication: { dc1: 2 }, defaultTtlMs: 7 });
     expect(decodeSnapshot(encodeSnapshot(state))).toEqual(state);
     const newer = encodeSnapshot({ ...state, minFormat: METADATA_FORMAT + 1 });

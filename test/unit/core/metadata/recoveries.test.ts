@@ -4,13 +4,13 @@ import { areForked, historyOf } from '../../../../src/core/metadata/recoveries.j
 import { applyEntry } from '../../../../src/core/metadata/transformations.js';
 import { after, clusterOfSize, idOf } from './states.js';
 
-/** The state after a recovery; two of one epoch differ by their id. */
+/** The state after a recovery. `id` distinguishes recoveries at the same epoch. */
 function recovered(state: ClusterMetadata, id: string): ClusterMetadata {
   const change = { kind: 'recover', voters: [idOf(1)] } as const;
   return applyEntry(state, { epoch: state.epoch + 1, id: id.padStart(16, '0'), change });
 }
 
-/** The states after no recovery, after one, and so on. */
+/** The states after 0 to `count` recoveries. */
 function afterRecoveries(count: number): readonly ClusterMetadata[] {
   const states = [clusterOfSize(2)];
   for (let i = 1; i <= count; i++)
@@ -22,7 +22,7 @@ const forked = (a: ClusterMetadata, b: ClusterMetadata): boolean =>
   areForked(historyOf(a), historyOf(b));
 
 describe('two logs of one cluster', () => {
-  it('are one history however many recoveries there were, as each is told to who has those before it', () => {
+  it('are not forked if one only lags the other, after any number of recoveries', () => {
     const states = afterRecoveries(20);
     for (const [i, state] of states.entries())
       for (const earlier of states.slice(Math.max(0, i - 7), i + 1)) {
@@ -31,7 +31,7 @@ describe('two logs of one cluster', () => {
       }
   });
 
-  it('are two when one has gone on without a recovery of the other', () => {
+  it("are forked if one has advanced without the other's recovery", () => {
     for (const state of afterRecoveries(12)) {
       const left = recovered(state, 'a1');
       for (const right of [after(state, { kind: 'open' }), recovered(state, 'b1')]) {

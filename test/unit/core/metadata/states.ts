@@ -12,7 +12,7 @@ export function idOf(n: number): string {
   return n.toString(16).padStart(16, '0');
 }
 
-/** Node `n` as it describes itself. */
+/** The descriptor of node `n`. */
 export function nodeOf(n: number, place: Partial<NodeDescriptor> = {}): NodeDescriptor {
   return {
     nodeId: idOf(n),
@@ -26,7 +26,7 @@ export function nodeOf(n: number, place: Partial<NodeDescriptor> = {}): NodeDesc
   };
 }
 
-/** The entry that follows a state; its id is made of its epoch. */
+/** The entry that follows `state`, with an id derived from its epoch. */
 export function nextEntry(
   state: ClusterMetadata | undefined,
   change: MetadataChange,

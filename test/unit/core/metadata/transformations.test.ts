@@ -16,7 +16,7 @@ function refusal(state: ClusterMetadata | undefined, change: MetadataChange) {
 }
 
 describe('init', () => {
-  it('makes the first node member, voter, and the namespace that always exists', () => {
+  it('makes the first node a member and voter and creates the default namespace', () => {
     const state = after(undefined, initOf(nodeOf(1)));
     expect(state).toMatchObject({
       epoch: 1,
@@ -41,7 +41,7 @@ describe('init', () => {
 });
 
 describe('join', () => {
-  it('adds a normal member and moves the placement epoch', () => {
+  it('adds a normal member and advances the placement epoch', () => {
     const state = after(clusterOfSize(1), joinOf(nodeOf(2)));
     expect(state.placementEpoch).toBe(2);
     expect(memberOf(state, idOf(2))).toMatchObject({ state: 'normal', joinedEpoch: 2 });
@@ -53,14 +53,14 @@ describe('join', () => {
     );
   });
 
-  it('refuses a name that a member has, and names where that member is', () => {
+  it("rejects a name in use and reports that member's address", () => {
     refusal(clusterOfSize(2), joinOf(nodeOf(3, { name: 'n2' }))).toThrow(
       'the name n2 belongs to the member at 10.0.0.1:7402: give the new node another --name; ' +
         'if that member has lost its directory, remove n2 first',
     );
   });
 
-  it('lets a new node have the name of a removed one, but never its id', () => {
+  it("can reuse a removed node's name, but never its id", () => {
     const state = after(clusterOfSize(2), { kind: 'remove', nodeId: idOf(2) });
     expect(after(state, joinOf(nodeOf(3, { name: 'n2' }))).members).toHaveLength(3);
     refusal(state, joinOf(nodeOf(2))).toThrow(
@@ -68,7 +68,7 @@ describe('join', () => {
     );
   });
 
-  it('is refused when the list of members, removed ones included, could not be read with one more', () => {
+  it('is refused at the member limit, which counts removed members', () => {
     const state = clusterOfSize(1);
     const gone = Array.from({ length: 16_382 }, (_, i) => ({
       ...{ ...nodeOf(i + 2), state: 'removed' as const },
@@ -80,13 +80,13 @@ describe('join', () => {
     );
     expect(decodeSnapshot(encodeSnapshot(last)).members).toHaveLength(16_384);
     const more = { member: nodeOf(20_001), tokens: [4096 * 3] };
-    refusal(last, { kind: 'join', ...more }).toThrow('can list no more');
+    refusal(last, { kind: 'join', ...more }).toThrow('has reached the limit of 16384 members');
     refusal(after(last, open), { kind: 'stage-join', ...more, replaces: undefined }).toThrow(
       expect.objectContaining({ code: 'KV_JOIN_REFUSED' }),
     );
   });
 
-  it.each(['', 'a b', 'n/1', 'é', 'x'.repeat(65)])('refuses the name %j', (name) => {
+  it.each(['', 'a b', 'n/1', 'é', 'x'.repeat(65)])('rejects the name %j', (name) => {
     refusal(clusterOfSize(1), joinOf(nodeOf(2, { name }))).toThrow(
       expect.objectContaining({ code: 'KV_CONFIG_INVALID' }),
     );
@@ -100,12 +100,12 @@ describe('join', () => {
   it.each([
     ['unsorted', [8192, 4096 * 7, 4096 * 5]],
     ['repeated', [8192, 8192]],
-    ['not on a slot', [8193]],
-    ['beyond the ring', [0x1_0000_0000]],
+    ['not on a slot boundary', [8193]],
+    ['out of range', [0x1_0000_0000]],
     ['owned by another member', [4096]],
-    ['none', []],
+    ['missing', []],
     ['too many', Array.from({ length: 257 }, (_, i) => 4096 * (i + 2))],
-  ])('refuses tokens that are %s', (_what, tokens) => {
+  ])('rejects tokens that are %s', (_what, tokens) => {
     refusal(clusterOfSize(1), { kind: 'join', member: nodeOf(2), tokens }).toThrow(
       expect.objectContaining({ code: 'KV_CONFIG_INVALID' }),
     );
@@ -115,7 +115,7 @@ describe('join', () => {
 describe('update', () => {
   const moved = { ...nodeOf(2).addresses, peerPort: 20_000 };
 
-  it('takes new addresses at any time, without moving data', () => {
+  it('accepts new addresses at any time, without moving data', () => {
     const state = after(after(clusterOfSize(2), open), {
       kind: 'update',
       member: nodeOf(2, { addresses: moved }),
@@ -124,16 +124,16 @@ describe('update', () => {
     expect(state.placementEpoch).toBe(2);
   });
 
-  it('takes another place only before the cluster is open, and then moves the placement epoch', () => {
+  it('accepts a new location only before the cluster is open, and advances the placement epoch', () => {
     const elsewhere: MetadataChange = { kind: 'update', member: nodeOf(2, { rack: 'r9' }) };
     expect(after(clusterOfSize(2), elsewhere).placementEpoch).toBe(3);
     refusal(after(clusterOfSize(2), open), elsewhere).toThrow(
-      'n2 is in host h2, rack r1, data centre dc1 and the cluster holds data: ' +
-        'it cannot become host h2, rack r9, data centre dc1',
+      'n2 cannot move from host h2, rack r1, data centre dc1 ' +
+        'to host h2, rack r9, data centre dc1: the cluster holds data',
     );
   });
 
-  it('never changes a name, and never an unknown node', () => {
+  it('rejects a name change or an unknown node', () => {
     refusal(clusterOfSize(2), { kind: 'update', member: nodeOf(2, { name: 'x' }) }).toThrow(
       'the name of n2 cannot change',
     );
@@ -144,7 +144,7 @@ describe('update', () => {
 });
 
 describe('remove', () => {
-  it('keeps the row, takes the tokens, and moves the placement epoch', () => {
+  it('keeps the member record, clears its tokens and advances the placement epoch', () => {
     const state = after(clusterOfSize(2), { kind: 'remove', nodeId: idOf(2) });
     expect(memberOf(state, idOf(2))).toMatchObject({ state: 'removed', tokens: [] });
     expect(state.placementEpoch).toBe(3);
@@ -153,7 +153,7 @@ describe('remove', () => {
     );
   });
 
-  it('refuses to take away the last member, or a majority of the voters', () => {
+  it('refuses to remove the last member or break the voter majority', () => {
     refusal(clusterOfSize(1), { kind: 'remove', nodeId: idOf(1) }).toThrow('the last member');
     refusal(clusterOfSize(2), { kind: 'remove', nodeId: idOf(1) }).toThrow('move its vote first');
     const voters = [idOf(1), idOf(2)];
@@ -164,20 +164,20 @@ describe('remove', () => {
   });
 });
 
-describe('voters', () => {
+describe('a voter change', () => {
   it.each([
-    ['none', []],
-    ['the same', [idOf(1)]],
-    ['one node twice', [idOf(1), idOf(1)]],
-    ['two newcomers at once', [idOf(1), idOf(2), idOf(3)]],
-    ['a stranger', [idOf(1), idOf(9)]],
-  ])('may not be %s', (_what, voters) => {
+    ['an empty list', []],
+    ['an unchanged list', [idOf(1)]],
+    ['a duplicate node', [idOf(1), idOf(1)]],
+    ['two new voters in one step', [idOf(1), idOf(2), idOf(3)]],
+    ['a non-member', [idOf(1), idOf(9)]],
+  ])('rejects %s', (_what, voters) => {
     refusal(clusterOfSize(3), { kind: 'voters', voters }).toThrow(
       expect.objectContaining({ code: 'KV_CONFIG_INVALID' }),
     );
   });
 
-  it('change by one, without moving data', () => {
+  it('adds or swaps one node without moving data', () => {
     const state = after(clusterOfSize(3), { kind: 'voters', voters: [idOf(1), idOf(3)] });
     expect(state.voters).toEqual([idOf(1), idOf(3)]);
     expect(state.placementEpoch).toBe(3);
@@ -185,8 +185,8 @@ describe('voters', () => {
   });
 });
 
-describe('every entry', () => {
-  it('applies to the state before it only, and leaves that state as it was', () => {
+describe('an entry', () => {
+  it('applies only to the preceding state and does not mutate it', () => {
     const state = clusterOfSize(2);
     const copy = structuredClone(state);
     const entry = nextEntry(state, open);
@@ -199,16 +199,16 @@ describe('every entry', () => {
     expect(() => applyEntry(applyEntry(state, entry), entry)).toThrow();
   });
 
-  it('of an unknown kind is refused by the code that stops a node', () => {
+  it('of an unknown kind fails with the error code that stops a node', () => {
     const state = clusterOfSize(1);
-    // What a newer version might write.
+    // An entry that a newer version might write.
     const entry = { epoch: 2, id: 'f'.repeat(16), change: { kind: 'split' } } as unknown;
     expect(() => applyEntry(state, entry as MetadataEntry)).toThrow(
       expect.objectContaining({ code: 'KV_FORMAT_UNKNOWN' }),
     );
   });
 
-  it('opens a cluster once', () => {
-    refusal(after(clusterOfSize(1), open), open).toThrow('open already');
+  it('cannot open a cluster twice', () => {
+    refusal(after(clusterOfSize(1), open), open).toThrow('already open');
   });
 });

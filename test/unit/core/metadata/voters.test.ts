@@ -11,27 +11,27 @@ function votersOf(places: readonly Partial<NodeDescriptor>[]): readonly string[]
   return targetVoters(members).map((id) => `n${Number.parseInt(id, 16)}`);
 }
 
-describe('the voters that a membership asks for', () => {
-  it('are one of up to two members, three of up to four, five of more', () => {
+describe('the target voters', () => {
+  it('number one for up to two members, three for up to four, and five above that', () => {
     const counts = [1, 2, 3, 4, 5, 6, 9].map((size) => votersOf(Array(size).fill({})).length);
     expect(counts).toEqual([1, 1, 3, 3, 5, 5, 5]);
   });
 
-  it('are the elders where places do not matter', () => {
+  it('are the oldest members when locations are equivalent', () => {
     expect(votersOf(Array(6).fill({}))).toEqual(['n1', 'n2', 'n3', 'n4', 'n5']);
   });
 
-  it('stand in different racks before anything else inside a data centre', () => {
+  it('are spread across racks first within a data centre', () => {
     const racks = ['a', 'a', 'a', 'b', 'c'].map((rack) => ({ rack }));
     expect(votersOf(racks.slice(0, 4))).toEqual(['n1', 'n2', 'n4']);
     expect(votersOf(racks)).toEqual(['n1', 'n2', 'n3', 'n4', 'n5']);
   });
 
-  it('stand on different hosts of a rack', () => {
+  it('are spread across hosts within a rack', () => {
     expect(votersOf(['x', 'x', 'y', 'z'].map((host) => ({ host })))).toEqual(['n1', 'n3', 'n4']);
   });
 
-  it('are two and one in two data centres, and never three in one', () => {
+  it('are spread across data centres', () => {
     expect(votersOf(['a', 'a', 'a', 'b'].map((dc) => ({ dc })))).toEqual(['n1', 'n2', 'n4']);
     const dcs = ['a', 'a', 'a', 'b', 'b', 'b', 'c'].map((dc) => ({ dc }));
     expect(votersOf(dcs)).toEqual(['n1', 'n2', 'n4', 'n5', 'n7']);
@@ -39,7 +39,7 @@ describe('the voters that a membership asks for', () => {
 });
 
 describe('the next voters', () => {
-  it('are one more at a time while a cluster grows', () => {
+  it('grow by one node at a time', () => {
     const three = clusterOfSize(3);
     expect(nextVoters(clusterOfSize(2))).toBeUndefined();
     expect(nextVoters(three)).toEqual([idOf(1), idOf(2)]);
@@ -57,7 +57,7 @@ describe('the next voters', () => {
 });
 
 describe('the next voters while nodes are down', () => {
-  /** A cluster of so many nodes whose voters have come to rest, and of which the first leaves. */
+  /** A cluster of `size` nodes with stable voters, whose first node is leaving. */
   const firstLeaves = (size: number): ClusterMetadata => {
     let state = clusterOfSize(size);
     for (let next = nextVoters(state); next !== undefined; next = nextVoters(state))
@@ -66,7 +66,10 @@ describe('the next voters while nodes are down', () => {
     if (first === undefined) throw new Error('a cluster has a node');
     return { ...state, members: [{ ...first, state: 'leaving' }, ...others] };
   };
-  /** Each set of voters on the way to rest, by the numbers of the nodes; a majority of each is up. */
+  /**
+   * Returns each voter set, as node numbers, until the set is stable. Checks that a majority of
+   * each is up.
+   */
   const wayOf = (begun: ClusterMetadata, down: readonly number[]): readonly string[] => {
     const isUp = (id: string): boolean => !down.includes(Number.parseInt(id, 16));
     const way: string[] = [];
@@ -79,23 +82,23 @@ describe('the next voters while nodes are down', () => {
     return way;
   };
 
-  it('are without one that leaves, though the only node that could vote instead is down', () => {
+  it('exclude a leaving node even if its only replacement is down', () => {
     expect(wayOf(firstLeaves(6), [6])).toEqual(['2 3 4 5', '2 3 4']);
   });
 
-  it('have another newcomer instead of one that is down, and that one when it is up', () => {
+  it('use a substitute until the preferred node is up', () => {
     const state = firstLeaves(7);
     expect(wayOf(state, [6])).toEqual(['2 3 4 5 7']);
     const settled = after(state, { kind: 'voters', voters: [2, 3, 4, 5, 7].map(idOf) });
     expect(wayOf(settled, [])).toEqual(['2 3 4 5 6']);
   });
 
-  it('lose one that is down first, when too few would be up without the one that leaves', () => {
+  it('drop a down node first if the majority depends on the leaving node', () => {
     expect(wayOf(firstLeaves(3), [2])).toEqual(['1 3', '3']);
     expect(wayOf(firstLeaves(6), [2, 3, 6]).at(-1)).not.toContain('1');
   });
 
-  it('keep who is down and does not leave', () => {
+  it('keep a down node that is not leaving', () => {
     const state = firstLeaves(6);
     const members = state.members.map((member) => ({ ...member, state: 'normal' as const }));
     expect(wayOf({ ...state, members }, [2, 3])).toEqual([]);

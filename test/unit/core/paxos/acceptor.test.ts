@@ -8,7 +8,7 @@ const entry = nextEntry(undefined, { kind: 'open' });
 const other = { ...entry, id: 'f'.repeat(16) };
 
 describe('an acceptor', () => {
-  it('promises a higher ballot, and tells what it accepted', () => {
+  it('promises a higher ballot and returns its accepted entry', () => {
     const first = prepare(FRESH_ACCEPTOR, ballot(1));
     expect(first.reply).toEqual({ kind: 'promised', accepted: undefined });
     const { state } = accept(first.state, { ballot: ballot(1), entry });
@@ -18,7 +18,7 @@ describe('an acceptor', () => {
     });
   });
 
-  it('promises a ballot once, and never a lower one; it names what it promised', () => {
+  it('rejects a prepare with an equal or lower ballot and returns its promise', () => {
     const { state } = prepare(FRESH_ACCEPTOR, ballot(2, 2));
     for (const late of [ballot(2, 2), ballot(2, 1), ballot(1, 9)])
       expect(prepare(state, late)).toEqual({
@@ -44,7 +44,7 @@ describe('an acceptor', () => {
     }
   });
 
-  it('has nothing to make durable when it rejects, or accepts the same again', () => {
+  it('has nothing to persist after a rejection or a duplicate accept', () => {
     const { state } = accept(FRESH_ACCEPTOR, { ballot: ballot(2), entry });
     expect(accept(state, { ballot: ballot(2), entry }).state).toBe(state);
     expect(accept(state, { ballot: ballot(1), entry: other }).state).toBe(state);

@@ -37,13 +37,13 @@ function tasks(...lists: readonly ReplicaList[]): readonly string[] {
   );
 }
 
-describe('copies above every floor', () => {
-  it('that are equal need nothing', () => {
+describe('records above every watermark', () => {
+  it('need no repair if they are equal', () => {
     expect(tasks(list({ a: { ms: 1 } }), list({ a: { ms: 1 } }))).toEqual([]);
     expect(tasks(list({}), list({}))).toEqual([]);
   });
 
-  it('are brought to whoever lacks them, or holds something older, key by key', () => {
+  it('are sent, per key, to replicas with an older version or none', () => {
     expect(
       tasks(
         list({ a: { ms: 1 }, c: { ms: 5 } }),
@@ -53,31 +53,31 @@ describe('copies above every floor', () => {
     ).toEqual(['a: send 2 from 1 to 0,2', 'b: send 3 from 1 to 0,2', 'c: send 5 from 2 to 0,1']);
   });
 
-  it('of one version are decided by what they are, the same way from every side', () => {
+  it('with equal versions are ordered by content, regardless of replica order', () => {
     const [one, other] = [list({ a: { ms: 1, checksum: 7 } }), list({ a: { ms: 1, checksum: 9 } })];
     expect(tasks(one, other)).toEqual(['a: send 1 from 1 to 0']);
     expect(tasks(other, one)).toEqual(['a: send 1 from 0 to 1']);
   });
 });
 
-describe('copies at or below a floor', () => {
-  it('that a complete replica lacks were deleted: they are dropped, not brought back', () => {
+describe('with a purge watermark, repair', () => {
+  it('drops records at or below it that a complete replica lacks, because they were deleted', () => {
     expect(tasks(list({}, 10), list({ a: { ms: 9 } }))).toEqual(['a: drop from 1']);
     expect(tasks(list({}, 10), list({ a: { ms: 10 } }), list({ a: { ms: 3 } }))).toEqual([
       'a: drop from 1,2',
     ]);
   });
 
-  it('above it are news', () => {
+  it('sends records above it', () => {
     expect(tasks(list({}, 10), list({ a: { ms: 11 } }))).toEqual(['a: send 11 from 1 to 0']);
   });
 
-  it('that a complete replica still holds are alive, and come back to one that has lost them', () => {
+  it('restores records below it that a complete replica still holds', () => {
     expect(tasks(list({ a: { ms: 9 } }, 10), list({}, 10))).toEqual(['a: send 9 from 0 to 1']);
     expect(tasks(list({ a: { ms: 9 } }, 10), list({}))).toEqual(['a: send 9 from 0 to 1']);
   });
 
-  it('that are tombstones are nothing: nobody gets them, and they shadow nothing that is dead anyway', () => {
+  it('ignores tombstones below it and still drops the records they cover', () => {
     const tombstone = { a: { ms: 9, tombstone: true } };
     expect(tasks(list({}, 10), list(tombstone))).toEqual([]);
     expect(tasks(list({}, 10), list(tombstone), list({ a: { ms: 8 } }))).toEqual([
@@ -85,21 +85,21 @@ describe('copies at or below a floor', () => {
     ]);
   });
 
-  it('do not hide a newer tombstone', () => {
+  it('sends tombstones above it', () => {
     expect(tasks(list({}, 10), list({ a: { ms: 12, tombstone: true } }))).toEqual([
       'a: send 12 from 1 to 0',
     ]);
   });
 });
 
-describe('a copy that cannot be read', () => {
-  it('gets nothing, whatever the others hold: what it hides may be newer', () => {
+describe('an unreadable record', () => {
+  it('is never overwritten, because it may be the newest version', () => {
     const hidden = list({}, 0, ['a']);
     expect(tasks(list({ a: { ms: 5 } }), hidden, list({}))).toEqual(['a: send 5 from 0 to 2']);
     expect(tasks(list({ a: { ms: 5 } }), hidden, list({ a: { ms: 5 } }))).toEqual([]);
   });
 
-  it('is not taken for an absence that says that the others are dead', () => {
+  it('is not evidence that the key was deleted', () => {
     expect(tasks(list({ a: { ms: 5 } }), list({}, 10, ['a']))).toEqual([]);
   });
 });

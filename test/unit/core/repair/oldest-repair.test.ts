@@ -5,7 +5,7 @@ import { exampleStatus } from '../../cli/example-views.js';
 
 const HOUR_MS = 3_600_000;
 
-/** The nodes of the example, the first of which owns a range of that age. */
+/** The example nodes, where the first owns a range last repaired `ageMs` ago. */
 function nodesWith(ageMs: number | undefined): readonly NodeView[] {
   return exampleStatus.nodes.map((node, i) =>
     i > 0 || node.report === undefined
@@ -14,17 +14,17 @@ function nodesWith(ageMs: number | undefined): readonly NodeView[] {
   );
 }
 
-describe('the oldest range of a cluster', () => {
-  it('is that of the node that says the most', () => {
+describe('the least recently repaired range', () => {
+  it('comes from the node that reports the greatest age', () => {
     const nodes = [...nodesWith(HOUR_MS), ...nodesWith(5 * HOUR_MS), ...nodesWith(undefined)];
     expect(oldestRepair(nodes)).toMatchObject({ ageMs: 5 * HOUR_MS, cycleMs: 24 * HOUR_MS });
   });
 
-  it('is not known while nobody repairs', () => {
+  it('is unknown if no node reports one', () => {
     expect(oldestRepair(nodesWith(undefined))).toBeUndefined();
   });
 
-  it('is late half a cycle after its turn', () => {
+  it('is overdue after one and a half cycles', () => {
     const late = (ageMs: number): boolean => isLate({ ageMs, cycleMs: 24 * HOUR_MS });
     expect([late(24 * HOUR_MS), late(36 * HOUR_MS), late(36 * HOUR_MS + 1)]).toEqual([
       false,

@@ -3,16 +3,16 @@ import { describe, expect, it } from 'vitest';
 import { SlotMap } from '../../../../src/core/repair/slot-map.js';
 import { SLOT_COUNT } from '../../../../src/core/ring/token.js';
 
-/** The first slots of the ring as an array; the rest of the ring is never touched. */
+/** The number of slots in the array model. The rest of the ring is never touched. */
 const FIRST = 40;
 
-describe('a map of slots', () => {
+describe('a slot map', () => {
   const run = fc
     .tuple(fc.nat(FIRST), fc.nat(FIRST))
     .map(([a, b]) => ({ from: Math.min(a, b), to: Math.max(a, b) }));
   const change = fc.record({ run, value: fc.nat(3), how: fc.constantFrom('set', 'raise') });
 
-  it('holds what an array would, in as few runs as there are', () => {
+  it('matches an array model and uses the fewest possible runs', () => {
     fc.assert(
       fc.property(fc.array(change, { maxLength: 12 }), run, (changes, asked) => {
         const map = new SlotMap();
@@ -43,7 +43,7 @@ describe('a map of slots', () => {
     );
   });
 
-  it('may be asked for the last slot of the ring, and set whole', () => {
+  it('handles the whole ring and its last slot', () => {
     const map = new SlotMap();
     map.set({ from: 0, to: SLOT_COUNT }, 7);
     expect(map.runs()).toEqual([{ from: 0, to: SLOT_COUNT, value: 7 }]);

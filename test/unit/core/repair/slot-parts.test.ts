@@ -10,7 +10,7 @@ import {
 } from '../../../../src/core/repair/slot-parts.js';
 import { SLOT_SIZE } from '../../../../src/core/ring/token.js';
 
-/** Sums of copies, each with a hash of its own, spread over a slot, without some. */
+/** Sums of distinct records spread evenly over a slot, omitting the indexes in `without`. */
 function sumsOf(copies: number, without: readonly number[] = []): LeafHashes {
   const sums = new PartSums();
   for (let i = 0; i < copies; i++)
@@ -23,7 +23,7 @@ function tokenAt(i: number, copies: number): number {
 }
 
 describe('the sums of a slot', () => {
-  it('are as many as its copies are worth', () => {
+  it('grow in number with the record count', () => {
     expect([0, 1, 4, 5, 100, 4096, 100_000].map((copies) => sumsOf(copies).length / 2)).toEqual([
       1,
       1,
@@ -35,12 +35,12 @@ describe('the sums of a slot', () => {
     ]);
   });
 
-  it('show no difference where there is none', () => {
+  it('match for identical replicas', () => {
     expect(differingParts([sumsOf(100), sumsOf(100), sumsOf(100)])).toEqual([]);
     expect(differingParts([sumsOf(0), sumsOf(0)])).toEqual([]);
   });
 
-  it('show the part of a copy that one lacks', () => {
+  it('identify the part that contains a missing record', () => {
     const parts = differingParts([sumsOf(100), sumsOf(100, [50]), sumsOf(100)]);
     expect(parts).toEqual([{ from: 512, to: 544 }]);
     expect(isInParts(parts, tokenAt(50, 100))).toBe(true);
@@ -48,7 +48,7 @@ describe('the sums of a slot', () => {
     expect(isInParts(parts, tokenAt(56, 100))).toBe(false);
   });
 
-  it('join neighbours, and only those', () => {
+  it('merge only adjacent differing parts', () => {
     const parts = differingParts([sumsOf(100), sumsOf(100, [0, 4, 99])]);
     expect(parts).toEqual([
       { from: 0, to: 64 },
@@ -56,7 +56,7 @@ describe('the sums of a slot', () => {
     ]);
   });
 
-  it('of more copies are compared with those of fewer', () => {
+  it('can be compared at different resolutions', () => {
     const many = sumsOf(4096);
     const few = sumsOf(
       4096,
@@ -68,14 +68,14 @@ describe('the sums of a slot', () => {
     expect(differingParts([many, sumsOf(4096, half)])).toEqual([{ from: 0, to: 512 }]);
   });
 
-  it('have a number that divides the parts', () => {
+  it('must divide the parts evenly', () => {
     expect([0, 1, 2, 3, 512, 1024, 2048].filter((n) => areSums(new Uint32Array(2 * n)))).toEqual([
       1, 2, 512, 1024,
     ]);
   });
 });
 
-it('a run of parts is a run of tokens of its slot', () => {
+it('a run of parts maps to a token range within its slot', () => {
   expect(tokensOfParts(3, { from: 1, to: SLOT_PARTS })).toEqual({
     start: 3 * SLOT_SIZE + 4,
     end: 4 * SLOT_SIZE,

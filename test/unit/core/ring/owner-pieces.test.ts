@@ -14,7 +14,7 @@ import { layoutMember, ringLayout } from './test-layout.js';
 const QUARTER = SLOT_COUNT / 4;
 const NAMES = ['n1', 'n2', 'n3', 'n4', 'n5'];
 
-/** n1 has the second half of the ring and n2 the first; then n3 takes half of what n2 has. */
+/** n2 owns the first half of the ring and n1 the second. Then n3 takes half of n2's share. */
 const halves = ringLayout([layoutMember('n1', [0]), layoutMember('n2', [2 * QUARTER])], 1);
 const joined = ringLayout([...halves.members, layoutMember('n3', [QUARTER])], 1);
 
@@ -23,7 +23,7 @@ function piecesBetween(now: RingLayout, next: RingLayout): readonly OwnerPiece[]
 }
 
 describe('the pieces of two rings', () => {
-  it('are cut at the tokens of both, with the owners on either', () => {
+  it('are split at the tokens of both and list the owners in each', () => {
     expect(piecesBetween(halves, joined)).toEqual([
       {
         ...{ start: 0, end: QUARTER * 4096, share: 0.25 },
@@ -40,7 +40,7 @@ describe('the pieces of two rings', () => {
     ]);
   });
 
-  it('are the ranges of the one ring when no other is asked about', () => {
+  it('equal the ranges of the first ring if there is no second', () => {
     const pieces = ownerPieces(placedRing(joined, joined.namespaces[0]!));
 
     expect(pieces.map(({ start }) => start)).toEqual(
@@ -51,7 +51,7 @@ describe('the pieces of two rings', () => {
     expect(pieces.every(({ now, next }) => now === next)).toBe(true);
   });
 
-  it('say what a node owns, gains and loses', () => {
+  it('give the shares that a node owns, gains and loses', () => {
     const sharesOf = nodeShares(piecesBetween(halves, joined));
 
     expect(sharesOf('id-n2')).toEqual({
@@ -61,14 +61,14 @@ describe('the pieces of two rings', () => {
     expect(sharesOf('nobody').holdsNext).toBe(0);
   });
 
-  it('that move are told by who loses and who gains them', () => {
+  it('are grouped into movements by source and destination', () => {
     const movements = ownerMovements(piecesBetween(halves, joined));
 
     expect(movements).toEqual([{ from: ['id-n2'], to: ['id-n3'], ranges: 1, share: 0.25 }]);
     expect(ownerMovements(piecesBetween(halves, halves))).toEqual([]);
   });
 
-  it('count copies that are made, not those that are given up', () => {
+  it('count added replicas but not dropped ones', () => {
     const more = { ...halves, settings: { defaultReplicationFactor: 2 } };
 
     expect(ownerMovements(piecesBetween(halves, more))).toEqual([
@@ -79,7 +79,7 @@ describe('the pieces of two rings', () => {
     expect(copiesMade(ownerMovements(piecesBetween(more, halves)))).toBe(0);
   });
 
-  it('are the whole ring, and say of any two rings what ownership and movement say', () => {
+  it('cover the ring and agree with ownershipOf and movementBetween', () => {
     const slots = fc.uniqueArray(fc.nat(SLOT_COUNT - 1), { minLength: 10, maxLength: 20 });
     const gone = fc.subarray(NAMES, { maxLength: NAMES.length - 1 });
     fc.assert(
@@ -110,8 +110,8 @@ describe('the pieces of two rings', () => {
   });
 });
 
-describe('the bytes of a ring', () => {
-  it('are those that the nodes keep, over how many copies that is', () => {
+describe('the data size of a ring', () => {
+  it('is the total load divided by the replica count', () => {
     expect(
       bytesOfRing([
         { holds: 1, loadBytes: 300 },
@@ -120,7 +120,7 @@ describe('the bytes of a ring', () => {
     ).toBe(300);
   });
 
-  it('rest on those that said what they keep, and own something', () => {
+  it('uses only nodes that own ranges and report their load', () => {
     const nodes = [
       ...[
         { holds: 0.5, loadBytes: 150 },

@@ -21,7 +21,7 @@ describe('ownership', () => {
     member('d', []),
   ]);
 
-  it('is the share of the ring in which a node is first, and in which it is any replica', () => {
+  it("is a node's share of the ring as primary and as any replica", () => {
     const owners = ownershipOf(ring, { dc1: 2 });
     expect(owners.map(({ member: { nodeId }, ...shares }) => ({ nodeId, ...shares }))).toEqual([
       { nodeId: 'a', primary: 0.5, replicated: 0.75 },
@@ -37,7 +37,7 @@ describe('ownership', () => {
     expect(imbalanceOf([0, 0])).toBe(1);
   });
 
-  it('is judged inside each rack where racks differ in size', () => {
+  it('is balanced per rack when racks differ in size', () => {
     const racks = Ring.of([
       member('a', [at(0.25)], 'dc1/r1'),
       member('b', [at(0.75)], 'dc1/r1'),
@@ -50,7 +50,7 @@ describe('ownership', () => {
 });
 
 describe('movement', () => {
-  it('counts the copies that go to a node which did not hold them', () => {
+  it('counts replicas that go to a new owner', () => {
     const before = Ring.of([member('a', [at(0.5)]), member('b', [0])]);
     const after = Ring.of([member('a', [at(0.5)]), member('b', [0]), member('c', [at(0.25)])]);
     expect(movementBetween(before, after, { dc1: 1 })).toEqual({ copies: 1, moved: 0.25 });
@@ -58,7 +58,7 @@ describe('movement', () => {
     expect(movementBetween(before, before, { dc1: 2 })).toEqual({ copies: 2, moved: 0 });
   });
 
-  it('counts a further copy as moved', () => {
+  it('counts an additional replica as moved', () => {
     const before = Ring.of([member('a', [at(0.5)])]);
     const after = Ring.of([member('a', [at(0.5)]), member('b', [0])]);
     expect(movementBetween(before, after, { dc1: 2 })).toEqual({ copies: 2, moved: 1 });
@@ -73,11 +73,11 @@ describe('exposure to failures', () => {
     expect(failureExposureOf(six, { dc1: 3 })).toEqual({ replicaSets: 6, fatalPairs: 0.8 });
   });
 
-  it('is nothing when a quorum survives any two failures', () => {
+  it('is zero if a quorum survives any two failures', () => {
     expect(failureExposureOf(six, { dc1: 5 })).toEqual({ replicaSets: 6, fatalPairs: 0 });
   });
 
-  it('is every pair with a node that costs a quorum alone, as each does with one or two copies', () => {
+  it('is total with one or two replicas, where any single failure breaks a quorum', () => {
     expect(failureExposureOf(six, { dc1: 2 })).toEqual({ replicaSets: 6, fatalPairs: 1 });
     expect(failureExposureOf(six, { dc1: 1 })).toEqual({ replicaSets: 6, fatalPairs: 1 });
   });

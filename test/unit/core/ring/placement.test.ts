@@ -20,12 +20,12 @@ describe('placement in one data centre', () => {
     expect(replicas(members, { dc1: 1 })).toBe('a');
   });
 
-  it('keeps as many copies as there are nodes when the factor asks for more', () => {
+  it('caps the replica count at the node count', () => {
     const members = [member('a', [1]), member('b', [2])];
     expect(replicas(members, { dc1: 3 })).toBe('a b');
   });
 
-  it('passes over a node without tokens', () => {
+  it('skips a node without tokens', () => {
     const members = [member('a', [1]), member('b', [2]), member('router', [])];
     expect(replicas(members, { dc1: 3 })).toBe('a b');
   });
@@ -42,7 +42,7 @@ describe('placement in one data centre', () => {
     expect(replicas(members, { dc1: 4 })).toBe('a c d b');
   });
 
-  it('prefers a new rack to a new host, and then goes on with hosts', () => {
+  it('prefers a new rack, then a new host', () => {
     const members = [
       member('a', [1], 'dc1/r1/h1'),
       member('b', [2], 'dc1/r1/h1'),
@@ -55,7 +55,7 @@ describe('placement in one data centre', () => {
     expect(replicas(members, { dc1: 5 })).toBe('a d e c b');
   });
 
-  it('places all copies on one host when there is no other', () => {
+  it('places all replicas on one host if there is no other', () => {
     const members = ['a', 'b', 'c'].map((id, i) => member(id, [i + 1], 'dc1/r1/laptop'));
     expect(replicas(members, { dc1: 3 })).toBe('a b c');
   });
@@ -69,7 +69,7 @@ describe('placement in one data centre', () => {
     expect(replicas(members, { dc1: 2 })).toBe('a c');
   });
 
-  it('goes round the end of the ring', () => {
+  it('wraps around the ring', () => {
     const ring = Ring.of([member('a', [1]), member('b', [2]), member('c', [3])]);
     const placement = Placement.of(ring, { dc1: 2 });
     expect(placement.replicaSetOf(2 * 4096)).toEqual(['c', 'a']);
@@ -86,14 +86,14 @@ describe('placement in several data centres', () => {
     member('e2', [5], 'east'),
   ];
 
-  it('keeps the copies that each of them asks for, the centre of the owner first', () => {
+  it("places each data centre's replicas, starting with the token owner's", () => {
     expect(replicas(members, { west: 2, east: 1 })).toBe('w1 w2 e1');
     const placement = Placement.of(Ring.of(members), { west: 2, east: 1 });
     expect(placement.replicaSetOf(2 * 4096)).toEqual(['e1', 'w3', 'w1']);
     expect(placement.replicaSetOf(5 * 4096)).toEqual(['w1', 'w2', 'e1']);
   });
 
-  it('keeps nothing in a centre that the replication does not name', () => {
+  it('places no replicas in an unlisted data centre', () => {
     expect(replicas(members, { east: 3 })).toBe('e1 e2');
     expect(replicas(members, {})).toBe('');
     expect(replicas(members, { north: 3 })).toBe('');
@@ -101,7 +101,7 @@ describe('placement in several data centres', () => {
 });
 
 describe('a replica set', () => {
-  it('is frozen, and the same array wherever it is the same', () => {
+  it('is frozen and shared between ranges with the same replicas', () => {
     const ring = Ring.of([member('a', [1, 3]), member('b', [2, 4])]);
     const placement = Placement.of(ring, { dc1: 2 });
     expect(placement.replicaSetOf(0)).toBe(placement.replicaSetOf(2 * 4096));

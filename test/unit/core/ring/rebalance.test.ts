@@ -7,7 +7,7 @@ import { Prng } from '../../../../src/stdx/prng.js';
 
 const replication = { dc1: 3 };
 
-/** Nodes with tokens that were drawn, in so many racks. */
+/** A ring of nodes with random tokens, spread over `racks` racks. */
 function drawn(seed: number, nodes: number, racks: number): Ring {
   const random = new Prng(seed);
   const taken = new Set<number>();
@@ -31,12 +31,12 @@ function imbalance(ring: Ring): number {
   return imbalanceWithinRacks(ownershipOf(ring, replication));
 }
 
-describe('vnodes that are handed on', () => {
+describe('rebalance moves', () => {
   it.each([
     [1, 6, 1],
     [2, 9, 3],
     [3, 20, 4],
-  ])('make a drawn ring even inside its racks (seed %i, %i nodes, %i racks)', (...how) => {
+  ])('balance a random ring within its racks (seed %i, %i nodes, %i racks)', (...how) => {
     const ring = drawn(...how);
     const moves = rebalanceMoves(ring, { replication, target: 1.05 });
     const after = withMoves(ring, moves);
@@ -45,7 +45,7 @@ describe('vnodes that are handed on', () => {
     expect(moves.length).toBeLessThan(ring.size / 4);
   });
 
-  it('stay where they are, are as many, and leave nobody without one', () => {
+  it('keep the token set and leave every node at least one vnode', () => {
     const ring = drawn(4, 12, 2);
     const after = withMoves(ring, rebalanceMoves(ring, { replication, target: 1.02 }));
     const tokensOf = ({ members }: Ring): readonly number[] =>
@@ -54,7 +54,7 @@ describe('vnodes that are handed on', () => {
     expect(after.members.every(({ tokens }) => tokens.length > 0)).toBe(true);
   });
 
-  it('go to nodes of the same rack', () => {
+  it('stay within a rack', () => {
     const ring = drawn(5, 9, 3);
     const rackOf = (nodeId: string | undefined): string | undefined =>
       ring.members.find((member) => member.nodeId === nodeId)?.rack;
@@ -65,7 +65,7 @@ describe('vnodes that are handed on', () => {
     }
   });
 
-  it('are none where the ring is even enough, and the same for the same ring', () => {
+  it('are deterministic, and empty for a balanced ring', () => {
     const ring = drawn(6, 6, 1);
     expect(rebalanceMoves(ring, { replication, target: 2 })).toEqual([]);
     const options = { replication, target: 1.05 };

@@ -10,7 +10,7 @@ describe('a ring', () => {
   const ring = Ring.of(three);
   const ownerOf = (token: number): string => ring.members[ring.ownerIndexOf(token)]!.nodeId;
 
-  it('gives a token to the first token strictly greater', () => {
+  it('assigns a token to the owner of the next greater token', () => {
     expect(ownerOf(10 * SLOT - 1)).toBe('a');
     expect(ownerOf(10 * SLOT)).toBe('b');
     expect(ownerOf(20 * SLOT)).toBe('c');
@@ -18,14 +18,14 @@ describe('a ring', () => {
     expect(ownerOf(49 * SLOT)).toBe('b');
   });
 
-  it('goes round its end', () => {
+  it('wraps around', () => {
     expect(ownerOf(50 * SLOT)).toBe('a');
     expect(ownerOf(0xffff_ffff)).toBe('a');
     expect(ownerOf(0)).toBe('a');
     expect(ring.rangeOf(0)).toEqual({ index: 4, start: 50 * SLOT, end: 10 * SLOT });
   });
 
-  it('lists its ranges in the order of their starts, the last one wrapping', () => {
+  it('lists its ranges by start, with the wrapping range last', () => {
     expect(ring.size).toBe(5);
     expect(ring.ranges().map(({ start, end }) => [start / SLOT, end / SLOT])).toEqual([
       [10, 20],
@@ -40,7 +40,7 @@ describe('a ring', () => {
     }
   });
 
-  it('of a single token is one range that is everything', () => {
+  it('with one token has one range that covers everything', () => {
     const single = Ring.of([member('a', [7])]);
     expect(single.ranges()).toEqual([{ index: 0, start: 7 * SLOT, end: 7 * SLOT }]);
     expect(single.ownerIndexOf(0)).toBe(0);
@@ -54,13 +54,13 @@ describe('a ring', () => {
     expect(whole.ownerIndexOf(0xffff_ffff)).toBe(0);
   });
 
-  it('cannot be asked without tokens', () => {
+  it('rejects owner lookups if it has no tokens', () => {
     expect(Ring.of([]).size).toBe(0);
     expect(Ring.of([]).ranges()).toEqual([]);
     expect(() => Ring.of([member('a', [])]).ownerIndexOf(1)).toThrow(AssertionFailure);
   });
 
-  it('refuses what cannot be a ring', () => {
+  it('rejects duplicate tokens, duplicate members and unaligned tokens', () => {
     expect(() => Ring.of([member('a', [1]), member('b', [1])])).toThrow('one owner');
     expect(() => Ring.of([member('a', [1]), member('a', [2])])).toThrow('occurs once');
     expect(() => Ring.of([{ ...member('a', []), tokens: [4097] }])).toThrow('multiples');
@@ -74,7 +74,7 @@ describe('the hash of a ring', () => {
     expect(Ring.of(three.toReversed()).hash).toBe(hash);
   });
 
-  it('changes with any token, place or name', () => {
+  it('changes with any token, location or name', () => {
     const variants = [
       three,
       [member('b', [20, 51]), member('a', [10, 40]), member('c', [30])],
@@ -87,7 +87,7 @@ describe('the hash of a ring', () => {
     expect(new Set(variants.map((members) => Ring.of(members).hash)).size).toBe(variants.length);
   });
 
-  it('stays what it is, for nodes of two versions must agree on it', () => {
+  it('is stable, because different releases must agree on it', () => {
     expect(Ring.of(three).hash).toMatchInlineSnapshot(`"6972d1b6"`);
   });
 });

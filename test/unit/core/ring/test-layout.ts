@@ -13,7 +13,7 @@ export function layoutMember(
   };
 }
 
-/** A cluster of these members that keeps so many copies of everything. */
+/** A cluster of these members with replication factor `copies`. */
 export function ringLayout(members: readonly LayoutMember[], copies = 2): RingLayout {
   return {
     members,

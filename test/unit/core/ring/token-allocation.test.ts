@@ -16,8 +16,8 @@ function randomOf(seed: string): () => number {
   return () => prng.nextFloat();
 }
 
-describe('the tokens of a newcomer', () => {
-  it('are as many as asked, in different slots, sorted, and taken by nobody', () => {
+describe('the tokens of a new node', () => {
+  it('have the requested count and are distinct, sorted and unused', () => {
     const others = [member('a', [1, 2, 3]), member('b', [4, 5, 6], 'dc2')];
     const tokens = allocateTokens({
       ring: Ring.of(others),
@@ -34,26 +34,26 @@ describe('the tokens of a newcomer', () => {
     expect(slots.some((slot) => slot >= 1 && slot <= 6)).toBe(false);
   });
 
-  it('avoid taken slots even when chance insists on them', () => {
+  it('avoid used slots even if the random source keeps choosing them', () => {
     const ring = Ring.of([member('a', [0, 1, 2], 'dc2')]);
     const allocation = { ring, newcomer: here, count: 1, replication: { dc1: 3 } };
     expect(allocateTokens({ ...allocation, random: () => 0 })).toEqual([3 * SLOT_SIZE]);
   });
 
-  it('do not meet each other where they are moved to', () => {
+  it('do not collide when their positions are refined', () => {
     const narrow = randomOf('alpha');
     const tokens = allocateTokens({
       ring: Ring.of([member('a', [500_000, 900_000])]),
       newcomer: here,
       count: 32,
       replication: { dc1: 3 },
-      // Chance that knows four slots only, in which they would all find their best place.
+      // The random source covers only four slots, so all tokens compete for them.
       random: () => narrow() * 4e-6,
     });
     expect(new Set(tokens).size).toBe(32);
   });
 
-  it('are the same for the same ring and the same chance', () => {
+  it('are the same for the same ring and seed', () => {
     const allocation = {
       ring: Ring.of([member('a', [5, 900_000]), member('b', [300_000, 600_000])]),
       newcomer: here,
@@ -65,20 +65,20 @@ describe('the tokens of a newcomer', () => {
     expect(allocateTokens({ ...allocation, random: randomOf('beta') })).not.toEqual(tokens);
   });
 
-  it('are given in a data centre that keeps no copies, too', () => {
+  it('are also allocated in a data centre without replicas', () => {
     const ring = Ring.of([member('a', [5, 900_000])]);
     const allocation = { ring, newcomer: here, count: 4, random: randomOf('alpha') };
     expect(allocateTokens({ ...allocation, replication: {} })).toHaveLength(4);
   });
 
-  it('cannot be none', () => {
+  it('must number at least one', () => {
     const allocation = { ring: Ring.of([]), newcomer: here, count: 0, random: randomOf('alpha') };
     expect(() => allocateTokens({ ...allocation, replication: {} })).toThrow(AssertionFailure);
   });
 });
 
 describe('a second data centre', () => {
-  it('is evened out by itself', () => {
+  it('is balanced independently', () => {
     const places = Array.from({ length: 12 }, (_, i) => ({
       host: `h${i}`,
       rack: 'r1',

@@ -18,13 +18,13 @@ describe('the token of a key', () => {
     expect(tokenOf(Uint8Array.of(0xff, 0x00))).toBe(murmur3_x86_32(Uint8Array.of(0xff, 0x00), 0));
   });
 
-  it('is that of the hash tag, so that related keys are neighbours', () => {
+  it('depends only on the hash tag, so related keys are stored together', () => {
     expect(token('{user:1042}:name')).toBe(token('user:1042'));
     expect(token('cart:{user:1042}')).toBe(token('user:1042'));
     expect(tokenOf(Uint8Array.of(0xff, 0x7b, 0x80, 0x7d, 0xfe))).toBe(tokenOf(Uint8Array.of(0x80)));
   });
 
-  // The examples of the Redis Cluster specification, and what they leave out.
+  // The examples from the Redis Cluster specification, plus edge cases.
   it.each([
     ['foo{}{bar}', 'foo{}{bar}'],
     ['foo{{bar}}zap', '{bar'],
@@ -35,7 +35,7 @@ describe('the token of a key', () => {
     ['a}b{c', 'a}b{c'],
     ['a}b{c}', 'c'],
     ['{a', '{a'],
-  ])('of %j is the hash of %j', (key, hashed) => {
+  ])('%j is the hash of %j', (key, hashed) => {
     expect(token(key)).toBe(hash(hashed));
   });
 });
@@ -51,7 +51,7 @@ describe('slots', () => {
 });
 
 describe('the distance between two tokens', () => {
-  it('goes up and round the end, and is the whole ring from a token to itself', () => {
+  it('wraps around, and is the whole ring from a token to itself', () => {
     expect(distanceBetween(10, 30)).toBe(20);
     expect(distanceBetween(0xffff_f000, 0x1000)).toBe(0x2000);
     expect(distanceBetween(5, 5)).toBe(2 ** 32);

@@ -15,8 +15,8 @@ function random(): () => number {
   return () => prng.nextFloat();
 }
 
-describe('a cluster as it would be', () => {
-  it('is without those that leave, and has those that join with tokens of their own', () => {
+describe('a simulated layout', () => {
+  it('omits removed nodes and gives added nodes their own tokens', () => {
     const places = ['x', 'y'].map((name) => ({ name, host: name, rack: 'r2', dc: 'dc1' }));
     const change = { remove: ['id-n2'], add: places, vnodes: 8 };
     const after = layoutAfter(layout, change, random());

@@ -6,7 +6,7 @@ import { toHex, utf8Encode } from '../../../../src/stdx/bytes.js';
 const key = encodeDataKey({ namespace: 1, token: 0x99426228, key: utf8Encode('user:1042') });
 const version = { ms: 0x0198_1b2c_3d4e, logical: 7, writerHi: 0xdeadbeef, writerLo: 0x01020304 };
 
-// The bytes of docs/storage-format.md; a change here is a change of the format.
+// These bytes appear in docs/storage-format.md. Changing them changes the format.
 it('a data key and its records have the documented bytes', () => {
   expect(toHex(key)).toBe('64' + '00000001' + '99426228' + '757365723a31303432');
   const content = { version, tombstone: false, value: utf8Encode('hi') };
@@ -18,7 +18,7 @@ it('a data key and its records have the documented bytes', () => {
   expect(toHex(encodeRecord(key, tombstone))).toBe(`0101${head}349ae13b`);
 });
 
-it('a digest names the record and does not hold it', () => {
+it('a digest identifies a record without containing its value', () => {
   const content = { version, tombstone: false, expiresAtMs: 9, value: utf8Encode('hello') };
   const record = decodeRecord(key, encodeRecord(key, content));
   if (typeof record === 'string') throw new Error(record);
@@ -27,7 +27,7 @@ it('a digest names the record and does not hold it', () => {
   expect(digestOf(record)).toEqual({ version, checksum, ...rest });
 });
 
-it('a tombstone with a value is a defect', () => {
+it('encoding a tombstone with a value fails an assertion', () => {
   const content = { version, tombstone: true, value: new Uint8Array(1) };
   expect(() => encodeRecord(key, content)).toThrow('no value');
 });

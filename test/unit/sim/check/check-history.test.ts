@@ -19,7 +19,7 @@ describe('checkHistory', () => {
     expect(checkHistory([])).toEqual({ violations: [], linearized });
   });
 
-  it('counts what it held against a register', () => {
+  it('counts the keys and operations checked for linearizability', () => {
     const history = historyOf(
       put([0, 10], 'a', { version: 1 }),
       get([12, 14], 'a', { version: 1 }),
@@ -29,7 +29,7 @@ describe('checkHistory', () => {
     expect(checkHistory(history).linearized).toEqual({ keys: 1, operations: 2, undecided: 0 });
   });
 
-  it('tells of each rule that a lost write breaks', () => {
+  it('reports every rule that a lost write breaks', () => {
     const history = historyOf(
       put([0, 10], 'a', { version: 1 }),
       put([20, 30], 'b', { version: 2 }),
@@ -41,7 +41,7 @@ describe('checkHistory', () => {
     );
   });
 
-  it('finds that a deletion came undone where two writers overlapped', () => {
+  it('detects a resurrected value on a key with concurrent writers', () => {
     const history = historyOf(
       put([0, 10], 'a', { version: 1 }),
       put([5, 15], 'b', { version: 2 }),
@@ -51,7 +51,7 @@ describe('checkHistory', () => {
     expect(rules(history)).toEqual(['acknowledged-write-lost']);
   });
 
-  it('tells the first three violations of a rule for each key, in the order in which they were noticed', () => {
+  it('reports the first three violations per rule and key, in time order', () => {
     const reads = Array.from({ length: 10 }, (_, i) =>
       ['k', 'l'].map((key) => get([10 * i, 10 * i + 5], 'x', { version: 1, level: 'one', key })),
     );
@@ -66,7 +66,7 @@ describe('checkHistory', () => {
     ]);
   });
 
-  it('does not mind the order in which the operations are given', () => {
+  it('does not depend on the input order', () => {
     const history = historyOf(
       put([0, 10], 'a', { version: 1 }),
       put([20, 30], 'b', { version: 2 }),
@@ -75,7 +75,7 @@ describe('checkHistory', () => {
     expect(checkHistory([...history].reverse())).toEqual(checkHistory(history));
   });
 
-  it('needs a few steps for each operation on a hot key whose writes often fail', () => {
+  it('needs few steps per operation on a hot key with many failed writes', () => {
     const run = { operations: 3_000, writers: 1, readers: 6, weak: 0 };
     const shares = { unknown: 0.2, deletes: 0.1, expiring: 0.1 };
     const history = new SimulatedRegister({ ...run, ...shares }, new Prng(7)).play();

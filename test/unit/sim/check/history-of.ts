@@ -4,18 +4,21 @@ import type {
   HistoryVersion,
 } from '../../../../src/sim/workload/history.js';
 
-/** Places of the beginning and of the end, which count as milliseconds too; without an end it still runs. */
+/**
+ * Start and end positions, which also serve as milliseconds. An operation without an end is still
+ * running.
+ */
 export type Span = readonly [from: number, to?: number];
 
-/** What is told of an operation beside its place; the rest is as usual. */
+/** Overrides for an operation's defaults. */
 export interface Details {
-  /** Of the answer. A write without one has failed. */
+  /** The version in the response. A write without one has failed. */
   readonly version?: number;
-  /** Of a write that has failed; `unknown` unless told. */
+  /** The outcome of a failed write. Defaults to `unknown`. */
   readonly failed?: 'unknown' | 'not_applied';
-  /** Of a write: its first stamp, where that is not the version of its answer. */
+  /** A write's first version, if it differs from the version in the response. */
   readonly stamped?: number;
-  /** The last stamp, where that is neither the first nor the version of its answer. */
+  /** A write's last version, if it is neither the first nor the one in the response. */
   readonly lastStamped?: number;
   readonly client?: string;
   readonly key?: string;
@@ -23,31 +26,29 @@ export interface Details {
   readonly ttlMs?: number;
   readonly lowestWallMs?: number;
   readonly highestWallMs?: number;
-  /** Deletes of up to then may be forgotten; none unless told. */
+  /** Tombstones up to this time may have been purged. Defaults to none. */
   readonly forgottenMs?: number;
   readonly expiresAtMs?: number;
 }
 
 type Operation = Omit<HistoryOperation, 'id'>;
 
-/** A history, numbered in the order in which its operations began. */
+/** Builds a history, numbering the operations in start order. */
 export function historyOf(...operations: readonly Operation[]): readonly HistoryOperation[] {
   return [...operations]
     .sort((a, b) => a.startAt - b.startAt)
     .map((operation, id) => ({ ...operation, id }));
 }
 
-/** A version with this time; the others of its parts are zero. */
+/** A version with this time and all other fields zero. */
 export function versionAt(ms: number): HistoryVersion {
   return { ms, logical: 0, writerHi: 0, writerLo: 0 };
 }
 
-/** A put of a value. */
 export function put(span: Span, value: string, details: Details): Operation {
   return { ...write('put', span, details), value };
 }
 
-/** A deletion. */
 export function del(span: Span, details: Details): Operation {
   return write('delete', span, details);
 }
@@ -58,7 +59,7 @@ export function get(span: Span, value: string | undefined, details: Details): Op
   return operationOf('get', span, { ...details, result: answerOf({ found, value }, details) });
 }
 
-/** A read that found that there is a value, or none. */
+/** An existence check with the given result. */
 export function exists(span: Span, found: boolean, details: Details): Operation {
   const result = answerOf({ found, value: undefined }, details);
   return operationOf('exists', span, { ...details, result });

@@ -2,21 +2,24 @@ import type { HistoryOperation, HistoryResult } from '../../../../src/sim/worklo
 import type { Prng } from '../../../../src/stdx/prng.js';
 import { versionAt } from './history-of.js';
 
-/** What runs on the register, and how often things go wrong. */
+/** The workload and its failure rates. */
 export interface RegisterRun {
   readonly operations: number;
   readonly writers: number;
   readonly readers: number;
-  /** Share of the steps of a write at which its client gives up on it. */
+  /** Probability that the client gives up at each step of a write. */
   readonly unknown: number;
-  /** Shares of the writes. */
+  /** Fractions of all writes. */
   readonly deletes: number;
   readonly expiring: number;
-  /** Share of all operations that are at `one`: such a write is acknowledged, and takes effect later or never. */
+  /**
+   * Fraction of operations at level `one`. Such a write is acknowledged and takes effect later or
+   * never.
+   */
   readonly weak: number;
 }
 
-/** Milliseconds of a place: the last digit of a stamp is that of its client. */
+/** Milliseconds per history position. The last digit of a timestamp identifies the client. */
 const PLACE_MS = 10;
 const TTL_MS = 300;
 const SKEW_PLACES_MAX = 40;
@@ -30,21 +33,22 @@ interface Held {
 interface Client {
   readonly name: string;
   readonly writes: boolean;
-  /** Last digit of its stamps. */
+  /** The last digit of this client's timestamps. */
   readonly digit: number;
   /** How far its clock is ahead. */
   readonly skewMs: number;
   operation: HistoryOperation | undefined;
-  /** Of its write: the first stamp, and those under which it has taken effect. */
+  /** The current write's first timestamp, and the timestamps at which it has taken effect. */
   stampMs: number;
   effects: readonly number[];
-  /** What its read has found. */
+  /** The result of the current read. */
   found: HistoryResult | undefined;
 }
 
 /**
- * The history of one key on a store that keeps its promises: each operation takes effect at a moment between its start and its end,
- * the higher version wins, a write behind is stamped again, and one of unknown outcome comes late, under one stamp or two.
+ * Generates the history of one key on a correct store. Each operation takes effect between its
+ * start and end, and the higher version wins. A superseded write is restamped. A write of unknown
+ * outcome may apply late, with one or two timestamps.
  */
 export class SimulatedRegister {
   readonly #run: RegisterRun;
@@ -61,7 +65,7 @@ export class SimulatedRegister {
     this.#prng = prng;
   }
 
-  /** The whole history; all its operations have ended. */
+  /** Runs all operations to completion and returns the history. */
   play(): readonly HistoryOperation[] {
     const { operations, writers, readers } = this.#run;
     const clients = Array.from({ length: writers + readers }, (_, digit): Client => {
@@ -110,7 +114,7 @@ export class SimulatedRegister {
     this.#operations.push(operation);
   }
 
-  /** Takes effect; once more, above what came meanwhile; or ends. */
+  /** Advances a write by one step: applies it, reapplies it above a newer version, or ends it. */
   #goOnWriting(client: Client, operation: HistoryOperation): void {
     const ms = client.effects.at(-1);
     if (operation.level === 'one') {
@@ -132,7 +136,7 @@ export class SimulatedRegister {
     this.#hold(recordOf(operation, ms));
   }
 
-  /** Of the two effects that a write may have, those that it has not had may come later. */
+  /** A write can take effect twice. Randomly schedules its remaining effects for later. */
   #comeLater(client: Client, operation: HistoryOperation): void {
     const second = this.#above(client, Math.max(client.stampMs, this.#held.ms));
     for (const ms of [client.stampMs, second].slice(client.effects.length))
@@ -149,7 +153,7 @@ export class SimulatedRegister {
     this.#held = record;
   }
 
-  /** A weak read may find anything that was there. */
+  /** A weak read may return any earlier state. */
   #find({ kind, level }: HistoryOperation): HistoryResult {
     const past = this.#past[this.#prng.int(this.#past.length + 1)] ?? this.#held;
     const { ms, value, expiresAtMs } = level === 'one' ? past : this.#held;
@@ -171,7 +175,7 @@ export class SimulatedRegister {
     client.operation = undefined;
   }
 
-  /** A stamp of this client above this one, which no write has had. */
+  /** An unused timestamp for this client that is greater than `ms`. */
   #above({ digit }: Client, ms: number): number {
     let stamp = (Math.floor(ms / PLACE_MS) + 1) * PLACE_MS + digit;
     while (this.#given.has(stamp)) stamp += PLACE_MS;

@@ -16,8 +16,8 @@ describe('versions go back when', () => {
       {
         rule: 'read-went-back',
         message:
-          'get #1 by c1 has version 0000000000010000-0000000000000000, though get #0 by c1, which had ended ' +
-          'before it began, has version 0000000000020000-0000000000000000',
+          'get #1 by c1 has version 0000000000010000-0000000000000000, but get #0 by c1, which ended ' +
+          'before it started, has version 0000000000020000-0000000000000000',
         key: 'k',
         operations: [0, 1],
         atMs: 30,
@@ -25,7 +25,7 @@ describe('versions go back when', () => {
     ]);
   });
 
-  it('a read is behind the highest of the earlier ones, and not only behind the last', () => {
+  it('a read is behind any earlier read, not only the latest', () => {
     const last = get([12, 14], 'a', { version: 1 });
     const read = get([20, 30], 'a', { version: 1 });
     expect(check(historyOf(seen, last, read))).toMatchObject([
@@ -34,26 +34,26 @@ describe('versions go back when', () => {
     ]);
   });
 
-  it('a read finds nothing at all after one that found something', () => {
+  it('a read finds no record after an earlier read found one', () => {
     expect(check(historyOf(seen, get([20, 30], undefined, {})))).toHaveLength(1);
   });
 
-  it('a value is found where it had been found expired', () => {
+  it('a value reappears after it was read as expired', () => {
     const gone = get([0, 10], undefined, { version: 1 });
     const [violation] = check(historyOf(gone, exists([20, 30], true, { version: 1 })));
     expect(violation?.message).toContain('has nothing at version 0000000000010000');
   });
 
-  it('a write is acknowledged below what a read had found before it began', () => {
+  it('a write is acknowledged below the version of an earlier read', () => {
     expect(check(historyOf(seen, put([20, 30], 'a', { version: 1 })))).toHaveLength(1);
   });
 
-  it('a write is acknowledged below one that was acknowledged before it began', () => {
+  it('a write is acknowledged below an earlier acknowledged write', () => {
     const first = put([0, 10], 'b', { version: 2 });
     expect(check(historyOf(first, del([20, 30], { version: 1 })))).toHaveLength(1);
   });
 
-  it('only the writers of two versions differ, and the lower comes later', () => {
+  it('a later read has the same timestamp but a lower writer id', () => {
     const higher = { ...versionAt(2), writerHi: 1 };
     const history = historyOf(seen, get([20, 30], 'a', { version: 2 })).map((operation, id) =>
       id === 0 && operation.end?.result.kind === 'read'
@@ -68,7 +68,7 @@ describe('versions go back when', () => {
 });
 
 describe('versions do not go back when', () => {
-  it('two reads that overlap find them in either order', () => {
+  it('overlapping reads find them in either order', () => {
     expect(check(historyOf(seen, get([5, 30], 'a', { version: 1 })))).toEqual([]);
   });
 
@@ -80,25 +80,25 @@ describe('versions do not go back when', () => {
     expect(check(historyOf(seen, get([20, 30], undefined, { version: 2 })))).toEqual([]);
   });
 
-  it('the later read is at one', () => {
+  it('the later read is at level one', () => {
     expect(check(historyOf(seen, get([20, 30], 'a', { version: 1, level: 'one' })))).toEqual([]);
   });
 
-  it('the earlier read was at one', () => {
+  it('the earlier read is at level one', () => {
     const weak = get([0, 10], 'b', { version: 2, level: 'one' });
     expect(check(historyOf(weak, get([20, 30], 'a', { version: 1 })))).toEqual([]);
   });
 
-  it('a write below what was read ends with an unknown outcome', () => {
+  it('a write with a lower version has an unknown outcome', () => {
     expect(check(historyOf(seen, put([20, 30], 'a', { stamped: 1 })))).toEqual([]);
   });
 
-  it('a write was stamped again above what was read', () => {
+  it('a write is restamped above the version that was read', () => {
     const restamped = put([20, 30], 'a', { stamped: 1, version: 3 });
     expect(check(historyOf(seen, restamped))).toEqual([]);
   });
 
-  it('they are of two keys', () => {
+  it('they belong to different keys', () => {
     expect(check(historyOf(seen, get([20, 30], 'a', { version: 1, key: 'other' })))).toEqual([]);
   });
 });

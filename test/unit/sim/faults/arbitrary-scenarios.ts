@@ -9,7 +9,7 @@ const factors = fc.integer({ min: 1000, max: 9_999_999 }).map((thousandths) => t
 const bandwidths = fc.integer({ min: 1, max: 4_000_000_000 }).map((bytes) => bytes / 1000);
 const drifts = fc.integer({ min: -999_999_999, max: 999_999_999 }).map((drift) => drift / 1000);
 
-/** A way to deal some of the machines out to `sides` sides, none of them empty. */
+/** Splits a subset of the machines into `sides` non-empty groups. */
 function sidesOf(machines: readonly string[], sides: number): fc.Arbitrary<readonly string[][]> {
   return fc
     .tuple(
@@ -33,7 +33,7 @@ function linkOf(machines: readonly string[]): fc.Arbitrary<readonly [string, str
     .map(([from = '', to = '']) => [from, to] as const);
 }
 
-/** Faults of every kind over machines of a scenario with two nodes at least, of any length that fits into `mostMs`. */
+/** Faults of every kind that last at most `mostMs`. Requires at least two nodes. */
 function faultsOf(roster: {
   readonly nodes: number;
   readonly clients: number;
@@ -97,7 +97,7 @@ function faultsOf(roster: {
   );
 }
 
-/** Any scenario that a file can say, its faults in the order of time. */
+/** Any scenario that a file can express, with its faults sorted by time. */
 export const scenarios: fc.Arbitrary<Scenario> = fc
   .record({
     nodes: fc.integer({ min: 2, max: 12 }),

@@ -3,14 +3,14 @@ import type { Fault } from '../../../../src/sim/faults/fault.js';
 import { formatFault } from '../../../../src/sim/faults/format-scenario.js';
 import { parseScenario } from '../../../../src/sim/faults/scenario-file.js';
 
-/** The only fault of a file with this one line. */
+/** Parses a one-line file and returns its only fault. */
 function faultOf(line: string): Fault | undefined {
   const { faults } = parseScenario(`at 1s ${line}`);
   expect(faults.map(({ atMs }) => atMs)).toEqual([1000]);
   return faults[0]?.fault;
 }
 
-/** A line as an operator writes it, what it says, and how it is written back when that differs. */
+/** An input line, the parsed fault, and the formatted line if it differs. */
 const FORMS: readonly (readonly [line: string, fault: Fault, written?: string])[] = [
   ['crash n2 for 20s', { kind: 'crash', node: 'n2', forMs: 20_000, underWay: 'lost' }],
   ['crash n2 kept for 20s', { kind: 'crash', node: 'n2', forMs: 20_000, underWay: 'kept' }],
@@ -126,13 +126,13 @@ const FORMS: readonly (readonly [line: string, fault: Fault, written?: string])[
 
 describe('a line of a scenario file', () => {
   for (const [line, fault, written = line] of FORMS) {
-    it(`says one fault: ${line}`, () => {
+    it(`parses and formats as one fault: ${line}`, () => {
       expect(faultOf(line)).toEqual(fault);
       expect(formatFault(fault)).toBe(written);
     });
   }
 
-  it('that names several nodes is one fault for each, at the same time', () => {
+  it('with several nodes expands to simultaneous faults, one per node', () => {
     const { faults } = parseScenario('nodes 3\nat 10s crash nodes for 5s');
     expect(faults.map(({ atMs, fault }) => `${atMs} ${formatFault(fault)}`)).toEqual([
       '10000 crash n1 for 5s',
@@ -141,7 +141,7 @@ describe('a line of a scenario file', () => {
     ]);
   });
 
-  it('with every and in turn is one fault each time, of the next node', () => {
+  it('with "every" and "in turn" rotates through the nodes', () => {
     const text = 'every 40s from 20s to 3m restart n1,n2,n3 in turn';
     const starts = parseScenario(text).faults.map(({ atMs, fault }) => [atMs, formatFault(fault)]);
     expect(starts).toEqual([
@@ -156,7 +156,7 @@ describe('a line of a scenario file', () => {
     );
   });
 
-  it('with every and without in turn is all of its faults each time', () => {
+  it('with "every" alone repeats all its faults', () => {
     const { faults } = parseScenario('every 1s from 1s to 2s pause n1,c1 for 10ms');
     expect(faults.map(({ atMs, fault }) => [atMs, formatFault(fault)])).toEqual([
       [1000, 'pause n1 for 10ms'],

@@ -25,27 +25,27 @@ interface Options {
   readonly intensity?: Intensity;
 }
 
-/** Absences, and messages on their way, that last longer than the grace. */
+/** Outages and message delays that outlast the grace period. */
 function longer(faults: readonly ScheduledFault[], graceMs: number): readonly Fault[] {
   return faults
     .map(({ fault }) => fault)
     .filter((fault) => ABSENCES.includes(fault.kind) && 'forMs' in fault && fault.forMs > graceMs);
 }
 
-describe('a random schedule of a cluster that keeps deletes for a minute or less', () => {
-  it.each([20_000, 30_000, 60_000])('has absences that are longer than %i ms', (graceMs) => {
+describe('a random schedule with a grace period of a minute or less', () => {
+  it.each([20_000, 30_000, 60_000])('has outages longer than %i ms', (graceMs) => {
     const found = SEEDS.map((seed) => longer(schedule(seed, { graceMs }), graceMs));
     const kinds = found.flat().map(({ kind }) => kind);
     expect(new Set(kinds)).toEqual(new Set(ABSENCES));
     expect(found.filter((some) => some.length > 0).length).toBeGreaterThan(SEEDS.length / 2);
   });
 
-  it('has them in runs of two minutes too, where deletes are kept for 20 s', () => {
+  it('has such outages even in two-minute runs with a 20 s grace period', () => {
     const found = SEEDS.map((seed) => schedule(seed, { graceMs: 20_000, minutes: 2 }));
     expect(found.filter((faults) => longer(faults, 20_000).length > 0).length).toBeGreaterThan(10);
   });
 
-  it('sets the clocks of clients back by about as long as deletes are kept, and right again', () => {
+  it('sets client clocks back by about the grace period, then restores them', () => {
     for (const seed of SEEDS) {
       const steps = schedule(seed, { graceMs: 60_000 }).flatMap(({ fault }) =>
         fault.kind === 'clock-jump' && fault.machine.startsWith('c') ? [fault.byMs] : [],
@@ -57,18 +57,18 @@ describe('a random schedule of a cluster that keeps deletes for a minute or less
     expect(back.length).toBeGreaterThan(10);
   });
 
-  it('takes old images from before what is forgotten', () => {
+  it('rolls disks back to images older than the grace period', () => {
     const all = SEEDS.flatMap((seed) => schedule(seed, { graceMs: 60_000 }));
     expect(all.some(({ fault }) => fault.kind === 'rollback' && fault.ageMs > 90_000)).toBe(true);
   });
 
-  it.each([2, 10])('ends as calmly as any other, in %i minutes', (minutes) => {
+  it.each([2, 10])('still ends with a fault-free period in a %i-minute run', (minutes) => {
     for (const seed of SEEDS)
       for (const scheduled of schedule(seed, { graceMs: 20_000, minutes }))
         expect(endOf(scheduled)).toBeLessThanOrEqual(faultsEndMs(minutes * 60_000));
   });
 
-  it('is light when it is to be light', () => {
+  it('is unchanged at light intensity', () => {
     for (const seed of SEEDS) {
       const faults = schedule(seed, { graceMs: 20_000, intensity: 'light' });
       expect(faults).toEqual(schedule(seed, { graceMs: undefined, intensity: 'light' }));
@@ -76,8 +76,8 @@ describe('a random schedule of a cluster that keeps deletes for a minute or less
   });
 });
 
-describe('a random schedule of a cluster that keeps deletes for days', () => {
-  it('is the same as where nobody says for how long', () => {
+describe('a random schedule with a grace period of days', () => {
+  it('equals the schedule with no grace period given', () => {
     for (const seed of SEEDS)
       expect(schedule(seed, { graceMs: 864_000_000 })).toEqual(
         schedule(seed, { graceMs: undefined }),

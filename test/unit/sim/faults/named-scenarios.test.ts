@@ -17,7 +17,7 @@ function scenarioOf(name: string): Scenario {
 }
 
 describe('the named scenarios', () => {
-  it('are all there', () => {
+  it('all exist', () => {
     expect(FILES.map((file) => file.replace('.txt', ''))).toEqual([
       'all-nodes-lose-power',
       'asymmetric-partition',
@@ -36,7 +36,7 @@ describe('the named scenarios', () => {
     ]);
   });
 
-  it.each(FILES)('say what they show, in a file of that name: %s', (file) => {
+  it.each(FILES)('have a description and match their file name: %s', (file) => {
     const text = textOf(file);
     const scenario = parseScenario(text);
     expect(`${scenario.name}.txt`).toBe(file);
@@ -46,12 +46,12 @@ describe('the named scenarios', () => {
     expect(parseScenario(formatScenario(scenario))).toEqual(scenario);
   });
 
-  it.each(FILES)('leave a calm minute at the end: %s', (file) => {
+  it.each(FILES)('end with a fault-free minute: %s', (file) => {
     const scenario = parseScenario(textOf(file));
     expect(lastEndOf(scenario.faults)).toBeLessThanOrEqual(durationOf(scenario) - 60_000);
   });
 
-  it('restart each node once, one after the other, in the rolling restart', () => {
+  it('include a rolling restart of each node in sequence', () => {
     const { faults } = scenarioOf('rolling-restart');
     expect(faults.map(({ fault }) => ('node' in fault ? fault.node : ''))).toEqual([
       'n1',

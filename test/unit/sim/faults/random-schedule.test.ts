@@ -15,7 +15,7 @@ const NODES = 5;
 const CLIENTS = 6;
 const SEEDS = 300;
 const DAMAGES: readonly Fault['kind'][] = ['disk-fail', 'disk-full', 'rot', 'rollback', 'clone'];
-/** Faults that end the process of their node, or begin with it. */
+/** Faults that stop the node's process. */
 const STOPS: readonly Fault['kind'][] = [
   'crash',
   'restart',
@@ -36,7 +36,7 @@ function schedule(seed: number, intensity: Intensity, minutes = 10): readonly Sc
   });
 }
 
-/** Runs of ten minutes and of two, light and heavy, for every seed. */
+/** Light and heavy runs of ten and two minutes for every seed. */
 function* runs(): Generator<{
   readonly name: string;
   readonly minutes: number;
@@ -62,14 +62,14 @@ function isStopOf(node: string): (one: ScheduledFault) => boolean {
 }
 
 describe('a random schedule', () => {
-  it('is the same for the same seed, and another for another', () => {
+  it('is determined by the seed', () => {
     for (const intensity of ['light', 'heavy'] as const) {
       expect(schedule(7, intensity)).toEqual(schedule(7, intensity));
       expect(schedule(7, intensity)).not.toEqual(schedule(8, intensity));
     }
   });
 
-  it('is empty for a calm run, and draws as much from the source of chance as any other', () => {
+  it('is empty at intensity none and draws one random number at every intensity', () => {
     const draws = (['none', 'light', 'heavy'] as const).map((intensity) => {
       let count = 0;
       const random = { nextU32: () => ++count };
@@ -81,7 +81,7 @@ describe('a random schedule', () => {
     expect(draws).toEqual([1, 1, 1]);
   });
 
-  it('is sorted, and begins and ends calm', () => {
+  it('is sorted, and starts and ends with a fault-free period', () => {
     for (const { name, minutes, faults } of runs()) {
       const endMs = faultsEndMs(minutes * 60_000);
       expect(endMs).toBe(minutes === 10 ? 540_000 : 72_000);
@@ -102,7 +102,7 @@ describe('a random schedule', () => {
     }
   });
 
-  it('works for any number of nodes and clients, and any time', () => {
+  it('works for any node count, client count and duration', () => {
     for (let nodes = 0; nodes <= 9; nodes++)
       for (const clients of [0, 1, 9])
         for (const durationMs of [1, 1000, 20_000, 179_999, 180_000, 3_600_000]) {
@@ -110,12 +110,12 @@ describe('a random schedule', () => {
           const faults = randomSchedule({ random, intensity: 'heavy', nodes, clients, durationMs });
           expect(lastEndOf(faults)).toBeLessThanOrEqual(faultsEndMs(durationMs));
           if (nodes === 0) expect(faults).toEqual([]);
-          // More than that many faults at once would be no history to learn from.
+          // A denser schedule would not produce a useful history.
           expect(faults.length).toBeLessThan(20 + durationMs / 1000);
         }
   });
 
-  it('that is light has one fault at a time, of the harmless kinds', () => {
+  it('has one harmless fault at a time at light intensity', () => {
     for (let seed = 1; seed <= SEEDS; seed++) {
       const faults = schedule(seed, 'light');
       for (const [i, one] of faults.entries()) {
@@ -129,7 +129,7 @@ describe('a random schedule', () => {
     }
   });
 
-  it('that is heavy has something new every 8 to 15 s, or a moment later, where no impostor needs quiet', () => {
+  it('has a fault about every 8 to 15 s at heavy intensity, except around rollbacks and clones', () => {
     const all = heavy();
     const busy = all.filter((faults) => !faults.some(isImpostor));
     expect(busy.length).toBeGreaterThan(10);
@@ -145,8 +145,8 @@ function isImpostor({ fault }: ScheduledFault): boolean {
   return fault.kind === 'rollback' || fault.kind === 'clone';
 }
 
-describe('a heavy schedule keeps the promises checkable:', () => {
-  it('no two nodes are damaged at a time, nor soon after each other', () => {
+describe('a heavy schedule keeps the guarantees checkable:', () => {
+  it('a damaged node has time to recover before the next is damaged', () => {
     for (const faults of heavy()) {
       const damages = faults.filter(({ fault }) => DAMAGES.includes(fault.kind));
       for (const [i, one] of damages.entries()) {
@@ -157,7 +157,7 @@ describe('a heavy schedule keeps the promises checkable:', () => {
     }
   });
 
-  it('records of one node only rot in a run', () => {
+  it('at most one node gets corrupt records in a run', () => {
     for (const faults of heavy()) {
       const rotten = faults.filter(({ fault }) => fault.kind === 'rot');
       const nodes = rotten.flatMap(({ fault }) => machinesOf(fault));
@@ -165,7 +165,7 @@ describe('a heavy schedule keeps the promises checkable:', () => {
     }
   });
 
-  it('a node is rolled back to an image of a time since which it was up, 20 s ago or more', () => {
+  it('a rollback image is at least 20 s old, and the node has been up since', () => {
     for (const faults of heavy())
       for (const { atMs, fault } of faults) {
         if (fault.kind !== 'rollback') continue;
@@ -175,7 +175,7 @@ describe('a heavy schedule keeps the promises checkable:', () => {
       }
   });
 
-  it('around the start of an impostor nothing stops, cuts or slows the machines that know it', () => {
+  it('only clock faults occur near the start of a rollback or clone', () => {
     for (const faults of heavy())
       for (const one of faults.filter(isImpostor)) {
         const others = faults.filter(({ fault }) => !fault.kind.startsWith('clock'));
@@ -187,7 +187,7 @@ describe('a heavy schedule keeps the promises checkable:', () => {
       }
   });
 
-  it('a node that is away is not stopped again before it is started', () => {
+  it('a stopped node is not stopped again before it restarts', () => {
     for (const faults of heavy())
       for (let n = 1; n <= NODES; n++) {
         const stops = faults.filter(isStopOf(`n${n}`));
@@ -198,7 +198,7 @@ describe('a heavy schedule keeps the promises checkable:', () => {
       }
   });
 
-  it('clocks are off by what nodes may serve with, but for one node; and all are set right', () => {
+  it('at most one node exceeds the skew limit, and all clocks are restored', () => {
     for (const faults of heavy()) {
       const offMs = new Map<string, number>();
       const hours = new Set<string>();
@@ -217,7 +217,7 @@ describe('a heavy schedule keeps the promises checkable:', () => {
     }
   });
 
-  it('drift is at most 500 ppm, and ends', () => {
+  it('drift is at most 500 ppm and always ends', () => {
     for (const faults of heavy()) {
       const drift = new Map<string, number>();
       for (const { fault } of faults) {
@@ -230,10 +230,10 @@ describe('a heavy schedule keeps the promises checkable:', () => {
   });
 });
 
-describe('heavy schedules, some of them, have', () => {
+describe('across seeds, heavy schedules include', () => {
   const all = heavy();
 
-  /** True when some schedule has a fault like this. */
+  /** Whether any schedule has a fault that passes `test`. */
   function some(
     test: (one: ScheduledFault, faults: readonly ScheduledFault[]) => boolean,
   ): boolean {
@@ -261,14 +261,14 @@ describe('heavy schedules, some of them, have', () => {
     ]);
   });
 
-  it('all nodes without power at once', () => {
+  it('a simultaneous power loss on all nodes', () => {
     const down = (faults: readonly ScheduledFault[], atMs: number): number =>
       faults.filter((one) => one.fault.kind === 'crash' && one.atMs <= atMs && endOf(one) > atMs)
         .length;
     expect(some((one, faults) => down(faults, one.atMs) === NODES)).toBe(true);
   });
 
-  it('a crash while the node starts after a crash', () => {
+  it('a crash while a node is restarting', () => {
     const soonAfter = (one: ScheduledFault, before: ScheduledFault): boolean =>
       before !== one && one.atMs >= endOf(before) && one.atMs < endOf(before) + 500;
     expect(
@@ -280,14 +280,14 @@ describe('heavy schedules, some of them, have', () => {
     ).toBe(true);
   });
 
-  it('pauses of nodes beyond the time after which they are held for dead, and of clients', () => {
+  it('node and client pauses that outlast failure detection', () => {
     const isPause = ({ fault }: ScheduledFault, letter: string): boolean =>
       fault.kind === 'pause' && fault.forMs > 6_000 && fault.machine.startsWith(letter);
     expect(some((one) => isPause(one, 'n'))).toBe(true);
     expect(some((one) => isPause(one, 'c'))).toBe(true);
   });
 
-  it('partitions one way, in three, with a node that all see, and with clients on the sides', () => {
+  it('one-way, three-way and bridged partitions, with and without clients', () => {
     const shapes = all.flat().flatMap(({ fault }) => (fault.kind === 'partition' ? [fault] : []));
     const nodesOf = (shape: Fault): number =>
       machinesOf(shape).filter((name) => name.startsWith('n')).length;
@@ -298,7 +298,7 @@ describe('heavy schedules, some of them, have', () => {
     expect(shapes.some(({ sides }) => sides.flat().length === NODES)).toBe(true);
   });
 
-  it('links clogged one after the other and freed in another order', () => {
+  it('links that unclog in a different order than they clogged', () => {
     expect(
       some((one, faults) =>
         faults.some(
@@ -312,7 +312,7 @@ describe('heavy schedules, some of them, have', () => {
     ).toBe(true);
   });
 
-  it('crashes while data of another node are damaged', () => {
+  it("a crash while another node's data is damaged", () => {
     const isDamaged = ({ fault }: ScheduledFault): boolean =>
       DAMAGES.includes(fault.kind) && isLasting(fault);
     expect(

@@ -18,12 +18,12 @@ function messageOf(text: string): string {
 }
 
 describe('a scenario file', () => {
-  it('that is empty is a calm cluster of the usual size', () => {
+  it('defaults to a standard cluster without faults', () => {
     expect(parseScenario('')).toEqual(SCENARIO_DEFAULTS);
     expect(parseScenario('\n  # nothing goes wrong\n')).toEqual(SCENARIO_DEFAULTS);
   });
 
-  it('has settings, comments, blank lines, and faults in any order, which are sorted by time', () => {
+  it('accepts settings, comments and blank lines, and sorts faults by time', () => {
     const text = [
       '# a comment',
       'name two-crashes',
@@ -52,7 +52,7 @@ describe('a scenario file', () => {
     });
   });
 
-  it('that was written from a scenario is read as the same scenario', () => {
+  it('round-trips any scenario', () => {
     fc.assert(
       fc.property(scenarios, (scenario) => {
         const text = formatScenario(scenario);
@@ -64,103 +64,109 @@ describe('a scenario file', () => {
   });
 
   it.each([
-    ['\n\nnoise 5', 'line 3: "noise" does not fit: expected a setting (name, about, nodes,'],
-    ['nodes 5\nnodes 6', 'line 2: nodes was set before: once is enough'],
-    ['nodes five', 'line 1: "five" does not fit: expected a number from 1 to 100'],
-    ['nodes 0', 'line 1: "0" does not fit: expected a number from 1 to 100'],
-    ['clients 101', 'line 1: "101" does not fit: expected a number from 0 to 100'],
-    ['minutes 0', 'line 1: "0" does not fit: expected minutes, more than 0 and at most 1440,'],
-    ['grace 0s', 'line 1: "0s" does not fit: expected at least 16s'],
-    ['minutes 1441', 'line 1: "1441" does not fit: expected minutes'],
+    ['\n\nnoise 5', 'line 3: "noise" is not valid: expected a setting (name, about, nodes,'],
+    ['nodes 5\nnodes 6', 'line 2: nodes is already set: remove one of the lines'],
+    ['nodes five', 'line 1: "five" is not valid: expected a number from 1 to 100'],
+    ['nodes 0', 'line 1: "0" is not valid: expected a number from 1 to 100'],
+    ['clients 101', 'line 1: "101" is not valid: expected a number from 0 to 100'],
+    ['minutes 0', 'line 1: "0" is not valid: expected minutes, more than 0 and at most 1440,'],
+    ['grace 0s', 'line 1: "0s" is not valid: expected at least 16s'],
+    ['minutes 1441', 'line 1: "1441" is not valid: expected minutes'],
     ['minutes', 'line 1: the line ends: expected minutes'],
-    ['name Two Words', 'line 1: "Two" does not fit: expected a name of a-z, 0-9 and -'],
-    ['name two words', 'line 1: "words" does not fit: expected the end of the line'],
-    ['at 1s rot n1\nnodes 7', 'line 2: nodes stands below a fault: settings come first'],
-    ['at soon rot n1', 'line 1: "soon" does not fit: expected a duration such as 30s, 2m or 400ms'],
+    ['name Two Words', 'line 1: "Two" is not valid: expected a name of a-z, 0-9 and -'],
+    ['name two words', 'line 1: "words" is not valid: expected the end of the line'],
+    ['at 1s rot n1\nnodes 7', 'line 2: nodes follows a fault: put settings first'],
+    ['at soon rot n1', 'line 1: "soon" is not valid: expected a duration such as 30s, 2m or 400ms'],
     ['at 1s', 'line 1: the line ends: expected a fault: crash, restart, pause, isolate,'],
-    ['at 1s explode n1', 'line 1: "explode" does not fit: expected a fault: crash,'],
+    ['at 1s explode n1', 'line 1: "explode" is not valid: expected a fault: crash,'],
     ['at 1s crash n1', 'line 1: the line ends: expected for, or kept'],
-    ['at 1s crash n1 kept 5s', 'line 1: "5s" does not fit: expected for'],
-    ['at 1s crash n1 for 5s twice', 'line 1: "twice" does not fit: expected the end of the line'],
-    ['at 1s crash n6 for 5s', 'line 1: "n6" does not fit: expected one of n1 to n5'],
-    ['at 1s crash n1,n1 for 5s', 'line 1: "n1" does not fit: expected each machine once'],
-    ['at 1s crash c1 for 5s', 'line 1: "c1" does not fit: expected a node, not a client'],
+    ['at 1s crash n1 kept 5s', 'line 1: "5s" is not valid: expected for'],
+    ['at 1s crash n1 for 5s twice', 'line 1: "twice" is not valid: expected the end of the line'],
+    ['at 1s crash n6 for 5s', 'line 1: "n6" is not valid: expected one of n1 to n5'],
+    ['at 1s crash n1,n1 for 5s', 'line 1: "n1" is not valid: expected each machine once'],
+    ['at 1s crash c1 for 5s', 'line 1: "c1" is not valid: expected a node, not a client'],
     [
       'at 1s crash node2 for 5s',
-      'line 1: "node2" does not fit: expected nodes such as n1 or n1,n2',
+      'line 1: "node2" is not valid: expected nodes such as n1 or n1,n2',
     ],
     [
       'clients 0\nat 1s pause c1 for 5s',
-      'line 2: "c1" does not fit: expected a node: there are no clients',
+      'line 2: "c1" is not valid: expected a node: there are no clients',
     ],
     [
       'at 1s isolate nodes for 5s',
-      'line 1: "n1,n2,n3,n4,n5" does not fit: expected at least one node less',
+      'line 1: "n1,n2,n3,n4,n5" is not valid: expected at least one node left on the other side',
     ],
-    ['at 1s partition n1 for 5s', 'line 1: "for" does not fit: expected | and the other side'],
+    ['at 1s partition n1 for 5s', 'line 1: "for" is not valid: expected | and the other side'],
     [
       'at 1s partition n1 | n1 for 5s',
-      'line 1: "n1" does not fit: expected each machine on one side only',
+      'line 1: "n1" is not valid: expected each machine on one side only',
     ],
     [
       'at 1s partition n1 | n2 | n3 for 5s one-way',
-      'line 1: "one-way" does not fit: expected one-way only between two sides',
+      'line 1: "one-way" is not valid: expected one-way only between two sides',
     ],
-    ['at 1s clog n1 for 5s', 'line 1: "n1" does not fit: expected links such as n1->n2'],
-    ['at 1s clog n1->n1 for 5s', 'line 1: "n1->n1" does not fit: expected links such as n1->n2'],
-    ['at 1s clog n1->n9 for 5s', 'line 1: "n1->n9" does not fit: expected one of n1 to n5'],
-    ['at 1s reset n1->c1', 'line 1: "n1->c1" does not fit: expected a node, not a client'],
-    ['at 1s network for 5s', 'line 1: "for" does not fit: expected loss 5%, duplicates 1%,'],
-    ['at 1s network loss 5% 3s', 'line 1: "3s" does not fit: expected loss 5%, duplicates 1%,'],
+    ['at 1s clog n1 for 5s', 'line 1: "n1" is not valid: expected links such as n1->n2'],
+    ['at 1s clog n1->n1 for 5s', 'line 1: "n1->n1" is not valid: expected links such as n1->n2'],
+    ['at 1s clog n1->n9 for 5s', 'line 1: "n1->n9" is not valid: expected one of n1 to n5'],
+    ['at 1s reset n1->c1', 'line 1: "n1->c1" is not valid: expected a node, not a client'],
+    ['at 1s network for 5s', 'line 1: "for" is not valid: expected loss 5%, duplicates 1%,'],
+    ['at 1s network loss 5% 3s', 'line 1: "3s" is not valid: expected loss 5%, duplicates 1%,'],
     [
       'at 1s network loss 5% loss 6% for 3s',
-      'line 1: "loss" does not fit: expected each property once',
+      'line 1: "loss" is not valid: expected each property once',
     ],
     [
       'at 1s network loss 101% for 3s',
-      'line 1: "101%" does not fit: expected a share such as 5% or 0.5%',
+      'line 1: "101%" is not valid: expected a percentage such as 5% or 0.5%',
     ],
-    ['at 1s network loss 0.05 for 3s', 'line 1: "0.05" does not fit: expected a share such as'],
+    [
+      'at 1s network loss 0.05 for 3s',
+      'line 1: "0.05" is not valid: expected a percentage such as',
+    ],
     [
       'at 1s network latency 10 for 3s',
-      'line 1: "10" does not fit: expected a factor of 1 or more',
+      'line 1: "10" is not valid: expected a factor of 1 or more',
     ],
     [
       'at 1s network latency x0.5 for 3s',
-      'line 1: "x0.5" does not fit: expected a factor of 1 or more',
+      'line 1: "x0.5" is not valid: expected a factor of 1 or more',
     ],
     [
       'at 1s network bandwidth 1MB/s for 3s',
-      'line 1: "1MB/s" does not fit: expected a bandwidth such as',
+      'line 1: "1MB/s" is not valid: expected a bandwidth such as',
     ],
     [
       'at 1s network bandwidth 0B/s for 3s',
-      'line 1: "0B/s" does not fit: expected a bandwidth such as',
+      'line 1: "0B/s" is not valid: expected a bandwidth such as',
     ],
-    ['at 1s clock n1 +1h', 'line 1: "n1" does not fit: expected of'],
-    ['at 1s clock of n1 1h', 'line 1: "1h" does not fit: expected a step with its sign,'],
-    ['at 1s clock of n1 +36501d', 'line 1: "36501d" does not fit: expected at most 36500d'],
-    ['at 1s drift of n1 300ppm', 'line 1: "300ppm" does not fit: expected parts per million with'],
-    ['at 1s fail-disk n1 on read for 1s', 'line 1: "read" does not fit: expected write or sync'],
-    ['at 1s rollback n1 30s for 1s', 'line 1: "30s" does not fit: expected by'],
-    ['at 10m rot n1', 'line 1: "at 10m rot n1" is not over within the 10 minutes of the scenario'],
+    ['at 1s clock n1 +1h', 'line 1: "n1" is not valid: expected of'],
+    ['at 1s clock of n1 1h', 'line 1: "1h" is not valid: expected a signed duration,'],
+    ['at 1s clock of n1 +36501d', 'line 1: "36501d" is not valid: expected at most 36500d'],
+    [
+      'at 1s drift of n1 300ppm',
+      'line 1: "300ppm" is not valid: expected signed parts per million,',
+    ],
+    ['at 1s fail-disk n1 on read for 1s', 'line 1: "read" is not valid: expected write or sync'],
+    ['at 1s rollback n1 30s for 1s', 'line 1: "30s" is not valid: expected by'],
+    ['at 10m rot n1', `line 1: "at 10m rot n1" does not end within the scenario's 10 minutes`],
     [
       'at 9m59s pause n1 for 2s',
-      'line 1: "at 9m59s pause n1 for 2s" is not over within the 10 minutes',
+      `line 1: "at 9m59s pause n1 for 2s" does not end within the scenario's 10 minutes`,
     ],
-    ['every 0s from 1s to 2s rot n1', 'line 1: "0s" does not fit: expected more than no time'],
+    [
+      'every 0s from 1s to 2s rot n1',
+      'line 1: "0s" is not valid: expected an interval greater than zero',
+    ],
     [
       'every 1s from 3s to 2s rot n1',
-      'line 1: "2s" does not fit: expected an end that is not before',
+      'line 1: "2s" is not valid: expected an end at or after the start',
     ],
-    ['every 1s to 2s rot n1', 'line 1: "to" does not fit: expected from'],
+    ['every 1s to 2s rot n1', 'line 1: "to" is not valid: expected from'],
     ['every 1ms from 0s to 1m rot n1', 'line 1: there are more than 10000 faults'],
-  ])(
-    'that is wrong is refused with the line, the word and what was expected: %j',
-    (text, message) => {
-      const said = messageOf(text);
-      expect(said.slice(0, message.length)).toBe(message);
-      expect(said).not.toContain('\n');
-    },
-  );
+  ])('reports the line, the word and the expected input for %j', (text, message) => {
+    const said = messageOf(text);
+    expect(said.slice(0, message.length)).toBe(message);
+    expect(said).not.toContain('\n');
+  });
 });

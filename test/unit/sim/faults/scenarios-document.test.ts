@@ -6,7 +6,10 @@ import { parseScenario } from '../../../../src/sim/faults/scenario-file.js';
 const ROOT = new URL('../../../../', import.meta.url);
 const PAGE = readFileSync(new URL('docs/scenarios.md', ROOT), 'utf8');
 
-/** The texts in back quotes of the first column of the table under a heading, and the last column. */
+/**
+ * For each row of the table under `heading`, the code spans in its first column and its last
+ * column.
+ */
 function rowsUnder(
   heading: string,
 ): readonly (readonly [forms: readonly string[], last: string])[] {
@@ -19,7 +22,7 @@ function rowsUnder(
   });
 }
 
-/** A form of the page as a line that an operator might write. */
+/** Fills in the placeholders of a documented form. */
 function lineOf(form: string): string {
   return form
     .replace('MACHINES | MACHINES', 'n1,c1 | n2')
@@ -29,20 +32,20 @@ function lineOf(form: string): string {
     .replace(/\bD\b/, '20s');
 }
 
-describe('the page about scenarios', () => {
-  it('has an example that is one', () => {
+describe('docs/scenarios.md', () => {
+  it('has a valid example', () => {
     const [, example = ''] = PAGE.split('```\n');
     expect(parseScenario(example)).toMatchObject({ name: 'cut-and-restart', nodes: 5, minutes: 4 });
   });
 
-  it('shows the refusal of a line as it is', () => {
+  it('shows the actual error for an invalid line', () => {
     const [, , , refusal = ''] = PAGE.split('```\n');
     const refused = (): unknown => parseScenario(`${'\n'.repeat(8)}at 1s rot n9`);
     const line = refusal.trim().replace('Error: cut-and-restart.txt: ', '');
     expect(refused).toThrow(new KvError('KV_USAGE', line));
   });
 
-  it('has every form of a fault in its table, and only those', () => {
+  it('lists exactly the supported faults', () => {
     const forms = rowsUnder('Faults').flatMap(([some]) => some.slice(0, 2));
     const lines = forms.filter((form) => !/^[-+]/.test(form)).map(lineOf);
     const kinds = lines.map((line) => parseScenario(`at 1s ${line}`).faults[0]?.fault.kind);
@@ -52,7 +55,7 @@ describe('the page about scenarios', () => {
     expect(refused).toThrow(`expected a fault: ${verbs.join(', ')}`);
   });
 
-  it('says what a scenario is that does not say', () => {
+  it('lists the actual defaults', () => {
     const scenario: Record<string, unknown> = { ...parseScenario('') };
     scenario.graceMs ??= 'set by the seed';
     const named: Record<string, string> = { about: 'description', grace: 'graceMs' };
@@ -63,7 +66,7 @@ describe('the page about scenarios', () => {
     }
   });
 
-  it('lists the named scenarios with what they say of themselves', () => {
+  it('lists the named scenarios with their descriptions', () => {
     const folder = new URL('test/scenarios/', ROOT);
     const files = readdirSync(folder).filter((file) => file.endsWith('.txt'));
     const told = files.map((file) => [

@@ -15,7 +15,7 @@ import { Prng } from '../../../../src/stdx/prng.js';
 
 const ENOUGH = 100_000;
 
-/** A heavy scenario as a failing seed gives it. */
+/** A heavy scenario like one from a failing seed. */
 function heavyScenario(seed: number): Scenario {
   const faults = randomSchedule({
     random: new Prng(seed),
@@ -32,7 +32,7 @@ function keyOf(fault: Fault): string {
   return formatFault(short);
 }
 
-/** Fails iff faults like all of these are there, whenever they strike and however long they last. */
+/** Fails if and only if all these faults are present, at any time and for any duration. */
 function failsWith(needed: readonly ScheduledFault[]): (candidate: Scenario) => Promise<boolean> {
   return async ({ faults }) => {
     const rest = faults.map(({ fault }) => keyOf(fault));
@@ -49,8 +49,8 @@ function textsOf(faults: readonly ScheduledFault[]): readonly string[] {
   return faults.map(({ fault }) => formatFault(fault));
 }
 
-describe('what is left of a failing scenario', () => {
-  it('is the two faults that it takes, early, short, and on a small cluster', async () => {
+describe('shrinking a failing scenario', () => {
+  it('keeps the two required faults, early and short, on a small cluster', async () => {
     const start = parseScenario(
       [
         'nodes 9',
@@ -80,7 +80,7 @@ describe('what is left of a failing scenario', () => {
     );
   });
 
-  it('keeps exactly the faults 3 and 17, in few runs', async () => {
+  it('isolates faults 3 and 17 in few runs', async () => {
     const lines = Array.from(
       { length: 30 },
       (_, i) => `at ${i * 15}s slow-disk n1 by ${i}ms for 8s`,
@@ -95,20 +95,20 @@ describe('what is left of a failing scenario', () => {
     expect(tried).toBeLessThan(60);
   });
 
-  it('is nothing but a short calm run when it fails without any fault', async () => {
+  it('leaves a short fault-free run if no fault is needed', async () => {
     const { scenario, tried } = await minimize(heavyScenario(1), async () => true, ENOUGH);
     expect(scenario).toMatchObject({ faults: [], nodes: 3, clients: 1, minutes: 0.1 });
     expect(tried).toBeLessThan(10);
   });
 
-  it('is the scenario itself when nothing smaller fails', async () => {
+  it('returns the original if nothing smaller fails', async () => {
     const start = heavyScenario(2);
     const { scenario, tried } = await minimize(start, async () => false, ENOUGH);
     expect(scenario).toBe(start);
     expect(tried).toBeGreaterThan(start.faults.length / 2);
   });
 
-  it('is not tried with fewer machines than the faults name, nor with a time that cuts them off', async () => {
+  it('never removes machines or time that the faults need', async () => {
     const start = heavyScenario(3);
     const chance = new Prng(3);
     await minimize(
@@ -116,7 +116,7 @@ describe('what is left of a failing scenario', () => {
       async (candidate) => {
         expect(candidate.nodes).toBeGreaterThanOrEqual(3);
         expect(candidate.clients).toBeGreaterThanOrEqual(1);
-        // The parser refuses what a scenario must not be, and so would whoever replays it.
+        // Every candidate must parse, or it could not be replayed.
         expect(parseScenario(formatScenario(candidate))).toEqual(candidate);
         for (const one of candidate.faults)
           expect(endOf(one)).toBeLessThanOrEqual(durationOf(candidate));
@@ -126,7 +126,7 @@ describe('what is left of a failing scenario', () => {
     );
   });
 
-  it('never leaves a clock wrong that was set right, nor a drift without end', async () => {
+  it('keeps each clock fault together with its correction', async () => {
     const start = parseScenario(
       ['at 10s clock of n1 +1h', 'at 20s drift of n2 +100ppm', 'at 30s clock of n2 +1h']
         .concat(['at 40s clock of n1 -1h', 'at 50s drift of n2 +0ppm', 'at 60s clock of n2 -1h'])
@@ -143,7 +143,7 @@ describe('what is left of a failing scenario', () => {
     expect(textsOf(scenario.faults)).toEqual(['clock of n2 +1h', 'clock of n2 -1h']);
   });
 
-  it('still fails, and was found within the budget', async () => {
+  it('returns a failing scenario within the budget', async () => {
     await fc.assert(
       fc.asyncProperty(
         fc.nat(50),
@@ -171,11 +171,11 @@ describe('what is left of a failing scenario', () => {
     );
   });
 
-  it('fails no more when any one of its faults is left out, even if what fails is not monotone', async () => {
+  it('leaves no removable fault, even if failure is not monotonic', async () => {
     await fc.assert(
       fc.asyncProperty(fc.nat(50), fc.nat(1_000_000), async (seed, salt) => {
         const start = heavyScenario(seed);
-        // Any verdict that depends on the faults alone, and that is a failure at the start.
+        // An arbitrary verdict that depends only on the faults and fails for the original.
         const fails = async ({ faults }: Scenario): Promise<boolean> =>
           faults.length === start.faults.length ||
           Prng.named(`${salt} ${textsOf(faults).join()}`).int(3) === 0;

@@ -22,12 +22,15 @@ import { HeartbeatList } from '../../../../src/sim/gossip/model/heartbeat-list.j
 import { PairTable } from '../../../../src/sim/gossip/model/pair-table.js';
 import { Prng } from '../../../../src/stdx/prng.js';
 
-/** A heartbeat of a node that has run for a day; an even number, so that a fact fits before it. */
+/**
+ * The heartbeat of a node that has run for a day. It is even, leaving room for a fact's version
+ * before it.
+ */
 const LATE = 100_000;
-/** Long after everything was new. */
+/** A round late enough that no state counts as recent. */
 const ROUND = 500;
 
-/** Who exchanges, and the heartbeats that each of the two knows of every node. */
+/** The two peers and the heartbeat that each knows for every node. */
 interface Scene {
   readonly nodes: number;
   readonly a: number;
@@ -36,14 +39,14 @@ interface Scene {
   readonly rotations: readonly [digests: number, answer: number, last: number];
 }
 
-/** What an exchange leaves: what both know then, and what the three messages weighed. */
+/** What both peers know after an exchange, and the sizes of the three messages. */
 interface Outcome {
   readonly a: readonly number[];
   readonly b: readonly number[];
   readonly bytes: readonly number[];
 }
 
-/** `lead` is by how many rounds one side is ahead of the other in all it knows. */
+/** `lead` is the number of rounds by which one peer's table is ahead of the other's. */
 function sceneOf(nodes: number, seed: number, lead = 0): Scene {
   const prng = Prng.named(`exchange ${nodes} ${seed}`);
   const [a = 0, b = 1] = prng.shuffle(Array.from({ length: nodes }, (_, i) => i));
@@ -139,10 +142,10 @@ describe('the exchange of the gossip model', () => {
     { nodes: 2, seeds: 10, what: 'two nodes' },
     { nodes: 7, seeds: 50, what: 'a few nodes' },
     { nodes: 300, seeds: 10, what: 'tables that fit in one message' },
-    { nodes: 2000, seeds: 3, what: 'digests that fit, answers that do not' },
-    { nodes: 3000, seeds: 3, what: 'digests of a part of the table' },
+    { nodes: 2000, seeds: 3, what: 'digests that fit, replies that do not' },
+    { nodes: 3000, seeds: 3, what: 'digests for part of the table' },
   ])(
-    'leaves both sides with what production leaves them, by messages of the same size: $what',
+    'matches the production code in resulting state and message sizes: $what',
     ({ nodes, seeds }) => {
       for (let seed = 0; seed < seeds; seed++) {
         const scene = sceneOf(nodes, seed);
@@ -154,14 +157,14 @@ describe('the exchange of the gossip model', () => {
     },
   );
 
-  it.each([-9, 9])('does so also when one side knows everything better: lead %i', (lead) => {
+  it.each([-9, 9])('also matches when one peer is ahead on every node: lead %i', (lead) => {
     for (const nodes of [50, 2000, 3000]) {
       const scene = sceneOf(nodes, 1, lead);
       expect(byModel(scene)).toEqual(byProduction(scene));
     }
   });
 
-  it('fills a message when there is more to tell than fits, and never beyond', () => {
+  it('fills a message up to the size limit, never beyond', () => {
     for (const nodes of [2000, 3000]) {
       const { bytes } = byModel(sceneOf(nodes, 1));
       expect(Math.max(...bytes)).toBeGreaterThan(65_000);

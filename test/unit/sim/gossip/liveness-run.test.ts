@@ -15,7 +15,7 @@ const SETTLE_MS = 20_000;
 const wholeRun = (scene: LivenessScene): Promise<WholeRun> =>
   WholeRun.of(scene, new Scheduler(eachTurn));
 
-/** What is counted in some time after things have settled. */
+/** The figures for `durationMs` after gossip has settled. */
 async function counted(run: LivenessRun, durationMs: number): Promise<LivenessFigures> {
   await run.advance(SETTLE_MS);
   const before = run.figures();
@@ -23,8 +23,8 @@ async function counted(run: LivenessRun, durationMs: number): Promise<LivenessFi
   return figuresBetween(before, run.figures());
 }
 
-describe('nodes that gossip and watch each other', () => {
-  it('suspect nobody where nothing is lost, whole or as a model', async () => {
+describe('full nodes and the gossip model', () => {
+  it('suspect no node without message loss', async () => {
     const scene = { nodes: 20, loss: 0, seed: 1 };
     for (const run of [await wholeRun(scene), new ModelRun(scene)]) {
       const { suspicions, deaths, sentBytes } = await counted(run, 30_000);
@@ -33,7 +33,7 @@ describe('nodes that gossip and watch each other', () => {
     }
   });
 
-  it('give the same figures for the same seed, others for another, whole or as a model', async () => {
+  it('give figures determined by the seed', async () => {
     for (const of of [wholeRun, async (scene: LivenessScene) => new ModelRun(scene)]) {
       const figures = async (seed: number): Promise<LivenessFigures> =>
         counted(await of({ nodes: 15, loss: 0.3, seed }), 20_000);
@@ -43,7 +43,7 @@ describe('nodes that gossip and watch each other', () => {
     }
   });
 
-  it('send as much, and suspect each other about as often, as a model as they do whole', async () => {
+  it('have similar traffic and suspicion rates', async () => {
     const scene = { nodes: 30, loss: 0.4, seed: 3 };
     const whole = await counted(await wholeRun(scene), 300_000);
     const model = await counted(new ModelRun(scene), 300_000);
@@ -56,7 +56,7 @@ describe('nodes that gossip and watch each other', () => {
 });
 
 describe('the gossip model', () => {
-  it('sees no false death among 400 nodes in ten seconds at 5 % loss, and messages that a table needs', async () => {
+  it('has no false deaths and plausible message sizes with 400 nodes for 10 s at 5 % loss', async () => {
     const figures = await counted(new ModelRun({ nodes: 400, loss: 0.05, seed: 1 }), 10_000);
     expect(figures.deaths).toBe(0);
     expect(figures.suspicions).toBeGreaterThan(0);
@@ -64,7 +64,7 @@ describe('the gossip model', () => {
     expect(figures.largestMessageBytes).toBeLessThanOrEqual(64 * 1024);
   });
 
-  it('sees false deaths where nearly everything is lost, so that their absence says something', async () => {
+  it('does produce false deaths at extreme loss, so their absence is meaningful', async () => {
     const { deaths } = await counted(new ModelRun({ nodes: 20, loss: 0.8, seed: 1 }), 60_000);
     expect(deaths).toBeGreaterThan(0);
   });

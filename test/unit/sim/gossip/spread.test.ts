@@ -8,7 +8,7 @@ describe('an update', () => {
     { nodes: 2, most: 2 },
     { nodes: 300, most: 6 },
     { nodes: 1000, most: 7 },
-  ])('reaches all of $nodes nodes within $most rounds at 5 % loss', ({ nodes, most }) => {
+  ])('reaches all $nodes nodes within $most rounds at 5 % loss', ({ nodes, most }) => {
     for (const seed of [1, 2, 3]) {
       const rounds = roundsToReachAll({ nodes, loss: 0.05, seed });
       expect(rounds).toBeGreaterThan(0);
@@ -16,7 +16,7 @@ describe('an update', () => {
     }
   });
 
-  it('takes as many rounds for the same seed, and more where more is lost', () => {
+  it('takes the same rounds for the same seed, and more at higher loss', () => {
     const rounds = (loss: number): number => roundsToReachAll({ nodes: 200, loss, seed: 5 });
     expect(rounds(0.2)).toBe(rounds(0.2));
     expect(rounds(0.7)).toBeGreaterThan(rounds(0));
@@ -24,7 +24,7 @@ describe('an update', () => {
 });
 
 describe('an exchange between full tables', () => {
-  it('brings each side what the other knew better, so that the next one has less to say', () => {
+  it('updates both peers, so the next exchange is smaller', () => {
     const exchange = new FullExchange(100);
     exchange.pass();
     const first = exchange.exchange(1);
@@ -36,7 +36,7 @@ describe('an exchange between full tables', () => {
     expect(exchange.exchange(3).answer).toBeGreaterThan(first.answer / 2);
   });
 
-  it('has no message over 64 KiB, however many nodes there are', () => {
+  it('has no message over 64 KiB at any cluster size', () => {
     const exchange = new FullExchange(5000);
     exchange.pass();
     const { digests, answer, last } = exchange.exchange(1);

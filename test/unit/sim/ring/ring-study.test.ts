@@ -4,7 +4,7 @@ import { medianStudy, studyRing, type RingStudy } from '../../../../src/sim/ring
 
 const LAYOUT: RingLayout = { vnodes: 16, replicationFactor: 3, racks: 1, tokens: 'allocated' };
 
-/** A study, and the numbers of nodes that it told on the way. */
+/** Returns a study and the node counts that it reported as progress. */
 function study(layout: Partial<RingLayout>, nodes: number, seed = 1): [RingStudy, number[]] {
   const told: number[] = [];
   const joins = studyRing({ layout: { ...LAYOUT, ...layout }, nodes, seed });
@@ -14,12 +14,12 @@ function study(layout: Partial<RingLayout>, nodes: number, seed = 1): [RingStudy
   }
 }
 
-describe('the study of a ring', () => {
-  it('tells every join, up to the one node more', () => {
+describe('a ring study', () => {
+  it('reports every join, including the extra node', () => {
     expect(study({}, 4)[1]).toEqual([1, 2, 3, 4, 5]);
   });
 
-  it('finds allocated tokens even and random ones not', () => {
+  it('finds allocated tokens balanced and random tokens unbalanced', () => {
     const [allocated] = study({}, 20);
     const [random] = study({ tokens: 'random' }, 20);
     expect(allocated.replicated).toBeLessThan(1.05);
@@ -27,7 +27,7 @@ describe('the study of a ring', () => {
     expect(random.primary).toBeGreaterThan(allocated.primary);
   });
 
-  it('moves one fair share to a newcomer, and what a leaver held', () => {
+  it('moves one fair share when a node joins or leaves', () => {
     const [{ added, removed }] = study({ vnodes: 64 }, 20);
     expect(added.fairShares).toBeCloseTo(1, 1);
     expect(added.moved).toBeCloseTo(added.fairShares / 21, 10);
@@ -43,12 +43,12 @@ describe('the study of a ring', () => {
     expect(many.fatalPairs).toBeLessThanOrEqual(1);
   });
 
-  it('is the same for the same seed, and another for another', () => {
+  it('is determined by the seed', () => {
     expect(study({}, 10)).toEqual(study({}, 10));
     expect(study({}, 10, 2)).not.toEqual(study({}, 10));
   });
 
-  it('takes one node alone, which nobody can leave', () => {
+  it('skips the removal for a single node', () => {
     const [alone] = study({ replicationFactor: 1 }, 1);
     expect(alone.removed).toBeUndefined();
     expect(alone).toMatchObject({ replicated: 1, replicaSets: 1, fatalPairs: 0 });

@@ -14,8 +14,8 @@ class Counter {
   }
 }
 
-describe('an object with methods replaced', () => {
-  it('does with them what it is told, and the rest as before', () => {
+describe('an object with replaced methods', () => {
+  it('uses the replacements and delegates other methods', () => {
     const counter = new Counter();
     const replaced = replacing(counter, { twice: (by) => counter.add(by * 2) });
     expect(replaced.add(1)).toBe(1);
@@ -23,7 +23,7 @@ describe('an object with methods replaced', () => {
     expect(counter.add(0)).toBe(5);
   });
 
-  it('has no other members than the object has', () => {
+  it('has no extra members', () => {
     expect('then' in replacing(new Counter(), {})).toBe(false);
     expect(Reflect.get(replacing(new Counter(), {}), 'then')).toBeUndefined();
   });

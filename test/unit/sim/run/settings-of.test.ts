@@ -9,18 +9,18 @@ const settings = seeds.map((seed) => settingsOf(chanceOf(seed, 'settings'), unde
 const short = settings.filter(({ graceMs }) => graceMs < DEFAULT_SETTINGS.graceMs);
 
 describe('the settings of a simulated cluster', () => {
-  it('are those of production in about half of the seeds', () => {
+  it('match production for about half the seeds', () => {
     expect(settings.filter((one) => !short.includes(one))).toContainEqual(DEFAULT_SETTINGS);
     expect(short.length).toBeGreaterThan(75);
     expect(short.length).toBeLessThan(125);
   });
 
-  it('keep deletes for a minute or less in the others, of three lengths', () => {
+  it('use one of three short grace periods for the other seeds', () => {
     const lengths = new Set(short.map(({ graceMs }) => graceMs));
     expect([...lengths].sort((a, b) => a - b)).toEqual([20_000, 30_000, 60_000]);
   });
 
-  it('give up a hint before its deletes are forgotten, and keep both for longer than a write may take', () => {
+  it('expire hints before tombstones, and keep both longer than a write can take', () => {
     for (const { graceMs, hintWindowMs, clockSkewMaxMs } of settings) {
       expect(hintWindowMs).toBeLessThan(graceMs);
       expect(hintWindowMs).toBeGreaterThan(LIMITS.clientTotalMs);
@@ -34,7 +34,7 @@ describe('the settings of a simulated cluster', () => {
     );
   });
 
-  it('have the grace that is asked for', () => {
+  it('use the requested grace period', () => {
     const asked = seeds.map((seed) => settingsOf(chanceOf(seed, 'settings'), 45_000));
     expect(new Set(asked.map(({ graceMs }) => graceMs))).toEqual(new Set([45_000]));
     expect(asked[0]?.hintWindowMs).toBe(30_000);

@@ -11,7 +11,7 @@ function check(history: readonly HistoryOperation[]): LinearizableCheck {
   return checkLinearizable(byKey(history)[0]!);
 }
 
-/** `not-eligible`, or whether a violation was found. */
+/** Returns `not-eligible`, `linearizable` or the violated rule. */
 function verdict(history: readonly HistoryOperation[]): string {
   const found = check(history);
   if (found.kind === 'not-eligible') return found.kind;
@@ -20,8 +20,8 @@ function verdict(history: readonly HistoryOperation[]): string {
 
 const a = put([0, 10], 'a', { version: 1 });
 
-describe('a key is held against a register', () => {
-  it('when it had one writer at a time', () => {
+describe('the linearizability check', () => {
+  it('covers a key with one writer at a time', () => {
     expect(check(historyOf(a, put([20, 30], 'b', { version: 2 })))).toEqual({
       kind: 'checked',
       operations: 2,
@@ -30,40 +30,40 @@ describe('a key is held against a register', () => {
     });
   });
 
-  it('but not when two writes overlapped', () => {
+  it('skips a key with overlapping writes', () => {
     expect(verdict(historyOf(a, del([5, 15], { version: 2 })))).toBe('not-eligible');
   });
 
-  it('but not when another write began while one that never ended still ran', () => {
+  it('skips a key if a write starts after one that never ends', () => {
     expect(verdict(historyOf(put([0], 'u', {}), put([20, 30], 'b', { version: 2 })))).toBe(
       'not-eligible',
     );
   });
 
-  it('but not when something was written below quorum', () => {
+  it('skips a key with a write below quorum', () => {
     expect(verdict(historyOf(a, put([20, 30], 'b', { version: 2, level: 'one' })))).toBe(
       'not-eligible',
     );
   });
 
-  it('whatever overlapped or was weak, if it was not applied', () => {
+  it('ignores overlapping or weak writes that were not applied', () => {
     const refused = put([5, 15], 'b', { failed: 'not_applied', level: 'one' });
     expect(verdict(historyOf(a, refused))).toBe('linearizable');
   });
 
-  it('without its reads below quorum', () => {
+  it('ignores reads below quorum', () => {
     const weak = get([20, 30], undefined, { level: 'one' });
     expect(check(historyOf(a, weak))).toMatchObject({ operations: 1, violation: undefined });
   });
 });
 
-describe('strong operations are those of a register when', () => {
+describe('strong operations are linearizable when', () => {
   it('a write of unknown outcome is never seen', () => {
     const unknown = put([20, 30], 'u', {});
     expect(verdict(historyOf(a, unknown, get([40, 50], 'a', { version: 1 })))).toBe('linearizable');
   });
 
-  it('a write of unknown outcome comes late, over one that was acknowledged after it', () => {
+  it('a write of unknown outcome applies late and overwrites a later acknowledged write', () => {
     const history = historyOf(
       put([0, 10], 'u', {}),
       put([20, 30], 'b', { version: 2 }),
@@ -73,7 +73,7 @@ describe('strong operations are those of a register when', () => {
     expect(verdict(history)).toBe('linearizable');
   });
 
-  it('a write of unknown outcome comes late twice, for it may have been stamped again', () => {
+  it('a write of unknown outcome applies twice, because it may have been restamped', () => {
     const history = historyOf(
       put([0, 10], 'u', {}),
       get([12, 14], 'u', { version: 1 }),
@@ -84,12 +84,12 @@ describe('strong operations are those of a register when', () => {
     expect(verdict(history)).toBe('linearizable');
   });
 
-  it('a write of unknown outcome that never ended is the last', () => {
+  it('the last write never ends but is read', () => {
     const history = historyOf(a, put([20], 'u', {}), get([40, 50], 'u', { version: 2 }));
     expect(verdict(history)).toBe('linearizable');
   });
 
-  it('a deletion of unknown outcome comes late', () => {
+  it('a delete of unknown outcome applies late', () => {
     const history = historyOf(
       del([0, 5], {}),
       put([10, 20], 'b', { version: 2 }),
@@ -99,7 +99,7 @@ describe('strong operations are those of a register when', () => {
     expect(verdict(history)).toBe('linearizable');
   });
 
-  it('a write that was stamped again takes effect twice while it runs, around one of unknown outcome', () => {
+  it('a restamped write applies both before and after a write of unknown outcome', () => {
     const history = historyOf(
       put([0, 10], 'u', {}),
       put([20, 90], 'b', { stamped: 2, version: 4 }),
@@ -130,7 +130,7 @@ describe('strong operations are those of a register when', () => {
     expect(verdict(history)).toBe('linearizable');
   });
 
-  it('exists tells a version that two writes have', () => {
+  it('exists returns a version that two writes share', () => {
     const history = historyOf(
       a,
       put([20, 30], 'b', { version: 1 }),
@@ -146,8 +146,8 @@ describe('strong operations are those of a register when', () => {
   });
 });
 
-describe('strong operations are not those of a register when', () => {
-  it('a write of unknown outcome comes a third time', () => {
+describe('strong operations are not linearizable when', () => {
+  it('a write of unknown outcome applies a third time', () => {
     const history = historyOf(
       put([0, 10], 'u', {}),
       get([12, 14], 'u', { version: 1 }),
@@ -159,7 +159,7 @@ describe('strong operations are not those of a register when', () => {
     expect(verdict(history)).toBe('not-linearizable');
   });
 
-  it('a write that was not stamped again takes effect twice', () => {
+  it('a write that was not restamped applies twice', () => {
     const history = historyOf(
       put([0, 10], 'u', {}),
       put([20, 90], 'b', { version: 4 }),
@@ -170,7 +170,7 @@ describe('strong operations are not those of a register when', () => {
     expect(verdict(history)).toBe('not-linearizable');
   });
 
-  it('the first stamp of a write comes to light after its end', () => {
+  it("a write's first version takes effect after the write ended", () => {
     const history = historyOf(
       put([0, 10], 'b', { stamped: 2, version: 4 }),
       del([20, 30], { version: 5 }),
@@ -196,7 +196,7 @@ describe('strong operations are not those of a register when', () => {
     expect(verdict(history)).toBe('not-linearizable');
   });
 
-  it('a value is found expired that had been overwritten', () => {
+  it('an overwritten value is read as expired', () => {
     const history = historyOf(
       put([0, 10], 'a', { version: 1, ttlMs: 15 }),
       put([20, 30], 'b', { version: 2, ttlMs: 15 }),
@@ -205,7 +205,7 @@ describe('strong operations are not those of a register when', () => {
     expect(verdict(history)).toBe('not-linearizable');
   });
 
-  it('exists tells by its version that an overwritten value is back', () => {
+  it('exists returns the version of an overwritten value', () => {
     const history = historyOf(
       a,
       put([20, 30], 'b', { version: 2 }),

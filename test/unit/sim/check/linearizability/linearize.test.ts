@@ -12,7 +12,7 @@ type Operation =
   | { readonly kind: 'write'; readonly value: number }
   | { readonly kind: 'swap'; readonly from: number; readonly to: number };
 
-/** A register with compare-and-set, which begins with 0. */
+/** A compare-and-set register with initial value 0. */
 const register: Model<number, Operation> = {
   initial: 0,
   isRead: ({ kind }) => kind === 'read',
@@ -41,7 +41,7 @@ const effect = (
   endAt = Infinity,
 ): PossibleEffect<Operation> => ({ operation, startsAt, endAt });
 
-/** The verdict on these calls and effects, the calls sorted. */
+/** Sorts the calls and returns the verdict. */
 function verdict(
   calls: readonly Call<Operation>[],
   effects: readonly PossibleEffect<Operation>[] = [],
@@ -52,30 +52,33 @@ function verdict(
 
 describe('a history is linearizable when', () => {
   it.each<[string, readonly Call<Operation>[]]>([
-    ['nothing happened', []],
-    ['one read finds what was there from the beginning', [read(0, 1, 2)]],
+    ['it is empty', []],
+    ['a read finds the initial value', [read(0, 1, 2)]],
     ['a read finds the write before it', [write(1, 0, 1), read(1, 2, 3)]],
-    ['a read overlaps a write and finds what was before', [write(1, 0, 9), read(0, 2, 3)]],
-    ['a read overlaps a write and finds it', [write(1, 0, 9), read(1, 2, 3)]],
+    ['a read overlaps a write and finds the old value', [write(1, 0, 9), read(0, 2, 3)]],
+    ['a read overlaps a write and finds the new value', [write(1, 0, 9), read(1, 2, 3)]],
     [
       'two reads during a write find the old, then the new',
       [write(1, 0, 9), read(0, 1, 2), read(1, 3, 4)],
     ],
     [
-      'two writes overlap, and the first to end comes last',
+      'two writes overlap, and the first to start wins',
       [write(1, 0, 9), write(2, 1, 2), read(1, 10, 11)],
     ],
     [
-      'two writes overlap, and the last to end comes last',
+      'two writes overlap, and the last to start wins',
       [write(1, 0, 9), write(2, 1, 2), read(2, 10, 11)],
     ],
-    ['what ends at one place begins another there: they overlap', [write(1, 0, 5), read(0, 5, 6)]],
     [
-      'two swaps follow each other against the order of their starts',
+      'a read starts exactly when a write ends, which counts as overlap',
+      [write(1, 0, 5), read(0, 5, 6)],
+    ],
+    [
+      'two swaps apply in the reverse of their start order',
       [swap(1, 2, [0, 9]), swap(0, 1, [1, 9])],
     ],
     [
-      'a long read is last, although it began first',
+      'a long read applies last although it started first',
       [read(3, 0, 99), write(1, 1, 2), read(1, 3, 4), write(3, 5, 6)],
     ],
   ])('%s', (_, calls) => {
@@ -85,9 +88,9 @@ describe('a history is linearizable when', () => {
 
 describe('a history is not linearizable when', () => {
   it.each<[string, readonly Call<Operation>[]]>([
-    ['a read finds what nobody wrote', [read(7, 0, 1)]],
+    ['a read finds a value that was never written', [read(7, 0, 1)]],
     ['a read misses the write before it', [write(1, 0, 1), read(0, 2, 3)]],
-    ['a read finds a write that begins after it', [read(1, 0, 1), write(1, 2, 3)]],
+    ['a read finds a write that starts after it', [read(1, 0, 1), write(1, 2, 3)]],
     [
       'two reads during a write find the new, then the old',
       [write(1, 0, 9), read(1, 1, 2), read(0, 3, 4)],
@@ -106,50 +109,50 @@ describe('a history is not linearizable when', () => {
   });
 });
 
-describe('an effect that may have happened', () => {
+describe('a possible effect', () => {
   const late = effect({ kind: 'write', value: 5 }, [0]);
 
   it('may never happen', () => {
     expect(verdict([write(1, 1, 2), read(1, 3, 4)], [late])).toBe('linearizable');
   });
 
-  it('may happen long after it began', () => {
+  it('may happen long after its start', () => {
     expect(verdict([write(1, 1, 2), read(1, 3, 4), read(5, 5, 6)], [late])).toBe('linearizable');
   });
 
-  it('does not happen before it began', () => {
+  it('cannot happen before its start', () => {
     const later = effect({ kind: 'write', value: 5 }, [9]);
     expect(verdict([read(5, 5, 6), read(5, 10, 11)], [later])).toBe('not-linearizable');
   });
 
   const twiceSeen = [write(1, 1, 2), read(5, 3, 4), write(2, 5, 6), read(5, 7, 8)];
 
-  it('does not happen twice, if it has one start', () => {
+  it('cannot happen twice with one start', () => {
     expect(verdict(twiceSeen, [late])).toBe('not-linearizable');
   });
 
-  it('happens twice, if it has two', () => {
+  it('may happen twice with two starts', () => {
     const twice = effect({ kind: 'write', value: 5 }, [0, 0]);
     expect(verdict(twiceSeen, [twice])).toBe('linearizable');
   });
 
-  it('does not happen for the second time before its second start', () => {
+  it('cannot happen a second time before its second start', () => {
     const twice = effect({ kind: 'write', value: 5 }, [0, 9]);
     expect(verdict(twiceSeen, [twice])).toBe('not-linearizable');
   });
 
-  it('does not happen after its end', () => {
+  it('cannot happen after its end', () => {
     const brief = effect({ kind: 'write', value: 5 }, [0], 2);
     expect(verdict([write(1, 3, 4), read(5, 5, 6)], [brief])).toBe('not-linearizable');
   });
 
-  it('happens before its end although the read of it goes on while others come and go', () => {
+  it('can explain a long read that outlasts it and overlaps other calls', () => {
     const brief = effect({ kind: 'write', value: 5 }, [0], 1);
     const calls = [read(5, 0, 10), write(0, 0, 10), read(0, 2, 3)];
     expect(verdict(calls, [brief])).toBe('linearizable');
   });
 
-  it('is tried although another one led to the same state, and was missing later', () => {
+  it('is tried when an equivalent effect is needed later', () => {
     const always = effect({ kind: 'write', value: 5 }, [0]);
     const brief = effect({ kind: 'write', value: 5 }, [0], 2);
     const calls = [read(5, 1, 2), write(1, 3, 4), read(5, 5, 6)];
@@ -157,7 +160,7 @@ describe('an effect that may have happened', () => {
     expect(verdict(calls, [always])).toBe('not-linearizable');
   });
 
-  it('may be what another one needs', () => {
+  it('may enable another effect', () => {
     const effects = [
       effect({ kind: 'swap', from: 5, to: 6 }, [0]),
       effect({ kind: 'write', value: 5 }, [0]),
@@ -167,7 +170,7 @@ describe('an effect that may have happened', () => {
 });
 
 describe('linearize', () => {
-  it('tells which call stood in the way of the longest order', () => {
+  it('reports the call that blocked the longest order', () => {
     const calls = [write(1, 0, 1), read(1, 2, 3), write(2, 4, 5), read(1, 6, 7), read(9, 8, 9)];
     expect(linearize(register, { calls, effects: [] }, 100)).toEqual({
       kind: 'not-linearizable',
@@ -176,7 +179,7 @@ describe('linearize', () => {
     });
   });
 
-  it('gives up after the steps that it may take', () => {
+  it('gives up at its step limit', () => {
     const writes = Array.from({ length: 12 }, (_, i) => write(i + 1, 0, 100));
     const history: ConcurrentHistory<Operation> = {
       calls: [...writes, read(99, 0, 100)],
@@ -185,8 +188,8 @@ describe('linearize', () => {
     expect(linearize(register, history, 1_000)).toEqual({ kind: 'undecided' });
   });
 
-  it('does not try again what it knows to lead nowhere', () => {
-    // 9 writes have 362,880 orders, but only 9 * 2^8 pairs of those that happened and of which came last.
+  it('does not revisit dead ends', () => {
+    // 9 writes have 362,880 orders, but only 9 * 2^8 combinations of applied set and last write.
     const writes = Array.from({ length: 9 }, (_, i) => write(i + 1, 0, 100));
     const history: ConcurrentHistory<Operation> = {
       calls: [...writes, read(99, 0, 100)],
@@ -195,7 +198,7 @@ describe('linearize', () => {
     expect(linearize(register, history, 100_000).kind).toBe('not-linearizable');
   });
 
-  it('does not try effects that nobody sees one after the other', () => {
+  it('does not chain unobserved effects', () => {
     const effects = Array.from({ length: 30 }, (_, i) =>
       effect({ kind: 'write', value: i + 1 }, [0]),
     );
@@ -203,7 +206,7 @@ describe('linearize', () => {
     expect(linearize(register, history, 10_000).kind).toBe('not-linearizable');
   });
 
-  it('needs a few steps for each operation of a long history', () => {
+  it('needs few steps per operation in a long history', () => {
     const calls = Array.from({ length: 3_000 }, (_, i): readonly Call<Operation>[] => [
       write(i + 1, 10 * i, 10 * i + 4),
       ...Array.from({ length: 6 }, (__, reader) => read(i + (reader % 2), 10 * i + 1, 10 * i + 3)),
