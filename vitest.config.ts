@@ -1,93 +1,86 @@
-import { defineConfig } from 'vitest/config';
+import { defineConfig, type TestProjectInlineConfiguration } from 'vitest/config';
 
-const slow = 'test/**/*.slow.test.ts';
-/** They put something else in the place of a module or of a global, or look at the listeners of their process. */
-const alone = ['test/sim/planted/**', 'test/tui/**', 'test/unit/cli/**', 'test/*.test.ts'];
-/** They start processes or open sockets, but no cluster, and measure no time: others may take turns with theirs. */
-const commands = [
-  'test/integration/**/*.test.ts',
-  'test/e2e/commands-refused.test.ts',
-  'test/e2e/run.test.ts',
-  'test/e2e/sim-*.test.ts',
-  'test/e2e/test-count.test.ts',
-  'test/e2e/daemon/{bad-peers,full-disk,refusals,settings}.test.ts',
-];
-const processes = ['test/e2e/**/*.test.ts', 'test/conformance/grpc-transport.test.ts'];
-const sockets = [...processes, 'test/integration/**/*.test.ts'];
+type Options = NonNullable<TestProjectInlineConfiguration['test']>;
 
-const side = { maxWorkers: 2, sequence: { groupOrder: 0 } };
+/** Files share their modules, because loading them for each file takes as long as its tests. */
+const SHARED: Options = { isolate: false, restoreMocks: true };
+/** These tests spend much of their time waiting, so more files than cores run at once. */
+const WAITING: Options = { ...SHARED, maxWorkers: 3, sequence: { groupOrder: 1 } };
+/** One file at a time, for tests that measure time or load a cluster fully. */
+const EXCLUSIVE: Options = { maxWorkers: 1, sequence: { groupOrder: 2 } };
 
 /**
- * Three groups, one after the other: what may run two files at a time, in memory or as processes; clusters of processes,
- * and what measures time, one file at a time, so that no node is starved of its processor; and the slow ones, which only
- * `npm run test:slow` runs. A test of processes that is not named above is of the second group.
+ * A test file belongs to the first project that matches it. The name starts with the tier:
+ * `npm run test:quick` runs `quick`, `npm test` adds `main`, and `full` and `slow` have their own
+ * scripts.
  */
+const PROJECTS: readonly (readonly [name: string, options: Options, ...files: string[]])[] = [
+  ['slow', { ...EXCLUSIVE, testTimeout: 600_000 }, '**/*.slow'],
+  // Planted bugs replace modules, so each file needs its own.
+  ['full-planted', {}, 'sim/**/planted/**/*', '**/planted-*', '{architecture,lint}'],
+  [
+    'full-seeds',
+    SHARED,
+    'sim/**/!(determinism)',
+    'scenarios/cluster/{crash-moments,crashed-plans}',
+    'unit/node/store/log/log-crash',
+    'unit/cli/run-seeds',
+    'unit/sim/{gossip,ring}/*',
+    'e2e/{sim-*,test-count}',
+  ],
+  [
+    'full-timed',
+    EXCLUSIVE,
+    'e2e/start-up',
+    'e2e/daemon/collections',
+    'e2e/cluster/{failures,kills}',
+  ],
+  [
+    'full-drills',
+    WAITING,
+    'e2e/{one-endpoint,commands-refused}',
+    'e2e/cluster/{identity,joining-together,moved,storage}',
+    'e2e/daemon/{refusals,same-command}',
+    'e2e/dev/*',
+    'e2e/install/package',
+  ],
+  [
+    'main-processes',
+    WAITING,
+    '{e2e,integration}/**/*',
+    'conformance/!(memory-*)',
+    'tui/real-terminal',
+  ],
+  [
+    'main-clusters',
+    WAITING,
+    '{scenarios,sim,unit/sim}/**/*',
+    'property/{check-history,paxos,ring-allocation,linearizability/*}',
+  ],
+  ['quick', SHARED, '**/*'],
+];
+
+const globs = (files: readonly string[]): string[] =>
+  files.map((file) => `test/${file}.test.{ts,tsx}`);
+
 export default defineConfig({
   test: {
     pool: 'forks',
+    maxWorkers: 2,
     allowOnly: false,
-    reporters: ['default', './scripts/count-reporter.mjs'],
+    testTimeout: 120_000,
+    hookTimeout: 120_000,
+    experimental: { fsModuleCache: true, fsModuleCachePath: '.cache/vitest' },
+    reporters: ['./scripts/progress-reporter.mjs', 'minimal', './scripts/count-reporter.mjs'],
     coverage: { provider: 'v8', include: ['src/**'], exclude: ['src/generated/**'] },
-    projects: [
-      {
-        extends: true,
-        test: {
-          ...side,
-          name: 'memory',
-          include: ['test/**/*.test.ts'],
-          exclude: [...alone, ...sockets, slow],
-          testTimeout: 60_000,
-          hookTimeout: 60_000,
-          // Loading the modules anew for each file would take as long as its tests.
-          isolate: false,
-          restoreMocks: true,
-        },
+    projects: PROJECTS.map(([name, options, ...files], at) => ({
+      extends: true,
+      test: {
+        ...options,
+        name,
+        include: globs(files),
+        exclude: PROJECTS.slice(0, at).flatMap(([, , ...earlier]) => globs(earlier)),
       },
-      {
-        extends: true,
-        test: {
-          ...side,
-          name: 'alone',
-          include: alone.map((folder) => folder.replace(/\/\*\*$/, '/**/*.test.{ts,tsx}')),
-          exclude: [slow],
-          testTimeout: 60_000,
-          hookTimeout: 60_000,
-        },
-      },
-      {
-        extends: true,
-        test: {
-          ...side,
-          name: 'commands',
-          include: commands,
-          exclude: [slow],
-          testTimeout: 120_000,
-          hookTimeout: 120_000,
-        },
-      },
-      {
-        extends: true,
-        test: {
-          name: 'processes',
-          include: processes,
-          exclude: [...commands, slow],
-          testTimeout: 120_000,
-          hookTimeout: 120_000,
-          maxWorkers: 1,
-          sequence: { groupOrder: 1 },
-        },
-      },
-      {
-        extends: true,
-        test: {
-          name: 'slow',
-          include: [slow],
-          testTimeout: 600_000,
-          hookTimeout: 120_000,
-          maxWorkers: 1,
-          sequence: { groupOrder: 2 },
-        },
-      },
-    ],
+    })),
   },
 });

@@ -9,7 +9,6 @@ import { fileURLToPath } from 'node:url';
  */
 const cwd = fileURLToPath(new URL('..', import.meta.url));
 const generated = ['oclif.manifest.json', 'src/generated'];
-const fast = ['memory', 'alone', 'commands', 'processes'];
 const bin = (path, ...args) => [process.execPath, `node_modules/${path}`, ...args];
 
 const steps = [
@@ -26,7 +25,6 @@ const steps = [
   ['format', bin('prettier/bin/prettier.cjs', '--check', '--log-level', 'warn', '.')],
   ['layers', bin('dependency-cruiser/bin/dependency-cruise.mjs', 'src', 'test', 'bench')],
   ['dead code', bin('knip/bin/knip.js')],
-  ['tests', bin('vitest/vitest.mjs', 'run', ...fast.flatMap((name) => ['--project', name]))],
 ];
 
 /** Runs one step and returns whether it passed. A silent step fails if it prints anything. */

@@ -12,7 +12,6 @@ const run = promisify(execFile);
 
 interface Cruise {
   readonly summary: {
-    readonly totalCruised: number;
     readonly violations: readonly {
       readonly from: string;
       readonly rule: { readonly name: string };
@@ -38,18 +37,6 @@ async function filesUnder(folder: string): Promise<string[]> {
     .map((entry) => join(entry.parentPath, entry.name).slice(root.length).replaceAll('\\', '/'))
     .sort();
 }
-
-describe('layers', () => {
-  // This reads about 1,500 modules, which takes minutes on a busy machine.
-  it('are respected by every import in the tree', { timeout: 300_000 }, async () => {
-    const { summary } = await cruise(root, 'src', 'test');
-
-    expect(
-      summary.violations.map(({ from, rule, to }) => `${from} -> ${to}: ${rule.name}`),
-    ).toEqual([]);
-    expect(summary.totalCruised).toBeGreaterThan(10);
-  });
-});
 
 /** A module that breaks one rule: its path, what it imports, the rule. */
 type Breach = readonly [path: string, imports: string, rule: string];

@@ -26,7 +26,7 @@ interface RunOptions {
 /** Returns an environment isolated from this machine's kv settings and clusters. */
 export function cleanEnv(extra: NodeJS.ProcessEnv = {}): NodeJS.ProcessEnv {
   const inherited = Object.entries(process.env).filter(
-    ([name]) => !/^(KV_|NO_COLOR|FORCE_COLOR|NODE_ENV|VITEST)/.test(name),
+    ([name]) => !/^(KV_|NO_COLOR|FORCE_COLOR|NODE_ENV|NODE_EXTRA_CA_CERTS|VITEST)/.test(name),
   );
   return { ...Object.fromEntries(inherited), XDG_STATE_HOME: '/nonexistent', ...extra };
 }
