@@ -12,12 +12,15 @@ import type { RecordDigest } from '../messages.js';
 import type { RecordContent, RecordHead, StoredRecord } from './record.js';
 import type { Version } from './version.js';
 
-/** The record format that this code writes. */
+/** The formats of a single value, and of a sibling set. */
 const RECORD_FORMAT = 1;
+const SET_FORMAT = 2;
 
 const FLAG_TOMBSTONE = 1;
 const FLAG_EXPIRY = 2;
 const KNOWN_FLAGS = FLAG_TOMBSTONE | FLAG_EXPIRY;
+/** A set has more than one value. */
+const FLAG_SIBLINGS = 4;
 
 const HEADER = 18;
 const EXPIRY = 6;
@@ -43,8 +46,12 @@ export type DecodedRecord = StoredRecord | 'corrupt' | 'unknown-format';
  * corrupt.
  */
 export function encodeRecord(dataKey: Uint8Array, content: RecordContent): Uint8Array {
-  const { version, tombstone, expiresAtMs, value } = content;
-  assert(!tombstone || value.length === 0, 'a tombstone has no value');
+  assert(!content.tombstone || content.value.length === 0, 'a tombstone has no value');
+  return withChecksum(dataKey, layOut(content));
+}
+
+/** Encodes everything but the checksum. */
+function layOut({ version, tombstone, expiresAtMs, value }: RecordContent): Uint8Array {
   const valueAt = HEADER + (expiresAtMs === undefined ? 0 : EXPIRY);
   const bytes = new Uint8Array(valueAt + value.length + CHECKSUM);
   bytes[0] = RECORD_FORMAT;
@@ -55,13 +62,47 @@ export function encodeRecord(dataKey: Uint8Array, content: RecordContent): Uint8
   writeU32be(bytes, 14, version.writerLo);
   if (expiresAtMs !== undefined) writeU48be(bytes, HEADER, expiresAtMs);
   bytes.set(value, valueAt);
+  return bytes;
+}
+
+function withChecksum(dataKey: Uint8Array, bytes: Uint8Array): Uint8Array {
   writeU32be(bytes, bytes.length - CHECKSUM, checksumOf(dataKey, bytes));
   return bytes;
 }
 
 /** Builds the record that encoding and then decoding the content would give. */
 export function makeRecord(dataKey: Uint8Array, content: RecordContent): StoredRecord {
-  const encoded = encodeRecord(dataKey, content);
+  return recordOf(encodeRecord(dataKey, content), content);
+}
+
+/** Like `makeRecord`, for format 2. The value is an encoded sibling set, even in a tombstone. */
+export function makeSetRecord(
+  dataKey: Uint8Array,
+  content: RecordContent,
+  hasSeveral: boolean,
+): StoredRecord {
+  const bytes = layOut(content);
+  bytes[0] = SET_FORMAT;
+  if (hasSeveral) bytes[1]! |= FLAG_SIBLINGS;
+  return recordOf(withChecksum(dataKey, bytes), content);
+}
+
+/** Whether a record holds a sibling set. Sets are merged: a higher version does not win. */
+export function isSetRecord({ header }: Pick<RecordHead, 'header'>): boolean {
+  return header[0] === SET_FORMAT;
+}
+
+/** Whether a record is a set with more than one value. */
+export function hasSiblings(record: RecordHead | undefined): boolean {
+  return record !== undefined && (record.header[1]! & FLAG_SIBLINGS) !== 0;
+}
+
+function isKnown(format: number, flags: number): boolean {
+  if (format === RECORD_FORMAT) return (flags & ~KNOWN_FLAGS) === 0;
+  return format === SET_FORMAT && (flags & ~(KNOWN_FLAGS | FLAG_SIBLINGS)) === 0;
+}
+
+function recordOf(encoded: Uint8Array, content: RecordContent): StoredRecord {
   const checksumAt = encoded.length - CHECKSUM;
   const value = encoded.subarray(checksumAt - content.value.length, checksumAt);
   const { version, tombstone, expiresAtMs } = content;
@@ -94,7 +135,7 @@ export function decodeRecord(dataKey: Uint8Array, bytes: Uint8Array): DecodedRec
 export function decodeVerifiedRecord(bytes: Uint8Array): DecodedRecord {
   const checksum = readU32be(bytes, bytes.length - CHECKSUM);
   const flags = bytes[1]!;
-  if (bytes[0] !== RECORD_FORMAT || (flags & ~KNOWN_FLAGS) !== 0) return 'unknown-format';
+  if (!isKnown(bytes[0]!, flags)) return 'unknown-format';
   const expiring = (flags & FLAG_EXPIRY) !== 0;
   const valueAt = HEADER + (expiring ? EXPIRY : 0);
   if (bytes.length < valueAt + CHECKSUM) return 'corrupt';
@@ -128,7 +169,7 @@ export function decodeRecordHead(
   encodedBytes: number,
 ): RecordHead | 'unknown-format' {
   const flags = head[1]!;
-  if (head[0] !== RECORD_FORMAT || (flags & ~KNOWN_FLAGS) !== 0) return 'unknown-format';
+  if (!isKnown(head[0]!, flags)) return 'unknown-format';
   return {
     version: versionOfRecord(head),
     tombstone: (flags & FLAG_TOMBSTONE) !== 0,

@@ -1,0 +1,146 @@
+import { compareStamps, compareVersions, type Version } from '../version/version.js';
+
+/**
+ * The latest dot of each writer, sorted by writer. An entry covers all earlier dots of its writer.
+ */
+export type VersionVector = readonly Version[];
+
+/** The dot that an owner gave to a client's put. */
+export interface Receipt {
+  readonly dot: Version;
+  /** 16 hex digits, equal in all attempts of one operation. */
+  readonly request: string;
+}
+
+/** One of a key's concurrent values. */
+export interface Sibling extends Receipt {
+  readonly expiresAtMs: number | undefined;
+  readonly value: Uint8Array;
+}
+
+/**
+ * The state of a key in a `siblings` namespace: a dotted version vector set. A dot that the clock
+ * covers, but no value carries, was replaced, deleted or has expired.
+ */
+export interface SiblingSet {
+  readonly clock: VersionVector;
+  /** Sorted by dot. */
+  readonly values: readonly Sibling[];
+  /** The latest puts, including replaced ones, sorted by dot. They identify late retries. */
+  readonly receipts: readonly Receipt[];
+}
+
+/** A client's put or delete, before it has a dot. */
+export interface SiblingWrite {
+  readonly request: string;
+  /** What the client had read. The write replaces exactly these dots. */
+  readonly context: VersionVector;
+  /** Undefined for a delete. */
+  readonly value: Uint8Array | undefined;
+  readonly ttlMs: number | undefined;
+}
+
+/** Part of the format: replicas that kept different numbers would never have equal bytes. */
+export const RECEIPTS_KEPT = 32;
+
+export const EMPTY_SET: SiblingSet = { clock: [], values: [], receipts: [] };
+
+/** Whether the clock includes the dot. */
+export function covers(clock: VersionVector, dot: Version): boolean {
+  return clock.some((entry) => compareWriters(entry, dot) === 0 && compareStamps(entry, dot) >= 0);
+}
+
+/**
+ * Merges two sets, keeping each value that the other side has too or has never seen. Commutative,
+ * associative and idempotent.
+ */
+export function mergeSets(a: SiblingSet, b: SiblingSet): SiblingSet {
+  const values = [
+    ...a.values.filter(({ dot }) => !covers(b.clock, dot) || hasDot(b.values, dot)),
+    ...b.values.filter(({ dot }) => !covers(a.clock, dot)),
+  ];
+  return {
+    clock: joined([...a.clock, ...b.clock]),
+    values: values.sort(byDot),
+    receipts: latest([...a.receipts, ...b.receipts]),
+  };
+}
+
+/**
+ * Applies a write under a new dot. The set must include every earlier dot that the same writer
+ * gave to this key, because the new dot covers them. A delete takes a dot too, which dates it for
+ * the purge watermark.
+ */
+export function applyWrite(set: SiblingSet, write: SiblingWrite, dot: Version): SiblingSet {
+  const { request, context, value, ttlMs } = write;
+  const clock = joined([...set.clock, ...context, dot]);
+  const unseen = set.values.filter((one) => !covers(context, one.dot) && !isExpired(one, dot.ms));
+  const values = withoutReplacedRetries(unseen, [...set.receipts, ...set.values]);
+  if (value === undefined) return { clock, values, receipts: set.receipts };
+  const expiresAtMs = ttlMs === undefined ? undefined : dot.ms + ttlMs;
+  return {
+    clock,
+    values: [...values, { dot, request, expiresAtMs, value }].sort(byDot),
+    receipts: latest([...set.receipts, { dot, request }]),
+  };
+}
+
+/** Returns the dot of a put that the set has already applied, if it still remembers the put. */
+export function dotOfRequest(set: SiblingSet, request: string): Version | undefined {
+  return [...set.values, ...set.receipts].find((one) => one.request === request)?.dot;
+}
+
+/** Drops expired values. The clock still covers their dots, so no merge restores them. */
+export function withoutExpired(set: SiblingSet, nowMs: number): SiblingSet {
+  const { clock, values, receipts } = set;
+  return { clock, values: values.filter((one) => !isExpired(one, nowMs)), receipts };
+}
+
+/**
+ * Returns the values that a reader sees, oldest first. A put that was retried on another owner has
+ * several dots. It appears once, and not at all when any of its dots was replaced or has expired.
+ */
+export function visibleValues(set: SiblingSet, nowMs: number): readonly Sibling[] {
+  const live = withoutExpired(set, nowMs).values;
+  return withoutReplacedRetries(live, [...set.receipts, ...set.values]).filter(
+    ({ request }, i, all) => all.findIndex((one) => one.request === request) === i,
+  );
+}
+
+function withoutReplacedRetries(
+  values: readonly Sibling[],
+  known: readonly Receipt[],
+): readonly Sibling[] {
+  const gone = known.filter(({ dot }) => !hasDot(values, dot));
+  const replaced = new Set(gone.map(({ request }) => request));
+  return values.filter(({ request }) => !replaced.has(request));
+}
+
+function isExpired({ expiresAtMs }: Sibling, nowMs: number): boolean {
+  return expiresAtMs !== undefined && expiresAtMs <= nowMs;
+}
+
+function hasDot(items: readonly Receipt[], dot: Version): boolean {
+  return items.some((item) => compareVersions(item.dot, dot) === 0);
+}
+
+function joined(dots: Version[]): VersionVector {
+  return dots
+    .sort((a, b) => compareWriters(a, b) || compareStamps(b, a))
+    .filter((dot, i) => i === 0 || compareWriters(dots[i - 1]!, dot) !== 0);
+}
+
+function latest(receipts: Receipt[]): readonly Receipt[] {
+  return receipts
+    .sort(byDot)
+    .filter((receipt, i) => i === 0 || byDot(receipts[i - 1]!, receipt) !== 0)
+    .slice(-RECEIPTS_KEPT);
+}
+
+function byDot(a: Receipt, b: Receipt): number {
+  return compareVersions(a.dot, b.dot);
+}
+
+function compareWriters(a: Version, b: Version): number {
+  return a.writerHi - b.writerHi || a.writerLo - b.writerLo;
+}
