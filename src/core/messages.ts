@@ -87,7 +87,20 @@ export interface DiscardRequest {
   readonly key: Uint8Array;
 }
 
-export type DataRequest = WriteRequest | ReadRequest | DiscardRequest;
+/**
+ * Asks an owner to apply a client's write to a sibling set. It replies `value` with the whole set,
+ * once that is durable.
+ */
+export interface AssignRequest {
+  readonly kind: 'assign';
+  readonly epoch: number;
+  readonly namespace: number;
+  readonly key: Uint8Array;
+  /** The output of `encodeSiblingWrite`. */
+  readonly write: Uint8Array;
+}
+
+export type DataRequest = WriteRequest | ReadRequest | DiscardRequest | AssignRequest;
 
 /** Identifies a record without its bytes. Equal digests mean equal records. */
 export interface RecordDigest {

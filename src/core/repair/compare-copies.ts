@@ -52,8 +52,14 @@ export type CopyTask =
  * exception is when another replica whose watermark also covers the record still holds it; then the
  * first replica has lost it. Without this rule, a replica returning with an old value would
  * resurrect it on replicas that have purged its tombstone.
+ *
+ * With `merges` the records are sibling sets, and no single one wins.
  */
-export function compareCopies(lists: readonly ReplicaList[], blindMs: number): readonly CopyTask[] {
+export function compareCopies(
+  lists: readonly ReplicaList[],
+  blindMs: number,
+  merges = false,
+): readonly CopyTask[] {
   const tasks: CopyTask[] = [];
   const cursors = lists.map(() => 0);
   for (;;) {
@@ -68,8 +74,28 @@ export function compareCopies(lists: readonly ReplicaList[], blindMs: number): r
     const name = toHex(dataKey);
     const hidden = lists.map(({ unreadable }) => unreadable.has(name));
     const task = taskOf(dataKey, held, { lists, hidden });
-    if (task !== undefined) tasks.push(task);
+    if (task === undefined) continue;
+    // A newer set does not replace an older one, so any set on a complete replica keeps the key.
+    const isLive =
+      task.kind === 'send' ||
+      held.some((copy, i) => copy !== undefined && copy.version.ms <= lists[i]!.floorMs);
+    if (merges && isLive) tasks.push(...exchangesOf(dataKey, held, hidden));
+    else tasks.push(task);
   }
+}
+
+/** Sends each distinct set to every replica that holds another, so that all end with the union. */
+function exchangesOf(
+  dataKey: Uint8Array,
+  held: readonly (RecordDigest | undefined)[],
+  hidden: readonly boolean[],
+): readonly CopyTask[] {
+  return held.flatMap((digest, holder): CopyTask[] => {
+    if (digest === undefined) return [];
+    const isSame = held.map((copy) => copy !== undefined && orderOf(copy, digest) === 0);
+    const to = [...held.keys()].filter((replica) => !hidden[replica]! && !isSame[replica]!);
+    return isSame.indexOf(true) === holder ? [{ kind: 'send', dataKey, digest, holder, to }] : [];
+  });
 }
 
 function taskOf(

@@ -30,6 +30,8 @@ export class AdmittedReplica implements ReplicaService {
 }
 
 function sizeOf(request: DataRequest): number {
+  if (request.kind === 'assign')
+    return REQUEST_OVERHEAD_BYTES + request.key.length + request.write.length;
   const recordBytes = request.kind === 'write' ? request.record.length : 0;
   return REQUEST_OVERHEAD_BYTES + request.key.length + recordBytes;
 }

@@ -20,6 +20,8 @@ import type {
   Readiness,
   ReplicaService,
 } from '../services.js';
+import { withSiblings } from '../siblings/sibling-read.js';
+import { SiblingWriteOperation } from '../siblings/sibling-write.js';
 import { CoordinatorMetrics, OperationStats } from './coordinator-metrics.js';
 import { CorruptHealer } from './corrupt-healer.js';
 import { HintedHandoff } from './hinted-handoff.js';
@@ -33,7 +35,12 @@ import { ReplicaRouter } from './replica-router.js';
 import { RequestValidator, sizeOfRequest } from './request-validation.js';
 import { neededIn } from './requirement.js';
 import { TraceRecorder } from './trace-recorder.js';
-import { WriteOperation, type WriteClientRequest, type WriteResult } from './write.js';
+import {
+  WriteOperation,
+  type WriteClientRequest,
+  type WriteResult,
+  type WriteTask,
+} from './write.js';
 
 export interface CoordinatorParts {
   readonly ownId: NodeId;
@@ -201,24 +208,41 @@ export class Coordinator {
         else this.#read(running, done);
         return;
       case 'siblings':
-        done(new KvError('KV_WRONG_MODE', 'this node cannot serve siblings namespaces'));
+        if (request.kind === 'put' || request.kind === 'delete')
+          new SiblingWriteOperation(
+            this.#context,
+            this.#missed,
+            this.#writeTask(running, request, done),
+          ).start();
+        else this.#read(running, done);
         return;
     }
   }
 
   #write(running: Running, request: WriteClientRequest, done: Done): void {
+    new WriteOperation(
+      this.#context,
+      this.#missed,
+      this.#writeTask(running, request, done),
+    ).start();
+  }
+
+  #writeTask(running: Running, request: WriteClientRequest, done: Done): WriteTask {
     const { deadlineMs, trace } = running;
-    new WriteOperation(this.#context, this.#missed, {
+    return {
       request,
       deadlineMs,
       trace,
       done: (result) => {
         done(result instanceof KvError ? result : this.#written(running, result));
       },
-    }).start();
+    };
   }
 
-  #written(running: Running, { version, acks, warnings, route }: WriteResult): ClientResult {
+  #written(
+    running: Running,
+    { version, acks, warnings, route, context }: WriteResult,
+  ): ClientResult {
     return {
       kind: 'written',
       version,
@@ -226,6 +250,7 @@ export class Coordinator {
       coordinator: this.#name(),
       tookMs: this.#tookMs(running),
       warnings,
+      context,
       trace: this.#trace(running, { route, readRepair: 'none' }),
     };
   }
@@ -245,10 +270,10 @@ export class Coordinator {
   }
 
   #found(running: Running, result: ReadResult): ClientResult {
-    const { found, digest, record, route, repaired } = result;
+    const { found, digest, record, route, repaired, siblings } = result;
     const readRepair =
       repaired.length === 0 ? 'none' : `repaired ${repaired.join(', ')} before answering`;
-    return {
+    const read: ClientResult = {
       kind: 'read',
       found,
       value: found && running.request.kind === 'get' ? record?.value : undefined,
@@ -258,6 +283,9 @@ export class Coordinator {
       tookMs: this.#tookMs(running),
       trace: this.#trace(running, { route, readRepair }),
     };
+    return siblings === undefined
+      ? read
+      : withSiblings(read, siblings, running.request.kind === 'get');
   }
 
   #trace(

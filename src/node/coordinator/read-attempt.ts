@@ -5,6 +5,7 @@ import { digestOf, decodeRecord } from '../../core/version/record-codec.js';
 import type { StoredRecord } from '../../core/version/record.js';
 import { formatVersion } from '../../core/version/version.js';
 import { assert } from '../../stdx/assert.js';
+import { unionOf, type SiblingView } from '../siblings/sibling-read.js';
 import type { AttemptProgress, Replied } from './operation-context.js';
 import { ReadQuorum, type ReadAnswer } from './read-quorum.js';
 import type { Route } from './route.js';
@@ -33,6 +34,8 @@ export interface Agreed {
 export interface ReadResult extends Agreed {
   /** False if the key is missing, deleted or expired. */
   readonly found: boolean;
+  /** Set in a `siblings` namespace. */
+  readonly siblings?: SiblingView | undefined;
   readonly route: Route;
 }
 
@@ -57,7 +60,10 @@ export function beginReadAttempt(
   { question, token }: { readonly question: ReadQuestion; readonly token: number },
 ): ReadAttempt {
   const { plan, alive, requirement, namespace } = route;
-  const { key, wantsRecord } = question;
+  const { key } = question;
+  const merges = namespace.mode === 'siblings';
+  // A digest does not tell which values of a set have expired.
+  const wantsRecord = question.wantsRecord || merges;
   const replicas = plan.replicas.length;
   return {
     route,
@@ -66,7 +72,7 @@ export function beginReadAttempt(
     order,
     key,
     dataKey: encodeDataKey({ namespace: namespace.id, token, key }),
-    quorum: new ReadQuorum({ requirement, order, wantsRecord }, replicas),
+    quorum: new ReadQuorum({ requirement, order, wantsRecord, merges }, replicas),
     askedAtMs: new Array<undefined>(replicas).fill(undefined),
     replies: new Array<undefined>(replicas).fill(undefined),
     records: new Array<undefined>(replicas).fill(undefined),
@@ -90,8 +96,16 @@ export function agreementOf(
   };
 }
 
-/** Picks the winning record among the replicas that hold the newest version. */
-export function winnerOf({ records }: ReadAttempt, newest: readonly number[]): StoredRecord {
+/** Picks the winning record among the replicas that hold the newest version, or merges their sets. */
+export function winnerOf(
+  { records, route, dataKey }: ReadAttempt,
+  newest: readonly number[],
+): StoredRecord {
+  if (route.namespace.mode === 'siblings')
+    return unionOf(
+      dataKey,
+      newest.map((replica) => records[replica]),
+    );
   let winner: StoredRecord | undefined;
   for (const replica of newest) winner = reconcile(winner, records[replica]);
   assert(winner !== undefined, 'a mismatch includes at least one record');

@@ -40,6 +40,8 @@ export interface ReadPlan {
   readonly requirement: Requirement;
   readonly order: readonly number[];
   readonly wantsRecord: boolean;
+  /** The records are sibling sets, so the result depends on all of them, whatever their versions. */
+  readonly merges?: boolean | undefined;
 }
 
 const WAIT: ReadStep = { kind: 'wait' };
@@ -214,13 +216,15 @@ export class ReadQuorum {
     return end === 'differ' ? { kind: end, newest: holders } : { kind: end, from: holders[0] };
   }
 
-  /** The replicas with the newest version, one list per distinct record. */
+  /** The replicas with the newest version or with any sibling set, one list per distinct record. */
   #newestCopies(newest: number): readonly number[][] {
     const best = this.#digestOf(newest);
     const lists: number[][] = [];
     for (const replica of this.#answeredReplicas()) {
       const digest = this.#digestOf(replica);
-      if (compareDigests(digest, best) !== 0) continue;
+      const counts =
+        this.#plan.merges === true ? digest !== undefined : compareDigests(digest, best) === 0;
+      if (!counts) continue;
       const list = lists.find((copies) => sameDigest(this.#digestOf(copies[0]!), digest));
       if (list === undefined) lists.push([replica]);
       else list.push(replica);

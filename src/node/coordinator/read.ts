@@ -1,11 +1,12 @@
 import { KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
-import type { ReadRequest, RecordDigest } from '../../core/messages.js';
+import type { ReadRequest } from '../../core/messages.js';
 import { tokenOf } from '../../core/ring/token.js';
 import { effectiveView } from '../../core/version/expiry.js';
-import { digestOf } from '../../core/version/record-codec.js';
+import { digestOf, isSetRecord } from '../../core/version/record-codec.js';
 import type { StoredRecord } from '../../core/version/record.js';
 import { formatVersion, type Stamp } from '../../core/version/version.js';
+import { lastExpiryMs, siblingViewOf } from '../siblings/sibling-read.js';
 import { isExpiredHere } from './local-expiry.js';
 import {
   observeReply,
@@ -190,7 +191,9 @@ export class ReadOperation implements Timed, ReadOwner {
     const { router, metrics } = this.context;
     const record = winnerOf(attempt, newest);
     metrics.readRepairs.inc();
-    const wins = `${formatVersion(record.version)} wins`;
+    const wins = isSetRecord(record)
+      ? 'sibling sets merged'
+      : `${formatVersion(record.version)} wins`;
     this.trace?.note(router.nameOf(router.ownId), 'MISMATCH', wins);
     const repair = repairWriteBack(attempt, record, this.#task.question.key);
     this.#spreadOut(attempt, repair, (taken) => {
@@ -206,6 +209,10 @@ export class ReadOperation implements Timed, ReadOwner {
   #judgeExpiry(attempt: ReadAttempt, agreed: Agreed): void {
     const { digest } = agreed;
     const now = this.context.hlc.read();
+    if (attempt.route.namespace.mode === 'siblings') {
+      this.#judgeSiblings(attempt, agreed, now);
+      return;
+    }
     const found = digest !== undefined && effectiveView(digest, now) === 'found';
     if (found && isExpiredHere(this.context, attempt, digest)) {
       this.#answer(attempt, { found: false, route: attempt.route, ...agreed });
@@ -213,7 +220,23 @@ export class ReadOperation implements Timed, ReadOwner {
     }
     const result: ReadResult = { found, route: attempt.route, ...agreed };
     const { key } = this.#task.question;
-    const clock = found ? undefined : clockWriteBack(attempt, { digest, key, now });
+    const expiresAtMs = found || digest?.tombstone === true ? undefined : digest?.expiresAtMs;
+    this.#answerAfter(attempt, result, clockWriteBack(attempt, { expiresAtMs, key, now }));
+  }
+
+  /** Like `#judgeExpiry`, for each value of a sibling set. */
+  #judgeSiblings(attempt: ReadAttempt, agreed: Agreed, now: Stamp): void {
+    const { dataKey, key, route } = attempt;
+    const { digest, record } = agreed;
+    const isLocal = digest !== undefined && isExpiredHere(this.context, attempt, digest);
+    const nowMs = isLocal ? Math.max(now.ms, this.context.hlc.ownMs()) : now.ms;
+    const siblings = siblingViewOf(dataKey, record, nowMs);
+    const result = { found: siblings.values.length > 0, siblings, route, ...agreed };
+    const expiresAtMs = lastExpiryMs(record, now.ms);
+    this.#answerAfter(attempt, result, clockWriteBack(attempt, { expiresAtMs, key, now }));
+  }
+
+  #answerAfter(attempt: ReadAttempt, result: ReadResult, clock: WriteBack | undefined): void {
     if (clock === undefined) this.#answer(attempt, result);
     else
       this.#spreadOut(attempt, clock, () => {
@@ -385,11 +408,11 @@ function repairWriteBack(attempt: ReadAttempt, winner: StoredRecord, key: Uint8A
 }
 
 /**
- * A key that was not found at `now`, the highest clock among the coordinator and the replicas that
+ * A value that had expired at `now`, the highest clock among the coordinator and the replicas that
  * replied.
  */
-interface NotFound {
-  readonly digest: RecordDigest | undefined;
+interface Expired {
+  readonly expiresAtMs: number | undefined;
   readonly key: Uint8Array;
   readonly now: Stamp;
 }
@@ -399,14 +422,13 @@ interface NotFound {
  *
  * The value may have expired by only one replica's clock, and a later read that skips that replica
  * must not find it again. Returns undefined if enough clocks have reached the expiry time, or if
- * the key is missing or deleted.
+ * no value has expired.
  */
 function clockWriteBack(
   attempt: ReadAttempt,
-  { digest, key, now }: NotFound,
+  { expiresAtMs, key, now }: Expired,
 ): WriteBack | undefined {
-  const expiresAtMs = digest?.expiresAtMs;
-  if (expiresAtMs === undefined || digest?.tombstone === true) return undefined;
+  if (expiresAtMs === undefined) return undefined;
   const { plan, quorum, replies, route } = attempt;
   const holdings = plan.replicas.map((_, replica) => {
     const reply = replies[replica]?.reply;

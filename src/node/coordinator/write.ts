@@ -6,6 +6,7 @@ import type { ClientRequest } from '../../core/operations.js';
 import { tokenOf } from '../../core/ring/token.js';
 import { encodeDataKey } from '../../core/version/data-key.js';
 import { encodeRecord } from '../../core/version/record-codec.js';
+import type { StoredRecord } from '../../core/version/record.js';
 import { compareVersions, formatVersion, type Version } from '../../core/version/version.js';
 import type { HlcService } from '../services.js';
 import type { HintedHandoff, SentWrite } from './hinted-handoff.js';
@@ -32,9 +33,13 @@ export interface WriteResult {
   readonly acks: readonly string[];
   readonly warnings: readonly string[];
   readonly route: Route;
+  /** `siblings` only: the context for the client's next write. */
+  readonly context?: Uint8Array | undefined;
 }
 
-interface WriteTask {
+export interface WriteTask {
+  /** `siblings` only: the set to replicate, which an owner has already stored. */
+  readonly assigned?: StoredRecord | undefined;
   readonly request: WriteClientRequest;
   /** Monotonic time. */
   readonly deadlineMs: number;
@@ -65,7 +70,7 @@ export class WriteOperation implements Timed, AttemptOwner {
   #version: Version | undefined;
   #attempt: WriteAttempt | undefined;
   /** An earlier attempt may have applied on some replica. */
-  #earlierMayApply = false;
+  #earlierMayApply: boolean;
   #restamps = 0;
   #replans = 0;
   #finished = false;
@@ -76,7 +81,8 @@ export class WriteOperation implements Timed, AttemptOwner {
     this.#task = task;
     this.trace = task.trace;
     this.#token = tokenOf(task.request.key);
-    this.#version = task.request.version;
+    this.#version = task.assigned?.version ?? task.request.version;
+    this.#earlierMayApply = task.assigned !== undefined;
   }
 
   start(): void {
@@ -108,6 +114,12 @@ export class WriteOperation implements Timed, AttemptOwner {
       this.#refuse(route);
       return;
     }
+    if (route.namespace.mode !== (this.#task.assigned === undefined ? 'lww' : 'siblings')) {
+      this.#refuse(
+        new KvError('KV_EPOCH_CHANGED', 'the namespace was recreated during the write; retry'),
+      );
+      return;
+    }
     // The first write opens the cluster. After that, a joining node must receive data before it
     // owns ranges.
     if (!route.planCache.view.metadata.opened) {
@@ -120,9 +132,8 @@ export class WriteOperation implements Timed, AttemptOwner {
       return;
     }
     this.#version = version;
-    this.#send(
-      beginWriteAttempt(route, { request: this.#task.request, token: this.#token, version }),
-    );
+    const { request, assigned } = this.#task;
+    this.#send(beginWriteAttempt(route, { request, assigned, token: this.#token, version }));
   }
 
   #planAfter(metadata: Promise<unknown>): void {
@@ -224,7 +235,9 @@ export class WriteOperation implements Timed, AttemptOwner {
   #superseded(attempt: WriteAttempt): void {
     const highest = highestKnown(attempt);
     const reason = `a newer version ${formatVersion(highest)} exists`;
-    if (this.#task.request.version !== undefined) {
+    if (this.#task.assigned !== undefined) {
+      this.#fail({ reason: 'the set has a value from before the purge watermark; repair the key' });
+    } else if (this.#task.request.version !== undefined) {
       this.#fail({ reason, supersededBy: highest });
     } else if (this.#restamps === LIMITS.restamps) {
       this.#fail({
@@ -323,7 +336,8 @@ export class WriteOperation implements Timed, AttemptOwner {
   }
 }
 
-function issue(hlc: HlcService): Version | KvError {
+/** Issues a version, or returns the reason why the clock cannot. */
+export function issue(hlc: HlcService): Version | KvError {
   try {
     return hlc.issue();
   } catch (error) {
@@ -409,7 +423,7 @@ interface WriteAttempt extends AttemptProgress, SentWrite {
 }
 
 /** A write request with its version. */
-interface Stamped {
+interface Stamped extends Pick<WriteTask, 'assigned'> {
   readonly request: WriteClientRequest;
   readonly token: number;
   readonly version: Version;
@@ -435,7 +449,7 @@ function beginWriteAttempt(route: Route, stamped: Stamped): WriteAttempt {
       epoch: plan.epoch,
       namespace: namespace.id,
       key: stamped.request.key,
-      record: recordOf(namespace, stamped),
+      record: stamped.assigned?.encoded ?? recordOf(namespace, stamped),
       repair: false,
     },
     askedAtMs: new Array<undefined>(plan.replicas.length).fill(undefined),

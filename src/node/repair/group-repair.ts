@@ -6,7 +6,13 @@ import type { Clock } from '../../env/clock.js';
 import { pause } from '../../env/pause.js';
 import type { Random } from '../../env/random.js';
 import { streamRateOf } from '../rebalance/planned-views.js';
-import type { HlcService, LivenessService, MetadataService, PeerDirectory } from '../services.js';
+import type {
+  HlcService,
+  LivenessService,
+  MetadataService,
+  PeerDirectory,
+  ClusterView,
+} from '../services.js';
 import type { PurgeWatermarks } from '../store/purge-watermarks.js';
 import { forgottenAgeMs } from './forgotten-age.js';
 import { RangeRepair } from './range-repair.js';
@@ -150,7 +156,7 @@ export class GroupRepairs {
       rateOf(isMoving ? order.bytesPerSecond : this.#refillRate(group.owners.length));
     const place = tries.done.push(NOTHING_DONE) - 1;
     const repair = new RangeRepair(
-      { runs, partners, isWhole, floorMs, isMoving, gainers },
+      { runs, partners, isWhole, floorMs, isMoving, gainers, merges: holdsSets(view, group) },
       {
         nowMs: () => clock.monotonicMs(),
         random: this.#parts.random,
@@ -257,4 +263,8 @@ export class GroupRepairs {
     const dcOf = (id: NodeId): string | undefined => members.find((one) => one.nodeId === id)?.dc;
     return dcOf(nodeId) === dcOf(this.#parts.ownId) ? 'near' : 'far';
   }
+}
+
+function holdsSets({ metadata }: ClusterView, { namespace }: RepairGroup): boolean {
+  return metadata.namespaces.some(({ id, mode }) => id === namespace && mode === 'siblings');
 }

@@ -41,6 +41,8 @@ export interface RangeRepairPlan {
    * A rebalance is moving the slots, so tombstones are not purged even if they make hashes differ.
    */
   readonly isMoving?: boolean | undefined;
+  /** The namespace holds sibling sets. */
+  readonly merges?: boolean | undefined;
 }
 
 /**
@@ -251,7 +253,7 @@ export class RangeRepair {
         floorMs,
       }));
       this.#unreadable.note({ slot, parts }, replicas);
-      await this.#carryOut(compareCopies(replicas, this.#blind.at(slot)));
+      await this.#carryOut(compareCopies(replicas, this.#blind.at(slot), this.#plan.merges));
       after = until;
     } while (after !== undefined);
   }

@@ -14,7 +14,7 @@ import type { SlotRun } from '../../core/repair/slot-map.js';
 import { SLOT_SIZE, slotOf } from '../../core/ring/token.js';
 import { isMovingToken } from '../../core/topology/owners.js';
 import { decodeDataKey, type DataKey } from '../../core/version/data-key.js';
-import { versionOfRecord } from '../../core/version/record-codec.js';
+import { versionOfRecord, isSetRecord } from '../../core/version/record-codec.js';
 import type { Clock } from '../../env/clock.js';
 import type { Hash64 } from '../../stdx/hash64.js';
 import type { HlcService, MetadataService } from '../services.js';
@@ -235,15 +235,23 @@ export class RepairReplica {
     // The store has not verified the record yet. At worst, a corrupt version resets a watermark
     // needlessly.
     const version = versionOfRecord(record);
+    const isSet = isSetRecord({ header: record });
     // The driver found the record on a complete replica, so this replica lost it and is not
     // complete.
-    if (version.ms <= store.floors.ofKey(dataKey))
+    if (!isSet && version.ms <= store.floors.ofKey(dataKey))
       await store.floors.reset(parts.namespace, slotOf(parts.token));
-    const outcome = await new Promise<ApplyOutcome>((done) => {
-      // Do not overwrite an unreadable record: too few owners may be taking part to rule out that
-      // it is newer.
-      store.apply({ record, repair: false, priority: 'background', deadlineMs, ...parts }, done);
-    });
+    const apply = (): Promise<ApplyOutcome> =>
+      new Promise((done) => {
+        // Do not overwrite an unreadable record: too few owners may be taking part to rule out that
+        // it is newer.
+        store.apply({ record, repair: false, priority: 'background', deadlineMs, ...parts }, done);
+      });
+    let outcome = await apply();
+    // Old sets are sent to complete replicas too, so only a refusal shows that something was lost.
+    if (isSet && outcome.kind === 'superseded') {
+      await store.floors.reset(parts.namespace, slotOf(parts.token));
+      outcome = await apply();
+    }
     if (outcome.kind === 'corrupt') this.#parts.heal(parts);
     expectDone(outcome);
     hlc.observe(version);

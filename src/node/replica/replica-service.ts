@@ -6,20 +6,27 @@ import type {
   DiscardRequest,
   ReadRequest,
   WriteRequest,
+  AssignRequest,
 } from '../../core/messages.js';
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
 import { tokenOf } from '../../core/ring/token.js';
 import { highestOf } from '../../core/version/hlc.js';
-import { digestOf, RECORD_OVERHEAD, versionOfRecord } from '../../core/version/record-codec.js';
+import {
+  digestOf,
+  RECORD_OVERHEAD,
+  versionOfRecord,
+  isSetRecord,
+} from '../../core/version/record-codec.js';
 import type { RecordHead, StoredRecord } from '../../core/version/record.js';
 import type { Version } from '../../core/version/version.js';
 import type { Clock } from '../../env/clock.js';
 import { forgottenAgeMs } from '../repair/forgotten-age.js';
 import type { ClusterView, HlcService, MetadataService, ReplicaService } from '../services.js';
+import { assignDot, type AssigningStore } from '../siblings/assign-dot.js';
 import type { ApplyOutcome, Mutation, ReadOutcome, RecordQuery, Swap } from '../store/mutation.js';
 
 /** The store operations that a replica needs. Each calls `done` exactly once. */
-interface RecordStore {
+interface RecordStore extends AssigningStore {
   apply(mutation: Mutation, done: (outcome: ApplyOutcome) => void): void;
   swap(change: Swap, done: (outcome: ApplyOutcome) => void): void;
   read(query: RecordQuery, done: (outcome: ReadOutcome) => void): void;
@@ -120,6 +127,9 @@ export class Replica implements ReplicaService {
       case 'read':
         this.#read(request, admitted, done);
         return;
+      case 'assign':
+        this.#assign(request, admitted, done);
+        return;
       case 'discard':
         this.#discard(request, admitted, done);
     }
@@ -146,6 +156,15 @@ export class Replica implements ReplicaService {
         else done(outcome.kind === 'written' ? this.#written(record) : this.#refused(outcome));
       },
     );
+  }
+
+  #assign(request: AssignRequest, admitted: Admitted, done: Done): void {
+    assignDot(this.#parts, { request, ...admitted }, (outcome) => {
+      const moved = this.#movedSince(admitted.view);
+      if (moved !== undefined) done(moved);
+      else if (outcome.kind !== 'assigned') done(this.#refused(outcome));
+      else done({ kind: 'value', record: outcome.record.encoded, stamp: this.#parts.hlc.read() });
+    });
   }
 
   /**
@@ -269,8 +288,8 @@ export class Replica implements ReplicaService {
 }
 
 /**
- * Validates a write without consulting the store. Repairs and hints skip the value size limit,
- * which their records already passed.
+ * Validates a write without consulting the store. Repairs, hints and sibling sets skip the value
+ * size limit, which their values already passed.
  */
 function refusalOf(
   { key, record, repair, background }: WriteRequest,
@@ -282,7 +301,7 @@ function refusalOf(
     return new KvError('KV_KEY_INVALID', `a key of ${key.length} bytes`);
   const recordBytesMax = settings.valueBytesMax + RECORD_OVERHEAD.expiring;
   const isNews = !repair && background !== true;
-  if (isNews && record.length > recordBytesMax)
+  if (isNews && record.length > recordBytesMax && !isSetRecord({ header: record }))
     return new KvError('KV_VALUE_TOO_LARGE', `a record of ${record.length} bytes`);
   return undefined;
 }

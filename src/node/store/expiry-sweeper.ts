@@ -1,8 +1,11 @@
 import { KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import type { ClusterSettings } from '../../core/settings.js';
+import { recordOfSet, setOf } from '../../core/siblings/set-codec.js';
+import { withoutExpired } from '../../core/siblings/sibling-set.js';
 import { STORE_LIMITS } from '../../core/store-limits.js';
-import { makeRecord, valueBytesOf } from '../../core/version/record-codec.js';
+import { decodeDataKey } from '../../core/version/data-key.js';
+import { makeRecord, valueBytesOf, isSetRecord } from '../../core/version/record-codec.js';
 import type { RecordHead, StoredRecord } from '../../core/version/record.js';
 import type { Clock } from '../../env/clock.js';
 import type { NodeEnv } from '../../env/env.js';
@@ -15,6 +18,8 @@ import {
   takeEntries,
   writeBeside,
   type BackgroundStore,
+  readCopy,
+  swapCopy,
 } from './background-store.js';
 import { buildIndexes } from './indexes/index-builder.js';
 import { expiryBound, readExpiryKey } from './indexes/index-keys.js';
@@ -220,7 +225,7 @@ async function sweepPage(
 ): Promise<SweptPage> {
   const range = { gte: from, lt: expiryBound(dueMs + 1), limit: entries };
   const keys = (await takeEntries(parts.store, range)).map(({ key }) => key);
-  const ends = await Promise.all(keys.map((key) => sweepEntry(parts, key)));
+  const ends = await Promise.all(keys.map((key) => sweepEntry(parts, key, dueMs)));
   const undone = ends.findIndex((end) => end === 'again');
   const [first, last] = [keys[0], keys.at(-1)];
   return {
@@ -234,7 +239,11 @@ async function sweepPage(
 /** The bytes examined, or `again` if the entry must be retried. */
 type SweepEnd = number | 'again';
 
-async function sweepEntry(parts: SweepPageParts, key: Uint8Array): Promise<SweepEnd> {
+async function sweepEntry(
+  parts: SweepPageParts,
+  key: Uint8Array,
+  dueMs: number,
+): Promise<SweepEnd> {
   const entry = readExpiryKey(key);
   const swept: RecordHead[] = [];
   const outcome = await (entry === undefined
@@ -245,18 +254,47 @@ async function sweepEntry(parts: SweepPageParts, key: Uint8Array): Promise<Sweep
         belongsTo: (held) => valueExpiresAtMs(held) === entry.expiresAtMs,
         replace: (held) => {
           swept.push(held);
-          return tombstoneOf(entry.dataKey, held);
+          return isSetRecord(held) ? 'keep' : tombstoneOf(entry.dataKey, held);
         },
         deadlineMs: deadlineOf(parts),
       }));
   if (isUnanswered(outcome)) return 'again';
   const { metrics } = parts;
   const [copy] = swept;
+  if (entry !== undefined && copy !== undefined && isSetRecord(copy))
+    return await sweepSet(parts, entry.dataKey, dueMs);
   if (copy !== undefined) {
     metrics.swept.inc();
     metrics.sweptBytes.inc(valueBytesOf(copy));
   } else if (outcome.kind === 'written') metrics.stale.inc();
   return key.length + (copy?.encodedBytes ?? 0);
+}
+
+/** Drops the due values of a sibling set. A set that changes meanwhile waits for the next scan. */
+async function sweepSet(
+  parts: SweepPageParts,
+  dataKey: Uint8Array,
+  dueMs: number,
+): Promise<SweepEnd> {
+  const { store, metrics } = parts;
+  const key = decodeDataKey(dataKey);
+  const read = await readCopy(store, key, deadlineOf(parts));
+  if (read.kind === 'missing') return dataKey.length;
+  if (read.kind !== 'found') return isUnanswered(read) ? 'again' : dataKey.length;
+  const { record } = read;
+  const by = recordOfSet(dataKey, withoutExpired(setOf(record), dueMs)).encoded;
+  const outcome = await swapCopy(store, {
+    expected: record,
+    by,
+    deadlineMs: deadlineOf(parts),
+    ...key,
+  });
+  if (isUnanswered(outcome)) return 'again';
+  if (outcome.kind === 'written') {
+    metrics.swept.inc();
+    metrics.sweptBytes.inc(record.encodedBytes - by.length);
+  }
+  return dataKey.length + record.encodedBytes;
 }
 
 /** Removes a malformed index key. */

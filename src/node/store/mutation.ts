@@ -53,6 +53,29 @@ export interface Swap {
  */
 type Refusal = () => KvError | undefined;
 
+/** A key's state when the writer decides an update. */
+export interface HeldRecord {
+  readonly dataKey: Uint8Array;
+  readonly held: StoredRecord | 'corrupt' | undefined;
+  /** The record was corrupt when this batch began. */
+  readonly wasCorrupt: boolean;
+  readonly watermarkMs: number;
+}
+
+/** A change that is computed from the whole stored record, in order with all other changes. */
+export interface RecordUpdate {
+  /** Returns the record to store, or the outcome if nothing changes. Called at most once. */
+  decide(state: HeldRecord): StoredRecord | ApplyOutcome;
+}
+
+/** An update of one key. */
+export interface Update extends RecordQuery {
+  readonly update: RecordUpdate;
+  /** The expected size of the new record. */
+  readonly sizeBytes: number;
+  readonly priority: Mutation['priority'];
+}
+
 /** Changes to non-record keys. */
 export interface SystemWrite {
   readonly operations: readonly BatchOperation[];
@@ -72,9 +95,9 @@ export interface StaleEntry {
   readonly belongsTo: (held: RecordHead) => boolean;
   /**
    * Returns the replacement for the record that the entry belongs to, or undefined to remove it. If
-   * omitted, the record stays unchanged. Called at most once, when the change is decided.
+   * omitted or `keep`, the record stays. Called at most once, when the change is decided.
    */
-  readonly replace?: ((held: RecordHead) => StoredRecord | undefined) | undefined;
+  readonly replace?: ((held: RecordHead) => StoredRecord | 'keep' | undefined) | undefined;
 }
 
 /** The fields that distinguish two records of the same key. */
@@ -130,5 +153,12 @@ export interface PendingSystem extends Pending {
   readonly refuses: Refusal | undefined;
 }
 
+/** An update waiting for the writer. */
+export interface PendingUpdate extends Pending {
+  readonly kind: 'update';
+  readonly dataKey: Uint8Array;
+  readonly update: RecordUpdate;
+}
+
 /** A change queued for the writer. */
-export type PendingMutation = PendingMerge | PendingSwap | PendingSystem;
+export type PendingMutation = PendingMerge | PendingSwap | PendingUpdate | PendingSystem;

@@ -2,6 +2,7 @@ import type { Random } from '../../env/random.js';
 import type { BatchOperation, Storage } from '../../env/storage.js';
 import { StoreDamage } from '../../env/store-damage.js';
 import { readU32be } from '../../stdx/bytes.js';
+import type { StoredSiblingState } from '../siblings/shard-siblings.js';
 import { INDEXES } from './indexes/index-builder.js';
 import { damaged, readMarkers, SequenceMarkers, type MarkerWindow } from './sequence-markers.js';
 import {
@@ -13,6 +14,8 @@ import {
   unseal,
   unsealU48,
   WRITER_KEY,
+  DOT_SALTS_KEY,
+  SIBLING_COUNT_KEY,
 } from './system-keys.js';
 
 /**
@@ -32,6 +35,7 @@ export interface RecoveredShard {
   readonly ceilingMs: number;
   /** When an unrepaired data loss was accepted, in Unix ms. Undefined if there is none. */
   readonly lossMs: number | undefined;
+  readonly siblings?: StoredSiblingState | undefined;
 }
 
 /**
@@ -45,7 +49,13 @@ export async function recoverShard(
   isExpected = false,
 ): Promise<RecoveredShard> {
   const markers = await readMarkers(storage);
-  const [writer, ceiling, loss] = await storage.getMany([WRITER_KEY, CEILING_KEY, LOSS_KEY]);
+  const [writer, ceiling, loss, salts, count] = await storage.getMany([
+    WRITER_KEY,
+    CEILING_KEY,
+    LOSS_KEY,
+    DOT_SALTS_KEY,
+    SIBLING_COUNT_KEY,
+  ]);
   if (markers.last === 0 && writer === undefined) {
     // Batch 1 is durable before a node asks to join.
     if (isExpected) throw new StoreDamage("This node's store is missing");
@@ -64,6 +74,7 @@ export async function recoverShard(
     writerId: { hi: readU32be(body, 0), lo: readU32be(body, 4) },
     ceilingMs,
     lossMs,
+    siblings: (salts ?? count) && { salts, count },
   };
 }
 

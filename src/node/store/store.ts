@@ -2,11 +2,13 @@ import { KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import { slotOf } from '../../core/ring/token.js';
 import { DATA_KEYS, decodeDataKey, encodeDataKey } from '../../core/version/data-key.js';
-import { decodeRecord } from '../../core/version/record-codec.js';
+import { decodeRecord, isSetRecord } from '../../core/version/record-codec.js';
 import type { RecordHead } from '../../core/version/record.js';
 import type { NodeEnv } from '../../env/env.js';
 import type { KeyRange, Storage, StorageEntry, StorageOptions } from '../../env/storage.js';
 import type { Readiness } from '../services.js';
+import { SetMerge } from '../siblings/set-changes.js';
+import { ShardSiblings } from '../siblings/shard-siblings.js';
 import type { AbsenceCheck } from './absence-check.js';
 import { writePatiently } from './background-store.js';
 import { CorruptRecords } from './corrupt-records.js';
@@ -21,6 +23,7 @@ import type {
   RecordQuery,
   Swap,
   SystemWrite,
+  Update,
 } from './mutation.js';
 import { PurgeWatermarks } from './purge-watermarks.js';
 import { RecordBytes } from './record-bytes.js';
@@ -85,6 +88,7 @@ export class Store {
   readonly floors: PurgeWatermarks;
   /** Records recently found corrupt. */
   readonly rotten: CorruptRecords;
+  readonly siblings: ShardSiblings;
   readonly #parts: StoreParts;
   readonly #storage: Storage;
   readonly #recovered: RecoveredShard;
@@ -108,12 +112,17 @@ export class Store {
     this.floors = floors;
     this.#size = size;
     this.rotten = new CorruptRecords(clock);
+    this.siblings = new ShardSiblings(parts.env.random, recovered.siblings);
     const metrics = storeMetrics(parts.env.metrics, {
       queueBytes: () => this.#writer.queueBytes,
       sequence: () => this.#writer.sequence,
       rotten: () => this.rotten.report(),
       log: () => storage.logFigures(),
     });
+    parts.env.metrics.gaugeFrom(
+      { name: 'kv_store_keys_with_siblings', help: 'Stored keys with more than one value.' },
+      () => this.keysWithSiblings(),
+    );
     const upkeep = storage.logUpkeep();
     void upkeep?.indexDamage().then((detail) => {
       this.reportIndexDamage(detail);
@@ -139,7 +148,7 @@ export class Store {
       buggify,
       metrics,
       rules,
-      derivations: [RECORD_INDEXES, this.rotten, size, ...derivations],
+      derivations: [RECORD_INDEXES, this.rotten, size, this.siblings, ...derivations],
       markers: new SequenceMarkers(
         recovered.markers,
         // A record log finds gaps by its frame numbers, and needs only the last marker.
@@ -190,11 +199,30 @@ export class Store {
     if (refusal !== undefined) done({ kind: 'failed', error: refusal });
     else if (record === 'corrupt') done({ kind: 'failed', error: garbled() });
     else if (record === 'unknown-format') done({ kind: 'failed', error: newerFormat() });
-    else {
+    else if (isSetRecord(record)) {
+      const nowMs = this.#parts.env.clock.wallMs();
+      const update = new SetMerge({ record, repair: mutation.repair, nowMs });
+      this.update({ update, sizeBytes: record.encodedBytes, ...mutation }, done);
+    } else {
       const sizeBytes = dataKey.length + record.encoded.length + QUEUE_OVERHEAD;
       const { repair, deadlineMs, priority } = mutation;
       const pending = { dataKey, record, repair, deadlineMs, sizeBytes, done };
       this.#writer.enqueue({ kind: 'merge', ...pending }, priority);
+    }
+  }
+
+  /** Computes a key's record from the stored one. Calls `done` as `apply` does. */
+  update(change: Update, done: (outcome: ApplyOutcome) => void): void {
+    const error = this.#refusal() ?? this.#parts.refuses?.();
+    if (error !== undefined) done({ kind: 'failed', error });
+    else {
+      const { update, deadlineMs, priority } = change;
+      const dataKey = encodeDataKey(change);
+      const sizeBytes = dataKey.length + change.sizeBytes + QUEUE_OVERHEAD;
+      this.#writer.enqueue(
+        { kind: 'update', dataKey, update, deadlineMs, sizeBytes, done },
+        priority,
+      );
     }
   }
 
@@ -320,6 +348,11 @@ export class Store {
     return this.#writer.queueBytes;
   }
 
+  /** Keys that have more than one value. */
+  keysWithSiblings(): number {
+    return this.siblings.count;
+  }
+
   /** Bytes of all records, with their keys. */
   recordBytes(): number {
     return this.#size.bytes;
@@ -356,8 +389,16 @@ export class Store {
 
   /** Rejects new requests, finishes accepted writes and closes the storage. */
   async close(): Promise<void> {
+    const isClean = this.#refusal() === undefined;
     this.#closing = true;
     await this.#writer.drained();
+    const operations = isClean ? this.siblings.atClose() : [];
+    // The writer reports a failure, after which the next run draws new writer ids.
+    if (operations.length > 0)
+      await new Promise((done) => {
+        const pending = { operations, deadlineMs: undefined, refuses: undefined, done };
+        this.#writer.enqueue({ kind: 'system', sizeBytes: sizeOf(operations), ...pending }, 'live');
+      });
     await this.#storage.close();
     await this.#damageNoted;
   }

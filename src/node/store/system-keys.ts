@@ -16,6 +16,9 @@ export const WRITER_KEY = Uint8Array.of(PREFIX, 0x77);
 export const CEILING_KEY = Uint8Array.of(PREFIX, 0x63);
 export const INDEXED_KEY = Uint8Array.of(PREFIX, 0x69);
 export const SCRUB_KEY = Uint8Array.of(PREFIX, 0x73);
+/** The salts of the writer ids in dots, and the number of keys with siblings. */
+export const DOT_SALTS_KEY = Uint8Array.of(PREFIX, 0x64);
+export const SIBLING_COUNT_KEY = Uint8Array.of(PREFIX, 0x6e);
 /** The total size of all records. */
 export const SIZE_KEY = Uint8Array.of(PREFIX, 0x7a);
 /**

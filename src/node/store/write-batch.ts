@@ -16,6 +16,7 @@ import type {
   PendingMutation,
   PendingSwap,
   PendingSystem,
+  PendingUpdate,
 } from './mutation.js';
 import { decodeHead, type Raw } from './read-many.js';
 import type { RecordCache } from './record-cache.js';
@@ -49,7 +50,7 @@ export interface Slot {
    * intact one, and would never be healed.
    */
   needsValue: boolean;
-  readonly waiting: (PendingMerge | PendingSwap)[];
+  readonly waiting: (PendingMerge | PendingSwap | PendingUpdate)[];
 }
 
 /**
@@ -181,7 +182,7 @@ export class WriteBatch implements BatchLoad {
     this.#undecided = [];
   }
 
-  #decideOne(slot: Slot, pending: PendingMerge | PendingSwap): ApplyOutcome {
+  #decideOne(slot: Slot, pending: PendingMerge | PendingSwap | PendingUpdate): ApplyOutcome {
     if (pending.kind === 'swap') {
       const { expected, refuses } = pending;
       if (typeof expected !== 'object' || !('entry' in expected))
@@ -190,7 +191,10 @@ export class WriteBatch implements BatchLoad {
       if (error !== undefined) return { kind: 'failed', error };
       return this.#decideEntry(slot, expected);
     }
-    return merge(slot, pending, this.#rules.watermarkMsOf(slot.dataKey));
+    const watermarkMs = this.#rules.watermarkMsOf(slot.dataKey);
+    return pending.kind === 'merge'
+      ? merge(slot, pending, watermarkMs)
+      : update(slot, pending, watermarkMs);
   }
 
   #decideEntry(slot: Slot, { entry, belongsTo, replace }: StaleEntry): ApplyOutcome {
@@ -200,7 +204,9 @@ export class WriteBatch implements BatchLoad {
     // this deletion.
     if (held === undefined || !belongsTo(held)) this.#system.push({ type: 'del', key: entry });
     else if (replace !== undefined) {
-      slot.held = replace(held);
+      const by = replace(held);
+      if (by === 'keep') return WRITTEN;
+      slot.held = by;
       slot.changed = true;
     }
     return WRITTEN;
@@ -258,7 +264,8 @@ function isHeadOnly(held: Copy): boolean {
   return typeof held === 'object' && !('encoded' in held);
 }
 
-function isDecidedByValue(pending: PendingMerge | PendingSwap): boolean {
+function isDecidedByValue(pending: PendingMerge | PendingSwap | PendingUpdate): boolean {
+  if (pending.kind === 'update') return true;
   return pending.kind === 'merge' ? pending.repair : pending.expected === 'corrupt';
 }
 
@@ -294,6 +301,25 @@ function isSweptFrom(held: RecordHead, { version, expiresAtMs }: StoredRecord): 
   return (
     isSwept && held.expiresAtMs === expiresAtMs && compareVersions(held.version, version) === 0
   );
+}
+
+function update(slot: Slot, pending: PendingUpdate, watermarkMs: number): ApplyOutcome {
+  const { dataKey, held, before } = slot;
+  if (held === 'unknown-format') return { kind: 'failed', error: newerFormat() };
+  assert(
+    held !== 'unread' && (typeof held !== 'object' || 'encoded' in held),
+    'an update reads the whole record',
+  );
+  const result = pending.update.decide({
+    dataKey,
+    held,
+    wasCorrupt: before === 'corrupt',
+    watermarkMs,
+  });
+  if ('kind' in result) return result;
+  slot.held = result;
+  slot.changed = true;
+  return WRITTEN;
 }
 
 function swap(

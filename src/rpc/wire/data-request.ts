@@ -11,6 +11,7 @@ const REPAIR = 2;
 const READ_VALUE = 3;
 const READ_DIGEST = 4;
 const HINT = 5;
+const ASSIGN = 6;
 
 const EMPTY = new Uint8Array(0);
 /** Maximum size of a DataOp's fixed fields. */
@@ -18,6 +19,7 @@ const FIXED_BYTES = 96;
 
 /** Returns an upper bound on the bytes that `writeDataRequest` appends. */
 export function dataRequestBytes(request: DataRequest): number {
+  if (request.kind === 'assign') return FIXED_BYTES + request.key.length + request.write.length;
   const record = request.kind === 'write' ? request.record.length : 0;
   return FIXED_BYTES + request.key.length + record;
 }
@@ -35,6 +37,7 @@ export function writeDataRequest(
   writer.uint(5, request.namespace);
   writer.bytes(6, request.key);
   if (request.kind === 'write') writer.bytes(7, request.record);
+  if (request.kind === 'assign') writer.bytes(7, request.write);
   if (request.kind === 'read') writer.stamp(8, request.stamp);
   writer.end(start);
 }
@@ -59,6 +62,7 @@ function kindOf(request: DataRequest): number {
   // Encode a discard as a repair without a record. Older nodes reject that, whereas an unknown kind
   // would close the connection.
   if (request.kind === 'discard') return REPAIR;
+  if (request.kind === 'assign') return ASSIGN;
   if (request.kind === 'write') {
     if (request.repair) return REPAIR;
     return request.background === true ? HINT : WRITE;
@@ -111,6 +115,7 @@ function readField(reader: ProtoReader, tag: number, fields: OpFields): void {
 function requestOf(fields: OpFields): DataRequest {
   const { kind, epoch, namespace, key, record, stamp } = fields;
   if (kind === REPAIR && record.length === 0) return { kind: 'discard', epoch, namespace, key };
+  if (kind === ASSIGN) return { kind: 'assign', epoch, namespace, key, write: record };
   const isWrite = kind === WRITE || kind === REPAIR || kind === HINT;
   // The handler reads the record's version before the record is verified.
   if (isWrite && record.length < RECORD_OVERHEAD.plain)

@@ -1,6 +1,7 @@
 import type { DataReply, DataRequest } from '../../core/messages.js';
+import { setOf } from '../../core/siblings/set-codec.js';
 import { DATA_PREFIX, decodeDataKey } from '../../core/version/data-key.js';
-import { decodeRecord } from '../../core/version/record-codec.js';
+import { decodeRecord, isSetRecord } from '../../core/version/record-codec.js';
 import { formatVersion } from '../../core/version/version.js';
 import type { NodeEnv } from '../../env/env.js';
 import type { BatchOperation, Storage } from '../../env/storage.js';
@@ -89,6 +90,7 @@ export class KeyWatch {
 
 function askedOf(request: DataRequest): string {
   if (request.kind === 'read') return `for its ${request.mode}`;
+  if (request.kind === 'assign') return 'to assign a dot';
   if (request.kind === 'discard') return 'to drop a corrupt record';
   return request.repair ? 'to apply a repair' : 'to write';
 }
@@ -113,6 +115,10 @@ function answerOf(reply: DataReply): string {
 
 function describeRecord(record: ReturnType<typeof decodeRecord>): string {
   if (typeof record !== 'object') return 'a corrupt record';
+  if (isSetRecord(record)) {
+    const values = setOf(record).values.map(({ value }) => valueText(value));
+    return `the set [${values.join(', ')}] at ${formatVersion(record.version)}`;
+  }
   const what = record.tombstone ? 'a tombstone' : valueText(record.value);
   return `${what} at ${formatVersion(record.version)}`;
 }

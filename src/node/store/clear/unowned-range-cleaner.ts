@@ -7,6 +7,7 @@ import type { Counter, Metrics } from '../../../env/metrics.js';
 import { pause } from '../../../env/pause.js';
 import { Semaphore } from '../../../stdx/semaphore.js';
 import type { ClusterView, MetadataService } from '../../services.js';
+import type { ShardSiblings } from '../../siblings/shard-siblings.js';
 import { takeEntries, type BackgroundStore } from '../background-store.js';
 import { dataOfSlots } from '../data-range.js';
 import { Pace, type PaceBounds } from '../pace.js';
@@ -262,7 +263,10 @@ function leftoverMetrics(metrics: Metrics, left: () => number): { readonly remov
 }
 
 interface RangeClearParts extends RemovalParts {
-  readonly store: BackgroundStore & { readonly floors: Pick<PurgeWatermarks, 'within' | 'forget'> };
+  readonly store: BackgroundStore & {
+    readonly floors: Pick<PurgeWatermarks, 'within' | 'forget'>;
+    readonly siblings?: Pick<ShardSiblings, 'forget'> | undefined;
+  };
   /** Durably clears the repair times of the slots. */
   readonly forgetTimes: (namespace: number, runs: readonly SlotRun[]) => Promise<void>;
 }
@@ -284,6 +288,7 @@ export async function clearRanges(
   await parts.store.floors.forget(namespace, runs);
   endWhenCutOff(signal);
   await parts.forgetTimes(namespace, runs);
+  parts.store.siblings?.forget(runs);
   return await removeData(parts, order, signal);
 }
 

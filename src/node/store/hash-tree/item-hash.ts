@@ -1,4 +1,5 @@
 import { LIMITS } from '../../../core/limits.js';
+import { isSetRecord } from '../../../core/version/record-codec.js';
 import type { RecordHead } from '../../../core/version/record.js';
 import { writeU32be } from '../../../stdx/bytes.js';
 import { hash64, type Hash64 } from '../../../stdx/hash64.js';
@@ -33,7 +34,8 @@ export function itemHash(dataKey: Uint8Array, record: RecordHead): Hash64 {
   const { header, expiresAtMs, checksum } = record;
   const input =
     dataKey.length + HEADER <= buffer.length ? buffer : new Uint8Array(HEADER + dataKey.length);
-  const expiring = expiresAtMs !== undefined;
+  // Different sibling sets can share both version and expiry.
+  const expiring = expiresAtMs !== undefined && !isSetRecord(record);
   input[0] = expiring ? EXPIRING : PLAIN;
   // In this record format the expiry follows the version (docs/storage-format.md).
   const copied = expiring ? VERSION_BYTES + EXPIRY_BYTES : VERSION_BYTES;

@@ -36,6 +36,8 @@ export const DataOpKind = {
   DATA_OP_KIND_READ_DIGEST: 4,
   /** DATA_OP_KIND_HINT - A write that the replica missed. It has lower priority than live traffic. */
   DATA_OP_KIND_HINT: 5,
+  /** DATA_OP_KIND_ASSIGN - A client's write to a sibling set, encoded in `record`. The reply is the whole set, as a value. */
+  DATA_OP_KIND_ASSIGN: 6,
   UNRECOGNIZED: -1,
 } as const;
 
@@ -48,6 +50,7 @@ export namespace DataOpKind {
   export type DATA_OP_KIND_READ_VALUE = typeof DataOpKind.DATA_OP_KIND_READ_VALUE;
   export type DATA_OP_KIND_READ_DIGEST = typeof DataOpKind.DATA_OP_KIND_READ_DIGEST;
   export type DATA_OP_KIND_HINT = typeof DataOpKind.DATA_OP_KIND_HINT;
+  export type DATA_OP_KIND_ASSIGN = typeof DataOpKind.DATA_OP_KIND_ASSIGN;
   export type UNRECOGNIZED = typeof DataOpKind.UNRECOGNIZED;
 }
 

@@ -1,0 +1,76 @@
+import { KvError } from '../../core/errors.js';
+import type { AssignRequest } from '../../core/messages.js';
+import { decodeSiblingWrite } from '../../core/siblings/set-codec.js';
+import type { RecordHead, StoredRecord } from '../../core/version/record.js';
+import { assert } from '../../stdx/assert.js';
+import type { ClusterView, HlcService } from '../services.js';
+import type { ApplyOutcome, ReadOutcome, RecordQuery, Update } from '../store/mutation.js';
+import { DotAssignment } from './set-changes.js';
+import type { ShardSiblings } from './shard-siblings.js';
+
+/** The store operations that assigning a dot needs. */
+export interface AssigningStore {
+  readonly siblings: Pick<ShardSiblings, 'dotOf'>;
+  readHead(query: RecordQuery, done: (outcome: ReadOutcome<RecordHead>) => void): void;
+  update(change: Update, done: (outcome: ApplyOutcome) => void): void;
+}
+
+interface AssignParts {
+  readonly store: AssigningStore;
+  readonly hlc: Pick<HlcService, 'issue'>;
+  readonly isReadElsewhere?: ((namespace: number, token: number) => boolean) | undefined;
+}
+
+/** A request for a key that this node owns in `view`. */
+interface AssignTask {
+  readonly request: AssignRequest;
+  readonly view: ClusterView;
+  readonly token: number;
+  readonly deadlineMs: number;
+}
+
+type AssignOutcome =
+  | { readonly kind: 'assigned'; readonly record: StoredRecord }
+  | Exclude<ApplyOutcome, { readonly kind: 'written' }>;
+
+/** Applies a client's write on this owner. Reports the whole set only once it is durable. */
+export function assignDot(
+  { store, hlc, isReadElsewhere }: AssignParts,
+  { request, view, token, deadlineMs }: AssignTask,
+  done: (outcome: AssignOutcome) => void,
+): void {
+  const { namespace, key } = request;
+  const write = decodeSiblingWrite(request.write);
+  const found = view.metadata.namespaces.find(({ id }) => id === namespace);
+  if (write === undefined || found?.mode !== 'siblings') {
+    const message = 'the request is not a valid write to a siblings namespace';
+    done({ kind: 'failed', error: new KvError('KV_USAGE', message) });
+    return;
+  }
+  if (isReadElsewhere?.(namespace, token) === true) {
+    const message = 'this node lost data in this range and has not recovered it yet';
+    done({ kind: 'failed', error: new KvError('KV_NOT_READY', message) });
+    return;
+  }
+  const update = new DotAssignment({
+    write,
+    owners: view.ownersOf(found, token).write.length,
+    nextDot: () => store.siblings.dotOf(hlc.issue(), token),
+  });
+  const query = { namespace, token, key, deadlineMs };
+  // Unlike the writer, a read checks that a damaged index is not hiding the record.
+  store.readHead(query, (head) => {
+    if (head.kind !== 'found' && head.kind !== 'missing') {
+      done(head);
+      return;
+    }
+    const sizeBytes = request.write.length + (head.kind === 'found' ? head.record.encodedBytes : 0);
+    store.update({ update, sizeBytes, priority: 'live', ...query }, (outcome) => {
+      if (outcome.kind !== 'written') done(outcome);
+      else {
+        assert(update.result !== undefined, 'an applied write has a set');
+        done({ kind: 'assigned', record: update.result });
+      }
+    });
+  });
+}
