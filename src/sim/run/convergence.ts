@@ -1,6 +1,6 @@
 import { tokenOf } from '../../core/ring/token.js';
 import { encodeDataKey } from '../../core/version/data-key.js';
-import { decodeRecord } from '../../core/version/record-codec.js';
+import { decodeRecord, isSetRecord } from '../../core/version/record-codec.js';
 import { compareVersions } from '../../core/version/version.js';
 import { SHARD_FOLDER } from '../../node/store/store.js';
 import { equalBytes, utf8Encode } from '../../stdx/bytes.js';
@@ -40,13 +40,13 @@ export async function checkConvergence(
     findings.add('not-converged', `${SETTLE_MS} ms after the last fault ${describeNodes(world)}`);
     return;
   }
-  await repaired(world, keys, findings);
+  await awaitRepair(world, { namespace: 'default', keys }, findings);
   for (const key of keys) {
     const failure = await readAll(world, auditor, key);
     if (failure !== undefined)
       findings.add('not-converged', `${key} cannot be read from all replicas: ${failure}`, { key });
     else {
-      const difference = differenceOf(world, key);
+      const difference = differenceOf(world, 'default', key);
       if (difference !== undefined)
         findings.add(
           'not-converged',
@@ -58,11 +58,16 @@ export async function checkConvergence(
 }
 
 /** Checks that background repair converges all replicas without the help of reads. */
-async function repaired(world: World, keys: readonly string[], findings: Findings): Promise<void> {
+export async function awaitRepair(
+  world: World,
+  { namespace, keys }: { readonly namespace: string; readonly keys: readonly string[] },
+  findings: Findings,
+): Promise<void> {
   let differing = keys;
   for (let waitedMs = 0; waitedMs < REPAIR_MS; waitedMs += LOOK_MS) {
     differing = differing.filter(
-      (key) => differenceOf(world, key) !== undefined && !isCorrupt(world, key),
+      (key) =>
+        differenceOf(world, namespace, key) !== undefined && !isCorrupt(world, namespace, key),
     );
     if (differing.length === 0) return;
     await world.cluster.scheduler.advance(LOOK_MS);
@@ -70,7 +75,7 @@ async function repaired(world: World, keys: readonly string[], findings: Finding
   for (const key of differing)
     findings.add(
       'not-converged',
-      `${key} differs on ${differenceOf(world, key) ?? 'none'} after ${REPAIR_MS} ms of repair`,
+      `${key} differs on ${differenceOf(world, namespace, key) ?? 'none'} after ${REPAIR_MS} ms of repair`,
       { key },
     );
 }
@@ -103,8 +108,8 @@ async function readAll(world: World, auditor: SimClient, key: string): Promise<s
 }
 
 /** Names two owners whose replicas of a key differ, if any. */
-function differenceOf(world: World, key: string): string | undefined {
-  const { dataKey, copies } = copiesOf(world, key);
+function differenceOf(world: World, namespace: string, key: string): string | undefined {
+  const { dataKey, copies } = copiesOf(world, namespace, key);
   const [first] = copies;
   const other = copies.find(
     ({ copy }) => first !== undefined && !isSameCopy(dataKey, copy, first.copy),
@@ -116,8 +121,8 @@ function differenceOf(world: World, key: string): string | undefined {
  * Whether a replica was corrupted after it was written. Repair compares hashes computed at write
  * time, so the next read finds the damage instead.
  */
-function isCorrupt(world: World, key: string): boolean {
-  const { dataKey, copies } = copiesOf(world, key);
+function isCorrupt(world: World, namespace: string, key: string): boolean {
+  const { dataKey, copies } = copiesOf(world, namespace, key);
   return copies.some(({ copy }) => copy.length > 0 && decodeRecord(dataKey, copy) === 'corrupt');
 }
 
@@ -127,11 +132,11 @@ interface Copies {
   readonly copies: readonly { readonly name: string; readonly copy: Uint8Array }[];
 }
 
-function copiesOf(world: World, key: string): Copies {
+function copiesOf(world: World, namespaceName: string, key: string): Copies {
   const bytes = utf8Encode(key);
   const token = tokenOf(bytes);
   const view = world.cluster.running()[0]?.node.metadata.current();
-  const namespace = view?.metadata.namespaces.find(({ name }) => name === 'default');
+  const namespace = view?.metadata.namespaces.find(({ name }) => name === namespaceName);
   if (view === undefined || namespace === undefined) return { dataKey: bytes, copies: [] };
   const dataKey = encodeDataKey({ namespace: namespace.id, token, key: bytes });
   const owners = view.placementOf(namespace).replicaSetOf(token);
@@ -163,6 +168,7 @@ function mayGo(
 ): boolean {
   const record = decodeRecord(dataKey, copy);
   if (typeof record !== 'object' || record.version.ms > floorMs) return false;
+  if (isSetRecord(record)) return record.tombstone;
   return record.tombstone || (record.expiresAtMs ?? Infinity) <= wallMs;
 }
 

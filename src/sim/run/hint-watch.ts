@@ -1,6 +1,8 @@
 import { slotOf } from '../../core/ring/token.js';
+import { setOf } from '../../core/siblings/set-codec.js';
+import { covers } from '../../core/siblings/sibling-set.js';
 import { encodeDataKey } from '../../core/version/data-key.js';
-import { decodeRecord } from '../../core/version/record-codec.js';
+import { decodeRecord, isSetRecord } from '../../core/version/record-codec.js';
 import { compareVersions, formatVersion } from '../../core/version/version.js';
 import type { NodeEnv } from '../../env/env.js';
 import type { BatchOperation, Storage } from '../../env/storage.js';
@@ -143,6 +145,12 @@ function missingOn(target: SimMachine, hint: Brought): string | undefined {
   if (stored === undefined)
     return brought.tombstone || brought.expiresAtMs !== undefined ? undefined : 'holds nothing';
   const held = decodeRecord(dataKey, stored);
+  if (typeof held === 'object' && isSetRecord(held)) {
+    const { clock } = setOf(held);
+    const watermarkMs = watermarkOnDisk(target.disk, dataKey);
+    const missed = setOf(brought).clock.find((dot) => dot.ms > watermarkMs && !covers(clock, dot));
+    return missed && `has not seen ${formatVersion(missed)}`;
+  }
   // A corrupt record cannot be compared.
   if (typeof held !== 'object' || compareVersions(held.version, brought.version) >= 0)
     return undefined;

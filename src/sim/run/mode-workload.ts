@@ -1,5 +1,7 @@
 import { KvError } from '../../core/errors.js';
 import type { KvClient } from '../../client/client.js';
+import type { ScheduledFault } from '../faults/fault.js';
+import { SiblingsWorkload } from '../siblings/siblings-workload.js';
 import type { SimProcess } from '../sim-process.js';
 import type { Findings } from './findings.js';
 import type { SimReport } from './report.js';
@@ -17,6 +19,7 @@ export interface ModeParts {
   readonly world: World;
   readonly findings: Findings;
   readonly options: SimOptions;
+  readonly schedule: readonly ScheduledFault[];
 }
 
 /** The workload and checks of a namespace mode. It runs instead of the `lww` workload. */
@@ -31,7 +34,9 @@ export interface ModeWorkload {
   check(): Pick<SimReport, 'operations' | 'linearized'>;
 }
 
-const WORKLOADS: Partial<Record<SimMode, (parts: ModeParts) => ModeWorkload>> = {};
+const WORKLOADS: Partial<Record<SimMode, (parts: ModeParts) => ModeWorkload>> = {
+  siblings: (parts) => new SiblingsWorkload(parts),
+};
 
 /** @throws KvError KV_USAGE if the simulator has no workload for the mode */
 export function modeWorkloadOf(mode: SimMode, parts: ModeParts): ModeWorkload {

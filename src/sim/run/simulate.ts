@@ -155,6 +155,7 @@ class Simulation {
         world: this.#world,
         findings: this.#findings,
         options,
+        schedule: this.#schedule,
       });
     try {
       await this.#play();

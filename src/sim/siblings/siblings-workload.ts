@@ -1,0 +1,245 @@
+import type { KvClient } from '../../client/client.js';
+import { KvError } from '../../core/errors.js';
+import { LIMITS } from '../../core/limits.js';
+import { formatVersion } from '../../core/version/version.js';
+import type { Random } from '../../env/random.js';
+import { awaitRepair } from '../run/convergence.js';
+import type { ModeClient, ModeParts, ModeWorkload } from '../run/mode-workload.js';
+import { chanceOf } from '../run/world.js';
+import { pick } from '../workload/key-space.js';
+import { checkSiblings, type SeenValue, type SiblingOperation } from './check-siblings.js';
+
+const NAMESPACE = 'siblings';
+/** Contended keys, used at quorum or above. */
+const HOT = numbered('cart', 4);
+/** Keys that are used at any level and with TTLs. */
+const MIXED = numbered('mixed', 8);
+/** Keys that rest long enough for their tombstones to be purged. */
+const COLD = numbered('cold', 40);
+/** Nobody merges this key, so it reaches the limit on siblings. */
+const PILE = 'pile';
+const KEYS = [...HOT, ...MIXED, ...COLD, PILE];
+
+const STRONG = ['quorum', 'quorum', 'quorum', 'quorum', 'quorum', 'local-quorum', 'all'];
+const LEVELS = [...STRONG, 'one', 'one', 'one', 'local-one'];
+const THINK_MS = 500;
+const TTL_MAX_MS = 30_000;
+/** Large enough that the store indexes only the head of the set. */
+const LARGE_BYTES = 3_000;
+const SETTLE_MS = 3 * LIMITS.clientTotalMs;
+/** Attempts at each final read, and the delay between them. */
+const READS = 5;
+const READ_AGAIN_MS = 3_000;
+
+/** A context, and the operation that returned it. */
+interface Knowledge {
+  readonly context: Uint8Array | undefined;
+  readonly from: SiblingOperation;
+}
+
+interface Session extends ModeClient {
+  readonly random: Random;
+  /** The latest context of each key, however stale. */
+  readonly known: Map<string, Knowledge>;
+}
+
+interface Intent extends Pick<SiblingOperation, 'kind' | 'key'> {
+  readonly level: string;
+  readonly known?: Knowledge | undefined;
+  readonly ttlMs?: number | undefined;
+  readonly sizeBytes?: number | undefined;
+  readonly isFinal?: boolean | undefined;
+}
+
+/** Clients that read, merge, delete and write blindly or with stale contexts. */
+export class SiblingsWorkload implements ModeWorkload {
+  readonly #parts: ModeParts;
+  readonly #history: SiblingOperation[] = [];
+  #stopped = false;
+
+  constructor(parts: ModeParts) {
+    this.#parts = parts;
+  }
+
+  async start(clients: readonly ModeClient[]): Promise<void> {
+    const { cluster } = this.#parts.world;
+    const namespace = {
+      name: NAMESPACE,
+      mode: 'siblings',
+      replication: undefined,
+      defaultTtlMs: undefined,
+      defaultLevel: 'quorum',
+    } as const;
+    const created = cluster
+      .at('n1')
+      .node.metadata.change(
+        ({ metadata }) =>
+          metadata.namespaces.some(({ name }) => name === NAMESPACE)
+            ? undefined
+            : { kind: 'create-namespace', namespace },
+        SETTLE_MS,
+      );
+    await cluster.scheduler.settle(created, SETTLE_MS);
+    for (const client of clients) this.#next(this.#sessionOf(client));
+  }
+
+  stop(): void {
+    this.#stopped = true;
+  }
+
+  async audit(auditor: ModeClient): Promise<void> {
+    const { world, findings, options, schedule } = this.#parts;
+    const { scheduler } = world.cluster;
+    const pending = (): SiblingOperation[] =>
+      this.#history.filter(({ endMs }) => endMs === Infinity);
+    await scheduler.reached(() => pending().length === 0, SETTLE_MS);
+    for (const { client, kind, key } of pending())
+      findings.add('waits-for-ever', `${client} never got a result for its ${kind} of ${key}`, {
+        key,
+      });
+    await awaitRepair(world, { namespace: NAMESPACE, keys: KEYS }, findings);
+    const isFinal =
+      options.ringChanges !== true &&
+      !schedule.some(({ fault }) => ['rot', 'rollback', 'clone'].includes(fault.kind));
+    const session = this.#sessionOf(auditor);
+    for (const key of KEYS) {
+      for (let i = 0; i < READS && !session.known.has(key); i++) {
+        if (i > 0) await scheduler.advance(READ_AGAIN_MS);
+        await scheduler.settle(
+          this.#run(session, { kind: 'get', key, level: 'all', isFinal }),
+          SETTLE_MS,
+        );
+      }
+      if (!session.known.has(key))
+        findings.add('not-converged', `${key} cannot be read from all replicas`, { key });
+    }
+  }
+
+  check(): ReturnType<ModeWorkload['check']> {
+    const { world, findings } = this.#parts;
+    for (const key of KEYS) {
+      const history = this.#history.filter((operation) => operation.key === key);
+      for (const violation of checkSiblings(history, world.cluster.settings.graceMs))
+        findings.take(violation);
+    }
+    const count = (wanted: SiblingOperation['outcome']): number =>
+      this.#history.filter(({ outcome }) => outcome === wanted).length;
+    return {
+      operations: {
+        total: this.#history.length,
+        acknowledged: count('ok'),
+        failed: count('not_applied'),
+        unknown: count('unknown'),
+      },
+      linearized: { keys: 0, operations: 0, undecided: 0 },
+    };
+  }
+
+  #sessionOf(client: ModeClient): Session {
+    const random = chanceOf(this.#parts.options.seed, `siblings ${client.name}`);
+    return { random, known: new Map(), ...client };
+  }
+
+  #next(session: Session): void {
+    session.process.after(session.random.nextFloat() * 2 * THINK_MS, () => {
+      if (this.#stopped) return;
+      // `#run` handles KvError. Any other error is a bug and stops the simulation.
+      void this.#act(session).then(() => {
+        this.#next(session);
+      });
+    });
+  }
+
+  async #act(session: Session): Promise<void> {
+    const { random } = session;
+    const chance = (share: number): boolean => random.nextFloat() < share;
+    const keys = chance(0.08) ? COLD : pick([HOT, HOT, MIXED, MIXED, [PILE]], random);
+    const key = pick(keys, random);
+    const level = (): string => pick(keys === HOT ? STRONG : LEVELS, random);
+    if (key === PILE) {
+      await this.#run(session, { kind: chance(0.2) ? 'get' : 'put', key, level: level() });
+      return;
+    }
+    if (chance(0.6)) {
+      await this.#run(session, { kind: 'get', key, level: level() });
+      if (chance(0.5)) return;
+    }
+    const known = chance(0.25) ? undefined : session.known.get(key);
+    const kind = known !== undefined && chance(keys === COLD ? 0.7 : 0.2) ? 'delete' : 'put';
+    const ttlMs = keys !== HOT && chance(0.3) ? 500 + (random.nextU32() % TTL_MAX_MS) : undefined;
+    const sizeBytes = chance(0.05) ? LARGE_BYTES : 0;
+    await this.#run(session, { kind, key, level: level(), known, ttlMs, sizeBytes });
+  }
+
+  async #run(session: Session, intent: Intent): Promise<void> {
+    const { cluster, clocks, chronicle } = this.#parts.world;
+    const { kind, key, level, ttlMs, known, isFinal = false } = intent;
+    const name = kind === 'put' ? `${session.name}.${this.#history.length}` : undefined;
+    const operation: SiblingOperation = {
+      client: session.name,
+      kind,
+      key,
+      isStrong: STRONG.includes(level),
+      isFinal,
+      name,
+      ttlMs,
+      basis: known?.from,
+      startMs: cluster.scheduler.nowMs(),
+      endMs: Infinity,
+      lowestWallMs: clocks.lowestMs(),
+      highestWallMs: Infinity,
+      outcome: 'unknown',
+      values: [],
+    };
+    this.#history.push(operation);
+    let result: string;
+    try {
+      const { values, context } = await send(session.client, intent, name ?? '');
+      operation.outcome = 'ok';
+      operation.values = values;
+      if (context !== undefined) session.known.set(key, { context, from: operation });
+      result = describeValues(values);
+    } catch (error) {
+      if (!(error instanceof KvError)) throw error;
+      operation.outcome = error.outcome === 'unknown' ? 'unknown' : 'not_applied';
+      result = `${error.code}, ${operation.outcome}`;
+    }
+    operation.endMs = cluster.scheduler.nowMs();
+    operation.lowestWallMs = Math.min(operation.lowestWallMs, clocks.lowestMs());
+    operation.highestWallMs = clocks.highest().expiryMs;
+    cluster.scheduler.trace.text(result);
+    if (key !== this.#parts.options.follow) return;
+    const after = known === undefined ? '' : ` after seeing ${describeValues(known.from.values)}`;
+    chronicle.add(session.name, `${kind} ${name ?? key} at ${level}${after}: ${result}`);
+  }
+}
+
+async function send(
+  client: KvClient,
+  { kind, key, level, known, ttlMs, sizeBytes = 0 }: Intent,
+  name: string,
+): Promise<{ readonly values: readonly SeenValue[]; readonly context: Uint8Array | undefined }> {
+  const options = { namespace: NAMESPACE, level };
+  if (kind === 'get') {
+    const read = await client.get(key, options);
+    const values = read.values.map((one) => ({
+      name: one.text().replace(/\|\.*$/, ''),
+      dot: one.version === undefined ? '' : formatVersion(one.version),
+      expiresAtMs: one.expiresAtMs,
+    }));
+    return { values, context: read.context };
+  }
+  const write = { context: known?.context, ...options };
+  if (kind === 'delete') return { values: [], context: (await client.delete(key, write)).context };
+  const value = `${name}|`.padEnd(sizeBytes, '.');
+  const { version, context } = await client.put(key, value, { ttlMs, ...write });
+  return { values: [{ name, dot: formatVersion(version), expiresAtMs: undefined }], context };
+}
+
+function describeValues(values: readonly SeenValue[]): string {
+  return `[${values.map(({ name }) => name).join(', ')}]`;
+}
+
+function numbered(prefix: string, count: number): readonly string[] {
+  return Array.from({ length: count }, (_, i) => `${prefix}-${i + 1}`);
+}
