@@ -98,6 +98,7 @@ export function check(wanted: string, accepts: (given: unknown) => boolean): Che
 
 export const TEXT = check('a string', (given) => typeof given === 'string');
 export const FLAG = check('true or false', (given) => typeof given === 'boolean');
+export const FUNCTION = check('a function', (given) => typeof given === 'function');
 export const NUMBER = check('a number', (given) => typeof given === 'number');
 /** Accepts any number except NaN, which indicates a failed calculation and would never time out. */
 export const MILLISECONDS = check(

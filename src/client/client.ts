@@ -1,7 +1,7 @@
 import type { AdminCalls } from '../core/admin-calls.js';
 import { KvError } from '../core/errors.js';
 import { LIMITS } from '../core/limits.js';
-import type { ClientRequest, ClientResult } from '../core/operations.js';
+import { errorForCaller, type ClientRequest, type ClientResult } from '../core/operations.js';
 import { Hlc } from '../core/version/hlc.js';
 import type { Version } from '../core/version/version.js';
 import type { DescribeView, EndpointCluster } from '../core/views/describe-views.js';
@@ -19,6 +19,7 @@ import {
   bytesOf,
   checkOptions,
   FLAG,
+  FUNCTION,
   MILLISECONDS,
   NUMBER,
   TEXT,
@@ -30,6 +31,7 @@ import { addressOf, Connections } from './connections.js';
 import { getResult, type GetResult } from './get-result.js';
 import { entriesOf, keysOf, runMany } from './many-keys.js';
 import { mergeErrors } from './merge-errors.js';
+import type { Merge } from './merges.js';
 import { NodeCalls, type NodeEndpoint } from './node-calls.js';
 import { OperationWindow } from './operation-window.js';
 import { runOperation, type OperationContext } from './operation.js';
@@ -52,6 +54,7 @@ import { requestRefusal, transactRequest, writeRequest } from './requests.js';
 import { RetryBudget } from './retry-budget.js';
 import { RingCopy } from './ring-copy.js';
 import { transactionOf, type TransactionInput } from './transaction-input.js';
+import { runTransaction, type TransactionScope } from './transaction.js';
 import type { Endpoint } from './transport.js';
 
 // Lets programs with an older `lib` setting compile `Symbol.asyncDispose` below.
@@ -192,6 +195,50 @@ export class KvClient {
       transactRequest(transactionOf(input), options, this.#options),
       options,
     );
+  }
+
+  /**
+   * Runs `body` as one transaction on keys with the given hash tag, in a `serial` namespace, and
+   * returns its result. `body` runs again if a key that it read has changed, so it should have no
+   * other side effects. If it throws, nothing is written.
+   * @throws KvError KV_CONDITION_FAILED if conflicts last for `timeoutMs`; otherwise as for `add`
+   */
+  async transaction<T>(
+    tag: BytesLike,
+    body: (t: TransactionScope) => T | Promise<T>,
+    options: TransactOptions = {},
+  ): Promise<T> {
+    FUNCTION('body', body);
+    checkOptions<TransactOptions>(options, TRANSACT_OPTIONS);
+    const { clock, random, timeoutMs } = this.#options;
+    // With an explicit level, even the reads fail in a namespace of another mode.
+    const { id, ...rest } = { ...options, level: options.level ?? 'serial' };
+    return await runTransaction(
+      {
+        tag: bytesOf('tag', tag),
+        clock,
+        random,
+        timeoutMs: options.timeoutMs ?? timeoutMs ?? LIMITS.clientTotalMs,
+        get: (key) => this.get(key, rest),
+        commit: (input) => this.transact(input, input.writes.length > 0 ? { id, ...rest } : rest),
+      },
+      body,
+    );
+  }
+
+  /**
+   * Reads the siblings of a key and replaces them with the result of `merge`. A concurrent write
+   * stays as a sibling. @throws KvError KV_WRONG_MODE unless the namespace is in `siblings` mode
+   */
+  async update(key: BytesLike, merge: Merge, options: WriteOptions = {}): Promise<WriteResult> {
+    FUNCTION('merge', merge);
+    const bytes = bytesOf('key', key);
+    const { values, context } = await this.get(bytes, options);
+    if (context === undefined)
+      throw new KvError('KV_WRONG_MODE', 'update() needs a namespace in siblings mode');
+    const merged = await merge(values);
+    if (merged === null) return await this.delete(bytes, { ...options, context });
+    return await this.put(bytes, bytesOf('the result of merge', merged), { ...options, context });
   }
 
   /**
@@ -451,7 +498,7 @@ export class KvClient {
     if (!(end instanceof KvError)) return end;
     // The error was created in the reply handler. Recapture its stack so that it shows the caller.
     Error.captureStackTrace(end);
-    throw end;
+    throw errorForCaller(request, end);
   }
 
   #issue(): Version {

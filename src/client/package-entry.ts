@@ -4,7 +4,7 @@
  */
 export { KvClient } from './client.js';
 export type { ClientOptions, ReadOptions, ReadResult } from './client.js';
-export type { WriteOptions, WriteResult } from './client.js';
+export type { AddResult, WriteOptions, WriteResult } from './client.js';
 export type { BytesLike } from './arguments.js';
 export type { FoundValue, GetResult, NoValue } from './get-result.js';
 export { connect } from './grpc/connect.js';
@@ -14,7 +14,11 @@ export { systemEnv } from './grpc/system-env.js';
 export type { SystemEnv } from './grpc/system-env.js';
 export { KvManyError } from './many-keys.js';
 export type { KeyFailure } from './many-keys.js';
-export type { ConsistencyLevel } from './options.js';
+export { mergeCounters, mergeMax, mergeUnion, sumCounters } from './merges.js';
+export type { Merge } from './merges.js';
+export type { ConsistencyLevel, DeleteOptions, PutOptions, TransactOptions } from './options.js';
+export type { ConditionInput, TransactionInput, WriteInput } from './transaction-input.js';
+export type { TransactionScope } from './transaction.js';
 export type { Endpoint } from './transport.js';
 export { ERRORS, KvError, isErrorCode } from '../core/errors.js';
-export type { ErrorCode, Outcome, ReplicaReport } from '../core/errors.js';
+export type { ErrorCode, FailedCondition, Outcome, ReplicaReport } from '../core/errors.js';

@@ -23,6 +23,8 @@ export class TokenMap {
   readonly nodes: readonly RoutedNode[];
   /** The data centre that all nodes share; undefined if there are several. */
   readonly onlyDc: string | undefined;
+  /** The home data centre, if any, of each namespace in serial mode. */
+  readonly serialHomes: ReadonlyMap<string, string | undefined>;
   readonly #clusterId: string;
   readonly #byId: ReadonlyMap<string, RoutedNode>;
   readonly #dcByAddress: ReadonlyMap<string, string>;
@@ -43,6 +45,8 @@ export class TokenMap {
   constructor(view: DescribeView, before?: TokenMap) {
     this.epoch = view.epoch;
     this.#clusterId = view.clusterId;
+    const serial = view.namespaces.filter(({ mode }) => mode === 'serial');
+    this.serialHomes = new Map(serial.map(({ name, home }) => [name, home]));
     const serving = view.nodes.filter((node) => node.membership !== 'removed');
     this.nodes = serving.map(routed);
     this.#byId = new Map(this.nodes.map((node) => [node.nodeId, node]));

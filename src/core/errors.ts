@@ -225,7 +225,7 @@ export const ERRORS = {
   KV_WRITE_TIMEOUT: row(
     [76, 'DEADLINE_EXCEEDED', true],
     'Too few replicas acknowledged the write in time; it may still apply.',
-    'Read the key, or write it again; a retry is safe.',
+    'Read the key, or write it again; a retry is safe, but an addition or transaction needs the same id.',
   ),
   KV_ANSWER_LOST: row(
     [76, 'UNKNOWN', false],
@@ -324,6 +324,8 @@ export interface KvErrorOptions {
   readonly hints?: readonly string[] | undefined;
   readonly supersededBy?: Version | undefined;
   readonly condition?: FailedCondition | undefined;
+  /** Advice that replaces the code's, when repeating the request could apply it twice. */
+  readonly unsafeRetry?: string | undefined;
   readonly cause?: unknown;
 }
 
@@ -340,6 +342,8 @@ export class KvError extends Error {
   readonly supersededBy: Version | undefined;
   /** For KV_CONDITION_FAILED: the first condition that did not hold. */
   readonly condition: FailedCondition | undefined;
+  /** If set, `row.retryable` is false whatever the code, and this says what to do instead. */
+  readonly unsafeRetry: string | undefined;
 
   constructor(code: ErrorCode, message: string, options: KvErrorOptions = {}) {
     super(message, options.cause === undefined ? undefined : { cause: options.cause });
@@ -350,9 +354,11 @@ export class KvError extends Error {
     this.hints = options.hints ?? [];
     this.supersededBy = options.supersededBy;
     this.condition = options.condition;
+    this.unsafeRetry = options.unsafeRetry;
   }
 
   get row(): ErrorRow {
-    return ERRORS[this.code];
+    const { code, unsafeRetry: next } = this;
+    return next === undefined ? ERRORS[code] : { ...ERRORS[code], retryable: false, next };
   }
 }

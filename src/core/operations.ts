@@ -1,3 +1,4 @@
+import { KvError } from './errors.js';
 import { transactionBytes, type Transaction } from './transaction.js';
 import type { Version } from './version/version.js';
 import type { TraceView } from './views/trace-views.js';
@@ -126,4 +127,13 @@ export function payloadBytes(request: ClientRequest): number {
 export function resultValueBytes(result: ClientResult): number | undefined {
   if (result.kind !== 'read') return undefined;
   return result.siblings?.reduce((sum, { value }) => sum + value.length, 0) ?? result.value?.length;
+}
+
+/** Marks the error as not retryable if a second call could apply the same transaction again. */
+export function errorForCaller(request: ClientRequest, error: KvError): KvError {
+  if (request.kind !== 'transact' || error.outcome !== 'unknown') return error;
+  if ((request.id ?? request.version) !== undefined || request.writes.length === 0) return error;
+  const { code, message, outcome, replicas, hints } = error;
+  const unsafeRetry = 'Read the keys before you repeat the write; with an id, a retry is safe.';
+  return new KvError(code, message, { outcome, replicas, hints, unsafeRetry, cause: error });
 }

@@ -38,3 +38,6 @@ export const CHANNEL_OPTIONS: ChannelOptions = {
  * omit it.
  */
 export const CLUSTER_HEADER = 'kv-cluster-id';
+
+/** The response header that lists a node's namespace modes. Nodes that know only lww omit it. */
+export const MODES_HEADER = 'kv-modes';

@@ -1,9 +1,9 @@
 import { KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
-import type { ClientRequest, ClientResult } from '../../core/operations.js';
+import { isWrite, type ClientRequest, type ClientResult } from '../../core/operations.js';
 import type { Clock } from '../../env/clock.js';
 import { KvService } from '../../generated/kv/v1/kv.js';
-import { CLUSTER_HEADER } from '../../rpc/channel-options.js';
+import { CLUSTER_HEADER, MODES_HEADER } from '../../rpc/channel-options.js';
 import type { Connection } from '../../rpc/connection.js';
 import { FrameSender } from '../../rpc/frame-sender.js';
 import { PendingTable, type Awaited } from '../../rpc/pending-table.js';
@@ -108,6 +108,8 @@ export class SessionStream {
   #fastMs = Number.NEGATIVE_INFINITY;
   /** False for first-release nodes, which silently drop operations that have queued too long. */
   #answersAll = false;
+  /** False for older nodes, which ignore a context and close the session on a transaction. */
+  #knowsModes = false;
   #chunks = new ChunkAssembly();
 
   constructor(connection: Connection, env: SystemEnv, admits?: AdmitsCluster) {
@@ -176,6 +178,13 @@ export class SessionStream {
 
   #write(writer: ProtoWriter, operation: Operation): void {
     if (operation.phase === 'over') return;
+    if (!this.#knowsModes && needsModes(operation.request)) {
+      // Report it after this frame is packed, because the callback may queue more operations.
+      queueMicrotask(() => {
+        this.#settle([{ id: operation.id, result: olderNode() }]);
+      });
+      return;
+    }
     operation.phase = 'sent';
     const remainingMs = operation.remainingMs(this.#clock.monotonicMs());
     const { id, request } = operation;
@@ -193,6 +202,7 @@ export class SessionStream {
       answered: (headers) => {
         const [clusterId] = headers.get(CLUSTER_HEADER);
         this.#answersAll = clusterId !== undefined;
+        this.#knowsModes = headers.get(MODES_HEADER).length > 0;
         const refusal = this.#admits?.(String(clusterId ?? ''));
         if (refusal !== undefined) {
           this.#link.fail(refusal);
@@ -238,4 +248,15 @@ function unanswered(request: ClientRequest, why: string): KvError {
   return new KvError('KV_WRITE_TIMEOUT', `${why}; the write may still apply`, {
     outcome: 'unknown',
   });
+}
+
+function needsModes(request: ClientRequest): boolean {
+  return request.kind === 'transact' || (isWrite(request) && request.context !== undefined);
+}
+
+function olderNode(): KvError {
+  return new KvError(
+    'KV_WRONG_MODE',
+    'the node runs an older version of kv without the modes serial and siblings: upgrade it first',
+  );
 }

@@ -51,11 +51,26 @@ export function firstRoute(
   const { map } = sources;
   if (map === undefined) return allRoutes(place, sources)[0];
   return (
+    serialRoute(place, sources, map) ??
     nodeInTurn(map.replicasOf(place.key, place.namespace), sources, start) ??
     nodeInTurn(map.nodes, sources, start) ??
     givenInTurn(place, sources, start) ??
     allRoutes(place, sources)[0]
   );
+}
+
+/**
+ * In a serial namespace, picks the first live replica in the home data centre, or else in the
+ * client's. Operations on a partition then queue on one node instead of competing for ballots.
+ */
+function serialRoute(
+  { key, namespace, level }: RoutedKey,
+  { connections, dc }: RouteSources,
+  map: TokenMap,
+): ClientConnection | undefined {
+  if (!map.serialHomes.has(namespace)) return undefined;
+  const home = isLocal(level) ? undefined : map.serialHomes.get(namespace);
+  return nodeInTurn(map.replicasOf(key, namespace), { connections, dc: home ?? dc }, 0);
 }
 
 /**
@@ -93,7 +108,7 @@ function routesAnywhere(
  */
 function nodeInTurn(
   nodes: readonly RoutedNode[],
-  { connections, dc }: RouteSources,
+  { connections, dc }: Pick<RouteSources, 'connections' | 'dc'>,
   start: number,
 ): ClientConnection | undefined {
   const near = nodes.filter((node) => node.dc === dc);

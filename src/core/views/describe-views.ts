@@ -1,4 +1,5 @@
 import type { MembershipState } from '../metadata/cluster-metadata.js';
+import type { ModeView } from './namespace-views.js';
 import type { LivenessState } from './node-views.js';
 
 /** The `Describe` response, open to any caller. It has enough information to join and to route. */
@@ -17,7 +18,7 @@ export interface DescribeView {
 }
 
 /** The namespace details that a routing client needs. */
-interface DescribedNamespace {
+interface DescribedNamespace extends ModeView {
   readonly name: string;
   /** Replicas per data centre, capped by its node count. */
   readonly copies: Readonly<Record<string, number>>;

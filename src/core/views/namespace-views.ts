@@ -39,3 +39,15 @@ export interface NamespaceChanged {
   /** Nodes that did not confirm the change within a few seconds. They catch up later. */
   readonly behind: readonly string[];
 }
+
+/** A namespace's mode inside another view. A client may meet modes that it does not know. */
+export interface ModeView {
+  /** Absent for `lww`. */
+  readonly mode?: string | undefined;
+  readonly home?: string | undefined;
+}
+
+/** Returns the fields that other views show of a namespace's mode. */
+export function modeView({ mode, home }: NamespaceSpec): ModeView {
+  return mode === 'lww' ? {} : { mode, home };
+}

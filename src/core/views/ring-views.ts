@@ -1,3 +1,4 @@
+import type { ModeView } from './namespace-views.js';
 import type { AskError, ShownState } from './node-views.js';
 
 export interface RangeView {
@@ -82,7 +83,7 @@ export interface OwnersQuery {
   readonly namespace?: string | undefined;
 }
 
-export interface OwnersView {
+export interface OwnersView extends ModeView {
   readonly viewedFrom: string;
   /** The responding node's time, in ms since 1970. */
   readonly atMs: number;

@@ -8,6 +8,7 @@ import type { DescribedNode, DescribeView } from '../../core/views/describe-view
 import type { EventView, WatchTick } from '../../core/views/event-views.js';
 import type { GossipView } from '../../core/views/gossip-views.js';
 import type { HintReport, HintsAction, HintsDone } from '../../core/views/hint-views.js';
+import { modeView } from '../../core/views/namespace-views.js';
 import type { DrainView, NodeDetailView, NodeReport } from '../../core/views/node-views.js';
 import type { RepairAnswer, RepairCall } from '../../core/views/repair-views.js';
 import type { OwnersQuery, OwnersView, RingView } from '../../core/views/ring-views.js';
@@ -111,6 +112,7 @@ export class AdminService {
       namespaces: metadata.namespaces.map((one) => ({
         name: one.name,
         copies: effectiveReplication(metadata, one),
+        ...modeView(one),
       })),
     };
   }

@@ -3,6 +3,7 @@ import type { Namespace } from '../../core/metadata/cluster-metadata.js';
 import { tokenOf } from '../../core/ring/token.js';
 import { ownerQuorums, type OwnerQuorum } from '../../core/topology/owner-quorums.js';
 import { formatVersion } from '../../core/version/version.js';
+import { modeView } from '../../core/views/namespace-views.js';
 import type { OwnersView, OwnerView } from '../../core/views/ring-views.js';
 import { assert } from '../../stdx/assert.js';
 import type { Inspection } from '../coordinator/inspect.js';
@@ -34,6 +35,7 @@ export function ownersView(
     viewedFrom: nameOf(context, context.ownId),
     atMs: context.atMs,
     namespace: namespace.name,
+    ...modeView(namespace),
     key,
     token,
     range: { start: range.start, end: range.end },

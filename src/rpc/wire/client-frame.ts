@@ -1,8 +1,9 @@
-import type { ClientRequest } from '../../core/operations.js';
+import { payloadBytes, type ClientRequest } from '../../core/operations.js';
 import type { Version } from '../../core/version/version.js';
 import { unreachable } from '../../stdx/unreachable.js';
 import { BadFrame } from './bad-frame.js';
 import { readChunk, type Chunk } from './chunk.js';
+import { decodeTransaction, encodeTransaction } from './mode-message.js';
 import { ProtoReader } from './proto-reader.js';
 import type { ProtoWriter } from './proto-writer.js';
 
@@ -26,12 +27,16 @@ const KINDS = ['unspecified', 'get', 'exists', 'put', 'delete', 'transact'] as c
 const EMPTY = new Uint8Array(0);
 /** Maximum size of an Op's fixed fields. */
 const FIXED_BYTES = 128;
+/** Maximum size of a condition or write, without its key and value. */
+const PART_BYTES = 64;
 
 /** Returns an upper bound on the bytes that `writeClientOp` appends. */
 export function clientOpBytes(request: ClientRequest): number {
-  const value = request.kind === 'put' ? request.value.length : 0;
   const words = 3 * (request.namespace.length + request.level.length);
-  return FIXED_BYTES + words + request.key.length + value;
+  const bytes = FIXED_BYTES + words + payloadBytes(request);
+  if (request.kind !== 'transact') return bytes;
+  const { conditions, writes, id = '' } = request;
+  return bytes + PART_BYTES * (conditions.length + writes.length) + 3 * id.length;
 }
 
 /** Appends the operation to a ClientFrame. */
@@ -42,7 +47,7 @@ export function writeClientOp(writer: ProtoWriter, op: ClientOp): void {
   writer.uint(2, KINDS.indexOf(request.kind));
   writer.uint(3, op.remainingMs);
   writer.string(4, request.namespace);
-  writer.bytes(5, request.key);
+  if (request.kind !== 'transact') writer.bytes(5, request.key);
   writer.string(6, request.level);
   writer.bool(7, request.trace);
   if (request.kind === 'put') {
@@ -51,6 +56,10 @@ export function writeClientOp(writer: ProtoWriter, op: ClientOp): void {
   }
   if (request.kind === 'put' || request.kind === 'delete') {
     if (request.version !== undefined) writer.version(10, request.version);
+    if (request.context !== undefined) writer.bytesAlways(12, request.context);
+  } else if (request.kind === 'transact') {
+    if (request.version !== undefined) writer.version(10, request.version);
+    writer.bytesAlways(13, encodeTransaction(request));
   }
   writer.end(start);
 }
@@ -85,6 +94,8 @@ interface OpFields {
   value: Uint8Array;
   ttlMs: number | undefined;
   version: Version | undefined;
+  context: Uint8Array | undefined;
+  transaction: Uint8Array | undefined;
 }
 
 function readOp(reader: ProtoReader): ClientOp {
@@ -99,6 +110,8 @@ function readOp(reader: ProtoReader): ClientOp {
     value: EMPTY,
     ttlMs: undefined,
     version: undefined,
+    context: undefined,
+    transaction: undefined,
   };
   for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) readOpField(reader, tag, fields);
   return { id: fields.id, remainingMs: fields.remainingMs, request: requestOf(fields) };
@@ -136,25 +149,42 @@ function readOpField(reader: ProtoReader, tag: number, fields: OpFields): void {
     case 82:
       fields.version = reader.version();
       return;
+    case 98:
+      fields.context = reader.bytes();
+      return;
+    case 106:
+      fields.transaction = reader.bytes();
+      return;
     default:
       reader.skip(tag);
   }
 }
 
 function requestOf(fields: OpFields): ClientRequest {
-  const { namespace, key, level, trace, version } = fields;
+  const { namespace, key, level, trace, version, context } = fields;
   const kind = KINDS[fields.kind];
+  // Ignoring it would turn a conditional write into an unconditional one.
+  if (fields.transaction !== undefined && kind !== 'transact')
+    throw new BadFrame('a transaction in an operation of another kind');
   switch (kind) {
     case 'get':
     case 'exists':
       return { kind, namespace, key, level, trace };
     case 'put': {
       const { value, ttlMs } = fields;
-      return { kind, namespace, key, value, ttlMs, level, trace, version };
+      return { kind, namespace, key, value, ttlMs, level, trace, version, context };
     }
     case 'delete':
-      return { kind, namespace, key, level, trace, version };
+      return { kind, namespace, key, level, trace, version, context };
     case 'transact':
+      return {
+        kind,
+        namespace,
+        level,
+        trace,
+        version,
+        ...decodeTransaction(fields.transaction ?? EMPTY),
+      };
     case 'unspecified':
     case undefined:
       throw new BadFrame(`an operation of unknown kind ${fields.kind}`);

@@ -13,6 +13,7 @@ export const ERROR_TRAILER = 'kv-error-bin';
 
 /** Converts an error to its wire message, without its cause or stack. */
 export function errorToMessage(error: KvError): ErrorMessage {
+  const { condition } = error;
   return {
     code: error.code,
     message: error.message,
@@ -21,6 +22,7 @@ export function errorToMessage(error: KvError): ErrorMessage {
     replicas: error.replicas,
     hints: error.hints,
     supersededBy: versionToBytes(error.supersededBy),
+    condition: condition && { ...condition, version: versionToBytes(condition.version) },
   };
 }
 
@@ -29,11 +31,17 @@ export function errorToMessage(error: KvError): ErrorMessage {
  * in the text.
  */
 export function errorFromMessage(message: ErrorMessage): KvError {
+  const { condition } = message;
   const options = {
     outcome: outcomeOf(message.outcome),
     replicas: message.replicas,
     hints: message.hints,
     supersededBy: versionFromBytes(message.supersededBy),
+    condition: condition && {
+      ...condition,
+      value: condition.value,
+      version: versionFromBytes(condition.version),
+    },
   };
   if (isErrorCode(message.code)) return new KvError(message.code, message.message, options);
   return new KvError('KV_INTERNAL', `${message.code}: ${message.message}`, options);

@@ -1,4 +1,6 @@
 import { KvError } from '../../core/errors.js';
+import { NAMESPACE_MODES } from '../../core/metadata/cluster-metadata.js';
+import { defaultLevelOf } from '../../core/mode-rules.js';
 import type {
   NamespaceChange,
   NamespaceChanged,
@@ -14,7 +16,7 @@ import type {
 import { required } from './required.js';
 import { wordOf } from './words.js';
 
-const modeOf = wordOf('lww');
+const modeOf = wordOf(...NAMESPACE_MODES);
 
 /** Parses a `Namespaces` response. @throws BadFrame if it is invalid */
 export function namespacesFromMessage(message: NamespacesResponse): NamespacesView {
@@ -42,8 +44,15 @@ export function changeToMessage(change: NamespaceChange): ChangeNamespaceRequest
   const { action } = change;
   switch (action) {
     case 'create': {
-      const { name, replication = {}, defaultTtlMs, defaultLevel } = change.namespace;
-      return { action, name, replication, defaultTtlMs, defaultLevel };
+      const { name, mode, home, replication = {}, defaultTtlMs, defaultLevel } = change.namespace;
+      return {
+        action: mode === 'lww' ? action : `create-${mode}`,
+        name,
+        home,
+        replication,
+        defaultTtlMs,
+        defaultLevel,
+      };
     }
     case 'alter': {
       const { name, defaultTtlMs: life, defaultLevel = '' } = change;
@@ -63,18 +72,22 @@ export function changeToMessage(change: NamespaceChange): ChangeNamespaceRequest
 
 /** Parses a `ChangeNamespace` request. @throws KvError KV_USAGE for an unknown action */
 export function changeFromMessage(message: ChangeNamespaceRequest): NamespaceChange {
-  const { action, name, replication, defaultTtlMs, defaultLevel } = message;
+  const { action, name, home, replication, defaultTtlMs, defaultLevel } = message;
   switch (action) {
-    case 'create': {
+    case 'create':
+    case 'create-serial':
+    case 'create-siblings': {
+      const mode = action === 'create' ? 'lww' : modeOf(action.slice('create-'.length));
       const isAsked = Object.keys(replication).length > 0;
       const namespace = {
         name,
-        mode: 'lww',
+        mode,
+        ...(home === undefined ? {} : { home }),
         replication: isAsked ? replication : undefined,
         defaultTtlMs,
-        defaultLevel: defaultLevel === '' ? 'quorum' : defaultLevel,
+        defaultLevel: defaultLevel === '' ? defaultLevelOf(mode) : defaultLevel,
       } as const;
-      return { action, namespace };
+      return { action: 'create', namespace };
     }
     case 'alter':
       return {
@@ -88,7 +101,7 @@ export function changeFromMessage(message: ChangeNamespaceRequest): NamespaceCha
     default:
       throw new KvError(
         'KV_USAGE',
-        `unknown namespace action ${JSON.stringify(action)}: use create, alter, drop`,
+        `unknown namespace action ${JSON.stringify(action)}: use create, alter, drop, create-serial, create-siblings`,
       );
   }
 }

@@ -1,11 +1,12 @@
 import { KvError } from '../../core/errors.js';
-import type { ClientResult } from '../../core/operations.js';
+import { resultValueBytes, type ClientResult } from '../../core/operations.js';
 import type { Version } from '../../core/version/version.js';
 import type { TraceView } from '../../core/views/trace-views.js';
-import { Trace } from '../../generated/kv/v1/kv.js';
+import { SerialResult, Siblings, Trace } from '../../generated/kv/v1/kv.js';
 import { BadFrame } from './bad-frame.js';
 import { readChunk, type Chunk } from './chunk.js';
 import { decodeError, encodeError } from './error-message.js';
+import { serialToMessage, siblingsToMessage, withSerial, withSiblings } from './mode-message.js';
 import { ProtoReader } from './proto-reader.js';
 import type { ProtoWriter } from './proto-writer.js';
 import { wordOf } from './words.js';
@@ -32,12 +33,16 @@ const FIXED_BYTES = 256;
  * Size estimate for an error or trace, which are rare and long. The writer grows if it is too low.
  */
 const RARE_BYTES = 4096;
+/** Maximum size of a sum, or of a sibling without its value. */
+const PART_BYTES = 40;
 
 /** Estimates the bytes that `writeOpResult` appends. */
 export function opResultBytes(result: ClientResult | KvError): number {
   if (result instanceof KvError) return RARE_BYTES;
   const rare = result.trace === undefined ? 0 : RARE_BYTES;
-  return FIXED_BYTES + rare + (result.kind === 'read' ? (result.value?.length ?? 0) : 0);
+  const parts = (result.kind === 'read' ? result.siblings : result.sums)?.length ?? 0;
+  const payload = (resultValueBytes(result) ?? 0) + (result.context?.length ?? 0);
+  return FIXED_BYTES + rare + PART_BYTES * parts + payload;
 }
 
 /** Appends the result to a ServerFrame. */
@@ -60,12 +65,17 @@ function writeResult(writer: ProtoWriter, result: ClientResult): void {
     if (result.value !== undefined) writer.bytesAlways(4, result.value);
     if (result.version !== undefined) writer.version(5, result.version);
     if (result.expiresAtMs !== undefined) writer.uintAlways(6, result.expiresAtMs);
+    const siblings = siblingsToMessage(result);
+    if (siblings !== undefined) writer.bytesAlways(14, Siblings.encode(siblings).finish());
   } else {
     writer.uint(2, WRITTEN);
     writer.version(5, result.version);
     for (const name of result.acks) writer.stringAlways(9, name);
     for (const warning of result.warnings) writer.stringAlways(10, warning);
+    const serial = serialToMessage(result);
+    if (serial !== undefined) writer.bytesAlways(15, SerialResult.encode(serial).finish());
   }
+  if (result.context !== undefined) writer.bytesAlways(13, result.context);
   writer.string(7, result.coordinator);
   writer.double(8, result.tookMs);
   if (result.trace !== undefined) writer.bytesAlways(11, Trace.encode(result.trace).finish());
@@ -103,6 +113,9 @@ interface ResultFields {
   warnings: string[];
   trace: Uint8Array | undefined;
   error: Uint8Array | undefined;
+  context: Uint8Array | undefined;
+  siblings: Uint8Array | undefined;
+  serial: Uint8Array | undefined;
 }
 
 function readResult(reader: ProtoReader): OpResult {
@@ -119,9 +132,12 @@ function readResult(reader: ProtoReader): OpResult {
     warnings: [],
     trace: undefined,
     error: undefined,
+    context: undefined,
+    siblings: undefined,
+    serial: undefined,
   };
   for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) readResultField(reader, tag, fields);
-  return { id: fields.id, result: resultOf(fields) };
+  return { id: fields.id, result: withModeFields(resultOf(fields), fields) };
 }
 
 function readResultField(reader: ProtoReader, tag: number, fields: ResultFields): void {
@@ -162,6 +178,15 @@ function readResultField(reader: ProtoReader, tag: number, fields: ResultFields)
     case 98:
       fields.error = reader.bytes();
       return;
+    case 106:
+      fields.context = reader.bytes();
+      return;
+    case 114:
+      fields.siblings = reader.bytes();
+      return;
+    case 122:
+      fields.serial = reader.bytes();
+      return;
     default:
       reader.skip(tag);
   }
@@ -186,6 +211,20 @@ function resultOf(fields: ResultFields): ClientResult | KvError {
     default:
       throw new BadFrame(`a result of unknown kind ${fields.kind}`);
   }
+}
+
+/** Adds the fields of the `serial` and `siblings` modes. An `lww` result is returned as it is. */
+function withModeFields(
+  plain: ClientResult | KvError,
+  { context, siblings, serial }: ResultFields,
+): ClientResult | KvError {
+  if (plain instanceof KvError) return plain;
+  const result = context === undefined ? plain : { context, ...plain };
+  if (result.kind === 'read' && siblings !== undefined)
+    return parsed(siblings, (bytes) => withSiblings(result, Siblings.decode(bytes)));
+  if (result.kind === 'written' && serial !== undefined)
+    return parsed(serial, (bytes) => withSerial(result, SerialResult.decode(bytes)));
+  return result;
 }
 
 const decodeTrace = (bytes: Uint8Array) => traceFromMessage(Trace.decode(bytes));

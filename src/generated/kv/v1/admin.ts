@@ -86,6 +86,12 @@ export interface DescribedNamespace {
   readonly name: string;
   /** Effective replicas per data centre, given the current nodes. */
   readonly copies: { [key: string]: number };
+  /** One of: serial, siblings. Absent for lww. */
+  readonly mode?:
+    | string
+    | undefined;
+  /** Serial mode: the data centre whose majority decides. */
+  readonly home?: string | undefined;
 }
 
 export interface DescribedNamespace_CopiesEntry {
@@ -476,6 +482,12 @@ export interface OwnersResponse {
   readonly namespace: string;
   /** The responding node's clock. */
   readonly atMs: number;
+  /** One of: serial, siblings. Absent for lww. */
+  readonly mode?:
+    | string
+    | undefined;
+  /** Serial mode: the data centre whose majority decides. */
+  readonly home?: string | undefined;
 }
 
 /** A Range without its replicas. */
@@ -910,7 +922,7 @@ export interface Namespace {
   /** The epoch that created the namespace. */
   readonly id: number;
   readonly name: string;
-  /** The conflict resolution mode: lww. */
+  /** One of: lww, serial, siblings. */
   readonly mode: string;
   /** Requested replicas per data centre. If empty, every data centre uses the cluster default. */
   readonly replication: { [key: string]: number };
@@ -919,6 +931,8 @@ export interface Namespace {
   /** If absent, values expire only if their put sets a TTL. */
   readonly defaultTtlMs?: number | undefined;
   readonly defaultLevel: string;
+  /** Serial mode: the data centre whose majority decides. */
+  readonly home?: string | undefined;
 }
 
 export interface Namespace_ReplicationEntry {
@@ -932,7 +946,10 @@ export interface Namespace_CopiesEntry {
 }
 
 export interface ChangeNamespaceRequest {
-  /** One of: create, alter, drop. */
+  /**
+   * One of: create, create-serial, create-siblings, alter, drop. The mode is part of the action so
+   * that an older node refuses it instead of creating an lww namespace.
+   */
   readonly action: string;
   readonly name: string;
   /** For create only. */
@@ -944,8 +961,10 @@ export interface ChangeNamespaceRequest {
   readonly defaultTtlMs?:
     | number
     | undefined;
-  /** Empty means quorum for create and unchanged for alter. */
+  /** Empty means quorum (serial in serial mode) for create and unchanged for alter. */
   readonly defaultLevel: string;
+  /** Serial mode: the data centre whose majority decides. */
+  readonly home?: string | undefined;
 }
 
 export interface ChangeNamespaceRequest_ReplicationEntry {
@@ -1597,7 +1616,7 @@ export const DescribeResponse: MessageFns<DescribeResponse> = {
 };
 
 function createBaseDescribedNamespace(): DescribedNamespace {
-  return { name: "", copies: {} };
+  return { name: "", copies: {}, mode: undefined, home: undefined };
 }
 
 export const DescribedNamespace: MessageFns<DescribedNamespace> = {
@@ -1608,6 +1627,12 @@ export const DescribedNamespace: MessageFns<DescribedNamespace> = {
     globalThis.Object.entries(message.copies).forEach(([key, value]: [string, number]) => {
       DescribedNamespace_CopiesEntry.encode({ key: key as any, value }, writer.uint32(18).fork()).join();
     });
+    if (message.mode !== undefined) {
+      writer.uint32(26).string(message.mode);
+    }
+    if (message.home !== undefined) {
+      writer.uint32(34).string(message.home);
+    }
     return writer;
   },
 
@@ -1641,6 +1666,22 @@ export const DescribedNamespace: MessageFns<DescribedNamespace> = {
             if (entry2.value !== undefined) {
               message.copies[entry2.key] = entry2.value;
             }
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.mode = reader.string();
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.home = reader.string();
             continue;
           }
         }
@@ -4942,6 +4983,8 @@ function createBaseOwnersResponse(): OwnersResponse {
     replicas: [],
     namespace: "",
     atMs: 0,
+    mode: undefined,
+    home: undefined,
   };
 }
 
@@ -4973,6 +5016,12 @@ export const OwnersResponse: MessageFns<OwnersResponse> = {
     }
     if (message.atMs !== 0) {
       writer.uint32(73).double(message.atMs);
+    }
+    if (message.mode !== undefined) {
+      writer.uint32(82).string(message.mode);
+    }
+    if (message.home !== undefined) {
+      writer.uint32(90).string(message.home);
     }
     return writer;
   },
@@ -5060,6 +5109,22 @@ export const OwnersResponse: MessageFns<OwnersResponse> = {
             }
 
             message.atMs = reader.double();
+            continue;
+          }
+          case 10: {
+            if (tag !== 82) {
+              break;
+            }
+
+            message.mode = reader.string();
+            continue;
+          }
+          case 11: {
+            if (tag !== 90) {
+              break;
+            }
+
+            message.home = reader.string();
             continue;
           }
         }
@@ -8752,7 +8817,16 @@ export const NamespacesResponse: MessageFns<NamespacesResponse> = {
 };
 
 function createBaseNamespace(): Namespace {
-  return { id: 0, name: "", mode: "", replication: {}, copies: {}, defaultTtlMs: undefined, defaultLevel: "" };
+  return {
+    id: 0,
+    name: "",
+    mode: "",
+    replication: {},
+    copies: {},
+    defaultTtlMs: undefined,
+    defaultLevel: "",
+    home: undefined,
+  };
 }
 
 export const Namespace: MessageFns<Namespace> = {
@@ -8777,6 +8851,9 @@ export const Namespace: MessageFns<Namespace> = {
     }
     if (message.defaultLevel !== "") {
       writer.uint32(58).string(message.defaultLevel);
+    }
+    if (message.home !== undefined) {
+      writer.uint32(66).string(message.home);
     }
     return writer;
   },
@@ -8854,6 +8931,14 @@ export const Namespace: MessageFns<Namespace> = {
             }
 
             message.defaultLevel = reader.string();
+            continue;
+          }
+          case 8: {
+            if (tag !== 66) {
+              break;
+            }
+
+            message.home = reader.string();
             continue;
           }
         }
@@ -8984,7 +9069,7 @@ export const Namespace_CopiesEntry: MessageFns<Namespace_CopiesEntry> = {
 };
 
 function createBaseChangeNamespaceRequest(): ChangeNamespaceRequest {
-  return { action: "", name: "", replication: {}, defaultTtlMs: undefined, defaultLevel: "" };
+  return { action: "", name: "", replication: {}, defaultTtlMs: undefined, defaultLevel: "", home: undefined };
 }
 
 export const ChangeNamespaceRequest: MessageFns<ChangeNamespaceRequest> = {
@@ -9003,6 +9088,9 @@ export const ChangeNamespaceRequest: MessageFns<ChangeNamespaceRequest> = {
     }
     if (message.defaultLevel !== "") {
       writer.uint32(42).string(message.defaultLevel);
+    }
+    if (message.home !== undefined) {
+      writer.uint32(50).string(message.home);
     }
     return writer;
   },
@@ -9061,6 +9149,14 @@ export const ChangeNamespaceRequest: MessageFns<ChangeNamespaceRequest> = {
             }
 
             message.defaultLevel = reader.string();
+            continue;
+          }
+          case 6: {
+            if (tag !== 50) {
+              break;
+            }
+
+            message.home = reader.string();
             continue;
           }
         }

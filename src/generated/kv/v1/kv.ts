@@ -31,6 +31,8 @@ export const OpKind = {
   OP_KIND_EXISTS: 2,
   OP_KIND_PUT: 3,
   OP_KIND_DELETE: 4,
+  /** OP_KIND_TRANSACT - Only for nodes that send the `kv-modes` response header. Others close the connection. */
+  OP_KIND_TRANSACT: 5,
   UNRECOGNIZED: -1,
 } as const;
 
@@ -42,6 +44,7 @@ export namespace OpKind {
   export type OP_KIND_EXISTS = typeof OpKind.OP_KIND_EXISTS;
   export type OP_KIND_PUT = typeof OpKind.OP_KIND_PUT;
   export type OP_KIND_DELETE = typeof OpKind.OP_KIND_DELETE;
+  export type OP_KIND_TRANSACT = typeof OpKind.OP_KIND_TRANSACT;
   export type UNRECOGNIZED = typeof OpKind.UNRECOGNIZED;
 }
 
@@ -86,8 +89,8 @@ export interface GetRequest {
   readonly namespace: string;
   readonly key: Uint8Array;
   /**
-   * One of: one, two, three, quorum, all, any, local-one, local-quorum, each-quorum. Default: the
-   * namespace's setting.
+   * One of: one, two, three, quorum, all, any, local-one, local-quorum, each-quorum, serial,
+   * local-serial. Default: the namespace's setting.
    */
   readonly level: string;
   readonly trace: boolean;
@@ -105,9 +108,11 @@ export interface PutRequest {
     | undefined;
   /**
    * The 16-byte version to write. If empty, the coordinator chooses one and restamps the write if
-   * it is superseded.
+   * it is superseded. In serial and siblings mode it is only a request id: see TransactRequest.
    */
   readonly version: Uint8Array;
+  /** Siblings mode: the context of a read. The put replaces the values that the read saw. */
+  readonly context?: Uint8Array | undefined;
 }
 
 export interface DeleteRequest {
@@ -116,6 +121,53 @@ export interface DeleteRequest {
   readonly level: string;
   readonly trace: boolean;
   readonly version: Uint8Array;
+  /** Required in siblings mode: the context of a read. */
+  readonly context?: Uint8Array | undefined;
+}
+
+export interface TransactRequest {
+  readonly namespace: string;
+  readonly transaction: Transaction | undefined;
+  readonly level: string;
+  readonly trace: boolean;
+  /**
+   * An optional request id: a unique version with the time of the first attempt. For 10 minutes a
+   * retry with the same id applies at most once. After that it is refused.
+   */
+  readonly version: Uint8Array;
+}
+
+/**
+ * All writes apply if all conditions hold beforehand. The keys must share a hash tag, and each is
+ * written at most once. Limits: 128 conditions, 128 writes, 4 MiB of keys and values.
+ */
+export interface Transaction {
+  readonly conditions: readonly Condition[];
+  readonly writes: readonly Write[];
+  /** 1 to 128 bytes. For 24 hours, repeating the transaction with this id returns the first result. */
+  readonly id?: string | undefined;
+}
+
+/** If the key has no value, only `absent` holds. */
+export interface Condition {
+  readonly key: Uint8Array;
+  /** One of: absent, present, version, value; or, to compare with `operand`: ==, !=, <, <=, >, >=. */
+  readonly kind: string;
+  readonly version: Uint8Array;
+  readonly value: Uint8Array;
+  /** A signed 64-bit integer in decimal, as counters are stored. */
+  readonly operand: string;
+}
+
+export interface Write {
+  readonly key: Uint8Array;
+  /** One of: put, delete, add. */
+  readonly kind: string;
+  readonly value: Uint8Array;
+  /** For add: a signed 64-bit integer in decimal. A missing key counts as 0. */
+  readonly amount: string;
+  /** Default: the namespace's setting. An addition to an existing counter keeps its expiry. */
+  readonly ttlMs?: number | undefined;
 }
 
 export interface ReadResponse {
@@ -130,7 +182,26 @@ export interface ReadResponse {
   readonly expiresAtMs?: number | undefined;
   readonly coordinator: string;
   readonly tookMs: number;
-  readonly trace?: Trace | undefined;
+  readonly trace?:
+    | Trace
+    | undefined;
+  /** Siblings mode: the opaque context to pass to Put or Delete. */
+  readonly context?:
+    | Uint8Array
+    | undefined;
+  /** Siblings mode, Get only. Merge these with `value` before you write with the context. */
+  readonly siblings?: Siblings | undefined;
+}
+
+export interface Siblings {
+  /** The concurrent values, oldest first, except the newest, which is the response's own value. */
+  readonly older: readonly Sibling[];
+}
+
+export interface Sibling {
+  readonly value: Uint8Array;
+  readonly version: Uint8Array;
+  readonly expiresAtMs?: number | undefined;
 }
 
 export interface WriteResponse {
@@ -141,7 +212,21 @@ export interface WriteResponse {
   readonly coordinator: string;
   readonly tookMs: number;
   readonly warnings: readonly string[];
-  readonly trace?: Trace | undefined;
+  readonly trace?:
+    | Trace
+    | undefined;
+  /** Siblings mode: the context for the next write, if this one left no other sibling. */
+  readonly context?: Uint8Array | undefined;
+  readonly serial?: SerialResult | undefined;
+}
+
+export interface SerialResult {
+  /** The counter after each addition, in decimal, in the order of the writes. */
+  readonly sums: readonly string[];
+  /** The id had already been applied, and this is the first result. */
+  readonly repeated: boolean;
+  /** When the transaction's id is forgotten. Unix time in milliseconds. */
+  readonly idExpiresAtMs?: number | undefined;
 }
 
 /** At most 256 KiB. A larger frame is encoded and split into chunks. */
@@ -185,6 +270,8 @@ export interface Op {
    * client-supplied version: if the key has a newer one, the write fails with KV_SUPERSEDED.
    */
   readonly version: Uint8Array;
+  readonly context?: Uint8Array | undefined;
+  readonly transaction?: Transaction | undefined;
 }
 
 /**
@@ -204,6 +291,9 @@ export interface OpResult {
   readonly warnings: readonly string[];
   readonly trace?: Trace | undefined;
   readonly error?: Error | undefined;
+  readonly context?: Uint8Array | undefined;
+  readonly siblings?: Siblings | undefined;
+  readonly serial?: SerialResult | undefined;
 }
 
 /** An error from docs/errors.md, with the details of this occurrence. */
@@ -221,6 +311,18 @@ export interface Error {
    * only too old. 16 bytes. A write with a higher version may succeed.
    */
   readonly supersededBy: Uint8Array;
+  /** For KV_CONDITION_FAILED. */
+  readonly condition?: FailedCondition | undefined;
+}
+
+/** The first condition that did not hold, and the state of its key. */
+export interface FailedCondition {
+  readonly index: number;
+  readonly key: Uint8Array;
+  readonly found: boolean;
+  /** Absent if not found, or larger than 1 KiB. */
+  readonly value?: Uint8Array | undefined;
+  readonly version: Uint8Array;
 }
 
 /** One replica's outcome for the operation. */
@@ -342,6 +444,7 @@ function createBasePutRequest(): PutRequest {
     value: new Uint8Array(0),
     ttlMs: undefined,
     version: new Uint8Array(0),
+    context: undefined,
   };
 }
 
@@ -367,6 +470,9 @@ export const PutRequest: MessageFns<PutRequest> = {
     }
     if (message.version.length !== 0) {
       writer.uint32(58).bytes(message.version);
+    }
+    if (message.context !== undefined) {
+      writer.uint32(66).bytes(message.context);
     }
     return writer;
   },
@@ -440,6 +546,14 @@ export const PutRequest: MessageFns<PutRequest> = {
             message.version = reader.bytes();
             continue;
           }
+          case 8: {
+            if (tag !== 66) {
+              break;
+            }
+
+            message.context = reader.bytes();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -454,7 +568,14 @@ export const PutRequest: MessageFns<PutRequest> = {
 };
 
 function createBaseDeleteRequest(): DeleteRequest {
-  return { namespace: "", key: new Uint8Array(0), level: "", trace: false, version: new Uint8Array(0) };
+  return {
+    namespace: "",
+    key: new Uint8Array(0),
+    level: "",
+    trace: false,
+    version: new Uint8Array(0),
+    context: undefined,
+  };
 }
 
 export const DeleteRequest: MessageFns<DeleteRequest> = {
@@ -473,6 +594,9 @@ export const DeleteRequest: MessageFns<DeleteRequest> = {
     }
     if (message.version.length !== 0) {
       writer.uint32(42).bytes(message.version);
+    }
+    if (message.context !== undefined) {
+      writer.uint32(50).bytes(message.context);
     }
     return writer;
   },
@@ -530,6 +654,352 @@ export const DeleteRequest: MessageFns<DeleteRequest> = {
             message.version = reader.bytes();
             continue;
           }
+          case 6: {
+            if (tag !== 50) {
+              break;
+            }
+
+            message.context = reader.bytes();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseTransactRequest(): TransactRequest {
+  return { namespace: "", transaction: undefined, level: "", trace: false, version: new Uint8Array(0) };
+}
+
+export const TransactRequest: MessageFns<TransactRequest> = {
+  encode(message: TransactRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.namespace !== "") {
+      writer.uint32(10).string(message.namespace);
+    }
+    if (message.transaction !== undefined) {
+      Transaction.encode(message.transaction, writer.uint32(18).fork()).join();
+    }
+    if (message.level !== "") {
+      writer.uint32(26).string(message.level);
+    }
+    if (message.trace !== false) {
+      writer.uint32(32).bool(message.trace);
+    }
+    if (message.version.length !== 0) {
+      writer.uint32(42).bytes(message.version);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): TransactRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseTransactRequest() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.namespace = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.transaction = Transaction.decode(reader, reader.uint32());
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.level = reader.string();
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.trace = reader.bool();
+            continue;
+          }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.version = reader.bytes();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseTransaction(): Transaction {
+  return { conditions: [], writes: [], id: undefined };
+}
+
+export const Transaction: MessageFns<Transaction> = {
+  encode(message: Transaction, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.conditions) {
+      Condition.encode(v!, writer.uint32(10).fork()).join();
+    }
+    for (const v of message.writes) {
+      Write.encode(v!, writer.uint32(18).fork()).join();
+    }
+    if (message.id !== undefined) {
+      writer.uint32(26).string(message.id);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): Transaction {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseTransaction() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.conditions.push(Condition.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.writes.push(Write.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.id = reader.string();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseCondition(): Condition {
+  return { key: new Uint8Array(0), kind: "", version: new Uint8Array(0), value: new Uint8Array(0), operand: "" };
+}
+
+export const Condition: MessageFns<Condition> = {
+  encode(message: Condition, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.key.length !== 0) {
+      writer.uint32(10).bytes(message.key);
+    }
+    if (message.kind !== "") {
+      writer.uint32(18).string(message.kind);
+    }
+    if (message.version.length !== 0) {
+      writer.uint32(26).bytes(message.version);
+    }
+    if (message.value.length !== 0) {
+      writer.uint32(34).bytes(message.value);
+    }
+    if (message.operand !== "") {
+      writer.uint32(42).string(message.operand);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): Condition {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseCondition() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.key = reader.bytes();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.kind = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.version = reader.bytes();
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.value = reader.bytes();
+            continue;
+          }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.operand = reader.string();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseWrite(): Write {
+  return { key: new Uint8Array(0), kind: "", value: new Uint8Array(0), amount: "", ttlMs: undefined };
+}
+
+export const Write: MessageFns<Write> = {
+  encode(message: Write, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.key.length !== 0) {
+      writer.uint32(10).bytes(message.key);
+    }
+    if (message.kind !== "") {
+      writer.uint32(18).string(message.kind);
+    }
+    if (message.value.length !== 0) {
+      writer.uint32(26).bytes(message.value);
+    }
+    if (message.amount !== "") {
+      writer.uint32(34).string(message.amount);
+    }
+    if (message.ttlMs !== undefined) {
+      writer.uint32(40).uint64(message.ttlMs);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): Write {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseWrite() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.key = reader.bytes();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.kind = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.value = reader.bytes();
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.amount = reader.string();
+            continue;
+          }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.ttlMs = longToNumber(reader.uint64());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -552,6 +1022,8 @@ function createBaseReadResponse(): ReadResponse {
     coordinator: "",
     tookMs: 0,
     trace: undefined,
+    context: undefined,
+    siblings: undefined,
   };
 }
 
@@ -577,6 +1049,12 @@ export const ReadResponse: MessageFns<ReadResponse> = {
     }
     if (message.trace !== undefined) {
       Trace.encode(message.trace, writer.uint32(58).fork()).join();
+    }
+    if (message.context !== undefined) {
+      writer.uint32(66).bytes(message.context);
+    }
+    if (message.siblings !== undefined) {
+      Siblings.encode(message.siblings, writer.uint32(74).fork()).join();
     }
     return writer;
   },
@@ -650,6 +1128,136 @@ export const ReadResponse: MessageFns<ReadResponse> = {
             message.trace = Trace.decode(reader, reader.uint32());
             continue;
           }
+          case 8: {
+            if (tag !== 66) {
+              break;
+            }
+
+            message.context = reader.bytes();
+            continue;
+          }
+          case 9: {
+            if (tag !== 74) {
+              break;
+            }
+
+            message.siblings = Siblings.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseSiblings(): Siblings {
+  return { older: [] };
+}
+
+export const Siblings: MessageFns<Siblings> = {
+  encode(message: Siblings, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.older) {
+      Sibling.encode(v!, writer.uint32(10).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): Siblings {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseSiblings() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.older.push(Sibling.decode(reader, reader.uint32()));
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseSibling(): Sibling {
+  return { value: new Uint8Array(0), version: new Uint8Array(0), expiresAtMs: undefined };
+}
+
+export const Sibling: MessageFns<Sibling> = {
+  encode(message: Sibling, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.value.length !== 0) {
+      writer.uint32(10).bytes(message.value);
+    }
+    if (message.version.length !== 0) {
+      writer.uint32(18).bytes(message.version);
+    }
+    if (message.expiresAtMs !== undefined) {
+      writer.uint32(24).uint64(message.expiresAtMs);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): Sibling {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseSibling() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.value = reader.bytes();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.version = reader.bytes();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.expiresAtMs = longToNumber(reader.uint64());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -664,7 +1272,16 @@ export const ReadResponse: MessageFns<ReadResponse> = {
 };
 
 function createBaseWriteResponse(): WriteResponse {
-  return { version: new Uint8Array(0), acks: [], coordinator: "", tookMs: 0, warnings: [], trace: undefined };
+  return {
+    version: new Uint8Array(0),
+    acks: [],
+    coordinator: "",
+    tookMs: 0,
+    warnings: [],
+    trace: undefined,
+    context: undefined,
+    serial: undefined,
+  };
 }
 
 export const WriteResponse: MessageFns<WriteResponse> = {
@@ -686,6 +1303,12 @@ export const WriteResponse: MessageFns<WriteResponse> = {
     }
     if (message.trace !== undefined) {
       Trace.encode(message.trace, writer.uint32(50).fork()).join();
+    }
+    if (message.context !== undefined) {
+      writer.uint32(58).bytes(message.context);
+    }
+    if (message.serial !== undefined) {
+      SerialResult.encode(message.serial, writer.uint32(66).fork()).join();
     }
     return writer;
   },
@@ -749,6 +1372,90 @@ export const WriteResponse: MessageFns<WriteResponse> = {
             }
 
             message.trace = Trace.decode(reader, reader.uint32());
+            continue;
+          }
+          case 7: {
+            if (tag !== 58) {
+              break;
+            }
+
+            message.context = reader.bytes();
+            continue;
+          }
+          case 8: {
+            if (tag !== 66) {
+              break;
+            }
+
+            message.serial = SerialResult.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseSerialResult(): SerialResult {
+  return { sums: [], repeated: false, idExpiresAtMs: undefined };
+}
+
+export const SerialResult: MessageFns<SerialResult> = {
+  encode(message: SerialResult, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.sums) {
+      writer.uint32(10).string(v!);
+    }
+    if (message.repeated !== false) {
+      writer.uint32(16).bool(message.repeated);
+    }
+    if (message.idExpiresAtMs !== undefined) {
+      writer.uint32(24).uint64(message.idExpiresAtMs);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): SerialResult {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseSerialResult() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.sums.push(reader.string());
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.repeated = reader.bool();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.idExpiresAtMs = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -969,6 +1676,8 @@ function createBaseOp(): Op {
     value: new Uint8Array(0),
     ttlMs: undefined,
     version: new Uint8Array(0),
+    context: undefined,
+    transaction: undefined,
   };
 }
 
@@ -1003,6 +1712,12 @@ export const Op: MessageFns<Op> = {
     }
     if (message.version.length !== 0) {
       writer.uint32(82).bytes(message.version);
+    }
+    if (message.context !== undefined) {
+      writer.uint32(98).bytes(message.context);
+    }
+    if (message.transaction !== undefined) {
+      Transaction.encode(message.transaction, writer.uint32(106).fork()).join();
     }
     return writer;
   },
@@ -1100,6 +1815,22 @@ export const Op: MessageFns<Op> = {
             message.version = reader.bytes();
             continue;
           }
+          case 12: {
+            if (tag !== 98) {
+              break;
+            }
+
+            message.context = reader.bytes();
+            continue;
+          }
+          case 13: {
+            if (tag !== 106) {
+              break;
+            }
+
+            message.transaction = Transaction.decode(reader, reader.uint32());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1127,6 +1858,9 @@ function createBaseOpResult(): OpResult {
     warnings: [],
     trace: undefined,
     error: undefined,
+    context: undefined,
+    siblings: undefined,
+    serial: undefined,
   };
 }
 
@@ -1167,6 +1901,15 @@ export const OpResult: MessageFns<OpResult> = {
     }
     if (message.error !== undefined) {
       Error.encode(message.error, writer.uint32(98).fork()).join();
+    }
+    if (message.context !== undefined) {
+      writer.uint32(106).bytes(message.context);
+    }
+    if (message.siblings !== undefined) {
+      Siblings.encode(message.siblings, writer.uint32(114).fork()).join();
+    }
+    if (message.serial !== undefined) {
+      SerialResult.encode(message.serial, writer.uint32(122).fork()).join();
     }
     return writer;
   },
@@ -1280,6 +2023,30 @@ export const OpResult: MessageFns<OpResult> = {
             message.error = Error.decode(reader, reader.uint32());
             continue;
           }
+          case 13: {
+            if (tag !== 106) {
+              break;
+            }
+
+            message.context = reader.bytes();
+            continue;
+          }
+          case 14: {
+            if (tag !== 114) {
+              break;
+            }
+
+            message.siblings = Siblings.decode(reader, reader.uint32());
+            continue;
+          }
+          case 15: {
+            if (tag !== 122) {
+              break;
+            }
+
+            message.serial = SerialResult.decode(reader, reader.uint32());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1302,6 +2069,7 @@ function createBaseError(): Error {
     replicas: [],
     hints: [],
     supersededBy: new Uint8Array(0),
+    condition: undefined,
   };
 }
 
@@ -1327,6 +2095,9 @@ export const Error: MessageFns<Error> = {
     }
     if (message.supersededBy.length !== 0) {
       writer.uint32(58).bytes(message.supersededBy);
+    }
+    if (message.condition !== undefined) {
+      FailedCondition.encode(message.condition, writer.uint32(66).fork()).join();
     }
     return writer;
   },
@@ -1398,6 +2169,104 @@ export const Error: MessageFns<Error> = {
             }
 
             message.supersededBy = reader.bytes();
+            continue;
+          }
+          case 8: {
+            if (tag !== 66) {
+              break;
+            }
+
+            message.condition = FailedCondition.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseFailedCondition(): FailedCondition {
+  return { index: 0, key: new Uint8Array(0), found: false, value: undefined, version: new Uint8Array(0) };
+}
+
+export const FailedCondition: MessageFns<FailedCondition> = {
+  encode(message: FailedCondition, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.index !== 0) {
+      writer.uint32(8).uint32(message.index);
+    }
+    if (message.key.length !== 0) {
+      writer.uint32(18).bytes(message.key);
+    }
+    if (message.found !== false) {
+      writer.uint32(24).bool(message.found);
+    }
+    if (message.value !== undefined) {
+      writer.uint32(34).bytes(message.value);
+    }
+    if (message.version.length !== 0) {
+      writer.uint32(42).bytes(message.version);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): FailedCondition {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseFailedCondition() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.index = reader.uint32();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.key = reader.bytes();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.found = reader.bool();
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.value = reader.bytes();
+            continue;
+          }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.version = reader.bytes();
             continue;
           }
         }
@@ -1765,6 +2634,16 @@ export const KvService = {
     responseSerialize: (value: WriteResponse): Buffer => Buffer.from(WriteResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): WriteResponse => WriteResponse.decode(value),
   },
+  /** Conditional writes, additions and transactions, in a namespace in serial mode. */
+  transact: {
+    path: "/kv.v1.Kv/Transact" as const,
+    requestStream: false as const,
+    responseStream: false as const,
+    requestSerialize: (value: TransactRequest): Buffer => Buffer.from(TransactRequest.encode(value).finish()),
+    requestDeserialize: (value: Buffer): TransactRequest => TransactRequest.decode(value),
+    responseSerialize: (value: WriteResponse): Buffer => Buffer.from(WriteResponse.encode(value).finish()),
+    responseDeserialize: (value: Buffer): WriteResponse => WriteResponse.decode(value),
+  },
   /**
    * Operations and results may arrive in any order and are matched by id. A malformed frame closes
    * the connection.
@@ -1785,6 +2664,8 @@ export interface KvServer extends UntypedServiceImplementation {
   exists: handleUnaryCall<GetRequest, ReadResponse>;
   put: handleUnaryCall<PutRequest, WriteResponse>;
   delete: handleUnaryCall<DeleteRequest, WriteResponse>;
+  /** Conditional writes, additions and transactions, in a namespace in serial mode. */
+  transact: handleUnaryCall<TransactRequest, WriteResponse>;
   /**
    * Operations and results may arrive in any order and are matched by id. A malformed frame closes
    * the connection.
@@ -1840,6 +2721,22 @@ export interface KvClient extends Client {
   ): ClientUnaryCall;
   delete(
     request: DeleteRequest,
+    metadata: Metadata,
+    options: Partial<CallOptions>,
+    callback: (error: ServiceError | null, response: WriteResponse) => void,
+  ): ClientUnaryCall;
+  /** Conditional writes, additions and transactions, in a namespace in serial mode. */
+  transact(
+    request: TransactRequest,
+    callback: (error: ServiceError | null, response: WriteResponse) => void,
+  ): ClientUnaryCall;
+  transact(
+    request: TransactRequest,
+    metadata: Metadata,
+    callback: (error: ServiceError | null, response: WriteResponse) => void,
+  ): ClientUnaryCall;
+  transact(
+    request: TransactRequest,
     metadata: Metadata,
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: WriteResponse) => void,

@@ -1,7 +1,7 @@
 import type { handleUnaryCall, sendUnaryData, ServerUnaryCall } from '@grpc/grpc-js';
 import { KvError } from '../../../core/errors.js';
 import { LIMITS } from '../../../core/limits.js';
-import type { ClientRequest, ClientResult } from '../../../core/operations.js';
+import { errorForCaller, type ClientRequest, type ClientResult } from '../../../core/operations.js';
 import type { Version } from '../../../core/version/version.js';
 import {
   KvService,
@@ -9,8 +9,14 @@ import {
   type GetRequest,
   type PutRequest,
   type ReadResponse,
+  type TransactRequest,
   type WriteResponse,
 } from '../../../generated/kv/v1/kv.js';
+import {
+  serialToMessage,
+  siblingsToMessage,
+  transactionFromMessage,
+} from '../../../rpc/wire/mode-message.js';
 import { versionFromBytes, versionToBytes } from '../../../rpc/wire/version-bytes.js';
 import { assert } from '../../../stdx/assert.js';
 import { remainingOf } from './call-deadline.js';
@@ -56,6 +62,7 @@ export function addKvService(env: ClientServiceEnv): Sessions {
       exists: unary(env, (message: GetRequest) => ({ kind: 'exists', ...message }), readResponse),
       put: unary(env, putRequest, writeResponse),
       delete: unary(env, deleteRequest, writeResponse),
+      transact: unary(env, transactRequest, writeResponse),
     },
   );
   return {
@@ -83,7 +90,7 @@ function unary<Q, R>(
       const remainingMs = remainingOf(call, env.clock.wallMs());
       const context = { caller: env.identify(call), remainingMs };
       executeAuthorized(env.facade, { request, context }, (result) => {
-        if (result instanceof KvError) callback(failure(result));
+        if (result instanceof KvError) callback(failure(errorForCaller(request, result)));
         else callback(null, responseOf(result));
       });
     } catch (error) {
@@ -101,6 +108,15 @@ function deleteRequest({ version, ...message }: DeleteRequest): ClientRequest {
   return { kind: 'delete', ...message, version: versionOf(version) };
 }
 
+function transactRequest({ version, transaction, ...message }: TransactRequest): ClientRequest {
+  return {
+    kind: 'transact',
+    version: versionOf(version),
+    ...message,
+    ...transactionFromMessage(transaction),
+  };
+}
+
 function readResponse(result: ClientResult): ReadResponse {
   assert(result.kind === 'read', 'a read returns a read result');
   const { found, value, version, expiresAtMs, coordinator, tookMs, trace } = result;
@@ -112,13 +128,24 @@ function readResponse(result: ClientResult): ReadResponse {
     coordinator,
     tookMs,
     trace,
+    context: result.context,
+    siblings: siblingsToMessage(result),
   };
 }
 
 function writeResponse(result: ClientResult): WriteResponse {
   assert(result.kind === 'written', 'a write returns a write result');
   const { version, acks, coordinator, tookMs, warnings, trace } = result;
-  return { version: versionToBytes(version), acks, coordinator, tookMs, warnings, trace };
+  return {
+    version: versionToBytes(version),
+    acks,
+    coordinator,
+    tookMs,
+    warnings,
+    trace,
+    context: result.context,
+    serial: serialToMessage(result),
+  };
 }
 
 function versionOf(bytes: Uint8Array): Version | undefined {

@@ -2,7 +2,8 @@ import { Metadata } from '@grpc/grpc-js';
 import type { Caller } from '../../../core/access/caller.js';
 import { KvError } from '../../../core/errors.js';
 import { LIMITS } from '../../../core/limits.js';
-import { CLUSTER_HEADER } from '../../../rpc/channel-options.js';
+import { NAMESPACE_MODES } from '../../../core/metadata/cluster-metadata.js';
+import { CLUSTER_HEADER, MODES_HEADER } from '../../../rpc/channel-options.js';
 import type { FrameFormat } from '../../../rpc/frame-sender.js';
 import { ChunkAssembly } from '../../../rpc/wire/chunk.js';
 import {
@@ -49,6 +50,7 @@ export class SessionServing implements StreamService<ClientOp, OpResult> {
     const headers = new Metadata();
     this.#clusterId = env.facade.clusterId();
     headers.set(CLUSTER_HEADER, this.#clusterId);
+    headers.set(MODES_HEADER, NAMESPACE_MODES.join(' '));
     call.sendMetadata(headers);
     this.#stream.start();
   }

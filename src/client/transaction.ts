@@ -1,0 +1,203 @@
+import { KvError } from '../core/errors.js';
+import {
+  partitionRefusal,
+  sumOf,
+  type Condition,
+  type Transaction,
+  type TransactionWrite,
+} from '../core/transaction.js';
+import type { Clock } from '../env/clock.js';
+import type { Random } from '../env/random.js';
+import { Backoff } from '../stdx/backoff.js';
+import { toHex, utf8Encode } from '../stdx/bytes.js';
+import { bytesOf, checkOptions, NUMBER, type BytesLike } from './arguments.js';
+import { getResult, type GetResult } from './get-result.js';
+import { writeOf } from './transaction-input.js';
+
+/** What a transaction needs from its client. */
+export interface TransactionParts {
+  readonly tag: Uint8Array;
+  readonly clock: Clock;
+  readonly random: Random;
+  /** No new attempt starts after this time. */
+  readonly timeoutMs: number;
+  readonly get: (key: Uint8Array) => Promise<GetResult>;
+  readonly commit: (transaction: Transaction) => Promise<unknown>;
+}
+
+interface Expiry {
+  readonly ttlMs?: number | undefined;
+}
+
+/** The reads and writes of one attempt. Writes are buffered until the function returns. */
+export interface TransactionScope {
+  /** Reads a key, including this transaction's own writes, which have no version yet. */
+  get(key: BytesLike): Promise<GetResult>;
+  put(key: BytesLike, value: BytesLike, options?: Expiry): void;
+  delete(key: BytesLike): void;
+  /** Adds to a counter. Unless the key is also read, this conflicts with no other transaction. */
+  add(key: BytesLike, amount: number | bigint, options?: Expiry): void;
+}
+
+const EXPIRY = { ttlMs: NUMBER };
+
+/**
+ * Runs `body`, then commits its writes on the condition that every key it read is unchanged. All
+ * reads and writes therefore take effect at the instant of the commit.
+ *
+ * Only a failed condition causes another attempt. A commit with an unknown outcome never does,
+ * because both attempts could apply.
+ */
+export async function runTransaction<T>(
+  parts: TransactionParts,
+  body: (scope: TransactionScope) => T | Promise<T>,
+): Promise<T> {
+  const { clock, random } = parts;
+  const deadlineMs = clock.monotonicMs() + parts.timeoutMs;
+  const backoff = new Backoff({ baseMs: 4, maxMs: 200, random: () => random.nextFloat() });
+  for (let attempts = 1; ; attempts++) {
+    const end = await new Attempt(parts).run(body);
+    if (!(end instanceof KvError)) return end.result;
+    const delayMs = backoff.nextMs();
+    if (clock.monotonicMs() + delayMs >= deadlineMs)
+      throw new KvError(
+        end.code,
+        `the transaction conflicted with other writes until it timed out; in attempt ${attempts}, ${end.message}`,
+        { condition: end.condition, cause: end },
+      );
+    await new Promise<void>((resolve) => {
+      clock.after(delayMs, resolve);
+    });
+  }
+}
+
+class Attempt implements TransactionScope {
+  readonly #parts: TransactionParts;
+  /** Keyed by the hex of the key. */
+  readonly #reads = new Map<string, Promise<GetResult>>();
+  readonly #writes = new Map<string, TransactionWrite>();
+  /** One for each finished read. */
+  readonly #conditions: Condition[] = [];
+  #isOver = false;
+
+  constructor(parts: TransactionParts) {
+    this.#parts = parts;
+  }
+
+  /** Returns the result of `body`, or the conflict that calls for another attempt. */
+  async run<T>(
+    body: (scope: TransactionScope) => T | Promise<T>,
+  ): Promise<{ readonly result: T } | KvError> {
+    let result: T;
+    try {
+      result = await body(this);
+    } catch (error) {
+      // The reads happened at different times. Do not report an error about a state that never
+      // existed.
+      const conflict = await this.#commit([]);
+      if (conflict !== undefined) return conflict;
+      throw error;
+    }
+    return (await this.#commit([...this.#writes.values()])) ?? { result };
+  }
+
+  async get(given: BytesLike): Promise<GetResult> {
+    const key = bytesOf('key', given);
+    const name = this.#admit(key);
+    const write = this.#writes.get(name);
+    if (write !== undefined && write.kind !== 'add') return buffered(key, valueAfter(write));
+    const read = this.#reads.get(name) ?? this.#read(key);
+    this.#reads.set(name, read);
+    const stored = await read;
+    return write === undefined ? stored : buffered(key, valueAfter(write, stored.value));
+  }
+
+  put(key: BytesLike, value: BytesLike, options: Expiry = {}): void {
+    checkOptions(options, EXPIRY);
+    this.#buffer(writeOf({ kind: 'put', key, value, ttlMs: options.ttlMs }));
+  }
+
+  delete(key: BytesLike): void {
+    this.#buffer(writeOf({ kind: 'delete', key }));
+  }
+
+  add(key: BytesLike, amount: number | bigint, options: Expiry = {}): void {
+    checkOptions(options, EXPIRY);
+    this.#buffer(writeOf({ kind: 'add', key, amount, ttlMs: options.ttlMs }));
+  }
+
+  #buffer(write: TransactionWrite): void {
+    const name = this.#admit(write.key);
+    this.#writes.set(name, combined(this.#writes.get(name), write));
+  }
+
+  async #read(key: Uint8Array): Promise<GetResult> {
+    const result = await this.#parts.get(key);
+    const version = result.found ? result.version : undefined;
+    this.#conditions.push(
+      version === undefined ? { kind: 'absent', key } : { kind: 'version', key, version },
+    );
+    return result;
+  }
+
+  /** Checks that the key can be used now, and returns its name in the maps. */
+  #admit(key: Uint8Array): string {
+    if (this.#isOver)
+      throw new TypeError('the transaction has ended: await all its work inside the function');
+    const refusal = partitionRefusal(this.#parts.tag, key);
+    if (refusal !== undefined) throw refusal;
+    return toHex(key);
+  }
+
+  /** Returns the conflict, if there is one. */
+  async #commit(writes: readonly TransactionWrite[]): Promise<KvError | undefined> {
+    this.#isOver = true;
+    // A single read is already linearizable.
+    if (writes.length === 0 && this.#conditions.length < 2) return undefined;
+    try {
+      await this.#parts.commit({ conditions: this.#conditions, writes });
+      return undefined;
+    } catch (error) {
+      const isConflict = error instanceof KvError && error.code === 'KV_CONDITION_FAILED';
+      if (isConflict && error.outcome === 'not_applied') return error;
+      throw error;
+    }
+  }
+}
+
+/** Combines two writes to a key, because a transaction writes each key once. */
+function combined(first: TransactionWrite | undefined, second: TransactionWrite): TransactionWrite {
+  if (first === undefined || second.kind !== 'add') return second;
+  const { key } = second;
+  const ttlMs = second.ttlMs ?? (first.kind === 'delete' ? undefined : first.ttlMs);
+  if (first.kind === 'add')
+    return writeOf({ kind: 'add', key, amount: first.amount + second.amount, ttlMs });
+  return { kind: 'put', key, value: added(second, valueAfter(first)), ttlMs };
+}
+
+function valueAfter(write: TransactionWrite, before?: Uint8Array): Uint8Array | undefined {
+  if (write.kind === 'add') return added(write, before);
+  return write.kind === 'put' ? write.value.slice() : undefined;
+}
+
+function added(
+  write: Extract<TransactionWrite, { readonly kind: 'add' }>,
+  before: Uint8Array | undefined,
+): Uint8Array {
+  const sum = sumOf(write, before);
+  if (sum instanceof KvError) throw sum;
+  return utf8Encode(String(sum));
+}
+
+function buffered(key: Uint8Array, value: Uint8Array | undefined): GetResult {
+  return getResult(key, {
+    kind: 'read',
+    found: value !== undefined,
+    value,
+    version: undefined,
+    expiresAtMs: undefined,
+    coordinator: '',
+    tookMs: 0,
+    trace: undefined,
+  });
+}
