@@ -31,10 +31,19 @@ const HARMFUL: ReadonlySet<string> = new Set([
   'node remove',
   'node replace',
   'repair cancel',
+  'siblings resolve',
 ]);
 
 /** Flags that discard data or skip a confirmation. */
-const HARMFUL_FLAGS = ['--accept-loss', '--confirm', '--force', '--forget', '--fresh', '--yes'];
+const HARMFUL_FLAGS = [
+  '--accept-loss',
+  '--confirm',
+  '--delete',
+  '--force',
+  '--forget',
+  '--fresh',
+  '--yes',
+];
 
 /** Whether a command only shows, starts or resumes something. */
 export function isHarmless(command: string): boolean {

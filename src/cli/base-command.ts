@@ -201,11 +201,18 @@ export abstract class BaseCommand extends Command {
   }
 
   #withAdvice(error: KvError): KvError {
-    const { code, message, outcome, replicas } = error;
+    const { code, message, outcome, replicas, condition, unsafeRetry } = error;
     const hints = advised(error.hints, this.#advise);
     if (hints.every((hint, i) => hint === error.hints[i]) && hints.length === error.hints.length)
       return error;
-    return new KvError(code, message, { outcome, replicas, hints, cause: error });
+    return new KvError(code, message, {
+      outcome,
+      replicas,
+      hints,
+      condition,
+      unsafeRetry,
+      cause: error,
+    });
   }
 
   protected override async catch(thrown: Error): Promise<void> {

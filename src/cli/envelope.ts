@@ -1,5 +1,7 @@
-import type { KvError } from '../core/errors.js';
+import type { FailedCondition, KvError } from '../core/errors.js';
+import { formatVersion } from '../core/version/version.js';
 import type { Failure } from './exit-codes.js';
+import { encodeKey, encodeValue } from './keys.js';
 
 /** Version of the JSON output. Increment it when a field is removed or changes meaning. */
 const SCHEMA_VERSION = 1;
@@ -61,6 +63,7 @@ export function errorEnvelope(command: string, { error, exit }: Failure, nowMs: 
       retryable: error.row.retryable,
       message: error.message,
       outcome: error.outcome,
+      condition: error.condition && conditionItem(error.condition),
       replicas: error.replicas,
       hints: error.hints,
       next: error.row.next,
@@ -71,4 +74,15 @@ export function errorEnvelope(command: string, { error, exit }: Failure, nowMs: 
 
 function docsOf(error: KvError): string {
   return `docs/errors.md#${error.code.toLowerCase()}`;
+}
+
+function conditionItem({ key, found, value, version }: FailedCondition): object {
+  const { text, encoding } = encodeKey(key, 'utf8');
+  return {
+    key: text,
+    encoding,
+    found,
+    ...(value && encodeValue(value)),
+    version: version && formatVersion(version),
+  };
 }

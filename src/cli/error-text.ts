@@ -1,8 +1,10 @@
 import type { KvError, ReplicaReport } from '../core/errors.js';
+import { formatVersion } from '../core/version/version.js';
+import { toHex, utf8DecodeStrict } from '../stdx/bytes.js';
 import { advised, type Advise } from './advice.js';
 import type { Paint, Role } from './colour.js';
 import { nextCommands } from './next-commands.js';
-import { cleanText } from './show-key.js';
+import { cleanText, isPrintable } from './show-key.js';
 import { textWidth, wrapText } from './text-width.js';
 
 const INDENT = '  ';
@@ -29,6 +31,7 @@ export function errorText(error: KvError, look: ErrorLook): string {
     `${paint('bad', 'Error:')} ${first ?? ''}`,
     ...rest.map((line) => `${INDENT}${line}`),
     ...replicaLines(error.replicas, look),
+    ...conditionLines(error),
     ...outcomeLine(error, look.writes),
     label('code', paint('bold', error.code)),
     ...nextLines(error, look),
@@ -57,6 +60,22 @@ function replicaLines(
   return line === '' ? lines : [...lines, line];
 }
 
+/** Shows the current state of the key of a failed condition. */
+function conditionLines({ condition }: KvError): readonly string[] {
+  if (condition?.version === undefined) return [];
+  return [
+    label('value', valueText(condition.value)),
+    label('version', formatVersion(condition.version)),
+  ];
+}
+
+function valueText(value: Uint8Array | undefined): string {
+  if (value === undefined) return '(too large to show)';
+  const text = utf8DecodeStrict(value);
+  if (text === undefined) return `0x${toHex(value)}`;
+  return isPrintable(text) && text === text.trim() ? text : cleanText(JSON.stringify(text));
+}
+
 function roleOf(state: string): Role {
   if (state === 'ok' || state === 'up') return 'ok';
   return state === 'suspect' || state === 'not asked' ? 'warn' : 'bad';
@@ -64,6 +83,8 @@ function roleOf(state: string): Role {
 
 /** Returns the outcome line. Usage errors have none. */
 function outcomeLine(error: KvError, writes: boolean): readonly string[] {
+  if (error.unsafeRetry !== undefined)
+    return [label('outcome', 'unknown: it may still apply; retry only with the id below')];
   if (error.outcome === 'unknown') {
     const isWrite = error.code === 'KV_WRITE_TIMEOUT';
     const meaning = isWrite

@@ -10,6 +10,8 @@ export const EXIT = {
   ruleBroken: 1,
   /** `get` and `exists`: a key was not found. */
   notFound: 3,
+  /** `get`: a key has several siblings. */
+  siblings: 4,
   /** `status --fail-on`: health is at or below the given state. */
   belowHealth: 5,
   /** `storage verify`: data is inconsistent with the records, or unreadable. */

@@ -1,5 +1,5 @@
 import { Flags } from '@oclif/core';
-import { CONSISTENCY_LEVELS, parseLevel } from '../core/consistency-level.js';
+import { CONSISTENCY_LEVELS, knownLevel } from '../core/consistency-level.js';
 import { KvError } from '../core/errors.js';
 import { parsePath } from '../node/io/config/paths.js';
 import { parseDuration } from '../stdx/duration.js';
@@ -95,13 +95,9 @@ export const LEVEL_FLAGS = {
   consistency: Flags.custom({
     char: 'c',
     helpValue: 'LEVEL',
-    summary: `consistency level: ${CONSISTENCY_LEVELS.slice(0, 5).join(', ')}, any (writes only), local-one, local-quorum, each-quorum [default: the namespace's level, normally quorum]`,
+    summary: `consistency level: ${CONSISTENCY_LEVELS.slice(0, 5).join(', ')}, any (writes only), local-one, local-quorum, each-quorum, serial, local-serial [default: the namespace's level, normally quorum]`,
     env: 'KV_CONSISTENCY',
-    parse: async (text) => {
-      const level = parseLevel(text);
-      if (level instanceof KvError) throw level;
-      return level;
-    },
+    parse: async (text) => knownLevel(text),
   })(),
   trace: Flags.boolean({ summary: 'print a per-replica trace to stderr' }),
 };

@@ -8,12 +8,13 @@ const TELLING: Readonly<Record<string, string>> = {
   timeout: '--timeout ',
   ttl: '--ttl ',
   file: '--file ',
+  'causal-context': '--causal-context ',
   // The value may look like a flag.
   value: '--value=',
 };
 
 /** A parsed command-line token. */
-interface Token {
+export interface Token {
   readonly type: 'arg' | 'flag';
   readonly flag?: string | undefined;
   readonly input: string;
@@ -25,4 +26,9 @@ export function givenFlags(tokens: readonly Token[]): readonly string[] {
     const name = flag === undefined ? undefined : TELLING[flag];
     return name === undefined ? [] : [`${name}${shellQuote(input)}`];
   });
+}
+
+/** Keeps the given flags that a suggested read accepts. */
+export function readFlags(given: readonly string[]): readonly string[] {
+  return given.filter((flag) => /^-[ne] /.test(flag));
 }

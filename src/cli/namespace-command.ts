@@ -1,4 +1,5 @@
 import type { KvClient } from '../client/client.js';
+import { KvError } from '../core/errors.js';
 import type { DescribeView } from '../core/views/describe-views.js';
 import type { NamespaceChange, NamespaceChanged } from '../core/views/namespace-views.js';
 import type { Warning } from './envelope.js';
@@ -18,9 +19,23 @@ export abstract class NamespaceCommand extends TopologyCommand {
   ): Promise<NamespaceChanged> {
     const described = await client.describe();
     const wanted = change(described);
-    return await client.askNode(describedEndpoint(described), (node, ms) =>
-      node.changeNamespace(wanted, ms),
-    );
+    try {
+      return await client.askNode(describedEndpoint(described), (node, ms) =>
+        node.changeNamespace(wanted, ms),
+      );
+    } catch (cause) {
+      // Older nodes have no code for this; they reject the action that carries the mode.
+      const isOlder =
+        cause instanceof KvError &&
+        cause.code === 'KV_USAGE' &&
+        /"create-(?:serial|siblings)"/.test(cause.message);
+      if (!isOlder) throw cause;
+      throw new KvError(
+        'KV_PLAN_REFUSED',
+        `${described.name} runs an older version of kv that does not support this mode: upgrade all nodes first`,
+        { hints: ['kv node list'], cause },
+      );
+    }
   }
 
   /** Prints the result, with a warning about nodes that have not confirmed the change. */

@@ -1,5 +1,5 @@
 import { Flags } from '@oclif/core';
-import { parseLevel } from '../core/consistency-level.js';
+import { knownLevel } from '../core/consistency-level.js';
 import { KvError } from '../core/errors.js';
 import { LIMITS } from '../core/limits.js';
 import type { NamespaceSpec } from '../core/metadata/cluster-metadata.js';
@@ -26,11 +26,7 @@ export const DEFAULT_LEVEL_FLAG = {
   'default-consistency': Flags.custom({
     helpValue: 'LEVEL',
     summary: 'consistency level for requests that do not set one',
-    parse: async (text) => {
-      const level = parseLevel(text);
-      if (level instanceof KvError) throw level;
-      return level;
-    },
+    parse: async (text) => knownLevel(text),
   })(),
 };
 

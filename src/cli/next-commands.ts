@@ -5,6 +5,7 @@ const COMMANDS: Partial<Record<ErrorCode | AlertCode, readonly string[]>> = {
   KV_USAGE: ['kv help'],
   KV_NAMESPACE_UNKNOWN: ['kv namespace list', 'kv help namespace create'],
   KV_NAMESPACE_EXISTS: ['kv namespace list'],
+  KV_WRONG_MODE: ['kv namespace list'],
   KV_NO_TERMINAL: ['kv status -w'],
   KV_PLAN_REFUSED: ['kv cluster plan', 'kv job list'],
   KV_UNAVAILABLE: ['kv status'],

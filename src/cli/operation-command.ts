@@ -1,8 +1,11 @@
-import type { ReadResult, WriteResult } from '../client/client.js';
+import { randomUUID } from 'node:crypto';
+import type { ReadOptions, ReadResult, WriteResult } from '../client/client.js';
 import { KvError } from '../core/errors.js';
 import type { TraceView } from '../core/views/trace-views.js';
 import { ClientCommand } from './client-command.js';
 import { eachKey, type Settled } from './each-key.js';
+import { Interrupted } from './exit-codes.js';
+import { givenFlags, type Token } from './given-flags.js';
 import { DONE, operationError, type Operation } from './operation-error.js';
 import { showKey } from './show-key.js';
 
@@ -16,11 +19,56 @@ export interface Finished<T> {
 export abstract class OperationCommand extends ClientCommand {
   protected abstract readonly kind: Operation['kind'];
   /** --trace was given. */
-  protected traces = false;
+  #traces = false;
   /** The given flags that identify the data. */
   protected given: readonly string[] = [];
   /** Arguments after the key that repeat the operation; undefined if they cannot be typed. */
   protected operands: readonly string[] | undefined = [];
+  #id: Operation['id'];
+
+  /** Applies the flags that all operations share, and returns their client options. */
+  protected optionsFrom(
+    flags: {
+      readonly namespace: string | undefined;
+      readonly consistency: string | undefined;
+      readonly trace: boolean;
+    },
+    raw: readonly Token[],
+  ): ReadOptions {
+    this.#traces = flags.trace;
+    this.given = givenFlags(raw);
+    return {
+      namespace: flags.namespace,
+      level: flags.consistency,
+      trace: flags.trace || this.verbose,
+    };
+  }
+
+  /** Returns the write's id. Without --id it generates one, so that a failure can offer a retry. */
+  protected useId(given: string | undefined): string {
+    this.#id = { text: given ?? randomUUID(), isGiven: given !== undefined };
+    return this.#id.text;
+  }
+
+  /** Returns the JSON fields that describe --id. */
+  protected idFacts({ repeated = false, idExpiresAtMs }: WriteResult): {
+    readonly id?: string;
+    readonly repeated?: boolean;
+    readonly idExpiresAt?: string;
+  } {
+    if (this.#id?.isGiven !== true || idExpiresAtMs === undefined) return {};
+    return { id: this.#id.text, repeated, idExpiresAt: new Date(idExpiresAtMs).toISOString() };
+  }
+
+  protected override async catch(thrown: Error): Promise<void> {
+    if (thrown instanceof Interrupted && this.#id?.isGiven === false)
+      await super.catch(
+        new Interrupted(
+          `the write may have taken effect; repeat it only with --id ${this.#id.text}`,
+        ),
+      );
+    else await super.catch(thrown);
+  }
 
   /**
    * Calls `run` for every key.
@@ -33,10 +81,20 @@ export abstract class OperationCommand extends ClientCommand {
   ): Promise<readonly Finished<T>[]> {
     const settled = await eachKey(keys, run);
     const done = settled.filter((one) => one.kind === 'done');
-    for (const { key, result } of done) await this.#showTrace(key, result.trace);
+    for (const { key, result } of done) {
+      await this.#showTrace(key, result.trace);
+      if (result.kind === 'written') await this.#showId(result);
+    }
     if (done.length === settled.length) return done;
     const { kind, given, operands } = this;
-    throw settledError(settled, { kind, level, given, operands });
+    throw settledError(settled, { kind, level, given, operands, id: this.#id });
+  }
+
+  async #showId(result: WriteResult): Promise<void> {
+    const { repeated, idExpiresAt } = this.idFacts(result);
+    if (idExpiresAt === undefined || this.wantsJson) return;
+    if (repeated === true) await this.note('this id was already applied: showing the first result');
+    await this.note(`the id is remembered until ${idExpiresAt}`);
   }
 
   /**
@@ -46,7 +104,7 @@ export abstract class OperationCommand extends ClientCommand {
   async #showTrace(key: Uint8Array, trace: TraceView | undefined): Promise<void> {
     if (trace === undefined || this.wantsJson) return;
     const { renderTrace, summariseTrace } = await import('./render/trace.js');
-    const render = this.traces ? renderTrace : summariseTrace;
+    const render = this.#traces ? renderTrace : summariseTrace;
     await this.output.note(render(trace, key, this.noteLook));
   }
 }

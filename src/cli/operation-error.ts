@@ -1,8 +1,12 @@
 import { KvError } from '../core/errors.js';
+import { quoteBytes } from '../core/quote-bytes.js';
+import { readFlags } from './given-flags.js';
 import { keyCommand, showKey } from './show-key.js';
 
 export interface Operation {
-  readonly kind: 'get' | 'exists' | 'put' | 'delete';
+  readonly kind: 'get' | 'exists' | 'put' | 'delete' | 'add' | 'txn';
+  /** The id of a serial write, and whether it came from --id. */
+  readonly id?: { readonly text: string; readonly isGiven: boolean } | undefined;
   readonly key: Uint8Array;
   /** The level given, or undefined for the default, quorum. */
   readonly level: string | undefined;
@@ -16,7 +20,14 @@ export interface Operation {
 }
 
 /** The past participle of each operation. */
-export const DONE = { get: 'read', exists: 'read', put: 'written', delete: 'deleted' } as const;
+export const DONE = {
+  get: 'read',
+  exists: 'read',
+  put: 'written',
+  delete: 'deleted',
+  add: 'changed',
+  txn: 'applied',
+} as const;
 
 /** Levels that may need more replicas than quorum. */
 const STRICT: ReadonlySet<string> = new Set(['all', 'three', 'two', 'each-quorum']);
@@ -26,20 +37,38 @@ const STRICT: ReadonlySet<string> = new Set(['all', 'three', 'two', 'each-quorum
  * replicas, separately.
  */
 const TITLE = /^[a-z ]{1,20}: /;
-const TAILS = ['; it may still apply; a retry is safe', '; it was not applied'];
+const TAILS = [
+  '; it may still apply; a retry is safe',
+  '; it may still apply',
+  '; it was not applied',
+];
 
 /** Prefixes an operation's error with the key and what failed. */
 export function operationError(error: KvError, operation: Operation): KvError {
   // A usage error is not specific to the key.
   if (error.row.exit === 2) return error;
   const verb = error.outcome === 'unknown' ? 'may not be' : 'was not';
-  const headline = `${showKey(operation.key)} ${verb} ${DONE[operation.kind]}: ${shortReason(error)}`;
+  const subject = operation.kind === 'txn' ? 'the transaction' : showKey(operation.key);
+  // The subject already names the key.
+  const reason =
+    operation.kind === 'txn' ? shortReason(error) : withoutKey(shortReason(error), operation.key);
+  const { id } = operation;
+  const retryFlag =
+    error.outcome === 'unknown' && id?.isGiven === false ? `--id ${id.text}` : undefined;
+  const headline = `${subject} ${verb} ${DONE[operation.kind]}: ${reason}`;
   return new KvError(error.code, headline, {
     outcome: error.outcome,
     replicas: error.replicas,
-    hints: hintsFor(error, operation),
+    hints: retryFlag === undefined ? hintsFor(error, operation) : [...error.hints, retryFlag],
+    condition: error.condition,
+    unsafeRetry: retryFlag && `Repeat the command only with ${retryFlag}.`,
     cause: error,
   });
+}
+
+function withoutKey(reason: string, key: Uint8Array): string {
+  const name = `${quoteBytes(key)} `;
+  return reason.startsWith(name) ? `it ${reason.slice(name.length)}` : reason;
 }
 
 /** Extracts the reason, such as `all needs 3 of 3 replicas, 2 are alive`. */
@@ -55,6 +84,13 @@ function shortReason({ message, replicas }: KvError): string {
 
 function hintsFor(error: KvError, operation: Operation): readonly string[] {
   const { kind, key, level, given, operands } = operation;
+  if (error.code === 'KV_TOO_MANY_SIBLINGS')
+    return [
+      keyCommand('kv siblings show', key, { flags: readFlags(given) }),
+      'kv help siblings resolve',
+    ];
+  // A serial write has no lower level, and the suggestion would lose its conditions.
+  if (operation.id !== undefined || kind === 'txn') return error.hints;
   const tooFew =
     error.code === 'KV_UNAVAILABLE' || error.code.endsWith('_TIMEOUT') || fewDisksFull(error);
   if (!tooFew || level === undefined || !STRICT.has(level)) return error.hints;

@@ -4,6 +4,12 @@ const COMMANDS: Readonly<Record<string, string>> = {
   set: 'put',
   mset: 'put',
   setex: 'put',
+  setnx: 'put',
+  incr: 'add',
+  incrby: 'add',
+  decr: 'add',
+  decrby: 'add',
+  multi: 'txn',
   mget: 'get',
   del: 'delete',
   unlink: 'delete',
@@ -88,7 +94,6 @@ const COMMANDS: Readonly<Record<string, string>> = {
   cat: 'get',
   fetch: 'get',
   write: 'put',
-  add: 'put',
   store: 'put',
   nodes: 'node list',
   members: 'node list',
@@ -110,12 +115,16 @@ const COMMANDS: Readonly<Record<string, string>> = {
  * value.
  */
 const OTHER_ARGUMENTS: ReadonlySet<string> = new Set([
-  'add',
+  'decr',
+  'decrby',
   'expire',
+  'incr',
   'insert',
   'mset',
   'select',
+  'multi',
   'setex',
+  'setnx',
   'update',
 ]);
 
@@ -134,6 +143,8 @@ const FLAGS: Readonly<Record<string, string>> = {
   '--bucket': 'namespace',
   '--expire': 'ttl',
   '--lease': 'ttl',
+  '--context': 'causal-context',
+  '--vclock': 'causal-context',
   '--in': 'file',
 };
 

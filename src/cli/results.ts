@@ -1,4 +1,5 @@
 import type { ReadResult, WriteResult } from '../client/client.js';
+import type { GetResult } from '../client/get-result.js';
 import { jobOf } from '../core/topology/topology-plan.js';
 import { formatVersion } from '../core/version/version.js';
 import { clustersText, type EndpointCluster } from '../core/views/describe-views.js';
@@ -7,6 +8,7 @@ import { hintsByTarget, repairMarks } from '../core/views/hint-backlog.js';
 import type { NodeDetailView, NodeView } from '../core/views/node-views.js';
 import type { OwnersView, RingView } from '../core/views/ring-views.js';
 import type { StatusView } from '../core/views/status-views.js';
+import { toHex } from '../stdx/bytes.js';
 import { missingWarnings, type Facts, type MissingPart, type Warning } from './envelope.js';
 import { encodeKey, encodeValue, type KeyEncoding } from './keys.js';
 import { streamRows } from './render/streams.js';
@@ -28,10 +30,24 @@ export function readItem(
     version: result.version === undefined ? undefined : formatVersion(result.version),
     expiresAt:
       result.expiresAtMs === undefined ? undefined : new Date(result.expiresAtMs).toISOString(),
+    context: result.context && toHex(result.context),
     coordinator: result.coordinator,
     tookMs: result.tookMs,
     trace: result.trace,
   };
+}
+
+/** Builds the JSON for one key of `get`. A key with several siblings has no single `value`. */
+export function getItem(key: Uint8Array, encoding: KeyEncoding, result: GetResult): object {
+  const { values, context } = result;
+  const item = readItem(key, encoding, { result, withValue: values.length === 1 });
+  if (context === undefined) return item;
+  const siblings = values.map(({ value, version, expiresAtMs }) => ({
+    ...encodeValue(value),
+    version: version && formatVersion(version),
+    expiresAt: expiresAtMs === undefined ? undefined : new Date(expiresAtMs).toISOString(),
+  }));
+  return { ...item, siblings };
 }
 
 /** Builds the JSON for one key of `put` or `delete`. */
@@ -41,6 +57,7 @@ export function writtenItem(key: Uint8Array, encoding: KeyEncoding, result: Writ
     key: named.text,
     encoding: named.encoding,
     version: formatVersion(result.version),
+    context: result.context && toHex(result.context),
     acks: result.acks,
     coordinator: result.coordinator,
     tookMs: result.tookMs,
@@ -51,10 +68,12 @@ export function writtenItem(key: Uint8Array, encoding: KeyEncoding, result: Writ
 /** Returns the distinct warnings of a set of writes. */
 export function writeWarnings(results: readonly WriteResult[]): readonly Warning[] {
   const messages = new Set(results.flatMap(({ warnings }) => warnings));
-  return [...messages].map((message) => ({
-    code: message.startsWith('no replica has it yet') ? 'KV_HINTED_ONLY' : 'KV_FEWER_COPIES',
-    message,
-  }));
+  return [...messages].map((message) => ({ code: warningCode(message), message }));
+}
+
+function warningCode(message: string): string {
+  if (message.startsWith('no replica has it yet')) return 'KV_HINTED_ONLY';
+  return message.includes('siblings') ? 'KV_SIBLINGS' : 'KV_FEWER_COPIES';
 }
 
 export function statusFacts(view: StatusView): Facts {

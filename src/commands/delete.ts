@@ -1,15 +1,21 @@
 import { Args } from '@oclif/core';
 import { KEY_FLAGS, LEVEL_FLAGS } from '../cli/flags.js';
-import { givenFlags } from '../cli/given-flags.js';
 import { parseKey } from '../cli/keys.js';
+import { CONDITION_FLAGS, conditionOptions, CONTEXT_FLAG } from '../cli/mode-flags.js';
 import { NAMESPACE_FLAG } from '../cli/namespace-flags.js';
 import { OperationCommand } from '../cli/operation-command.js';
 import { renderWritten } from '../cli/render/written.js';
 import { writeWarnings, writtenItem } from '../cli/results.js';
+import type { KvClient, WriteResult } from '../client/client.js';
+import type { DeleteOptions, ReadOptions } from '../client/options.js';
+import { KvError } from '../core/errors.js';
 
 /** Deletes keys. A missing key is not an error. */
 export default class Delete extends OperationCommand {
   static override readonly summary = 'delete one or more keys; a missing key is not an error';
+
+  static override readonly description =
+    'In a serial namespace, a condition that does not hold exits with 4. In a siblings namespace, the command reads the key and deletes the siblings that it finds.';
 
   static override readonly usage = '<%= command.id %> KEY..';
 
@@ -27,7 +33,13 @@ export default class Delete extends OperationCommand {
     }),
   };
 
-  static override readonly flags = { ...LEVEL_FLAGS, ...NAMESPACE_FLAG, ...KEY_FLAGS };
+  static override readonly flags = {
+    ...LEVEL_FLAGS,
+    ...NAMESPACE_FLAG,
+    ...KEY_FLAGS,
+    ...CONDITION_FLAGS,
+    ...CONTEXT_FLAG,
+  };
 
   protected readonly kind = 'delete';
   protected override readonly writes = true;
@@ -36,18 +48,20 @@ export default class Delete extends OperationCommand {
     const { flags, args, raw } = await this.parse(Delete);
     const encoding = flags['key-encoding'];
     const keys = args.key.map((text) => parseKey(text, encoding));
-    this.traces = flags.trace;
-    this.given = givenFlags(raw);
+    const conditions = conditionOptions(flags);
+    if (keys.length > 1 && (conditions ?? flags['causal-context']) !== undefined)
+      throw new KvError('KV_USAGE', 'a condition, id or context applies to one key: give only one');
     const options = {
-      namespace: flags.namespace,
-      level: flags.consistency,
-      trace: flags.trace || this.verbose,
+      ...this.optionsFrom(flags, raw),
+      ...conditions,
+      id: conditions && this.useId(flags.id),
+      context: flags['causal-context'],
     };
     const items = await this.withClient(flags, (client) =>
-      this.runAll(keys, flags.consistency, (key) => client.delete(key, options)),
+      this.runAll(keys, flags.consistency, (key) => deleteKey(client, key, options)),
     );
     const each = items.map(({ key, result }) => {
-      const item = writtenItem(key, encoding, result);
+      const item = { ...writtenItem(key, encoding, result), ...this.idFacts(result) };
       // A single key also has its fields at the top level, as in `put`.
       return { result: { ...item, items: [item] }, warnings: writeWarnings([result]) };
     });
@@ -59,4 +73,21 @@ export default class Delete extends OperationCommand {
       text: (look) => (flags.quiet ? '' : renderWritten('deleted', items, look)),
     });
   }
+}
+
+/** Deletes a key. Reads a context only if the node asks for one, so other modes need one request. */
+async function deleteKey(
+  client: KvClient,
+  key: Uint8Array,
+  options: DeleteOptions,
+): Promise<WriteResult> {
+  try {
+    return await client.delete(key, options);
+  } catch (error) {
+    const needsContext = error instanceof KvError && error.code === 'KV_CONTEXT_INVALID';
+    if (!needsContext || options.context !== undefined) throw error;
+  }
+  const read: ReadOptions = { namespace: options.namespace, level: options.level };
+  const { context } = await client.exists(key, read);
+  return await client.delete(key, { ...options, context });
 }

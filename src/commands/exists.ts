@@ -1,7 +1,6 @@
 import { Args } from '@oclif/core';
 import { EXIT } from '../cli/exit-codes.js';
 import { KEY_FLAGS, LEVEL_FLAGS } from '../cli/flags.js';
-import { givenFlags } from '../cli/given-flags.js';
 import { parseKey } from '../cli/keys.js';
 import { NAMESPACE_FLAG } from '../cli/namespace-flags.js';
 import { OperationCommand } from '../cli/operation-command.js';
@@ -28,13 +27,7 @@ export default class Exists extends OperationCommand {
     const { flags, args, raw } = await this.parse(Exists);
     const encoding = flags['key-encoding'];
     const key = parseKey(args.key, encoding);
-    this.traces = flags.trace;
-    this.given = givenFlags(raw);
-    const options = {
-      namespace: flags.namespace,
-      level: flags.consistency,
-      trace: flags.trace || this.verbose,
-    };
+    const options = this.optionsFrom(flags, raw);
     const items = await this.withClient(flags, (client) =>
       this.runAll([key], flags.consistency, (one) => client.exists(one, options)),
     );

@@ -2,14 +2,16 @@ import { writeFile } from 'node:fs/promises';
 import { Args, Flags } from '@oclif/core';
 import { EXIT } from '../cli/exit-codes.js';
 import { KEY_FLAGS, LEVEL_FLAGS, pathFlag } from '../cli/flags.js';
-import { givenFlags } from '../cli/given-flags.js';
 import { parseKey } from '../cli/keys.js';
 import { NAMESPACE_FLAG } from '../cli/namespace-flags.js';
 import { OperationCommand, type Finished } from '../cli/operation-command.js';
-import { readItem } from '../cli/results.js';
-import { showKey } from '../cli/show-key.js';
+import { document } from '../cli/render/lines.js';
+import { getItem } from '../cli/results.js';
+import { keyCommand, showKey } from '../cli/show-key.js';
+import { siblingCount, siblingLines } from '../cli/siblings.js';
 import { frameValues, printableValue, type ValueForm } from '../cli/value-output.js';
 import type { ReadResult } from '../client/client.js';
+import type { GetResult } from '../client/get-result.js';
 import { KvError } from '../core/errors.js';
 
 /** Reads keys and prints their values byte for byte. */
@@ -20,7 +22,7 @@ export default class Get extends OperationCommand {
 
 With several keys, each result is the key, a tab, the length in bytes, a newline, the value and another newline.
 
-Exits with 3 if any key is not found.`;
+Exits with 3 if any key is not found. Exits with 4 if a key has several siblings, and prints them all.`;
 
   static override readonly usage = '<%= command.id %> KEY..';
 
@@ -63,37 +65,53 @@ Exits with 3 if any key is not found.`;
     const keys = args.key.map((text) => parseKey(text, encoding));
     if (flags.out !== undefined && (keys.length > 1 || this.wantsJson))
       throw new KvError('KV_USAGE', '--out takes one key and cannot be used with JSON output');
-    this.traces = flags.trace;
-    this.given = givenFlags(raw);
-    const options = {
-      namespace: flags.namespace,
-      level: flags.consistency,
-      trace: flags.trace || this.verbose,
-    };
+    const options = this.optionsFrom(flags, raw);
     const items = await this.withClient(flags, (client) =>
       this.runAll(keys, flags.consistency, (key) => client.get(key, options)),
     );
     const missing = items.filter(({ result }) => !result.found);
     if (!this.wantsJson)
       for (const { key } of missing) await this.note(`${showKey(key, this.noteLook)} not found`);
+    const divided = items.filter(({ result }) => result.values.length > 1);
+    await this.#reportSiblings(
+      divided,
+      flags.out !== undefined || (flags.raw && keys.length === 1),
+    );
     const onTerminal = process.stdout.isTTY && flags.out === undefined;
     const form: ValueForm = { hex: flags.hex, raw: flags.raw, onTerminal, given: this.given };
     if (flags.out !== undefined) {
       await this.#save(flags.out, items[0]!, form);
       return;
     }
-    const documents = items.map(({ key, result }) =>
-      readItem(key, encoding, { result, withValue: true }),
-    );
+    const documents = items.map(({ key, result }) => getItem(key, encoding, result));
     await this.print({
       result: { items: documents },
       each: documents.map((item) => ({ result: { items: [item] } })),
-      text: () =>
-        items.length === 1
-          ? printableValue(items[0]!, form)
-          : frameValues(items, { ...form, encoding }),
-      exit: missing.length > 0 ? EXIT.notFound : undefined,
+      text: (look) => {
+        if (items.length > 1) {
+          const values = items.flatMap(({ key, result }) =>
+            result.values.map((one) => ({ key, result: one })),
+          );
+          return frameValues(values, { ...form, encoding });
+        }
+        if (divided.length === 0) return printableValue(items[0]!, form);
+        return document(siblingLines(items[0]!.result, flags.hex, look));
+      },
+      exit: divided.length > 0 ? EXIT.siblings : missing.length > 0 ? EXIT.notFound : undefined,
     });
+  }
+
+  /** Names the keys with several siblings. @throws KvError KV_SIBLINGS if one value is required */
+  async #reportSiblings(items: readonly Finished<GetResult>[], needsOne: boolean): Promise<void> {
+    if (this.wantsJson) return;
+    for (const { key, result } of items) {
+      const count = siblingCount(key, result);
+      if (needsOne)
+        throw new KvError('KV_SIBLINGS', `${count}, but --out and --raw need a single value`, {
+          hints: [keyCommand('kv siblings show', key, { flags: this.given })],
+        });
+      await this.note(`${count}: merge them with \`kv siblings resolve\``);
+    }
   }
 
   async #save(file: string, item: Finished<ReadResult>, form: ValueForm): Promise<void> {

@@ -1,7 +1,12 @@
 import { Args, Flags } from '@oclif/core';
 import { durationFlag, KEY_FLAGS, LEVEL_FLAGS, pathFlag } from '../cli/flags.js';
-import { givenFlags } from '../cli/given-flags.js';
 import { parseKey } from '../cli/keys.js';
+import {
+  CONDITION_FLAGS,
+  conditionOptions,
+  CONTEXT_FLAG,
+  IF_ABSENT_FLAG,
+} from '../cli/mode-flags.js';
 import { NAMESPACE_FLAG } from '../cli/namespace-flags.js';
 import { OperationCommand } from '../cli/operation-command.js';
 import { renderWritten } from '../cli/render/written.js';
@@ -18,7 +23,9 @@ export default class Put extends OperationCommand {
 
 If you give no value, the command reads a pipe or file on standard input. It rejects a file that has already been partly read, as in a shell loop.
 
-In scripts, use --value="$v". It stores the variable literally, even if it is empty, is - or starts with -.`;
+In scripts, use --value="$v". It stores the variable literally, even if it is empty, is - or starts with -.
+
+In a serial namespace, a condition that does not hold exits with 4. In a siblings namespace, a put without --causal-context adds a sibling.`;
 
   static override readonly examples = [
     `<%= config.bin %> <%= command.id %> cart:9 '{"n":1}'`,
@@ -26,6 +33,7 @@ In scripts, use --value="$v". It stores the variable literally, even if it is em
     '<%= config.bin %> <%= command.id %> photo:7 --file photo.jpg',
     '<%= config.bin %> <%= command.id %> session:5 secret --ttl 1h',
     '<%= config.bin %> <%= command.id %> dash --value=-',
+    '<%= config.bin %> <%= command.id %> owner:7 ada --if-absent -n accounts',
   ];
 
   static override readonly args = {
@@ -40,6 +48,9 @@ In scripts, use --value="$v". It stores the variable literally, even if it is em
     ...LEVEL_FLAGS,
     ...NAMESPACE_FLAG,
     ...KEY_FLAGS,
+    ...IF_ABSENT_FLAG,
+    ...CONDITION_FLAGS,
+    ...CONTEXT_FLAG,
     value: Flags.string({
       helpValue: 'TEXT',
       summary: 'literal value, even if it is - or empty',
@@ -57,6 +68,7 @@ In scripts, use --value="$v". It stores the variable literally, even if it is em
     const { flags, args, raw } = await this.parse(Put);
     const encoding = flags['key-encoding'];
     const key = parseKey(args.key, encoding);
+    const conditions = conditionOptions(flags);
     const ttlMs = flags.ttl;
     // Validate first, because reading the value may block on standard input.
     const refusal = ttlMs === undefined ? undefined : ttlRefusal(ttlMs, Date.now());
@@ -68,13 +80,12 @@ In scripts, use --value="$v". It stores the variable literally, even if it is em
         if (!this.wantsJson) await this.note(line);
       },
     );
-    this.traces = flags.trace;
-    this.given = givenFlags(raw);
     this.operands = typedValue(args.value, flags.value ?? flags.file);
     const options = {
-      namespace: flags.namespace,
-      level: flags.consistency,
-      trace: flags.trace || this.verbose,
+      ...this.optionsFrom(flags, raw),
+      ...conditions,
+      id: conditions && this.useId(flags.id),
+      context: flags['causal-context'],
       ttlMs,
     };
     const items = await this.withClient(flags, (client) =>
@@ -82,7 +93,12 @@ In scripts, use --value="$v". It stores the variable literally, even if it is em
     );
     const { result } = items[0]!;
     await this.print({
-      result: { ...writtenItem(key, encoding, result), bytes: value.length, ttlMs },
+      result: {
+        ...writtenItem(key, encoding, result),
+        bytes: value.length,
+        ttlMs,
+        ...this.idFacts(result),
+      },
       warnings: writeWarnings([result]),
       text: (look) => (flags.quiet ? '' : renderWritten('written', items, look)),
     });

@@ -34,6 +34,12 @@ export function parseLevel(text: string): CountedLevel | KvError {
   return isCounted(text) ? text : new KvError('KV_LEVEL_NOT_HERE', REFUSED[text]);
 }
 
+/** Parses a level of any mode. @throws KvError KV_LEVEL_UNKNOWN */
+export function knownLevel(text: string): string {
+  if (isLevel(text)) return text;
+  throw unknownLevel(text);
+}
+
 function isCounted(level: ConsistencyLevel): level is CountedLevel {
   return !Object.hasOwn(REFUSED, level);
 }

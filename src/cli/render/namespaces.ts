@@ -1,4 +1,5 @@
 import type {
+  ModeView,
   NamespaceChanged,
   NamespacesView,
   NamespaceView,
@@ -20,20 +21,20 @@ const COLUMNS: readonly Column<NamespaceView>[] = [
   { title: 'REPLICAS', cell: ({ copies }) => countsText(copies) },
   { title: 'TTL', align: 'right', cell: lifeText },
   { title: 'CONSISTENCY', cell: ({ defaultLevel }) => defaultLevel },
-  { title: 'MODE', cell: ({ mode }) => mode, drop: 1 },
+  { title: 'MODE', cell: modeText, drop: 1 },
   { title: 'ID', align: 'right', cell: ({ id }) => String(id), drop: 2 },
 ];
 
 /** Renders a namespace's properties, one per line. */
 export function renderNamespace(namespace: NamespaceView, look: Look): string {
-  const { name, copies, defaultLevel, mode, id } = namespace;
+  const { name, copies, defaultLevel, id } = namespace;
   return document([
     look.paint('bold', cleanText(name)),
     `  replication  ${replicationText(namespace)}`,
     `  replicas     ${countsText(copies)}`,
     `  ttl          ${lifeText(namespace)}`,
     `  consistency  ${defaultLevel}`,
-    `  mode         ${mode}`,
+    `  mode         ${modeText(namespace)}`,
     `  id           ${id}`,
   ]);
 }
@@ -47,6 +48,11 @@ export function renderNamespaceChanged(
   const head = `${done} ${cleanText(namespace.name)}, epoch ${epoch}`;
   if (done === 'dropped') return document([head]);
   return document([head, '']) + renderNamespace(namespace, look);
+}
+
+/** `serial, home dc1` */
+export function modeText({ mode = 'lww', home }: ModeView): string {
+  return cleanText(home === undefined ? mode : `${mode}, home ${home}`);
 }
 
 function replicationText({ replication }: NamespaceView): string {

@@ -32,7 +32,7 @@ export function renderTrace(trace: TraceView, key: Uint8Array, look: Look): stri
     ...headLines(trace, key, look),
     scaleLine(frame),
     ...trace.steps.map((step) => stepLine(step, frame, look)),
-    ...(trace.operation === 'put' || trace.operation === 'delete'
+    ...(trace.operation !== 'get' && trace.operation !== 'exists'
       ? []
       : flow([`read-repair ${cleanText(trace.readRepair)}`], look.width)),
   ]);

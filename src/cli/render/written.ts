@@ -12,10 +12,32 @@ export function renderWritten(
   look: Look,
 ): string {
   return document(
-    items.map(({ key, result }) => {
-      const by = result.acks.length === 0 ? 'only as a hint' : `by ${result.acks.join(' ')}`;
-      const took = formatDuration(result.tookMs);
-      return `${showKey(key, look)} ${verb} ${by} in ${took}, version ${formatVersion(result.version)}`;
-    }),
+    items.map(({ key, result }) => `${showKey(key, look)} ${verb} ${receipt(result)}`),
   );
+}
+
+/** Renders a transaction's receipt and one line per write. */
+export function renderTransaction(
+  writes: readonly {
+    readonly kind: string;
+    readonly key: Uint8Array;
+    readonly sum: bigint | undefined;
+  }[],
+  result: WriteResult,
+  look: Look,
+): string {
+  if (writes.length === 0) return document(['all conditions hold']);
+  return document([
+    `applied ${receipt(result)}`,
+    ...writes.map(({ kind, key, sum }) => {
+      const verb = kind === 'delete' ? 'deleted' : 'written';
+      return `  ${showKey(key, look)} ${sum === undefined ? verb : `= ${sum}`}`;
+    }),
+  ]);
+}
+
+function receipt({ acks, tookMs, version, repeated }: WriteResult): string {
+  const by = acks.length === 0 ? 'only as a hint' : `by ${acks.join(' ')}`;
+  const how = repeated === true ? 'earlier' : `${by} in ${formatDuration(tookMs)}`;
+  return `${how}, version ${formatVersion(version)}`;
 }

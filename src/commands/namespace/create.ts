@@ -1,4 +1,4 @@
-import { Args } from '@oclif/core';
+import { Args, Flags } from '@oclif/core';
 import { NamespaceCommand } from '../../cli/namespace-command.js';
 import {
   DEFAULT_LEVEL_FLAG,
@@ -6,15 +6,21 @@ import {
   replicationFlag,
   replicationIn,
 } from '../../cli/namespace-flags.js';
+import { KvError } from '../../core/errors.js';
+import { defaultLevelOf, parseMode } from '../../core/mode-rules.js';
 
 /** Creates a namespace. */
 export default class NamespaceCreate extends NamespaceCommand {
   static override readonly summary = 'create a namespace: a set of keys with its own replication';
 
-  static override readonly description = `You can use the namespace immediately with -n NAME. The same key has a separate value in each namespace. To change replication or defaults later, use \`kv namespace alter\`.`;
+  static override readonly description = `You can use the namespace immediately with -n NAME. The same key has a separate value in each namespace. To change replication or defaults later, use \`kv namespace alter\`.
+
+The mode cannot be changed later. With lww, the last write wins. With serial, every operation is linearizable, and you can use conditions, counters and transactions. With siblings, concurrent writes are all kept until you merge them.`;
 
   static override readonly examples = [
     '<%= config.bin %> <%= command.id %> orders',
+    '<%= config.bin %> <%= command.id %> accounts --mode serial',
+    '<%= config.bin %> <%= command.id %> carts --mode siblings',
     '<%= config.bin %> <%= command.id %> sessions --replication 2 --default-ttl 1h',
     '<%= config.bin %> <%= command.id %> audit --replication dc1=3,dc2=2 --default-consistency each-quorum',
   ];
@@ -24,6 +30,14 @@ export default class NamespaceCreate extends NamespaceCommand {
   };
 
   static override readonly flags = {
+    mode: Flags.string({
+      helpValue: 'lww|serial|siblings',
+      summary: 'how concurrent writes are handled [default: lww]',
+    }),
+    home: Flags.string({
+      helpValue: 'DC',
+      summary: 'serial mode: the data centre whose majority decides [default: all replicas vote]',
+    }),
     replication: replicationFlag({
       summary: "replicas per data centre [default: the cluster's setting]",
     }),
@@ -35,16 +49,20 @@ export default class NamespaceCreate extends NamespaceCommand {
 
   async run(): Promise<void> {
     const { flags, args } = await this.parse(NamespaceCreate);
-    const { replication: choice } = flags;
+    const { replication: choice, home } = flags;
+    const mode = parseMode(flags.mode ?? 'lww');
+    if (home !== undefined && mode !== 'serial')
+      throw new KvError('KV_USAGE', '--home needs --mode serial');
     const changed = await this.withClient(flags, (client) =>
       this.changeNamespace(client, (described) => ({
         action: 'create',
         namespace: {
           name: args.name,
-          mode: 'lww',
+          mode,
+          home,
           replication: choice === undefined ? undefined : replicationIn(choice, described),
           defaultTtlMs: flags['default-ttl'],
-          defaultLevel: flags['default-consistency'] ?? 'quorum',
+          defaultLevel: flags['default-consistency'] ?? defaultLevelOf(mode),
         },
       })),
     );

@@ -27,7 +27,7 @@ export function ownerQuorums({
   members,
   plan,
 }: Pick<ClusterMetadata, 'members' | 'plan'>): (
-  namespace: Pick<Namespace, 'defaultLevel'>,
+  namespace: Pick<Namespace, 'defaultLevel' | 'home'>,
   owners: Pick<Owners, 'old' | 'next'>,
 ) => readonly OwnerQuorum[] {
   const dcs = new Map(members.map(({ nodeId, dc }) => [nodeId, dc]));
@@ -36,7 +36,10 @@ export function ownerQuorums({
   return (namespace, { old, next }) => {
     const sets = old === next ? [old] : [old, next];
     return sets.flatMap((owners) => {
-      const counted = isCountedByCentre(namespace) ? byCentre(owners, { dcOf }) : [owners];
+      const { home } = namespace;
+      // With a home data centre, only its owners vote.
+      const voters = home === undefined ? owners : owners.filter((id) => dcOf(id) === home);
+      const counted = isCountedByCentre(namespace) ? byCentre(owners, { dcOf }) : [voters];
       return counted.map((nodeIds) => {
         const left = old === next ? nodeIds : nodeIds.filter((nodeId) => !forgotten.has(nodeId));
         return { nodeIds, owners, needed: Math.min(majority(nodeIds.length), left.length) };

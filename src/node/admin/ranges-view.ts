@@ -20,13 +20,15 @@ interface RangeState {
  */
 export function rangesView(context: ViewContext): RangesView {
   const { view } = context;
-  const alike = servedAlike(view);
-  const stateOf = rangeStates(context);
+  const alike = servedAlike(view).map((namespaces) => ({
+    namespaces,
+    stateOf: rangeStates(context),
+  }));
   const counts = { full: 0, degraded: 0, noQuorum: 0 };
   let readOnly = 0;
   const without = new Set<Namespace>();
   for (const [start] of cutsOf(view)) {
-    const states = alike.map((namespaces) => {
+    const states = alike.map(({ namespaces, stateOf }) => {
       const [first] = namespaces;
       const state = stateOf(first, view.ownersOf(first, start));
       if (state.copies === 'noQuorum') for (const namespace of namespaces) without.add(namespace);
@@ -83,6 +85,7 @@ function servedAlike(view: ClusterView): readonly (readonly [Namespace, ...Names
       ([first]) =>
         view.placementOf(first) === view.placementOf(namespace) &&
         view.planned?.placementOf(first) === view.planned?.placementOf(namespace) &&
+        first.home === namespace.home &&
         isCountedByCentre(first) === isCountedByCentre(namespace),
     );
     if (group === undefined) groups.push([namespace]);

@@ -1,0 +1,110 @@
+import { Args, Flags } from '@oclif/core';
+import { durationFlag, KEY_FLAGS, LEVEL_FLAGS, pathFlag } from '../../cli/flags.js';
+import { readFlags } from '../../cli/given-flags.js';
+import { parseKey } from '../../cli/keys.js';
+import { CONTEXT_FLAG } from '../../cli/mode-flags.js';
+import { NAMESPACE_FLAG } from '../../cli/namespace-flags.js';
+import { OperationCommand } from '../../cli/operation-command.js';
+import { renderWritten } from '../../cli/render/written.js';
+import { writeWarnings, writtenItem } from '../../cli/results.js';
+import { keyCommand, showKey } from '../../cli/show-key.js';
+import { readSiblings, siblingCount } from '../../cli/siblings.js';
+import { readValue } from '../../cli/value-input.js';
+import type { GetResult } from '../../client/get-result.js';
+import { KvError } from '../../core/errors.js';
+import { equalBytes } from '../../stdx/bytes.js';
+
+/** The number of a sibling, or a new value. */
+type Choice = number | Uint8Array;
+
+/** Replaces the siblings of a key with one value. */
+export default class SiblingsResolve extends OperationCommand {
+  static override readonly summary = 'replace the siblings of a key with one value';
+
+  static override readonly description = `Reads the key and replaces every sibling that it finds.
+
+If others may be writing the key, pass the context from \`kv siblings show\` as --causal-context. --value and --file then leave newer siblings in place, and --keep exits with 4 if the key has been written since.`;
+
+  static override readonly examples = [
+    '<%= config.bin %> <%= command.id %> cart:9 --keep 2 -n carts',
+    `<%= config.bin %> <%= command.id %> cart:9 --value '["milk","tea"]' -n carts`,
+  ];
+
+  static override readonly args = {
+    key: Args.string({ description: 'key to resolve', ignoreStdin: true, required: true }),
+  };
+
+  static override readonly flags = {
+    ...LEVEL_FLAGS,
+    ...NAMESPACE_FLAG,
+    ...KEY_FLAGS,
+    ...CONTEXT_FLAG,
+    keep: Flags.integer({
+      helpValue: 'N',
+      summary: 'keep this sibling, as numbered by `kv siblings show`',
+      exclusive: ['value', 'file'],
+    }),
+    value: Flags.string({ helpValue: 'TEXT', summary: 'the merged value', exclusive: ['file'] }),
+    file: pathFlag({ summary: 'read the merged value from this file' }),
+    ttl: durationFlag({
+      summary: "time to live [default: the kept sibling's, or the namespace's setting]",
+    }),
+  };
+
+  protected readonly kind = 'put';
+  protected override readonly writes = true;
+  protected override operands = undefined;
+
+  async run(): Promise<void> {
+    const { flags, args, raw } = await this.parse(SiblingsResolve);
+    const { keep, value: literal, file, 'causal-context': seen } = flags;
+    const key = parseKey(args.key, flags['key-encoding']);
+    if ((keep ?? literal ?? file) === undefined)
+      throw new KvError('KV_USAGE', 'choose the value with --keep N, --value TEXT or --file FILE');
+    const stdin = { fd: 0, open: () => process.stdin };
+    const choice =
+      keep ??
+      (await readValue({ argument: undefined, literal, file }, stdin, (line) => this.note(line)));
+    const options = this.optionsFrom(flags, raw);
+    const items = await this.withClient(flags, (client) =>
+      this.runAll([key], flags.consistency, async () => {
+        const read = await readSiblings(client, key, options);
+        const { value, ttlMs } = this.#chosen(key, read, { choice, seen });
+        const context = seen ?? read.context;
+        return await client.put(key, value, { ...options, ttlMs: flags.ttl ?? ttlMs, context });
+      }),
+    );
+    const { result } = items[0]!;
+    await this.print({
+      result: writtenItem(key, flags['key-encoding'], result),
+      warnings: writeWarnings([result]),
+      text: (look) => (flags.quiet ? '' : renderWritten('written', items, look)),
+    });
+  }
+
+  #chosen(
+    key: Uint8Array,
+    read: GetResult,
+    { choice, seen }: { readonly choice: Choice; readonly seen: Uint8Array | undefined },
+  ): { readonly value: Uint8Array; readonly ttlMs?: number } {
+    const hints = [keyCommand('kv siblings show', key, { flags: readFlags(this.given) })];
+    if (!read.found)
+      throw new KvError('KV_USAGE', `${showKey(key)} does not exist: there is nothing to resolve`);
+    if (typeof choice !== 'number') return { value: choice };
+    if (seen !== undefined && read.context !== undefined && !equalBytes(seen, read.context))
+      throw new KvError(
+        'KV_CONDITION_FAILED',
+        'its context is not the given one, so the numbers may have changed',
+        { hints },
+      );
+    const kept = read.values[choice - 1];
+    if (kept === undefined)
+      throw new KvError('KV_USAGE', `there is no sibling ${choice}: ${siblingCount(key, read)}`, {
+        hints,
+      });
+    const { value, expiresAtMs } = kept;
+    return expiresAtMs === undefined
+      ? { value }
+      : { value, ttlMs: Math.max(1, expiresAtMs - Date.now()) };
+  }
+}

@@ -1,0 +1,64 @@
+import { Args, Flags } from '@oclif/core';
+import { EXIT } from '../../cli/exit-codes.js';
+import { KEY_FLAGS, LEVEL_FLAGS } from '../../cli/flags.js';
+import { parseKey } from '../../cli/keys.js';
+import { NAMESPACE_FLAG } from '../../cli/namespace-flags.js';
+import { OperationCommand } from '../../cli/operation-command.js';
+import { adviceLines, document } from '../../cli/render/lines.js';
+import { getItem } from '../../cli/results.js';
+import { showKey } from '../../cli/show-key.js';
+import { readSiblings, siblingCount, siblingLines } from '../../cli/siblings.js';
+import { toHex } from '../../stdx/bytes.js';
+
+/** Lists the concurrent values of a key. */
+export default class SiblingsShow extends OperationCommand {
+  static override readonly summary = 'show the concurrent values of a key and their context';
+
+  static override readonly description =
+    'Numbers the siblings from oldest to newest. Exits with 3 if the key has no value.';
+
+  static override readonly examples = [
+    '<%= config.bin %> <%= command.id %> cart:9 -n carts',
+    '<%= config.bin %> <%= command.id %> cart:9 -n carts --json',
+  ];
+
+  static override readonly args = {
+    key: Args.string({ description: 'key to read', ignoreStdin: true, required: true }),
+  };
+
+  static override readonly flags = {
+    ...LEVEL_FLAGS,
+    ...NAMESPACE_FLAG,
+    ...KEY_FLAGS,
+    hex: Flags.boolean({ summary: 'print the values as hex' }),
+  };
+
+  protected readonly kind = 'get';
+
+  async run(): Promise<void> {
+    const { flags, args, raw } = await this.parse(SiblingsShow);
+    const key = parseKey(args.key, flags['key-encoding']);
+    const options = this.optionsFrom(flags, raw);
+    const items = await this.withClient(flags, (client) =>
+      this.runAll([key], flags.consistency, () => readSiblings(client, key, options)),
+    );
+    const { result } = items[0]!;
+    const { found, values, context = new Uint8Array(0) } = result;
+    if (!found && !this.wantsJson) await this.note(`${showKey(key, this.noteLook)} not found`);
+    await this.print({
+      result: getItem(key, flags['key-encoding'], result),
+      text: (look) => {
+        if (!found) return '';
+        return document([
+          siblingCount(key, result),
+          '',
+          ...siblingLines(result, flags.hex, look),
+          '',
+          `context ${toHex(context)}`,
+          ...(values.length > 1 ? adviceLines(['kv help siblings resolve'], look) : []),
+        ]);
+      },
+      exit: found ? undefined : EXIT.notFound,
+    });
+  }
+}

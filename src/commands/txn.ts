@@ -1,0 +1,75 @@
+import { durationFlag, KEY_FLAGS, LEVEL_FLAGS } from '../cli/flags.js';
+import { encodeKey } from '../cli/keys.js';
+import { ID_FLAG, parseTransaction, TRANSACTION_FLAGS } from '../cli/mode-flags.js';
+import { NAMESPACE_FLAG } from '../cli/namespace-flags.js';
+import { OperationCommand } from '../cli/operation-command.js';
+import { renderTransaction } from '../cli/render/written.js';
+import { writeWarnings } from '../cli/results.js';
+import { firstKeyOf } from '../core/transaction.js';
+import { formatVersion } from '../core/version/version.js';
+
+/** Runs one transaction given as flags. */
+export default class Txn extends OperationCommand {
+  static override readonly summary = 'check and write several keys atomically';
+
+  static override readonly description = `Applies all writes if all conditions hold, and otherwise none. The namespace must be in serial mode, and all keys must have the same {hash tag}. Conditions and writes can be repeated. For a key that contains =, use --key-encoding hex.
+
+Exits with 4 if a condition does not hold, and shows the key's value and version. On a missing key, only --if-absent holds.
+
+Exits with 76 if the outcome is unknown. Repeat the command with the --id that the error shows, so that it applies only once.`;
+
+  static override readonly examples = [
+    "<%= config.bin %> <%= command.id %> -n accounts --if '{bob}:balance>=100' --add '{bob}:balance=-100' --add '{bob}:savings=100'",
+    "<%= config.bin %> <%= command.id %> -n accounts --id open-eve --if-absent eve --put eve=active --put '{eve}:balance=0'",
+  ];
+
+  static override readonly flags = {
+    ...LEVEL_FLAGS,
+    ...NAMESPACE_FLAG,
+    ...KEY_FLAGS,
+    ...TRANSACTION_FLAGS,
+    ...ID_FLAG,
+    ttl: durationFlag({ summary: 'time to live of every key that is put or added to' }),
+  };
+
+  protected readonly kind = 'txn';
+  protected override readonly writes = true;
+
+  async run(): Promise<void> {
+    const { flags, raw } = await this.parse(Txn);
+    const encoding = flags['key-encoding'];
+    const transaction = parseTransaction(flags, encoding);
+    const isCheck = transaction.writes.length === 0;
+    const id = isCheck && flags.id === undefined ? undefined : this.useId(flags.id);
+    const options = { ...this.optionsFrom(flags, raw), ttlMs: flags.ttl, id };
+    const items = await this.withClient(flags, (client) =>
+      this.runAll([firstKeyOf(transaction)], flags.consistency, () =>
+        client.transact(transaction, options),
+      ),
+    );
+    const { result } = items[0]!;
+    const { acks, coordinator, tookMs, trace } = result;
+    const sums = [...(result.sums ?? [])];
+    const writes = transaction.writes.map(({ kind, key }) => ({
+      kind,
+      key,
+      sum: kind === 'add' ? sums.shift() : undefined,
+    }));
+    await this.print({
+      result: {
+        items: writes.map(({ kind, key, sum }) => {
+          const named = encodeKey(key, encoding);
+          return { key: named.text, encoding: named.encoding, kind, value: sum?.toString() };
+        }),
+        version: isCheck ? undefined : formatVersion(result.version),
+        acks,
+        coordinator,
+        tookMs,
+        trace,
+        ...this.idFacts(result),
+      },
+      warnings: writeWarnings([result]),
+      text: (look) => (flags.quiet ? '' : renderTransaction(writes, result, look)),
+    });
+  }
+}
