@@ -18,15 +18,18 @@ import type { PlanChange, SourceNode, TickOptions, TickSource } from '../tui/sou
 export class DashboardSource implements TickSource {
   readonly #endpoints: readonly Endpoint[];
   readonly #connect: (endpoints: readonly Endpoint[]) => KvClient;
+  readonly #namespace: string | undefined;
   #opened: KvClient | undefined;
   /** Index of the first endpoint of the next round. */
   #first = 0;
 
-  /** Tries `endpoints` in order unless a specific node is requested. */
+  /** Tries `endpoints` in order unless a specific node is requested. Looks up keys in `namespace`. */
   constructor(
     endpoints: readonly Endpoint[],
     connect: (endpoints: readonly Endpoint[]) => KvClient,
+    namespace?: string,
   ) {
+    this.#namespace = namespace;
     this.#endpoints = endpoints;
     this.#connect = connect;
   }
@@ -56,7 +59,9 @@ export class DashboardSource implements TickSource {
   }
 
   async owners(key: Uint8Array, node: SourceNode | undefined): Promise<OwnersView> {
-    return await this.#ask(node, (one, ms) => one.owners(key, { offline: false }, ms));
+    return await this.#ask(node, (one, ms) =>
+      one.owners(key, { offline: false, namespace: this.#namespace }, ms),
+    );
   }
 
   async events(limit: number, node: SourceNode | undefined): Promise<readonly EventView[]> {

@@ -2,6 +2,7 @@ import { Flags } from '@oclif/core';
 import { ClientCommand } from '../cli/client-command.js';
 import { DashboardSource } from '../cli/dashboard-source.js';
 import { durationFlag } from '../cli/flags.js';
+import { NAMESPACE_FLAG } from '../cli/namespace-flags.js';
 import { openDashboard, requireTerminal } from '../cli/open-dashboard.js';
 
 const INTERVAL_MS = 1000;
@@ -26,6 +27,10 @@ export default class Dashboard extends ClientCommand {
       options: ['overview', 'ring', 'gossip', 'node', 'hints', 'jobs', 'events'] as const,
     })(),
     interval: durationFlag({ summary: 'refresh interval [default: 1s]' }),
+    namespace: {
+      ...NAMESPACE_FLAG.namespace,
+      summary: 'namespace for key lookups [default: default]',
+    },
     ascii: Flags.boolean({ summary: 'draw with ASCII characters only' }),
   };
 
@@ -33,8 +38,11 @@ export default class Dashboard extends ClientCommand {
     const { flags } = await this.parse(Dashboard);
     await requireTerminal();
     const { connect } = await import('../cli/connect.js');
-    const source = new DashboardSource(this.endpoints(flags), (endpoints) =>
-      connect({ endpoints, dialTimeoutMs: flags['dial-timeout'], timeoutMs: flags.timeout }),
+    const source = new DashboardSource(
+      this.endpoints(flags),
+      (endpoints) =>
+        connect({ endpoints, dialTimeoutMs: flags['dial-timeout'], timeoutMs: flags.timeout }),
+      flags.namespace,
     );
     try {
       await openDashboard(source, {

@@ -121,6 +121,9 @@ function reportSections(
       'data',
       [
         `load ${formatSize(report.loadBytes)}`,
+        report.keysWithSiblings === undefined
+          ? ''
+          : `keys with siblings ${report.keysWithSiblings}`,
         `sequence ${report.sequence}`,
         disk === undefined ? '' : `disk free ${formatSize(disk)}`,
       ],

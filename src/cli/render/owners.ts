@@ -10,6 +10,7 @@ import { cleanText, keyCommand, showKey } from '../show-key.js';
 import { renderTable, type Column } from '../table.js';
 import { clipText } from '../text-width.js';
 import { adviceLines, document, flow } from './lines.js';
+import { modeText } from './namespaces.js';
 import { stateRole, stateText } from './node-state.js';
 
 const RING_SIZE = 0x1_0000_0000;
@@ -32,7 +33,7 @@ export function renderOwners(
 
 function headLines(view: OwnersView, look: Look): readonly string[] {
   const { width, paint } = look;
-  const { namespace, key, token, range, quorum, alive, replicas } = view;
+  const { namespace, key, token, range, quorum, alive, replicas, home } = view;
   const encoding = utf8DecodeStrict(key) === undefined ? 'binary' : 'utf8';
   const reached = alive >= quorum;
   const verdict = paint(reached ? 'ok' : 'bad', reached ? 'reachable' : 'not reachable');
@@ -41,6 +42,7 @@ function headLines(view: OwnersView, look: Look): readonly string[] {
       [
         `key    ${clipText(showKey(key, look), tableWidth(look) - 24)} (${key.length} B ${encoding})`,
         ...(namespace === 'default' ? [] : [`namespace ${cleanText(namespace)}`]),
+        view.mode === undefined ? '' : `mode ${modeText(view)}`,
         `token 0x${hex32(token)} (at ${((100 * token) / RING_SIZE).toFixed(1)}% of the ring)`,
       ],
       width,
@@ -49,7 +51,7 @@ function headLines(view: OwnersView, look: Look): readonly string[] {
     ...flow(
       [
         `range  [0x${hex32(range.start)}, 0x${hex32(range.end)})`,
-        `quorum ${quorum} of ${replicas.length}: ${verdict}`,
+        `quorum ${quorum} ${home === undefined ? `of ${replicas.length}` : `in ${cleanText(home)}`}: ${verdict}`,
         `view of ${view.viewedFrom}`,
       ],
       width,
@@ -58,7 +60,7 @@ function headLines(view: OwnersView, look: Look): readonly string[] {
 }
 
 function ownerColumns(
-  { replicas, atMs }: OwnersView,
+  { replicas, atMs, mode }: OwnersView,
   offline: boolean,
 ): readonly Column<OwnerView>[] {
   const newest = newestVersion(replicas);
@@ -78,10 +80,17 @@ function ownerColumns(
   return [
     ...columns,
     { title: 'COPY', cell: (one) => copyText(one, atMs), role: copyRole },
-    { title: 'VERSION', cell: (one) => versionText(one, newest) },
+    mode === 'siblings'
+      ? { title: 'SIBLINGS', cell: (one) => setText(one, replicas) }
+      : { title: 'VERSION', cell: (one) => versionText(one, newest) },
     { title: 'WRITTEN', cell: writtenText, drop: 1 },
     ...(replicas.some(({ expiresAtMs }) => expiresAtMs !== undefined)
-      ? [{ title: 'EXPIRES', cell: (one: OwnerView) => expiryText(one, atMs) }]
+      ? [
+          {
+            title: mode === 'siblings' ? 'FIRST EXPIRY' : 'EXPIRES',
+            cell: (one: OwnerView) => expiryText(one, atMs),
+          },
+        ]
       : []),
     { title: 'FULL VERSION', cell: ({ version }) => version ?? UNKNOWN, wide: true },
     { title: 'ERROR', cell: ({ error }) => error?.message ?? UNKNOWN, wide: true },
@@ -118,6 +127,13 @@ function newestVersion(replicas: readonly OwnerView[]): string | undefined {
 function versionText({ version }: OwnerView, newest: string | undefined): string {
   if (version === undefined) return UNKNOWN;
   return version === newest ? 'newest' : 'older';
+}
+
+/** Sets of siblings have no order, so this only shows which replicas agree. */
+function setText({ setChecksum }: OwnerView, replicas: readonly OwnerView[]): string {
+  if (setChecksum === undefined) return UNKNOWN;
+  const sets = [...new Set(replicas.flatMap((one) => one.setChecksum ?? []))];
+  return sets.length === 1 ? 'same set' : `set ${sets.indexOf(setChecksum) + 1} of ${sets.length}`;
 }
 
 function writtenText({ version }: OwnerView): string {

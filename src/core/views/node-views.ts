@@ -97,6 +97,8 @@ export interface NodeReport extends RepairReport {
   readonly hintsRecovered?: boolean | undefined;
   /** Dirty slots, which need repair because their hints were dropped. */
   readonly repairMarkedSlots: number;
+  /** Keys on this node with more than one value; absent unless a namespace is in siblings mode. */
+  readonly keysWithSiblings?: number | undefined;
   /** Damage found in the node's store. */
   readonly damage: DamageReport;
   /** Record log statistics; undefined if not reported. */

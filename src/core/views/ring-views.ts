@@ -61,6 +61,8 @@ export interface OwnerView {
   readonly version: string | undefined;
   /** The time, in ms since 1970, from which the record counts as deleted. */
   readonly expiresAtMs: number | undefined;
+  /** `siblings` only: equal on owners with the same set. `expiresAtMs` is then the first expiry. */
+  readonly setChecksum?: number | undefined;
   readonly error: AskError | undefined;
 }
 
@@ -69,9 +71,11 @@ export interface OwnerView {
  * deleted.
  */
 export function heldCopy(
-  { copy, expiresAtMs }: OwnerView,
+  { copy, expiresAtMs, setChecksum }: OwnerView,
   atMs: number,
 ): OwnerView['copy'] | 'expired' {
+  // Other siblings may outlive the first expiry.
+  if (setChecksum !== undefined) return copy;
   return copy === 'present' && expiresAtMs !== undefined && expiresAtMs <= atMs ? 'expired' : copy;
 }
 

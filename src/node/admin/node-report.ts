@@ -19,7 +19,7 @@ export interface ReportParts {
   readonly metadata: MetadataService;
   readonly liveness: LivenessService;
   readonly readiness: Pick<NodeReadiness, 'notReady' | 'isDrained'>;
-  readonly store: Pick<Store, 'recordBytes' | 'diskBytes' | 'sequence'> & {
+  readonly store: Pick<Store, 'recordBytes' | 'diskBytes' | 'sequence' | 'keysWithSiblings'> & {
     readonly engine: Pick<StoreEngine, 'logFigures'>;
   };
   readonly stats: () => { readonly reads: OperationView; readonly writes: OperationView };
@@ -50,6 +50,7 @@ export function reporter(parts: ReportParts): () => NodeReport {
   return () => {
     const view = metadata.current();
     const notReady = readiness.notReady();
+    const hasSiblings = view?.metadata.namespaces.some(({ mode }) => mode === 'siblings') === true;
     const plan = parts.plan();
     return {
       nodeId: parts.nodeId,
@@ -87,6 +88,7 @@ export function reporter(parts: ReportParts): () => NodeReport {
       planWaitsFor: plan.waitsFor,
       planStalledMs: plan.stalledMs,
       ...parts.repairs(),
+      ...(hasSiblings ? { keysWithSiblings: store.keysWithSiblings() } : {}),
     };
   };
 }

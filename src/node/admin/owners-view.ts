@@ -41,7 +41,10 @@ export function ownersView(
     range: { start: range.start, end: range.end },
     quorum: worst.needed,
     alive: aliveOf(worst),
-    replicas: replicas.map((id, i) => ownerView(context, { id, primary: i === 0 }, inspections)),
+    replicas: replicas.map((id, i) => ({
+      ...ownerView(context, { id, primary: i === 0 }, inspections),
+      ...(namespace.mode === 'siblings' ? setOf(inspections?.get(id)) : {}),
+    })),
   };
 }
 
@@ -61,6 +64,10 @@ function ownerView(
     forMs: context.sightingOf(replica.id)?.forMs ?? 0,
     ...copyOf(inspections?.get(replica.id)),
   };
+}
+
+function setOf(inspection: Inspection | undefined): Pick<OwnerView, 'setChecksum'> {
+  return { setChecksum: inspection?.kind === 'digest' ? inspection.digest?.checksum : undefined };
 }
 
 function copyOf(

@@ -22,7 +22,9 @@ export function lookupLines(state: State, area: Area, theme: Theme): readonly Li
   const { lookup } = state;
   if (lookup === undefined) return [];
   const rows = lookupRows(lookup, area.height) - 1;
-  const title: Line = [span(`key ${clean(lookup.key)}`, 'bold')];
+  const namespace = lookup.owners?.namespace ?? 'default';
+  const place = namespace === 'default' ? '' : ` in ${clean(namespace)}`;
+  const title: Line = [span(`key ${clean(lookup.key)}${place}`, 'bold')];
   if (lookup.error !== undefined) {
     return [rule(area.width, theme.glyphs, { title }), [span(` ${clean(lookup.error)}`, 'bad')]];
   }
@@ -37,12 +39,12 @@ export function lookupLines(state: State, area: Area, theme: Theme): readonly Li
   return [rule(area.width, theme.glyphs, { title, note: summary(owners) }), ...lines];
 }
 
-function summary({ token, quorum, alive, replicas }: OwnersView): Line {
+function summary({ token, quorum, alive, replicas, home }: OwnersView): Line {
   const around = ((token >>> 0) / 2 ** 32) * 100;
   const reached = alive >= quorum;
   return [
     span(`${formatToken(token)} ${around.toFixed(1)}%  `, 'dim'),
-    span(`quorum ${quorum} of ${replicas.length} `),
+    span(`quorum ${quorum} ${home === undefined ? `of ${replicas.length}` : `in ${clean(home)}`} `),
     span(reached ? 'reachable' : 'NOT reachable', reached ? 'ok' : 'bad'),
   ];
 }

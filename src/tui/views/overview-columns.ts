@@ -63,6 +63,7 @@ export function nodeColumns(context: NodeColumnContext): readonly Column<NodeVie
     ...shareColumns(),
     ...operationColumns(context),
     ...hintColumns(context),
+    ...siblingColumns(context),
     ...extraColumns(elapsedMs),
   ];
 }
@@ -147,6 +148,15 @@ function hintColumns({ hints }: NodeColumnContext): readonly Column<NodeView>[] 
   if (hints.size === 0) return [];
   const kept = ({ nodeId }: NodeView): number | undefined => hints.get(nodeId);
   return [figure({ id: 'hint', title: 'HINT', drop: 2 }, kept, { width: 5, format: formatCount })];
+}
+
+/** The number of keys with siblings on each node. Hidden unless a namespace has that mode. */
+function siblingColumns({ nodes }: NodeColumnContext): readonly Column<NodeView>[] {
+  const keys = ({ report }: NodeView): number | undefined => report?.keysWithSiblings;
+  if (nodes.every((node) => keys(node) === undefined)) return [];
+  return [
+    figure({ id: 'siblings', title: 'SIBLINGS', drop: 2 }, keys, { width: 8, format: formatCount }),
+  ];
 }
 
 /** Columns for wide screens only. */

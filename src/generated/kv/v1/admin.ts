@@ -297,7 +297,11 @@ export interface NodeReport {
     | number
     | undefined;
   /** Record log statistics. Absent from older nodes. */
-  readonly log?: ValueLog | undefined;
+  readonly log?:
+    | ValueLog
+    | undefined;
+  /** Keys on this node with more than one value. Absent unless a namespace is in siblings mode. */
+  readonly keysWithSiblings?: number | undefined;
 }
 
 /** One node's progress in a plan. */
@@ -514,7 +518,11 @@ export interface Owner {
     | AskError
     | undefined;
   /** Unix time in milliseconds. */
-  readonly expiresAtMs?: number | undefined;
+  readonly expiresAtMs?:
+    | number
+    | undefined;
+  /** Siblings mode: equal on replicas with the same set. `expires_at_ms` is then the first expiry. */
+  readonly setChecksum?: number | undefined;
 }
 
 export interface GossipRequest {
@@ -2987,6 +2995,7 @@ function createBaseNodeReport(): NodeReport {
     hintsRecovered: undefined,
     diskBytes: undefined,
     log: undefined,
+    keysWithSiblings: undefined,
   };
 }
 
@@ -3105,6 +3114,9 @@ export const NodeReport: MessageFns<NodeReport> = {
     }
     if (message.log !== undefined) {
       ValueLog.encode(message.log, writer.uint32(306).fork()).join();
+    }
+    if (message.keysWithSiblings !== undefined) {
+      writer.uint32(312).uint64(message.keysWithSiblings);
     }
     return writer;
   },
@@ -3424,6 +3436,14 @@ export const NodeReport: MessageFns<NodeReport> = {
             }
 
             message.log = ValueLog.decode(reader, reader.uint32());
+            continue;
+          }
+          case 39: {
+            if (tag !== 312) {
+              break;
+            }
+
+            message.keysWithSiblings = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -5209,6 +5229,7 @@ function createBaseOwner(): Owner {
     version: undefined,
     error: undefined,
     expiresAtMs: undefined,
+    setChecksum: undefined,
   };
 }
 
@@ -5243,6 +5264,9 @@ export const Owner: MessageFns<Owner> = {
     }
     if (message.expiresAtMs !== undefined) {
       writer.uint32(80).uint64(message.expiresAtMs);
+    }
+    if (message.setChecksum !== undefined) {
+      writer.uint32(88).uint32(message.setChecksum);
     }
     return writer;
   },
@@ -5338,6 +5362,14 @@ export const Owner: MessageFns<Owner> = {
             }
 
             message.expiresAtMs = longToNumber(reader.uint64());
+            continue;
+          }
+          case 11: {
+            if (tag !== 88) {
+              break;
+            }
+
+            message.setChecksum = reader.uint32();
             continue;
           }
         }
