@@ -1,3 +1,4 @@
+import type { ModeView } from './namespace-views.js';
 import type { AskError, ShownState } from './node-views.js';
 
 export interface RangeView {
@@ -60,6 +61,8 @@ export interface OwnerView {
   readonly version: string | undefined;
   /** The time, in ms since 1970, from which the record counts as deleted. */
   readonly expiresAtMs: number | undefined;
+  /** `siblings` only: equal on owners with the same set. `expiresAtMs` is then the first expiry. */
+  readonly setChecksum?: number | undefined;
   readonly error: AskError | undefined;
 }
 
@@ -68,9 +71,11 @@ export interface OwnerView {
  * deleted.
  */
 export function heldCopy(
-  { copy, expiresAtMs }: OwnerView,
+  { copy, expiresAtMs, setChecksum }: OwnerView,
   atMs: number,
 ): OwnerView['copy'] | 'expired' {
+  // Other siblings may outlive the first expiry.
+  if (setChecksum !== undefined) return copy;
   return copy === 'present' && expiresAtMs !== undefined && expiresAtMs <= atMs ? 'expired' : copy;
 }
 
@@ -82,7 +87,7 @@ export interface OwnersQuery {
   readonly namespace?: string | undefined;
 }
 
-export interface OwnersView {
+export interface OwnersView extends ModeView {
   readonly viewedFrom: string;
   /** The responding node's time, in ms since 1970. */
   readonly atMs: number;

@@ -3,6 +3,7 @@ import type { Namespace } from '../../core/metadata/cluster-metadata.js';
 import { tokenOf } from '../../core/ring/token.js';
 import { ownerQuorums, type OwnerQuorum } from '../../core/topology/owner-quorums.js';
 import { formatVersion } from '../../core/version/version.js';
+import { modeView } from '../../core/views/namespace-views.js';
 import type { OwnersView, OwnerView } from '../../core/views/ring-views.js';
 import { assert } from '../../stdx/assert.js';
 import type { Inspection } from '../coordinator/inspect.js';
@@ -34,12 +35,16 @@ export function ownersView(
     viewedFrom: nameOf(context, context.ownId),
     atMs: context.atMs,
     namespace: namespace.name,
+    ...modeView(namespace),
     key,
     token,
     range: { start: range.start, end: range.end },
     quorum: worst.needed,
     alive: aliveOf(worst),
-    replicas: replicas.map((id, i) => ownerView(context, { id, primary: i === 0 }, inspections)),
+    replicas: replicas.map((id, i) => ({
+      ...ownerView(context, { id, primary: i === 0 }, inspections),
+      ...(namespace.mode === 'siblings' ? setOf(inspections?.get(id)) : {}),
+    })),
   };
 }
 
@@ -59,6 +64,10 @@ function ownerView(
     forMs: context.sightingOf(replica.id)?.forMs ?? 0,
     ...copyOf(inspections?.get(replica.id)),
   };
+}
+
+function setOf(inspection: Inspection | undefined): Pick<OwnerView, 'setChecksum'> {
+  return { setChecksum: inspection?.kind === 'digest' ? inspection.digest?.checksum : undefined };
 }
 
 function copyOf(

@@ -86,6 +86,12 @@ export interface DescribedNamespace {
   readonly name: string;
   /** Effective replicas per data centre, given the current nodes. */
   readonly copies: { [key: string]: number };
+  /** One of: serial, siblings. Absent for lww. */
+  readonly mode?:
+    | string
+    | undefined;
+  /** Serial mode: the data centre whose majority decides. */
+  readonly home?: string | undefined;
 }
 
 export interface DescribedNamespace_CopiesEntry {
@@ -291,7 +297,11 @@ export interface NodeReport {
     | number
     | undefined;
   /** Record log statistics. Absent from older nodes. */
-  readonly log?: ValueLog | undefined;
+  readonly log?:
+    | ValueLog
+    | undefined;
+  /** Keys on this node with more than one value. Absent unless a namespace is in siblings mode. */
+  readonly keysWithSiblings?: number | undefined;
 }
 
 /** One node's progress in a plan. */
@@ -476,6 +486,12 @@ export interface OwnersResponse {
   readonly namespace: string;
   /** The responding node's clock. */
   readonly atMs: number;
+  /** One of: serial, siblings. Absent for lww. */
+  readonly mode?:
+    | string
+    | undefined;
+  /** Serial mode: the data centre whose majority decides. */
+  readonly home?: string | undefined;
 }
 
 /** A Range without its replicas. */
@@ -502,7 +518,11 @@ export interface Owner {
     | AskError
     | undefined;
   /** Unix time in milliseconds. */
-  readonly expiresAtMs?: number | undefined;
+  readonly expiresAtMs?:
+    | number
+    | undefined;
+  /** Siblings mode: equal on replicas with the same set. `expires_at_ms` is then the first expiry. */
+  readonly setChecksum?: number | undefined;
 }
 
 export interface GossipRequest {
@@ -910,7 +930,7 @@ export interface Namespace {
   /** The epoch that created the namespace. */
   readonly id: number;
   readonly name: string;
-  /** The conflict resolution mode: lww. */
+  /** One of: lww, serial, siblings. */
   readonly mode: string;
   /** Requested replicas per data centre. If empty, every data centre uses the cluster default. */
   readonly replication: { [key: string]: number };
@@ -919,6 +939,8 @@ export interface Namespace {
   /** If absent, values expire only if their put sets a TTL. */
   readonly defaultTtlMs?: number | undefined;
   readonly defaultLevel: string;
+  /** Serial mode: the data centre whose majority decides. */
+  readonly home?: string | undefined;
 }
 
 export interface Namespace_ReplicationEntry {
@@ -932,7 +954,10 @@ export interface Namespace_CopiesEntry {
 }
 
 export interface ChangeNamespaceRequest {
-  /** One of: create, alter, drop. */
+  /**
+   * One of: create, create-serial, create-siblings, alter, drop. The mode is part of the action so
+   * that an older node refuses it instead of creating an lww namespace.
+   */
   readonly action: string;
   readonly name: string;
   /** For create only. */
@@ -944,8 +969,10 @@ export interface ChangeNamespaceRequest {
   readonly defaultTtlMs?:
     | number
     | undefined;
-  /** Empty means quorum for create and unchanged for alter. */
+  /** Empty means quorum (serial in serial mode) for create and unchanged for alter. */
   readonly defaultLevel: string;
+  /** Serial mode: the data centre whose majority decides. */
+  readonly home?: string | undefined;
 }
 
 export interface ChangeNamespaceRequest_ReplicationEntry {
@@ -1597,7 +1624,7 @@ export const DescribeResponse: MessageFns<DescribeResponse> = {
 };
 
 function createBaseDescribedNamespace(): DescribedNamespace {
-  return { name: "", copies: {} };
+  return { name: "", copies: {}, mode: undefined, home: undefined };
 }
 
 export const DescribedNamespace: MessageFns<DescribedNamespace> = {
@@ -1608,6 +1635,12 @@ export const DescribedNamespace: MessageFns<DescribedNamespace> = {
     globalThis.Object.entries(message.copies).forEach(([key, value]: [string, number]) => {
       DescribedNamespace_CopiesEntry.encode({ key: key as any, value }, writer.uint32(18).fork()).join();
     });
+    if (message.mode !== undefined) {
+      writer.uint32(26).string(message.mode);
+    }
+    if (message.home !== undefined) {
+      writer.uint32(34).string(message.home);
+    }
     return writer;
   },
 
@@ -1641,6 +1674,22 @@ export const DescribedNamespace: MessageFns<DescribedNamespace> = {
             if (entry2.value !== undefined) {
               message.copies[entry2.key] = entry2.value;
             }
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.mode = reader.string();
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.home = reader.string();
             continue;
           }
         }
@@ -2946,6 +2995,7 @@ function createBaseNodeReport(): NodeReport {
     hintsRecovered: undefined,
     diskBytes: undefined,
     log: undefined,
+    keysWithSiblings: undefined,
   };
 }
 
@@ -3064,6 +3114,9 @@ export const NodeReport: MessageFns<NodeReport> = {
     }
     if (message.log !== undefined) {
       ValueLog.encode(message.log, writer.uint32(306).fork()).join();
+    }
+    if (message.keysWithSiblings !== undefined) {
+      writer.uint32(312).uint64(message.keysWithSiblings);
     }
     return writer;
   },
@@ -3383,6 +3436,14 @@ export const NodeReport: MessageFns<NodeReport> = {
             }
 
             message.log = ValueLog.decode(reader, reader.uint32());
+            continue;
+          }
+          case 39: {
+            if (tag !== 312) {
+              break;
+            }
+
+            message.keysWithSiblings = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -4942,6 +5003,8 @@ function createBaseOwnersResponse(): OwnersResponse {
     replicas: [],
     namespace: "",
     atMs: 0,
+    mode: undefined,
+    home: undefined,
   };
 }
 
@@ -4973,6 +5036,12 @@ export const OwnersResponse: MessageFns<OwnersResponse> = {
     }
     if (message.atMs !== 0) {
       writer.uint32(73).double(message.atMs);
+    }
+    if (message.mode !== undefined) {
+      writer.uint32(82).string(message.mode);
+    }
+    if (message.home !== undefined) {
+      writer.uint32(90).string(message.home);
     }
     return writer;
   },
@@ -5062,6 +5131,22 @@ export const OwnersResponse: MessageFns<OwnersResponse> = {
             message.atMs = reader.double();
             continue;
           }
+          case 10: {
+            if (tag !== 82) {
+              break;
+            }
+
+            message.mode = reader.string();
+            continue;
+          }
+          case 11: {
+            if (tag !== 90) {
+              break;
+            }
+
+            message.home = reader.string();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -5144,6 +5229,7 @@ function createBaseOwner(): Owner {
     version: undefined,
     error: undefined,
     expiresAtMs: undefined,
+    setChecksum: undefined,
   };
 }
 
@@ -5178,6 +5264,9 @@ export const Owner: MessageFns<Owner> = {
     }
     if (message.expiresAtMs !== undefined) {
       writer.uint32(80).uint64(message.expiresAtMs);
+    }
+    if (message.setChecksum !== undefined) {
+      writer.uint32(88).uint32(message.setChecksum);
     }
     return writer;
   },
@@ -5273,6 +5362,14 @@ export const Owner: MessageFns<Owner> = {
             }
 
             message.expiresAtMs = longToNumber(reader.uint64());
+            continue;
+          }
+          case 11: {
+            if (tag !== 88) {
+              break;
+            }
+
+            message.setChecksum = reader.uint32();
             continue;
           }
         }
@@ -8752,7 +8849,16 @@ export const NamespacesResponse: MessageFns<NamespacesResponse> = {
 };
 
 function createBaseNamespace(): Namespace {
-  return { id: 0, name: "", mode: "", replication: {}, copies: {}, defaultTtlMs: undefined, defaultLevel: "" };
+  return {
+    id: 0,
+    name: "",
+    mode: "",
+    replication: {},
+    copies: {},
+    defaultTtlMs: undefined,
+    defaultLevel: "",
+    home: undefined,
+  };
 }
 
 export const Namespace: MessageFns<Namespace> = {
@@ -8777,6 +8883,9 @@ export const Namespace: MessageFns<Namespace> = {
     }
     if (message.defaultLevel !== "") {
       writer.uint32(58).string(message.defaultLevel);
+    }
+    if (message.home !== undefined) {
+      writer.uint32(66).string(message.home);
     }
     return writer;
   },
@@ -8854,6 +8963,14 @@ export const Namespace: MessageFns<Namespace> = {
             }
 
             message.defaultLevel = reader.string();
+            continue;
+          }
+          case 8: {
+            if (tag !== 66) {
+              break;
+            }
+
+            message.home = reader.string();
             continue;
           }
         }
@@ -8984,7 +9101,7 @@ export const Namespace_CopiesEntry: MessageFns<Namespace_CopiesEntry> = {
 };
 
 function createBaseChangeNamespaceRequest(): ChangeNamespaceRequest {
-  return { action: "", name: "", replication: {}, defaultTtlMs: undefined, defaultLevel: "" };
+  return { action: "", name: "", replication: {}, defaultTtlMs: undefined, defaultLevel: "", home: undefined };
 }
 
 export const ChangeNamespaceRequest: MessageFns<ChangeNamespaceRequest> = {
@@ -9003,6 +9120,9 @@ export const ChangeNamespaceRequest: MessageFns<ChangeNamespaceRequest> = {
     }
     if (message.defaultLevel !== "") {
       writer.uint32(42).string(message.defaultLevel);
+    }
+    if (message.home !== undefined) {
+      writer.uint32(50).string(message.home);
     }
     return writer;
   },
@@ -9061,6 +9181,14 @@ export const ChangeNamespaceRequest: MessageFns<ChangeNamespaceRequest> = {
             }
 
             message.defaultLevel = reader.string();
+            continue;
+          }
+          case 6: {
+            if (tag !== 50) {
+              break;
+            }
+
+            message.home = reader.string();
             continue;
           }
         }
