@@ -1,25 +1,14 @@
 import { pathToFileURL } from 'node:url';
 import type { KvClient } from '../src/client/client.js';
-import { Histogram } from '../src/stdx/histogram.js';
+import { closedLoop, type Round } from './closed-loop.js';
 import { startRealCluster } from './real-cluster.js';
 import { printReport } from './report.js';
 import { DataSet } from './steady-load.js';
-import { cpuSeconds } from './usage.js';
 
 interface Case {
   readonly operation: 'put' | 'get';
   readonly valueBytes: number;
   readonly inFlight: number;
-}
-
-export interface Round {
-  readonly perSecond: number;
-  readonly p50Ms: number;
-  readonly p99Ms: number;
-  readonly failed: number;
-  /** CPU time per operation. Unlike throughput, it barely depends on other load on the machine. */
-  readonly nodesCpuUs: number;
-  readonly clientCpuUs: number;
 }
 
 const KEYS = 20_000;
@@ -81,38 +70,13 @@ export async function load(
   one: Case,
   durationMs: number,
 ): Promise<Round> {
-  const histogram = new Histogram();
   const data = new DataSet('user', KEYS, one.valueBytes);
-  const nodesBefore = cpuSeconds(pids);
-  const ownBefore = process.cpuUsage();
-  const startMs = performance.now();
-  const endMs = startMs + durationMs;
-  let failed = 0;
-  let next = 0;
-  const worker = async (): Promise<void> => {
-    while (performance.now() < endMs) {
-      const key = data.key(next++ * 7_919);
-      const beganMs = performance.now();
-      try {
-        if (one.operation === 'put') await client.put(key, data.value(next), { level: 'quorum' });
-        else await client.get(key, { level: 'quorum' });
-        histogram.record(performance.now() - beganMs);
-      } catch {
-        failed += 1;
-      }
-    }
-  };
-  await Promise.all(Array.from({ length: one.inFlight }, worker));
-  const seconds = (performance.now() - startMs) / 1_000;
-  const own = process.cpuUsage(ownBefore);
-  return {
-    nodesCpuUs: ((cpuSeconds(pids) - nodesBefore) * 1e6) / histogram.count,
-    clientCpuUs: (own.user + own.system) / histogram.count,
-    perSecond: histogram.count / seconds,
-    p50Ms: histogram.percentile(50),
-    p99Ms: histogram.percentile(99),
-    failed,
-  };
+  return await closedLoop({ pids, inFlight: one.inFlight, durationMs }, (n) => {
+    const key = data.key(n * 7_919);
+    return one.operation === 'put'
+      ? client.put(key, data.value(n), { level: 'quorum' })
+      : client.get(key, { level: 'quorum' });
+  });
 }
 
 function round(value: number): number {

@@ -26,6 +26,8 @@ const ALL = [
   'refill',
   'scale',
   'puts',
+  'peers',
+  'hot-key',
 ];
 /** The default set. The others take minutes. */
 const USUAL = ['cluster', 'store', 'allocation', 'start'];

@@ -1,6 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import type { KvClient } from '../src/client/client.js';
+import { STORE_LIMITS } from '../src/core/store-limits.js';
 import { STORE_OPTIONS } from '../src/node/store/store-options.js';
 import { utf8Encode } from '../src/stdx/bytes.js';
 import { formatSize } from '../src/stdx/size.js';
@@ -29,9 +30,10 @@ interface Options {
 const USAGE = `npm run bench -- mission [--minutes 30] [--warm-up SECONDS] [--writes PER_SECOND] [--reads PER_SECOND] [--size 10000] [--data 512MiB] [--json]
 `;
 /**
- * Minimum data size as a multiple of a node's block cache, so that reads are not all cache hits.
+ * Minimum data size as a multiple of a node's caches, so that reads are not all cache hits.
  */
 const DATA_PER_CACHE = 4;
+const CACHE_BYTES = STORE_OPTIONS.cacheBytes + STORE_LIMITS.recordCacheBytes;
 /** Maximum operations in flight. Further operations count as failed. */
 const IN_FLIGHT = 50_000;
 const LOAD_IN_FLIGHT = 64;
@@ -67,9 +69,9 @@ function parseOptions(words: readonly string[]): Options {
   });
   const valueBytes = sizeOf('--size', values.size);
   const dataBytes = sizeOf('--data', values.data);
-  if (dataBytes < DATA_PER_CACHE * STORE_OPTIONS.cacheBytes)
+  if (dataBytes < DATA_PER_CACHE * CACHE_BYTES)
     throw new Error(
-      `--data must be at least ${formatSize(DATA_PER_CACHE * STORE_OPTIONS.cacheBytes)}, ${DATA_PER_CACHE} times the cache of a node`,
+      `--data must be at least ${formatSize(DATA_PER_CACHE * CACHE_BYTES)}, ${DATA_PER_CACHE} times the cache of a node`,
     );
   return {
     minutes: numberOf('--minutes', values.minutes),

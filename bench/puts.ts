@@ -1,7 +1,8 @@
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { medianOf } from '../src/stdx/median.js';
-import { load, type Round } from './cluster.js';
+import type { Round } from './closed-loop.js';
+import { load } from './cluster.js';
 import { startRealCluster } from './real-cluster.js';
 import { printReport } from './report.js';
 

@@ -1,0 +1,139 @@
+import { parseArgs } from 'node:util';
+import { asError } from '../src/stdx/as-error.js';
+import { closedLoop, type Round } from './closed-loop.js';
+import { numberOf } from './flags.js';
+import { startCassandra } from './peers/cassandra.js';
+import { NotInstalled, type Contender } from './peers/contender.js';
+import { startEtcd } from './peers/etcd.js';
+import { startRedis } from './peers/redis.js';
+import { startRealCluster } from './real-cluster.js';
+import { printReport } from './report.js';
+import { DataSet } from './steady-load.js';
+
+/** Runs kv and other stores one after the other, with the same client loop. Installs nothing. */
+const USAGE =
+  'npm run bench -- peers [--only kv,etcd,redis,cassandra] [--seconds 10] [--warm-up 30] [--keys 20000] [--json]';
+
+const STORES = new Map([
+  ['kv', startKv],
+  ['etcd', startEtcd],
+  ['redis', startRedis],
+  ['cassandra', startCassandra],
+]);
+/** Value sizes, each with its numbers of operations in flight. */
+const CASES = [
+  [1_024, [256, 64, 1]],
+  [10_240, [256, 64]],
+] as const;
+const LOADERS = 64;
+
+interface Options {
+  readonly durationMs: number;
+  readonly warmUpMs: number;
+  readonly keys: number;
+}
+
+async function startKv(): Promise<Contender> {
+  const cluster = await startRealCluster(3);
+  const client = cluster.client();
+  return {
+    pids: cluster.pids,
+    put: (key, value) => client.put(key, value, { level: 'quorum' }),
+    get: async (key) => (await client.get(key, { level: 'quorum' })).found,
+    stop: async () => {
+      await client.close();
+      await cluster.stop();
+    },
+  };
+}
+
+/** Returns the results by the name of their case. */
+async function measure(
+  store: Contender,
+  { durationMs, warmUpMs, keys }: Options,
+): Promise<Map<string, Round>> {
+  const { pids } = store;
+  const rounds = new Map<string, Round>();
+  for (const [valueBytes, concurrencies] of CASES) {
+    const data = new DataSet('user', keys, valueBytes);
+    const put = (n: number, worker: number): Promise<unknown> =>
+      store.put(data.key(n * 7_919), data.value(n), worker);
+    const get = async (n: number): Promise<void> => {
+      if (!(await store.get(data.key(n * 7_919)))) throw new Error('a key is missing');
+    };
+    await Promise.all(
+      Array.from({ length: LOADERS }, async (_, worker) => {
+        for (let n = worker; n < keys; n += LOADERS) await put(n, worker);
+      }),
+    );
+    for (const [name, operate] of Object.entries({ put, get })) {
+      await closedLoop({ pids, inFlight: concurrencies[0], durationMs: warmUpMs }, operate);
+      for (const inFlight of concurrencies)
+        rounds.set(
+          `${name} ${valueBytes / 1024} KB, ${inFlight} in flight`,
+          await closedLoop({ pids, inFlight, durationMs }, operate),
+        );
+    }
+  }
+  return rounds;
+}
+
+function rowsOf(results: ReadonlyMap<string, ReadonlyMap<string, Round>>): object[] {
+  return [...results].flatMap(([store, rounds]) =>
+    [...rounds].map(([name, { perSecond, p50Ms, p99Ms, nodesCpuUs, clientCpuUs, failed }]) => {
+      const own = results.get('kv')?.get(name);
+      return {
+        ...{ store, case: name, perSecond: Math.round(perSecond) },
+        kvOverThis: own === undefined ? '' : (own.perSecond / perSecond).toFixed(2),
+        ...{ p50Ms: p50Ms.toFixed(2), p99Ms: p99Ms.toFixed(1) },
+        ...{ nodesCpuUs: Math.round(nodesCpuUs), clientCpuUs: Math.round(clientCpuUs), failed },
+      };
+    }),
+  );
+}
+
+async function main(): Promise<void> {
+  const { values: flags } = parseArgs({
+    options: {
+      only: { type: 'string', default: [...STORES.keys()].join() },
+      seconds: { type: 'string', default: '10' },
+      'warm-up': { type: 'string', default: '30' },
+      keys: { type: 'string', default: '20000' },
+      json: { type: 'boolean', default: false },
+    },
+  });
+  const options = {
+    durationMs: 1_000 * numberOf('--seconds', flags.seconds),
+    warmUpMs: 1_000 * numberOf('--warm-up', flags['warm-up']),
+    keys: numberOf('--keys', flags.keys),
+  };
+  const chosen = flags.only.split(',').map((name) => {
+    const start = STORES.get(name);
+    if (start === undefined) throw new Error(`unknown store "${name}"`);
+    return { name, start };
+  });
+  const results = new Map<string, Map<string, Round>>();
+  for (const { name, start } of chosen) {
+    try {
+      const store = await start();
+      process.stderr.write(`measuring ${name}\n`);
+      results.set(name, await measure(store, options).finally(() => store.stop()));
+    } catch (error) {
+      const isMissing = error instanceof NotInstalled;
+      process.stderr.write(
+        `${name} ${isMissing ? 'is skipped' : 'failed'}: ${asError(error).message}\n`,
+      );
+      if (isMissing) continue;
+      // Its servers may still run, and would slow the next store.
+      process.exitCode = 1;
+      break;
+    }
+  }
+  printReport('three nodes and the client on this machine', rowsOf(results), flags);
+}
+
+await main().catch((error: unknown) => {
+  process.stderr.write(`${asError(error).message}\n${USAGE}\n`);
+  process.exitCode = 2;
+});
+process.exit();
