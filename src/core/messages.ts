@@ -9,6 +9,7 @@ import type { LogHistory } from './metadata/recoveries.js';
 import type { Ballot } from './paxos/ballot.js';
 import type { Stamp, Version } from './version/version.js';
 import type { NodeReport } from './views/node-views.js';
+import type { SerialReply, SerialRequest } from './serial/serial-messages.js';
 
 /**
  * The supported wire versions, sent in every hello.
@@ -100,7 +101,8 @@ export interface AssignRequest {
   readonly write: Uint8Array;
 }
 
-export type DataRequest = WriteRequest | ReadRequest | DiscardRequest | AssignRequest;
+export type DataRequest =
+  WriteRequest | ReadRequest | DiscardRequest | AssignRequest | SerialRequest;
 
 /** Identifies a record without its bytes. Equal digests mean equal records. */
 export interface RecordDigest {
@@ -116,6 +118,7 @@ export interface RecordDigest {
 
 /** A replica's reply. `stamp` is the replica's clock after merging. */
 export type DataReply =
+  | SerialReply
   | { readonly kind: 'written'; readonly stamp: Stamp }
   /**
    * The replica has a newer version. The write was not applied and does not count as an

@@ -32,6 +32,8 @@ export interface TransactRequest extends ClientWrite, Transaction {
   readonly kind: 'transact';
   /** An id chosen by the user, which identifies the request within its partition for 24 hours. */
   readonly id: string | undefined;
+  /** An earlier attempt had an unknown outcome, so even a refusal is stored under the id. */
+  readonly isRetry?: boolean | undefined;
 }
 
 /** A put or delete. */

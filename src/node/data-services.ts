@@ -7,6 +7,7 @@ import type { NodeFoundation } from './node-foundation.js';
 import type { Recovery } from './repair/recovery.js';
 import { Replica } from './replica/replica-service.js';
 import type { HintKeeper } from './services.js';
+import { wireSerial, type SerialParts, type SerialServices } from './serial/wire-serial.js';
 
 type DataParts = Omit<
   ConstructorParameters<typeof Coordinator>[0],
@@ -15,7 +16,8 @@ type DataParts = Omit<
   Omit<ConstructorParameters<typeof Replica>[0], 'nowMs' | 'isReadElsewhere'> &
   Omit<HintServiceParts, keyof ReturnType<typeof hintPartsOf>> & {
     /** Tracks the data that this node has lost. Available before the first read. */
-    readonly recovery: () => Pick<Recovery, 'isReadElsewhere'>;
+    readonly recovery: () => Pick<Recovery, 'isReadElsewhere' | 'hasLost'>;
+    readonly peerMemory: SerialParts['peerMemory'];
   };
 
 /** The services that handle reads and writes, as replica and as coordinator. */
@@ -23,6 +25,7 @@ export interface DataServices {
   readonly replica: Replica;
   readonly coordinator: Coordinator;
   readonly hints: HintService;
+  readonly serial: SerialServices;
   /** Replaces a corrupt local record with the one held by a quorum of the other owners. */
   readonly heal: (copy: DataKey) => void;
 }
@@ -37,11 +40,19 @@ export function wireData(
   const nowMs = (): number | undefined => (hlc.isCompared() ? hlc.ownMs() : undefined);
   const isReadElsewhere = (namespace: number, token: number): boolean =>
     parts.recovery().isReadElsewhere(namespace, token);
-  const replica = new Replica({ ...parts, nowMs, isReadElsewhere });
+  const replica = new Replica({
+    ...parts,
+    serial: (request, deadlineMs, done) => {
+      serial.replica.handle(request, deadlineMs, done);
+    },
+    nowMs,
+    isReadElsewhere,
+  });
   const coordinator: Coordinator = new Coordinator({
     ...parts,
     replica,
     hints: keeperOf(() => hints),
+    serial: () => serial.coordinator,
     budget: budget.child(LIMITS.clientQueueBytes),
   });
   const hinting = hintPartsOf(foundation, () => coordinator);
@@ -50,7 +61,18 @@ export function wireData(
     ...hinting,
     isLeaving: () => isLeaving(parts),
   });
-  return { replica, coordinator, hints, heal: healerOf(parts, coordinator) };
+  const heal = healerOf(parts, coordinator);
+  const { peers, peerMemory, recovery } = parts;
+  const serial: SerialServices = wireSerial(foundation, {
+    peers,
+    peerMemory,
+    recovery,
+    hints,
+    heal,
+    context: coordinator.context,
+    execute: coordinator.execute.bind(coordinator),
+  });
+  return { replica, coordinator, hints, serial, heal };
 }
 
 /** Binds the hint service lazily, because it and the coordinator depend on each other. */

@@ -47,12 +47,14 @@ export function wireServices(foundation: NodeFoundation): NodeServices {
   const { shared, membership, metadata, admission, departure } = cluster;
   const parts = { ...env, ownId: nodeId, name, metadata, hlc, store, readiness, ...shared };
   const recovery = (): RepairServices['recovery'] => repair.recovery;
-  const data = wireData(foundation, { ...parts, recovery }, budget);
+  const { memory: peerMemory } = cluster.peerMemory;
+  const data = wireData(foundation, { ...parts, recovery, peerMemory }, budget);
   const { replica, coordinator, hints, heal } = data;
   const marks = (): HintService['marks'] => hints.marks;
   const watch = new ClientLoadMonitor({ ...env, served: () => replica.served() });
   const clients = (): ClientLoad => watch.load();
-  const repair = wireRepair({ ...parts, ...foundation, boot: boot.boot, marks, heal, clients });
+  const repairing = { boot: boot.boot, marks, heal, clients, handover: data.serial.handover };
+  const repair = wireRepair({ ...parts, ...foundation, ...repairing });
   const report = reporter({
     ...parts,
     ...foundation,

@@ -223,6 +223,7 @@ export class KvNode {
     this.#sweeper.start();
     this.#dropped.start();
     this.#services.hints.start();
+    this.#services.serial.start();
     this.#services.repair.start();
     this.#services.topology.start();
     this.#services.storage.clearing.start();
@@ -296,10 +297,12 @@ export class KvNode {
     hints.stop();
     membership.stop();
     metadata.stop();
+    services.serial.close();
     coordinator.close();
     await this.#options.env.transport.close();
     await services.peerMemory.close();
     await hints.idle();
+    await services.serial.idle();
     await topology.idle();
     await repair.idle();
     await this.#sweeper.stop();

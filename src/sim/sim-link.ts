@@ -18,6 +18,7 @@ import { once } from './once.js';
 import { PeerExchanges, type Pending, type Send } from './peer-exchanges.js';
 import type { SimProcess } from './sim-process.js';
 import { SMALL_BYTES, type Connection, type Listener, type SimWire } from './wire.js';
+import { questionBytes } from '../core/serial/serial-messages.js';
 
 /** A call's payload sizes in bytes, on top of `SMALL_BYTES`. */
 interface CallWeight<Reply> {
@@ -76,7 +77,10 @@ export class SimLink implements PeerLink, Connection {
   }
 
   data(request: DataRequest, remainingMs: number, done: (reply: DataReply) => void): void {
-    const bytes = request.key.length + (request.kind === 'write' ? request.record.length : 0);
+    const bytes =
+      request.key.length +
+      (request.kind === 'write' ? request.record.length : 0) +
+      (request.kind === 'serial' ? questionBytes(request.question) : 0);
     // An empty queue accepts even a request that exceeds the bound.
     if (this.#queuedBytes > 0 && this.#queuedBytes + bytes > LIMITS.peerQueueBytes) {
       done({ kind: 'failed', code: 'KV_OVERLOADED', message: 'the queue to the peer is full' });

@@ -1,6 +1,8 @@
 import type { DataReply, DataRequest } from '../../core/messages.js';
 import type { ReplicaService } from '../services.js';
 import { REQUEST_OVERHEAD_BYTES, type ByteBudget } from './byte-budget.js';
+import { payloadBytes } from '../../core/operations.js';
+import { questionBytes } from '../../core/serial/serial-messages.js';
 
 /**
  * Admission control for peer requests: a request over the budget is rejected immediately, with no
@@ -30,6 +32,13 @@ export class AdmittedReplica implements ReplicaService {
 }
 
 function sizeOf(request: DataRequest): number {
+  if (request.kind === 'serial') {
+    const { question } = request;
+    return (
+      REQUEST_OVERHEAD_BYTES +
+      (question.kind === 'forward' ? payloadBytes(question.request) : questionBytes(question))
+    );
+  }
   if (request.kind === 'assign')
     return REQUEST_OVERHEAD_BYTES + request.key.length + request.write.length;
   const recordBytes = request.kind === 'write' ? request.record.length : 0;

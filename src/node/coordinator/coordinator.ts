@@ -41,6 +41,7 @@ import {
   type WriteResult,
   type WriteTask,
 } from './write.js';
+import type { SerialCoordinator } from '../serial/serial-coordinator.js';
 
 export interface CoordinatorParts {
   readonly ownId: NodeId;
@@ -59,6 +60,8 @@ export interface CoordinatorParts {
   readonly hints: HintKeeper;
   /** Limits the bytes of client requests in flight on this node. */
   readonly budget: ByteBudget;
+  /** Coordinates serial namespaces. It is created later, from this coordinator's `context`. */
+  readonly serial?: (() => SerialCoordinator) | undefined;
 }
 
 type Done = (result: ClientResult | KvError) => void;
@@ -107,7 +110,12 @@ export class Coordinator {
         healer.report(copy);
       },
     };
-    const healer = new CorruptHealer(this.#context, parts.log);
+    const healer = new CorruptHealer(this.#context, parts.log, parts.serial);
+  }
+
+  /** The router, timers and plans that all operations of this node share. */
+  get context(): OperationContext {
+    return this.#context;
   }
 
   /**
@@ -200,7 +208,9 @@ export class Coordinator {
     }
     switch (namespace.mode) {
       case 'serial':
-        done(new KvError('KV_WRONG_MODE', 'this node cannot serve serial namespaces'));
+        if (this.#parts.serial !== undefined)
+          this.#parts.serial().execute(namespace, running, done);
+        else done(new KvError('KV_WRONG_MODE', 'this node cannot serve serial namespaces'));
         return;
       case 'lww':
         if (request.kind === 'put' || request.kind === 'delete')

@@ -8,6 +8,7 @@ import { LruCache } from '../../stdx/lru-cache.js';
 import type { CorruptCopy, OperationContext } from './operation-context.js';
 import type { ReadResult } from './read-attempt.js';
 import { ReadOperation } from './read.js';
+import type { HealingRead, SerialCoordinator } from '../serial/serial-coordinator.js';
 
 /** Delay that buggify injects before healing. */
 const DELAYED_HEAL_MS = 500;
@@ -31,9 +32,11 @@ export class CorruptHealer {
   /** Context for healing reads, which count corrupt records but do not heal them. */
   readonly #healing: OperationContext;
   readonly #log: Logger;
+  readonly #serial: (() => SerialCoordinator) | undefined;
   readonly #attempts = new HealAttempts();
 
-  constructor(context: OperationContext, log: Logger) {
+  constructor(context: OperationContext, log: Logger, serial?: () => SerialCoordinator) {
+    this.#serial = serial;
     this.#context = context;
     this.#healing = {
       ...context,
@@ -64,6 +67,15 @@ export class CorruptHealer {
     const { namespace, key, nodeId } = copy;
     const question = { namespace, key, level: 'quorum', wantsRecord: true, exclude: [nodeId] };
     const deadlineMs = this.#context.clock.monotonicMs() + LIMITS.requestMs;
+    const found = this.#context.metadata
+      .current()
+      ?.metadata.namespaces.find(({ name }) => name === namespace);
+    if (found?.mode === 'serial' && this.#serial !== undefined) {
+      this.#serial().readRecord({ namespace: found.id, key, deadlineMs }, (result) => {
+        this.#replace(copy, deadlineMs, result);
+      });
+      return;
+    }
     new ReadOperation(this.#healing, {
       question,
       deadlineMs,
@@ -74,7 +86,11 @@ export class CorruptHealer {
     }).start();
   }
 
-  #replace(copy: CorruptCopy, deadlineMs: number, result: ReadResult | KvError): void {
+  #replace(
+    copy: CorruptCopy,
+    deadlineMs: number,
+    result: ReadResult | HealingRead | KvError,
+  ): void {
     const { router, clock } = this.#context;
     if (result instanceof KvError) {
       this.#end(copy, result.message);

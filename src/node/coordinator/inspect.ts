@@ -74,6 +74,7 @@ function inspectionOf(reply: DataReply, remainingMs: number): Inspection {
     case 'written':
     case 'superseded':
     case 'value':
+    case 'serial':
       return { kind: 'failed', code: 'KV_INTERNAL', message: `unexpected reply ${reply.kind}` };
   }
 }

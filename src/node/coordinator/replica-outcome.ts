@@ -80,6 +80,9 @@ function reportReply(node: string, reply: DataReply, tookMs: number): ReplicaRep
     case 'superseded':
     case 'corrupt':
       return { node, state: reply.kind, detail };
+    case 'serial':
+      if (reply.answer.kind === 'rejected') return { node, state: 'contended', detail };
+      return { node, state: reply.answer.kind === 'lacks' ? 'behind' : 'ok', detail };
     case 'fenced':
       return { node, state: 'fenced', detail: `at epoch ${reply.epoch}` };
     case 'failed':

@@ -22,6 +22,7 @@ import { REPAIR_LIMITS } from './repair-limits.js';
 import { RepairPace } from './repair-pace.js';
 import { notingRefusals, type RepairPartner } from './repair-partner.js';
 import type { RepairReplica } from './repair-replica.js';
+import type { HandoverOrder, StateHandover } from './state-handover.js';
 
 export interface GroupRepairParts {
   readonly ownId: NodeId;
@@ -33,6 +34,8 @@ export interface GroupRepairParts {
   readonly replica: RepairReplica;
   readonly hlc: HlcService;
   readonly floors: PurgeWatermarks;
+  /** Creates the additional steps for a serial namespace. */
+  readonly handover?: ((order: HandoverOrder) => StateHandover) | undefined;
 }
 
 /** Options for repairing a group. */
@@ -155,6 +158,8 @@ export class GroupRepairs {
     const bulkRate = (): number =>
       rateOf(isMoving ? order.bytesPerSecond : this.#refillRate(group.owners.length));
     const place = tries.done.push(NOTHING_DONE) - 1;
+    const bulkPace = (bytes: number): Promise<void> => wait((bytes * 1000) / bulkRate());
+    const steps = { partners: asked, isPurge: floorMs > 0, isEnough: order.isEnough };
     const repair = new RangeRepair(
       { runs, partners, isWhole, floorMs, isMoving, gainers, merges: holdsSets(view, group) },
       {
@@ -168,13 +173,33 @@ export class GroupRepairs {
         },
         pause: wait,
         pace: (bytes) => wait((bytes * 1000) / rateOf(order.bytesPerSecond)),
-        bulkPace: (bytes) => wait((bytes * 1000) / bulkRate()),
+        bulkPace,
+        handover: this.#handoverOf(group, { ...steps, checkpoint, pause: wait, pace: bulkPace }),
         pageBytes: () =>
           Math.max(REPAIR_LIMITS.leastPageBytes, Math.ceil(bulkRate() / PAGES_PER_SECOND)),
       },
     );
     await repair.run();
     return { ...tries.done.reduce(sumOf), isWhole, refusals: tries.refusals };
+  }
+
+  #handoverOf(
+    { namespace, runs, owners, gainers }: RepairGroup,
+    steps: Omit<HandoverOrder, 'epoch' | 'namespace' | 'runs' | 'isWhole' | 'isTransfer'>,
+  ): StateHandover | undefined {
+    const state = this.#parts.metadata.current()?.metadata;
+    if (state?.namespaces.find(({ id }) => id === namespace)?.mode !== 'serial') return undefined;
+    const isWhole = steps.partners.length === owners.length;
+    // Only the repairs of a plan list their gainers.
+    const isTransfer = gainers !== undefined;
+    return this.#parts.handover?.({
+      epoch: state.epoch,
+      namespace,
+      runs,
+      isWhole,
+      isTransfer,
+      ...steps,
+    });
   }
 
   /**

@@ -23,6 +23,7 @@ import { RangeDiff } from './range-diff.js';
 import { NOTHING_DONE, sumOf, type RangeRepairResult } from './range-result.js';
 import { REPAIR_LIMITS } from './repair-limits.js';
 import { askFor, type RepairPartner } from './repair-partner.js';
+import type { StateHandover } from './state-handover.js';
 
 /** The slots to repair, which share one set of owners. */
 export interface RangeRepairPlan {
@@ -67,6 +68,8 @@ export interface RangeRepairParts {
   readonly bulkPace: (bytes: number) => Promise<void>;
   /** Page size for bulk copies. */
   readonly pageBytes: () => number;
+  /** Set for a serial namespace. */
+  readonly handover?: StateHandover | undefined;
   /** Throws if the repair is aborted. Called between slots. */
   readonly checkpoint: () => void;
 }
@@ -116,9 +119,12 @@ export class RangeRepair {
     if (floors.length > 0 && !isMoving) await this.#settle(floors);
     this.#step('hash');
     const lost = begun.flatMap(({ hasLost }, place) => (hasLost ? [place] : []));
+    const { handover } = this.#parts;
+    const isFinished = handover === undefined || (await handover.finishOpen(lost));
     const search = this.#searchFor([...(this.#plan.gainers ?? []), ...lost]);
     const differing = await search.slots(runs);
     if (differing.length > 0) await this.#repairSlots(search, differing);
+    if (handover !== undefined) await handover.copyState();
     const complete = async (places: readonly number[], upToMs: number): Promise<void> => {
       const agoMs = Math.ceil(this.#parts.nowMs() - startMs);
       const about = { kind: 'complete', runs, floorMs: upToMs, agoMs } as const;
@@ -139,8 +145,10 @@ export class RangeRepair {
     await this.#awaitHealing();
     if (isWhole) {
       this.#step('complete');
-      await complete(places, floorMs);
+      await complete(places, isFinished ? floorMs : 0);
     }
+    if (!isFinished && isMoving)
+      throw new KvError('KV_NOT_READY', 'open proposals wait for an owner to recover its data');
     return this.#tally;
   }
 

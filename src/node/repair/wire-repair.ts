@@ -8,7 +8,7 @@ import type {
   PeerDirectory,
 } from '../services.js';
 import { DirtySlotRepair, type MarkedSlots } from './dirty-slot-repair.js';
-import { GroupRepairs } from './group-repair.js';
+import { GroupRepairs, type GroupRepairParts } from './group-repair.js';
 import { purgeOf } from './purge-run.js';
 import { Recovery, type RecoveryParts } from './recovery.js';
 import { RepairCycle } from './repair-cycle.js';
@@ -39,6 +39,7 @@ export interface RepairFoundation {
   readonly heal: RepairReplicaParts['heal'];
   /** Whether this node is serving clients, and whether they are delayed. */
   readonly clients: RepairReplicaParts['clients'];
+  readonly handover?: GroupRepairParts['handover'];
   readonly repairCycleMs?: number | undefined;
 }
 

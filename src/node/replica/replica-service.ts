@@ -24,6 +24,7 @@ import { forgottenAgeMs } from '../repair/forgotten-age.js';
 import type { ClusterView, HlcService, MetadataService, ReplicaService } from '../services.js';
 import { assignDot, type AssigningStore } from '../siblings/assign-dot.js';
 import type { ApplyOutcome, Mutation, ReadOutcome, RecordQuery, Swap } from '../store/mutation.js';
+import type { SerialRequest } from '../../core/serial/serial-messages.js';
 
 /** The store operations that a replica needs. Each calls `done` exactly once. */
 interface RecordStore extends AssigningStore {
@@ -39,6 +40,8 @@ export interface ReplicaParts {
   readonly store: RecordStore;
   readonly hlc: HlcService;
   readonly metadata: MetadataService;
+  /** Serves the requests of serial namespaces, which have their own fencing. */
+  readonly serial?: ((request: SerialRequest, deadlineMs: number, done: Done) => void) | undefined;
   /** This node's time in milliseconds; undefined until its clock is compared with a peer's. */
   readonly nowMs?: (() => number | undefined) | undefined;
   /** Whether a key must be read from its other owners because this node lost data in its slot. */
@@ -88,12 +91,23 @@ export class Replica implements ReplicaService {
       this.#catchUp(request, deadlineMs, done);
       return;
     }
+    if (request.kind === 'serial') {
+      this.#serial(request, deadlineMs, done);
+      return;
+    }
     const token = tokenOf(request.key);
     if (!this.#owns(view, request, token)) {
       done({ kind: 'fenced', epoch: view.metadata.epoch });
       return;
     }
     this.#serve(request, { view, token, deadlineMs }, done);
+  }
+
+  #serial(request: SerialRequest, deadlineMs: number, done: Done): void {
+    const { serial } = this.#parts;
+    if (request.key.length > 0) this.#served += 1;
+    if (serial !== undefined) serial(request, deadlineMs, done);
+    else done(failure(new KvError('KV_WRONG_MODE', 'this replica serves no serial namespaces')));
   }
 
   #catchUp(request: DataRequest, deadlineMs: number, done: Done): void {
@@ -118,7 +132,7 @@ export class Replica implements ReplicaService {
     return view.ownersOf(namespace, token).write.includes(this.#parts.ownId);
   }
 
-  #serve(request: DataRequest, admitted: Admitted, done: Done): void {
+  #serve(request: Exclude<DataRequest, SerialRequest>, admitted: Admitted, done: Done): void {
     if (request.kind !== 'write' || request.background !== true) this.#served += 1;
     switch (request.kind) {
       case 'write':

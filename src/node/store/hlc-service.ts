@@ -1,7 +1,7 @@
 import { KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import type { ClusterSettings } from '../../core/settings.js';
-import { Hlc } from '../../core/version/hlc.js';
+import { Hlc, LOGICAL_MAX } from '../../core/version/hlc.js';
 import type { Stamp, Version } from '../../core/version/version.js';
 import type { Buggify } from '../../env/buggify.js';
 import type { Clock, Timer } from '../../env/clock.js';
@@ -117,6 +117,25 @@ export class DurableHlc implements HlcService {
     if (!this.#hlc.issuable(heldMs, this.#ceilingMs)) throw this.#late();
     const { ms, logical } = this.#hlc.issue(heldMs);
     return { ms, logical, writerHi: this.#writer.hi, writerLo: this.#writer.lo };
+  }
+
+  /** Issues ascending versions within one millisecond. @throws KvError as `issue` does */
+  issueMany(count: number): readonly Version[] {
+    let first = this.issue();
+    if (first.logical + count - 1 > LOGICAL_MAX) {
+      this.#hlc.observe({ ms: first.ms, logical: LOGICAL_MAX });
+      first = this.issue();
+    }
+    const { ms, logical, writerHi, writerLo } = first;
+    const versions = [first];
+    for (let i = 1; i < count; i++) versions.push({ ms, logical: logical + i, writerHi, writerLo });
+    this.#hlc.observe(versions[count - 1]!);
+    return versions;
+  }
+
+  /** Whether an observed timestamp is below every ceiling that a restart could find. */
+  isReserved({ ms }: Stamp): boolean {
+    return !this.#closed && ms < this.#ceilingMs;
   }
 
   /** Stops issuing timestamps and raising the ceiling. Idempotent. */

@@ -76,8 +76,16 @@ export interface Update extends RecordQuery {
   readonly priority: Mutation['priority'];
 }
 
+/** A verified record that Paxos has decided. It replaces an older or corrupt record. */
+export interface DecidedRecord {
+  readonly dataKey: Uint8Array;
+  readonly record: StoredRecord;
+}
+
 /** Changes to non-record keys. */
 export interface SystemWrite {
+  /** Merged in the same atomic batch, even if the disk is nearly full. */
+  readonly records?: readonly DecidedRecord[] | undefined;
   readonly operations: readonly BatchOperation[];
   readonly priority: Mutation['priority'];
   /** In monotonic time. */
@@ -132,6 +140,8 @@ interface Pending {
 /** A verified record to be merged. */
 export interface PendingMerge extends Pending {
   readonly kind: 'merge';
+  /** A new decision, which need not check the stored value for corruption. */
+  readonly isDecision?: boolean | undefined;
   readonly dataKey: Uint8Array;
   readonly record: StoredRecord;
   readonly repair: boolean;
@@ -149,6 +159,7 @@ export interface PendingSwap extends Pending {
 /** Changes to non-record keys, written unchanged in an upcoming batch. */
 export interface PendingSystem extends Pending {
   readonly kind: 'system';
+  readonly records?: SystemWrite['records'];
   readonly operations: readonly BatchOperation[];
   readonly refuses: Refusal | undefined;
 }

@@ -55,6 +55,10 @@ export class PurgeWatermarks {
     return this.#floors.get(namespace)?.at(slotOf(token)) ?? 0;
   }
 
+  ofSlot(namespace: number, slot: number): number {
+    return this.#floors.get(namespace)?.at(slot) ?? 0;
+  }
+
   /** Returns the watermarks of a run of slots, including zeros. */
   within(namespace: number, run: SlotRun): readonly ValuedRun[] {
     return this.#floors.get(namespace)?.within(run) ?? [{ ...run, value: 0 }];

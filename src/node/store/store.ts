@@ -37,6 +37,7 @@ import { StoreReader } from './store-reader.js';
 import { closing, damagedIndex, garbled, newerFormat } from './store-refusals.js';
 import { sizeOf, StoreWriter } from './store-writer.js';
 import type { BatchRules } from './write-batch.js';
+import { readMany, type Raw } from './read-many.js';
 
 /** The folder of the first shard in a data directory. */
 export const SHARD_FOLDER = 'shard-0';
@@ -250,11 +251,22 @@ export class Store {
     const error = this.#refusal();
     if (error !== undefined) done({ kind: 'failed', error });
     else {
-      const { operations, priority, deadlineMs, refuses } = write;
-      const sizeBytes = sizeOf(operations) + QUEUE_OVERHEAD;
-      const pending = { operations, deadlineMs, refuses, sizeBytes, done };
-      this.#writer.enqueue({ kind: 'system', ...pending }, priority);
+      const { operations, records, priority, deadlineMs, refuses } = write;
+      let sizeBytes = sizeOf(operations) + QUEUE_OVERHEAD;
+      for (const { record } of records ?? []) sizeBytes += record.encodedBytes;
+      this.#writer.enqueue(
+        { kind: 'system', operations, records, deadlineMs, refuses, sizeBytes, done },
+        priority,
+      );
     }
+  }
+
+  /** Reads the durable values of non-record keys. @throws KvError if the store has stopped */
+  async readSystem(keys: readonly Uint8Array[]): Promise<readonly Raw<Uint8Array>[]> {
+    const values = await readMany(this.#storage, keys);
+    const error = this.#refusal();
+    if (error !== undefined) throw error;
+    return values;
   }
 
   /** Iterates in key order over a snapshot taken at the call, which excludes in-flight writes. */

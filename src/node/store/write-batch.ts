@@ -10,6 +10,7 @@ import { byteText } from '../../stdx/byte-text.js';
 import type { BatchLoad } from './mutation-queue.js';
 import type {
   ApplyOutcome,
+  DecidedRecord,
   Mutation,
   PendingMerge,
   StaleEntry,
@@ -112,10 +113,14 @@ export class WriteBatch implements BatchLoad {
     this.#sizeBytes += pending.sizeBytes;
     if (priority === 'live') this.#liveBytes += pending.sizeBytes;
     this.#mutations += 1;
-    if (pending.kind === 'system') {
-      this.#addSystem(pending);
-      return;
-    }
+    if (pending.kind === 'system') this.#addSystem(pending, before);
+    else this.#addToSlot(pending, before);
+  }
+
+  #addToSlot(
+    pending: PendingMerge | PendingSwap | PendingUpdate,
+    before: WriteBatch | undefined,
+  ): void {
     const text = byteText(pending.dataKey);
     let slot = this.#slots.get(text);
     if (slot === undefined) {
@@ -141,10 +146,11 @@ export class WriteBatch implements BatchLoad {
   }
 
   /** Changes to non-record keys are decided as soon as they are added. */
-  #addSystem(pending: PendingSystem): void {
+  #addSystem(pending: PendingSystem, before: WriteBatch | undefined): void {
     const error = pending.refuses?.();
     if (error === undefined) {
       this.#system.push(...pending.operations);
+      for (const decided of pending.records ?? []) this.#addToSlot(mergeOf(decided), before);
       this.#isWanted = true;
     }
     const outcome = error === undefined ? WRITTEN : ({ kind: 'failed', error } as const);
@@ -254,6 +260,20 @@ export class WriteBatch implements BatchLoad {
   }
 }
 
+/** The system write that carries a decided record reports its size and outcome. */
+function mergeOf({ dataKey, record }: DecidedRecord): PendingMerge {
+  return {
+    kind: 'merge',
+    dataKey,
+    record,
+    repair: true,
+    isDecision: true,
+    deadlineMs: undefined,
+    sizeBytes: 0,
+    done: () => undefined,
+  };
+}
+
 function copyOf(dataKey: Uint8Array, copy: Raw<ValueHead>): Copy {
   if (copy === undefined) return undefined;
   if (copy === 'unreadable') return 'corrupt';
@@ -266,7 +286,9 @@ function isHeadOnly(held: Copy): boolean {
 
 function isDecidedByValue(pending: PendingMerge | PendingSwap | PendingUpdate): boolean {
   if (pending.kind === 'update') return true;
-  return pending.kind === 'merge' ? pending.repair : pending.expected === 'corrupt';
+  return pending.kind === 'merge'
+    ? pending.repair && pending.isDecision !== true
+    : pending.expected === 'corrupt';
 }
 
 const WRITTEN: ApplyOutcome = { kind: 'written' };

@@ -6,6 +6,7 @@ import { BadFrame } from './bad-frame.js';
 import type { NumberedReply } from './peer-frame.js';
 import type { ProtoReader } from './proto-reader.js';
 import type { ProtoWriter } from './proto-writer.js';
+import { decodeAnswer, encodeAnswer, serialAnswerBytes } from './serial-message.js';
 
 const KINDS = [
   'unspecified',
@@ -16,6 +17,7 @@ const KINDS = [
   'corrupt',
   'fenced',
   'failed',
+  'serial',
 ] as const;
 
 /** Maximum size of a DataReply's fixed fields. */
@@ -24,6 +26,7 @@ const FIXED_BYTES = 96;
 /** Returns an upper bound on the bytes that `writeDataReply` appends. */
 export function dataReplyBytes(reply: DataReply): number {
   if (reply.kind === 'value') return FIXED_BYTES + (reply.record?.length ?? 0);
+  if (reply.kind === 'serial') return FIXED_BYTES + serialAnswerBytes(reply.answer);
   return reply.kind === 'failed' ? FIXED_BYTES + 3 * reply.message.length : FIXED_BYTES;
 }
 
@@ -42,6 +45,9 @@ export function writeDataReply(writer: ProtoWriter, { id, reply }: NumberedReply
       break;
     case 'digest':
       if (reply.digest !== undefined) writeDigest(writer, reply.digest);
+      break;
+    case 'serial':
+      writer.bytes(5, encodeAnswer(reply.answer));
       break;
     case 'fenced':
       writer.uint(9, reply.epoch);
@@ -162,6 +168,9 @@ function replyOf(fields: ReplyFields): DataReply {
       return { kind, epoch: fields.epoch };
     case 'failed':
       return failureOf(fields);
+    case 'serial':
+      if (fields.record === undefined) throw new BadFrame('a serial reply without an answer');
+      return { kind, stamp: stampOf(fields), answer: decodeAnswer(fields.record) };
     case 'unspecified':
     case undefined:
       throw new BadFrame(`a reply of unknown kind ${fields.kind}`);

@@ -5,6 +5,7 @@ import { BadFrame } from './bad-frame.js';
 import type { NumberedRequest } from './peer-frame.js';
 import type { ProtoReader } from './proto-reader.js';
 import type { ProtoWriter } from './proto-writer.js';
+import { decodeQuestion, encodeQuestion, serialQuestionBytes } from './serial-message.js';
 
 const WRITE = 1;
 const REPAIR = 2;
@@ -12,6 +13,7 @@ const READ_VALUE = 3;
 const READ_DIGEST = 4;
 const HINT = 5;
 const ASSIGN = 6;
+const SERIAL = 7;
 
 const EMPTY = new Uint8Array(0);
 /** Maximum size of a DataOp's fixed fields. */
@@ -19,6 +21,8 @@ const FIXED_BYTES = 96;
 
 /** Returns an upper bound on the bytes that `writeDataRequest` appends. */
 export function dataRequestBytes(request: DataRequest): number {
+  if (request.kind === 'serial')
+    return FIXED_BYTES + request.key.length + serialQuestionBytes(request.question);
   if (request.kind === 'assign') return FIXED_BYTES + request.key.length + request.write.length;
   const record = request.kind === 'write' ? request.record.length : 0;
   return FIXED_BYTES + request.key.length + record;
@@ -38,6 +42,7 @@ export function writeDataRequest(
   writer.bytes(6, request.key);
   if (request.kind === 'write') writer.bytes(7, request.record);
   if (request.kind === 'assign') writer.bytes(7, request.write);
+  if (request.kind === 'serial') writer.bytes(7, encodeQuestion(request.question));
   if (request.kind === 'read') writer.stamp(8, request.stamp);
   writer.end(start);
 }
@@ -63,6 +68,7 @@ function kindOf(request: DataRequest): number {
   // would close the connection.
   if (request.kind === 'discard') return REPAIR;
   if (request.kind === 'assign') return ASSIGN;
+  if (request.kind === 'serial') return SERIAL;
   if (request.kind === 'write') {
     if (request.repair) return REPAIR;
     return request.background === true ? HINT : WRITE;
@@ -116,6 +122,8 @@ function requestOf(fields: OpFields): DataRequest {
   const { kind, epoch, namespace, key, record, stamp } = fields;
   if (kind === REPAIR && record.length === 0) return { kind: 'discard', epoch, namespace, key };
   if (kind === ASSIGN) return { kind: 'assign', epoch, namespace, key, write: record };
+  if (kind === SERIAL)
+    return { kind: 'serial', epoch, namespace, key, question: decodeQuestion(record) };
   const isWrite = kind === WRITE || kind === REPAIR || kind === HINT;
   // The handler reads the record's version before the record is verified.
   if (isWrite && record.length < RECORD_OVERHEAD.plain)

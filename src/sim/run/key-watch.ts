@@ -11,6 +11,7 @@ import type { NodeRun } from '../node-run.js';
 import type { Chronicle } from './chronicle.js';
 import { delegating, withHandler } from './handler-tap.js';
 import { replacing } from './replacing.js';
+import type { SerialAnswer } from '../../core/serial/serial-messages.js';
 
 /** Logs every node's requests, replies and writes for one key to the event log. */
 export class KeyWatch {
@@ -90,6 +91,10 @@ export class KeyWatch {
 
 function askedOf(request: DataRequest): string {
   if (request.kind === 'read') return `for its ${request.mode}`;
+  if (request.kind === 'serial') {
+    const { question } = request;
+    return `to ${question.kind}${'ballot' in question ? ` ${formatVersion(question.ballot)}` : ''}`;
+  }
   if (request.kind === 'assign') return 'to assign a dot';
   if (request.kind === 'discard') return 'to drop a corrupt record';
   return request.repair ? 'to apply a repair' : 'to write';
@@ -103,6 +108,8 @@ function answerOf(reply: DataReply): string {
       return reply.digest === undefined ? 'nothing' : formatVersion(reply.digest.version);
     case 'value':
       return reply.record === undefined ? 'nothing' : 'its record';
+    case 'serial':
+      return describeSerial(reply.answer);
     case 'fenced':
       return `fenced, it is at epoch ${reply.epoch}`;
     case 'failed':
@@ -111,6 +118,12 @@ function answerOf(reply: DataReply): string {
     case 'corrupt':
       return reply.kind;
   }
+}
+
+function describeSerial(answer: SerialAnswer): string {
+  if (answer.kind !== 'state') return answer.kind;
+  const { head, open } = answer;
+  return `head ${head ? formatVersion(head.version) : 'none'}, open ${open ? formatVersion(open.proposal.version) : 'none'}`;
 }
 
 function describeRecord(record: ReturnType<typeof decodeRecord>): string {

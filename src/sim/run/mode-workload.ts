@@ -1,4 +1,3 @@
-import { KvError } from '../../core/errors.js';
 import type { KvClient } from '../../client/client.js';
 import type { ScheduledFault } from '../faults/fault.js';
 import { SiblingsWorkload } from '../siblings/siblings-workload.js';
@@ -7,6 +6,7 @@ import type { Findings } from './findings.js';
 import type { SimReport } from './report.js';
 import type { SimMode, SimOptions } from './sim-options.js';
 import type { World } from './world.js';
+import { SerialWorkload } from '../serial/serial-workload.js';
 
 /** A client library instance on a machine that the fault schedule can pause, skew and cut off. */
 export interface ModeClient {
@@ -34,14 +34,6 @@ export interface ModeWorkload {
   check(): Pick<SimReport, 'operations' | 'linearized'>;
 }
 
-const WORKLOADS: Partial<Record<SimMode, (parts: ModeParts) => ModeWorkload>> = {
-  siblings: (parts) => new SiblingsWorkload(parts),
-};
-
-/** @throws KvError KV_USAGE if the simulator has no workload for the mode */
 export function modeWorkloadOf(mode: SimMode, parts: ModeParts): ModeWorkload {
-  const make = WORKLOADS[mode];
-  if (make === undefined)
-    throw new KvError('KV_USAGE', `mode ${mode} has no workload; use --mode lww`);
-  return make(parts);
+  return mode === 'serial' ? new SerialWorkload(parts) : new SiblingsWorkload(parts);
 }

@@ -1,4 +1,4 @@
-import type { KvError } from '../../../core/errors.js';
+import { KvError } from '../../../core/errors.js';
 import type { SlotRun } from '../../../core/repair/slot-map.js';
 import { STORE_LIMITS } from '../../../core/store-limits.js';
 import { decodeDataKey, tokenOfData } from '../../../core/version/data-key.js';
@@ -18,6 +18,7 @@ import { readTombstoneKey, tombstoneKey } from '../indexes/index-keys.js';
 import type { ApplyOutcome } from '../mutation.js';
 import type { Pace } from '../pace.js';
 import { endWhenCutOff } from './cut-off.js';
+import { decodeStateKey, STATE_KIND, stateOfSlots } from '../../../core/serial/state-format.js';
 
 /** Maximum records (or index entries) and bytes removed per page. */
 const PAGE_ENTRIES = 64;
@@ -35,6 +36,8 @@ export interface RemovalParts {
 export interface RemovalOrder {
   readonly namespace: number;
   readonly runs: readonly SlotRun[];
+  /** Whether to remove the Paxos state of a serial namespace too. */
+  readonly isSerial?: boolean | undefined;
   /**
    * Returns an error if data at this token must no longer be removed. The writer calls it when it
    * decides each removal.
@@ -64,6 +67,7 @@ export async function removeData(
   order: RemovalOrder,
   signal: AbortSignal,
 ): Promise<number> {
+  if (order.isSerial === true) await removeEach(parts, await paxosStateOf(parts, order), signal);
   const records = order.runs.map((run) => recordsOf(parts, order, run));
   let total = 0;
   for (;;) {
@@ -74,6 +78,25 @@ export async function removeData(
   const entries = order.runs.map((run) => tombstoneEntriesOf(parts, order, run));
   await removeEach(parts, entries, signal);
   return total;
+}
+
+/** Waits for the commits in flight, which would leave a head that claims the removed records. */
+async function paxosStateOf(
+  { store }: RemovalParts,
+  { namespace, runs, refuses }: RemovalOrder,
+): Promise<readonly Removal[]> {
+  if (!isDone(await writeBeside(store, { operations: [], priority: 'live' })))
+    throw new KvError('KV_OVERLOADED', 'the store queue on this node is full');
+  const remove: Removal['remove'] = (key, deadlineMs) =>
+    writeBeside(store, {
+      operations: [{ type: 'del', key }],
+      priority: 'background',
+      deadlineMs,
+      refuses: () => refuses?.(decodeStateKey(key)?.token ?? 0),
+    });
+  return Object.values(STATE_KIND).flatMap((kind) =>
+    runs.map((run) => ({ range: stateOfSlots(kind, namespace, run), remove })),
+  );
 }
 
 function recordsOf(

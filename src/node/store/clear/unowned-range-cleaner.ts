@@ -212,7 +212,9 @@ export class UnownedRangeCleaner {
   }
 
   #orderOf(namespace: number, runs: readonly SlotRun[]): RemovalOrder {
-    return { namespace, runs, refuses: (token) => this.#refusal(namespace, token) };
+    const namespaces = this.#parts.metadata.current()?.metadata.namespaces ?? [];
+    const isSerial = namespaces.some(({ id, mode }) => id === namespace && mode === 'serial');
+    return { namespace, runs, isSerial, refuses: (token) => this.#refusal(namespace, token) };
   }
 
   /**

@@ -3,7 +3,7 @@ import { assert } from '../../../stdx/assert.js';
 import { unreachable } from '../../../stdx/unreachable.js';
 import { logBytesOf, removalBytesOf, type FrameEntry } from './frame.js';
 import { encodeIndexEntry } from './index-entry.js';
-import { isDataKey } from './record-keys.js';
+import { keepsRemoval } from './record-keys.js';
 import type { SegmentTable } from './segment-table.js';
 
 /**
@@ -26,7 +26,7 @@ export function applyOperation(
     case 'remove': {
       const { key } = operation;
       // A resurrected hint is harmless, but a resurrected purged record is not.
-      if (isDataKey(key)) table.count(segment, 'removalBytes', removalBytesOf(key));
+      if (keepsRemoval(key)) table.count(segment, 'removalBytes', removalBytesOf(key));
       return { type: 'del', key };
     }
     case 'carried':

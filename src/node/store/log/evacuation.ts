@@ -2,7 +2,7 @@ import type { LogFolder, Storage } from '../../../env/storage.js';
 import { frameEntries, logBytesOf, type FrameOperation, type Origin } from './frame.js';
 import { decodeIndexEntry, isSamePlace, type Place } from './index-entry.js';
 import type { LogLimits } from './log-limits.js';
-import { isDataKey, isWholeValue, RECORD_RANGES } from './record-keys.js';
+import { keepsRemoval, isWholeValue, RECORD_RANGES } from './record-keys.js';
 import { SegmentReader } from './segment-reader.js';
 import type { Segment } from './segment-table.js';
 
@@ -217,7 +217,7 @@ function carriedOf(
   if (operation.kind !== 'remove' && operation.kind !== 'carried') return [];
   const { key } = operation;
   const { segment, position } = operation.kind === 'carried' ? operation.origin : frame;
-  return isDataKey(key) && oldest < segment
+  return keepsRemoval(key) && oldest < segment
     ? [{ kind: 'carried', key, origin: { segment, position } }]
     : [];
 }

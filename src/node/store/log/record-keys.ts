@@ -3,16 +3,22 @@ import { readU32be } from '../../../stdx/bytes.js';
 import { crc32c } from '../../../stdx/crc32c.js';
 import { HINT_KEYS } from '../../hints/hint.js';
 import { SYSTEM_KEYS } from '../system-keys.js';
+import { STATE_KEYS, STATE_PREFIX } from '../../../core/serial/state-format.js';
 
 /** The keys whose values are in the log. */
-export const RECORD_RANGES = [HINT_KEYS, DATA_KEYS] as const;
+export const RECORD_RANGES = [HINT_KEYS, DATA_KEYS, STATE_KEYS] as const;
 
 const HINT_PREFIX = HINT_KEYS.gte[0];
 const SYSTEM_PREFIX = SYSTEM_KEYS.gte[0];
 
-/** Whether the key's value is stored in the log, which is true for records and hints. */
+/** Whether the key's value is stored in the log, as for records, hints and Paxos state. */
 export function isRecordKey(key: Uint8Array): boolean {
-  return key[0] === DATA_PREFIX || key[0] === HINT_PREFIX;
+  return key[0] === DATA_PREFIX || key[0] === HINT_PREFIX || key[0] === STATE_PREFIX;
+}
+
+/** Whether a removed value must stay removed when the index is rebuilt. */
+export function keepsRemoval(key: Uint8Array): boolean {
+  return key[0] === DATA_PREFIX || key[0] === STATE_PREFIX;
 }
 
 /** Whether the key belongs to a record. */

@@ -38,6 +38,8 @@ export const DataOpKind = {
   DATA_OP_KIND_HINT: 5,
   /** DATA_OP_KIND_ASSIGN - A client's write to a sibling set, encoded in `record`. The reply is the whole set, as a value. */
   DATA_OP_KIND_ASSIGN: 6,
+  /** DATA_OP_KIND_SERIAL - A Paxos request. `key` is the partition, and `record` the encoded question (docs/protocol.md). */
+  DATA_OP_KIND_SERIAL: 7,
   UNRECOGNIZED: -1,
 } as const;
 
@@ -51,6 +53,7 @@ export namespace DataOpKind {
   export type DATA_OP_KIND_READ_DIGEST = typeof DataOpKind.DATA_OP_KIND_READ_DIGEST;
   export type DATA_OP_KIND_HINT = typeof DataOpKind.DATA_OP_KIND_HINT;
   export type DATA_OP_KIND_ASSIGN = typeof DataOpKind.DATA_OP_KIND_ASSIGN;
+  export type DATA_OP_KIND_SERIAL = typeof DataOpKind.DATA_OP_KIND_SERIAL;
   export type UNRECOGNIZED = typeof DataOpKind.UNRECOGNIZED;
 }
 
@@ -72,6 +75,8 @@ export const DataReplyKind = {
   DATA_REPLY_KIND_FENCED: 6,
   /** DATA_REPLY_KIND_FAILED - Sets `code` and `message`. */
   DATA_REPLY_KIND_FAILED: 7,
+  /** DATA_REPLY_KIND_SERIAL - Sets `stamp`, and `record` to the encoded answer to a Paxos request. */
+  DATA_REPLY_KIND_SERIAL: 8,
   UNRECOGNIZED: -1,
 } as const;
 
@@ -86,6 +91,7 @@ export namespace DataReplyKind {
   export type DATA_REPLY_KIND_CORRUPT = typeof DataReplyKind.DATA_REPLY_KIND_CORRUPT;
   export type DATA_REPLY_KIND_FENCED = typeof DataReplyKind.DATA_REPLY_KIND_FENCED;
   export type DATA_REPLY_KIND_FAILED = typeof DataReplyKind.DATA_REPLY_KIND_FAILED;
+  export type DATA_REPLY_KIND_SERIAL = typeof DataReplyKind.DATA_REPLY_KIND_SERIAL;
   export type UNRECOGNIZED = typeof DataReplyKind.UNRECOGNIZED;
 }
 

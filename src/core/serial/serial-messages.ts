@@ -1,0 +1,199 @@
+import type { KvError } from '../errors.js';
+import type { ClientRequest, ClientResult } from '../operations.js';
+import type { SlotRun } from '../repair/slot-map.js';
+import type { Stamp, Version } from '../version/version.js';
+import type { Hash64 } from '../../stdx/hash64.js';
+
+/** The result of a request, stored under its id so that a retry gets the same one. */
+export interface Receipt {
+  readonly id: Uint8Array;
+  readonly version: Version;
+  /** Hash of the request's conditions and writes. */
+  readonly hash: Hash64;
+  /** When the id expires, in Unix ms. */
+  readonly untilMs: number;
+  /** The encoded sums or refusal. */
+  readonly result: Uint8Array;
+}
+
+/** A key and its encoded value. */
+export interface KeyValue {
+  readonly key: Uint8Array;
+  readonly value: Uint8Array;
+}
+
+/** One step in a partition's history: the results of a batch of requests. */
+export interface Proposal {
+  /** The ballot under which it was first proposed, which identifies it. */
+  readonly version: Version;
+  /** The decision that an acceptor must commit first; undefined if a quorum already has. */
+  readonly after: Version | undefined;
+  readonly receipts: readonly Receipt[];
+  /** Encoded records, by the user's key. */
+  readonly records: readonly KeyValue[];
+}
+
+/** A proposal's version, and a ballot under which it was proposed. */
+export interface Vote {
+  readonly ballot: Version;
+  readonly version: Version;
+}
+
+/** A proposal that a replica has accepted and not committed. */
+export interface OpenProposal {
+  readonly ballot: Version;
+  readonly proposal: Proposal;
+}
+
+/** The durable Paxos state of one partition on one replica. */
+export interface AcceptorState {
+  /** The newest committed decision. */
+  readonly head: Vote | undefined;
+  readonly open: OpenProposal | undefined;
+}
+
+/** A replica's reply to `inspect` or `prepare`. */
+export interface PartitionState extends AcceptorState {
+  readonly kind: 'state';
+  readonly watermarkMs: number;
+  /** For each requested key: its encoded record, only its version, or undefined if it has none. */
+  readonly copies: readonly (Uint8Array | Version | undefined)[];
+  /** The receipts that exist for the requested ids. */
+  readonly receipts: readonly Receipt[];
+}
+
+/** A step of Paxos in one partition. */
+export type PartitionQuestion =
+  | {
+      readonly kind: 'inspect';
+      readonly keys: readonly Uint8Array[];
+      readonly wantsValues: boolean;
+    }
+  | {
+      readonly kind: 'prepare';
+      readonly ballot: Version;
+      readonly keys: readonly Uint8Array[];
+      readonly ids: readonly Uint8Array[];
+    }
+  | ({ readonly kind: 'accept' } & OpenProposal)
+  /** `proposal` is set for a replica that has not accepted it. */
+  | ({ readonly kind: 'commit'; readonly proposal: Proposal | undefined } & Vote)
+  /** Requests the content of the replica's head, if it has this version. */
+  | { readonly kind: 'fetch'; readonly version: Version };
+
+/** A step of handing over or purging a range. */
+export type RangeQuestion =
+  /** Rejects ballots below `fenceMs` from now on, and lists the partitions with open proposals. */
+  | {
+      readonly kind: 'list-open';
+      readonly runs: readonly SlotRun[];
+      readonly fenceMs: number;
+      readonly after: Uint8Array | undefined;
+    }
+  /** Lists stored heads or receipts in key order. */
+  | {
+      readonly kind: 'list-heads' | 'list-receipts';
+      readonly run: SlotRun;
+      readonly after: Uint8Array | undefined;
+    }
+  /** Stores heads and receipts that another owner listed. */
+  | { readonly kind: 'adopt'; readonly entries: readonly KeyValue[] };
+
+export type SerialQuestion =
+  | PartitionQuestion
+  | RangeQuestion
+  /** Asks a node in the home data centre to coordinate a client's request. */
+  | { readonly kind: 'forward'; readonly request: ClientRequest };
+
+export type SerialAnswer =
+  | PartitionState
+  /** The replica takes only ballots above this one. */
+  | { readonly kind: 'rejected'; readonly ballot: Version }
+  /** `sequence` is the store's durable sequence, which lets peers detect a rolled-back disk. */
+  | { readonly kind: 'accepted'; readonly sequence: number }
+  /** The replica does not have the decision that the request refers to. */
+  | { readonly kind: 'lacks' }
+  | { readonly kind: 'done' }
+  | { readonly kind: 'decision'; readonly proposal: Proposal }
+  /** `lostBelowMs` bounds the ballots that this replica may have forgotten; 0 without data loss. */
+  | {
+      readonly kind: 'open';
+      readonly partitions: readonly Uint8Array[];
+      readonly lostBelowMs: number;
+    }
+  /** `until` is the last key read; undefined at the end of the run. */
+  | {
+      readonly kind: 'entries';
+      readonly entries: readonly KeyValue[];
+      readonly until: Uint8Array | undefined;
+    }
+  | { readonly kind: 'result'; readonly result: ClientResult | KvError };
+
+/** A request about a serial namespace, on the data stream. */
+export interface SerialRequest {
+  readonly kind: 'serial';
+  readonly epoch: number;
+  readonly namespace: number;
+  /** The partition; empty for a question about a range. */
+  readonly key: Uint8Array;
+  readonly question: SerialQuestion;
+}
+
+export interface SerialReply {
+  readonly kind: 'serial';
+  readonly stamp: Stamp;
+  readonly answer: SerialAnswer;
+}
+
+/** An upper bound on the fixed fields of one part of a message. */
+const PART_BYTES = 64;
+
+/** Returns an upper bound on the encoded size of a proposal. */
+export function proposalBytes(proposal: Proposal | undefined): number {
+  if (proposal === undefined) return 0;
+  return PART_BYTES + receiptBytes(proposal.receipts) + entryBytes(proposal.records);
+}
+
+/** Estimates the size of a question. It is an upper bound except for a forwarded request. */
+export function questionBytes(question: SerialQuestion): number {
+  let bytes = PART_BYTES;
+  if ('keys' in question) bytes += listBytes(question.keys);
+  if ('ids' in question) bytes += listBytes(question.ids);
+  if ('proposal' in question) bytes += proposalBytes(question.proposal);
+  if ('after' in question) bytes += question.after?.length ?? 0;
+  if (question.kind === 'list-open') bytes += 8 * question.runs.length;
+  return question.kind === 'adopt' ? bytes + entryBytes(question.entries) : bytes;
+}
+
+/** Estimates the size of an answer. It is an upper bound except for a forwarded result. */
+export function answerBytes(answer: SerialAnswer): number {
+  if (answer.kind === 'state') {
+    const { open, copies, receipts } = answer;
+    return (
+      2 * PART_BYTES + proposalBytes(open?.proposal) + listBytes(copies) + receiptBytes(receipts)
+    );
+  }
+  if (answer.kind === 'decision') return proposalBytes(answer.proposal);
+  if (answer.kind === 'open') return PART_BYTES + listBytes(answer.partitions);
+  if (answer.kind === 'entries')
+    return PART_BYTES + entryBytes(answer.entries) + (answer.until?.length ?? 0);
+  return PART_BYTES;
+}
+
+function listBytes(items: PartitionState['copies']): number {
+  let bytes = 0;
+  for (const item of items) bytes += PART_BYTES + (item instanceof Uint8Array ? item.length : 0);
+  return bytes;
+}
+
+function entryBytes(entries: readonly KeyValue[]): number {
+  let bytes = 0;
+  for (const { key, value } of entries) bytes += PART_BYTES + key.length + value.length;
+  return bytes;
+}
+
+function receiptBytes(receipts: readonly Receipt[]): number {
+  let bytes = 0;
+  for (const { id, result } of receipts) bytes += PART_BYTES + id.length + result.length;
+  return bytes;
+}

@@ -1,0 +1,153 @@
+import { readU32be, writeU32be } from '../../stdx/bytes.js';
+import { crc32c } from '../../stdx/crc32c.js';
+import type { SlotRun } from '../repair/slot-map.js';
+import { SLOT_COUNT, SLOT_SIZE } from '../ring/token.js';
+import type { Version } from '../version/version.js';
+import { FieldReader, FieldWriter, MalformedFields } from './fields.js';
+import type { OpenProposal, Receipt, Vote } from './serial-messages.js';
+
+/** First byte of every key that holds Paxos state: `p`. */
+export const STATE_PREFIX = 0x70;
+
+/** The store range of all Paxos state. */
+export const STATE_KEYS = {
+  gte: Uint8Array.of(STATE_PREFIX),
+  lt: Uint8Array.of(STATE_PREFIX + 1),
+} as const;
+
+/** The second byte of a state key. */
+export const STATE_KIND = { head: 0, open: 1, receipt: 2 } as const;
+
+const FORMAT = 1;
+const CHECKSUM = 4;
+const NO_ID = new Uint8Array(0);
+
+/** Identifies a partition in a store. */
+export interface PartitionAddress {
+  readonly namespace: number;
+  readonly token: number;
+  readonly partition: Uint8Array;
+}
+
+/** The newest committed decision of a partition. Its values are in the records. */
+export interface Head extends Vote {
+  readonly receipts: readonly Receipt[];
+  readonly written: readonly { readonly key: Uint8Array; readonly version: Version }[];
+}
+
+/** Encodes `p | kind u8 | namespace u32be | token u32be | length u16be | partition | id`. */
+export function stateKey(
+  kind: number,
+  { namespace, token, partition }: PartitionAddress,
+  id: Uint8Array = NO_ID,
+): Uint8Array {
+  return keyStart(kind, namespace, token).u16(partition.length).raw(partition).raw(id).copy();
+}
+
+/** The parts of a state key. `id` is empty except for a receipt. */
+export interface StateKey extends PartitionAddress {
+  readonly kind: number;
+  readonly id: Uint8Array;
+}
+
+/** Reverses `stateKey`. Returns undefined for any other key. */
+export function decodeStateKey(key: Uint8Array): StateKey | undefined {
+  return parse(key, STATE_PREFIX, (fields) => ({
+    kind: fields.u8(),
+    namespace: fields.u32(),
+    token: fields.u32(),
+    partition: fields.raw(fields.u16()),
+    id: fields.raw(),
+  }));
+}
+
+/** Returns the key range of one kind of state in a run of slots. */
+export function stateOfSlots(
+  kind: number,
+  namespace: number,
+  { from, to }: SlotRun,
+): { readonly gte: Uint8Array; readonly lt: Uint8Array } {
+  const bound = (slot: number): Uint8Array =>
+    (slot === SLOT_COUNT
+      ? keyStart(kind, namespace + 1, 0)
+      : keyStart(kind, namespace, slot * SLOT_SIZE)
+    ).copy();
+  return { gte: bound(from), lt: bound(to) };
+}
+
+function keyStart(kind: number, namespace: number, token: number): FieldWriter {
+  return new FieldWriter().u8(STATE_PREFIX).u8(kind).u32(namespace).u32(token);
+}
+
+export function encodeHead(
+  key: Uint8Array,
+  { ballot, version, receipts, written }: Head,
+): Uint8Array {
+  const fields = new FieldWriter().u8(FORMAT).version(ballot).version(version).receipts(receipts);
+  return sealed(
+    key,
+    fields.list(written, (one) => fields.bytes(one.key).version(one.version)),
+  );
+}
+
+/** Returns undefined if the value is damaged, as do the other decoders. */
+export function decodeHead(key: Uint8Array, value: Uint8Array): Head | undefined {
+  return unsealed(key, value, (fields) => ({
+    ballot: fields.version(),
+    version: fields.version(),
+    receipts: fields.receipts(),
+    written: fields.list(() => ({ key: fields.bytes(), version: fields.version() })),
+  }));
+}
+
+export function encodeOpen(key: Uint8Array, { ballot, proposal }: OpenProposal): Uint8Array {
+  return sealed(key, new FieldWriter().u8(FORMAT).version(ballot).proposal(proposal));
+}
+
+export function decodeOpen(key: Uint8Array, value: Uint8Array): OpenProposal | undefined {
+  return unsealed(key, value, (fields) => ({
+    ballot: fields.version(),
+    proposal: fields.proposal(),
+  }));
+}
+
+export function encodeReceipt(key: Uint8Array, receipt: Receipt): Uint8Array {
+  return sealed(key, new FieldWriter().u8(FORMAT).receipt(receipt));
+}
+
+export function decodeReceipt(key: Uint8Array, value: Uint8Array): Receipt | undefined {
+  const id = decodeStateKey(key)?.id;
+  return id && unsealed(key, value, (fields) => fields.receipt(id));
+}
+
+/** Appends a checksum over key and value, as the record log requires. */
+function sealed(key: Uint8Array, fields: FieldWriter): Uint8Array {
+  const value = fields.u32(0).copy();
+  const end = value.length - CHECKSUM;
+  writeU32be(value, end, crc32c(value, crc32c(key), end));
+  return value;
+}
+
+function unsealed<T>(
+  key: Uint8Array,
+  value: Uint8Array,
+  read: (fields: FieldReader) => T,
+): T | undefined {
+  const end = value.length - CHECKSUM;
+  if (end < 0 || readU32be(value, end) !== crc32c(value, crc32c(key), end)) return undefined;
+  return parse(value, FORMAT, read);
+}
+
+function parse<T>(
+  bytes: Uint8Array,
+  first: number,
+  read: (fields: FieldReader) => T,
+): T | undefined {
+  const fields = new FieldReader(bytes);
+  try {
+    return fields.u8() === first ? read(fields) : undefined;
+  } catch (error) {
+    if (error instanceof MalformedFields) return undefined;
+    throw error;
+  }
+}

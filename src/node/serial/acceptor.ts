@@ -1,0 +1,361 @@
+import { KvError } from '../../core/errors.js';
+import {
+  answerBytes,
+  proposalBytes,
+  type OpenProposal,
+  type PartitionQuestion,
+  type PartitionState,
+  type Proposal,
+  type Receipt,
+  type SerialAnswer,
+  type Vote,
+} from '../../core/serial/serial-messages.js';
+import {
+  decodeHead,
+  decodeOpen,
+  decodeReceipt,
+  decodeStateKey,
+  encodeHead,
+  encodeOpen,
+  encodeReceipt,
+  STATE_KIND,
+  STATE_PREFIX,
+  stateKey,
+  type Head,
+  type PartitionAddress,
+} from '../../core/serial/state-format.js';
+import { highestOf } from '../../core/version/hlc.js';
+import { versionOfRecord } from '../../core/version/record-codec.js';
+import type { Version } from '../../core/version/version.js';
+import type { Clock } from '../../env/clock.js';
+import type { BatchOperation } from '../../env/storage.js';
+import { hex32 } from '../../stdx/bytes.js';
+import { formatSize } from '../../stdx/size.js';
+import type { EventSink, HlcService } from '../services.js';
+import type { DiskReserve } from '../store/disk-reserve.js';
+import type { DecidedRecord } from '../store/mutation.js';
+import type { Store } from '../store/store.js';
+import type { BallotGate } from './ballot-gate.js';
+import type { Lane, Lanes } from './lanes.js';
+import {
+  afterCommit,
+  higherOf,
+  highestBallot,
+  isAbove,
+  isSame,
+  predecessorOf,
+} from './paxos-rules.js';
+import { isDamaged } from './receipts.js';
+import { SERIAL_LIMITS } from './serial-limits.js';
+import { verified, type StateStore } from './state-store.js';
+
+export interface AcceptorParts {
+  readonly clock: Clock;
+  readonly hlc: HlcService;
+  readonly store: Pick<Store, 'scan' | 'sequence'>;
+  readonly disk: Pick<DiskReserve, 'refuse'>;
+  readonly events: EventSink;
+  readonly state: StateStore;
+  readonly lanes: Lanes;
+  readonly gate: BallotGate;
+  readonly isOwned: (address: PartitionAddress) => boolean;
+  /** Whether the other owners can decide without this node. */
+  readonly isDispensable: (address: PartitionAddress) => boolean;
+}
+
+type Question<K extends PartitionQuestion['kind']> = Extract<PartitionQuestion, { kind: K }>;
+
+const DONE: SerialAnswer = { kind: 'done' };
+const LACKS: SerialAnswer = { kind: 'lacks' };
+const OPEN_KEYS = {
+  gte: Uint8Array.of(STATE_PREFIX, STATE_KIND.open),
+  lt: Uint8Array.of(STATE_PREFIX, STATE_KIND.open + 1),
+};
+
+/** The acceptor and learner of every partition. Callers hold the lane's turn. Methods throw KvError. */
+export class Acceptor {
+  readonly #parts: AcceptorParts;
+  #opening: Promise<void> | undefined;
+  #isOpen = false;
+
+  constructor(parts: AcceptorParts) {
+    this.#parts = parts;
+  }
+
+  get isOpen(): boolean {
+    return this.#isOpen;
+  }
+
+  /** Loads all open proposals, once. They stay in memory, so no request has to read them. */
+  async open(): Promise<void> {
+    try {
+      await (this.#opening ??= this.#loadOpen());
+      this.#isOpen = true;
+    } catch (error) {
+      this.#opening = undefined;
+      throw error;
+    }
+  }
+
+  answer(lane: Lane, question: PartitionQuestion): Promise<SerialAnswer> {
+    switch (question.kind) {
+      case 'inspect':
+      case 'prepare':
+        return this.#report(lane, question);
+      case 'accept':
+        return this.#accept(lane, question);
+      case 'commit':
+        return this.#commit(lane, question);
+      case 'fetch':
+        return this.#fetch(lane, question.version);
+    }
+  }
+
+  /** Reads a lane's head from the store. */
+  async load(lane: Lane): Promise<Head | undefined> {
+    const key = stateKey(STATE_KIND.head, lane.address);
+    const value = await this.#parts.state.get(key);
+    const head = value instanceof Uint8Array ? decodeHead(key, value) : undefined;
+    lane.head = head && { ballot: head.ballot, version: head.version };
+    lane.isLoaded = true;
+    if (value !== undefined && head === undefined) this.#noteDamage(lane);
+    return head;
+  }
+
+  /** Takes over another owner's head, unless this replica lacks the records that it stands for. */
+  async adopt(lane: Lane, head: Head): Promise<void> {
+    const { ballot, version } = head;
+    const answer = await this.#commit(lane, {
+      kind: 'commit',
+      ballot,
+      version,
+      proposal: undefined,
+    });
+    if (answer.kind === 'done') return;
+    const copies = await Promise.all(
+      head.written.map(({ key }) => this.#parts.state.copyOf(lane.address, key, false)),
+    );
+    const isHeld = copies.every(
+      (copy, at) => !(copy instanceof Uint8Array) && !isAbove(head.written[at]!.version, copy),
+    );
+    if (isHeld) await this.#learn(lane, head, []);
+  }
+
+  /** Removes a head at or below the purge watermark. */
+  async purge(lane: Lane): Promise<void> {
+    const { state } = this.#parts;
+    const head = await this.load(lane);
+    if (
+      head === undefined ||
+      lane.open !== undefined ||
+      head.ballot.ms > state.watermarkOf(lane.address)
+    )
+      return;
+    await state.write({
+      operations: [{ type: 'del', key: stateKey(STATE_KIND.head, lane.address) }],
+      priority: 'background',
+    });
+    lane.head = undefined;
+  }
+
+  async #loadOpen(): Promise<void> {
+    const { store, lanes, clock, isOwned } = this.#parts;
+    for await (const { key, value } of store.scan(OPEN_KEYS)) {
+      const address = decodeStateKey(key);
+      if (address === undefined || !isOwned(address)) continue;
+      const lane = lanes.of(address);
+      const open = decodeOpen(key, value);
+      if (open === undefined) this.#noteDamage(lane);
+      else lanes.update(lane, { head: undefined, open }, clock.monotonicMs());
+    }
+  }
+
+  async #report(lane: Lane, question: Question<'inspect' | 'prepare'>): Promise<SerialAnswer> {
+    const { state, gate } = this.#parts;
+    const { address } = lane;
+    const isPrepare = question.kind === 'prepare';
+    const wantsValues = isPrepare || question.wantsValues;
+    const reads: Promise<unknown>[] = lane.isLoaded ? [] : [this.load(lane)];
+    const copies: PartitionState['copies'][number][] = question.keys.map(() => undefined);
+    const receipts: Receipt[] = [];
+    for (const [at, key] of question.keys.entries())
+      reads.push(state.copyOf(address, key, wantsValues).then((copy) => (copies[at] = copy)));
+    if (isPrepare)
+      for (const id of question.ids) reads.push(this.#findReceipt(address, id, receipts));
+    // Wait even after a failure: a load that outlived its turn could overwrite a newer head.
+    for (const read of await Promise.allSettled(reads))
+      if (read.status === 'rejected') throw read.reason;
+    this.#refuseDamaged(lane);
+    const { head, open } = lane;
+    const answer: PartitionState = {
+      kind: 'state',
+      head,
+      open,
+      watermarkMs: state.watermarkOf(address),
+      copies,
+      receipts,
+    };
+    checkSize(answerBytes(answer) - proposalBytes(open?.proposal));
+    if (!isPrepare) return answer;
+    gate.admit(question.ballot);
+    const rejection = this.#rejectionOf(lane, question.ballot);
+    if (rejection !== undefined) return rejection;
+    lane.promised = question.ballot;
+    return answer;
+  }
+
+  async #findReceipt(address: PartitionAddress, id: Uint8Array, found: Receipt[]): Promise<void> {
+    const key = stateKey(STATE_KIND.receipt, address, id);
+    const value = await this.#parts.state.get(key);
+    if (value === undefined) return;
+    const receipt = value === 'unreadable' ? undefined : decodeReceipt(key, value);
+    if (receipt === undefined || isDamaged(receipt))
+      throw new KvError('KV_CORRUPT', 'the stored result of this id is unreadable');
+    found.push(receipt);
+  }
+
+  /** Ballots are unique, so an equal one comes from the same proposer. */
+  #rejectionOf(lane: Lane, ballot: Version): SerialAnswer | undefined {
+    const highest = highestBallot(lane, higherOf(lane.promised, this.#parts.gate.lowest()));
+    return isAbove(highest, ballot) ? { kind: 'rejected', ballot: highest } : undefined;
+  }
+
+  async #accept(lane: Lane, open: OpenProposal): Promise<SerialAnswer> {
+    const { state, store, lanes, gate, clock } = this.#parts;
+    const { address } = lane;
+    const { ballot, proposal } = open;
+    if (!lane.isLoaded) await this.load(lane);
+    this.#refuseDamaged(lane);
+    gate.admit(ballot);
+    const rejection = this.#rejectionOf(lane, ballot);
+    if (rejection !== undefined) return rejection;
+    if (isSame(ballot, lane.open?.ballot) || isSame(ballot, lane.head?.ballot))
+      return { kind: 'accepted', sequence: store.sequence() };
+    const before = predecessorOf(lane, proposal);
+    if (before === 'lacks') return LACKS;
+    this.#refuseWhenFull(open);
+    verified(address, proposal.records);
+    let { head } = lane;
+    let operations: BatchOperation[] = [];
+    if (before !== undefined) {
+      head = { ballot: higherOf(before.version, head?.ballot), version: before.version };
+      operations = commitOperations(address, headOf(head, before));
+    }
+    const key = stateKey(STATE_KIND.open, address);
+    operations.push({ type: 'put', key, value: encodeOpen(key, open) });
+    await state.write({
+      operations,
+      priority: 'live',
+      records: before && verified(address, before.records),
+    });
+    lanes.update(lane, { head, open: { ballot, proposal } }, clock.monotonicMs());
+    return { kind: 'accepted', sequence: store.sequence() };
+  }
+
+  /** Only new writes are refused. Reads depend on finishing proposals and on empty ones. */
+  #refuseWhenFull({ ballot, proposal }: OpenProposal): void {
+    if (proposal.receipts.length === 0 || !isSame(ballot, proposal.version)) return;
+    const refusal = this.#parts.disk.refuse();
+    if (refusal !== undefined) throw refusal;
+    if (this.#parts.lanes.openBytes > SERIAL_LIMITS.openBytes)
+      throw new KvError('KV_OVERLOADED', 'too many proposals are waiting for their commits');
+  }
+
+  async #commit(lane: Lane, commit: Question<'commit'>): Promise<SerialAnswer> {
+    if (!lane.isLoaded) await this.load(lane);
+    const { version } = commit;
+    if (afterCommit(lane, commit) !== undefined) {
+      const proposal = isSame(lane.open?.proposal.version, version)
+        ? lane.open?.proposal
+        : commit.proposal;
+      if (proposal === undefined) return LACKS;
+      await this.#learn(lane, headOf(commit, proposal), verified(lane.address, proposal.records));
+    }
+    return isSame(lane.head?.version, version) ? DONE : LACKS;
+  }
+
+  async #learn(
+    lane: Lane,
+    { ballot, version, receipts, written }: Head,
+    records: readonly DecidedRecord[],
+  ): Promise<void> {
+    const { state, lanes, hlc, clock } = this.#parts;
+    const { address, damagedBelow } = lane;
+    const next = afterCommit(lane, { ballot, version });
+    // Only a decision that started after the damage makes the unreadable votes obsolete.
+    if (next === undefined || !isAbove(version, damagedBelow)) return;
+    const operations = commitOperations(address, {
+      ballot: next.head.ballot,
+      version,
+      receipts,
+      written,
+    });
+    if (next.open === undefined && (lane.open ?? damagedBelow) !== undefined)
+      operations.push({ type: 'del', key: stateKey(STATE_KIND.open, address) });
+    await state.write({ operations, priority: 'live', records });
+    hlc.observe(ballot);
+    lane.damagedBelow = undefined;
+    lanes.update(lane, next, clock.monotonicMs());
+  }
+
+  /** Rebuilds a committed decision. A record that repair has replaced is newer and also decided. */
+  async #fetch(lane: Lane, version: Version): Promise<SerialAnswer> {
+    const head = await this.load(lane);
+    if (head === undefined || !isSame(head.version, version)) return LACKS;
+    const copies = await Promise.all(
+      head.written.map(({ key }) => this.#parts.state.copyOf(lane.address, key, true)),
+    );
+    const records = copies.flatMap((value, at) =>
+      value instanceof Uint8Array ? [{ key: head.written[at]!.key, value }] : [],
+    );
+    const proposal = { version, after: undefined, receipts: head.receipts, records };
+    checkSize(proposalBytes(proposal));
+    return { kind: 'decision', proposal };
+  }
+
+  #noteDamage(lane: Lane): void {
+    if (lane.damagedBelow !== undefined) return;
+    const { hlc, lanes, events } = this.#parts;
+    const { namespace, token } = lane.address;
+    lane.damagedBelow = highestOf(hlc.read().ms);
+    lane.promised = higherOf(lane.promised, lane.damagedBelow);
+    lanes.update(lane, lane, -Infinity);
+    const message = `the Paxos state of a partition is corrupt (namespace ${namespace}, token ${hex32(token)}) and will be replaced; check the disk`;
+    events.emit({ kind: 'store', severity: 'bad', message });
+  }
+
+  /** If every quorum needs this node, it also includes every other owner, and they know the votes. */
+  #refuseDamaged({ damagedBelow, address }: Lane): void {
+    if (damagedBelow !== undefined && this.#parts.isDispensable(address))
+      throw new KvError('KV_CORRUPT', 'the Paxos state of the partition is unreadable');
+  }
+}
+
+function headOf({ ballot, version }: Vote, { receipts, records }: Proposal): Head {
+  return {
+    ballot,
+    version,
+    receipts,
+    written: records.map(({ key, value }) => ({ key, version: versionOfRecord(value) })),
+  };
+}
+
+function commitOperations(address: PartitionAddress, head: Head): BatchOperation[] {
+  const headKey = stateKey(STATE_KIND.head, address);
+  const operations: BatchOperation[] = [
+    { type: 'put', key: headKey, value: encodeHead(headKey, head) },
+  ];
+  for (const receipt of head.receipts) {
+    const key = stateKey(STATE_KIND.receipt, address, receipt.id);
+    operations.push({ type: 'put', key, value: encodeReceipt(key, receipt) });
+  }
+  return operations;
+}
+
+function checkSize(bytes: number): void {
+  if (bytes > SERIAL_LIMITS.readBytes)
+    throw new KvError(
+      'KV_VALUE_TOO_LARGE',
+      `a transaction can read at most ${formatSize(SERIAL_LIMITS.readBytes)}, but its keys hold ${formatSize(bytes)}; use fewer conditions`,
+    );
+}

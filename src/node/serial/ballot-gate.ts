@@ -1,0 +1,76 @@
+import { KvError } from '../../core/errors.js';
+import { LIMITS } from '../../core/limits.js';
+import type { ClusterSettings } from '../../core/settings.js';
+import type { Version } from '../../core/version/version.js';
+import { formatDuration } from '../../stdx/duration.js';
+import { forgottenAgeMs } from '../repair/forgotten-age.js';
+import type { DurableHlc } from '../store/hlc-service.js';
+import type { Store } from '../store/store.js';
+import { ballotAt } from './paxos-rules.js';
+
+export interface BallotGateParts {
+  readonly hlc: DurableHlc;
+  readonly store: Pick<Store, 'ceilingMs' | 'lossMs'>;
+  readonly settings: () => ClusterSettings;
+}
+
+/**
+ * Bounds the ballots that a replica takes in any partition, so that promises need no disk write.
+ * Every promise is below the clock's durable ceiling, and a restart rejects everything below it.
+ */
+export class BallotGate {
+  readonly #parts: BallotGateParts;
+  #fenceMs: number;
+  #lostBelowMs: number | undefined;
+
+  constructor(parts: BallotGateParts) {
+    this.#parts = parts;
+    this.#fenceMs = parts.store.ceilingMs();
+  }
+
+  /** Ballots below this one may conflict with a forgotten promise, or fall below a watermark. */
+  lowest(): Version {
+    const { hlc, settings } = this.#parts;
+    const purgeableMs = Math.floor(hlc.ownMs() - forgottenAgeMs(settings())) + 1;
+    return ballotAt(Math.max(this.#fenceMs, purgeableMs));
+  }
+
+  /** Merges a ballot into the clock. @throws KvError unless a restart would reject lower ballots */
+  admit(ballot: Version): void {
+    const { hlc } = this.#parts;
+    if (ballot.ms >= this.#boundMs())
+      throw new KvError(
+        'KV_CLOCK_SKEW',
+        `the ballot is ${formatDuration(ballot.ms - hlc.ownMs())} ahead of this node's clock`,
+      );
+    hlc.observe(ballot);
+    if (!hlc.isReserved(ballot))
+      throw new KvError('KV_NOT_READY', 'the clock ceiling is not durable yet');
+  }
+
+  /** Rejects ballots below `ms` from now on, even after a restart. @throws KvError */
+  fence(ms: number): void {
+    this.admit(ballotAt(ms));
+    this.#fenceMs = Math.max(this.#fenceMs, ms);
+  }
+
+  /**
+   * Returns a bound on the ballots that were lost with this node's data, or 0 without a loss. The
+   * ceiling may be lost too, so the bound is the highest ballot that the clock allows.
+   * @throws KvError KV_NOT_READY until the clock has been compared
+   */
+  lostBelowMs(): number {
+    if (this.#parts.store.lossMs() === undefined) return 0;
+    return (this.#lostBelowMs ??= this.#boundMs());
+  }
+
+  #boundMs(): number {
+    const { hlc, settings } = this.#parts;
+    if (!hlc.isCompared())
+      throw new KvError(
+        'KV_NOT_READY',
+        "this node's clock has not been compared with its peers yet",
+      );
+    return Math.ceil(hlc.ownMs() + settings().clockSkewMaxMs + LIMITS.hlcReserveMs);
+  }
+}

@@ -1,0 +1,272 @@
+import { KvError } from '../../core/errors.js';
+import type { KeyValue, PartitionState, Receipt } from '../../core/serial/serial-messages.js';
+import type { PartitionAddress } from '../../core/serial/state-format.js';
+import {
+  conditionsRefusal,
+  sumOf,
+  type Transaction,
+  type TransactionWrite,
+} from '../../core/transaction.js';
+import { encodeDataKey } from '../../core/version/data-key.js';
+import { highestOf } from '../../core/version/hlc.js';
+import { decodeRecord, makeRecord } from '../../core/version/record-codec.js';
+import type { RecordContent, StoredRecord } from '../../core/version/record.js';
+import type { Version } from '../../core/version/version.js';
+import { byteText } from '../../stdx/byte-text.js';
+import { utf8Encode } from '../../stdx/bytes.js';
+import { formatDuration } from '../../stdx/duration.js';
+import type { Hash64 } from '../../stdx/hash64.js';
+import { ballotAt, higherOf, isAbove, type Survey } from './paxos-rules.js';
+import { encodeResult, isUserId, resultOf } from './receipts.js';
+import { SERIAL_LIMITS } from './serial-limits.js';
+
+/** A transaction and the identity that makes its retries safe. */
+export interface Write extends Transaction {
+  readonly kind: 'write';
+  readonly id: Uint8Array;
+  readonly hash: Hash64;
+  readonly firstAttemptMs: number;
+  /** Another attempt may still be running, so even a refusal must be stored under the id. */
+  readonly isRetry: boolean;
+}
+
+/** The work that can be queued for a partition. */
+export type Command =
+  | Write
+  | { readonly kind: 'read'; readonly key: Uint8Array }
+  /** Decides a proposal, so that every earlier one is committed on a quorum or can never apply. */
+  | { readonly kind: 'settle' };
+
+export type Effect =
+  | { readonly kind: 'read'; readonly record: StoredRecord | undefined; readonly found: boolean }
+  | {
+      readonly kind: 'written';
+      readonly version: Version;
+      readonly sums: readonly bigint[];
+      readonly untilMs: number;
+      readonly isRepeat: boolean;
+    }
+  | { readonly kind: 'settled' }
+  | { readonly kind: 'refused'; readonly error: KvError };
+
+/** The replies of a quorum whose newest proposal is decided. */
+export interface DraftBasis {
+  readonly address: PartitionAddress;
+  readonly defaultTtlMs: number | undefined;
+  readonly keys: readonly Uint8Array[];
+  readonly states: readonly (PartitionState | undefined)[];
+  readonly survey: Survey;
+  /** The highest clock reading among the replies and the coordinator. */
+  readonly nowMs: number;
+}
+
+const NO_VALUE = new Uint8Array(0);
+
+/** Returns the keys whose records a command needs. A plain put or delete needs none. */
+export function keysReadBy(command: Command): readonly Uint8Array[] {
+  if (command.kind !== 'write') return command.kind === 'read' ? [command.key] : [];
+  const keys = command.conditions.map(({ key }) => key);
+  for (const { kind, key } of command.writes) if (kind === 'add') keys.push(key);
+  return keys;
+}
+
+/** Runs commands in order against a partition's decided state, and collects what they write. */
+export class Draft {
+  /** The receipts to propose. */
+  readonly receipts: Receipt[] = [];
+  readonly #basis: DraftBasis;
+  readonly #records = new Map<string, StoredRecord>();
+  readonly #written = new Map<string, KeyValue>();
+  readonly #receipts = new Map<string, Receipt>();
+  #newest: Version;
+  #needsDecision: boolean;
+
+  /** @throws KvError KV_CORRUPT if a record was damaged in transit */
+  constructor(basis: DraftBasis) {
+    const { keys, states, survey } = basis;
+    this.#basis = basis;
+    this.#newest = survey.version ?? ballotAt(0);
+    this.#needsDecision = !survey.isAgreed;
+    for (const state of states) if (state !== undefined) this.#learn(state.receipts);
+    if (survey.proposal !== undefined) this.#learn(survey.proposal.receipts);
+    if (keys.length === 0) return;
+    const open = new Map(survey.proposal?.records.map(({ key, value }) => [byteText(key), value]));
+    for (const [at, key] of keys.entries()) {
+      const copies = states.map((state) => state?.copies[at]);
+      copies.push(open.get(byteText(key)));
+      this.#resolve(key, copies);
+    }
+  }
+
+  /** New versions must be above this one. It covers every record and expiry that was seen. */
+  get newest(): Version {
+    return this.#newest;
+  }
+
+  /** Whether the effects hold only once a proposal is decided, even an empty one. */
+  get needsDecision(): boolean {
+    return this.#needsDecision;
+  }
+
+  /** The records to propose. */
+  records(): readonly KeyValue[] {
+    return [...this.#written.values()];
+  }
+
+  recordOf(key: Uint8Array): StoredRecord | undefined {
+    return this.#records.get(byteText(key));
+  }
+
+  /** Runs a command. A write gives `version` to its records. */
+  run(command: Command, version: Version): Effect {
+    if (command.kind === 'write') return this.#write(command, version);
+    if (command.kind === 'read')
+      return {
+        kind: 'read',
+        record: this.recordOf(command.key),
+        found: this.#liveOf(command.key) !== undefined,
+      };
+    this.#needsDecision = true;
+    return { kind: 'settled' };
+  }
+
+  #learn(receipts: readonly Receipt[]): void {
+    for (const receipt of receipts) {
+      const name = byteText(receipt.id);
+      if (isAbove(receipt.version, this.#receipts.get(name)?.version))
+        this.#receipts.set(name, receipt);
+    }
+  }
+
+  #resolve(key: Uint8Array, copies: PartitionState['copies']): void {
+    const dataKey = this.#dataKey(key);
+    let winner: StoredRecord | undefined;
+    let digest: Version | undefined;
+    for (const copy of copies) {
+      if (copy instanceof Uint8Array) {
+        const record = decodeRecord(dataKey, copy);
+        if (typeof record === 'string')
+          throw new KvError('KV_CORRUPT', 'a received record failed its checksum');
+        if (isAbove(record.version, winner?.version)) winner = record;
+      } else if (copy !== undefined) digest = higherOf(copy, digest);
+    }
+    if (digest !== undefined && isAbove(digest, winner?.version)) this.#needsDecision = true;
+    if (winner === undefined) return;
+    this.#records.set(byteText(key), winner);
+    // Repair can deliver a record ahead of the rest of its decision.
+    this.#dependOn(winner.version);
+    // A proposal in flight may have seen the value alive. Only a later decision rules that out.
+    const { expiresAtMs, tombstone } = winner;
+    if (expiresAtMs !== undefined && (tombstone || expiresAtMs <= this.#basis.nowMs))
+      this.#dependOn(ballotAt(expiresAtMs));
+  }
+
+  /** Requires a decision at or above `version`, unless the partition already has one. */
+  #dependOn(version: Version): void {
+    const { survey } = this.#basis;
+    if (version.ms <= survey.watermarkMs || !isAbove(version, survey.version)) return;
+    this.#needsDecision = true;
+    this.#newest = higherOf(version, this.#newest);
+  }
+
+  #liveOf(key: Uint8Array): StoredRecord | undefined {
+    const record = this.recordOf(key);
+    if (record === undefined || record.tombstone) return undefined;
+    // What this draft wrote cannot expire before the draft is decided.
+    const isExpired =
+      (record.expiresAtMs ?? Infinity) <= this.#basis.nowMs && !this.#written.has(byteText(key));
+    return isExpired ? undefined : record;
+  }
+
+  #write(write: Write, version: Version): Effect {
+    const { id, hash, firstAttemptMs } = write;
+    const { nowMs } = this.#basis;
+    const name = byteText(id);
+    const known = this.#receipts.get(name);
+    if (known !== undefined && (!isUserId(id) || nowMs < known.untilMs))
+      return repeatOf(write, known);
+    // The receipt of so old a request may be gone, so running it could apply it twice.
+    if (firstAttemptMs + SERIAL_LIMITS.retryMs <= nowMs)
+      return { kind: 'refused', error: tooOld(firstAttemptMs, nowMs) };
+    const result =
+      conditionsRefusal(write.conditions, (key) => this.#liveOf(key)) ??
+      this.#apply(write.writes, version);
+    const untilMs = isUserId(id)
+      ? nowMs + SERIAL_LIMITS.userIdMs
+      : firstAttemptMs + SERIAL_LIMITS.retryMs;
+    const isRefused = result instanceof KvError;
+    if (isUserId(id) || (write.writes.length > 0 && (write.isRetry || !isRefused))) {
+      const receipt = { id, version, hash, untilMs, result: encodeResult(result) };
+      this.#receipts.set(name, receipt);
+      this.receipts.push(receipt);
+      this.#needsDecision = true;
+    }
+    return isRefused
+      ? { kind: 'refused', error: result }
+      : { kind: 'written', version, sums: result, untilMs, isRepeat: false };
+  }
+
+  /** Applies all writes and returns their sums, or applies none. */
+  #apply(writes: readonly TransactionWrite[], version: Version): readonly bigint[] | KvError {
+    const sums: bigint[] = [];
+    const contents: RecordContent[] = [];
+    for (const write of writes) {
+      const expiresAtMs = this.#expiryOf(write, version);
+      let value = write.kind === 'put' ? write.value : NO_VALUE;
+      if (write.kind === 'add') {
+        const sum = sumOf(write, this.#liveOf(write.key)?.value);
+        if (sum instanceof KvError) return sum;
+        sums.push(sum);
+        value = utf8Encode(`${sum}`);
+      }
+      contents.push({ version, tombstone: write.kind === 'delete', expiresAtMs, value });
+    }
+    for (const [at, { key }] of writes.entries()) {
+      const record = makeRecord(this.#dataKey(key), contents[at]!);
+      const name = byteText(key);
+      this.#records.set(name, record);
+      this.#written.set(name, { key, value: record.encoded });
+    }
+    return sums;
+  }
+
+  #expiryOf(write: TransactionWrite, { ms }: Version): number | undefined {
+    if (write.kind === 'delete') return undefined;
+    if (write.ttlMs !== undefined) return ms + write.ttlMs;
+    const counter = write.kind === 'add' ? this.#liveOf(write.key) : undefined;
+    if (counter !== undefined) return counter.expiresAtMs;
+    const { defaultTtlMs } = this.#basis;
+    return defaultTtlMs === undefined ? undefined : ms + defaultTtlMs;
+  }
+
+  #dataKey(key: Uint8Array): Uint8Array {
+    const { namespace, token } = this.#basis.address;
+    return encodeDataKey({ namespace, token, key });
+  }
+}
+
+function repeatOf({ hash }: Write, receipt: Receipt): Effect {
+  if (hash.hi !== receipt.hash.hi || hash.lo !== receipt.hash.lo) {
+    const message =
+      'the id was already used for a different request: repeat that request exactly, or choose a new id';
+    return { kind: 'refused', error: new KvError('KV_ID_REUSED', message) };
+  }
+  const result = resultOf(receipt);
+  if (result instanceof KvError) return { kind: 'refused', error: result };
+  return {
+    kind: 'written',
+    version: receipt.version,
+    sums: result,
+    untilMs: receipt.untilMs,
+    isRepeat: true,
+  };
+}
+
+function tooOld(firstAttemptMs: number, nowMs: number): KvError {
+  return new KvError(
+    'KV_SUPERSEDED',
+    `the request was first sent ${formatDuration(nowMs - firstAttemptMs)} ago, but retries are recognised for only ${formatDuration(SERIAL_LIMITS.retryMs)}; check the client's clock, and read the key before you write again`,
+    // The cluster's clock can run seconds ahead, and a node rejects ids from the future.
+    { supersededBy: highestOf(nowMs - SERIAL_LIMITS.retryMs / 10) },
+  );
+}

@@ -1,0 +1,191 @@
+import { KvError } from '../../core/errors.js';
+import type { DataReply } from '../../core/messages.js';
+import type { NodeId } from '../../core/metadata/cluster-metadata.js';
+import type { SlotRun } from '../../core/repair/slot-map.js';
+import { tokenOf } from '../../core/ring/token.js';
+import type { KeyValue, RangeQuestion, SerialAnswer } from '../../core/serial/serial-messages.js';
+import { decodeHead, decodeReceipt } from '../../core/serial/state-format.js';
+import type { Version } from '../../core/version/version.js';
+import { eachAtOnce } from '../../stdx/at-once.js';
+import { byteText } from '../../stdx/byte-text.js';
+import { compareBytes } from '../../stdx/bytes.js';
+import type { OperationContext } from '../coordinator/operation-context.js';
+import type { HandoverOrder, StateHandover } from '../repair/state-handover.js';
+import { REPAIR_LIMITS } from '../repair/repair-limits.js';
+import { ballotAt, isAbove, isSame } from './paxos-rules.js';
+import { noteOf } from './round.js';
+import type { SerialCoordinator } from './serial-coordinator.js';
+import { SERIAL_LIMITS } from './serial-limits.js';
+import { votersOf } from './voters.js';
+
+export interface HandoverParts {
+  readonly context: OperationContext;
+  readonly coordinator: Pick<SerialCoordinator, 'settle'>;
+}
+
+type Listing = 'list-heads' | 'list-receipts';
+
+/** The best copy of a state key, and the partners that already have it. */
+interface Best {
+  readonly entry: KeyValue;
+  readonly rank: Version;
+  readonly holders: Set<NodeId>;
+}
+
+const NO_KEY = new Uint8Array(0);
+
+/** Carries a range's Paxos state through a repair that moves, restores or purges it. See SERIAL.md. */
+export class Handover implements StateHandover {
+  readonly #parts: HandoverParts;
+  readonly #order: HandoverOrder;
+  #isCopied = false;
+
+  constructor(parts: HandoverParts, order: HandoverOrder) {
+    this.#parts = parts;
+    this.#order = order;
+  }
+
+  async finishOpen(lostPlaces: readonly number[]): Promise<boolean> {
+    const { partners, isTransfer, isPurge, isWhole } = this.#order;
+    const lost = lostPlaces.map((place) => partners[place]!);
+    const isRecovery = isWhole && lost.length > 0;
+    this.#isCopied = isTransfer || isRecovery;
+    if (!this.#isCopied && !isPurge) return true;
+    if (
+      !isWhole &&
+      this.#order.isEnough?.(partners.filter((nodeId) => !lost.includes(nodeId))) === false
+    )
+      throw new KvError(
+        'KV_NOT_READY',
+        'an owner lost data while another is down: bring that one back, or remove both with --forget',
+      );
+    const fenceMs = isRecovery ? await this.#outwaitLostBallots(lost) : 0;
+    let isFinished = true;
+    for (const nodeId of partners)
+      for await (const partitions of this.#openOn(nodeId, fenceMs))
+        await eachAtOnce(partitions, SERIAL_LIMITS.settlesAtOnce, async (partition) => {
+          if (this.#canDecide(partition, lost))
+            await this.#parts.coordinator.settle(this.#order.namespace, partition);
+          else isFinished = false;
+        });
+    return isFinished;
+  }
+
+  async copyState(): Promise<void> {
+    if (!this.#isCopied) return;
+    // Receipts go last, because a head carries receipts that may since have been replaced.
+    await this.copy('list-heads');
+    await this.copy('list-receipts');
+  }
+
+  /** Gives every partner the highest copy of each head or receipt. @throws KvError */
+  async copy(kind: Listing): Promise<void> {
+    for (const run of this.#order.runs) {
+      let after: Uint8Array | undefined;
+      do after = await this.#copyPage(kind, run, after);
+      while (after !== undefined);
+    }
+  }
+
+  /** Waits until every forgotten ballot is in the past, so that fencing them moves no clock. */
+  async #outwaitLostBallots(lost: readonly NodeId[]): Promise<number> {
+    const question = { kind: 'list-open', runs: [], fenceMs: 0, after: undefined } as const;
+    const answers = await Promise.all(lost.map((nodeId) => this.#ask(nodeId, question, 'open')));
+    const fenceMs = Math.max(...answers.map(({ lostBelowMs }) => lostBelowMs));
+    const waitMs = fenceMs - this.#parts.context.hlc.ownMs();
+    if (waitMs > SERIAL_LIMITS.lostBallotsMs)
+      throw new KvError('KV_NOT_READY', 'the ballots that an owner lost are not in the past yet');
+    await this.#order.pause(waitMs);
+    return fenceMs;
+  }
+
+  async *#openOn(nodeId: NodeId, fenceMs: number): AsyncGenerator<readonly Uint8Array[]> {
+    let after: Uint8Array | undefined;
+    do {
+      const question = { kind: 'list-open', runs: this.#order.runs, fenceMs, after } as const;
+      const { partitions } = await this.#ask(nodeId, question, 'open');
+      yield partitions;
+      after = partitions.at(-1);
+    } while (after !== undefined);
+  }
+
+  #canDecide(partition: Uint8Array, lost: readonly NodeId[]): boolean {
+    const { plan, isQuorum } = votersOf(this.#parts.context.plans(), {
+      namespace: this.#order.namespace,
+      token: tokenOf(partition),
+    });
+    return isQuorum((replica) => !lost.includes(plan.replicas[replica]!.nodeId));
+  }
+
+  /** Copies up to the lowest key at which any partner's page ends, and returns that key. */
+  async #copyPage(
+    kind: Listing,
+    run: SlotRun,
+    after: Uint8Array | undefined,
+  ): Promise<Uint8Array | undefined> {
+    const { partners, pace } = this.#order;
+    const pages = await Promise.all(
+      partners.map((nodeId) => this.#ask(nodeId, { kind, run, after }, 'entries')),
+    );
+    const [until] = pages
+      .flatMap((page) => (page.until === undefined ? [] : [page.until]))
+      .sort(compareBytes);
+    const best = new Map<string, Best>();
+    let bytes = 0;
+    for (const [place, { entries }] of pages.entries())
+      for (const entry of entries) {
+        if (until !== undefined && compareBytes(entry.key, until) > 0) break;
+        bytes += entry.key.length + entry.value.length;
+        const rank = rankOf(kind, entry);
+        const name = byteText(entry.key);
+        const known = best.get(name);
+        if (isAbove(rank, known?.rank))
+          best.set(name, { entry, rank, holders: new Set([partners[place]!]) });
+        else if (isSame(rank, known?.rank)) known?.holders.add(partners[place]!);
+      }
+    await Promise.all(
+      partners.map(async (nodeId) => {
+        const missing = [...best.values()]
+          .filter(({ holders }) => !holders.has(nodeId))
+          .map(({ entry }) => entry);
+        while (missing.length > 0)
+          await this.#ask(
+            nodeId,
+            { kind: 'adopt', entries: missing.splice(0, SERIAL_LIMITS.pageEntries) },
+            'done',
+          );
+      }),
+    );
+    if (bytes > 0) await pace(bytes / partners.length);
+    return until;
+  }
+
+  async #ask<K extends SerialAnswer['kind']>(
+    nodeId: NodeId,
+    question: RangeQuestion,
+    kind: K,
+  ): Promise<Extract<SerialAnswer, { kind: K }>> {
+    const { router } = this.#parts.context;
+    const { epoch, namespace, checkpoint } = this.#order;
+    checkpoint();
+    const request = { kind: 'serial', epoch, namespace, key: NO_KEY, question } as const;
+    const reply = await new Promise<DataReply>((done) => {
+      router.send(nodeId, { request, remainingMs: REPAIR_LIMITS.askMs }, done);
+    });
+    // The cast is safe because `kind` discriminates the union.
+    if (reply.kind === 'serial' && reply.answer.kind === kind)
+      return reply.answer as Extract<SerialAnswer, { kind: K }>;
+    throw new KvError(
+      reply.kind === 'fenced' ? 'KV_EPOCH_CHANGED' : 'KV_UNAVAILABLE',
+      `${router.nameOf(nodeId)} could not hand over its Paxos state (${noteOf(reply)})`,
+    );
+  }
+}
+
+/** A corrupt copy ranks lowest. If there is no other, the receivers reject it. */
+function rankOf(kind: Listing, { key, value }: KeyValue): Version {
+  return (
+    (kind === 'list-heads' ? decodeHead(key, value)?.ballot : decodeReceipt(key, value)?.version) ??
+    ballotAt(0)
+  );
+}

@@ -1,0 +1,142 @@
+import { LIMITS } from '../../core/limits.js';
+import type { DataReply } from '../../core/messages.js';
+import type { SerialAnswer } from '../../core/serial/serial-messages.js';
+import type {
+  AttemptProgress,
+  OperationContext,
+  Replied,
+} from '../coordinator/operation-context.js';
+import { OperationTimer, type Timed } from '../coordinator/operation-timers.js';
+import type { ReplicaPlan } from '../coordinator/replica-plan.js';
+import type { Voters } from './voters.js';
+
+/** The replicas that one ballot can use. */
+export interface Electorate {
+  readonly context: OperationContext;
+  readonly voters: Voters;
+  readonly alive: readonly boolean[];
+  /** The live voters, nearest first. */
+  readonly order: readonly number[];
+  /** Monotonic time. */
+  readonly deadlineMs: number;
+}
+
+export interface PollTask {
+  /** The answer that counts as a vote. `accepted` is asked of all voters, `state` of a quorum. */
+  readonly wanted: 'state' | 'accepted';
+  readonly ask: (replica: number, done: (reply: DataReply) => void) => void;
+  /** Whether a quorum's votes are conclusive. If not, the other voters are asked too. */
+  readonly isEnough?: ((poll: Poll) => boolean) | undefined;
+}
+
+/** Collects the votes of one phase. It asks spare voters when one is slow or does not vote. */
+export class Poll implements Timed, AttemptProgress {
+  readonly plan: ReplicaPlan;
+  readonly alive: readonly boolean[];
+  readonly askedAtMs: (number | undefined)[];
+  /** Replies are still recorded after the poll has ended. */
+  readonly replies: (Replied | undefined)[];
+  readonly #electorate: Electorate;
+  readonly #task: PollTask;
+  readonly #timer = new OperationTimer(this);
+  #asked = 0;
+  #replied = 0;
+  #isOverdue = false;
+  #isRejected = false;
+  #end: ((hasQuorum: boolean) => void) | undefined;
+
+  constructor(electorate: Electorate, task: PollTask) {
+    this.#electorate = electorate;
+    this.#task = task;
+    this.plan = electorate.voters.plan;
+    this.alive = electorate.alive;
+    this.askedAtMs = this.alive.map(() => undefined);
+    this.replies = this.alive.map(() => undefined);
+  }
+
+  /** Resolves by the deadline, with whether a quorum voted. */
+  run(): Promise<boolean> {
+    const { context, voters, order, deadlineMs } = this.#electorate;
+    return new Promise((resolve) => {
+      this.#end = resolve;
+      context.timers.set(
+        this.#timer,
+        Math.min(deadlineMs, context.clock.monotonicMs() + LIMITS.silentReplicaMs),
+      );
+      const isAsked = (replica: number): boolean => this.askedAtMs[replica] !== undefined;
+      while (
+        this.#asked < order.length &&
+        (this.#task.wanted === 'accepted' || !voters.isQuorum(isAsked))
+      )
+        this.#askNext();
+    });
+  }
+
+  answerOf(replica: number): SerialAnswer | undefined {
+    const reply = this.replies[replica]?.reply;
+    return reply?.kind === 'serial' ? reply.answer : undefined;
+  }
+
+  hasVoted(replica: number): boolean {
+    return this.answerOf(replica)?.kind === this.#task.wanted;
+  }
+
+  isPending(replica: number): boolean {
+    return this.askedAtMs[replica] !== undefined && this.replies[replica] === undefined;
+  }
+
+  onTimer(): void {
+    const { context, order, deadlineMs } = this.#electorate;
+    if (context.clock.monotonicMs() >= deadlineMs) {
+      this.#finish();
+      return;
+    }
+    context.timers.set(this.#timer, deadlineMs);
+    this.#isOverdue = true;
+    if (this.#task.wanted === 'state')
+      for (const replica of order)
+        if (this.isPending(replica))
+          context.router.noteSilence(this.plan.replicas[replica]!.nodeId);
+    this.#judge(true);
+  }
+
+  #askNext(): void {
+    const {
+      context: { clock },
+      order,
+    } = this.#electorate;
+    const replica = order[this.#asked++]!;
+    this.askedAtMs[replica] = clock.monotonicMs();
+    this.#task.ask(replica, (reply) => {
+      this.replies[replica] = { reply, atMs: clock.monotonicMs() };
+      this.#replied += 1;
+      this.#isRejected ||= this.answerOf(replica)?.kind === 'rejected';
+      if (reply.kind === 'fenced') this.#finish();
+      else if (this.#end !== undefined) this.#judge(!this.hasVoted(replica));
+    });
+  }
+
+  #judge(needsSpares: boolean): void {
+    const { voters, order } = this.#electorate;
+    const hasQuorum = this.#hasQuorum();
+    const mayVote = (replica: number): boolean =>
+      this.hasVoted(replica) ||
+      (this.alive[replica] === true && this.replies[replica] === undefined);
+    // After a rejection, a new ballot is a better bet than a slow replica.
+    const isOver = hasQuorum
+      ? this.#isOverdue || this.#task.isEnough?.(this) !== false
+      : this.#isRejected && (this.#isOverdue || !voters.isQuorum(mayVote));
+    if (isOver || this.#replied === order.length) this.#finish();
+    else if (needsSpares || hasQuorum) while (this.#asked < order.length) this.#askNext();
+  }
+
+  #hasQuorum(): boolean {
+    return this.#electorate.voters.isQuorum((replica) => this.hasVoted(replica));
+  }
+
+  #finish(): void {
+    this.#electorate.context.timers.cancel(this.#timer);
+    this.#end?.(this.#hasQuorum());
+    this.#end = undefined;
+  }
+}

@@ -1,0 +1,334 @@
+import { KvError } from '../../core/errors.js';
+import type { PartitionAddress } from '../../core/serial/state-format.js';
+import { transactionBytes } from '../../core/transaction.js';
+import type { Version } from '../../core/version/version.js';
+import { pause } from '../../env/pause.js';
+import { byteText } from '../../stdx/byte-text.js';
+import type { OperationKind } from '../coordinator/explain.js';
+import { OperationTimer } from '../coordinator/operation-timers.js';
+import type { TraceRecorder } from '../coordinator/trace-recorder.js';
+import { LIMITS } from '../../core/limits.js';
+import { Draft, keysReadBy, type Command, type DraftBasis, type Effect } from './draft.js';
+import { finishing, higherOf, isAbove } from './paxos-rules.js';
+import { failureOf, isRefusedByAll, timeoutOf, withOutcome } from './round-failure.js';
+import { Round, type ProposerParts } from './round.js';
+import { SERIAL_LIMITS } from './serial-limits.js';
+
+/** A command that succeeded, and the round that completed it. */
+export interface Completed {
+  readonly effect: Exclude<Effect, { kind: 'refused' }>;
+  readonly round: Round;
+}
+
+export interface Submission {
+  readonly command: Command;
+  /** Monotonic time. */
+  readonly deadlineMs: number;
+  readonly trace: TraceRecorder | undefined;
+  /** Called exactly once, by the deadline. */
+  readonly done: (result: Completed | KvError) => void;
+}
+
+interface Waiting {
+  readonly submission: Submission;
+  readonly sinceMs: number;
+  readonly timer: OperationTimer;
+  /** A proposal with this write has left, and may be decided whatever happens to its ballot. */
+  mayApply: boolean;
+  /** Its batch failed for a reason that may concern only one of the commands. */
+  runsAlone: boolean;
+  inspections: number;
+  failures: number;
+}
+
+/** A read that meets a write in flight inspects once more before it competes with a ballot. */
+const INSPECTIONS = 2;
+
+/**
+ * Runs the commands that wait for one partition on this node, one ballot at a time. Commands that
+ * arrive during a ballot share the next one. SERIAL.md has the safety argument.
+ */
+export class Proposer {
+  readonly #parts: ProposerParts;
+  readonly #address: PartitionAddress;
+  /** In arrival order. Bounded by the node's budget for client requests. */
+  readonly #waiting = new Set<Waiting>();
+  #round: Round | undefined;
+  /** Consecutive ballots lost to rivals. */
+  #losses = 0;
+  #isSettling = false;
+
+  constructor(parts: ProposerParts, address: PartitionAddress) {
+    this.#parts = parts;
+    this.#address = address;
+  }
+
+  add(submission: Submission): void {
+    const { clock, timers } = this.#parts.context;
+    const onTimer = (): void => {
+      this.#fail(waiting, timeoutOf(operationOf(waiting), this.#round));
+    };
+    const waiting: Waiting = {
+      submission,
+      sinceMs: clock.monotonicMs(),
+      timer: new OperationTimer({ onTimer }),
+      mayApply: false,
+      runsAlone: false,
+      inspections: 0,
+      failures: 0,
+    };
+    this.#waiting.add(waiting);
+    timers.set(waiting.timer, submission.deadlineMs);
+  }
+
+  /** Works until no command is waiting, then calls `onIdle` in the same turn. */
+  async run(onIdle: () => void): Promise<void> {
+    for (let batch = this.#nextBatch(); batch.length > 0; batch = this.#nextBatch()) {
+      try {
+        await this.#attempt(batch);
+      } catch (error) {
+        if (!(error instanceof KvError)) throw error;
+        await this.#recover(batch, error);
+      }
+    }
+    onIdle();
+  }
+
+  /** Fails all waiting commands at shutdown. */
+  abort(error: KvError): void {
+    for (const waiting of this.#waiting) this.#fail(waiting, error);
+  }
+
+  #nextBatch(): readonly Waiting[] {
+    const batch: Waiting[] = [];
+    const nowMs = this.#parts.context.clock.monotonicMs();
+    let keys = 0;
+    let bytes = 0;
+    for (const waiting of this.#waiting) {
+      const { command, deadlineMs } = waiting.submission;
+      if (deadlineMs <= nowMs) {
+        waiting.timer.owner.onTimer();
+        continue;
+      }
+      batch.push(waiting);
+      if (waiting.runsAlone || this.#waiting.size === 1) break;
+      keys += command.kind === 'write' ? command.conditions.length + command.writes.length : 1;
+      bytes += command.kind === 'write' ? transactionBytes(command) : 0;
+      if (keys >= SERIAL_LIMITS.batchKeys || bytes >= SERIAL_LIMITS.batchBytes) break;
+    }
+    return batch;
+  }
+
+  async #attempt(batch: readonly Waiting[]): Promise<void> {
+    const { metadata, clock } = this.#parts.context;
+    const traces: TraceRecorder[] = [];
+    const ids: Uint8Array[] = [];
+    let deadlineMs = 0;
+    for (const { submission } of batch) {
+      deadlineMs = Math.max(deadlineMs, submission.deadlineMs);
+      if (submission.trace !== undefined) traces.push(submission.trace);
+      if (submission.command.kind === 'write') ids.push(submission.command.id);
+    }
+    // The first write opens the cluster. After that, a joining node must receive data first.
+    if (ids.length > 0 && metadata.current()?.metadata.opened !== true)
+      await metadata.open(deadlineMs - clock.monotonicMs());
+    const round = new Round(this.#parts, {
+      address: this.#address,
+      operation: operationOf(batch[0]!),
+      deadlineMs,
+      traces,
+    });
+    const isRead = batch.every(
+      (one) => one.submission.command.kind === 'read' && one.inspections < INSPECTIONS,
+    );
+    const hasQuorum = await (isRead
+      ? this.#inspect(round, batch)
+      : this.#propose(round, batch, ids));
+    if (!hasQuorum) await this.#handleLoss(round, batch[0]!);
+  }
+
+  /** Serves reads in one round trip if the partition is at rest. Returns whether a quorum replied. */
+  async #inspect(round: Round, batch: readonly Waiting[]): Promise<boolean> {
+    this.#round = round;
+    const basis = await round.inspect(keysOf(batch));
+    if (basis === undefined) return false;
+    const { isDecided, isAgreed } = basis.survey;
+    const draft = isDecided && isAgreed ? new Draft(basis) : undefined;
+    for (const waiting of batch) {
+      if (draft?.needsDecision === false)
+        this.#complete(waiting, draft.run(waiting.submission.command, draft.newest), round);
+      else waiting.inspections += draft === undefined ? 1 : INSPECTIONS;
+    }
+    return true;
+  }
+
+  /** Runs one ballot. Returns whether each of its phases had a quorum. */
+  async #propose(
+    round: Round,
+    batch: readonly Waiting[],
+    ids: readonly Uint8Array[],
+  ): Promise<boolean> {
+    // Each command has its own version. They share a millisecond, so no watermark splits them.
+    const versions = this.#parts.hlc.issueMany(batch.length);
+    const ballot = versions[batch.length - 1]!;
+    this.#round = round;
+    const basis = await round.prepare({ kind: 'prepare', ballot, keys: keysOf(batch), ids });
+    if (basis === undefined) return false;
+    const { isDecided, proposal, watermarkMs } = basis.survey;
+    if (isDecided || proposal === undefined)
+      return await this.#decide(round, basis, { batch, versions });
+    const isFinished = await round.decide(ballot, finishing(proposal, watermarkMs));
+    if (isFinished) this.#parts.counters.finished.inc();
+    return isFinished;
+  }
+
+  async #decide(
+    round: Round,
+    basis: DraftBasis,
+    {
+      batch,
+      versions,
+    }: { readonly batch: readonly Waiting[]; readonly versions: readonly Version[] },
+  ): Promise<boolean> {
+    const draft = new Draft(basis);
+    if (!isAbove(versions[0]!, draft.newest)) {
+      this.#parts.context.hlc.observe(draft.newest);
+      return true;
+    }
+    round.repair(basis, draft);
+    // A command that timed out during the prepare was reported as not applied.
+    const live = batch.filter((waiting) => this.#waiting.has(waiting));
+    const effects = live.map(({ submission: { command }, mayApply }, at) =>
+      draft.run(
+        mayApply && command.kind === 'write' ? { ...command, isRetry: true } : command,
+        versions[at]!,
+      ),
+    );
+    if (draft.needsDecision) {
+      const ballot = versions[batch.length - 1]!;
+      const fresh = live.filter((one) => !one.mayApply && one.submission.command.kind === 'write');
+      for (const waiting of fresh) waiting.mayApply = true;
+      const isDecided = await round.decide(ballot, {
+        version: ballot,
+        after: basis.survey.after,
+        receipts: draft.receipts,
+        records: draft.records(),
+      });
+      if (isDecided || isRefusedByAll(round.poll))
+        for (const waiting of fresh) waiting.mayApply = false;
+      if (!isDecided) return false;
+    }
+    this.#losses = 0;
+    for (const [at, waiting] of live.entries()) this.#complete(waiting, effects[at]!, round);
+    return true;
+  }
+
+  /** Prepares for the next ballot after one without a quorum. @throws KvError if replicas failed */
+  async #handleLoss(round: Round, oldest: Waiting): Promise<void> {
+    const {
+      context: { metadata, metrics, clock, hlc },
+      counters,
+      random,
+      stopping,
+    } = this.#parts;
+    const { poll, deadlineMs } = round;
+    const nowMs = clock.monotonicMs();
+    let rival: Version | undefined;
+    let roundTripMs = 1;
+    for (const [replica, replied] of poll.replies.entries()) {
+      if (replied?.reply.kind === 'fenced' && nowMs < deadlineMs) {
+        metrics.replans.inc();
+        await metadata.catchUp(replied.reply.epoch, deadlineMs - nowMs);
+        return;
+      }
+      const answer = poll.answerOf(replica);
+      if (answer?.kind === 'rejected') rival = higherOf(answer.ballot, rival);
+      roundTripMs = Math.max(roundTripMs, nowMs - (poll.askedAtMs[replica] ?? nowMs));
+    }
+    if (nowMs >= deadlineMs) return;
+    if (rival === undefined) throw failureOf(round);
+    counters.contended.inc();
+    this.#losses += 1;
+    const seniority = 1 + (nowMs - oldest.sinceMs) / SERIAL_LIMITS.seniorityMs;
+    const waitMs =
+      (random.nextFloat() * Math.min(SERIAL_LIMITS.backoffMs, roundTripMs * 2 ** this.#losses)) /
+      seniority;
+    await pause(clock, waitMs, stopping);
+    // The rival's clock kept running. Without allowing for that, the slower clock would never win.
+    hlc.observe({
+      ms: rival.ms + Math.floor(waitMs + Math.min(roundTripMs, SERIAL_LIMITS.backoffMs)),
+      logical: rival.logical,
+    });
+  }
+
+  /** Fails the commands that a retry cannot help, and waits before the others run again. */
+  async #recover(batch: readonly Waiting[], error: KvError): Promise<void> {
+    const { code } = error;
+    if (
+      batch.length > 1 &&
+      (code === 'KV_VALUE_TOO_LARGE' || code === 'KV_CORRUPT' || code === 'KV_DISK_FULL')
+    ) {
+      for (const waiting of batch) waiting.runsAlone = true;
+      return;
+    }
+    const isTransient = code === 'KV_NOT_READY' || code === 'KV_UNAVAILABLE';
+    let failures = 0;
+    for (const waiting of batch) {
+      waiting.failures += 1;
+      if (!isTransient || waiting.failures >= SERIAL_LIMITS.failures) this.#fail(waiting, error);
+      else failures = Math.max(failures, waiting.failures);
+    }
+    if (failures > 0)
+      await pause(
+        this.#parts.context.clock,
+        SERIAL_LIMITS.failureWaitMs * 2 ** (failures - 1),
+        this.#parts.stopping,
+      );
+  }
+
+  #complete(waiting: Waiting, effect: Effect, round: Round): void {
+    if (effect.kind === 'refused') {
+      // An expired id says nothing about an earlier ballot of this command.
+      if (effect.error.code === 'KV_SUPERSEDED') this.#fail(waiting, effect.error);
+      else this.#end(waiting, effect.error);
+    } else if (effect.kind === 'written' && waiting.mayApply)
+      this.#end(waiting, { effect: { ...effect, isRepeat: false }, round });
+    else this.#end(waiting, { effect, round });
+  }
+
+  #fail(waiting: Waiting, error: KvError): void {
+    if (!this.#waiting.has(waiting)) return;
+    this.#end(
+      waiting,
+      waiting.submission.command.kind === 'write' ? withOutcome(error, waiting.mayApply) : error,
+    );
+    if (!waiting.mayApply || this.#isSettling || this.#parts.stopping.aborted) return;
+    // End the uncertainty soon. If this fails too, the owners finish what they have open.
+    this.#isSettling = true;
+    const deadlineMs = this.#parts.context.clock.monotonicMs() + LIMITS.requestMs;
+    this.add({
+      command: { kind: 'settle' },
+      deadlineMs,
+      trace: undefined,
+      done: () => {
+        this.#isSettling = false;
+      },
+    });
+  }
+
+  #end(waiting: Waiting, result: Completed | KvError): void {
+    if (!this.#waiting.delete(waiting)) return;
+    this.#parts.context.timers.cancel(waiting.timer);
+    waiting.submission.done(result);
+  }
+}
+
+function operationOf({ submission }: Waiting): OperationKind {
+  return submission.command.kind === 'read' ? 'read' : 'write';
+}
+
+function keysOf(batch: readonly Waiting[]): readonly Uint8Array[] {
+  const keys: Uint8Array[] = [];
+  for (const { submission } of batch) keys.push(...keysReadBy(submission.command));
+  return keys.length < 2 ? keys : [...new Map(keys.map((key) => [byteText(key), key])).values()];
+}

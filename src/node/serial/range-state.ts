@@ -1,0 +1,143 @@
+import { KvError } from '../../core/errors.js';
+import { slotOf } from '../../core/ring/token.js';
+import type {
+  KeyValue,
+  RangeQuestion,
+  Receipt,
+  SerialAnswer,
+} from '../../core/serial/serial-messages.js';
+import {
+  decodeHead,
+  decodeReceipt,
+  decodeStateKey,
+  STATE_KIND,
+  stateOfSlots,
+  type PartitionAddress,
+  type StateKey,
+} from '../../core/serial/state-format.js';
+import { compareBytes } from '../../stdx/bytes.js';
+import type { BatchOperation } from '../../env/storage.js';
+import type { Acceptor } from './acceptor.js';
+import type { BallotGate } from './ballot-gate.js';
+import type { Lanes } from './lanes.js';
+import { isAbove } from './paxos-rules.js';
+import { isUserId } from './receipts.js';
+import { SERIAL_LIMITS } from './serial-limits.js';
+import type { StateStore } from './state-store.js';
+
+export interface RangeStateParts {
+  readonly state: StateStore;
+  readonly lanes: Lanes;
+  readonly gate: BallotGate;
+  readonly acceptor: Acceptor;
+  readonly isOwned: (address: PartitionAddress) => boolean;
+}
+
+/** The replica side of a handover: lists a range's Paxos state, and adopts that of other owners. */
+export class RangeState {
+  readonly #parts: RangeStateParts;
+
+  constructor(parts: RangeStateParts) {
+    this.#parts = parts;
+  }
+
+  /** @throws KvError */
+  async answer(namespace: number, question: RangeQuestion): Promise<SerialAnswer> {
+    if (question.kind === 'list-open') return await this.#listOpen(namespace, question);
+    if (question.kind === 'adopt') {
+      await Promise.all(question.entries.map((entry) => this.#adopt(entry)));
+      return { kind: 'done' };
+    }
+    const kind = question.kind === 'list-heads' ? STATE_KIND.head : STATE_KIND.receipt;
+    const { entries, until } = await this.#parts.state.page(
+      stateOfSlots(kind, namespace, question.run),
+      question.after,
+    );
+    if (kind === STATE_KIND.head) for (const entry of entries) await this.#checkHead(entry);
+    return { kind: 'entries', entries, until };
+  }
+
+  async #listOpen(
+    namespace: number,
+    { runs, fenceMs, after }: Extract<RangeQuestion, { kind: 'list-open' }>,
+  ): Promise<SerialAnswer> {
+    const { gate, state, lanes } = this.#parts;
+    if (fenceMs > 0) gate.fence(fenceMs);
+    // Accepts that were admitted earlier are durable, and visible, once this write is.
+    await state.write({ operations: [], priority: 'live' });
+    const partitions: Uint8Array[] = [];
+    for (const { address } of lanes.unsettled.keys()) {
+      const slot = slotOf(address.token);
+      if (
+        address.namespace !== namespace ||
+        !runs.some(({ from, to }) => from <= slot && slot < to)
+      )
+        continue;
+      if (after === undefined || compareBytes(address.partition, after) > 0)
+        partitions.push(address.partition);
+    }
+    return {
+      kind: 'open',
+      partitions: partitions.sort(compareBytes).slice(0, SERIAL_LIMITS.pageEntries),
+      lostBelowMs: gate.lostBelowMs(),
+    };
+  }
+
+  /** Loading a corrupt head marks its partition as unsettled, so the next attempt replaces it. */
+  async #checkHead({ key, value }: KeyValue): Promise<void> {
+    const { lanes, acceptor, isOwned } = this.#parts;
+    const address = decodeHead(key, value) === undefined ? decodeStateKey(key) : undefined;
+    if (address === undefined || !isOwned(address)) return;
+    const lane = lanes.of(address);
+    await lane.inTurn(() => acceptor.load(lane));
+    throw new KvError('KV_CORRUPT', 'the Paxos state of a partition is unreadable');
+  }
+
+  async #adopt({ key, value }: KeyValue): Promise<void> {
+    const { lanes, acceptor, state, isOwned } = this.#parts;
+    const address = decodeStateKey(key);
+    if (address === undefined || !isOwned(address))
+      throw new KvError('KV_EPOCH_CHANGED', 'this node does not own the range');
+    const head = address.kind === STATE_KIND.head ? decodeHead(key, value) : undefined;
+    if (head !== undefined) {
+      const lane = lanes.of(address);
+      await lane.inTurn(() => acceptor.adopt(lane, head));
+      return;
+    }
+    const receipt = address.kind === STATE_KIND.receipt ? decodeReceipt(key, value) : undefined;
+    if (receipt === undefined)
+      throw new KvError('KV_CORRUPT', 'received Paxos state failed its checksum');
+    await replaceReceipt({ lanes, state }, address, {
+      operation: { type: 'put', key, value },
+      replaces: (held) => isAbove(receipt.version, held?.version),
+    });
+  }
+}
+
+/**
+ * Changes a stored receipt. A commit may reuse a user's id at any time, so that takes the lane's
+ * turn and checks `replaces` again. Any other id only ever has one receipt.
+ */
+export async function replaceReceipt(
+  { lanes, state }: Pick<RangeStateParts, 'lanes' | 'state'>,
+  address: StateKey,
+  {
+    operation,
+    replaces,
+  }: {
+    readonly operation: BatchOperation;
+    readonly replaces: (held: Receipt | undefined) => boolean;
+  },
+): Promise<void> {
+  const write = (): Promise<void> =>
+    state.write({ operations: [operation], priority: 'background' });
+  if (!isUserId(address.id)) {
+    await write();
+    return;
+  }
+  await lanes.of(address).inTurn(async () => {
+    const held = await state.get(operation.key);
+    if (replaces(held instanceof Uint8Array ? decodeReceipt(operation.key, held) : undefined))
+      await write();
+  });
+}

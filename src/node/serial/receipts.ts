@@ -1,0 +1,105 @@
+import { isErrorCode, KvError } from '../../core/errors.js';
+import { FieldReader, FieldWriter } from '../../core/serial/fields.js';
+import type { Receipt } from '../../core/serial/serial-messages.js';
+import type { Condition, Transaction, TransactionWrite } from '../../core/transaction.js';
+import type { Version } from '../../core/version/version.js';
+import { utf8Decode, utf8Encode } from '../../stdx/bytes.js';
+import { hash64, type Hash64 } from '../../stdx/hash64.js';
+import { ballotAt } from './paxos-rules.js';
+
+const ID = { generated: 0, user: 1 } as const;
+const RESULT = { applied: 0, refused: 1, damaged: 2 } as const;
+/** Hashes are stored, so these tags and the hash key must never change. */
+const PART = {
+  absent: 0,
+  present: 1,
+  version: 2,
+  value: 3,
+  number: 4,
+  put: 5,
+  delete: 6,
+  add: 7,
+} as const;
+const HASH_KEY: Hash64 = { hi: 0, lo: 0 };
+const NO_SUMS = Uint8Array.of(RESULT.applied, 0, 0);
+
+/** Encodes a user's id, or the version of a request's first attempt. */
+export function encodeId(id: string | Version): Uint8Array {
+  const fields = new FieldWriter();
+  return (
+    typeof id === 'string'
+      ? fields.u8(ID.user).raw(utf8Encode(id))
+      : fields.u8(ID.generated).version(id)
+  ).copy();
+}
+
+/** Only a user's id can be used again after it expires. */
+export function isUserId(id: Uint8Array): boolean {
+  return id[0] === ID.user;
+}
+
+/** Hashes a request's content, to tell a retry from another request with the same id. */
+export function hashOf({ conditions, writes }: Transaction): Hash64 {
+  const fields = new FieldWriter();
+  const write = (part: Condition | TransactionWrite): void => {
+    fields.u8(PART[part.kind]).bytes(part.key);
+    if (part.kind === 'put' || part.kind === 'value') fields.bytes(part.value);
+    if (part.kind === 'put' || part.kind === 'add') fields.u48(part.ttlMs ?? 0);
+    if (part.kind === 'version') fields.version(part.version);
+    if (part.kind === 'add') fields.bytes(utf8Encode(`${part.amount}`));
+    if (part.kind === 'number') fields.bytes(utf8Encode(`${part.comparison}${part.operand}`));
+  };
+  return hash64(fields.list(conditions, write).list(writes, write).view(), HASH_KEY);
+}
+
+/** Encodes the sums of an applied request, or the error that refused it. */
+export function encodeResult(result: readonly bigint[] | KvError): Uint8Array {
+  const fields = new FieldWriter();
+  if (!(result instanceof KvError)) {
+    if (result.length === 0) return NO_SUMS;
+    return fields
+      .u8(RESULT.applied)
+      .list(result, (sum) => fields.bytes(utf8Encode(`${sum}`)))
+      .copy();
+  }
+  fields.u8(RESULT.refused).bytes(utf8Encode(result.code)).bytes(utf8Encode(result.message));
+  fields.optional(result.condition, ({ index, key, found, value, version }) => {
+    fields.u16(index).bytes(key).u8(Number(found));
+    fields
+      .optional(value, (one) => fields.bytes(one))
+      .optional(version, (one) => fields.version(one));
+  });
+  return fields.copy();
+}
+
+/** Reverses `encodeResult`. A refusal under a user's id says that it is a repeat. */
+export function resultOf({ id, result }: Receipt): readonly bigint[] | KvError {
+  const fields = new FieldReader(result);
+  const text = (): string => utf8Decode(fields.bytes());
+  if (fields.u8() === RESULT.applied) return fields.list(() => BigInt(text()));
+  const [code, message] = [text(), text()];
+  const condition = fields.optional(() => ({
+    index: fields.u16(),
+    key: fields.bytes(),
+    found: fields.u8() !== 0,
+    value: fields.optional(() => fields.bytes()),
+    version: fields.optional(() => fields.version()),
+  }));
+  const note = isUserId(id) ? ' (the stored result of this id; use a new id to try again)' : '';
+  return new KvError(isErrorCode(code) ? code : 'KV_INTERNAL', message + note, { condition });
+}
+
+/** Replaces a corrupt receipt. Deleting it would let this replica claim that the id is unused. */
+export function damagedReceipt(id: Uint8Array, untilMs: number): Receipt {
+  return {
+    id,
+    version: ballotAt(0),
+    hash: HASH_KEY,
+    untilMs,
+    result: Uint8Array.of(RESULT.damaged),
+  };
+}
+
+export function isDamaged({ result }: Receipt): boolean {
+  return result[0] === RESULT.damaged;
+}

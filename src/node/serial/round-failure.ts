@@ -1,0 +1,73 @@
+import { KvError, type ErrorCode } from '../../core/errors.js';
+import { describeNeed, describeReports, type OperationKind } from '../coordinator/explain.js';
+import { outcomesOf } from '../coordinator/operation-context.js';
+import { reportOutcomes } from '../coordinator/replica-outcome.js';
+import type { Poll } from './poll.js';
+import type { Round } from './round.js';
+
+/** Replica errors that an immediate retry would only repeat, and their titles. */
+const LASTING: ReadonlyMap<ErrorCode, string> = new Map([
+  ['KV_DISK_FULL', 'disk full'],
+  ['KV_OVERLOADED', 'overloaded'],
+  ['KV_CORRUPT', 'corrupt'],
+]);
+
+/** Whether every voter that received the proposal refused it before storing it. */
+export function isRefusedByAll({ askedAtMs, replies }: Poll): boolean {
+  return replies.every((replied, replica) => {
+    const reply = replied?.reply;
+    if (askedAtMs[replica] === undefined) return true;
+    return (
+      reply?.kind === 'failed' && (reply.code === 'KV_DISK_FULL' || reply.code === 'KV_OVERLOADED')
+    );
+  });
+}
+
+/** Explains why a round's last phase had no quorum. The code is KV_UNAVAILABLE if a retry may help. */
+export function failureOf(round: Round): KvError {
+  const failures = round.poll.replies.map((one) =>
+    one?.reply.kind === 'failed' ? one.reply : undefined,
+  );
+  const tooLarge = failures.find((failure) => failure?.code === 'KV_VALUE_TOO_LARGE');
+  if (tooLarge !== undefined) return new KvError('KV_VALUE_TOO_LARGE', tooLarge.message);
+  for (const [code, title] of LASTING)
+    if (
+      !round.voters.isQuorum(
+        (replica) => round.alive[replica] === true && failures[replica]?.code !== code,
+      )
+    )
+      return explain(code, title, round);
+  return explain('KV_UNAVAILABLE', 'unavailable', round);
+}
+
+/** The error for an operation whose deadline passed during or after `round`. */
+export function timeoutOf(operation: OperationKind, round: Round | undefined): KvError {
+  const code = operation === 'read' ? 'KV_READ_TIMEOUT' : 'KV_WRITE_TIMEOUT';
+  if (round !== undefined) return explain(code, `${operation} timeout`, round);
+  return new KvError(code, `${operation} timeout: no ballot could start in time`, {
+    hints: ['kv status'],
+  });
+}
+
+/** Adds to a write's error whether the write may still apply. */
+export function withOutcome(error: KvError, mayApply: boolean): KvError {
+  const { code, message, replicas, hints } = error;
+  if (!mayApply)
+    return code === 'KV_WRITE_TIMEOUT'
+      ? new KvError(code, `${message}; it was not applied`, { replicas, hints })
+      : error;
+  return new KvError(
+    code === 'KV_DISK_FULL' || code === 'KV_OVERLOADED' ? code : 'KV_WRITE_TIMEOUT',
+    `${message}; it may still apply`,
+    { outcome: 'unknown', replicas, hints },
+  );
+}
+
+function explain(code: ErrorCode, title: string, { context, voters, poll }: Round): KvError {
+  const replicas = reportOutcomes(outcomesOf(context, poll), true);
+  const needs = voters.requirement.groups.map(describeNeed).join(' and ');
+  return new KvError(code, `${title}: serial needs ${needs} (${describeReports(replicas)})`, {
+    replicas,
+    hints: ['kv status'],
+  });
+}

@@ -1,0 +1,288 @@
+import { LIMITS } from '../../core/limits.js';
+import type { DataReply } from '../../core/messages.js';
+import type { NodeId } from '../../core/metadata/cluster-metadata.js';
+import {
+  proposalBytes,
+  type OpenProposal,
+  type PartitionQuestion,
+  type PartitionState,
+  type Proposal,
+} from '../../core/serial/serial-messages.js';
+import type { PartitionAddress } from '../../core/serial/state-format.js';
+import { versionOfRecord } from '../../core/version/record-codec.js';
+import type { Version } from '../../core/version/version.js';
+import type { Random } from '../../env/random.js';
+import { assert } from '../../stdx/assert.js';
+import type { ByteBudget } from '../admission/byte-budget.js';
+import { findUnavailable, unavailable, type OperationKind } from '../coordinator/explain.js';
+import { observeReply, type OperationContext } from '../coordinator/operation-context.js';
+import type { TraceRecorder } from '../coordinator/trace-recorder.js';
+import type { HintKeeper } from '../services.js';
+import type { Draft, DraftBasis } from './draft.js';
+import { isAbove, isSame, openWith, surveyOf } from './paxos-rules.js';
+import { Poll, type Electorate, type PollTask } from './poll.js';
+import type { SerialMetrics } from './serial-metrics.js';
+import { votersOf, type Voters } from './voters.js';
+import type { DurableHlc } from '../store/hlc-service.js';
+
+/** The dependencies shared by all proposers of a node. */
+export interface ProposerParts {
+  readonly context: OperationContext;
+  readonly random: Random;
+  readonly hlc: Pick<DurableHlc, 'issueMany'>;
+  readonly hints: HintKeeper;
+  readonly counters: SerialMetrics;
+  /** Bounds the decisions that wait for their commits to be confirmed. */
+  readonly commits: ByteBudget;
+  /** Records the durable sequence of a peer's store. */
+  readonly noteSequence: (nodeId: NodeId, sequence: number) => void;
+  readonly stopping: AbortSignal;
+}
+
+export interface RoundTask {
+  readonly address: PartitionAddress;
+  readonly operation: OperationKind;
+  readonly deadlineMs: number;
+  readonly traces: readonly TraceRecorder[];
+}
+
+type Done = (reply: DataReply) => void;
+
+/** The messages of one ballot. All use one replica plan, so a ballot lives in one placement epoch. */
+export class Round implements Electorate {
+  readonly context: OperationContext;
+  readonly voters: Voters;
+  readonly alive: readonly boolean[];
+  readonly order: readonly number[];
+  readonly deadlineMs: number;
+  readonly #parts: ProposerParts;
+  readonly #task: RoundTask;
+  #poll: Poll | undefined;
+  #states: DraftBasis['states'] = [];
+  #predecessor: Promise<Proposal | undefined> | undefined;
+
+  /** @throws KvError KV_UNAVAILABLE if too few voters are alive, KV_NAMESPACE_UNKNOWN */
+  constructor(parts: ProposerParts, task: RoundTask) {
+    const { router, plans } = parts.context;
+    this.#parts = parts;
+    this.#task = task;
+    this.context = parts.context;
+    this.deadlineMs = task.deadlineMs;
+    this.voters = votersOf(plans(), task.address);
+    const { plan, requirement, isVoter, preferred } = this.voters;
+    this.alive = router.aliveOf(plan);
+    const short = findUnavailable(requirement, this.alive);
+    if (short !== undefined) throw unavailable(task.operation, short, router.sightingsOf(plan));
+    this.order = router.orderOf(plan, this.alive, preferred).filter((replica) => isVoter[replica]);
+  }
+
+  /** The latest phase. */
+  get poll(): Poll {
+    assert(this.#poll !== undefined, 'the round has started');
+    return this.#poll;
+  }
+
+  /** Reads a quorum without a promise. Returns undefined if no quorum replies. */
+  async inspect(keys: readonly Uint8Array[]): Promise<DraftBasis | undefined> {
+    const { order, voters } = this;
+    const hasQuorum = await this.#run({
+      wanted: 'state',
+      ask: (replica, done) => {
+        // The nearest replica sends values. So does a spare, because the nearest may have failed.
+        const wantsValues =
+          replica === order[0] ||
+          voters.isQuorum((other) => other !== replica && this.poll.askedAtMs[other] !== undefined);
+        this.#send(replica, { kind: 'inspect', keys, wantsValues }, done);
+      },
+      isEnough: (poll) => {
+        const { isDecided, isAgreed } = surveyOf(statesOf(poll), voters.isQuorum);
+        return isDecided && isAgreed;
+      },
+    });
+    return hasQuorum ? this.#basisOf(keys) : undefined;
+  }
+
+  /** Collects promises. Returns undefined if no quorum gives one. */
+  async prepare(
+    question: Extract<PartitionQuestion, { kind: 'prepare' }>,
+  ): Promise<DraftBasis | undefined> {
+    this.#parts.counters.ballots.inc();
+    const hasQuorum = await this.#run({
+      wanted: 'state',
+      ask: (replica, done) => {
+        this.#send(replica, question, done);
+      },
+    });
+    return hasQuorum ? this.#basisOf(question.keys) : undefined;
+  }
+
+  /** Proposes to all voters and returns whether a quorum accepted. Commits follow in the background. */
+  async decide(ballot: Version, proposal: Proposal): Promise<boolean> {
+    const accept = { kind: 'accept', ballot, proposal } as const;
+    const isDecided = await this.#run({
+      wanted: 'accepted',
+      ask: (replica, done) => {
+        this.#send(replica, accept, (reply) => {
+          if (kindOf(reply) !== 'lacks' || proposal.after === undefined) done(reply);
+          else
+            void this.#bring(replica, proposal.after).then(() => {
+              this.#send(replica, accept, done);
+            });
+        });
+      },
+    });
+    if (isDecided) for (const replica of this.alive.keys()) this.#commit(replica, accept);
+    return isDecided;
+  }
+
+  /** Sends the newest records to the replicas that promised with older ones. Failures are harmless. */
+  repair({ keys, states, survey }: DraftBasis, draft: Draft): void {
+    const { epoch, namespace, replicas } = this.voters.plan;
+    // The commit of an open proposal is on its way, and probably explains the difference.
+    if (survey.proposal !== undefined) return;
+    for (const [at, key] of keys.entries()) {
+      const record = draft.recordOf(key);
+      for (const [replica, state] of states.entries()) {
+        const copy = state?.copies[at];
+        const version = copy instanceof Uint8Array ? versionOfRecord(copy) : copy;
+        if (state === undefined || record === undefined || !isAbove(record.version, version))
+          continue;
+        this.context.metrics.readRepairs.inc();
+        const request = {
+          kind: 'write',
+          epoch,
+          namespace,
+          key,
+          record: record.encoded,
+          repair: false,
+          background: true,
+        } as const;
+        this.context.router.send(
+          replicas[replica]!.nodeId,
+          { request, remainingMs: LIMITS.requestMs },
+          (reply) => {
+            observeReply(this.context, reply);
+          },
+        );
+      }
+    }
+  }
+
+  #run(task: PollTask): Promise<boolean> {
+    this.#poll = new Poll(this, task);
+    return this.#poll.run();
+  }
+
+  #basisOf(keys: readonly Uint8Array[]): DraftBasis {
+    const states = statesOf(this.poll);
+    const survey = surveyOf(states, this.voters.isQuorum);
+    const { hlc } = this.context;
+    if (survey.version !== undefined) hlc.observe(survey.version);
+    this.#states = states;
+    return {
+      address: this.#task.address,
+      defaultTtlMs: this.voters.namespace.defaultTtlMs,
+      keys,
+      states,
+      survey,
+      nowMs: hlc.read().ms,
+    };
+  }
+
+  /** Commits the preceding decision on a replica that missed it, if any voter can supply it. */
+  async #bring(replica: number, version: Version): Promise<void> {
+    const proposal = await (this.#predecessor ??= this.#fetch(version));
+    if (proposal !== undefined)
+      await this.#ask(replica, { kind: 'commit', ballot: version, version, proposal });
+  }
+
+  async #fetch(version: Version): Promise<Proposal | undefined> {
+    const open = openWith(this.#states, version);
+    if (open !== undefined) return open.proposal;
+    const holds = (replica: number): number =>
+      Number(isSame(this.#states[replica]?.head?.version, version));
+    for (const replica of this.order.toSorted((a, b) => holds(b) - holds(a))) {
+      const reply = await this.#ask(replica, { kind: 'fetch', version });
+      if (reply.kind === 'serial' && reply.answer.kind === 'decision') return reply.answer.proposal;
+    }
+    return undefined;
+  }
+
+  #commit(replica: number, { ballot, proposal }: OpenProposal): void {
+    const { commits } = this.#parts;
+    const bytes = proposalBytes(proposal);
+    if (this.alive[replica] !== true || !commits.admit(bytes)) {
+      this.#hint(replica, proposal);
+      return;
+    }
+    const send = (content: Proposal | undefined): void => {
+      this.#send(
+        replica,
+        { kind: 'commit', ballot, version: proposal.version, proposal: content },
+        (reply) => {
+          const kind = kindOf(reply);
+          if (kind === 'lacks' && content === undefined) {
+            send(proposal);
+            return;
+          }
+          commits.release(bytes);
+          if (kind !== 'done') this.#hint(replica, proposal);
+        },
+      );
+    };
+    send(this.poll.hasVoted(replica) || this.poll.isPending(replica) ? undefined : proposal);
+  }
+
+  #hint(replica: number, { records }: Proposal): void {
+    const { namespace, token } = this.#task.address;
+    const targets = [this.voters.plan.replicas[replica]!.nodeId];
+    for (const { key, value: record } of records)
+      this.#parts.hints.keep({ targets, namespace, token, key, record });
+  }
+
+  #ask(replica: number, question: PartitionQuestion): Promise<DataReply> {
+    return new Promise((resolve) => {
+      this.#send(replica, question, resolve);
+    });
+  }
+
+  #send(replica: number, question: PartitionQuestion, done: Done): void {
+    const { router, clock, hlc } = this.context;
+    const { epoch, namespace, replicas } = this.voters.plan;
+    const { address, traces } = this.#task;
+    const { nodeId } = replicas[replica]!;
+    const leftMs = this.deadlineMs - clock.monotonicMs();
+    const remainingMs = Math.max(leftMs, question.kind === 'commit' ? LIMITS.requestMs : 1);
+    const steps = traces.map((trace) => trace.begin(router.nameOf(nodeId), question.kind));
+    const request = { kind: 'serial', epoch, namespace, key: address.partition, question } as const;
+    router.send(nodeId, { request, remainingMs }, (reply) => {
+      if (reply.kind === 'serial') {
+        hlc.observe(reply.stamp);
+        router.noteAnswer(nodeId);
+        if (reply.answer.kind === 'accepted')
+          this.#parts.noteSequence(nodeId, reply.answer.sequence);
+      }
+      for (let i = 0; i < steps.length; i++) traces[i]!.end(steps[i]!, noteOf(reply));
+      done(reply);
+    });
+  }
+}
+
+function statesOf(poll: Poll): readonly (PartitionState | undefined)[] {
+  return poll.replies.map((_, replica) => {
+    const answer = poll.answerOf(replica);
+    return answer?.kind === 'state' ? answer : undefined;
+  });
+}
+
+function kindOf(reply: DataReply): string {
+  return reply.kind === 'serial' ? reply.answer.kind : reply.kind;
+}
+
+/** Summarises a reply for the trace. */
+export function noteOf(reply: DataReply): string {
+  if (reply.kind === 'failed') return `${reply.code}: ${reply.message}`;
+  if (reply.kind !== 'serial') return reply.kind;
+  if (reply.answer.kind === 'rejected') return 'rejected for a higher ballot';
+  return reply.answer.kind === 'lacks' ? 'lacks the previous decision' : 'ok';
+}

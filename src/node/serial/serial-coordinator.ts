@@ -1,0 +1,289 @@
+import { KvError } from '../../core/errors.js';
+import { LIMITS } from '../../core/limits.js';
+import type { Namespace, NodeId } from '../../core/metadata/cluster-metadata.js';
+import {
+  isWrite,
+  type ClientRequest,
+  type ClientResult,
+  type WriteRequest,
+} from '../../core/operations.js';
+import { partitionOf, tokenOf } from '../../core/ring/token.js';
+import type { PartitionAddress } from '../../core/serial/state-format.js';
+import { valueRefusal } from '../../core/size-refusals.js';
+import type { Transaction } from '../../core/transaction.js';
+import type { StoredRecord } from '../../core/version/record.js';
+import type { TraceView } from '../../core/views/trace-views.js';
+import { assert } from '../../stdx/assert.js';
+import type { ReplicaPlan } from '../coordinator/replica-plan.js';
+import { provesNotApplied } from '../coordinator/replica-outcome.js';
+import { neededIn } from '../coordinator/requirement.js';
+import type { TraceRecorder } from '../coordinator/trace-recorder.js';
+import type { Command } from './draft.js';
+import { nameOf } from './lanes.js';
+import { Proposer, type Completed, type Submission } from './proposer.js';
+import { encodeId, hashOf } from './receipts.js';
+import { withOutcome } from './round-failure.js';
+import { noteOf, type ProposerParts, type Round } from './round.js';
+import { SERIAL_LIMITS } from './serial-limits.js';
+import { votersOf } from './voters.js';
+
+/** A validated client request. Times are monotonic. */
+export interface SerialOperation {
+  readonly request: ClientRequest;
+  readonly startMs: number;
+  readonly deadlineMs: number;
+  readonly trace: TraceRecorder | undefined;
+}
+
+/** A key's decided record, and the replicas that were read. */
+export interface HealingRead {
+  readonly record: StoredRecord | undefined;
+  readonly route: { readonly plan: ReplicaPlan };
+}
+
+type Done = (result: ClientResult | KvError) => void;
+
+/** Coordinates the operations of serial namespaces, with one proposer per busy partition. */
+export class SerialCoordinator {
+  readonly #parts: ProposerParts;
+  readonly #proposers = new Map<string, Proposer>();
+
+  constructor(parts: ProposerParts) {
+    this.#parts = parts;
+  }
+
+  /** Runs a client's operation here or in the home data centre. Calls `done` exactly once. */
+  execute(namespace: Namespace, operation: SerialOperation, done: Done): void {
+    const { request, deadlineMs, trace } = operation;
+    const address = addressOf(namespace.id, request.key);
+    let work: Command | NodeId;
+    try {
+      work = this.#homeOwner(namespace, address) ?? this.#commandOf(request);
+    } catch (error) {
+      if (!(error instanceof KvError)) throw error;
+      done(error);
+      return;
+    }
+    if (typeof work === 'string') this.#forward({ nodeId: work, address }, operation, done);
+    else
+      this.#submit(address, {
+        command: work,
+        deadlineMs,
+        trace,
+        done: (result) => {
+          done(result instanceof KvError ? result : this.#resultOf(operation, result));
+        },
+      });
+  }
+
+  /** Commits every earlier proposal of a partition on a quorum, or rules it out. @throws KvError */
+  async settle(namespace: number, partition: Uint8Array): Promise<void> {
+    const deadlineMs = this.#parts.context.clock.monotonicMs() + LIMITS.requestMs;
+    const result = await new Promise<Completed | KvError>((done) => {
+      this.#submit(addressOf(namespace, partition), {
+        command: { kind: 'settle' },
+        deadlineMs,
+        trace: undefined,
+        done,
+      });
+    });
+    if (result instanceof KvError) throw result;
+  }
+
+  /** Reads a key's decided record for healing. A plain quorum read would miss an open decision. */
+  readRecord(
+    {
+      namespace,
+      key,
+      deadlineMs,
+    }: { readonly namespace: number; readonly key: Uint8Array; readonly deadlineMs: number },
+    done: (result: HealingRead | KvError) => void,
+  ): void {
+    this.#submit(addressOf(namespace, key), {
+      command: { kind: 'read', key },
+      deadlineMs,
+      trace: undefined,
+      done: (result) => {
+        if (result instanceof KvError) done(result);
+        else {
+          assert(result.effect.kind === 'read', 'a read has the effect of a read');
+          done({ record: result.effect.record, route: result.round.voters });
+        }
+      },
+    });
+  }
+
+  /** Fails the operations in progress. Abort `stopping` first. */
+  close(): void {
+    for (const proposer of this.#proposers.values()) proposer.abort(stopped());
+  }
+
+  #submit(address: PartitionAddress, submission: Submission): void {
+    if (this.#parts.stopping.aborted) {
+      submission.done(stopped());
+      return;
+    }
+    const name = nameOf(address);
+    const running = this.#proposers.get(name);
+    const proposer = running ?? new Proposer(this.#parts, address);
+    proposer.add(submission);
+    if (running !== undefined) return;
+    this.#proposers.set(name, proposer);
+    void proposer.run(() => this.#proposers.delete(name));
+  }
+
+  #commandOf(request: ClientRequest): Command {
+    if (!isWrite(request)) return { kind: 'read', key: request.key };
+    const refusal =
+      request.kind === 'put' ? valueRefusal(request.value, SERIAL_LIMITS.valueBytes) : undefined;
+    if (refusal !== undefined) throw refusal;
+    // Without an id, the proposer could not tell whether a rival finished its proposal.
+    const first = request.version ?? this.#parts.context.hlc.issue();
+    const transaction = transactionOf(request);
+    const { conditions, writes } = transaction;
+    const id = encodeId(userIdOf(request) ?? first);
+    const isRetry = request.kind === 'transact' && request.isRetry === true;
+    return {
+      kind: 'write',
+      conditions,
+      writes,
+      id,
+      hash: hashOf(transaction),
+      firstAttemptMs: first.ms,
+      isRetry,
+    };
+  }
+
+  /** Returns the first live owner in the home data centre, if this node is in another one. */
+  #homeOwner({ home }: Namespace, address: PartitionAddress): NodeId | undefined {
+    if (home === undefined) return undefined;
+    const { router, plans, metadata } = this.#parts.context;
+    if (
+      metadata.current()?.metadata.members.find(({ nodeId }) => nodeId === router.ownId)?.dc ===
+      home
+    )
+      return undefined;
+    const { replicas } = votersOf(plans(), address).plan;
+    const drained = metadata.current()?.metadata.maintenance ?? [];
+    return replicas.find(
+      ({ nodeId, dc }) =>
+        dc === home && !drained.includes(nodeId) && router.sightingOf(nodeId).state === 'up',
+    )?.nodeId;
+  }
+
+  #forward(
+    { nodeId, address }: { readonly nodeId: NodeId; readonly address: PartitionAddress },
+    { request, deadlineMs }: SerialOperation,
+    done: Done,
+  ): void {
+    const { router, metadata, clock } = this.#parts.context;
+    const epoch = metadata.current()?.metadata.epoch ?? 0;
+    // The network may deliver a message twice, so the receiver treats it as a retry.
+    const forwarded = request.kind === 'transact' ? { ...request, isRetry: true } : request;
+    const question = { kind: 'forward', request: forwarded } as const;
+    const message = {
+      kind: 'serial',
+      epoch,
+      namespace: address.namespace,
+      key: address.partition,
+      question,
+    } as const;
+    this.#parts.counters.forwarded.inc();
+    router.send(
+      nodeId,
+      { request: message, remainingMs: deadlineMs - clock.monotonicMs() },
+      (reply) => {
+        if (reply.kind === 'serial' && reply.answer.kind === 'result') {
+          done(reply.answer.result);
+          return;
+        }
+        const name = router.nameOf(nodeId);
+        const error = new KvError(
+          'KV_UNAVAILABLE',
+          `unavailable: forwarding to ${name} in the home data centre failed (${noteOf(reply)})`,
+          { hints: ['kv status'] },
+        );
+        done(
+          withOutcome(
+            error,
+            isWrite(request) && !provesNotApplied({ kind: 'replied', name, reply, tookMs: 0 }),
+          ),
+        );
+      },
+    );
+  }
+
+  #resultOf(operation: SerialOperation, { effect, round }: Completed): ClientResult {
+    const { router, clock } = this.#parts.context;
+    const { request, startMs } = operation;
+    const coordinator = router.nameOf(router.ownId);
+    const tookMs = clock.monotonicMs() - startMs;
+    const trace = traceOf(operation, round);
+    if (effect.kind === 'read') {
+      const { found, record } = effect;
+      const value = found && request.kind === 'get' ? record?.value : undefined;
+      return {
+        kind: 'read',
+        found,
+        value,
+        version: record?.version,
+        expiresAtMs: record?.expiresAtMs,
+        coordinator,
+        tookMs,
+        trace,
+      };
+    }
+    assert(effect.kind === 'written', 'clients only read and write');
+    const { version, sums, isRepeat: repeated, untilMs } = effect;
+    const { plan, warnings } = round.voters;
+    const acks = plan.replicas
+      .filter((_, replica) => round.poll.hasVoted(replica))
+      .map(({ nodeId }) => router.nameOf(nodeId));
+    const idExpiresAtMs = userIdOf(request) === undefined ? undefined : untilMs;
+    if (repeated) this.#parts.counters.repeated.inc();
+    return {
+      kind: 'written',
+      version,
+      acks,
+      coordinator,
+      tookMs,
+      warnings,
+      trace,
+      sums,
+      repeated,
+      idExpiresAtMs,
+    };
+  }
+}
+
+function traceOf(
+  { request, trace }: SerialOperation,
+  { voters, context: { router } }: Round,
+): TraceView | undefined {
+  return trace?.finish({
+    operation: request.kind,
+    coordinator: router.nameOf(router.ownId),
+    coordinatorIsReplica: voters.plan.replicas.some(({ nodeId }) => nodeId === router.ownId),
+    level: 'serial',
+    needed: neededIn(voters.requirement),
+    replicas: voters.isVoter.filter(Boolean).length,
+    outcome: 'ok',
+    readRepair: 'none',
+  });
+}
+
+function addressOf(namespace: number, key: Uint8Array): PartitionAddress {
+  return { namespace, token: tokenOf(key), partition: partitionOf(key) };
+}
+
+function userIdOf(request: ClientRequest): string | undefined {
+  return request.kind === 'transact' ? request.id : undefined;
+}
+
+function transactionOf(request: WriteRequest): Transaction {
+  return request.kind === 'transact' ? request : { conditions: [], writes: [request] };
+}
+
+function stopped(): KvError {
+  return new KvError('KV_NOT_READY', 'the node is stopping; use another node');
+}

@@ -1,0 +1,41 @@
+const MIB = 1024 * 1024;
+
+/** Limits of serial namespaces. Sizes are in bytes, times in milliseconds. */
+export const SERIAL_LIMITS = {
+  /** How long a retry is recognised by the client library's id, and by a user's. */
+  retryMs: 10 * 60_000,
+  userIdMs: 24 * 3_600_000,
+  /** The largest value, and the most that one ballot reads. A reply with both fits one frame. */
+  valueBytes: 4 * MIB,
+  readBytes: 9 * MIB,
+  /** A proposal takes no further requests once it has this many keys or bytes. */
+  batchKeys: 256,
+  batchBytes: 256 * 1024,
+  /** The longest wait between two ballots, and the age of a request that halves its wait. */
+  backoffMs: 200,
+  seniorityMs: 100,
+  /** Ballots of one request that may fail for reasons other than contention, and the first wait. */
+  failures: 6,
+  failureWaitMs: 5,
+  /** How long a commit waits to share the sync of an accept. */
+  commitDelayMs: 5,
+  /** Bytes of decisions whose commits are unconfirmed. Above this, records become hints at once. */
+  commitBytes: 32 * MIB,
+  /** Partitions cached by a replica, and the requests that may wait for one of them. */
+  lanes: 65_536,
+  laneWaiting: 1_024,
+  /** Bytes of open proposals above which a replica accepts no new writes. */
+  openBytes: 64 * MIB,
+  /** The age at which an owner finishes an open proposal, and the interval between checks. */
+  openMs: 5_000,
+  openLookMs: 1_000,
+  /** Partitions that one background task settles concurrently. */
+  settlesAtOnce: 32,
+  /** The longest that a repair waits for the ballots of a lost disk to be in the past. */
+  lostBallotsMs: 60_000,
+  /** Size of a page of state that is listed or swept. */
+  pageEntries: 512,
+  pageBytes: 256 * 1024,
+  /** The longest pause between sweeps of obsolete state. */
+  sweepMs: 5 * 60_000,
+} as const;

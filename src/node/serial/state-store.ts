@@ -1,0 +1,133 @@
+import { KvError } from '../../core/errors.js';
+import type { KeyValue, PartitionState } from '../../core/serial/serial-messages.js';
+import type { PartitionAddress } from '../../core/serial/state-format.js';
+import { slotOf } from '../../core/ring/token.js';
+import { STORE_LIMITS } from '../../core/store-limits.js';
+import { encodeDataKey, type DataKey } from '../../core/version/data-key.js';
+import { decodeRecord } from '../../core/version/record-codec.js';
+import type { RecordHead, StoredRecord } from '../../core/version/record.js';
+import type { KeyRange } from '../../env/storage.js';
+import { keyAfter } from '../store/background-store.js';
+import type { DecidedRecord, ReadOutcome, SystemWrite } from '../store/mutation.js';
+import type { Raw } from '../store/read-many.js';
+import { garbled } from '../store/store-refusals.js';
+import type { Store } from '../store/store.js';
+import { SERIAL_LIMITS } from './serial-limits.js';
+
+interface PendingRead {
+  readonly key: Uint8Array;
+  readonly resolve: (value: Raw<Uint8Array>) => void;
+  readonly reject: (error: unknown) => void;
+}
+
+/** Reads and writes Paxos state and the records that it decides. Methods throw KvError. */
+export class StateStore {
+  readonly #store: Store;
+  readonly #heal: (copy: DataKey) => void;
+  /** Bounded by the admitted requests. */
+  readonly #reads: PendingRead[] = [];
+  #isReading = false;
+
+  constructor(store: Store, heal: (copy: DataKey) => void) {
+    this.#store = store;
+    this.#heal = heal;
+  }
+
+  watermarkOf({ namespace, token }: PartitionAddress): number {
+    return this.#store.floors.ofSlot(namespace, slotOf(token));
+  }
+
+  /** Reads a state key. Concurrent reads share one storage call. */
+  get(key: Uint8Array): Promise<Raw<Uint8Array>> {
+    return new Promise((resolve, reject) => {
+      this.#reads.push({ key, resolve, reject });
+      if (this.#isReading) return;
+      this.#isReading = true;
+      queueMicrotask(() => void this.#read());
+    });
+  }
+
+  /** Reads a record, or only its version. Starts healing a corrupt one. */
+  copyOf(
+    { namespace, token }: PartitionAddress,
+    key: Uint8Array,
+    wantsValue: boolean,
+  ): Promise<PartitionState['copies'][number]> {
+    const query = { namespace, token, key };
+    return new Promise((resolve, reject) => {
+      const done = (outcome: ReadOutcome<StoredRecord | RecordHead>): void => {
+        if (outcome.kind === 'found') {
+          const { record } = outcome;
+          resolve(wantsValue && 'encoded' in record ? record.encoded : record.version);
+        } else if (outcome.kind === 'missing') resolve(undefined);
+        else if (outcome.kind === 'corrupt') {
+          this.#heal(query);
+          reject(new KvError('KV_CORRUPT', 'the stored record is unreadable'));
+        } else reject(outcome.kind === 'failed' ? outcome.error : overloaded());
+      };
+      if (wantsValue) this.#store.read(query, done);
+      else this.#store.readHead(query, done);
+    });
+  }
+
+  /** Writes state and records in one batch, and resolves when it is durable. */
+  write(write: SystemWrite): Promise<void> {
+    return new Promise((resolve, reject) => {
+      this.#store.writeSystem(write, (outcome) => {
+        if (outcome.kind === 'written') resolve();
+        else reject(outcome.kind === 'failed' ? outcome.error : overloaded());
+      });
+    });
+  }
+
+  /** Reads the page of a range that follows `after`. `until` is undefined on the last page. */
+  async page(
+    { gte, lt }: KeyRange,
+    after: Uint8Array | undefined,
+  ): Promise<{
+    readonly entries: readonly KeyValue[];
+    readonly until: Uint8Array | undefined;
+    readonly sizeBytes: number;
+  }> {
+    const { pageEntries, pageBytes } = SERIAL_LIMITS;
+    const entries: KeyValue[] = [];
+    let sizeBytes = 0;
+    for await (const entry of this.#store.scan({ gte: after ? keyAfter(after) : gte, lt })) {
+      entries.push(entry);
+      sizeBytes += entry.key.length + entry.value.length;
+      if (entries.length === pageEntries || sizeBytes >= pageBytes)
+        return { entries, until: entry.key, sizeBytes };
+    }
+    return { entries, until: undefined, sizeBytes };
+  }
+
+  async #read(): Promise<void> {
+    while (this.#reads.length > 0) {
+      const reads = this.#reads.splice(0, STORE_LIMITS.readBatchKeys);
+      try {
+        const values = await this.#store.readSystem(reads.map(({ key }) => key));
+        for (const [at, { resolve }] of reads.entries()) resolve(values[at]);
+      } catch (error) {
+        for (const { reject } of reads) reject(error);
+      }
+    }
+    this.#isReading = false;
+  }
+}
+
+/** Verifies a proposal's records against their keys. @throws KvError KV_CORRUPT */
+export function verified(
+  { namespace, token }: PartitionAddress,
+  records: readonly KeyValue[],
+): readonly DecidedRecord[] {
+  return records.map(({ key, value }) => {
+    const dataKey = encodeDataKey({ namespace, token, key });
+    const record = decodeRecord(dataKey, value);
+    if (typeof record === 'string') throw garbled();
+    return { dataKey, record };
+  });
+}
+
+function overloaded(): KvError {
+  return new KvError('KV_OVERLOADED', 'too many requests are waiting for the store');
+}

@@ -1,0 +1,68 @@
+import { KvError } from '../../core/errors.js';
+import type { Namespace } from '../../core/metadata/cluster-metadata.js';
+import type { PartitionAddress } from '../../core/serial/state-format.js';
+import type { ReplicaPlanCache } from '../coordinator/replica-plan-cache.js';
+import type { ReplicaPlan } from '../coordinator/replica-plan.js';
+import { countingTwice, requirementOf, type Requirement } from '../coordinator/requirement.js';
+import type { IsQuorum } from './paxos-rules.js';
+
+/** The replicas of a partition at one epoch, and the quorums that decide for it. */
+export interface Voters {
+  readonly namespace: Namespace;
+  readonly plan: ReplicaPlan;
+  /** A majority in the home data centre, or of all replicas. A moving range needs old and new. */
+  readonly requirement: Requirement;
+  /** By plan position. The other replicas only receive commits. */
+  readonly isVoter: readonly boolean[];
+  readonly preferred: readonly number[] | undefined;
+  readonly isQuorum: IsQuorum;
+  readonly warnings: readonly string[];
+}
+
+const known = new WeakMap<ReplicaPlan, Voters>();
+
+/** Returns a partition's current voters. @throws KvError if its namespace is gone or has none */
+export function votersOf(
+  plans: ReplicaPlanCache | undefined,
+  { namespace: id, token }: Omit<PartitionAddress, 'partition'>,
+): Voters {
+  const namespace = plans?.view.metadata.namespaces.find((one) => one.id === id);
+  if (plans === undefined || namespace === undefined)
+    throw new KvError('KV_NAMESPACE_UNKNOWN', `the namespace with id ${id} was dropped`);
+  const plan = plans.planFor(namespace, token);
+  let voters = known.get(plan);
+  if (voters !== undefined) return voters;
+  const requirement = majorityOf(plan, namespace.home);
+  const shortfall = plans.shortfall(namespace, plan);
+  voters = {
+    namespace,
+    plan,
+    requirement,
+    isVoter: plan.replicas.map((_, replica) =>
+      requirement.groups.some(({ members }) => members.includes(replica)),
+    ),
+    preferred: countingTwice(plan, requirement),
+    isQuorum: (passes) => meets(requirement, passes),
+    warnings: shortfall === undefined ? [] : [shortfall],
+  };
+  known.set(plan, voters);
+  return voters;
+}
+
+function majorityOf(plan: ReplicaPlan, home: string | undefined): Requirement {
+  const requirement = requirementOf(home === undefined ? 'quorum' : 'local-quorum', plan, {
+    localDc: home ?? '',
+    use: 'write',
+  });
+  if (requirement instanceof KvError) throw requirement;
+  return requirement;
+}
+
+function meets({ groups }: Requirement, passes: (replica: number) => boolean): boolean {
+  for (const { members, needed } of groups) {
+    let count = 0;
+    for (const member of members) if (passes(member)) count += 1;
+    if (count < needed) return false;
+  }
+  return true;
+}

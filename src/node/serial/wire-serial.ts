@@ -1,0 +1,136 @@
+import type { NodeId } from '../../core/metadata/cluster-metadata.js';
+import type { PartitionAddress } from '../../core/serial/state-format.js';
+import { DEFAULT_SETTINGS, type ClusterSettings } from '../../core/settings.js';
+import type { DataKey } from '../../core/version/data-key.js';
+import { ByteBudget } from '../admission/byte-budget.js';
+import type { OperationContext } from '../coordinator/operation-context.js';
+import type { PeerMemory } from '../identity/peer-memory.js';
+import type { NodeFoundation } from '../node-foundation.js';
+import type { HandoverOrder, StateHandover } from '../repair/state-handover.js';
+import type { ClusterView, HintKeeper, PeerDirectory } from '../services.js';
+import { Acceptor } from './acceptor.js';
+import { BallotGate } from './ballot-gate.js';
+import { Handover } from './handover.js';
+import { Lanes } from './lanes.js';
+import { RangeState } from './range-state.js';
+import { SerialCoordinator } from './serial-coordinator.js';
+import { SERIAL_LIMITS } from './serial-limits.js';
+import { serialMetrics } from './serial-metrics.js';
+import { SerialReplica, type SerialReplicaParts } from './serial-replica.js';
+import { StateStore } from './state-store.js';
+import { Upkeep } from './upkeep.js';
+import { votersOf } from './voters.js';
+
+/** The node services that serial namespaces depend on. */
+export interface SerialParts extends Pick<SerialReplicaParts, 'recovery' | 'execute'> {
+  readonly context: OperationContext;
+  readonly peers: PeerDirectory;
+  readonly peerMemory: PeerMemory;
+  readonly hints: HintKeeper;
+  readonly heal: (copy: DataKey) => void;
+}
+
+/** The coordinator and replica sides of serial namespaces. */
+export interface SerialServices {
+  readonly coordinator: SerialCoordinator;
+  readonly replica: SerialReplica;
+  readonly handover: (order: HandoverOrder) => StateHandover;
+  start(): void;
+  /** Fails operations in progress at shutdown. Abort `stopping` first. */
+  close(): void;
+  /** Resolves when background work has finished. */
+  idle(): Promise<void>;
+}
+
+/** A cluster below this metadata format has never had a serial namespace. */
+const MODES_FORMAT = 5;
+
+/** Builds the services of serial namespaces. They do nothing in a cluster that uses only `lww`. */
+export function wireSerial(foundation: NodeFoundation, parts: SerialParts): SerialServices {
+  const { env, store } = foundation;
+  const { context } = parts;
+  const { metadata } = context;
+  const settings = (): ClusterSettings => metadata.current()?.metadata.settings ?? DEFAULT_SETTINGS;
+  const lanes = new Lanes();
+  const shared = {
+    ...env,
+    ...foundation,
+    ...parts,
+    ...ownershipOf(context),
+    metadata,
+    settings,
+    lanes,
+    log: env.log.child('serial'),
+    state: new StateStore(store, parts.heal),
+    gate: new BallotGate({ ...foundation, settings }),
+  };
+  const acceptor = new Acceptor(shared);
+  const replica = new SerialReplica({
+    ...shared,
+    acceptor,
+    ranges: new RangeState({ ...shared, acceptor }),
+  });
+  const coordinator = new SerialCoordinator({
+    ...shared,
+    counters: serialMetrics(env.metrics, lanes),
+    commits: new ByteBudget(SERIAL_LIMITS.commitBytes),
+    noteSequence: sequenceRecorder(parts),
+  });
+  const upkeep = new Upkeep({ ...shared, acceptor, coordinator });
+  const follow = (view: ClusterView | undefined): void => {
+    if (view === undefined || view.metadata.minFormat < MODES_FORMAT) return;
+    lanes.keepOnly(shared.isOwned);
+    upkeep.start();
+  };
+  return {
+    coordinator,
+    replica,
+    handover: (order) => new Handover({ context, coordinator }, order),
+    start: () => {
+      follow(metadata.current());
+      metadata.subscribe(follow);
+    },
+    close: () => {
+      coordinator.close();
+      replica.flush();
+    },
+    idle: () => upkeep.idle(),
+  };
+}
+
+function ownershipOf({
+  metadata,
+  plans,
+  router: { ownId },
+}: OperationContext): Record<'isOwned' | 'isDispensable', (address: PartitionAddress) => boolean> {
+  return {
+    isOwned: (address) => {
+      const view = metadata.current();
+      const namespace = view?.metadata.namespaces.find(({ id }) => id === address.namespace);
+      return (
+        namespace?.mode === 'serial' &&
+        view?.ownersOf(namespace, address.token).write.includes(ownId) === true
+      );
+    },
+    isDispensable: (address) => {
+      const { plan, isQuorum } = votersOf(plans(), address);
+      return isQuorum((replica) => plan.replicas[replica]!.nodeId !== ownId);
+    },
+  };
+}
+
+/** Gossip reports a sequence only every second, which would hide a rollback of the last votes. */
+function sequenceRecorder({
+  context,
+  peers,
+  peerMemory,
+}: SerialParts): (nodeId: NodeId, sequence: number) => void {
+  const last = new Map<NodeId, number>();
+  return (nodeId, sequence) => {
+    if (nodeId === context.router.ownId || last.get(nodeId) === sequence) return;
+    last.set(nodeId, sequence);
+    const hello = peers.linkTo(nodeId)?.remote();
+    if (hello?.nodeId === nodeId)
+      peerMemory.observe({ nodeId, boot: hello.boot, nonce: hello.nonce, sequence, direct: false });
+  };
+}

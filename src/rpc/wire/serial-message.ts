@@ -1,0 +1,235 @@
+import type { SlotRun } from '../../core/repair/slot-map.js';
+import { SLOT_COUNT } from '../../core/ring/token.js';
+import { FieldReader, FieldWriter, MalformedFields } from '../../core/serial/fields.js';
+import {
+  answerBytes,
+  questionBytes,
+  type PartitionState,
+  type SerialAnswer,
+  type SerialQuestion,
+} from '../../core/serial/serial-messages.js';
+import { BadFrame } from './bad-frame.js';
+import { clientOpBytes, decodeClientFrame, writeClientOp } from './client-frame.js';
+import { ProtoWriter } from './proto-writer.js';
+import { decodeServerFrame, opResultBytes, writeOpResult } from './server-frame.js';
+
+/** The position of a kind is its tag on the wire. See docs/protocol.md. */
+const QUESTIONS = [
+  'inspect',
+  'prepare',
+  'accept',
+  'commit',
+  'fetch',
+  'list-open',
+  'list-heads',
+  'list-receipts',
+  'adopt',
+  'forward',
+] as const;
+const ANSWERS = [
+  'state',
+  'rejected',
+  'accepted',
+  'lacks',
+  'done',
+  'decision',
+  'open',
+  'entries',
+  'result',
+] as const;
+const COPY = { none: 0, record: 1, version: 2 } as const;
+
+/** Returns an upper bound on the length of `encodeQuestion`. */
+export function serialQuestionBytes(question: SerialQuestion): number {
+  return (
+    questionBytes(question) + (question.kind === 'forward' ? clientOpBytes(question.request) : 0)
+  );
+}
+
+/** Returns an upper bound on the length of `encodeAnswer`. */
+export function serialAnswerBytes(answer: SerialAnswer): number {
+  return answerBytes(answer) + (answer.kind === 'result' ? opResultBytes(answer.result) : 0);
+}
+
+/** Encodes a question into a shared buffer, which the caller must copy immediately. */
+export function encodeQuestion(question: SerialQuestion): Uint8Array {
+  return writeQuestion(new FieldWriter().u8(QUESTIONS.indexOf(question.kind)), question).view();
+}
+
+function writeQuestion(fields: FieldWriter, question: SerialQuestion): FieldWriter {
+  const bytes = (value: Uint8Array): FieldWriter => fields.bytes(value);
+  switch (question.kind) {
+    case 'inspect':
+      return fields.list(question.keys, bytes).u8(Number(question.wantsValues));
+    case 'prepare':
+      return fields.version(question.ballot).list(question.keys, bytes).list(question.ids, bytes);
+    case 'accept':
+      return fields.version(question.ballot).proposal(question.proposal);
+    case 'commit':
+      fields.version(question.ballot).version(question.version);
+      return fields.optional(question.proposal, (proposal) => fields.proposal(proposal));
+    case 'fetch':
+      return fields.version(question.version);
+    case 'list-open':
+      fields.list(question.runs, ({ from, to }) => fields.u32(from).u32(to));
+      return fields.u48(question.fenceMs).optional(question.after, bytes);
+    case 'list-heads':
+    case 'list-receipts':
+      return fields.u32(question.run.from).u32(question.run.to).optional(question.after, bytes);
+    case 'adopt':
+      return fields.entries(question.entries);
+    case 'forward': {
+      const frame = new ProtoWriter(clientOpBytes(question.request));
+      writeClientOp(frame, { id: 1, remainingMs: 0, request: question.request });
+      return fields.raw(frame.finish());
+    }
+  }
+}
+
+/** @throws BadFrame if the question is malformed */
+export function decodeQuestion(bytes: Uint8Array): SerialQuestion {
+  return decode(bytes, readQuestion);
+}
+
+function readQuestion(fields: FieldReader): SerialQuestion {
+  const bytes = (): Uint8Array => fields.bytes();
+  const kind = QUESTIONS[fields.u8()];
+  if (kind === undefined) throw new MalformedFields('an unknown kind');
+  switch (kind) {
+    case 'inspect':
+      return { kind, keys: fields.list(bytes), wantsValues: fields.u8() !== 0 };
+    case 'prepare':
+      return { kind, ballot: fields.version(), keys: fields.list(bytes), ids: fields.list(bytes) };
+    case 'accept':
+      return { kind, ballot: fields.version(), proposal: fields.proposal() };
+    case 'commit':
+      return {
+        kind,
+        ballot: fields.version(),
+        version: fields.version(),
+        proposal: fields.optional(() => fields.proposal()),
+      };
+    case 'fetch':
+      return { kind, version: fields.version() };
+    case 'list-open':
+      return {
+        kind,
+        runs: fields.list(() => readRun(fields)),
+        fenceMs: fields.u48(),
+        after: fields.optional(bytes),
+      };
+    case 'list-heads':
+    case 'list-receipts':
+      return { kind, run: readRun(fields), after: fields.optional(bytes) };
+    case 'adopt':
+      return { kind, entries: fields.entries() };
+    case 'forward':
+      return { kind, request: only(decodeClientFrame(fields.raw()).ops).request };
+  }
+}
+
+function readRun(fields: FieldReader): SlotRun {
+  const run = { from: fields.u32(), to: fields.u32() };
+  if (run.from >= run.to || run.to > SLOT_COUNT) throw new MalformedFields('invalid slots');
+  return run;
+}
+
+/** Encodes an answer into a shared buffer, which the caller must copy immediately. */
+export function encodeAnswer(answer: SerialAnswer): Uint8Array {
+  return writeAnswer(new FieldWriter().u8(ANSWERS.indexOf(answer.kind)), answer).view();
+}
+
+function writeAnswer(fields: FieldWriter, answer: SerialAnswer): FieldWriter {
+  switch (answer.kind) {
+    case 'state':
+      return writeState(fields, answer);
+    case 'rejected':
+      return fields.version(answer.ballot);
+    case 'accepted':
+      return fields.u48(answer.sequence);
+    case 'lacks':
+    case 'done':
+      return fields;
+    case 'decision':
+      return fields.proposal(answer.proposal);
+    case 'open':
+      return fields.list(answer.partitions, (one) => fields.bytes(one)).u48(answer.lostBelowMs);
+    case 'entries':
+      return fields.entries(answer.entries).optional(answer.until, (key) => fields.bytes(key));
+    case 'result': {
+      const frame = new ProtoWriter(opResultBytes(answer.result));
+      writeOpResult(frame, { id: 1, result: answer.result });
+      return fields.raw(frame.finish());
+    }
+  }
+}
+
+function writeState(fields: FieldWriter, state: PartitionState): FieldWriter {
+  fields.optional(state.head, ({ ballot, version }) => fields.version(ballot).version(version));
+  fields.optional(state.open, ({ ballot, proposal }) => fields.version(ballot).proposal(proposal));
+  fields.u48(state.watermarkMs).list(state.copies, (copy) => {
+    if (copy === undefined) fields.u8(COPY.none);
+    else if (copy instanceof Uint8Array) fields.u8(COPY.record).bytes(copy);
+    else fields.u8(COPY.version).version(copy);
+  });
+  return fields.receipts(state.receipts);
+}
+
+/** @throws BadFrame if the answer is malformed */
+export function decodeAnswer(bytes: Uint8Array): SerialAnswer {
+  return decode(bytes, readAnswer);
+}
+
+function readAnswer(fields: FieldReader): SerialAnswer {
+  const kind = ANSWERS[fields.u8()];
+  if (kind === undefined) throw new MalformedFields('an unknown kind');
+  switch (kind) {
+    case 'state':
+      return readState(fields);
+    case 'rejected':
+      return { kind, ballot: fields.version() };
+    case 'accepted':
+      return { kind, sequence: fields.u48() };
+    case 'lacks':
+    case 'done':
+      return { kind };
+    case 'decision':
+      return { kind, proposal: fields.proposal() };
+    case 'open':
+      return { kind, partitions: fields.list(() => fields.bytes()), lostBelowMs: fields.u48() };
+    case 'entries':
+      return { kind, entries: fields.entries(), until: fields.optional(() => fields.bytes()) };
+    case 'result':
+      return { kind, result: only(decodeServerFrame(fields.raw()).results).result };
+  }
+}
+
+function readState(fields: FieldReader): PartitionState {
+  return {
+    kind: 'state',
+    head: fields.optional(() => ({ ballot: fields.version(), version: fields.version() })),
+    open: fields.optional(() => ({ ballot: fields.version(), proposal: fields.proposal() })),
+    watermarkMs: fields.u48(),
+    copies: fields.list(() => {
+      const tag = fields.u8();
+      if (tag === COPY.none) return undefined;
+      return tag === COPY.record ? fields.bytes() : fields.version();
+    }),
+    receipts: fields.receipts(),
+  };
+}
+
+function only<T>(items: readonly T[]): T {
+  if (items.length !== 1) throw new MalformedFields(`${items.length} forwarded operations`);
+  return items[0]!;
+}
+
+function decode<T>(bytes: Uint8Array, read: (fields: FieldReader) => T): T {
+  try {
+    return read(new FieldReader(bytes));
+  } catch (error) {
+    if (error instanceof MalformedFields)
+      throw new BadFrame(`a serial message with ${error.message}`);
+    throw error;
+  }
+}

@@ -1,0 +1,184 @@
+import { linearize } from '../check/linearizability/linearize.js';
+import type { Model } from '../check/linearizability/model.js';
+import type { Violation } from '../workload/history.js';
+
+/** The keys of a partition: a register whose values are all different, and two counters. */
+export const CELLS = ['note', 'a', 'b'] as const;
+export type Cell = (typeof CELLS)[number];
+
+export type Test = { readonly cell: Cell } &
+  /** An empty value means absent. With `version`, the client tests that instead of the value. */
+  ({ readonly is: string; readonly version?: string | undefined } | { readonly atLeast: number });
+
+export type Change = { readonly cell: Cell } &
+  /** An empty value deletes the key. */
+  ({ readonly set: string; readonly ttlMs?: number | undefined } | { readonly add: number });
+
+/** A read of one cell, or a transaction. */
+export interface SerialIntent {
+  readonly get?: Cell | undefined;
+  readonly tests?: readonly Test[] | undefined;
+  readonly changes?: readonly Change[] | undefined;
+}
+
+export type SerialOutcome =
+  /** A read, or a failed condition, which shows its key. */
+  | { readonly kind: 'saw'; readonly cell: Cell; readonly value: string; readonly version: string }
+  | { readonly kind: 'applied'; readonly sums: readonly number[]; readonly version: string }
+  | { readonly kind: 'not_applied' | 'unknown'; readonly code: string };
+
+/** One operation on a partition, in virtual time. */
+export interface SerialCall extends SerialIntent {
+  readonly client: string;
+  readonly startMs: number;
+  endMs: number;
+  outcome: SerialOutcome;
+}
+
+type Step = SerialIntent & { readonly outcome?: SerialOutcome };
+
+const STEPS_MAX = 300_000;
+
+/** The sequential specification. It shares no code with the node, so that it can judge it. */
+const PARTITION: Model<string, Step> = {
+  initial: ',,',
+  isRead: ({ outcome, changes = [] }) => outcome?.kind === 'saw' || changes.length === 0,
+  step: (state, { get, tests = [], changes = [], outcome }) => {
+    const values = state.split(',');
+    const valueOf = (cell: Cell): string => values[CELLS.indexOf(cell)]!;
+    const failed = tests.find((test) => !holds(test, valueOf(test.cell)));
+    if (outcome?.kind === 'saw')
+      return (get ?? failed?.cell) === outcome.cell && valueOf(outcome.cell) === outcome.value
+        ? state
+        : undefined;
+    if (failed !== undefined) return undefined;
+    const sums: string[] = [];
+    for (const change of changes) {
+      const value = 'set' in change ? change.set : `${Number(valueOf(change.cell)) + change.add}`;
+      if ('add' in change) sums.push(value);
+      values[CELLS.indexOf(change.cell)] = value;
+    }
+    return outcome?.kind === 'applied' && outcome.sums.join() !== sums.join()
+      ? undefined
+      : values.join();
+  },
+};
+
+function holds(test: Test, value: string): boolean {
+  return 'is' in test ? value === test.is : value !== '' && Number(value) >= test.atLeast;
+}
+
+/**
+ * Checks that a partition's calls, in start order, are linearizable, and that a value never changes
+ * its version. A write with an unknown outcome takes effect once or never. Returns `undecided` if
+ * the search hits its step limit.
+ */
+export function checkPartition(
+  key: string,
+  history: readonly SerialCall[],
+): Violation | 'undecided' | undefined {
+  const violation = (call: SerialCall, why: string): Violation => ({
+    rule: 'not-linearizable',
+    message: `${describeCall(call)}: ${why}`,
+    key,
+    operations: [],
+    atMs: call.endMs,
+  });
+  const restamped = findRestamped(history);
+  if (restamped !== undefined)
+    return violation(restamped, `this value of ${key} had another version before`);
+  const known = history.filter(({ outcome }) => 'version' in outcome);
+  const calls = known.map((operation) => ({
+    operation,
+    startAt: operation.startMs,
+    endAt: operation.endMs,
+  }));
+  const effects = history.flatMap((call) =>
+    possibleSteps(call).map((operation) => ({
+      operation,
+      startsAt: [call.startMs],
+      endAt: Infinity,
+    })),
+  );
+  const verdict = linearize<string, Step>(PARTITION, { calls, effects }, STEPS_MAX);
+  if (verdict.kind !== 'not-linearizable')
+    return verdict.kind === 'undecided' ? 'undecided' : undefined;
+  const before = verdict.before.map((call) => describeCall(known[call]!)).join('; ');
+  return violation(
+    known[verdict.stuck]!,
+    `no order of the operations on ${key} explains that after [${before}]`,
+  );
+}
+
+/** A call may cause an unknown write, and the expiry of what it wrote. */
+function possibleSteps({ tests, changes = [], outcome }: SerialCall): readonly Step[] {
+  const steps: Step[] =
+    outcome.kind === 'unknown' && changes.length > 0 ? [{ tests, changes }] : [];
+  for (const change of changes)
+    if ('set' in change && change.ttlMs !== undefined)
+      steps.push({
+        tests: [{ cell: change.cell, is: change.set }],
+        changes: [{ cell: change.cell, set: '' }],
+      });
+  return steps;
+}
+
+function findRestamped(history: readonly SerialCall[]): SerialCall | undefined {
+  const versions = new Map<string, string>();
+  return history.find((call) => {
+    const note = noteOf(call);
+    if (note === undefined) return false;
+    const before = versions.get(note.is) ?? note.version;
+    versions.set(note.is, note.version);
+    return before !== note.version;
+  });
+}
+
+/** The value and version of the register that a call wrote or saw, if any. */
+export function noteOf({
+  outcome,
+  changes = [],
+}: SerialCall): { readonly is: string; readonly version: string } | undefined {
+  if (!('version' in outcome)) return undefined;
+  const change =
+    outcome.kind === 'saw'
+      ? { cell: outcome.cell, set: outcome.value }
+      : changes.find(({ cell }) => cell === 'note');
+  return change?.cell === 'note' && 'set' in change && change.set !== ''
+    ? { is: change.set, version: outcome.version }
+    : undefined;
+}
+
+/** Describes a call for a timeline: `c1 if a>=5 a+=-5 b+=5 (10-12 ms) -> applied 0 5`. */
+export function describeCall({
+  client,
+  get,
+  tests = [],
+  changes = [],
+  startMs,
+  endMs,
+  outcome,
+}: SerialCall): string {
+  const parts = [
+    ...(get === undefined ? [] : [`get ${get}`]),
+    ...tests.map(
+      (test) => `if ${test.cell}${'is' in test ? `="${test.is}"` : `>=${test.atLeast}`}`,
+    ),
+    ...changes.map(
+      (change) => `${change.cell}${'set' in change ? `:="${change.set}"` : `+=${change.add}`}`,
+    ),
+  ];
+  const details =
+    outcome.kind === 'saw'
+      ? [`${outcome.cell}="${outcome.value}"`]
+      : outcome.kind === 'applied'
+        ? outcome.sums
+        : [outcome.code];
+  return [
+    client,
+    ...parts,
+    `(${Math.floor(startMs)}-${Math.ceil(endMs)} ms) ->`,
+    outcome.kind,
+    ...details,
+  ].join(' ');
+}

@@ -1,0 +1,127 @@
+import type { KvClient } from '../../client/client.js';
+import { KvError } from '../../core/errors.js';
+import type { NamespaceSpec } from '../../core/metadata/cluster-metadata.js';
+import type { Condition, TransactionWrite } from '../../core/transaction.js';
+import { formatVersion, parseVersion, type Version } from '../../core/version/version.js';
+import { utf8Decode, utf8Encode } from '../../stdx/bytes.js';
+import type { SimCluster } from '../sim-cluster.js';
+import type { Cell, Change, SerialIntent, SerialOutcome, Test } from './check-serial.js';
+
+export const NAMESPACE = 'serial';
+const CREATE_MS = 15_000;
+/** Large enough that the store keeps the value outside its index. */
+const LARGE_BYTES = 3_000;
+
+/** An intent with its target. */
+export interface SerialOrder extends SerialIntent {
+  readonly partition: string;
+  /** The user's id of a transaction. */
+  readonly id?: string | undefined;
+  /** Called when a read returns a record that has an expiry. */
+  readonly onExpiry?: ((expiresAtMs: number, found: boolean) => void) | undefined;
+}
+
+/** Creates the serial namespace of a simulated cluster. */
+export async function createNamespace(
+  cluster: SimCluster,
+  spec: Partial<NamespaceSpec> = {},
+): Promise<void> {
+  const namespace: NamespaceSpec = {
+    name: NAMESPACE,
+    mode: 'serial',
+    replication: undefined,
+    defaultTtlMs: undefined,
+    defaultLevel: 'serial',
+    ...spec,
+  };
+  const created = cluster
+    .at('n1')
+    .node.metadata.change(
+      ({ metadata }) =>
+        metadata.namespaces.some(({ name }) => name === NAMESPACE)
+          ? undefined
+          : { kind: 'create-namespace', namespace },
+      CREATE_MS,
+    );
+  await cluster.scheduler.settle(created, CREATE_MS);
+}
+
+export function keyOf(partition: string, cell: Cell): string {
+  return cell === 'note' ? partition : `{${partition}}:${cell}`;
+}
+
+/** Runs an order through the client library. */
+export async function perform(client: KvClient, order: SerialOrder): Promise<SerialOutcome> {
+  try {
+    if (order.get === undefined) {
+      const { sums = [], version } = await write(client, order);
+      return { kind: 'applied', sums: sums.map(Number), version: formatVersion(version) };
+    }
+    const read = await client.get(keyOf(order.partition, order.get), { namespace: NAMESPACE });
+    if (read.expiresAtMs !== undefined) order.onExpiry?.(read.expiresAtMs, read.found);
+    return saw(order.get, read);
+  } catch (error) {
+    if (!(error instanceof KvError)) throw error;
+    const { code, condition, outcome } = error;
+    if (outcome === 'unknown') return { kind: 'unknown', code };
+    const test = condition && order.tests?.[condition.index];
+    // An error omits a large value.
+    if (
+      test === undefined ||
+      condition === undefined ||
+      (condition.found && condition.value === undefined)
+    )
+      return { kind: 'not_applied', code };
+    return saw(test.cell, condition);
+  }
+}
+
+function write(
+  client: KvClient,
+  { partition, tests = [], changes = [], id }: SerialOrder,
+): ReturnType<KvClient['transact']> {
+  const bytesOf = ({ cell }: Test | Change): Uint8Array => utf8Encode(keyOf(partition, cell));
+  const conditions = tests.map((test) => conditionOf(bytesOf(test), test));
+  const writes = changes.map((change) => writeOf(bytesOf(change), change));
+  const plain =
+    conditions.length === 0 && writes.length === 1 && id === undefined ? writes[0] : undefined;
+  if (plain?.kind === 'put')
+    return client.put(plain.key, plain.value, { namespace: NAMESPACE, ttlMs: plain.ttlMs });
+  if (plain?.kind === 'delete') return client.delete(plain.key, { namespace: NAMESPACE });
+  return client.transact({ conditions, writes }, { namespace: NAMESPACE, id });
+}
+
+function conditionOf(key: Uint8Array, test: Test): Condition {
+  if ('atLeast' in test)
+    return { key, kind: 'number', comparison: '>=', operand: BigInt(test.atLeast) };
+  const version = parseVersion(test.version ?? '');
+  if (version !== undefined) return { key, kind: 'version', version };
+  return test.is === '' ? { key, kind: 'absent' } : { key, kind: 'value', value: padded(test.is) };
+}
+
+function writeOf(key: Uint8Array, change: Change): TransactionWrite {
+  if ('add' in change) return { key, kind: 'add', amount: BigInt(change.add), ttlMs: undefined };
+  return change.set === ''
+    ? { key, kind: 'delete' }
+    : { key, kind: 'put', value: padded(change.set), ttlMs: change.ttlMs };
+}
+
+/** Makes about one value in ten large. */
+function padded(value: string): Uint8Array {
+  return utf8Encode(value.endsWith('0') ? value.padEnd(LARGE_BYTES) : value);
+}
+
+function saw(
+  cell: Cell,
+  {
+    value,
+    version,
+  }: { readonly value: Uint8Array | undefined; readonly version: Version | undefined },
+): SerialOutcome {
+  return {
+    kind: 'saw',
+    cell,
+    value: value ? utf8Decode(value).trimEnd() : '',
+    version: version ? formatVersion(version) : '',
+  };
+}

@@ -1,0 +1,248 @@
+import { LIMITS } from '../../core/limits.js';
+import type { Random } from '../../env/random.js';
+import { awaitRepair } from '../run/convergence.js';
+import type { ModeClient, ModeParts, ModeWorkload } from '../run/mode-workload.js';
+import { chanceOf } from '../run/world.js';
+import { clientAddressOf } from '../sim-machine.js';
+import { pick } from '../workload/key-space.js';
+import {
+  CELLS,
+  checkPartition,
+  describeCall,
+  noteOf,
+  type SerialCall,
+  type SerialIntent,
+  type SerialOutcome,
+} from './check-serial.js';
+import { createNamespace, keyOf, NAMESPACE, perform, type SerialOrder } from './serial-calls.js';
+
+/** Partitions that rest long enough to be purged, or moved while nobody uses them. */
+const COLD = 30;
+/** The contended partition changes this often, which keeps each history short enough to check. */
+const HOT_MS = 4_000;
+/** Clients start operations on a common beat, so that they overlap. */
+const BEAT_MS = 500;
+const SPREAD_MS = 10;
+/** Additional clients that each use one fixed node, and so compete with the first owner. */
+const RIVALS = 2;
+/** From this size on, a cluster with a fixed ring has two data centres and a home. */
+const TWO_DC_NODES = 6;
+const TTL_MAX_MS = 5_000;
+const SETTLE_MS = 6 * LIMITS.clientTotalMs;
+const READS = 5;
+const READ_AGAIN_MS = 3_000;
+
+/** Reads, conditional writes, additions and transfers, checked for linearizability. */
+export class SerialWorkload implements ModeWorkload {
+  readonly #parts: ModeParts;
+  readonly #histories = new Map<string, SerialCall[]>();
+  /** Requests with a user's id and a known outcome, which every repeat must return. */
+  readonly #answered: { readonly order: SerialOrder; readonly outcome: SerialOutcome }[] = [];
+  readonly #hasHome: boolean;
+  #count = 0;
+  #stopped = false;
+
+  constructor(parts: ModeParts) {
+    const { nodes, ringChanges } = parts.options;
+    this.#parts = parts;
+    this.#hasHome = nodes >= TWO_DC_NODES && ringChanges !== true;
+    if (this.#hasHome)
+      parts.world.cluster.locationOf = (host) => ({
+        host,
+        rack: 'rack1',
+        dc: Number.parseInt(host.slice(1)) % 2 === 1 ? 'dc1' : 'dc2',
+      });
+  }
+
+  async start(clients: readonly ModeClient[]): Promise<void> {
+    const { cluster } = this.#parts.world;
+    await createNamespace(cluster, this.#hasHome ? { home: 'dc1' } : {});
+    const rivals = Array.from({ length: RIVALS }, (_, i) => {
+      const name = `r${i + 1}`;
+      return {
+        name,
+        ...cluster.client(name, { endpoints: [clientAddressOf(`n${i + 1}`)], routing: 'any' }),
+      };
+    });
+    for (const client of [...clients, ...rivals])
+      this.#next(client, chanceOf(this.#parts.options.seed, `serial ${client.name}`));
+  }
+
+  stop(): void {
+    this.#stopped = true;
+  }
+
+  async audit(auditor: ModeClient): Promise<void> {
+    const { world, findings } = this.#parts;
+    const { cluster } = world;
+    const { scheduler } = cluster;
+    const pending = (): SerialCall[] => this.#calls().filter(({ endMs }) => endMs === Infinity);
+    await scheduler.reached(() => pending().length === 0, SETTLE_MS);
+    for (const call of pending())
+      findings.add('waits-for-ever', `no result for ${describeCall(call)}`);
+    const isSettled = (): boolean =>
+      cluster.running().every(({ metrics }) => metrics.value('kv_serial_open_proposals') === 0);
+    if (!(await scheduler.reached(isSettled, SETTLE_MS)))
+      findings.add(
+        'not-converged',
+        `proposals are still open after ${SETTLE_MS} ms without faults`,
+      );
+    const partitions = [...this.#histories.keys()];
+    const keys = partitions.flatMap((partition) => CELLS.map((cell) => keyOf(partition, cell)));
+    await awaitRepair(world, { namespace: NAMESPACE, keys }, findings);
+    for (const { order, outcome } of this.#answered) {
+      const again = await scheduler.settle(perform(auditor.client, order), SETTLE_MS);
+      if ('version' in again && JSON.stringify(again) !== JSON.stringify(outcome))
+        findings.add(
+          'not-linearizable',
+          `id ${order.id ?? ''} returned ${JSON.stringify(outcome)}, then ${JSON.stringify(again)}`,
+          { key: order.partition },
+        );
+    }
+    for (const partition of partitions)
+      for (const get of CELLS) await this.#finalRead(auditor, { partition, get });
+  }
+
+  check(): ReturnType<ModeWorkload['check']> {
+    let undecided = 0;
+    for (const [partition, history] of this.#histories) {
+      const verdict = checkPartition(partition, history);
+      if (verdict === 'undecided') undecided += 1;
+      else if (verdict !== undefined) this.#parts.findings.take(verdict);
+    }
+    const calls = this.#calls();
+    const count = (kind: SerialOutcome['kind']): number =>
+      calls.filter(({ outcome }) => outcome.kind === kind).length;
+    const acknowledged = count('saw') + count('applied');
+    return {
+      operations: {
+        total: calls.length,
+        acknowledged,
+        failed: count('not_applied'),
+        unknown: count('unknown'),
+      },
+      linearized: { keys: this.#histories.size, operations: acknowledged, undecided },
+    };
+  }
+
+  #calls(): readonly SerialCall[] {
+    return [...this.#histories.values()].flat();
+  }
+
+  async #finalRead(auditor: ModeClient, order: SerialOrder): Promise<void> {
+    const { scheduler } = this.#parts.world.cluster;
+    for (let i = 0; i < READS; i++) {
+      if ((await scheduler.settle(this.#run(auditor, order), SETTLE_MS)).kind === 'saw') return;
+      await scheduler.advance(READ_AGAIN_MS);
+    }
+    this.#parts.findings.add('not-converged', `${order.partition} cannot be read`, {
+      key: order.partition,
+    });
+  }
+
+  #next(client: ModeClient, random: Random): void {
+    const { scheduler } = this.#parts.world.cluster;
+    const beatMs = BEAT_MS * pick([1, 2], random) - (scheduler.nowMs() % BEAT_MS);
+    client.process.after(
+      (random.nextFloat() < 0.25 ? 0 : beatMs) + random.nextFloat() * SPREAD_MS,
+      () => {
+        if (this.#stopped) return;
+        const partition =
+          random.nextFloat() < 0.25
+            ? `cold-${random.nextU32() % COLD}`
+            : `hot-${Math.floor(scheduler.nowMs() / HOT_MS)}`;
+        const name = `${client.name}.${++this.#count}`;
+        const intent = chooseIntent(name, this.#histories.get(partition) ?? [], random);
+        const id = intent.changes !== undefined && random.nextFloat() < 0.15 ? name : undefined;
+        // `perform` handles KvError. Any other error is a bug and stops the simulation.
+        void this.#run(client, { partition, id, ...intent }).then(() => {
+          this.#next(client, random);
+        });
+      },
+    );
+  }
+
+  async #run({ name, client }: ModeClient, order: SerialOrder): Promise<SerialOutcome> {
+    const {
+      cluster: { scheduler },
+      chronicle,
+    } = this.#parts.world;
+    const { partition, id } = order;
+    const call: SerialCall = {
+      client: name,
+      startMs: scheduler.nowMs(),
+      endMs: Infinity,
+      outcome: { kind: 'unknown', code: 'pending' },
+      ...order,
+    };
+    this.#histories.set(partition, [...(this.#histories.get(partition) ?? []), call]);
+    call.outcome = await perform(client, { onExpiry: this.#expiryCheck(partition), ...order });
+    if (id !== undefined && call.outcome.kind === 'unknown') {
+      const again = await perform(client, order);
+      if ('version' in again) call.outcome = again;
+    }
+    call.endMs = scheduler.nowMs();
+    if (id !== undefined && 'version' in call.outcome)
+      this.#answered.push({ order, outcome: call.outcome });
+    const text = describeCall(call);
+    scheduler.trace.text(text);
+    if (partition === this.#parts.options.follow) chronicle.add(name, text);
+    return call.outcome;
+  }
+
+  /** The model lets a value expire at any time, so this checks the time against all clocks. */
+  #expiryCheck(key: string): SerialOrder['onExpiry'] {
+    const {
+      world: { clocks },
+      findings,
+    } = this.#parts;
+    const startMs = clocks.lowestMs();
+    return (expiresAtMs, found) => {
+      if (found && expiresAtMs <= Math.min(startMs, clocks.lowestMs()))
+        findings.add(
+          'expired-value-returned',
+          `${key} was read after it had expired on every clock`,
+          { key },
+        );
+      if (!found && expiresAtMs > clocks.highest().expiryMs)
+        findings.add('acknowledged-write-lost', `${key} expired before its time on every clock`, {
+          key,
+        });
+    };
+  }
+}
+
+function chooseIntent(name: string, history: readonly SerialCall[], random: Random): SerialIntent {
+  if (random.nextFloat() < 0.4) return { get: pick(CELLS, random) };
+  const note = history.map(noteOf).findLast((one) => one !== undefined) ?? { is: '' };
+  const [from, to] = pick(
+    [
+      ['a', 'b'],
+      ['b', 'a'],
+    ] as const,
+    random,
+  );
+  const amount = 1 + (random.nextU32() % 1_000);
+  const set = { cell: 'note', set: name } as const;
+  const covered = { cell: from, atLeast: amount };
+  const transfer = [
+    { cell: from, add: -amount },
+    { cell: to, add: amount },
+  ];
+  return pick<SerialIntent>(
+    [
+      { changes: [set] },
+      { changes: [{ ...set, ttlMs: 1 + (random.nextU32() % TTL_MAX_MS) }] },
+      { changes: [{ cell: 'note', set: '' }] },
+      { tests: [{ cell: 'note', is: '' }], changes: [set] },
+      { tests: [{ cell: 'note', is: note.is }], changes: [set] },
+      { tests: [{ cell: 'note', ...note }], changes: [set] },
+      { tests: [{ cell: 'note', ...note }, covered] },
+      { changes: [{ cell: from, add: amount }] },
+      { changes: [{ cell: to, add: amount }, set] },
+      { tests: [covered], changes: transfer },
+      { tests: [covered], changes: [...transfer, set] },
+    ],
+    random,
+  );
+}
