@@ -120,11 +120,11 @@ export interface VerifiedReply {
 
 /**
  * Verifies the record again on the coordinator, so that corruption in transit never reaches a
- * client. A damaged record makes the reply `corrupt`.
+ * client. A damaged record makes the reply `corrupt`. The local store has verified its own.
  */
-export function verifyReply(dataKey: Uint8Array, reply: DataReply): VerifiedReply {
+export function verifyReply(dataKey: Uint8Array, reply: DataReply, isLocal = false): VerifiedReply {
   if (reply.kind !== 'value' || reply.record === undefined) return { reply, record: undefined };
-  const record = decodeRecord(dataKey, reply.record);
+  const record = isLocal ? decodeVerifiedRecord(reply.record) : decodeRecord(dataKey, reply.record);
   if (record === 'corrupt') return { reply: { kind: 'corrupt' }, record: undefined };
   if (record === 'unknown-format') {
     const message = 'the record was written by a newer version of kv';

@@ -65,16 +65,17 @@ interface Replica {
  */
 export class ReadQuorum {
   readonly #plan: ReadPlan;
-  readonly #replicas: Replica[];
+  readonly #replicas: Replica[] = [];
 
   constructor(plan: ReadPlan, replicas: number) {
     this.#plan = plan;
-    this.#replicas = Array.from({ length: replicas }, () => ({
-      status: 'unasked',
-      awaitsRecord: false,
-      late: false,
-      answer: undefined,
-    }));
+    for (let i = 0; i < replicas; i++)
+      this.#replicas.push({
+        status: 'unasked',
+        awaitsRecord: false,
+        late: false,
+        answer: undefined,
+      });
   }
 
   /** Returns the replica's result; undefined if it has not replied or has since failed. */

@@ -69,9 +69,12 @@ export class ReplicaRouter {
         (localDc === undefined || dc === localDc ? 0 : PENALTY_MS.otherDc) +
         (preferred === undefined || preferred.includes(replica) ? 0 : PENALTY_MS.countsOnce);
       let at = order.length;
-      while (at > 0 && costs[at - 1]! > cost) at -= 1;
-      order.splice(at, 0, replica);
-      costs.splice(at, 0, cost);
+      for (; at > 0 && costs[at - 1]! > cost; at--) {
+        order[at] = order[at - 1]!;
+        costs[at] = costs[at - 1]!;
+      }
+      order[at] = replica;
+      costs[at] = cost;
     }
     return order;
   }

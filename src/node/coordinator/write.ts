@@ -494,9 +494,9 @@ function confirmedBy(
   { router }: OperationContext,
   { plan, quorum }: WriteAttempt,
 ): readonly string[] {
-  return plan.replicas.flatMap(({ nodeId }, replica) =>
-    quorum.states[replica] === 'confirmed' ? [router.nameOf(nodeId)] : [],
-  );
+  return plan.replicas
+    .filter((_, replica) => quorum.states[replica] === 'confirmed')
+    .map(({ nodeId }) => router.nameOf(nodeId));
 }
 
 /** Whether durable hints can acknowledge the write if no replica does. */

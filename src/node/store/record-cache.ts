@@ -21,8 +21,8 @@ const MISSES = 65_536;
  * batch is written, and the result of a read that overlapped that batch is not cached.
  *
  * Heads are cached on every read and write. They answer digest reads and spare an overwrite its
- * lookup. A value is cached on its second miss, and only if caching it on the first would have
- * been a hit, so a pass over cold keys does not evict hot ones.
+ * lookup. Once the cache has filled, a value is cached only if caching it at its previous miss would
+ * have led to a hit, so a pass over cold keys does not evict hot ones.
  */
 export class RecordCache {
   readonly #heads: ByteCache;
@@ -74,7 +74,8 @@ export class RecordCache {
     const hash = cacheHash(dataKey);
     const misses = this.#lastMisses;
     const at = 2 * (hash % MISSES);
-    const isHot = misses[at] === hash && this.#missedBytes - misses[at + 1]! < this.#valueBytes;
+    const lastMiss = misses[at] === hash ? misses[at + 1]! : 0;
+    const isHot = this.#missedBytes - lastMiss < this.#valueBytes;
     misses[at] = hash;
     misses[at + 1] = this.#missedBytes += encoded.length;
     if (isHot && !this.#marks.isChangedAfter(hash, batches))

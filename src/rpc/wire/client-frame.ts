@@ -10,7 +10,7 @@ import type { ProtoWriter } from './proto-writer.js';
 /** An operation in a session frame. */
 export interface ClientOp {
   readonly id: number;
-  readonly remainingMs: number;
+  remainingMs: number;
   readonly request: ClientRequest;
 }
 

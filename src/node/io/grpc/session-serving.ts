@@ -78,11 +78,9 @@ export class SessionServing implements StreamService<ClientOp, OpResult> {
     const whole = frame.chunk === undefined ? undefined : this.#chunks.add(frame.chunk);
     // Acknowledge each chunk, so that the client sees progress during a slow upload.
     if (frame.chunk !== undefined && whole === undefined) this.#stream.greet(EMPTY_FRAME);
-    const chunked = whole === undefined ? [] : decodeClientFrame(whole).ops;
-    return [...frame.ops, ...chunked].map((op) => ({
-      ...op,
-      remainingMs: remainingFrom(op.remainingMs),
-    }));
+    const ops = whole === undefined ? frame.ops : [...frame.ops, ...decodeClientFrame(whole).ops];
+    for (const op of ops) op.remainingMs = remainingFrom(op.remainingMs);
+    return ops;
   }
 
   requestBytes({ request }: ClientOp): number {

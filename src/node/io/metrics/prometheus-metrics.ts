@@ -1,5 +1,5 @@
 import { Counter, Gauge, Histogram, Registry } from 'prom-client';
-import type { GaugesSpec, Metrics, MetricSpec } from '../../../env/metrics.js';
+import type { GaugesSpec, Labels, Metrics, MetricSpec } from '../../../env/metrics.js';
 
 /**
  * Request duration buckets in seconds: fine at local-store latencies, coarse up to the request
@@ -8,6 +8,20 @@ import type { GaugesSpec, Metrics, MetricSpec } from '../../../env/metrics.js';
 const DURATION_BUCKETS = [
   0.0005, 0.001, 0.002, 0.003, 0.005, 0.0075, 0.01, 0.02, 0.05, 0.1, 0.25, 0.5, 1, 2, 5,
 ];
+
+/** One series of a counter. It is exported even at 0, so that rate queries have no gaps. */
+class Tally {
+  readonly labels: Labels;
+  total = 0;
+
+  constructor(labels: Labels) {
+    this.labels = labels;
+  }
+
+  inc(amount = 1): void {
+    this.total += amount;
+  }
+}
 
 interface GaugeFamily {
   readonly metric: Gauge;
@@ -18,16 +32,24 @@ interface GaugeFamily {
 export class PrometheusMetrics implements Metrics {
   readonly registry = new Registry();
   readonly #counters = new Map<string, Counter>();
+  readonly #tallies = new Map<string, Map<string, Tally>>();
   readonly #gauges = new Map<string, GaugeFamily>();
   readonly #totals = new Map<string, () => number>();
   readonly #histograms = new Map<string, Histogram>();
 
-  counter(spec: MetricSpec): { inc(amount?: number): void } {
-    const make = (): Counter => new Counter(this.#base(spec));
-    const child = memoize(this.#counters, spec.name, make).labels(spec.labels ?? {});
-    // Export unused counters as 0, so that rate queries have no gaps.
-    child.inc(0);
-    return child;
+  /** Increments reach the library only at a scrape, because it hashes the labels on every call. */
+  counter(spec: MetricSpec): Tally {
+    const family = memoize(this.#tallies, spec.name, () => {
+      const tallies = new Map<string, Tally>();
+      const collect = (): void => {
+        metric.reset();
+        for (const { labels, total } of tallies.values()) metric.inc(labels, total);
+      };
+      const metric = new Counter({ ...this.#base(spec), collect });
+      return tallies;
+    });
+    const { labels = {} } = spec;
+    return memoize(family, JSON.stringify(labels), () => new Tally(labels));
   }
 
   gauge(spec: MetricSpec): { set(value: number): void } {

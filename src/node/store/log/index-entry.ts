@@ -41,7 +41,7 @@ const ENTRY = FIXED + 4;
 export const HEAD_BYTES = RECORD_HEAD.start + RECORD_HEAD.end;
 
 /** Values below this size are also stored in the index, so reading them takes one lookup. */
-export const INLINE_BYTES = 2048;
+export const INLINE_BYTES = 512;
 
 /** Encodes an index entry. For a large value, it uses `place.head` and ignores `value`. */
 export function encodeIndexEntry(key: Uint8Array, value: Uint8Array, place: Place): Uint8Array {

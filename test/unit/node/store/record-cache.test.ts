@@ -72,9 +72,8 @@ describe('a record cache', () => {
 
   it('keeps a hot record during repeated passes over more data than it holds', () => {
     const cache = new RecordCache(65_536, new MetricsRecorder());
-    cache.offerRecord(dataKey, before, 0);
-    cache.offerRecord(dataKey, before, 0);
-    for (let i = 0; i < 600; i++) {
+    for (let i = 0; i < 800; i++) {
+      if (i === 200 || i === 201) cache.offerRecord(dataKey, before, 0);
       const key = `cold ${i % 200}`;
       cache.offerRecord(dataKeyOf(key), copyOf({ key, ms: 1, value: new Uint8Array(1000) }), 0);
     }

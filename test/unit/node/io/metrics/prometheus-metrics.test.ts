@@ -31,3 +31,17 @@ describe('gauges with a changing label set', () => {
     expect(await told()).toEqual(['kv_phi{node="n2"} 2']);
   });
 });
+
+it('a counter exports the total of each series at every scrape, including unused ones', async () => {
+  const metrics = new PrometheusMetrics();
+  const series = (kind: string) =>
+    metrics.counter({ name: 'kv_ops_total', help: 'Ops.', labels: { kind } });
+  series('get').inc();
+  series('put');
+  await metrics.registry.metrics();
+  series('get').inc(2);
+
+  expect(await metrics.registry.metrics()).toContain(
+    'kv_ops_total{kind="get"} 3\nkv_ops_total{kind="put"} 0',
+  );
+});
