@@ -45,6 +45,13 @@ export interface OperationCall {
   readonly signal: AbortSignal | undefined;
 }
 
+/** Refusals that a retry stores under its id, which rules out all earlier attempts. */
+const FINAL: ReadonlySet<string> = new Set([
+  'KV_CONDITION_FAILED',
+  'KV_NOT_A_COUNTER',
+  'KV_COUNTER_OVERFLOW',
+]);
+
 const DELAY_MS = 25;
 /** Backoff while waiting for the retry budget. */
 const UNTIL_ALLOWED: Patience = { atOnce: 0, mostMs: 400 };
@@ -274,6 +281,8 @@ class Operation implements Sendable {
 
   #failed(connection: ClientConnection, error: KvError): void {
     if (error.outcome === 'unknown') this.#unknown = error;
+    if (error.outcome === 'unknown' && this.#request.kind === 'transact')
+      this.#request = { ...this.#request, isRetry: true };
     if (error.code === 'KV_UNREACHABLE') (this.#unreached ??= new Map()).set(connection, error);
     const { refresh, window } = this.#context;
     if (error.code === 'KV_UNREACHABLE' || error.code === 'KV_EPOCH_CHANGED') refresh();
@@ -354,7 +363,7 @@ class Operation implements Sendable {
   #verdict(error: KvError): KvError {
     const last = this.#explained(error);
     const earlier = this.#unknown ?? this.#leftBehind;
-    if (earlier === undefined || last.outcome === 'unknown') return last;
+    if (earlier === undefined || last.outcome === 'unknown' || FINAL.has(last.code)) return last;
     return new KvError('KV_WRITE_TIMEOUT', `${earlier.message}; then ${last.message}`, {
       outcome: 'unknown',
       replicas: earlier.replicas,

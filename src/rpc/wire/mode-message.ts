@@ -22,12 +22,17 @@ import { versionFromBytes, versionToBytes } from './version-bytes.js';
 
 type Read = Extract<ClientResult, { readonly kind: 'read' }>;
 type Written = Extract<ClientResult, { readonly kind: 'written' }>;
-type TransactFields = Pick<TransactRequest, 'key' | 'conditions' | 'writes' | 'id'>;
+type TransactFields = Pick<TransactRequest, 'key' | 'conditions' | 'writes' | 'id' | 'isRetry'>;
 
 const EMPTY = new Uint8Array(0);
 
 /** Encodes the Transaction message of a session operation. */
-export function encodeTransaction({ conditions, writes, id }: TransactRequest): Uint8Array {
+export function encodeTransaction({
+  conditions,
+  writes,
+  id,
+  isRetry,
+}: TransactRequest): Uint8Array {
   return Transaction.encode({
     conditions: conditions.map((one) => ({
       key: one.key,
@@ -44,6 +49,7 @@ export function encodeTransaction({ conditions, writes, id }: TransactRequest): 
       ttlMs: one.kind === 'delete' ? undefined : one.ttlMs,
     })),
     id,
+    retry: isRetry,
   }).finish();
 }
 
@@ -63,7 +69,13 @@ export function decodeTransaction(bytes: Uint8Array): TransactFields {
 export function transactionFromMessage(message: Transaction | undefined): TransactFields {
   const conditions = message?.conditions.map(conditionOf) ?? [];
   const writes = message?.writes.map(writeOf) ?? [];
-  return { key: firstKeyOf({ conditions, writes }), conditions, writes, id: message?.id };
+  return {
+    key: firstKeyOf({ conditions, writes }),
+    conditions,
+    writes,
+    id: message?.id,
+    ...(message?.retry === true ? { isRetry: true } : {}),
+  };
 }
 
 function conditionOf({ key, kind, version, value, operand }: ConditionMessage): Condition {

@@ -145,7 +145,14 @@ export interface Transaction {
   readonly conditions: readonly Condition[];
   readonly writes: readonly Write[];
   /** 1 to 128 bytes. For 24 hours, repeating the transaction with this id returns the first result. */
-  readonly id?: string | undefined;
+  readonly id?:
+    | string
+    | undefined;
+  /**
+   * Set if an earlier attempt had an unknown outcome. A refusal is then stored under the request's
+   * id, so that the earlier attempt cannot apply after it.
+   */
+  readonly retry?: boolean | undefined;
 }
 
 /** If the key has no value, only `absent` holds. */
@@ -766,7 +773,7 @@ export const TransactRequest: MessageFns<TransactRequest> = {
 };
 
 function createBaseTransaction(): Transaction {
-  return { conditions: [], writes: [], id: undefined };
+  return { conditions: [], writes: [], id: undefined, retry: undefined };
 }
 
 export const Transaction: MessageFns<Transaction> = {
@@ -779,6 +786,9 @@ export const Transaction: MessageFns<Transaction> = {
     }
     if (message.id !== undefined) {
       writer.uint32(26).string(message.id);
+    }
+    if (message.retry !== undefined) {
+      writer.uint32(32).bool(message.retry);
     }
     return writer;
   },
@@ -818,6 +828,14 @@ export const Transaction: MessageFns<Transaction> = {
             }
 
             message.id = reader.string();
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.retry = reader.bool();
             continue;
           }
         }
