@@ -151,6 +151,8 @@ export type MetadataChange =
     }
   | {
       readonly kind: 'stage-replication';
+      /** The new home data centre of a serial namespace; absent to keep it. */
+      readonly home?: string | undefined;
       readonly namespace: number;
       readonly replication: Readonly<Record<string, number>>;
     }

@@ -29,6 +29,7 @@ const FORMATS: Readonly<Record<MetadataChange['kind'], number>> = {
  */
 export function formatOf(change: MetadataChange): number {
   if (change.kind === 'create-namespace' && change.namespace.mode !== 'lww') return 5;
+  if (change.kind === 'stage-replication' && change.home !== undefined) return 5;
   // Older readers reject these fields as unknown.
   const isForgotten = change.kind === 'stage-leave' && change.isForgotten !== undefined;
   const isPausedFor = change.kind === 'pause-plan' && change.pausedFor !== undefined;

@@ -163,7 +163,7 @@ export function checkReplication(
 }
 
 /** @throws KvError KV_USAGE unless the home, if any, holds replicas of a serial namespace */
-function checkHome(state: ClusterMetadata, spec: NamespaceSpec): void {
+export function checkHome(state: ClusterMetadata, spec: NamespaceSpec): void {
   const { name, mode, home } = spec;
   if (home === undefined) return;
   if (mode !== 'serial')

@@ -39,14 +39,8 @@ export function readPlanEntry(kind: PlanKind, reader: JsonReader): MetadataChang
     }
     case 'stage-leave':
       return { kind, ...readLeave(reader) };
-    case 'stage-replication': {
-      const fields = reader.object(['kind', 'namespace', 'replication']);
-      return {
-        kind,
-        namespace: fields.namespace.count(),
-        replication: fields.replication.map((copies) => copies.count()),
-      };
-    }
+    case 'stage-replication':
+      return { kind, ...readReplication(reader) };
     case 'stage-rebalance':
       return { kind, moves: readMoves(reader) };
     case 'discard': {
@@ -104,17 +98,23 @@ export function readPlannedChange(reader: JsonReader): PlannedChange {
       return { kind, ...readLeave(reader) };
     case 'rebalance':
       return { kind, moves: readMoves(reader) };
-    case 'replication': {
-      const fields = reader.object(['kind', 'namespace', 'replication']);
-      return {
-        kind,
-        namespace: fields.namespace.count(),
-        replication: fields.replication.map((copies) => copies.count()),
-      };
-    }
+    case 'replication':
+      return { kind, ...readReplication(reader) };
     default:
       return unreachable(kind);
   }
+}
+
+type Replication = Omit<Extract<PlannedChange, { kind: 'replication' }>, 'kind'>;
+
+function readReplication(reader: JsonReader): Replication {
+  const fields = reader.object(['kind', 'namespace', 'replication', 'home']);
+  const home = fields.home.optional((item) => item.text());
+  return {
+    namespace: fields.namespace.count(),
+    replication: fields.replication.map((copies) => copies.count()),
+    ...(home === undefined ? {} : { home }),
+  };
 }
 
 type Leave = Omit<Extract<PlannedChange, { kind: 'leave' }>, 'kind'>;

@@ -29,7 +29,8 @@ export function describePlanned(
     case 'replication': {
       const name = namespaces.find(({ id }) => id === change.namespace)?.name ?? change.namespace;
       const copies = Object.entries(change.replication).map(([dc, count]) => `${dc}=${count}`);
-      return `namespace ${name} has ${copies.join(' ')} copies`;
+      const home = change.home === undefined ? '' : ` and home ${change.home}`;
+      return `namespace ${name} has ${copies.join(' ')} copies${home}`;
     }
     default:
       return unreachable(change);

@@ -3,6 +3,7 @@ import { majority } from '../metadata/voters.js';
 import { byCentre } from './fencing.js';
 import { forgottenIn } from './forgotten.js';
 import type { Owners } from './owners.js';
+import { homeAfter } from './planned-state.js';
 
 /** A group of owners and how many of them must be available. */
 export interface OwnerQuorum {
@@ -27,7 +28,7 @@ export function ownerQuorums({
   members,
   plan,
 }: Pick<ClusterMetadata, 'members' | 'plan'>): (
-  namespace: Pick<Namespace, 'defaultLevel' | 'home'>,
+  namespace: Pick<Namespace, 'defaultLevel' | 'home'> & Partial<Pick<Namespace, 'id'>>,
   owners: Pick<Owners, 'old' | 'next'>,
 ) => readonly OwnerQuorum[] {
   const dcs = new Map(members.map(({ nodeId, dc }) => [nodeId, dc]));
@@ -36,7 +37,7 @@ export function ownerQuorums({
   return (namespace, { old, next }) => {
     const sets = old === next ? [old] : [old, next];
     return sets.flatMap((owners) => {
-      const { home } = namespace;
+      const home = owners === old ? namespace.home : homeAfter(plan, namespace);
       // With a home data centre, only its owners vote.
       const voters = home === undefined ? owners : owners.filter((id) => dcOf(id) === home);
       const counted = isCountedByCentre(namespace) ? byCentre(owners, { dcOf }) : [voters];

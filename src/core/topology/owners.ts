@@ -24,6 +24,8 @@ export function isMovingToken(owners: Owners): boolean {
 export interface PlannedPlacement {
   readonly placement: Placement;
   readonly step: PlanStep;
+  /** The plan changes which owners vote, so every token moves even if its owners stay. */
+  readonly movesHome?: boolean | undefined;
 }
 
 /** Maps a namespace's tokens to their owners, now and after the running plan. */
@@ -57,10 +59,12 @@ export class OwnerMap {
     return owners;
   }
 
-  #make(old: readonly NodeId[], next: readonly NodeId[]): Owners {
+  #make(old: readonly NodeId[], planned: readonly NodeId[]): Owners {
+    const movesHome = this.#planned?.movesHome === true;
+    const next = movesHome ? Object.freeze([...planned]) : planned;
     // A change in preference order alone is not a move.
     const gained = next.filter((nodeId) => !old.includes(nodeId));
-    if (gained.length === 0 && old.length === next.length)
+    if (!movesHome && gained.length === 0 && old.length === next.length)
       return Object.freeze({ old, next: old, write: old, read: old });
     const write = Object.freeze([...old, ...gained]);
     const read = this.#planned?.step === 'read-new' ? next : old;

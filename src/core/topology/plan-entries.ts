@@ -10,7 +10,7 @@ import type {
   PlanEnd,
 } from '../metadata/cluster-metadata.js';
 import { checkTokens } from '../metadata/member-rules.js';
-import { checkReplication } from '../metadata/namespaces.js';
+import { checkHome, checkReplication } from '../metadata/namespaces.js';
 import { ringMembers } from '../metadata/replication.js';
 import { afterMoves } from '../ring/rebalance.js';
 import { describePlanned } from './describe-plan.js';
@@ -83,7 +83,7 @@ function whyNot({ plan }: ClusterMetadata, { state, name }: Member): string {
  */
 export function stageReplication(
   state: ClusterMetadata,
-  { namespace, replication }: ChangeOf<'stage-replication'>,
+  { namespace, replication, home }: ChangeOf<'stage-replication'>,
 ): ClusterMetadata {
   const found = state.namespaces.find(({ id }) => id === namespace);
   if (found === undefined)
@@ -93,7 +93,13 @@ export function stageReplication(
   if (state.staged?.some(isThere) === true)
     throw refused(`a replication change for ${found.name} is already staged`);
   checkReplication(afterStaged(state), { name: found.name, replication });
-  return stage(state, { kind: 'replication', namespace, replication });
+  checkHome(afterStaged(state), { ...found, replication, home: home ?? found.home });
+  return stage(state, {
+    kind: 'replication',
+    namespace,
+    replication,
+    ...(home === undefined ? {} : { home }),
+  });
 }
 
 /**

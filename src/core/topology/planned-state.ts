@@ -1,6 +1,6 @@
 import type { Member, Namespace } from '../metadata/cluster-metadata.js';
 import { afterMoves } from '../ring/rebalance.js';
-import type { PlannedChange } from './topology-plan.js';
+import type { PlannedChange, TopologyPlan } from './topology-plan.js';
 
 type PlannedMember = Pick<Member, 'nodeId' | 'state' | 'tokens'>;
 
@@ -19,9 +19,9 @@ export function stateAfter<S extends Planned>(state: S, changes: readonly Planne
 
 function afterChange<S extends Planned>(state: S, change: PlannedChange): S {
   if (change.kind === 'replication') {
-    const { namespace, replication } = change;
+    const { namespace, replication, home } = change;
     const namespaces = state.namespaces.map((one) =>
-      one.id === namespace ? { ...one, replication } : one,
+      one.id === namespace ? { ...one, replication, ...(home === undefined ? {} : { home }) } : one,
     );
     return { ...state, namespaces };
   }
@@ -37,4 +37,14 @@ function afterChange<S extends Planned>(state: S, change: PlannedChange): S {
       : { ...member, state: 'removed', tokens: [] };
   });
   return { ...state, members };
+}
+
+/** Returns a namespace's home data centre after the running plan. */
+export function homeAfter(
+  plan: TopologyPlan | undefined,
+  { id, home }: Partial<Pick<Namespace, 'id' | 'home'>>,
+): string | undefined {
+  for (const change of plan?.changes ?? [])
+    if (change.kind === 'replication' && change.namespace === id) return change.home ?? home;
+  return home;
 }

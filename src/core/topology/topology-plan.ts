@@ -26,6 +26,8 @@ export type PlannedChange =
     }
   | {
       readonly kind: 'replication';
+      /** The new home data centre of a serial namespace; absent to keep it. */
+      readonly home?: string | undefined;
       readonly namespace: number;
       /** The new replica count per data centre. */
       readonly replication: Readonly<Record<string, number>>;

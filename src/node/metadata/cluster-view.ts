@@ -4,7 +4,7 @@ import { effectiveReplication, ringMembers } from '../../core/metadata/replicati
 import { Placement } from '../../core/ring/placement.js';
 import { Ring } from '../../core/ring/ring.js';
 import { OwnerMap } from '../../core/topology/owners.js';
-import { stateAfter } from '../../core/topology/planned-state.js';
+import { homeAfter, stateAfter } from '../../core/topology/planned-state.js';
 import type { ClusterView, PlannedView } from '../services.js';
 
 /** A view whose ring and placements the next epoch can reuse. */
@@ -31,7 +31,8 @@ export function clusterViewOf(metadata: ClusterMetadata, before?: DerivedView): 
     if (map === undefined) {
       const { plan } = metadata;
       const after = planned?.placementOf(namespace);
-      const next = after && plan ? { placement: after, step: plan.step } : undefined;
+      const movesHome = homeAfter(plan, namespace) !== namespace.home;
+      const next = after && plan ? { placement: after, step: plan.step, movesHome } : undefined;
       map = new OwnerMap(placementOf(namespace), next);
       maps.set(namespace, map);
     }

@@ -25,7 +25,7 @@ export function checkReplicasRemain(state: ClusterMetadata): void {
  */
 export function checkReplicasExist(
   state: ClusterMetadata,
-  namespace: Pick<Namespace, 'name' | 'replication'>,
+  namespace: Pick<Namespace, 'name' | 'replication' | 'home'>,
 ): void {
   refuseWithoutCopies(afterAll(state), namespace, ['kv cluster plan']);
 }
@@ -36,10 +36,18 @@ function afterAll(state: ClusterMetadata): ClusterMetadata {
 
 function refuseWithoutCopies(
   after: ClusterMetadata,
-  namespace: Pick<Namespace, 'name' | 'replication'>,
+  namespace: Pick<Namespace, 'name' | 'replication' | 'home'>,
   hints: readonly string[],
 ): void {
-  const copies = Object.values(effectiveReplication(after, namespace));
+  const { name, home } = namespace;
+  const kept = effectiveReplication(after, namespace);
+  if (home !== undefined && (kept[home] ?? 0) === 0)
+    throw new KvError(
+      'KV_PLAN_REFUSED',
+      `namespace ${name} would have no replicas in its home data centre, ${home}: move its home first`,
+      { hints },
+    );
+  const copies = Object.values(kept);
   if (copies.some((count) => count > 0)) return;
   throw new KvError(
     'KV_PLAN_REFUSED',

@@ -2,9 +2,10 @@ import { KvError } from '../../core/errors.js';
 import type { Namespace } from '../../core/metadata/cluster-metadata.js';
 import type { PartitionAddress } from '../../core/serial/state-format.js';
 import type { ReplicaPlanCache } from '../coordinator/replica-plan-cache.js';
-import type { ReplicaPlan } from '../coordinator/replica-plan.js';
-import { countingTwice, requirementOf, type Requirement } from '../coordinator/requirement.js';
+import type { OwnerSet, ReplicaPlan } from '../coordinator/replica-plan.js';
+import { countingTwice, type QuorumGroup, type Requirement } from '../coordinator/requirement.js';
 import type { IsQuorum } from './paxos-rules.js';
+import { homeAfter } from '../../core/topology/planned-state.js';
 
 /** The replicas of a partition at one epoch, and the quorums that decide for it. */
 export interface Voters {
@@ -21,7 +22,7 @@ export interface Voters {
 
 const known = new WeakMap<ReplicaPlan, Voters>();
 
-/** Returns a partition's current voters. @throws KvError if its namespace is gone or has none */
+/** Returns a partition's current voters. @throws KvError if its namespace was dropped */
 export function votersOf(
   plans: ReplicaPlanCache | undefined,
   { namespace: id, token }: Omit<PartitionAddress, 'partition'>,
@@ -32,7 +33,11 @@ export function votersOf(
   const plan = plans.planFor(namespace, token);
   let voters = known.get(plan);
   if (voters !== undefined) return voters;
-  const requirement = majorityOf(plan, namespace.home);
+  const before = majorityOf(plan, 'old', namespace.home);
+  const after = plan.move
+    ? majorityOf(plan, 'next', homeAfter(plans.view.metadata.plan, namespace))
+    : undefined;
+  const requirement: Requirement = { level: 'quorum', groups: after ? [before, after] : [before] };
   const shortfall = plans.shortfall(namespace, plan);
   voters = {
     namespace,
@@ -49,13 +54,23 @@ export function votersOf(
   return voters;
 }
 
-function majorityOf(plan: ReplicaPlan, home: string | undefined): Requirement {
-  const requirement = requirementOf(home === undefined ? 'quorum' : 'local-quorum', plan, {
-    localDc: home ?? '',
-    use: 'write',
-  });
-  if (requirement instanceof KvError) throw requirement;
-  return requirement;
+function majorityOf(
+  { replicas, move }: ReplicaPlan,
+  set: OwnerSet,
+  dc: string | undefined,
+): QuorumGroup {
+  const members = (move?.[set] ?? [...replicas.keys()]).filter(
+    (replica) => dc === undefined || replicas[replica]!.dc === dc,
+  );
+  const majority = Math.floor(members.length / 2) + 1;
+  // A plan that forgets dead owners gives up the decisions that only they hold.
+  const left = members.filter((replica) => replicas[replica]!.isForgotten !== true).length;
+  return {
+    dc,
+    members,
+    needed: left < members.length ? Math.min(majority, left) : majority,
+    of: move && set,
+  };
 }
 
 function meets({ groups }: Requirement, passes: (replica: number) => boolean): boolean {
