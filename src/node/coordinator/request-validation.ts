@@ -107,8 +107,8 @@ export class RequestValidator {
    *
    * A TTL counts from the write's timestamp, so with a slow client clock the value could expire
    * before it is acknowledged. The error carries the current time so that the client can restamp.
-   * Small losses are accepted because a long-running operation also has an old timestamp. After an
-   * unanswered attempt it must keep that timestamp, so a rejection would fail it.
+   * A slightly old timestamp is accepted, because a client that retries an unanswered write must
+   * keep the original one.
    */
   #shortLifeRefusal(request: ClientRequest, namespace: Namespace | undefined): KvError | undefined {
     if (request.kind !== 'put' || request.version === undefined) return undefined;
