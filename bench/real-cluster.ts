@@ -21,7 +21,7 @@ export interface RealCluster {
   readonly pids: readonly number[];
   client(): KvClient;
   directoryOf(name: string): string;
-  /** Starts another node, which waits to join. */
+  /** Starts another node, which is staged to join. */
   add(name: string): Promise<void>;
   /** Signals a node and waits for it to exit. */
   kill(name: string, signal: NodeJS.Signals): Promise<void>;

@@ -6,13 +6,14 @@ import type { NodeView } from '../core/views/node-views.js';
 import type { RepairJobView } from '../core/views/repair-views.js';
 import type { StatusView } from '../core/views/status-views.js';
 import { parseAddress } from '../node/io/config/host-port.js';
+import { countOf } from '../stdx/wording.js';
 import { ClientCommand } from './client-command.js';
 import { missingWarnings, type MissingPart, type Warning } from './envelope.js';
 import { Interrupted } from './exit-codes.js';
 import type { FoundRepair } from './known-repairs.js';
 import { ReaderGone } from './output.js';
 import { adviceLines } from './render/lines.js';
-import { countOf, renderRepairJob, repairProgress } from './render/repair.js';
+import { renderRepairJob, repairProgress } from './render/repair.js';
 import { repairsOfAll, type FoundRepairs } from './repairs-of-all.js';
 import { Progress } from './sim/progress.js';
 

@@ -2,6 +2,7 @@ import { ERRORS } from '../core/errors.js';
 import type { StorageJobView } from '../core/views/storage-views.js';
 import { hex32 } from '../stdx/bytes.js';
 import { formatDuration } from '../stdx/duration.js';
+import { countOf } from '../stdx/wording.js';
 import type { NodeAnswers } from './each-node.js';
 import { EXIT } from './exit-codes.js';
 
@@ -35,22 +36,22 @@ export function verdictLines(job: StorageJobView): readonly string[] {
   if (state !== 'done' || verdict === undefined)
     return [`${node} ${state}${reason === '' ? '' : `: ${reason}`}`];
   const { pages, differing, slots, unreadable, unknown } = verdict;
-  const compared = `${pages} pages compared in ${formatDuration(tookMs)}`;
+  const compared = `${countOf(pages, 'page')} compared in ${formatDuration(tookMs)}`;
   const lines: string[] = [];
   if (differing > 0) {
     const named = slots.slice(0, 5).map((slot) => `0x${hex32(slot * 4096)}`);
     const more = differing > named.length ? ' ..' : '';
     lines.push(
-      `${node} DIFFERS: the hashes of ${differing} slots do not match their records (${named.join(' ')}${more}); ${compared}`,
+      `${node} DIFFERS: hashes do not match the records in ${countOf(differing, 'slot')} (${named.join(' ')}${more}); ${compared}`,
       '  check the disk, restart, and verify the node again; replace it if it still differs',
     );
   }
   if (unreadable > 0)
     lines.push(
-      `${node} cannot read records in ${unreadable} slots; ${compared}`,
+      `${node} cannot read records in ${countOf(unreadable, 'slot')}; ${compared}`,
       '  the scrub repairs corrupt records it finds: verify the node again later',
     );
   if (unknown > 0)
-    lines.push(`${node} has not computed ${unknown} pages yet: verify it again later`);
+    lines.push(`${node} has not computed ${countOf(unknown, 'page')} yet: verify it again later`);
   return lines.length > 0 ? lines : [`${node} intact: ${compared}`];
 }

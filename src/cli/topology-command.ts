@@ -207,9 +207,7 @@ export abstract class TopologyCommand extends ClientCommand {
       viewedFrom: view.viewedFrom,
       result: { dryRun: false, ...topologyResult(view) },
       text: (look) =>
-        this.quiet
-          ? ''
-          : document([`Staged: ${waitingText(view.staged)}.`, ...adviceLines(next, look)]),
+        this.quiet ? '' : document([`${waitingText(view.staged)}.`, ...adviceLines(next, look)]),
     });
   }
 

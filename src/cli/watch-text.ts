@@ -1,4 +1,4 @@
-import { countOf } from './render/repair.js';
+import { countOf } from '../stdx/wording.js';
 import { textWidth } from './text-width.js';
 
 const CLEAR_LINE = '\x1b[K';

@@ -2,6 +2,7 @@ import type { KvError } from '../core/errors.js';
 import { DEFAULT_SETTINGS } from '../core/settings.js';
 import { STORE_LIMITS } from '../core/store-limits.js';
 import { rebuiltText } from '../core/views/log-views.js';
+import { midSentence } from '../stdx/wording.js';
 import { EventLog } from './admin/event-log.js';
 import { NodeReadiness } from './admin/node-readiness.js';
 import type { Membership } from './membership/membership.js';
@@ -81,6 +82,6 @@ function tellRebuilt(events: EventLog, why: string): void {
 }
 
 function tellLoss(events: EventLog, what: string): void {
-  const message = `data loss was accepted (${what}): this node continues with its remaining data and is repairing all its ranges`;
+  const message = `data loss was accepted (${midSentence(what)}): this node continues with its remaining data and is repairing all its ranges`;
   events.emit({ kind: 'store', severity: 'bad', message });
 }

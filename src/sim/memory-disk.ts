@@ -10,6 +10,7 @@ import type {
 import { StoreDamage } from '../env/store-damage.js';
 import { assert } from '../stdx/assert.js';
 import { byteText } from '../stdx/byte-text.js';
+import { countOf } from '../stdx/wording.js';
 import { MemoryFiles } from './memory-files.js';
 import { MemoryLogFolder } from './memory-log-folder.js';
 import { MemoryStorage, silence, type DiskHold, type FolderFaults } from './memory-storage.js';
@@ -303,7 +304,7 @@ export class MemoryDisk implements Disk {
     if (!this.#folders.has(name)) return;
     const keys = this.#faultsOf(name).unreadable.size;
     const isReadable = keys === 0;
-    const damage = isReadable ? undefined : `has ${keys} unreadable keys`;
+    const damage = isReadable ? undefined : `has ${countOf(keys, 'unreadable key')}`;
     yield { name, bytes: 0, damage, isReadable };
   }
 

@@ -5,7 +5,7 @@ import type { Command } from './actions.js';
 import type { JobRow } from './job-rows.js';
 import { askFor, refuse } from './question.js';
 
-const NOT_BEGUN = 'not started: run kv cluster commit or kv cluster discard';
+const NOT_BEGUN = 'not started: commit or discard it from the command line';
 
 /** Prompts to pause or resume a job, or explains why that is not possible. */
 export function askPause({ of }: JobRow): Command {

@@ -1,6 +1,6 @@
 import { planProgress } from '../core/topology/plan-progress.js';
 import { jobOf } from '../core/topology/topology-plan.js';
-import { changesText, waitingText } from '../core/views/plan-words.js';
+import { changesText } from '../core/views/plan-words.js';
 import type { RepairJobView } from '../core/views/repair-views.js';
 import { repairProblem, repairState } from '../core/views/repair-words.js';
 import type { StatusView } from '../core/views/status-views.js';
@@ -91,7 +91,7 @@ function stagedRow(changes: readonly PlannedChangeView[]): JobRow {
     state: 'staged',
     step: '',
     ...{ ranges: 0, rangesDone: 0, bytes: 0, rate: undefined, node: '' },
-    about: waitingText(changes),
+    about: changesText(changes),
     isBlocked: false,
   };
 }

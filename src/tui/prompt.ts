@@ -126,7 +126,7 @@ function onNode(
 
 function sortBy(state: State, wanted: string): readonly Command[] {
   const sorts = currentView(state).sorts(state);
-  const found = sorts.find(({ id }) => id.startsWith(wanted));
+  const found = sorts.find(({ id, alias }) => id.startsWith(wanted) || alias === wanted);
   if (found !== undefined) return act({ type: 'sort', column: found.id });
   const names = sorts.map(({ id }) => id).join(' ');
   return refuse(names === '' ? 'nothing to sort here' : `sort by: ${names}`);

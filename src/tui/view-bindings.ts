@@ -63,7 +63,7 @@ const onHints: readonly Binding[] = [
     strokes: ['P'],
     label: 'P',
     text: 'pause or resume its hint replay; asks first',
-    hint: [2.6, 'P pause hints'],
+    hint: [2.6, 'P hold back'],
     run: (state, selected) => {
       const hints = selectedHints(state, selected);
       if (hints === undefined) return undefined;

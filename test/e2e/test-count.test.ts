@@ -7,7 +7,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 const root = fileURLToPath(new URL('../..', import.meta.url));
 const pass = "import { it } from 'vitest';\nit('holds', () => {});\n";
 const fail = "import { it } from 'vitest';\nit('breaks', () => { throw new Error('no'); });\n";
-const stray = "setTimeout(() => { throw new Error('nobody waits for this'); }, 0);\n";
+const stray = "setTimeout(() => { throw new Error('unhandled'); }, 0);\n";
 const setup =
   "import { beforeAll, describe, it } from 'vitest';\ndescribe('s', () => {\nbeforeAll(() => { throw new Error('no'); });\nit('a', () => {});\nit('b', () => {});\n});\n";
 

@@ -96,7 +96,7 @@ export function topologySuite({ kv, json, add }: TopologySuiteParts): void {
       expect(asked.stderr).toContain('  add      --yes\n');
       expect(other.code).toBe(6);
       expect(other.stderr).toMatch(/^Error: another change is staged: /);
-      expect(status.stdout).toMatch(/\nn4 waits to join\n[^]*try: kv cluster plan\n/);
+      expect(status.stdout).toMatch(/\nn4 is staged to join\n[^]*try: kv cluster plan\n/);
       expect(n4.notes()).toMatch(
         /^n4 is waiting to join kv: it owns no data until a plan adds it\n/,
       );
@@ -119,7 +119,7 @@ export function topologySuite({ kv, json, add }: TopologySuiteParts): void {
       ]);
       await kv('node', 'recommission', 'n4');
 
-      expect(show.stdout).toMatch(/\nn4 waits to leave\n.* HOLDS {2}AFTER\n/);
+      expect(show.stdout).toMatch(/\nn4 is staged to leave\n.* HOLDS {2}AFTER\n/);
       expect(show.stdout).toMatch(/\n- n4 .* 75\.0% +0\.0%\n/);
       expect(ranges.stdout).toMatch(/\n0x[0-9a-f]{8} .* -n4 \+n[123]\n/);
       expect(balance.result).toMatchObject({
@@ -172,12 +172,12 @@ export function topologySuite({ kv, json, add }: TopologySuiteParts): void {
       expect(same).toMatchObject({ code: 0, stderr: '' });
       expect(same.stdout).toBe('default already has replication dc1=3: nothing was changed\n');
       expect(nobody.code).toBe(2);
-      expect(nobody.stderr).toContain('has no node called n9');
+      expect(nobody.stderr).toContain('has no node named n9');
     });
 
     it('can be withdrawn by node name while staged, and paused and cancelled while running', async () => {
       const staged = await kv('node', 'remove', 'n3', '--stage', '--confirm', 'n3');
-      expect(staged.stdout).toMatch(/^Staged: n3 waits to be removed\.\n/);
+      expect(staged.stdout).toMatch(/^n3 is staged to be removed\.\n/);
       // n3 is alive, so a commit would be rejected.
       expect(staged.stdout).not.toContain('kv cluster commit');
       const plan = await json('cluster', 'plan');

@@ -23,6 +23,21 @@ describe('the hints view', () => {
     expect(bench.state.view).toBe('hints');
   });
 
+  it.each([
+    ['state', 'state'],
+    ['is', 'state'],
+    ['holders', 'holders'],
+    ['on', 'holders'],
+  ])('accepts :sort %s for the %s column', (name, column) => {
+    const bench = seasoned([80, 24], 'hints', MISSED_WRITES);
+    bench.press(':', ...Array.from(`sort ${name}`), 'enter');
+    expect(bench.state.places.hints.sort).toBe(column);
+  });
+
+  it('has room for the pause key in an 80-column footer', () => {
+    expect(lines(seasoned([80, 24], 'hints', MISSED_WRITES)).at(-1)).toContain('p pause');
+  });
+
   it('sums the hints of all holders and shows the window that closes first', () => {
     const bench = seasoned([120, 24], 'hints', MISSED_WRITES);
     expect(lineOf(bench, /^. {2}n5 /)).toMatch(
@@ -129,7 +144,7 @@ describe('a hint action', () => {
     expect(last(bench)).toContain('r replay');
     for (const no of ['esc', 'n', 'q', 'ctrl-c']) {
       expect(bench.press('P', no, 'y')).toEqual([]);
-      expect(last(bench)).toContain('P pause hints');
+      expect(last(bench)).toContain('P hold back');
     }
   });
 

@@ -114,7 +114,7 @@ describe('the jobs view', () => {
   it('shows staged changes with their data movement and failed checks', () => {
     const bench = atJobs([80, 24], STAGED);
     expect(text(bench)).toContain(' 2 changes are staged');
-    expect(text(bench)).toContain('-- staged: n6 waits to join, n5 waits to leave ---');
+    expect(text(bench)).toContain('-- staged: n6 joins, n5 leaves ---');
     expect(text(bench)).toContain('\n 640 of 768 ranges move, about 259 GiB\n ! n4 is not up\n');
     expect(lineOf(bench, /^ - n5 /)).toMatch(/50\.0% +0\.0%/);
     expect(lineOf(bench, /try:/)).toBe(' try: kv cluster plan');
@@ -274,7 +274,7 @@ describe('a ring change', () => {
     expect(lines(bench)).toContain(`${line}   paused`);
     bench.tick(fakeTick({ ...STAGED, second: 34 }));
     expect(lines(bench)[0]).toContain('2 staged');
-    expect(lines(bench)).toContain(' n6 waits to join, n5 waits to leave');
+    expect(lines(bench)).toContain(' n6 is staged to join, n5 is staged to leave');
     bench.tick(withPlan(undefined));
     expect(text(bench)).not.toMatch(/plan|staged/);
     expect(lines(bench)[0]).toMatch(/r 1\d\.\dk\/s 3\.\dms/);

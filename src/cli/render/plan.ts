@@ -14,13 +14,13 @@ import type {
 import { formatDuration } from '../../stdx/duration.js';
 import { formatShare, UNKNOWN } from '../../stdx/figures.js';
 import { formatSize } from '../../stdx/size.js';
+import { countOf } from '../../stdx/wording.js';
 import type { Look } from '../look.js';
 import { cleanText } from '../show-key.js';
 import { renderTable, type Column } from '../table.js';
 import { wrapText } from '../text-width.js';
 import { adviceLines, document, flow } from './lines.js';
 import { stateMark, stateRole } from './node-state.js';
-import { countOf } from './repair.js';
 
 /** Context for rendering a plan. */
 export interface PlanFrame {

@@ -9,6 +9,7 @@ import {
 import { formatDuration } from '../../stdx/duration.js';
 import { UNKNOWN } from '../../stdx/figures.js';
 import { formatSize } from '../../stdx/size.js';
+import { countOf } from '../../stdx/wording.js';
 import type { Role } from '../colour.js';
 import { silentText, type KnownRepairs } from '../known-repairs.js';
 import type { Look } from '../look.js';
@@ -179,9 +180,4 @@ function awayText({ away, partial }: RepairJobView): string {
 function marked(text: string, { paint, width }: Look): readonly string[] {
   const [first, ...rest] = wrapText(text, width - 4);
   return [`  ${paint('warn', '!')} ${first ?? ''}`, ...rest.map((line) => `    ${line}`)];
-}
-
-/** `1 range`, `2 ranges`. */
-export function countOf(count: number, one: string, many = `${one}s`): string {
-  return `${count} ${count === 1 ? one : many}`;
 }

@@ -2,12 +2,12 @@ import { formatDuration } from '../../stdx/duration.js';
 import { formatShare, UNKNOWN } from '../../stdx/figures.js';
 import { shellQuote } from '../../stdx/shell-words.js';
 import { formatSize } from '../../stdx/size.js';
+import { countOf } from '../../stdx/wording.js';
 import type { Look } from '../look.js';
 import type { DiffView, Movement, Moves } from '../ring/diff-view.js';
 import { cleanText } from '../show-key.js';
 import { renderTable, type Column } from '../table.js';
 import { adviceLines, document, flow } from './lines.js';
-import { countOf } from './repair.js';
 import { copiesChange, frameLines, namespaceArgument, nothingPlanned } from './ring-frame.js';
 
 /** Renders the ownership changes of a staged or running plan, grouped by source and destination. */

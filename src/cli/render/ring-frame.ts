@@ -1,10 +1,10 @@
 import { DEFAULT_NAMESPACE } from '../../core/metadata/namespaces.js';
+import { countOf } from '../../stdx/wording.js';
 import type { Look } from '../look.js';
 import type { Copies, PendingFrame, RingFrame } from '../ring/ring-frame.js';
 import { cleanText } from '../show-key.js';
 import { adviceLines, flow } from './lines.js';
 import { changesText, waitingText } from './plan-words.js';
-import { countOf } from './repair.js';
 
 /**
  * Renders the ring header and any pending change: `ring 9f3c21aa  epoch 42  5 nodes, 640 vnodes  3

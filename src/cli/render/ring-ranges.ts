@@ -1,11 +1,11 @@
 import { hex32 } from '../../stdx/bytes.js';
 import { formatShare, UNKNOWN } from '../../stdx/figures.js';
+import { countOf } from '../../stdx/wording.js';
 import type { Look } from '../look.js';
 import type { HeldRanges, RangeKind, RangeRow, RangesView } from '../ring/ranges-view.js';
 import { cleanText } from '../show-key.js';
 import { renderTable, type Column } from '../table.js';
 import { document, flow } from './lines.js';
-import { countOf } from './repair.js';
 import { frameLines, namespaceArgument, nothingPlanned } from './ring-frame.js';
 
 /**

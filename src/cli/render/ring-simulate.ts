@@ -1,8 +1,8 @@
+import { countOf } from '../../stdx/wording.js';
 import type { Look } from '../look.js';
 import type { SimulateView } from '../ring/simulate-view.js';
 import { cleanText } from '../show-key.js';
 import { document, flow } from './lines.js';
-import { countOf } from './repair.js';
 import { balanceTables } from './ring-balance.js';
 import { movesLines } from './ring-diff.js';
 import { copiesChange, frameLines } from './ring-frame.js';

@@ -1,4 +1,5 @@
 import { formatSize } from '../../stdx/size.js';
+import { midSentence } from '../../stdx/wording.js';
 
 /** Record log statistics. Counters start when the log is opened. */
 export interface LogFigures {
@@ -52,5 +53,5 @@ export function migrationText({ leftBytes, waitsFor }: MigrationFigures): string
 
 /** Describes an index rebuild. The text follows a node name or "this node". */
 export function rebuiltText(why: string): string {
-  return `rebuilt its index from the record log: check the disk (${why})`;
+  return `rebuilt its index from the record log: check the disk (${midSentence(why)})`;
 }

@@ -22,7 +22,7 @@ export function changesText(changes: readonly PlannedChangeView[]): string {
   return changes.map(({ text }) => text).join(', ');
 }
 
-/** Summarises the staged changes: `n4 waits to join`. */
+/** Summarises the staged changes: `n4 is staged to join`. */
 export function waitingText(changes: readonly PlannedChangeView[]): string {
   return changes.map(waiting).join(', ');
 }
@@ -37,17 +37,17 @@ function waiting({
 }: PlannedChangeView): string {
   switch (kind) {
     case 'join':
-      return `${node} waits to join`;
+      return `${node} is staged to join`;
     case 'replace':
-      return `${node} waits to replace ${replaces}`;
+      return `${node} is staged to replace ${replaces}`;
     case 'leave':
-      return `${node} waits to leave`;
+      return `${node} is staged to leave`;
     case 'remove':
-      return `${node} waits to be removed`;
+      return `${node} is staged to be removed`;
     case 'rebalance':
       return `${text} on commit`;
     case 'replication':
-      return `namespace ${namespace} waits for ${copiesText(replication)} replicas`;
+      return `namespace ${namespace} is staged to have ${copiesText(replication)} replicas`;
     default:
       return unreachable(kind);
   }

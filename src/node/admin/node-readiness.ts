@@ -1,5 +1,6 @@
 import { KvError, refusesIdentity } from '../../core/errors.js';
 import { LeftCluster } from '../../core/left-cluster.js';
+import { midSentence } from '../../stdx/wording.js';
 import type { EventSink, Readiness } from '../services.js';
 
 type State =
@@ -121,7 +122,7 @@ export class NodeReadiness implements Readiness {
     this.#events.emit(
       error instanceof LeftCluster
         ? { kind: 'node', severity: 'info', message }
-        : { kind: 'node', severity: 'bad', message: `stopped serving: ${message}` },
+        : { kind: 'node', severity: 'bad', message: `stopped serving: ${midSentence(message)}` },
     );
   }
 

@@ -1,4 +1,5 @@
 import { KvError, type ReplicaReport } from '../../core/errors.js';
+import { countOf } from '../../stdx/wording.js';
 import { isAlive, reportSighting, type ReplicaSighting } from './replica-outcome.js';
 import type { OwnerSet } from './replica-plan.js';
 import type { QuorumGroup, Requirement } from './requirement.js';
@@ -39,18 +40,18 @@ export function unavailable(
 }
 
 /**
- * Describes a group as `2 of 3 replicas`, or `2 of 3 of the new owners` for a moving range. Appends
+ * Describes a group as `2 of 3 replicas`, or `2 of 3 new owners` for a moving range. Appends
  * the group's data centre, if any.
  */
 export function describeNeed({ dc, needed, members, of }: QuorumGroup): string {
   const where = dc === undefined ? '' : ` in data centre ${dc}`;
-  const replicas = members.length === 1 ? 'replica' : 'replicas';
-  return `${needed} of ${members.length} ${of === undefined ? replicas : OWNERS[of]}${where}`;
+  const noun = of === undefined ? 'replica' : OWNERS[of];
+  return `${needed} of ${countOf(members.length, noun)}${where}`;
 }
 
 const OWNERS: Readonly<Record<OwnerSet, string>> = {
-  old: 'of the old owners',
-  next: 'of the new owners',
+  old: 'old owner',
+  next: 'new owner',
 };
 
 /** Lists each replica with its outcome: `n1 ok 1.2ms, n2 no answer in 2.0s`. */

@@ -5,6 +5,7 @@ import type { Buggify } from '../../env/buggify.js';
 import type { Clock } from '../../env/clock.js';
 import type { Storage } from '../../env/storage.js';
 import { Semaphore, SemaphoreFull } from '../../stdx/semaphore.js';
+import { midSentence } from '../../stdx/wording.js';
 import { changesBetween } from './metadata-store.js';
 
 /** The write delay under buggify. A ballot tolerates two such writes in a row, but not three. */
@@ -82,7 +83,7 @@ export class MetadataJournal {
       if (!(error instanceof KvError)) throw error;
       this.#failed = new KvError(
         'KV_STORE_FAILED',
-        `the metadata log cannot be written: ${error.message}`,
+        `the metadata log cannot be written: ${midSentence(error.message)}`,
         { cause: error },
       );
       this.#options.onFailed(this.#failed);

@@ -16,12 +16,13 @@ export function noMajority(
     .map((voter) => ({ ...voter, name: nameOf(voter.nodeId) }))
     .sort((a, b) => (a.name < b.name ? -1 : 1));
   const answering = voters.filter((voter) => voter.answers).length;
-  const list = voters.map(({ name, state }) => `${name} ${state}`).join(', ');
-  const verb = answering === 1 ? 'answers' : 'answer';
+  const list = voters
+    .map(({ name, answers, state }) => `${name} ${answers ? 'ok' : state}`)
+    .join(', ');
   return new KvError(
     'KV_NO_VOTER_MAJORITY',
-    `changing cluster metadata needs ${majority(voters.length)} of ${voters.length} voters: ` +
-      `${answering} of ${voters.length} voters ${verb} (${list})`,
+    `changing cluster metadata needs ${majority(voters.length)} of ${voters.length} voters, ` +
+      `${answering} responded (${list})`,
     {
       outcome: sentAccepts ? 'unknown' : 'not_applied',
       replicas: voters.map(({ name, state }) => ({ node: name, state })),

@@ -109,7 +109,7 @@ function replaceEntry(
 export function memberNamed({ members, clusterName }: ClusterMetadata, name: string): Member {
   const found = members.find((member) => member.name === name && member.state !== 'removed');
   if (found !== undefined) return found;
-  throw new KvError('KV_USAGE', `${clusterName} has no node called ${name}`, {
+  throw new KvError('KV_USAGE', `${clusterName} has no node named ${name}`, {
     hints: ['kv node list'],
   });
 }

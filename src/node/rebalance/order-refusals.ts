@@ -90,8 +90,8 @@ export function refuseUnseen(
   // If nothing is staged, a commit fails with its own error and a discard removes nothing.
   if (staged.length === 0 || (unseen.length === 0 && gone.length === 0)) return;
   const what = [
-    ...unseen.map((text) => `${text} was staged`),
-    ...gone.map((text) => `${text} was discarded`),
+    ...unseen.map((text) => `"${text}" was staged`),
+    ...gone.map((text) => `"${text}" was discarded`),
   ];
   throw new KvError('KV_PLAN_REFUSED', `the plan has changed: ${what.join('; ')}`, {
     hints: ['kv cluster plan'],

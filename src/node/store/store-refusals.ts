@@ -1,4 +1,5 @@
 import { KvError } from '../../core/errors.js';
+import { midSentence } from '../../stdx/wording.js';
 
 /** The error for a record written by a newer version of kv. */
 export function newerFormat(): KvError {
@@ -25,6 +26,6 @@ export function damagedIndex(detail: string, isRebuildable: boolean): KvError {
     : 'replace the node, or restart it with --accept-loss';
   return new KvError(
     'KV_STORE_FAILED',
-    `the index is damaged; check the disk, then ${next} (${detail})`,
+    `the index is damaged; check the disk, then ${next} (${midSentence(detail)})`,
   );
 }

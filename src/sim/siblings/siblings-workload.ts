@@ -16,7 +16,7 @@ const HOT = numbered('cart', 4);
 const MIXED = numbered('mixed', 8);
 /** Keys that rest long enough for their tombstones to be purged. */
 const COLD = numbered('cold', 40);
-/** Nobody merges this key, so it reaches the limit on siblings. */
+/** No client merges this key, so it reaches the limit on siblings. */
 const PILE = 'pile';
 const KEYS = [...HOT, ...MIXED, ...COLD, PILE];
 

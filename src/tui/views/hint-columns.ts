@@ -41,7 +41,8 @@ export function hintColumns(context: HintColumnContext): readonly Column<TargetH
       sort: ({ target }) => target,
     },
     {
-      id: 'is',
+      id: 'state',
+      alias: 'is',
       title: 'STATE',
       align: 'left',
       ...{ min: 7, max: 12, drop: 4 },
@@ -50,7 +51,8 @@ export function hintColumns(context: HintColumnContext): readonly Column<TargetH
     },
     ...keptColumns<TargetHints>(rows, elapsedMs),
     {
-      id: 'on',
+      id: 'holders',
+      alias: 'on',
       title: 'HOLDERS',
       align: 'left',
       ...{ min: 7, max: 48, drop: 3 },

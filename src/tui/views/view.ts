@@ -11,9 +11,13 @@ export interface View {
   /** How many rows fit. */
   visible(state: State): number;
   /** The sortable columns and the initial direction of each. */
-  sorts(state: State): readonly { readonly id: string; readonly descending: boolean }[];
+  sorts(state: State): readonly Sort[];
   /** Renders the body, up to the height of its area. */
   draw(state: State, theme: Theme): Drawn;
+}
+
+interface Sort extends Pick<Column<unknown>, 'id' | 'alias'> {
+  readonly descending: boolean;
 }
 
 export interface Drawn {
@@ -47,12 +51,10 @@ export function ordered<Row>(
 }
 
 /** Returns the sortable columns. Right-aligned ones start in descending order. */
-export function sortsOf<Row>(
-  columns: readonly Column<Row>[],
-): readonly { readonly id: string; readonly descending: boolean }[] {
+export function sortsOf<Row>(columns: readonly Column<Row>[]): readonly Sort[] {
   return columns
     .filter(({ sort }) => sort !== undefined)
-    .map(({ id, align }) => ({ id, descending: align === 'right' }));
+    .map(({ id, alias, align }) => ({ id, alias, descending: align === 'right' }));
 }
 
 /** The sort indicator for a table. */

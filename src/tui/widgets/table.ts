@@ -6,6 +6,8 @@ import { scrollbar, type Window } from './scroll.js';
 /** A column's title, width limits, cell renderer and sort key. */
 export interface Column<Row> extends ColumnSize {
   readonly id: string;
+  /** Another name that `:sort` accepts. */
+  readonly alias?: string | undefined;
   readonly title: string;
   readonly align: 'left' | 'right';
   /** Shown only in tables at least this wide. */

@@ -61,7 +61,7 @@ describe('a node whose store has lost batches', () => {
     const told = cluster.machine('n2').log.lines.filter(({ message }) => /loss|lost/.test(message));
     expect(told).toHaveLength(1);
     expect(told[0]?.message).toMatch(
-      /^data loss was accepted \(Batch.* missing.*\): this node continues/,
+      /^data loss was accepted \(batch.* missing.*\): this node continues/,
     );
     await cluster.until(() => new Set(disks(cluster)).size === 1, 120_000);
     expect((await cluster.run(node.grid.verify())).differingCount).toBe(0);

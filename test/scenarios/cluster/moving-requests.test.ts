@@ -109,9 +109,7 @@ describe('requests during a rebalance', () => {
     await cluster.lose('n3');
     // Two of the three old owners are up, but only one of the three new owners.
     const refused = await cluster.failure(cluster.put('n1', key, 'v'));
-    expect(refused.message).toMatch(
-      /^unavailable: write needs 2 of 3 of the new owners, 1 is alive/,
-    );
+    expect(refused.message).toMatch(/^unavailable: write needs 2 of 3 new owners, 1 is alive/);
     expect(await cluster.get('n1', key, 'one')).toBe(written.get(key));
   });
 

@@ -60,11 +60,11 @@ it('commit and discard fail if the staged changes differ from the preview', asyn
   const commit = { action: 'commit' } as const;
   for (const change of [commit, { action: 'discard', node: undefined } as const])
     expect(await cluster.refusal('n1', change, { expected: ['n4 joins'] })).toBe(
-      'the plan has changed: n5 joins was staged',
+      'the plan has changed: "n5 joins" was staged',
     );
   await cluster.order('n1', { action: 'discard', node: 'n5' }, { expected: ['n5 joins'] });
   expect(await cluster.refusal('n2', commit, { expected: ['n4 joins', 'n5 joins'] })).toBe(
-    'the plan has changed: n5 joins was discarded',
+    'the plan has changed: "n5 joins" was discarded',
   );
   const { plan } = await cluster.order('n2', commit, { expected: ['n4 joins'] });
   expect(plan?.changes.map(({ text }) => text)).toEqual(['n4 joins']);

@@ -34,7 +34,7 @@ describe('a node whose index is lost', () => {
     const events = await toldAtStart();
     expect(events).toMatchObject([{ kind: 'store', severity: 'warn' }]);
     expect(events[0]?.message).toMatch(
-      /^this node rebuilt its index from the record log: check the disk \(The .+\)$/,
+      /^this node rebuilt its index from the record log: check the disk \(the .+\)$/,
     );
     const { shards } = await cluster.run(cluster.at('n2').node.admin.upkeep.view());
     expect(events[0]?.message).toContain(shards[0]?.log?.rebuilt);
@@ -138,7 +138,7 @@ it('a verification that finds a hidden record stops the node and leaves the hash
   const { admin, readiness } = cluster.at('n1').node;
   admin.upkeep.job({ kind: 'verify', action: 'start', range: undefined });
   await cluster.scheduler.advance(1_000);
-  expect(readiness.notReady()?.message).toMatch(/The index does not match the hash grid/);
+  expect(readiness.notReady()?.message).toMatch(/the index does not match the hash tree/);
 });
 
 it.each(['kv compact', 'a full disk'])('%s frees garbage below the threshold', async (cause) => {

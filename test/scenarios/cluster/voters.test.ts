@@ -44,7 +44,7 @@ describe('a cluster that has lost the majority of its voters', () => {
         ),
     );
     expect(change.code).toBe('KV_NO_VOTER_MAJORITY');
-    expect(change.message).toMatch(/needs 2 of 3 voters: 1 of 3 voters answers/);
+    expect(change.message).toMatch(/needs 2 of 3 voters, 1 responded/);
 
     const alive = [survivor, ...others];
     const key = cluster.keyWhere(

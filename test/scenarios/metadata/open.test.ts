@@ -67,7 +67,7 @@ describe('losing a majority of the voters', () => {
     expect(failure.code).toBe('KV_NO_VOTER_MAJORITY');
     expect(failure.outcome).toBe('not_applied');
     expect(failure.message.replaceAll(/down [\d.]+m?s/g, 'down T')).toBe(
-      'changing cluster metadata needs 2 of 3 voters: 1 of 3 voters answers (n1 answers, n2 down T, n3 down T)',
+      'changing cluster metadata needs 2 of 3 voters, 1 responded (n1 ok, n2 down T, n3 down T)',
     );
     expect(service.current()?.metadata.opened).toBe(false);
     await cluster.restart('n3');

@@ -9,7 +9,7 @@ import type { ScheduledFault } from '../../../src/sim/faults/fault.js';
 import { toHex } from '../../../src/stdx/bytes.js';
 import { expectCaught, inMethod, named } from './find-violation.js';
 
-type Mistake = 'purged by age' | 'old hints are news' | 'old writes are news';
+type Mistake = 'purged by age' | 'old hints are applied' | 'old writes are applied';
 
 const planted = vi.hoisted((): { mistake: Mistake | undefined } => ({ mistake: undefined }));
 
@@ -56,8 +56,8 @@ type AddedRecord = Added & { readonly pending: Extract<Added['pending'], { kind:
 function isNews(one: Added): one is AddedRecord {
   const { pending, priority } = one;
   if (pending.kind !== 'merge') return false;
-  if (planted.mistake === 'old hints are news') return !pending.repair && priority !== 'live';
-  return planted.mistake === 'old writes are news' && priority === 'live';
+  if (planted.mistake === 'old hints are applied') return !pending.repair && priority !== 'live';
+  return planted.mistake === 'old writes are applied' && priority === 'live';
 }
 
 const AWAY: readonly ScheduledFault[] = [
@@ -99,11 +99,15 @@ describe('the simulator detects unsafe purging of tombstones when', { timeout: 2
   });
 
   it('a hint at or below the watermark is applied', async () => {
-    await expectCaught({ ...HUNT, plant: named(planted, 'old hints are news'), faults: 'none' });
+    await expectCaught({ ...HUNT, plant: named(planted, 'old hints are applied'), faults: 'none' });
   });
 
   it('a late write or read repair at or below the watermark is applied', async () => {
-    await expectCaught({ ...HUNT, plant: named(planted, 'old writes are news'), faults: 'none' });
+    await expectCaught({
+      ...HUNT,
+      plant: named(planted, 'old writes are applied'),
+      faults: 'none',
+    });
   });
 
   it('the sweeper drops an expired value with its version', async () => {

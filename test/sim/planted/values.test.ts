@@ -10,7 +10,7 @@ import type { ScheduledFault } from '../../../src/sim/faults/fault.js';
 import { both, CUT_OFF, expectCaught, inMethod, named } from './find-violation.js';
 
 type Mistake =
-  'a tombstone is no copy' | 'nothing expires' | 'what nobody confirmed is not applied';
+  'a tombstone is no copy' | 'nothing expires' | 'an unconfirmed write is reported as not applied';
 
 const planted = vi.hoisted((): { mistake: Mistake | undefined } => ({ mistake: undefined }));
 
@@ -36,7 +36,7 @@ vi.mock('../../../src/core/version/expiry.js', async (importOriginal) => {
 vi.mock('../../../src/node/coordinator/replica-outcome.js', async (importOriginal) => {
   const original = await importOriginal<typeof ReplicaOutcomeModule>();
   const provesNotApplied: typeof original.provesNotApplied = (outcome) =>
-    planted.mistake === 'what nobody confirmed is not applied'
+    planted.mistake === 'an unconfirmed write is reported as not applied'
       ? outcome.kind !== 'replied' || outcome.reply.kind !== 'written'
       : original.provesNotApplied(outcome);
   return { ...original, provesNotApplied };
@@ -119,7 +119,7 @@ describe('the simulator detects an incorrect value when', { timeout: 120_000 }, 
 
   it('an unconfirmed write is reported as not applied', async () => {
     await expectCaught({
-      plant: named(planted, 'what nobody confirmed is not applied'),
+      plant: named(planted, 'an unconfirmed write is reported as not applied'),
       rule: 'value-never-written',
       seeds: 10,
       nodes: 3,

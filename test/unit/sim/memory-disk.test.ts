@@ -162,7 +162,7 @@ describe('with injected failures,', () => {
     await put(map, 'a');
     expect(await damage()).toBeUndefined();
     disk.failReads('map', utf8Encode('a'));
-    expect(await damage()).toBe('has 1 unreadable keys');
+    expect(await damage()).toBe('has 1 unreadable key');
     const keys = [utf8Encode('b'), utf8Encode('a')];
     await expect(map.getMany(keys)).rejects.toMatchObject({ code: 'KV_STORE_FAILED' });
     disk.healReads('map');

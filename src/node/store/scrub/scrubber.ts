@@ -16,6 +16,7 @@ import { pause } from '../../../env/pause.js';
 import type { BatchOperation } from '../../../env/storage.js';
 import { StoreDamage } from '../../../env/store-damage.js';
 import { concatBytes, readU48be, toHex, writeU48be } from '../../../stdx/bytes.js';
+import { midSentence } from '../../../stdx/wording.js';
 import type { EventSink } from '../../services.js';
 import {
   keyAfter,
@@ -210,7 +211,7 @@ export class Scrubber {
     events.emit({
       kind: 'store',
       severity: 'bad',
-      message: `part of the store is unreadable (${error.message}): replace this node, or restart it with --accept-loss`,
+      message: `part of the store is unreadable (${midSentence(error.message)}): replace this node, or restart it with --accept-loss`,
     });
     for (const { namespace, ...run } of slots) await store.floors.resetRun(namespace, run);
     const endedAtMs = this.#parts.env.clock.wallMs();

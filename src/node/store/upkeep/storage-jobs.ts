@@ -8,6 +8,7 @@ import type {
 import type { NodeEnv } from '../../../env/env.js';
 import type { Counter } from '../../../env/metrics.js';
 import { hex32 } from '../../../stdx/bytes.js';
+import { countOf } from '../../../stdx/wording.js';
 import type { EventSink } from '../../services.js';
 import type { StoreEngine } from '../store.js';
 import { compact, flush } from './compaction.js';
@@ -120,7 +121,7 @@ export class StorageJobs {
     this.#differing.inc(verdict?.differing ?? 0);
     const differs = (verdict?.differing ?? 0) > 0;
     const found = differs
-      ? `: the hashes of ${verdict?.differing ?? 0} slots do not match their records`
+      ? `: hashes do not match the records in ${countOf(verdict?.differing ?? 0, 'slot')}`
       : '';
     const ended = state === 'failed' ? `failed: ${reason}` : `is ${state}`;
     const severity = differs ? 'bad' : state === 'failed' ? 'warn' : 'info';

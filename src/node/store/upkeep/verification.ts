@@ -62,7 +62,7 @@ export async function verify(
     const upkeep = engine.logUpkeep();
     if (found.differingCount > 0 && upkeep?.isRebuildable() === true) {
       // Recomputing the hash tree from an index that hides records would make their loss permanent.
-      upkeep.reportIndexDamage('The index does not match the hash grid');
+      upkeep.reportIndexDamage('The index does not match the hash tree');
       return;
     }
     grid.recompute(found.differingPages);

@@ -125,11 +125,11 @@ describe('plan output', () => {
 
   it('describes each kind of staged change', () => {
     expect(waitingText(CHANGES).split(', ')).toEqual([
-      'n6 waits to join',
-      'n5 waits to leave',
-      'n4 waits to be removed',
-      'n7 waits to replace n4',
-      'namespace orders waits for dc1=3,dc2=2 replicas',
+      'n6 is staged to join',
+      'n5 is staged to leave',
+      'n4 is staged to be removed',
+      'n7 is staged to replace n4',
+      'namespace orders is staged to have dc1=3,dc2=2 replicas',
     ]);
   });
 });
@@ -154,7 +154,7 @@ describe('discard output', () => {
 describe('the status while the ring changes', () => {
   it('shows staged changes, plan progress and follow-up commands', () => {
     expect(planChangeLines(status, PLAIN_LOOK)).toEqual([
-      'n6 waits to join, n5 waits to leave',
+      'n6 is staged to join, n5 is staged to leave',
       'plan p-43: write-both, 62% of ranges, waiting for n6',
     ]);
     expect(planChangeCommands(status)).toEqual(['kv cluster plan', 'kv job watch p-43']);

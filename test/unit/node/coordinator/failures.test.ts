@@ -90,10 +90,10 @@ describe('an unavailable error', () => {
     expect(group).toBeUndefined();
     const short = findUnavailable({ level: 'quorum', groups }, [true, false, true]);
     expect(short && unavailable('write', short, sightings).message).toContain(
-      'write needs 2 of 2 of the old owners, 1 is alive (n1 alive, n2 down 14s)',
+      'write needs 2 of 2 old owners, 1 is alive (n1 alive, n2 down 14s)',
     );
     expect(unavailable('write', groups[1], sightings).message).toContain(
-      'write needs 2 of 3 of the new owners, 1 is alive (n1 alive, n2 down 14s, n3 down 2.0s)',
+      'write needs 2 of 3 new owners, 1 is alive (n1 alive, n2 down 14s, n3 down 2.0s)',
     );
   });
 

@@ -77,14 +77,14 @@ describe('a write to a moving key', () => {
     silence(gainer, kept[1]!);
     const error = failed(await cluster.run(leaver.name, put(key, 'v')));
     expect(error).toMatchObject({ code: 'KV_WRITE_TIMEOUT', outcome: 'unknown' });
-    expect(error.message).toContain('quorum needs 2 of 3 of the new owners, 1 confirmed');
+    expect(error.message).toContain('quorum needs 2 of 3 new owners, 1 confirmed');
   });
 
   it('is not acknowledged by a quorum of the new owners alone', async () => {
     move('read-new');
     silence(leaver, kept[1]!);
     const error = failed(await cluster.run(gainer.name, put(key, 'v')));
-    expect(error.message).toContain('quorum needs 2 of 3 of the old owners, 1 confirmed');
+    expect(error.message).toContain('quorum needs 2 of 3 old owners, 1 confirmed');
   });
 
   it('is acknowledged without the gaining node, or without the leaving node', async () => {
@@ -104,7 +104,7 @@ describe('a write to a moving key', () => {
     for (const away of [gainer, kept[1]!]) kept[0]!.believes.set(away.id, 'down');
     const error = failed(await cluster.run(kept[0]!.name, put(key, 'v')));
     expect(error.code).toBe('KV_UNAVAILABLE');
-    expect(error.message).toContain('write needs 2 of 3 of the new owners, 1 is alive');
+    expect(error.message).toContain('write needs 2 of 3 new owners, 1 is alive');
   });
 
   it('stores a hint for a new owner that missed it', async () => {
@@ -175,7 +175,7 @@ describe('a read of a moving key', () => {
     silence(kept[1]!, gainer);
     const error = failed(await cluster.run(leaver.name, get(key)));
     expect(error.code).toBe('KV_READ_TIMEOUT');
-    expect(error.message).toContain('of the new owners');
+    expect(error.message).toContain('new owners');
   });
 
   it('at level one finds unmoved data from any coordinator, and does not copy it', async () => {

@@ -46,7 +46,7 @@ it('a starting node neither votes for its own proposals nor proposes changes aut
   service.start(nodeOf(1, { release: '0.2.0' }));
   await scheduler.advance(10_000);
   await expect(scheduler.settle(service.open(1_000), 5_000)).rejects.toThrow(
-    '0 of 1 voters answer (n1 KV_NOT_READY)',
+    '0 responded (n1 KV_NOT_READY)',
   );
   expect(service.current()?.metadata.epoch).toBe(1);
   refusal = undefined;

@@ -78,7 +78,7 @@ describe('a key that is absent from the index', () => {
       const question = { slot, after: undefined, parts: [], slots: [slot], seed: { hi: 1, lo: 2 } };
       await reader[kind](namespace, question);
       hide('{t}b');
-      await expect(reader[kind](namespace, question)).rejects.toThrow('The index hides records');
+      await expect(reader[kind](namespace, question)).rejects.toThrow('the index hides records');
     },
   );
 

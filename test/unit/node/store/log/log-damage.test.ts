@@ -211,5 +211,5 @@ it('a migration stops at a damaged table before it moves anything', async () => 
   storage = await openLog(disk, { hasLog: false });
   await turn();
   expect(storage.isRebuildable()).toBe(false);
-  await expect(put(storage, 'dlater', 1)).rejects.toThrow('has 1 unreadable keys');
+  await expect(put(storage, 'dlater', 1)).rejects.toThrow('has 1 unreadable key');
 });

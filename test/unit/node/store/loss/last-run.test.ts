@@ -11,7 +11,7 @@ import { MemoryDisk } from '../../../../../src/sim/memory-disk.js';
 import { SeededRandom } from '../../../../../src/sim/seeded-random.js';
 import { dataKeyOf, mutation, StoreUnderTest } from '../store-harness.js';
 
-const REASON = /^The file shard-0\/.* has 1 unreadable keys$/;
+const REASON = /^The file shard-0\/.* has 1 unreadable key$/;
 const OPTIONS = { cacheBytes: 1 << 20, writeBufferBytes: 1 << 20, maxFileBytes: 1 << 20 };
 
 describe('a partly unreadable index', () => {

@@ -173,7 +173,7 @@ describe('a verification', () => {
       differing: 1,
       slots: [new DataView(dataKey.buffer).getUint32(5) >>> 12],
     });
-    expect(told.at(-1)).toContain('the hashes of 1 slots do not match their records');
+    expect(told.at(-1)).toContain('hashes do not match the records in 1 slot');
     expect(under.metrics.value('kv_store_verify_differing_slots_total')).toBe(1);
     await under.complete();
     start('verify');
