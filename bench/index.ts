@@ -28,6 +28,7 @@ const ALL = [
   'puts',
   'peers',
   'hot-key',
+  'serial',
 ];
 /** The default set. The others take minutes. */
 const USUAL = ['cluster', 'store', 'allocation', 'start'];

@@ -1,0 +1,206 @@
+import { parseArgs } from 'node:util';
+import { KvClient } from '../src/client/client.js';
+import { GrpcClientTransport } from '../src/client/grpc/grpc-client-transport.js';
+import { systemEnv } from '../src/client/grpc/system-env.js';
+import type { Routing } from '../src/client/policies/route-policy.js';
+import type { Endpoint } from '../src/client/transport.js';
+import { asError } from '../src/stdx/as-error.js';
+import { closedLoop, type Round } from './closed-loop.js';
+import { numberOf } from './flags.js';
+import { NotInstalled, type Contender } from './peers/contender.js';
+import { startEtcd } from './peers/etcd.js';
+import { startRealCluster } from './real-cluster.js';
+import { printReport } from './report.js';
+import { DataSet } from './steady-load.js';
+
+/** Measures linearizable puts and gets beside etcd's, and ten clients that increment one key. */
+const USAGE = 'npm run bench -- serial [--seconds 10] [--warm-up 30] [--keys 20000] [--json]';
+
+const IN_FLIGHT = 64;
+const VALUE_BYTES = 1_024;
+const CLIENTS = 10;
+const SERIAL = { namespace: 'accounts' };
+
+interface Options {
+  readonly durationMs: number;
+  readonly warmUpMs: number;
+  readonly keys: number;
+}
+
+type Rounds = Readonly<Record<'put' | 'get', Round>>;
+
+interface Contention {
+  /** Also the key. */
+  readonly name: string;
+  /** `any` pins each client to its own node, so that the coordinators compete for ballots. */
+  readonly routing: Routing;
+  readonly increment: (client: KvClient, key: string) => Promise<unknown>;
+}
+
+const add: Contention['increment'] = (client, key) => client.add(key, 1);
+const readAndWrite: Contention['increment'] = (client, key) =>
+  client.transaction(key, async (t) => {
+    t.put(key, String(Number((await t.get(key)).text() ?? 0) + 1));
+  });
+
+const CONTENTIONS: readonly Contention[] = [
+  { name: 'add, one coordinator', routing: 'token', increment: add },
+  { name: 'add, three coordinators', routing: 'any', increment: add },
+  { name: 'read and write', routing: 'token', increment: readAndWrite },
+];
+
+async function uncontended(
+  store: Omit<Contender, 'stop'>,
+  { durationMs, warmUpMs, keys }: Options,
+): Promise<Rounds> {
+  const data = new DataSet('user', keys, VALUE_BYTES);
+  const put = (n: number, worker: number): Promise<unknown> =>
+    store.put(data.key(n * 7_919), data.value(n), worker);
+  const get = async (n: number): Promise<void> => {
+    if (!(await store.get(data.key(n * 7_919)))) throw new Error('a key is missing');
+  };
+  await Promise.all(
+    Array.from({ length: IN_FLIGHT }, async (_, worker) => {
+      for (let n = worker; n < keys; n += IN_FLIGHT) await put(n, worker);
+    }),
+  );
+  const measure = async (operate: typeof put): Promise<Round> => {
+    const loop = { pids: store.pids, inFlight: IN_FLIGHT };
+    await closedLoop({ ...loop, durationMs: warmUpMs }, operate);
+    return await closedLoop({ ...loop, durationMs }, operate);
+  };
+  return { put: await measure(put), get: await measure(get) };
+}
+
+/** Reports the increments of the slowest and fastest client, and checks the counter against them. */
+async function contended(
+  { name, routing, increment }: Contention,
+  {
+    pids,
+    endpoints,
+  }: { readonly pids: readonly number[]; readonly endpoints: readonly Endpoint[] },
+  durationMs: number,
+): Promise<object> {
+  const clients = Array.from({ length: CLIENTS }, (_, i) => {
+    const env = systemEnv();
+    const transport = new GrpcClientTransport(env);
+    return new KvClient({
+      ...env,
+      ...SERIAL,
+      transport,
+      routing,
+      endpoints: [endpoints[i % endpoints.length]!],
+    });
+  });
+  try {
+    await Promise.all(clients.map((client) => client.get(name)));
+    const counts = clients.map(() => 0);
+    const round = await closedLoop({ pids, inFlight: CLIENTS, durationMs }, async (_, worker) => {
+      await increment(clients[worker]!, name);
+      counts[worker]! += 1;
+    });
+    const acknowledged = counts.reduce((sum, count) => sum + count);
+    const counter = Number((await clients[0]!.get(name)).text() ?? 0);
+    if (counter < acknowledged || counter > acknowledged + round.failed)
+      throw new Error(`${name}: the counter is ${counter} after ${acknowledged} increments`);
+    return {
+      case: name,
+      ...figuresOf(round),
+      fewest: Math.min(...counts),
+      most: Math.max(...counts),
+    };
+  } finally {
+    for (const client of clients) await client.close();
+  }
+}
+
+async function measureKv(options: Options): Promise<{ rounds: Rounds; hotKey: object[] }> {
+  const cluster = await startRealCluster(3);
+  const { pids } = cluster;
+  const client = cluster.client();
+  try {
+    const namespace = {
+      name: SERIAL.namespace,
+      mode: 'serial',
+      replication: undefined,
+      defaultTtlMs: undefined,
+      defaultLevel: 'serial',
+    } as const;
+    await client.askAny((node, ms) => node.changeNamespace({ action: 'create', namespace }, ms));
+    const rounds = await uncontended(
+      {
+        pids,
+        put: (key, value) => client.put(key, value, SERIAL),
+        get: async (key) => (await client.get(key, SERIAL)).found,
+      },
+      options,
+    );
+    const { nodes } = await client.describe();
+    const endpoints = nodes.map((node) => ({ host: node.addressHost, port: node.clientPort }));
+    const hotKey: object[] = [];
+    for (const contention of CONTENTIONS)
+      hotKey.push(await contended(contention, { pids, endpoints }, options.durationMs));
+    return { rounds, hotKey };
+  } finally {
+    await client.close();
+    await cluster.stop();
+  }
+}
+
+async function measureEtcd(options: Options): Promise<Rounds | undefined> {
+  try {
+    const etcd = await startEtcd();
+    return await uncontended(etcd, options).finally(() => etcd.stop());
+  } catch (error) {
+    if (!(error instanceof NotInstalled)) throw error;
+    process.stderr.write(`etcd is skipped: ${error.message}\n`);
+    return undefined;
+  }
+}
+
+function figuresOf({ perSecond, p50Ms, p99Ms, nodesCpuUs, clientCpuUs, failed }: Round): object {
+  return {
+    perSecond: Math.round(perSecond),
+    p50Ms: p50Ms.toFixed(2),
+    p99Ms: p99Ms.toFixed(1),
+    nodesCpuUs: Math.round(nodesCpuUs),
+    clientCpuUs: Math.round(clientCpuUs),
+    failed,
+  };
+}
+
+async function main(): Promise<void> {
+  const { values: flags } = parseArgs({
+    options: {
+      seconds: { type: 'string', default: '10' },
+      'warm-up': { type: 'string', default: '30' },
+      keys: { type: 'string', default: '20000' },
+      json: { type: 'boolean', default: false },
+    },
+  });
+  const options = {
+    durationMs: 1_000 * numberOf('--seconds', flags.seconds),
+    warmUpMs: 1_000 * numberOf('--warm-up', flags['warm-up']),
+    keys: numberOf('--keys', flags.keys),
+  };
+  const { rounds, hotKey } = await measureKv(options);
+  const etcd = await measureEtcd(options);
+  const rows = (['put', 'get'] as const).flatMap((name) => {
+    const own = { store: 'kv', case: name, ...figuresOf(rounds[name]) };
+    if (etcd === undefined) return [own];
+    const kvOverThis = (rounds[name].perSecond / etcd[name].perSecond).toFixed(2);
+    return [own, { store: 'etcd', case: name, ...figuresOf(etcd[name]), kvOverThis }];
+  });
+  printReport(`linearizable operations: 3 nodes, 1 KB, ${IN_FLIGHT} in flight`, rows, flags);
+  printReport(
+    `${CLIENTS} clients increment one key; fewest and most are per client`,
+    hotKey,
+    flags,
+  );
+}
+
+await main().catch((error: unknown) => {
+  process.stderr.write(`${asError(error).message}\n${USAGE}\n`);
+  process.exitCode = 2;
+});
+process.exit();
