@@ -58,7 +58,7 @@ export const CONTEXT_FLAG = {
       if (bytes !== undefined && bytes.length > 0) return bytes;
       throw new KvError(
         'KV_CONTEXT_INVALID',
-        `${quoted(text)} is not a context: copy it from \`kv siblings show\` or \`kv get --json\``,
+        `${quoted(text)} is not a context: read the key with --json and copy its context`,
       );
     },
   })(),
@@ -185,7 +185,7 @@ function versionIn(text: string): Version {
   if (version !== undefined) return version;
   throw new KvError(
     'KV_USAGE',
-    `--if-version: ${quoted(text)} is not a version: copy it from \`kv put\` or \`kv get --json\``,
+    `--if-version: ${quoted(text)} is not a version: read the key with --json and copy its version`,
   );
 }
 

@@ -47,7 +47,9 @@ const TAILS = [
 export function operationError(error: KvError, operation: Operation): KvError {
   // A usage error is not specific to the key.
   if (error.row.exit === 2) return error;
-  const verb = error.outcome === 'unknown' ? 'may not be' : 'was not';
+  // A write with an id must not be repeated blindly, so stress that it may have applied.
+  const maybe = operation.id === undefined ? 'may not be' : 'may have been';
+  const verb = error.outcome === 'unknown' ? maybe : 'was not';
   const subject = operation.kind === 'txn' ? 'the transaction' : showKey(operation.key);
   // The subject already names the key.
   const reason =

@@ -201,26 +201,27 @@ export class KvClient {
    * Runs `body` as one transaction on keys with the given hash tag, in a `serial` namespace, and
    * returns its result. `body` runs again if a key that it read has changed, so it should have no
    * other side effects. If it throws, nothing is written.
-   * @throws KvError KV_CONDITION_FAILED if conflicts last for `timeoutMs`; otherwise as for `add`
+   * @throws KvError KV_CONDITION_FAILED if conflicts last for `timeoutMs`; otherwise as for `put`
    */
   async transaction<T>(
     tag: BytesLike,
     body: (t: TransactionScope) => T | Promise<T>,
-    options: TransactOptions = {},
+    options: WriteOptions = {},
   ): Promise<T> {
     FUNCTION('body', body);
-    checkOptions<TransactOptions>(options, TRANSACT_OPTIONS);
+    // Always strict: an `id` cannot cover attempts with different content, and must not be ignored.
+    checkOptions<WriteOptions>(options, OPERATION_OPTIONS);
     const { clock, random, timeoutMs } = this.#options;
     // With an explicit level, even the reads fail in a namespace of another mode.
-    const { id, ...rest } = { ...options, level: options.level ?? 'serial' };
+    const serial = { ...options, level: options.level ?? 'serial' };
     return await runTransaction(
       {
         tag: bytesOf('tag', tag),
         clock,
         random,
         timeoutMs: options.timeoutMs ?? timeoutMs ?? LIMITS.clientTotalMs,
-        get: (key) => this.get(key, rest),
-        commit: (input) => this.transact(input, input.writes.length > 0 ? { id, ...rest } : rest),
+        get: (key) => this.get(key, serial),
+        commit: (input) => this.transact(input, serial),
       },
       body,
     );

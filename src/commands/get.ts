@@ -5,7 +5,7 @@ import { KEY_FLAGS, LEVEL_FLAGS, pathFlag } from '../cli/flags.js';
 import { parseKey } from '../cli/keys.js';
 import { NAMESPACE_FLAG } from '../cli/namespace-flags.js';
 import { OperationCommand, type Finished } from '../cli/operation-command.js';
-import { document } from '../cli/render/lines.js';
+import { adviceLines, document } from '../cli/render/lines.js';
 import { getItem } from '../cli/results.js';
 import { keyCommand, showKey } from '../cli/show-key.js';
 import { siblingCount, siblingLines } from '../cli/siblings.js';
@@ -99,6 +99,8 @@ Exits with 3 if any key is not found. Exits with 4 if a key has several siblings
       },
       exit: divided.length > 0 ? EXIT.siblings : missing.length > 0 ? EXIT.notFound : undefined,
     });
+    if (divided.length > 0 && !this.wantsJson)
+      await this.note(adviceLines(['kv help siblings resolve'], this.noteLook).join('\n'));
   }
 
   /** Names the keys with several siblings. @throws KvError KV_SIBLINGS if one value is required */
@@ -110,7 +112,7 @@ Exits with 3 if any key is not found. Exits with 4 if a key has several siblings
         throw new KvError('KV_SIBLINGS', `${count}, but --out and --raw need a single value`, {
           hints: [keyCommand('kv siblings show', key, { flags: this.given })],
         });
-      await this.note(`${count}: merge them with \`kv siblings resolve\``);
+      await this.note(count);
     }
   }
 

@@ -16,7 +16,7 @@ export default class Txn extends OperationCommand {
 
 Exits with 4 if a condition does not hold, and shows the key's value and version. On a missing key, only --if-absent holds.
 
-Exits with 76 if the outcome is unknown. Repeat the command with the --id that the error shows, so that it applies only once.`;
+Exits with 76 if the outcome is unknown. Repeat the command with the --id that the error shows, so that it applies only once. An id also remembers a failed condition, so use a new id for a new try.`;
 
   static override readonly examples = [
     "<%= config.bin %> <%= command.id %> -n accounts --if '{bob}:balance>=100' --add '{bob}:balance=-100' --add '{bob}:savings=100'",

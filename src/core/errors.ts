@@ -60,7 +60,7 @@ export const ERRORS = {
   KV_LEVEL_NOT_HERE: row(
     [2, 'INVALID_ARGUMENT', false],
     'This operation or namespace does not support the level.',
-    'Use quorum, or a level that the operation supports.',
+    'Use the level that the message suggests, or leave the level out.',
   ),
   KV_LEVEL_UNREACHABLE: row(
     [2, 'INVALID_ARGUMENT', false],

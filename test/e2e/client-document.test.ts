@@ -2,6 +2,7 @@ import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { runKv } from './kv-process.js';
 import { startNode } from './real-node.js';
 import { Stage } from './stage.js';
 
@@ -20,6 +21,8 @@ let address: string;
 beforeAll(async () => {
   stage = new Stage();
   address = (await startNode(stage, 'n1', ['--init'])).ready.listen;
+  for (const [name, mode] of Object.entries({ accounts: 'serial', carts: 'siblings' }))
+    await runKv(['namespace', 'create', name, '--mode', mode, '-e', address]);
   mkdirSync(join(stage.dir, 'node_modules'));
   symlinkSync(root, join(stage.dir, 'node_modules/kv'));
   writeFileSync(join(stage.dir, 'package.json'), '{ "type": "module" }');

@@ -258,5 +258,6 @@ function olderNode(): KvError {
   return new KvError(
     'KV_WRONG_MODE',
     'the node runs an older version of kv without the modes serial and siblings: upgrade it first',
+    { hints: ['kv node list'] },
   );
 }

@@ -147,7 +147,7 @@ describe('an option', () => {
       () => client.put('k', 'v', untyped(options)),
       () => client.delete('k', untyped(options)),
     ])
-      expect(await problemOf(call())).toEqual(new TypeError(told));
+      expect(String(await problemOf(call()))).toContain(`TypeError: ${told}`);
     expect(nodes.asked).toEqual([]);
   });
 

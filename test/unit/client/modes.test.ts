@@ -1,0 +1,69 @@
+import { expect, it } from 'vitest';
+import { operationError } from '../../../src/cli/operation-error.js';
+import { KvError } from '../../../src/core/errors.js';
+import { ScriptedNodes } from './scripted-nodes.js';
+
+const conflict = new KvError('KV_CONDITION_FAILED', '"k" already exists');
+
+it('retries an addition under one request id, and calls a new call safe only with an id', async () => {
+  const nodes = new ScriptedNodes(() => undefined);
+  expect(await nodes.end(nodes.client.add('k', 1))).toMatchObject({
+    outcome: 'unknown',
+    row: { retryable: false },
+  });
+  const ids = nodes.asked.map(({ request }) => 'version' in request && request.version);
+  expect(ids[0]).toHaveProperty('ms');
+  expect(ids).toEqual([ids[0], ids[0], ids[0]]);
+  expect(await nodes.end(nodes.client.add('k', 1, { id: 'a' }))).toMatchObject({
+    outcome: 'unknown',
+    row: { retryable: true },
+  });
+});
+
+it('offers the generated id of a command whose outcome is unknown', () => {
+  const timeout = new KvError('KV_WRITE_TIMEOUT', 'timed out', { outcome: 'unknown' });
+  const error = operationError(timeout, {
+    kind: 'add',
+    key: Uint8Array.of(107),
+    level: undefined,
+    given: [],
+    operands: [],
+    id: { text: 'abc', isGiven: false },
+  });
+  expect(error).toMatchObject({ hints: ['--id abc'], row: { retryable: false } });
+});
+
+it('never reruns a transaction whose commit may have applied', async () => {
+  const nodes = new ScriptedNodes(() => undefined);
+  let runs = 0;
+  const ended = await nodes.end(
+    nodes.client.transaction('k', (t) => {
+      t.add('k', ++runs);
+    }),
+  );
+  expect({ ended, runs }).toMatchObject({ ended: { outcome: 'unknown' }, runs: 1 });
+});
+
+it('stops retrying conflicts at the timeout', async () => {
+  const nodes = new ScriptedNodes(() => conflict);
+  const ended = await nodes.end(
+    nodes.client.transaction('k', (t) => {
+      t.delete('k');
+    }),
+  );
+  expect(ended).toMatchObject({ code: conflict.code, outcome: 'not_applied' });
+  expect(nodes.asked.length).toBeGreaterThan(10);
+});
+
+it('sends nothing if a condition would be lost or an amount rounded', async () => {
+  const { client, asked } = new ScriptedNodes(() => conflict);
+  const misspelt = { condition: [], writes: [{ kind: 'delete', key: 'k' }] } as const;
+  const calls = [
+    client.put('k', 'v', { ifVersion: undefined }),
+    client.delete('k', { ifValue: undefined }),
+    client.transact(misspelt),
+    client.add('k', 2 ** 53),
+  ].map((call) => call.catch((error: unknown) => error));
+  expect(asked).toEqual([]);
+  for (const call of calls) expect(await call).toBeInstanceOf(TypeError);
+});

@@ -1,0 +1,135 @@
+import { describe, expect, it } from 'vitest';
+import { parseTransaction } from '../../../src/cli/mode-flags.js';
+import { decodeEntry, encodeEntry } from '../../../src/core/metadata/metadata-codec.js';
+import { DEFAULT_NAMESPACE } from '../../../src/core/metadata/namespaces.js';
+import { levelRefusal } from '../../../src/core/mode-rules.js';
+import { conditionsRefusal, sumOf, transactionRefusal } from '../../../src/core/transaction.js';
+import { formatVersion } from '../../../src/core/version/version.js';
+import {
+  clientOpBytes,
+  decodeClientFrame,
+  writeClientOp,
+} from '../../../src/rpc/wire/client-frame.js';
+import { ProtoWriter } from '../../../src/rpc/wire/proto-writer.js';
+import { utf8Decode, utf8Encode } from '../../../src/stdx/bytes.js';
+
+type Flags = Parameters<typeof parseTransaction>[0];
+
+const key = utf8Encode('k');
+const version = { ms: 5, logical: 1, writerHi: 2, writerLo: 3 };
+const parse = (flags: Flags) => ({ id: undefined, ...parseTransaction(flags, 'utf8') });
+const refusalOn = (flags: Flags, text?: string) =>
+  conditionsRefusal(parse(flags).conditions, () =>
+    text === undefined ? undefined : { value: utf8Encode(text), version },
+  );
+
+describe('conditions', () => {
+  it.each([
+    ['k==10', ['10']],
+    ['k=10', ['10']],
+    ['k!=10', ['9', '11']],
+    ['k<10', ['9']],
+    ['k<=10', ['9', '10']],
+    ['k>10', ['11']],
+    ['k >= 10', ['10', '11']],
+  ])('%s holds for %j, and not for a missing key', (text, holding) => {
+    const values = ['9', '10', '11', undefined];
+    expect(values.filter((value) => refusalOn({ if: [text] }, value) === undefined)).toEqual(
+      holding,
+    );
+  });
+
+  it('report the first failure, without a value that is too large for a trailer', () => {
+    const error = refusalOn({ 'if-present': ['k'], 'if-value': ['k=a'] }, 'x'.repeat(1025));
+    expect(error?.condition).toEqual({ index: 1, key, found: true, value: undefined, version });
+  });
+});
+
+describe('additions', () => {
+  it.each([
+    ['9223372036854775807', 1n, 'KV_COUNTER_OVERFLOW'],
+    ['-9223372036854775808', -1n, 'KV_COUNTER_OVERFLOW'],
+    ['9223372036854775808', -1n, 'KV_NOT_A_COUNTER'],
+    ['', 1n, 'KV_NOT_A_COUNTER'],
+    ['0x10', 1n, 'KV_NOT_A_COUNTER'],
+    ['1.5', 1n, 'KV_NOT_A_COUNTER'],
+  ])('refuse %j plus %s', (text, amount, code) => {
+    expect(sumOf({ key, amount }, utf8Encode(text))).toMatchObject({ code });
+  });
+});
+
+describe('transactions', () => {
+  it.each<[Flags, string]>([
+    [{}, 'is empty'],
+    [{ if: ['{a}x>1'], put: ['{b}x=1'] }, 'do not share a hash tag'],
+    [{ put: ['k=1'], delete: ['k'] }, 'twice'],
+    [{ delete: Array.from({ length: 129 }, (_, i) => `{a}${i}`) }, 'at most 128'],
+    [{ put: [`k=${'x'.repeat(4 << 20)}`] }, 'of keys and values'],
+  ])('are refused when invalid (%#)', (flags, message) => {
+    expect(transactionRefusal(parse(flags))?.message).toContain(message);
+  });
+
+  it.each<Flags>([
+    { if: ['k=>1'] },
+    { if: ['k'] },
+    { if: ['k>1.5'] },
+    { add: ['k=1e3'] },
+    { put: ['k'] },
+    { 'if-version': ['k=7'] },
+  ])('reject the flag %j', (flags) => {
+    expect(() => parse(flags)).toThrow(expect.objectContaining({ code: 'KV_USAGE' }));
+  });
+
+  it('keep base64 padding out of the value', () => {
+    expect(parseTransaction({ put: ['aw===a=b'] }, 'base64').writes).toEqual(
+      parse({ put: ['k=a=b'] }).writes,
+    );
+  });
+
+  it('cross the wire unchanged, within their size bound', () => {
+    const parts = parse({
+      if: ['k<-9223372036854775808'],
+      'if-absent': ['a'],
+      'if-present': ['b'],
+      'if-value': ['c='],
+      'if-version': [`d=${formatVersion(version)}`],
+      put: ['e=1'],
+      add: ['f=9223372036854775807'],
+      delete: ['g'],
+    });
+    const request = {
+      ...parts,
+      kind: 'transact',
+      id: 'é',
+      key,
+      namespace: 'n',
+      level: '',
+      trace: false,
+      version,
+    } as const;
+    const writer = new ProtoWriter(64);
+    writeClientOp(writer, { id: 1, remainingMs: 9, request });
+    expect(writer.length).toBeLessThanOrEqual(clientOpBytes(request));
+    expect(decodeClientFrame(new Uint8Array(writer.finish())).ops[0]?.request).toEqual(request);
+  });
+});
+
+describe.each([
+  { mode: 'lww', home: undefined, format: 2, levels: ['any', 'quorum'] },
+  { mode: 'siblings', home: undefined, format: 5, levels: ['quorum'] },
+  { mode: 'serial', home: undefined, format: 5, levels: ['serial'] },
+  { mode: 'serial', home: 'dc1', format: 5, levels: ['serial', 'local-serial'] },
+] as const)('mode $mode with home $home', ({ mode, home, format, levels }) => {
+  const namespace = { ...DEFAULT_NAMESPACE, id: undefined, mode, home };
+
+  it('accepts only its own levels', () => {
+    const all = ['any', 'quorum', 'serial', 'local-serial', 'most'];
+    expect(all.filter((level) => levelRefusal(namespace, level) === undefined)).toEqual(levels);
+  });
+
+  it('is logged in the oldest format that knows it', () => {
+    const entry = { epoch: 2, id: 'a', change: { kind: 'create-namespace', namespace } } as const;
+    expect(JSON.parse(utf8Decode(encodeEntry(entry)))).toMatchObject({ format });
+    expect(decodeEntry(encodeEntry(entry))).toEqual(entry);
+  });
+});
