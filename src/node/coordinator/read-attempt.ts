@@ -1,7 +1,7 @@
 import type { DataReply, RecordDigest } from '../../core/messages.js';
 import { encodeDataKey } from '../../core/version/data-key.js';
 import { reconcile } from '../../core/version/reconcile.js';
-import { digestOf, decodeRecord } from '../../core/version/record-codec.js';
+import { decodeRecord, decodeVerifiedRecord, digestOf } from '../../core/version/record-codec.js';
 import type { StoredRecord } from '../../core/version/record.js';
 import { formatVersion } from '../../core/version/version.js';
 import { assert } from '../../stdx/assert.js';
