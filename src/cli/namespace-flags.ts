@@ -44,7 +44,7 @@ export const defaultTtlFlag = Flags.custom<number>({
 });
 
 /** `3`, or `dc1=3,dc2=2`. */
-export type ReplicationChoice = number | Readonly<Record<string, number>>;
+type ReplicationChoice = number | Readonly<Record<string, number>>;
 
 export const replicationFlag = Flags.custom<ReplicationChoice>({
   helpValue: '3|DC=3,..',

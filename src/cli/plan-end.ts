@@ -8,7 +8,7 @@ export type PlanEnd = 'done' | 'cancelled';
 /** The cluster state after a plan has finished. */
 export interface AfterPlan {
   readonly nodes: readonly Pick<DescribedNode, 'name' | 'membership'>[];
-  readonly namespaces: readonly Pick<NamespaceView, 'name' | 'replication'>[];
+  readonly namespaces: readonly Pick<NamespaceView, 'name' | 'replication' | 'home'>[];
 }
 
 /**
@@ -36,7 +36,11 @@ function isMade(change: PlannedChangeView, { nodes, namespaces }: AfterPlan): bo
       return true;
     case 'replication': {
       const found = namespaces.find(({ name }) => name === change.namespace);
-      return found === undefined || sameCopies(found.replication ?? {}, change.replication);
+      if (found === undefined) return true;
+      return (
+        (change.home ?? found.home) === found.home &&
+        sameCopies(found.replication ?? {}, change.replication)
+      );
     }
     default:
       return unreachable(change.kind);

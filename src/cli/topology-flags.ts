@@ -21,16 +21,15 @@ export const NO_INPUT_FLAG = {
   'no-input': Flags.boolean({ helpGroup: 'SAFETY', summary: 'never prompt' }),
 };
 
-/** Flags that control how a plan runs. `dependsOn` lists the flags they require. */
-export const planFlags = (dependsOn: string[] = []) => ({
+/** Flags that control how a plan runs. */
+export const planFlags = () => ({
   ...CHECKS_FLAG,
   ...NO_INPUT_FLAG,
   'dry-run': Flags.boolean({
     helpGroup: 'SAFETY',
     summary: 'show what would move without changing anything; exit 6 if a check fails',
-    dependsOn,
   }),
-  detach: Flags.boolean({ summary: 'start the plan without waiting for it to finish', dependsOn }),
+  detach: Flags.boolean({ summary: 'start the plan without waiting for it to finish' }),
 });
 
 /** Confirms in advance. */
@@ -39,11 +38,10 @@ export const YES_FLAG = {
 };
 
 /** Allows several changes to be combined into one plan. */
-export const stageFlag = (dependsOn: string[] = []) => ({
+export const stageFlag = () => ({
   stage: Flags.boolean({
     summary: 'stage the change without starting it; `kv cluster commit` starts all staged changes',
     exclusive: ['detach'],
-    dependsOn,
   }),
 });
 

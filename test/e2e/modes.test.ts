@@ -111,6 +111,11 @@ describe('serial mode', () => {
     expect((await kv('add {bob}:b -1 -n accounts')).stdout).toBe('99\n');
   });
 
+  it('stages a new home', async () => {
+    const { stdout } = await kv('namespace alter accounts --home dc1 --dry-run');
+    expect(stdout).toContain('and home dc1');
+  });
+
   it('serves a unary transaction', async () => {
     const grpc = new GrpcKv(cluster.node('n2').ready.listen, credentials.createInsecure());
     const none = new Uint8Array(0);

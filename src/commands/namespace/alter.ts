@@ -9,7 +9,6 @@ import {
   replicationFlag,
   replicationIn,
   replicationNow,
-  type ReplicationChoice,
 } from '../../cli/namespace-flags.js';
 import { sameCopies } from '../../cli/plan-end.js';
 import { countsText } from '../../cli/render/namespaces.js';
@@ -24,8 +23,13 @@ const REPLICATION_FLAGS = {
     summary: 'replicas per data centre; starts a plan that moves data',
     exclusive: ['default-ttl', 'no-default-ttl', 'default-consistency'],
   }),
-  ...planFlags(['replication']),
-  ...stageFlag(['replication']),
+  home: Flags.string({
+    helpValue: 'DC',
+    summary: 'serial mode: the data centre whose majority decides; starts a plan',
+    exclusive: ['default-ttl', 'no-default-ttl', 'default-consistency'],
+  }),
+  ...planFlags(),
+  ...stageFlag(),
   ...YES_FLAG,
 };
 
@@ -37,12 +41,13 @@ export default class NamespaceAlter extends NamespaceCommand {
 
   static override readonly description = `Existing values keep the TTL they were written with.
 
-Changing replication moves data. Like \`kv cluster commit\`, the command shows the plan, asks for confirmation, then starts and watches it. Ctrl-C detaches.`;
+Changing replication or the home moves data. Like \`kv cluster commit\`, the command shows the plan, asks for confirmation, then starts and watches it. Ctrl-C detaches.`;
 
   static override readonly examples = [
     '<%= config.bin %> <%= command.id %> sessions --default-ttl 30m',
     '<%= config.bin %> <%= command.id %> sessions --no-default-ttl --default-consistency one',
     '<%= config.bin %> <%= command.id %> orders --replication dc1=3 --dry-run',
+    '<%= config.bin %> <%= command.id %> accounts --home dc2',
   ];
 
   static override readonly args = {
@@ -61,11 +66,13 @@ Changing replication moves data. Like \`kv cluster commit\`, the command shows t
 
   async run(): Promise<void> {
     const { flags, args } = await this.parse(NamespaceAlter);
-    const { replication } = flags;
-    if (replication !== undefined) {
-      await this.#replicate(args.name, replication, flags);
+    if ((flags.replication ?? flags.home) !== undefined) {
+      await this.#replicate(args.name, flags);
       return;
     }
+    const planFlag = (['dry-run', 'detach', 'stage'] as const).find((name) => flags[name]);
+    if (planFlag !== undefined)
+      throw new KvError('KV_USAGE', `--${planFlag} needs --replication or --home`);
     const defaultTtlMs = flags['no-default-ttl'] ? 'none' : flags['default-ttl'];
     const defaultLevel = flags['default-consistency'];
     if (defaultTtlMs === undefined && defaultLevel === undefined)
@@ -83,26 +90,24 @@ Changing replication moves data. Like \`kv cluster commit\`, the command shows t
     await this.printChanged(changed, 'altered');
   }
 
-  async #replicate(
-    namespace: string,
-    choice: ReplicationChoice,
-    flags: ReplicationFlags,
-  ): Promise<void> {
+  async #replicate(namespace: string, flags: ReplicationFlags): Promise<void> {
     await this.withClient(flags, async (client, signal) => {
       const asked = await this.describe(client);
-      const replication = replicationIn(choice, asked.described);
-      if (await this.#isSo(asked, namespace, replication)) {
+      const { home } = flags;
+      const { replication, isUnchanged } = await this.#target(asked, namespace, flags);
+      if (isUnchanged) {
+        const andHome = home === undefined ? '' : ` and home ${home}`;
         await this.print({
           cluster: asked.described.cluster,
           viewedFrom: asked.described.name,
-          result: { changed: false, namespace, replication },
+          result: { changed: false, namespace, replication, home },
           text: () =>
-            `${namespace} already has replication ${countsText(replication)}: nothing was changed\n`,
+            `${namespace} already has replication ${countsText(replication)}${andHome}: nothing was changed\n`,
         });
         return;
       }
       const wish = {
-        change: { action: 'replicate', namespace, replication },
+        change: { action: 'replicate', namespace, replication, home },
         ...{ checks: flags.checks, stage: flags.stage },
         ...{ dryRun: flags['dry-run'], detach: flags.detach },
         confirm: () =>
@@ -117,21 +122,34 @@ Changing replication moves data. Like \`kv cluster commit\`, the command shows t
   }
 
   /**
-   * Whether the namespace already has this replication and no pending change.
-   * @throws KvError KV_NAMESPACE_UNKNOWN
+   * Returns the wanted replication, and whether it is already in effect with no change pending.
+   * @throws KvError KV_NAMESPACE_UNKNOWN, KV_WRONG_MODE
    */
-  async #isSo(
+  async #target(
     { client, described }: Described,
     name: string,
-    wanted: Readonly<Record<string, number>>,
-  ): Promise<boolean> {
+    { replication: choice, home }: ReplicationFlags,
+  ): Promise<{
+    readonly replication: Readonly<Record<string, number>>;
+    readonly isUnchanged: boolean;
+  }> {
     const endpoint = describedEndpoint(described);
     const [{ namespaces }, { staged, plan }] = await Promise.all([
       client.askNode(endpoint, (node, ms) => node.namespaces(ms)),
       client.askNode(endpoint, (node, ms) => node.topology(ms)),
     ]);
     const changes = [...staged, ...(plan?.changes ?? [])];
-    const now = replicationNow(namespaceNamed(namespaces, name), described);
-    return sameCopies(now, wanted) && !changes.some(({ namespace }) => namespace === name);
+    const found = namespaceNamed(namespaces, name);
+    // An older node, which has only lww namespaces, would ignore the home.
+    if (home !== undefined && found.mode !== 'serial')
+      throw new KvError(
+        'KV_WRONG_MODE',
+        `--home needs serial mode, but ${name} is in ${found.mode} mode`,
+      );
+    const now = replicationNow(found, described);
+    const replication = choice === undefined ? now : replicationIn(choice, described);
+    const isPending = changes.some(({ namespace }) => namespace === name);
+    const isSame = sameCopies(now, replication) && (home ?? found.home) === found.home;
+    return { replication, isUnchanged: isSame && !isPending };
   }
 }

@@ -33,6 +33,7 @@ function waiting({
   replaces,
   namespace,
   replication,
+  home,
   text,
 }: PlannedChangeView): string {
   switch (kind) {
@@ -47,7 +48,7 @@ function waiting({
     case 'rebalance':
       return `${text} on commit`;
     case 'replication':
-      return `namespace ${namespace} is staged to have ${copiesText(replication)} replicas`;
+      return `namespace ${namespace} is staged to have ${copiesText(replication)} replicas${home === undefined ? '' : ` and home ${home}`}`;
     default:
       return unreachable(kind);
   }

@@ -14,6 +14,8 @@ export interface PlannedChangeView {
   readonly namespace: string;
   /** The new replica count per data centre; empty for a node change. */
   readonly replication: Readonly<Record<string, number>>;
+  /** The new home data centre of a serial namespace; absent to keep it. */
+  readonly home?: string | undefined;
   /** A summary: `n4 joins`. */
   readonly text: string;
 }
@@ -112,6 +114,8 @@ export type TopologyChange =
       readonly action: 'replicate';
       readonly namespace: string;
       readonly replication: Readonly<Record<string, number>>;
+      /** The new home data centre of a serial namespace; absent to keep it. */
+      readonly home?: string | undefined;
     }
   | {
       readonly action: 'rebalance';

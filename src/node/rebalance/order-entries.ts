@@ -51,7 +51,12 @@ function entryOf(state: ClusterMetadata, change: LoggedChange): MetadataChange {
       return replaceEntry(state, change);
     case 'replicate': {
       const { id } = namespaceNamed(state.namespaces, change.namespace);
-      return { kind: 'stage-replication', namespace: id, replication: change.replication };
+      return {
+        kind: 'stage-replication',
+        namespace: id,
+        replication: change.replication,
+        home: change.home,
+      };
     }
     case 'rebalance': {
       const moves = change.moves.map(({ token, to }) => {

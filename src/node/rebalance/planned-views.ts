@@ -62,7 +62,14 @@ function changeView(state: ClusterMetadata, change: PlannedChange): PlannedChang
   const text = describePlanned(state, change);
   if (change.kind === 'replication') {
     const namespace = state.namespaces.find(({ id }) => id === change.namespace)?.name ?? '';
-    return { ...nothing, kind: 'replication', namespace, replication: change.replication, text };
+    return {
+      ...nothing,
+      kind: 'replication',
+      namespace,
+      replication: change.replication,
+      home: change.home,
+      text,
+    };
   }
   if (change.kind === 'rebalance') return { ...nothing, kind: 'rebalance', text };
   const node = nameOf(change.nodeId);

@@ -128,7 +128,7 @@ function changeOf(message: ChangeTopologyRequest): TopologyChange {
     case 'replace':
       return { action, node, by };
     case 'replicate':
-      return { action, namespace, replication };
+      return { action, namespace, replication, home: message.home };
     case 'recover':
       return { action, isMinorityMeant };
     case 'rebalance':

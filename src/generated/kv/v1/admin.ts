@@ -1036,6 +1036,8 @@ export interface PlannedChange {
   readonly text: string;
   /** Target replicas per data centre. */
   readonly replication: { [key: string]: number };
+  /** The new home data centre, if it changes. */
+  readonly home?: string | undefined;
 }
 
 export interface PlannedChange_ReplicationEntry {
@@ -1140,6 +1142,8 @@ export interface ChangeTopologyRequest {
   readonly moves: readonly TokenMove[];
   /** For recover: proceed even without a majority of the nodes. */
   readonly isMinorityMeant: boolean;
+  /** For replicate: the new home data centre of a serial namespace. Absent keeps it. */
+  readonly home?: string | undefined;
 }
 
 export interface ChangeTopologyRequest_ReplicationEntry {
@@ -9598,7 +9602,7 @@ export const EndedPlan: MessageFns<EndedPlan> = {
 };
 
 function createBasePlannedChange(): PlannedChange {
-  return { kind: "", node: "", replaces: "", namespace: "", text: "", replication: {} };
+  return { kind: "", node: "", replaces: "", namespace: "", text: "", replication: {}, home: undefined };
 }
 
 export const PlannedChange: MessageFns<PlannedChange> = {
@@ -9621,6 +9625,9 @@ export const PlannedChange: MessageFns<PlannedChange> = {
     globalThis.Object.entries(message.replication).forEach(([key, value]: [string, number]) => {
       PlannedChange_ReplicationEntry.encode({ key: key as any, value }, writer.uint32(50).fork()).join();
     });
+    if (message.home !== undefined) {
+      writer.uint32(58).string(message.home);
+    }
     return writer;
   },
 
@@ -9686,6 +9693,14 @@ export const PlannedChange: MessageFns<PlannedChange> = {
             if (entry6.value !== undefined) {
               message.replication[entry6.key] = entry6.value;
             }
+            continue;
+          }
+          case 7: {
+            if (tag !== 58) {
+              break;
+            }
+
+            message.home = reader.string();
             continue;
           }
         }
@@ -10346,6 +10361,7 @@ function createBaseChangeTopologyRequest(): ChangeTopologyRequest {
     bytesPerSecond: undefined,
     moves: [],
     isMinorityMeant: false,
+    home: undefined,
   };
 }
 
@@ -10389,6 +10405,9 @@ export const ChangeTopologyRequest: MessageFns<ChangeTopologyRequest> = {
     }
     if (message.isMinorityMeant !== false) {
       writer.uint32(104).bool(message.isMinorityMeant);
+    }
+    if (message.home !== undefined) {
+      writer.uint32(114).string(message.home);
     }
     return writer;
   },
@@ -10511,6 +10530,14 @@ export const ChangeTopologyRequest: MessageFns<ChangeTopologyRequest> = {
             }
 
             message.isMinorityMeant = reader.bool();
+            continue;
+          }
+          case 14: {
+            if (tag !== 114) {
+              break;
+            }
+
+            message.home = reader.string();
             continue;
           }
         }
