@@ -58,31 +58,42 @@ export function isHarmless(command: string): boolean {
 }
 
 /**
- * Adds the user's `-e` to each suggested command so that it targets the same cluster. Other advice,
- * such as a flag to add, is unchanged.
+ * Adds the user's `-e` and `-n` to each suggested command so that it targets the same cluster and
+ * namespace. Other advice, such as a flag to add, is unchanged.
  */
 export function adviseWith(
   commands: readonly KnownCommand[],
   endpoint: string | undefined,
+  namespace?: string,
 ): Advise {
   return (command) => {
     if (!/^(?:npx )?kv /.test(command)) return command;
     if (!isHarmless(command)) return undefined;
     const words = shellWords(command);
-    if (endpoint === undefined || words === undefined) return command;
-    if (!takesEndpoint(words, commands)) return command;
+    if (words === undefined) return command;
     const end = words.indexOf('--');
-    const at = end === -1 ? words.length : end;
-    return [...words.slice(0, at), '-e', endpoint, ...words.slice(at)].map(shellQuote).join(' ');
+    const head = end === -1 ? words : words.slice(0, end);
+    const flags = flagsOf(head, commands);
+    const missing = (name: string, short: string, value: string | undefined): readonly string[] =>
+      value === undefined || !(name in flags) || head.includes(short) || head.includes(`--${name}`)
+        ? []
+        : [short, value];
+    const added = [
+      ...missing('namespace', '-n', namespace),
+      ...missing('endpoint', '-e', endpoint),
+    ];
+    if (added.length === 0) return command;
+    return [...head, ...added, ...words.slice(head.length)].map(shellQuote).join(' ');
   };
 }
 
-function takesEndpoint(words: readonly string[], commands: readonly KnownCommand[]): boolean {
-  if (words.includes('-e') || words.includes('--endpoint')) return false;
+function flagsOf(
+  words: readonly string[],
+  commands: readonly KnownCommand[],
+): KnownCommand['flags'] {
   const typed = words.slice(words.indexOf('kv') + 1);
   const ids = [typed.slice(0, 2).join(':'), typed[0]];
-  const command = ids.flatMap((id) => commands.find((one) => one.id === id) ?? [])[0];
-  return command !== undefined && 'endpoint' in command.flags;
+  return ids.flatMap((id) => commands.find((one) => one.id === id) ?? [])[0]?.flags ?? {};
 }
 
 /** Completes hints for printing and drops the hidden ones. */

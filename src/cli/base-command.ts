@@ -1,6 +1,6 @@
 import { Command, Errors, type Interfaces } from '@oclif/core';
 import { KvError } from '../core/errors.js';
-import { isSwitchedOn } from '../stdx/variables.js';
+import { readVariable, isSwitchedOn } from '../stdx/variables.js';
 import { advised, adviseWith, type Advise } from './advice.js';
 import {
   colourPaint,
@@ -137,8 +137,11 @@ export abstract class BaseCommand extends Command {
     const given = (name: string): string | undefined =>
       parsed.raw.find((token) => token.type === 'flag' && token.flag === name)?.input;
     this.#endpoint = given('endpoint');
+    // Advice omits `-n default`, which is wrong if KV_NAMESPACE selects another namespace.
+    const namespace =
+      readVariable(process.env, 'KV_NAMESPACE') === undefined ? undefined : given('namespace');
     // For a node whose join is rejected, --join is the only known address of the cluster.
-    this.#advise = adviseWith(this.config.commands, this.#endpoint ?? given('join'));
+    this.#advise = adviseWith(this.config.commands, this.#endpoint ?? given('join'), namespace);
     // Every command has the base flags, but the type of `options` cannot express that.
     const flags = parsed.flags as ParsedOutputFlags & { readonly endpoint?: string | undefined };
     this.#choice = {

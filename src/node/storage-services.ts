@@ -51,9 +51,12 @@ export interface StorageServices {
 /** Creates the storage maintenance services without starting them. */
 export function wireStorage(parts: StorageServiceParts): StorageServices {
   const { env, name: node, store, metadata, repair } = parts;
+  const namespaces = (): readonly number[] =>
+    metadata.current()?.metadata.namespaces.map(({ id }) => id) ?? [];
   const scrubber = new Scrubber({
     ...parts,
     env: { ...env, log: env.log.child('scrub') },
+    namespaces,
     cycleMs: parts.scrubCycleMs ?? STORE_LIMITS.scrubCycleMs,
   });
   store.engine.logUpkeep()?.onCorruptRecord((dataKey) => {
@@ -72,7 +75,7 @@ export function wireStorage(parts: StorageServiceParts): StorageServices {
     ...parts,
     node,
     engine: store.engine,
-    namespaces: () => metadata.current()?.metadata.namespaces.map(({ id }) => id) ?? [],
+    namespaces,
   });
   const clearing = new UnownedRangeCleaner({
     ...parts,

@@ -70,6 +70,7 @@ it('the scrub finds corrupt records in a table, and repairing them restores the 
     store,
     events: { emit: () => undefined },
     cycleMs: 200,
+    namespaces: () => [1],
     heal: ({ key }) => {
       const name = utf8Decode(key);
       healed.add(name);

@@ -52,6 +52,7 @@ export function simulateView(picture: RingPicture, trial: Trial): SimulateView {
     placedRing(base, namespace),
     placedRing(next, namespaceIn(next, namespace)),
   );
+  const leaving = trial.remove.map((node) => nameIn(base)(presentId({ now: base }, node)));
   const isNew = (nodeId: string): boolean => add.some(({ node }) => node === nodeId);
   return {
     frame: ring.frame,
@@ -62,7 +63,7 @@ export function simulateView(picture: RingPicture, trial: Trial): SimulateView {
       stateOf: (nodeId) => (isNew(nodeId) ? 'joining' : picture.stateOf(nodeId)),
       becomes: (name) => {
         if (isNew(name)) return 'joining';
-        return trial.remove.includes(name) ? 'leaving' : undefined;
+        return leaving.includes(name) ? 'leaving' : undefined;
       },
       loadOf: picture.loadOf,
     }),

@@ -63,7 +63,7 @@ The command shows the plan, asks for confirmation, then starts and watches it. C
         ...{ stage: flags.stage, dryRun: flags['dry-run'], detach: flags.detach },
         confirm: () =>
           confirmYes({
-            what: 'Start this plan',
+            what: flags.stage ? 'Stage this change' : 'Start this plan',
             given: flags.yes,
             interactive: this.interactive(flags),
           }),

@@ -50,7 +50,7 @@ interface LevelView {
 
 /** Progress and findings of the scrub, which slowly reads every record. */
 export interface ScrubView {
-  /** Share of the ring read in the current pass, 0..1. */
+  /** Share of the current pass that is done, 0..1. */
   readonly progress: number;
   readonly beganAtMs: number;
   /** Target duration of one pass. */

@@ -2,6 +2,7 @@ import { KvError } from '../../core/errors.js';
 import { STORE_LIMITS } from '../../core/store-limits.js';
 import type { Clock } from '../../env/clock.js';
 import type { Logger } from '../../env/log.js';
+import type { BatchOperation } from '../../env/storage.js';
 import { writeBeside, type BackgroundStore } from '../store/background-store.js';
 import {
   numberOfRepairJob,
@@ -32,15 +33,17 @@ export class RepairJobStore {
     this.#parts = parts;
   }
 
-  /** Returns all jobs, oldest first, skipping corrupt ones. @throws KvError KV_STORE_FAILED */
+  /** Returns all jobs, oldest first, and deletes corrupt ones. @throws KvError KV_STORE_FAILED */
   async read(): Promise<readonly KeptRepairJob[]> {
     const kept: KeptRepairJob[] = [];
+    const corrupt: number[] = [];
     for await (const { key, value } of this.#parts.store.scan(REPAIR_JOBS)) {
       const number = numberOfRepairJob(key);
       const record = this.#recordOf(key, value);
-      if (record === undefined) this.#parts.log.warn('ignoring a corrupt repair job', { number });
+      if (record === undefined) corrupt.push(number);
       else kept.push({ number, record });
     }
+    if (corrupt.length > 0) await this.#discard(corrupt);
     return kept;
   }
 
@@ -49,12 +52,27 @@ export class RepairJobStore {
    * @throws KvError KV_OVERLOADED, KV_STORE_FAILED
    */
   async put({ number, record }: KeptRepairJob, forgotten: readonly number[] = []): Promise<void> {
-    const { store, clock } = this.#parts;
     const key = repairJobKey(number);
-    const operations = [
-      { type: 'put', key, value: seal(key, encodeRepairJob(record)) } as const,
-      ...forgotten.map((old) => ({ type: 'del', key: repairJobKey(old) }) as const),
-    ];
+    await this.#write([
+      { type: 'put', key, value: seal(key, encodeRepairJob(record)) },
+      ...forgotten.map(deletionOf),
+    ]);
+  }
+
+  /** A failure must not hide the intact jobs. The next startup tries again. */
+  async #discard(numbers: readonly number[]): Promise<void> {
+    const { log } = this.#parts;
+    for (const number of numbers) log.warn('deleting a corrupt repair job', { number });
+    try {
+      await this.#write(numbers.map(deletionOf));
+    } catch (error) {
+      if (!(error instanceof KvError)) throw error;
+      log.warn('could not delete the corrupt repair jobs', { error });
+    }
+  }
+
+  async #write(operations: readonly BatchOperation[]): Promise<void> {
+    const { store, clock } = this.#parts;
     const deadlineMs = clock.monotonicMs() + STORE_LIMITS.backgroundSwapMs;
     const outcome = await writeBeside(store, { operations, priority: 'background', deadlineMs });
     if (outcome.kind === 'failed') throw outcome.error;
@@ -72,4 +90,8 @@ export class RepairJobStore {
       throw error;
     }
   }
+}
+
+function deletionOf(number: number): BatchOperation {
+  return { type: 'del', key: repairJobKey(number) };
 }

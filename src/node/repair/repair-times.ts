@@ -30,10 +30,15 @@ export class RepairTimes {
     this.#parts = parts;
   }
 
-  /** Loads the persisted times once. Corrupt entries count as unknown. */
+  /** Loads the persisted times once, or again after a failure. Corrupt entries count as unknown. */
   async recover(): Promise<void> {
     this.#recovered ??= this.#read();
-    await this.#recovered;
+    try {
+      await this.#recovered;
+    } catch (error) {
+      this.#recovered = undefined;
+      throw error;
+    }
   }
 
   /** Returns the oldest repair time among the slots; 0 if any is unknown. */

@@ -5,7 +5,6 @@ import {
   DATA_KEY_HEADER,
   DATA_KEYS,
   decodeDataKey,
-  tokenOfData,
   type DataKey,
 } from '../../../core/version/data-key.js';
 import { decodeRecord } from '../../../core/version/record-codec.js';
@@ -36,6 +35,8 @@ export interface ScrubberParts {
   readonly events: EventSink;
   /** Target duration of one pass over all records. */
   readonly cycleMs: number;
+  /** Returns the ids of the current namespaces. */
+  readonly namespaces: () => readonly number[];
   /** Requests that a corrupt local record be replaced from the other replicas. */
   readonly heal: (copy: DataKey) => void;
 }
@@ -205,7 +206,7 @@ export class Scrubber {
    */
   async #skip(from: Uint8Array, error: StoreDamage): Promise<void> {
     const { events, store } = this.#parts;
-    const { slots, next } = await unreadablePart(store, from);
+    const { slots, next } = await unreadablePart(store, from, this.#parts.namespaces());
     this.#found.unreadable += 1;
     this.#metrics.unreadable.inc();
     events.emit({
@@ -219,11 +220,16 @@ export class Scrubber {
     this.#place = { ...this.#place, ...end, next };
   }
 
-  /** The fraction of the ring scrubbed in the current namespace. */
+  /** The fraction of the pass that is done. Each namespace is an equal part of it. */
   #progress(): number {
     const { next } = this.#place;
     if (next === undefined) return 1;
-    return next.length < DATA_KEY_HEADER ? 0 : tokenOfData(next) / RING_SIZE;
+    if (next.length < DATA_KEY_HEADER) return 0;
+    const { namespace, token } = decodeDataKey(next);
+    // The position may be in a dropped namespace, which is no longer listed.
+    const others = this.#parts.namespaces().filter((id) => id !== namespace);
+    const done = others.filter((id) => id < namespace).length;
+    return (done + token / RING_SIZE) / (others.length + 1);
   }
 
   /** How far the scrub is ahead of the schedule that spreads it over the cycle. */

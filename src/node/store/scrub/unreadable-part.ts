@@ -24,6 +24,7 @@ export interface UnreadablePart {
 export async function unreadablePart(
   store: Pick<BackgroundStore, 'scan'>,
   from: Uint8Array,
+  namespaces: readonly number[],
 ): Promise<UnreadablePart> {
   const first = placeOf(from);
   let [low, step] = [first, 1];
@@ -37,7 +38,10 @@ export async function unreadablePart(
     if (await isReadable(store, middle)) high = middle;
     else low = middle;
   }
-  return { slots: slotsBetween(first, high), next: high === LAST_PLACE ? undefined : keyOf(high) };
+  return {
+    slots: slotsBetween(first, high, namespaces),
+    next: high === LAST_PLACE ? undefined : keyOf(high),
+  };
 }
 
 async function isReadable(store: Pick<BackgroundStore, 'scan'>, place: number): Promise<boolean> {
@@ -50,11 +54,12 @@ async function isReadable(store: Pick<BackgroundStore, 'scan'>, place: number): 
   }
 }
 
-/**
- * Returns runs for the first and last namespaces only. Any namespace between them is empty or
- * entirely lost.
- */
-function slotsBetween(first: number, end: number): UnreadablePart['slots'] {
+/** The span can cover billions of unused ids, so only `namespaces` are listed between its ends. */
+function slotsBetween(
+  first: number,
+  end: number,
+  namespaces: readonly number[],
+): UnreadablePart['slots'] {
   const namespace = Math.floor(first / SLOT_COUNT);
   const last = Math.floor((end - 1) / SLOT_COUNT);
   const from = first % SLOT_COUNT;
@@ -62,6 +67,9 @@ function slotsBetween(first: number, end: number): UnreadablePart['slots'] {
   if (namespace === last) return [{ namespace, from, to }];
   return [
     { namespace, from, to: SLOT_COUNT },
+    ...namespaces
+      .filter((id) => id > namespace && id < last)
+      .map((id) => ({ namespace: id, from: 0, to: SLOT_COUNT })),
     { namespace: last, from: 0, to },
   ];
 }

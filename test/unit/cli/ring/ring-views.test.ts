@@ -188,6 +188,14 @@ describe('a ring simulation', () => {
     ]);
   });
 
+  it('treats the id of a removed node like its name', () => {
+    const { nodeId, name } = ringAnswers.described.nodes[3]!;
+
+    expect(trial(ringAnswers, { remove: [nodeId] }).nodes).toEqual(
+      trial(ringAnswers, { remove: [name] }).nodes,
+    );
+  });
+
   it('uses the given racks and token count', () => {
     const { add, nodes } = trial(ringAnswers, { ...adding(3, ['x', 'y'], 'dc1'), vnodes: 16 });
 

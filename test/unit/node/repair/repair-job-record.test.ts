@@ -4,7 +4,11 @@ import {
   encodeRepairJob,
   type RepairJobRecord,
 } from '../../../../src/node/repair/repair-job-record.js';
+import { RepairJobStore } from '../../../../src/node/repair/repair-job-store.js';
+import { SHARD_FOLDER } from '../../../../src/node/store/store.js';
+import { REPAIR_JOBS, repairJobKey } from '../../../../src/node/store/system-keys.js';
 import { utf8Decode, utf8Encode } from '../../../../src/stdx/bytes.js';
+import { StoreUnderTest } from '../store/store-harness.js';
 
 const JOB: RepairJobRecord = {
   id: 'r-7c1e',
@@ -60,4 +64,13 @@ describe('a stored repair job', () => {
       expect.objectContaining({ code: 'KV_FORMAT_UNKNOWN' }) as Error,
     );
   });
+});
+
+it('a corrupt repair job is deleted when the jobs are read', async () => {
+  const { store, clock, log, disk } = await StoreUnderTest.open();
+  const jobs = new RepairJobStore({ store, clock, log: log.logger('repair') });
+  for (const number of [1, 2]) await jobs.put({ number, record: JOB });
+  disk.damage(SHARD_FOLDER, repairJobKey(1), (value) => value.subarray(1));
+  expect(await jobs.read()).toEqual([{ number: 2, record: JOB }]);
+  expect(disk.keys(SHARD_FOLDER, REPAIR_JOBS)).toEqual([repairJobKey(2)]);
 });

@@ -1,6 +1,7 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { STORE_LIMITS } from '../../../../../src/core/store-limits.js';
-import type { DataKey } from '../../../../../src/core/version/data-key.js';
+import { encodeDataKey, type DataKey } from '../../../../../src/core/version/data-key.js';
+import { encodeRecord } from '../../../../../src/core/version/record-codec.js';
 import type { KeyRange, StorageEntry } from '../../../../../src/env/storage.js';
 import { StoreDamage } from '../../../../../src/env/store-damage.js';
 import type { BackgroundStore } from '../../../../../src/node/store/background-store.js';
@@ -8,7 +9,7 @@ import { dataBound } from '../../../../../src/node/store/data-range.js';
 import { Scrubber } from '../../../../../src/node/store/scrub/scrubber.js';
 import { SHARD_FOLDER } from '../../../../../src/node/store/store.js';
 import { compareBytes, utf8Decode } from '../../../../../src/stdx/bytes.js';
-import { coordinates, dataKeyOf, StoreUnderTest } from '../store-harness.js';
+import { coordinates, copyOf, dataKeyOf, StoreUnderTest } from '../store-harness.js';
 
 const CYCLE_MS = 600_000;
 const RECORDS = 2_000;
@@ -17,6 +18,7 @@ let under: StoreUnderTest;
 let scrubber: Scrubber;
 let healed: string[];
 let told: string[];
+let namespaces: number[];
 
 beforeEach(async () => {
   under = await StoreUnderTest.open();
@@ -24,7 +26,7 @@ beforeEach(async () => {
     await Promise.all(
       Array.from({ length: 100 }, (_, k) => under.apply({ key: `k${i + k}`, ms: 1 })),
     );
-  [healed, told] = [[], []];
+  [healed, told, namespaces] = [[], [], [1]];
   scrubber = scrubberOf(under.store);
 });
 afterEach(async () => {
@@ -51,6 +53,7 @@ function scrubberOf(store: BackgroundStore): Scrubber {
     },
     events: { emit: ({ message }) => told.push(message) },
     cycleMs: CYCLE_MS,
+    namespaces: () => namespaces,
     heal: ({ key }: DataKey) => healed.push(utf8Decode(key)),
   });
   opened.start();
@@ -140,6 +143,41 @@ describe('a scrub', () => {
     expect(zero[0]?.to).toBeLessThanOrEqual(0x48000);
     expect(zero[0]?.to).toBeGreaterThan(0x47000);
     expect(zero[0]?.from).toBeGreaterThan(0x30000);
+  });
+});
+
+describe('a scrub of several namespaces', () => {
+  beforeEach(async () => {
+    namespaces = [1, 4, 9];
+    const copy = copyOf({ ms: 1 });
+    for (const namespace of [4, 9])
+      await Promise.all(
+        Array.from({ length: RECORDS }, (_, i) => {
+          const at = { ...coordinates(`k${i}`), namespace };
+          const record = encodeRecord(encodeDataKey(at), copy);
+          return new Promise((done) =>
+            under.store.apply({ ...at, record, repair: false, priority: 'live' }, done),
+          );
+        }),
+      );
+  });
+
+  it('gives each its share of the cycle', async () => {
+    await under.scheduler.advance(CYCLE_MS / 2);
+    expect(scrubber.view().records / (3 * RECORDS)).toBeCloseTo(0.5, 1);
+    expect(scrubber.view().progress).toBeCloseTo(0.5, 1);
+    await under.scheduler.advance(CYCLE_MS / 2);
+    expect(scrubber.view().endedRecords).toBe(3 * RECORDS);
+  });
+
+  it('resets the watermarks of one that lies inside an unreadable region', async () => {
+    const broken = { gte: dataBound(1, 0xc0000000), lt: dataBound(9, 0x40000000) };
+    await under.scheduler.settle(scrubber.stop(), 60_000);
+    scrubber = scrubberOf(withBadBlock(under.store, broken));
+    const run = { from: 0, to: 2 ** 20 };
+    await under.scheduler.settle(under.store.floors.raise(4, [run], 5), 60_000);
+    await under.scheduler.advance(CYCLE_MS);
+    expect(under.store.floors.within(4, run)).toEqual([{ ...run, value: 0 }]);
   });
 });
 
