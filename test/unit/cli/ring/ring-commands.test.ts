@@ -8,6 +8,7 @@ import { runCommand } from '../run-command.js';
 /** Vnodes move only within a rack, so all nodes share one. */
 const described = {
   ...ringAnswers.described,
+  nodeId: ringAnswers.described.nodes[0]!.nodeId,
   nodes: ringAnswers.described.nodes.map((node) => ({ ...node, rack: 'a', host: node.name })),
 };
 const nodes = {
