@@ -1,13 +1,16 @@
 /** Limits for gossip and failure detection. Sizes are in bytes, times in milliseconds. */
 export const GOSSIP_LIMITS = {
+  /** The default and bounds of `--gossip-interval`. */
   intervalMs: 1_000,
+  intervalMinMs: 100,
+  intervalMaxMs: 5_000,
   fanout: 3,
   messageBytes: 64 * 1024,
   probeMs: 500,
   indirectProbes: 3,
   /** Phi over this makes a node suspect (about 3.5 s of silence at the normal rate). */
   suspectPhi: 1.5,
-  /** A node is down after this much silence, if probes also fail. */
+  /** A node is down after this much silence, if probes also fail. See `scaledMs`. */
   downAfterMs: 6_000,
   /** Consecutive failed probe rounds needed to mark a node down. */
   failedProbeRounds: 3,
@@ -30,7 +33,7 @@ export const GOSSIP_LIMITS = {
    */
   suspicionTickMs: 250,
   stallMs: 250,
-  /** Minimum interval between probes of a silent node. */
+  /** Minimum interval between probes of a silent node. See `scaledMs`. */
   probeAgainMs: 1_000,
   /** Concurrent probe rounds, and concurrent indirect probes on behalf of peers. */
   probeRounds: 64,
@@ -40,3 +43,14 @@ export const GOSSIP_LIMITS = {
   /** Nodes that get their own phi gauge. */
   phiGauges: 64,
 } as const;
+
+/**
+ * Scales a timer from the default gossip interval to `intervalMs`. Timeouts do not scale, because
+ * they depend on the network.
+ */
+export function scaledMs(
+  timer: 'downAfterMs' | 'probeAgainMs' | 'suspicionTickMs',
+  intervalMs: number,
+): number {
+  return (GOSSIP_LIMITS[timer] * intervalMs) / GOSSIP_LIMITS.intervalMs;
+}

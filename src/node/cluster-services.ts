@@ -46,6 +46,7 @@ export function wireCluster(foundation: NodeFoundation): ClusterServices {
     env,
     self: { nodeId, name, ...boot },
     events,
+    intervalMs: foundation.gossipIntervalMs,
     onEpochSeen: (epoch, holder) => {
       metadata.observeEpoch(epoch, holder);
     },

@@ -27,6 +27,7 @@ export interface NodeFoundation {
   readonly stopping: AbortSignal;
   readonly repairCycleMs?: number | undefined;
   readonly scrubCycleMs?: number | undefined;
+  readonly gossipIntervalMs?: number | undefined;
   /** Stops the node with a fatal error. */
   readonly end: (error: KvError) => void;
 }

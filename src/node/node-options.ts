@@ -21,6 +21,8 @@ export interface NodeOptions {
   readonly repairCycleMs?: number | undefined;
   /** The period in which every record is checked once for corruption. */
   readonly scrubCycleMs?: number | undefined;
+  /** The time between gossip rounds. Failure detection scales with it. */
+  readonly gossipIntervalMs?: number | undefined;
   /** Writes are rejected when free disk space falls below this many bytes. */
   readonly diskReserveBytes?: number | undefined;
   /** Size of the record cache. 0 or undefined disables it. */

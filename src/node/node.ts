@@ -63,6 +63,7 @@ export class KvNode {
       stopping: this.#stopping.signal,
       repairCycleMs: options.repairCycleMs,
       scrubCycleMs: options.scrubCycleMs,
+      gossipIntervalMs: options.gossipIntervalMs,
       end: (error) => {
         this.#end(error);
       },

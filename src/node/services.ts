@@ -88,6 +88,8 @@ export interface LivenessService {
   addressesOf(nodeId: NodeId): NodeAddresses | undefined;
   /** Returns the number of gossip rounds since startup. */
   round(): number;
+  /** Returns the time between gossip rounds. */
+  intervalMs(): number;
   /**
    * Returns the local clock's offset from the cluster median, positive if ahead. Undefined until a
    * peer has replied.

@@ -11,6 +11,7 @@ import { eventsSuite } from './events-suite.js';
 import { kill, runKv, startKv, TestNodes, type NodeProcess } from './kv-process.js';
 import { namespaceSuite } from './namespace-suite.js';
 import { pipeKv, pipesSuite } from './pipes-suite.js';
+import { FAST_GOSSIP } from './real-node.js';
 import { topologySuite } from './topology-suite.js';
 
 const everyByte = Uint8Array.from({ length: 1024 }, (_, i) => i % 256);
@@ -28,7 +29,7 @@ interface Document {
 }
 
 describe('commands against three nodes', () => {
-  const nodes = new TestNodes();
+  const nodes = new TestNodes(FAST_GOSSIP);
   let running: readonly NodeProcess[];
   let folder: string;
 

@@ -72,7 +72,13 @@ export interface NodeProcess {
 /** Nodes on free ports, with their data in a temporary directory that `stop` deletes. */
 export class TestNodes {
   readonly #running: NodeProcess[] = [];
+  readonly #flags: readonly string[];
   #folder: string | undefined;
+
+  /** Every node starts with `flags`. */
+  constructor(flags: readonly string[] = []) {
+    this.#flags = flags;
+  }
 
   /** Creates a cluster of `count` nodes and waits until all of them are serving. */
   async start(count: number): Promise<readonly NodeProcess[]> {
@@ -99,7 +105,7 @@ export class TestNodes {
     const dataDir = join(this.#folder ?? '', name);
     const child = startKv([
       ...['node', 'start', '--name', name, '--data-dir', dataDir],
-      ...['--listen', '127.0.0.1:0', '--log-format', 'json', ...how],
+      ...['--listen', '127.0.0.1:0', '--log-format', 'json', ...this.#flags, ...how],
     ]);
     const [said, notes]: [string[], string[]] = [[], []];
     child.stderr.on('data', (chunk: Buffer) => notes.push(chunk.toString()));

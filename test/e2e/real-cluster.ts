@@ -11,15 +11,22 @@ const TICK_MS = 100;
 /** Node processes of one cluster, by name: n1, n2 ... */
 export class RealCluster {
   readonly #stage: Stage;
+  /** Flags for every node. */
+  readonly #flags: readonly string[];
   readonly #nodes = new Map<string, RealNode>();
 
-  private constructor(stage: Stage) {
+  private constructor(stage: Stage, flags: readonly string[]) {
+    this.#flags = flags;
     this.#stage = stage;
   }
 
   /** Starts `count` nodes, and waits until all agree and see each other up. */
-  static async start(stage: Stage, count: number): Promise<RealCluster> {
-    const cluster = new RealCluster(stage);
+  static async start(
+    stage: Stage,
+    count: number,
+    flags: readonly string[] = [],
+  ): Promise<RealCluster> {
+    const cluster = new RealCluster(stage, flags);
     const first = await cluster.startNode('n1', ['--init']);
     const others = Array.from({ length: count - 1 }, (_, i) =>
       cluster.startNode(`n${i + 2}`, ['--join', first.ready.listen]),
@@ -37,7 +44,7 @@ export class RealCluster {
 
   /** Starts or restarts a node, on new ports each time. */
   async startNode(name: string, extra: readonly string[] = []): Promise<RealNode> {
-    const node = await startNode(this.#stage, name, extra);
+    const node = await startNode(this.#stage, name, [...this.#flags, ...extra]);
     this.#nodes.set(name, node);
     return node;
   }

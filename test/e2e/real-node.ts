@@ -90,3 +90,6 @@ function appears(file: string, signal: AbortSignal): Promise<void> {
     if (existsSync(file)) resolve();
   });
 }
+
+/** Halves the wait for a dead node to be marked down. A live node may still stall for a second. */
+export const FAST_GOSSIP = ['--gossip-interval', '500ms'] as const;

@@ -29,7 +29,7 @@ function headLines(view: GossipView, { width, paint }: Look): readonly string[] 
   return flow(
     [
       `view of ${view.viewedFrom}`,
-      `round ${view.round} every ${formatAge(view.intervalMs)}, fanout ${view.fanout}`,
+      `round ${view.round} every ${formatDuration(view.intervalMs)}, fanout ${view.fanout}`,
       agreed < asked ? paint('warn', agreement) : agreement,
     ],
     width,

@@ -19,6 +19,7 @@ export interface ViewContext {
   readonly otherClusters: readonly OtherNode[];
   readonly atMs: number;
   readonly round: number;
+  readonly gossipIntervalMs: number;
   readonly stateOf: (nodeId: NodeId) => LivenessState;
   readonly sightingOf: (nodeId: NodeId) => SightingView | undefined;
   readonly addressesOf: (nodeId: NodeId) => NodeAddresses | undefined;
@@ -32,6 +33,7 @@ export function viewContext(
   return {
     ...parts,
     round: liveness.round(),
+    gossipIntervalMs: liveness.intervalMs(),
     stateOf: (id) => (id === parts.ownId ? 'up' : liveness.stateOf(id)),
     sightingOf: (id) => liveness.sightingOf(id),
     addressesOf: (id) => liveness.addressesOf(id),

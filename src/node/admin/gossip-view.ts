@@ -10,7 +10,7 @@ export function gossipView(context: ViewContext): GossipView {
   return {
     viewedFrom: nameOf(context, context.ownId),
     round: context.round,
-    intervalMs: GOSSIP_LIMITS.intervalMs,
+    intervalMs: context.gossipIntervalMs,
     fanout: GOSSIP_LIMITS.fanout,
     suspectPhi: GOSSIP_LIMITS.suspectPhi,
     ring: { hash: context.view.ring.hash, ...agreement(context) },

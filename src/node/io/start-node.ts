@@ -105,6 +105,7 @@ export async function startNode(config: NodeConfig, context: StartContext): Prom
       vnodes: config.vnodes,
       diskReserveBytes: config.diskReserveBytes,
       cacheBytes: config.cacheBytes,
+      gossipIntervalMs: config.gossipIntervalMs,
       acceptLoss: context.acceptLoss,
       intent: await intentOf(config, {
         ...{ env, known },

@@ -1,4 +1,4 @@
-import { GOSSIP_LIMITS } from '../../core/gossip-limits.js';
+import { GOSSIP_LIMITS, scaledMs } from '../../core/gossip-limits.js';
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
 import type { EventView } from '../../core/views/event-views.js';
 import type { LivenessState } from '../../core/views/node-views.js';
@@ -21,7 +21,7 @@ import {
   type Suspicion,
 } from './suspicion.js';
 
-/** Per-node state, updated in place because every node sends a heartbeat each second. */
+/** Per-node state, updated in place because every node sends a heartbeat each round. */
 interface Watched {
   belief: Suspicion;
   arrivals: ArrivalWindow;
@@ -64,9 +64,11 @@ export interface ProbeTicket {
  */
 export class FailureDetector {
   readonly #watched = new Map<NodeId, Watched>();
+  readonly #gossipMs: number;
   #health: LocalHealth;
 
-  constructor(nowMs: number) {
+  constructor(nowMs: number, gossipMs: number = GOSSIP_LIMITS.intervalMs) {
+    this.#gossipMs = gossipMs;
     this.#health = healthyAt(nowMs);
   }
 
@@ -102,7 +104,7 @@ export class FailureDetector {
       forMs: Math.max(0, nowMs - belief.sinceMs),
       reason: reasonOf(belief),
       silentMs,
-      phi: phiOf(arrivals, silentMs),
+      phi: phiOf(arrivals, silentMs, this.#gossipMs),
     };
   }
 
@@ -126,7 +128,7 @@ export class FailureDetector {
   heartbeat(nodeId: NodeId, direct: boolean, nowMs: number): Transition | undefined {
     const watched = this.#watched.get(nodeId);
     if (watched === undefined) return undefined;
-    hear(watched, nowMs);
+    hear(watched, nowMs, this.#gossipMs);
     const answered = direct ? this.#weigh(nodeId, { kind: 'answered' }, nowMs) : undefined;
     return answered ?? this.#weigh(nodeId, { kind: 'heartbeat' }, nowMs);
   }
@@ -146,7 +148,11 @@ export class FailureDetector {
     if (watched === undefined) return undefined;
     const silentMs = nowMs - watched.heardMs;
     const { startedMs } = ticket;
-    return this.#weigh(ticket.nodeId, { kind: 'unanswered', startedMs, indirect, silentMs }, nowMs);
+    return this.#weigh(
+      ticket.nodeId,
+      { kind: 'unanswered', startedMs, indirect, silentMs, gossipMs: this.#gossipMs },
+      nowMs,
+    );
   }
 
   /** Records that the node announced its shutdown or was removed. */
@@ -159,12 +165,12 @@ export class FailureDetector {
   /** Marks nodes as suspect if they have been silent for too long. */
   tick(nowMs: number): readonly Transition[] {
     const suspectPhi = suspectPhiOf(this.#health);
-    const least = leastSilenceMs(suspectPhi);
+    const least = leastSilenceMs(suspectPhi, this.#gossipMs);
     const transitions: Transition[] = [];
     for (const [id, watched] of this.#watched) {
       const silentMs = nowMs - watched.heardMs;
       if (silentMs <= least || watched.belief.kind !== 'up') continue;
-      const phi = phiOf(watched.arrivals, silentMs);
+      const phi = phiOf(watched.arrivals, silentMs, this.#gossipMs);
       if (phi <= suspectPhi) continue;
       const transition = this.#weigh(id, { kind: 'silence', phi, silentMs, suspectPhi }, nowMs);
       if (transition !== undefined) transitions.push(transition);
@@ -177,7 +183,8 @@ export class FailureDetector {
     const due: (readonly [NodeId, Watched])[] = [];
     for (const [id, watched] of this.#watched) {
       if (watched.belief.kind === 'up') continue;
-      if (wantsProbe(watched.belief, nowMs, nowMs - watched.heardMs)) due.push([id, watched]);
+      if (wantsProbe(watched.belief, { nowMs, silentMs: nowMs - watched.heardMs }, this.#gossipMs))
+        due.push([id, watched]);
     }
     due.sort(([, a], [, b]) => a.heardMs - b.heardMs);
     return due.slice(0, Math.max(0, room)).map(([nodeId, { heardMs }]) => {
@@ -197,10 +204,10 @@ export class FailureDetector {
   }
 }
 
-function hear(watched: Watched, nowMs: number): void {
+function hear(watched: Watched, nowMs: number, gossipMs: number): void {
   // Sample only nodes that are up: an outage is not a heartbeat interval.
   if (watched.belief.kind === 'up') {
-    const intervalMs = Math.min(nowMs - watched.heardMs, GOSSIP_LIMITS.downAfterMs);
+    const intervalMs = Math.min(nowMs - watched.heardMs, scaledMs('downAfterMs', gossipMs));
     watched.arrivals = withInterval(watched.arrivals, intervalMs);
   }
   watched.heardMs = nowMs;

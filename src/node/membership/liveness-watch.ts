@@ -1,4 +1,4 @@
-import { GOSSIP_LIMITS } from '../../core/gossip-limits.js';
+import { GOSSIP_LIMITS, scaledMs } from '../../core/gossip-limits.js';
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
 import type { EventView } from '../../core/views/event-views.js';
 import type { LivenessState } from '../../core/views/node-views.js';
@@ -17,6 +17,7 @@ import type { Leaving } from './suspicion.js';
 
 export interface LivenessWatchOptions {
   readonly clock: Clock;
+  readonly intervalMs: number;
   readonly buggify: Buggify;
   readonly events: EventSink;
   readonly metrics: MembershipMetrics;
@@ -39,7 +40,7 @@ export class LivenessWatch {
   constructor(options: LivenessWatchOptions) {
     this.#options = options;
     const nowMs = options.clock.monotonicMs();
-    this.#detector = new FailureDetector(nowMs);
+    this.#detector = new FailureDetector(nowMs, options.intervalMs);
     this.#tickDueMs = nowMs;
     options.metrics.gaugePhis(() => this.#phis());
   }
@@ -94,8 +95,9 @@ export class LivenessWatch {
   }
 
   #schedule(): void {
-    this.#tickDueMs = this.#now() + GOSSIP_LIMITS.suspicionTickMs;
-    this.#timer = this.#options.clock.after(GOSSIP_LIMITS.suspicionTickMs, () => {
+    const tickMs = scaledMs('suspicionTickMs', this.#options.intervalMs);
+    this.#tickDueMs = this.#now() + tickMs;
+    this.#timer = this.#options.clock.after(tickMs, () => {
       this.#tick();
     });
   }

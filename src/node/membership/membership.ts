@@ -45,6 +45,7 @@ export interface MembershipOptions {
   readonly env: Pick<NodeEnv, 'clock' | 'random' | 'transport' | 'log' | 'metrics' | 'buggify'>;
   readonly self: Incarnation & { readonly name: string };
   readonly events: EventSink;
+  readonly intervalMs?: number | undefined;
   /**
    * Called when a peer has a newer epoch than the last one passed to `setMembers`. Repeats every
    * round until this node catches up.
@@ -86,6 +87,7 @@ export class Membership implements LivenessService, PeerDirectory {
     this.#metrics = new MembershipMetrics(env.metrics);
     this.#prober = new Prober({ clock, draw, linkTo, helpers, clocks: this.#clocks });
     const watching = {
+      intervalMs: this.intervalMs(),
       clock,
       buggify,
       events,
@@ -205,6 +207,10 @@ export class Membership implements LivenessService, PeerDirectory {
       : this.#roster.nameOf(nodeId);
   }
 
+  intervalMs(): number {
+    return this.#options.intervalMs ?? GOSSIP_LIMITS.intervalMs;
+  }
+
   round(): number {
     return this.#gossiper.round();
   }
@@ -288,7 +294,7 @@ export class Membership implements LivenessService, PeerDirectory {
       // Schedule the next round first to keep a steady rate. Jitter of 5 % either way stops nodes
       // from synchronising.
       const jitter = 0.95 + this.#options.env.random.nextFloat() / 10;
-      this.#scheduleRound(GOSSIP_LIMITS.intervalMs * jitter);
+      this.#scheduleRound(this.intervalMs() * jitter);
       this.#gossiper.runRound();
       this.#news.remindOfEpoch();
       if (this.round() % TOMBSTONE_ROUNDS === 0) this.#roster.dropSpentTombstones();

@@ -1,9 +1,9 @@
+import { GOSSIP_LIMITS } from '../../core/gossip-limits.js';
+
 /**
  * Converts to base 10. Phi is -log10 of the probability that a live node stays silent this long.
  */
 const LN_10 = 2.3026;
-/** Lower bound on the mean heartbeat interval, even if several paths deliver heartbeats faster. */
-const LEAST_MEAN_MS = 1_000;
 /** After warm-up, the mean has the weight of between WINDOW and 2 x WINDOW - 1 intervals. */
 const WINDOW = 32;
 
@@ -22,9 +22,15 @@ export function withInterval(window: ArrivalWindow, intervalMs: number): Arrival
   return count < 2 * WINDOW ? { sumMs, count } : { sumMs: sumMs / 2, count: WINDOW };
 }
 
-/** Returns the mean interval in ms. One second is both the minimum and the default. */
-export function meanIntervalMs(window: ArrivalWindow): number {
-  return window.count === 0 ? LEAST_MEAN_MS : Math.max(LEAST_MEAN_MS, window.sumMs / window.count);
+/**
+ * Returns the mean interval in ms. It is at least the gossip interval, even if several paths deliver
+ * heartbeats faster.
+ */
+export function meanIntervalMs(
+  window: ArrivalWindow,
+  gossipMs: number = GOSSIP_LIMITS.intervalMs,
+): number {
+  return window.count === 0 ? gossipMs : Math.max(gossipMs, window.sumMs / window.count);
 }
 
 /**
@@ -32,11 +38,15 @@ export function meanIntervalMs(window: ArrivalWindow): number {
  * 10). This simplifies Hayashibara et al. (2004) by assuming exponentially distributed intervals,
  * as Cassandra does.
  */
-export function phiOf(window: ArrivalWindow, ageMs: number): number {
-  return ageMs / (meanIntervalMs(window) * LN_10);
+export function phiOf(
+  window: ArrivalWindow,
+  ageMs: number,
+  gossipMs: number = GOSSIP_LIMITS.intervalMs,
+): number {
+  return ageMs / (meanIntervalMs(window, gossipMs) * LN_10);
 }
 
 /** Returns the shortest silence that can reach `phi`, at any heartbeat rate. */
-export function leastSilenceMs(phi: number): number {
-  return phi * LEAST_MEAN_MS * LN_10;
+export function leastSilenceMs(phi: number, gossipMs: number = GOSSIP_LIMITS.intervalMs): number {
+  return phi * gossipMs * LN_10;
 }

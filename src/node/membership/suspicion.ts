@@ -1,4 +1,4 @@
-import { GOSSIP_LIMITS } from '../../core/gossip-limits.js';
+import { GOSSIP_LIMITS, scaledMs } from '../../core/gossip-limits.js';
 import type { EventView } from '../../core/views/event-views.js';
 import type { LivenessState } from '../../core/views/node-views.js';
 import { formatDuration } from '../../stdx/duration.js';
@@ -53,6 +53,8 @@ export type Evidence =
       readonly kind: 'unanswered';
       readonly startedMs: number;
       readonly indirect: number;
+      /** The gossip interval, if it is not the default. */
+      readonly gossipMs?: number;
       readonly silentMs: number;
     }
   /** The local event loop stalled, which invalidates any running probe. */
@@ -98,17 +100,21 @@ export function reasonOf(belief: Suspicion): string {
 }
 
 /**
- * Whether a probe round is due. A suspect is probed immediately, then every second, and again as
- * soon as its silence is long enough to mark it down.
+ * Whether a probe round is due. A suspect is probed immediately, then every gossip interval, and
+ * again as soon as its silence is long enough to mark it down.
  */
-export function wantsProbe(belief: Suspicion, nowMs: number, silentMs: number): boolean {
+export function wantsProbe(
+  belief: Suspicion,
+  { nowMs, silentMs }: { readonly nowMs: number; readonly silentMs: number },
+  gossipMs: number = GOSSIP_LIMITS.intervalMs,
+): boolean {
   if (belief.kind !== 'suspect' && belief.kind !== 'unheard') return false;
   const { probe } = belief;
   if (probe === undefined) return true;
   if (probe.running) return false;
-  const verdictDue =
-    silentMs >= GOSSIP_LIMITS.downAfterMs && probe.silentMs < GOSSIP_LIMITS.downAfterMs;
-  return verdictDue || nowMs - probe.startedMs >= GOSSIP_LIMITS.probeAgainMs;
+  const downAfterMs = scaledMs('downAfterMs', gossipMs);
+  const verdictDue = silentMs >= downAfterMs && probe.silentMs < downAfterMs;
+  return verdictDue || nowMs - probe.startedMs >= scaledMs('probeAgainMs', gossipMs);
 }
 
 /**
@@ -168,13 +174,21 @@ function onProbing(belief: Suspicion, silentMs: number, nowMs: number): Judgemen
 
 function onUnanswered(
   belief: Suspicion,
-  { startedMs, indirect, silentMs }: Extract<Evidence, { kind: 'unanswered' }>,
+  {
+    startedMs,
+    indirect,
+    silentMs,
+    gossipMs = GOSSIP_LIMITS.intervalMs,
+  }: Extract<Evidence, { kind: 'unanswered' }>,
   nowMs: number,
 ): Judgement {
   // Ignore probes from an earlier suspicion or from before a stall.
   if (!('probe' in belief) || belief.probe?.startedMs !== startedMs) return unchanged(belief);
   const failed = belief.probe.failed + 1;
-  if (belief.probe.silentMs < GOSSIP_LIMITS.downAfterMs || failed < GOSSIP_LIMITS.failedProbeRounds)
+  if (
+    belief.probe.silentMs < scaledMs('downAfterMs', gossipMs) ||
+    failed < GOSSIP_LIMITS.failedProbeRounds
+  )
     return unchanged({ ...belief, probe: { ...belief.probe, running: false, failed } });
   const silence = belief.kind === 'unheard' ? 'not seen since start, ' : 'silent ';
   const reason = `${silence}${seconds(silentMs)}, no reply to ${probesText(indirect)}`;

@@ -1,4 +1,4 @@
-import { GOSSIP_LIMITS } from '../../core/gossip-limits.js';
+import { scaledMs } from '../../core/gossip-limits.js';
 import type { GossipNodeView } from '../../core/views/gossip-views.js';
 import { formatAge, formatLatency, UNKNOWN } from '../format.js';
 import { clean, padText, span, type Line, type Role } from '../line.js';
@@ -92,7 +92,7 @@ function figure(
 }
 
 /** Age of the latest heartbeat, with a bar that fills at the down threshold. */
-function ageColumn({ elapsedMs, roomy, glyphs }: GossipColumnContext): GossipColumn {
+function ageColumn({ elapsedMs, intervalMs, roomy, glyphs }: GossipColumnContext): GossipColumn {
   return {
     id: 'age',
     title: 'AGE',
@@ -105,7 +105,7 @@ function ageColumn({ elapsedMs, roomy, glyphs }: GossipColumnContext): GossipCol
       const age = node.heartbeatAgeMs + elapsedMs;
       const text = span(padText(formatAge(age), 6, 'right'));
       if (!roomy || glyphs === undefined) return [text];
-      const scale = { value: age, max: GOSSIP_LIMITS.downAfterMs, role: liveRole(node) };
+      const scale = { value: age, max: scaledMs('downAfterMs', intervalMs), role: liveRole(node) };
       return [text, span(' '), ...bar(scale, width - 7, glyphs)];
     },
     sort: ({ heartbeatAgeMs, self }) => (self ? undefined : heartbeatAgeMs),
@@ -147,7 +147,7 @@ function phiNow(
 ): number | undefined {
   if (phi === undefined || self) return undefined;
   if (phi > 0 && heartbeatAgeMs > 0) return (phi * (heartbeatAgeMs + elapsedMs)) / heartbeatAgeMs;
-  return elapsedMs / (Math.max(1000, intervalMs) * 2.3026);
+  return elapsedMs / (intervalMs * 2.3026);
 }
 
 function liveRole(node: GossipNodeView): Role {

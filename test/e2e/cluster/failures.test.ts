@@ -3,6 +3,7 @@ import type { KvClient } from '../../../src/client/client.js';
 import { utf8Encode } from '../../../src/stdx/bytes.js';
 import { QuorumLoad } from '../quorum-load.js';
 import { RealCluster } from '../real-cluster.js';
+import { FAST_GOSSIP } from '../real-node.js';
 import { Stage } from '../stage.js';
 
 const IN_FLIGHT = 16;
@@ -15,7 +16,7 @@ let client: KvClient;
 
 beforeAll(async () => {
   stage = new Stage();
-  cluster = await RealCluster.start(stage, 3);
+  cluster = await RealCluster.start(stage, 3, FAST_GOSSIP);
   client = cluster.client();
 });
 
@@ -29,6 +30,11 @@ async function versions(key: string): Promise<readonly (string | undefined)[]> {
   const { replicas } = await client.owners(utf8Encode(key), { offline: false });
   return replicas.map((replica) => replica.version);
 }
+
+it('kv gossip shows the configured interval', async () => {
+  const { stdout } = await stage.command(['gossip', '-e', cluster.endpoints()]);
+  expect(stdout).toContain('every 500ms');
+});
 
 describe('three node processes under quorum load', () => {
   it('lose no writes and fail no requests when one is killed, and read-repair it after its restart', async () => {

@@ -76,3 +76,31 @@ describe('a node that dies', () => {
     expect(failed).toBeLessThanOrEqual(31);
   });
 });
+
+describe('the gossip interval', () => {
+  async function startedWith(intervals: readonly number[]): Promise<GossipCluster> {
+    const cluster = new GossipCluster(intervals.length);
+    for (const [i, intervalMs] of intervals.entries()) cluster.start(`n${i + 1}`, { intervalMs });
+    await cluster.scheduler.advance(20 * Math.max(...intervals));
+    return cluster;
+  }
+
+  it.each([100, 5000])(
+    'of %i ms scales the rounds and the time until a node is down',
+    async (ms) => {
+      const cluster = await startedWith([ms, ms, ms]);
+      expect(cluster.node('n1').membership.round()).toBeCloseTo(20, -1);
+      expect(cluster.eventsWith('suspected')).toEqual([]);
+      cluster.kill('n2');
+      await cluster.scheduler.advance(4.5 * ms);
+      expect(cluster.eventsWith('down:')).toEqual([]);
+      await cluster.scheduler.advance(4 * ms);
+      expect(cluster.allSee('down', ['n2'])).toBe(true);
+    },
+  );
+
+  it('can differ during a rolling change without a live node being marked down', async () => {
+    const cluster = await startedWith([100, 5000, 5000]);
+    expect(cluster.eventsWith('down:')).toEqual([]);
+  });
+});

@@ -37,6 +37,7 @@ interface StartOptions {
   readonly boot?: number;
   readonly nonce?: string;
   readonly port?: number;
+  readonly intervalMs?: number;
   readonly metadata?: ClusterMetadata;
 }
 
@@ -94,6 +95,7 @@ export class GossipCluster {
       env: { clock: process, random, transport, log: log.logger(name), metrics, buggify },
       self: { nodeId: idOf(name), boot, nonce, name },
       events: { emit: (event) => void events.push(textOf(event)) },
+      intervalMs: options.intervalMs,
       onEpochSeen: (epoch) => void epochsSeen.push(epoch),
       onPeerSeen: (seen) => void peersSeen.push(seen),
     });

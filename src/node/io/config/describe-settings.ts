@@ -36,6 +36,7 @@ export async function describeSettings(raw: RawSettings): Promise<readonly Descr
     vnodes: String(config.vnodes),
     'disk-reserve': formatSize(config.diskReserveBytes),
     'cache-size': formatSize(config.cacheBytes),
+    'gossip-interval': `${config.gossipIntervalMs / 1000}s`,
     'ready-file': config.readyFile === undefined ? '' : resolve(config.readyFile),
     'log-level': config.logLevel,
     'log-format': config.logFormat,

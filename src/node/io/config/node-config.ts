@@ -2,6 +2,7 @@ import { existsSync } from 'node:fs';
 import { hostname } from 'node:os';
 import { join } from 'node:path';
 import { KvError } from '../../../core/errors.js';
+import { GOSSIP_LIMITS } from '../../../core/gossip-limits.js';
 import { STORE_LIMITS } from '../../../core/store-limits.js';
 import { IDENTITY_FILE } from '../../identity/identity-file.js';
 import type { RawSettings } from './gather-settings.js';
@@ -33,6 +34,7 @@ export interface NodeConfig {
   readonly vnodes: number;
   readonly diskReserveBytes: number;
   readonly cacheBytes: number;
+  readonly gossipIntervalMs: number;
   readonly readyFile: string | undefined;
   readonly logLevel: LogLevel;
   readonly logFormat: 'auto' | 'json' | 'pretty';
@@ -66,6 +68,7 @@ export function nodeConfig(raw: RawSettings): NodeConfig {
     vnodes: raw.vnodes?.value ?? 128,
     diskReserveBytes: raw['disk-reserve']?.value ?? STORE_LIMITS.diskReserveBytes,
     cacheBytes: raw['cache-size']?.value ?? STORE_LIMITS.recordCacheBytes,
+    gossipIntervalMs: raw['gossip-interval']?.value ?? GOSSIP_LIMITS.intervalMs,
     readyFile: raw['ready-file']?.value,
     logLevel: raw['log-level']?.value ?? 'info',
     logFormat: raw['log-format']?.value ?? 'auto',

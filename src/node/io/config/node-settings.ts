@@ -114,6 +114,13 @@ export const NODE_SETTINGS = [
     help: 'memory for frequently read records, up to 32GiB; 0 disables',
   },
   {
+    name: 'gossip-interval',
+    value: 'text',
+    helpValue: 'DURATION',
+    fallback: '1s',
+    help: 'time between heartbeats, 100ms to 5s; the same on all nodes',
+  },
+  {
     name: 'ready-file',
     value: 'text',
     helpValue: 'FILE',

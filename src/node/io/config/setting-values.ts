@@ -1,5 +1,7 @@
+import { GOSSIP_LIMITS } from '../../../core/gossip-limits.js';
 import { STORE_LIMITS } from '../../../core/store-limits.js';
 import { LIMITS } from '../../../core/limits.js';
+import { parseDuration } from '../../../stdx/duration.js';
 import { formatSize, parseSize } from '../../../stdx/size.js';
 import { isWildcard, parseAddress, splitList, type HostPort } from './host-port.js';
 import type { NodeSettingName } from './node-settings.js';
@@ -103,6 +105,7 @@ const PARSERS = {
   vnodes: parseVnodes,
   'disk-reserve': parseBytes,
   'cache-size': parseCacheSize,
+  'gossip-interval': parseGossipInterval,
   'ready-file': parsePath,
   'log-level': oneOf(LOG_LEVELS),
   'log-format': oneOf(['auto', 'json', 'pretty'] as const),
@@ -127,4 +130,11 @@ function parseCacheSize(text: string): ReturnType<typeof parseBytes> {
   const { recordCacheBytesMax: mostBytes } = STORE_LIMITS;
   if ((parseSize(text) ?? 0) > mostBytes) return { wanted: `use at most ${formatSize(mostBytes)}` };
   return parseBytes(text);
+}
+
+function parseGossipInterval(text: string): number | Wrong {
+  const { intervalMinMs, intervalMaxMs } = GOSSIP_LIMITS;
+  const ms = parseDuration(text) ?? 0;
+  if (ms >= intervalMinMs && ms <= intervalMaxMs) return Math.round(ms);
+  return { wanted: `use a duration from ${intervalMinMs}ms to ${intervalMaxMs / 1000}s` };
 }

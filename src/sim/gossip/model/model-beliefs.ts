@@ -114,7 +114,7 @@ export class ModelBeliefs {
     const due: (readonly [other: number, heardMs: number])[] = [];
     for (const [other, belief] of doubts) {
       const heardMs = this.#heardMs({ observer, other });
-      if (wantsProbe(belief, nowMs, nowMs - heardMs)) due.push([other, heardMs]);
+      if (wantsProbe(belief, { nowMs, silentMs: nowMs - heardMs })) due.push([other, heardMs]);
     }
     due.sort(([, a], [, b]) => a - b);
     return due.slice(0, Math.max(0, room)).map(([other, heardMs]) => {

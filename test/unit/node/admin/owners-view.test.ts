@@ -19,6 +19,7 @@ function seen(
   const { quorum, alive, replicas } = ownersView(
     {
       ...{ view, ownId: idOf(1), answers: new Map(), otherClusters: [], atMs: 0, round: 0 },
+      gossipIntervalMs: 1000,
       stateOf: (nodeId) => (down.includes(nodeId) ? 'down' : 'up'),
       addressesOf: () => undefined,
       sightingOf: () => undefined,

@@ -13,6 +13,7 @@ import { fourNodes, ViewsUnderTest } from '../store/clear/views-under-test.js';
 function statusOf({ now: view }: ViewsUnderTest, down: readonly NodeId[] = []): StatusView {
   return statusView({
     ...{ view, ownId: idOf(1), answers: new Map(), otherClusters: [], atMs: 0, round: 0 },
+    gossipIntervalMs: 1000,
     stateOf: (nodeId) => (down.includes(nodeId) ? 'down' : 'up'),
     addressesOf: () => undefined,
     sightingOf: () => undefined,

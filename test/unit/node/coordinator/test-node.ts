@@ -201,6 +201,7 @@ export class TestNode {
         sightingOf: () => undefined,
         sightings: () => [],
         round: () => 0,
+        intervalMs: () => 1000,
         clockOffsetMs: () => this.clockOffsetMs,
       },
       peers: {

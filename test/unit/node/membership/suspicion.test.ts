@@ -229,15 +229,18 @@ describe('suspicion', () => {
       freshHeartbeats: 0,
       probe: { ...probe, failed: 1 },
     });
-    expect(wantsProbe(unheard(0), 250, 250)).toBe(true);
-    expect(wantsProbe(UP, 9000, 9000)).toBe(false);
+    expect(wantsProbe(unheard(0), { nowMs: 250, silentMs: 250 })).toBe(true);
+    expect(wantsProbe(UP, { nowMs: 9000, silentMs: 9000 })).toBe(false);
     const ended = suspect({ startedMs: 4000, silentMs: 4000, running: false });
-    expect(wantsProbe(ended, 4900, 4900)).toBe(false);
-    expect(wantsProbe(ended, 5000, 5000)).toBe(true);
+    expect(wantsProbe(ended, { nowMs: 4900, silentMs: 4900 })).toBe(false);
+    expect(wantsProbe(ended, { nowMs: 5000, silentMs: 5000 })).toBe(true);
     expect(
-      wantsProbe(suspect({ startedMs: 4000, silentMs: 4000, running: true }), 9000, 9000),
+      wantsProbe(suspect({ startedMs: 4000, silentMs: 4000, running: true }), {
+        nowMs: 9000,
+        silentMs: 9000,
+      }),
     ).toBe(false);
     const justBefore = suspect({ startedMs: 5900, silentMs: 5900, running: false });
-    expect(wantsProbe(justBefore, 6000, 6000)).toBe(true);
+    expect(wantsProbe(justBefore, { nowMs: 6000, silentMs: 6000 })).toBe(true);
   });
 });

@@ -36,6 +36,7 @@ it('a starting node neither votes for its own proposals nor proposes changes aut
       sightingOf: () => undefined,
       sightings: () => [],
       round: () => 0,
+      intervalMs: () => 1000,
       clockOffsetMs: () => undefined,
     },
     events: { emit: () => undefined },

@@ -199,6 +199,7 @@ function liveness(forMs: () => number): LivenessService {
     }),
     sightings: () => [],
     round: () => 1,
+    intervalMs: () => 1000,
     clockOffsetMs: () => 0,
   };
 }

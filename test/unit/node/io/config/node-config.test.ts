@@ -45,3 +45,18 @@ describe('the disk reserve', () => {
     );
   });
 });
+
+describe('the gossip interval', () => {
+  const intervalOf = (text?: string): number =>
+    nodeConfig(
+      gatherSettings({ flags: {}, env: { KV_NODE_GOSSIP_INTERVAL: text }, file: undefined }),
+    ).gossipIntervalMs;
+
+  it('is one second unless it is set', () => {
+    expect([undefined, '100ms', '5s'].map(intervalOf)).toEqual([1000, 100, 5000]);
+  });
+
+  it.each(['99ms', '6s', '0', '500', 'fast'])('cannot be %s', (text) => {
+    expect(() => intervalOf(text)).toThrow('use a duration from 100ms to 5s');
+  });
+});
