@@ -129,7 +129,13 @@ async function followUp(
     key === undefined ? report : await tools.runner.run({ ...plan.options, seed, follow: key });
   const story = first === undefined ? [] : storyOf(followed, first);
   const minimized = plan.minimize
-    ? formatScenario(await smallest(report, { ...tools, ringChanges: plan.options.ringChanges }))
+    ? formatScenario(
+        await smallest(report, {
+          ...tools,
+          ringChanges: plan.options.ringChanges,
+          mode: plan.options.mode,
+        }),
+      )
     : undefined;
   return { seed, violations, story, minimized };
 }
@@ -139,11 +145,12 @@ interface FollowUp {
   readonly runner: SimRunner;
   /** Must match the original run. The ring changes themselves depend only on the seed. */
   readonly ringChanges: boolean | undefined;
+  readonly mode: SimOptions['mode'];
 }
 
 async function smallest(
   { seed, nodes, clients, minutes, graceMs, schedule, violations }: SimReport,
-  { watch, runner, ringChanges }: FollowUp,
+  { watch, runner, ringChanges, mode }: FollowUp,
 ): Promise<Scenario> {
   // The timeline covers the first violation, so the smaller run must violate the same rule.
   const broken = violations[0]?.rule;
@@ -159,7 +166,7 @@ async function smallest(
     async (candidate) => {
       tried += 1;
       await watch.minimizing(seed, tried);
-      const smaller = await runner.run({ ...candidate, seed, ringChanges });
+      const smaller = await runner.run({ ...candidate, seed, ringChanges, mode });
       return smaller.violations.some(({ rule }) => rule === broken);
     },
     MINIMIZE_RUNS,
