@@ -136,8 +136,7 @@ export class DotAssignment implements RecordUpdate {
 }
 
 /** What to do about a key with many siblings. */
-export const MERGE_ADVICE =
-  'merge them with kv siblings resolve, or write with the context of a read';
+export const MERGE_ADVICE = 'read the key, merge its values and write the result with the context';
 
 function tooMany(problem: string): KvError {
   return new KvError('KV_TOO_MANY_SIBLINGS', `${problem}; ${MERGE_ADVICE}`);
