@@ -1,7 +1,7 @@
 import type { KvClient } from '../../client/client.js';
 import { KvError } from '../../core/errors.js';
 import type { NamespaceSpec } from '../../core/metadata/cluster-metadata.js';
-import type { Condition, TransactionWrite } from '../../core/transaction.js';
+import type { Condition, Transaction, TransactionWrite } from '../../core/transaction.js';
 import { formatVersion, parseVersion, type Version } from '../../core/version/version.js';
 import { utf8Decode, utf8Encode } from '../../stdx/bytes.js';
 import type { SimCluster } from '../sim-cluster.js';
@@ -53,36 +53,49 @@ export function keyOf(partition: string, cell: Cell): string {
 /** Runs an order through the client library. */
 export async function perform(client: KvClient, order: SerialOrder): Promise<SerialOutcome> {
   try {
-    if (order.get === undefined) {
-      const { sums = [], version } = await write(client, order);
-      return { kind: 'applied', sums: sums.map(Number), version: formatVersion(version) };
-    }
+    if (order.get === undefined) return outcomeOf(order, await write(client, order));
     const read = await client.get(keyOf(order.partition, order.get), { namespace: NAMESPACE });
     if (read.expiresAtMs !== undefined) order.onExpiry?.(read.expiresAtMs, read.found);
-    return saw(order.get, read);
+    return outcomeOf(order, read);
   } catch (error) {
     if (!(error instanceof KvError)) throw error;
-    const { code, condition, outcome } = error;
-    if (outcome === 'unknown') return { kind: 'unknown', code };
-    const test = condition && order.tests?.[condition.index];
-    // An error omits a large value.
-    if (
-      test === undefined ||
-      condition === undefined ||
-      (condition.found && condition.value === undefined)
-    )
-      return { kind: 'not_applied', code };
-    return saw(test.cell, condition);
+    return outcomeOf(order, error);
   }
 }
 
-function write(
-  client: KvClient,
-  { partition, tests = [], changes = [], id }: SerialOrder,
-): ReturnType<KvClient['transact']> {
+interface Result {
+  readonly value?: Uint8Array | undefined;
+  readonly version: Version | undefined;
+  readonly sums?: readonly bigint[] | undefined;
+}
+
+/** Translates the result of a client or a coordinator for the checker. */
+export function outcomeOf({ get, tests }: SerialIntent, result: Result | KvError): SerialOutcome {
+  if (!(result instanceof KvError)) {
+    const { value, sums = [] } = result;
+    const version = result.version ? formatVersion(result.version) : '';
+    if (get === undefined) return { kind: 'applied', sums: sums.map(Number), version };
+    return { kind: 'saw', cell: get, value: value ? utf8Decode(value).trimEnd() : '', version };
+  }
+  const { code, condition, outcome } = result;
+  if (outcome === 'unknown') return { kind: 'unknown', code };
+  // An error omits a large value.
+  if (condition === undefined || (condition.found && condition.value === undefined))
+    return { kind: 'not_applied', code };
+  return outcomeOf({ get: tests?.[condition.index]?.cell }, condition);
+}
+
+export function transactionOf({ partition, tests = [], changes = [] }: SerialOrder): Transaction {
   const bytesOf = ({ cell }: Test | Change): Uint8Array => utf8Encode(keyOf(partition, cell));
-  const conditions = tests.map((test) => conditionOf(bytesOf(test), test));
-  const writes = changes.map((change) => writeOf(bytesOf(change), change));
+  return {
+    conditions: tests.map((test) => conditionOf(bytesOf(test), test)),
+    writes: changes.map((change) => writeOf(bytesOf(change), change)),
+  };
+}
+
+function write(client: KvClient, order: SerialOrder): Promise<Result> {
+  const { id } = order;
+  const { conditions, writes } = transactionOf(order);
   const plain =
     conditions.length === 0 && writes.length === 1 && id === undefined ? writes[0] : undefined;
   if (plain?.kind === 'put')
@@ -109,19 +122,4 @@ function writeOf(key: Uint8Array, change: Change): TransactionWrite {
 /** Makes about one value in ten large. */
 function padded(value: string): Uint8Array {
   return utf8Encode(value.endsWith('0') ? value.padEnd(LARGE_BYTES) : value);
-}
-
-function saw(
-  cell: Cell,
-  {
-    value,
-    version,
-  }: { readonly value: Uint8Array | undefined; readonly version: Version | undefined },
-): SerialOutcome {
-  return {
-    kind: 'saw',
-    cell,
-    value: value ? utf8Decode(value).trimEnd() : '',
-    version: version ? formatVersion(version) : '',
-  };
 }

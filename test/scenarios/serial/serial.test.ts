@@ -1,0 +1,232 @@
+import { describe, expect, it } from 'vitest';
+import { KvError } from '../../../src/core/errors.js';
+import type { ClientResult } from '../../../src/core/operations.js';
+import { DATA_KEYS } from '../../../src/core/version/data-key.js';
+import { ballotAt } from '../../../src/node/serial/paxos-rules.js';
+import { SHARD_FOLDER } from '../../../src/node/store/store.js';
+import { NAMESPACE } from '../../../src/sim/serial/serial-calls.js';
+import { A, B, C, D, Stage, via, X, Y } from './stage.js';
+import { acceptedByTwo, ADD, GET, put } from './stories.js';
+
+function stepsOf(result: ClientResult | KvError): readonly string[] | undefined {
+  if (result instanceof KvError) throw result;
+  return result.trace?.steps.map(({ what }) => what);
+}
+
+function corrupt(stage: Stage, name: string, keys: readonly Uint8Array[]): void {
+  expect(keys).not.toEqual([]);
+  for (const key of keys)
+    stage.machine(name).disk.damage(SHARD_FOLDER, key, (value) => value.with(5, value[5]! ^ 1));
+}
+
+describe('a serial partition', () => {
+  it('needs two round trips for a write, and one for a read or a failed condition', async () => {
+    const stage = await Stage.open();
+    const steps = stepsOf(await stage.run(stage.send(A, stage.requestOf(ADD))));
+    expect(steps?.join(' ')).toBe('prepare prepare accept accept accept commit commit commit');
+    expect(stepsOf(await stage.run(stage.send(A, stage.requestOf(GET))))).toEqual([
+      'inspect',
+      'inspect',
+    ]);
+    stage.steer(X, { prepare: [A, B] });
+    expect(await stage.call(X, { ...ADD, tests: [{ cell: 'a', atLeast: 2 }] })).toMatchObject({
+      kind: 'saw',
+      value: '1',
+    });
+  });
+
+  it('puts waiting writes into one ballot, each with its own version', async () => {
+    const stage = await Stage.open();
+    const outcomes = await stage.run(
+      Promise.all(Array.from({ length: 50 }, () => stage.begin(A, ADD))),
+    );
+    expect(new Set(outcomes.map((one) => 'version' in one && one.version)).size).toBe(50);
+    expect(stage.at(A).metrics.value('kv_serial_ballots_total')).toBe(2);
+    expect(await stage.call(Y, GET)).toMatchObject({ value: '50' });
+  });
+
+  it('serves every rival coordinator within 500 ms, even against a faster clock', async () => {
+    const stage = await Stage.open();
+    stage.stepClock(A, 400);
+    const endMs = stage.scheduler.nowMs() + 2_000;
+    const counts = await stage.run(
+      Promise.all(
+        [A, B, C, D, X].map(async (name) => {
+          let count = 0;
+          for (; stage.scheduler.nowMs() < endMs; count++)
+            expect(await stage.begin(name, { ...ADD, timeoutMs: 500 })).toMatchObject({ kind: 'applied' });
+          return count;
+        }),
+      ),
+    );
+    
+    expect(Math.min(...counts)).toBeGreaterThan(Math.max(...counts) / 10);
+    expect(await stage.call(Y, GET)).toMatchObject({ value: `${counts.reduce((a, b) => a + b)}` });
+  });
+
+  it('does not apply a delayed attempt after its retry was refused', async () => {
+    const stage = await Stage.open();
+    const request = {
+      ...stage.requestOf({ ...put('x'), tests: [{ cell: 'a', atLeast: 1 }] }),
+      version: ballotAt(stage.machine(X).clock.wallMs()),
+    };
+    const retry = { ...request, isRetry: true };
+    expect(await stage.run(stage.send(Y, retry))).toMatchObject({ code: 'KV_CONDITION_FAILED' });
+    await stage.call(Y, ADD);
+    expect(await stage.run(stage.send(X, request))).toMatchObject({ code: 'KV_CONDITION_FAILED' });
+  });
+
+  it('says whether a failed write may still apply, and its owners then finish it', async () => {
+    const stage = await Stage.open();
+    stage.steer(X, { prepare: [A] });
+    expect(await stage.call(X, ADD)).toEqual({ kind: 'not_applied', code: 'KV_UNAVAILABLE' });
+    stage.steer(X, { prepare: [A, B], accept: [A] });
+    expect(await stage.call(X, ADD)).toEqual({ kind: 'unknown', code: 'KV_WRITE_TIMEOUT' });
+    await stage.scheduler.advance(7_000);
+    expect(stage.stateKeys(A, 'open')).toEqual([]);
+    stage.steer(Y, via(B, C));
+    expect(await stage.call(Y, GET)).toMatchObject({ value: '1' });
+  });
+
+  it('refuses writes on full disks, but still finishes and reads', async () => {
+    const stage = await Stage.open();
+    await acceptedByTwo(stage);
+    for (const name of [A, B, C]) stage.machine(name).disk.setFreeBytes(1_000_000);
+    await stage.scheduler.advance(2_500);
+    stage.steer(Y, via(B, C));
+    expect(await stage.call(Y, GET)).toMatchObject({ value: '1' });
+    expect(await stage.call(D, ADD)).toEqual({ kind: 'not_applied', code: 'KV_DISK_FULL' });
+  });
+
+  it('refuses a disk that lacks only the last vote', async () => {
+    const stage = await Stage.open();
+    const image = stage.machine(B).disk.copy();
+    await stage.call(A, ADD);
+    stage.kill(B);
+    stage.addMachine(B, image);
+    expect((await stage.startRefused(B)).code).toBe('KV_ROLLED_BACK');
+  });
+
+  it('keeps an open decision when the index is rebuilt from the log', async () => {
+    const stage = await Stage.open();
+    await acceptedByTwo(stage, put('large0'));
+    stage.kill(B);
+    stage.buggify = (point) => point === 'store.rebuilt-index';
+    await stage.start(B);
+    await stage.scheduler.advance(1_500);
+    stage.steer(Y, via(B, C));
+    expect(await stage.call(Y, { get: 'note' })).toMatchObject({ value: 'large0' });
+  });
+
+  it.each(['open', 'head'] as const)(
+    'does not vote with a corrupt %s entry until it is replaced',
+    async (kind) => {
+      const stage = await Stage.open();
+      await stage.call(X, ADD);
+      await acceptedByTwo(stage);
+      corrupt(stage, A, stage.stateKeys(A, kind));
+      await stage.run(stage.drain(A));
+      await stage.start(A);
+      await stage.scheduler.advance(1_500);
+      stage.steer(Y, via(A, C));
+      expect(await stage.call(Y, GET)).toMatchObject({ kind: 'not_applied' });
+      stage.steer(A);
+      await stage.scheduler.advance(3_000);
+      expect(await stage.call(Y, GET)).toMatchObject({ value: '2' });
+    },
+  );
+
+  it('heals a corrupt record whose decision the other replicas have not committed', async () => {
+    const stage = await Stage.open();
+    await stage.call(X, ADD);
+    stage.steer(X, { ...via(A, B), commit: [A] });
+    await stage.call(X, ADD);
+    const { disk } = stage.machine(A);
+    const keys = disk.keys(SHARD_FOLDER, DATA_KEYS);
+    const intact = disk.valueOf(SHARD_FOLDER, keys[0]!);
+    corrupt(stage, A, keys);
+    await stage.run(stage.drain(A));
+    await stage.start(A);
+    await stage.scheduler.advance(1_500);
+    stage.steer(Y, via(A));
+    await stage.call(Y, GET);
+    expect(disk.valueOf(SHARD_FOLDER, keys[0]!)).toEqual(intact);
+  });
+
+  it('recovers a lost disk with two replicas, and decides nothing meanwhile', async () => {
+    const stage = await Stage.open({ replication: { dc1: 2 } });
+    stage.steer(X, via(A, B, C));
+    await stage.call(X, ADD);
+    await stage.loseDisk(A);
+    expect(await stage.call(Y, ADD)).toMatchObject({ kind: 'not_applied' });
+    await stage.scheduler.advance(20_000);
+    expect(await stage.call(Y, ADD)).toMatchObject({ sums: [2] });
+  });
+
+  it('removes purged heads, expired ids and the state of a dropped namespace', async () => {
+    const stage = await Stage.open({ graceMs: 15_000 });
+    await stage.call(A, { ...ADD, id: 'kept' });
+    const old = {
+      ...stage.requestOf(ADD),
+      version: ballotAt(stage.machine(A).clock.wallMs() - 599_000),
+    };
+    await stage.run(stage.send(A, old));
+    await stage.scheduler.advance(70_000);
+    expect([stage.stateKeys(A, 'head').length, stage.stateKeys(A, 'receipt').length]).toEqual([
+      0, 1,
+    ]);
+    expect(await stage.run(stage.send(A, old))).toMatchObject({ code: 'KV_SUPERSEDED' });
+    expect(await stage.call(A, { ...ADD, id: 'kept' })).toMatchObject({ sums: [1] });
+    expect(await stage.call(A, ADD)).toMatchObject({ sums: [3] });
+    const id = stage.namespaceId;
+    await stage.run(
+      stage.at(D).node.metadata.change(() => ({ kind: 'drop-namespace', id }), 5_000),
+    );
+    await stage.scheduler.advance(16_000);
+    expect([...stage.stateKeys(A, 'head'), ...stage.stateKeys(A, 'receipt')]).toEqual([]);
+  });
+});
+
+describe('a home data centre', () => {
+  const spec = { replication: { dc1: 3, dc2: 2 }, home: 'dc1' };
+
+  it('decides alone, while the others forward and receive commits', async () => {
+    const stage = await Stage.open(spec);
+    expect(await stage.run(stage.send(X, stage.requestOf(ADD)))).toMatchObject({ coordinator: A });
+    await stage.scheduler.advance(50);
+    expect(stage.machine(Y).disk.keys(SHARD_FOLDER, DATA_KEYS)).toHaveLength(1);
+    for (const name of [C, X, Y]) stage.kill(name);
+    expect(await stage.call(A, ADD)).toMatchObject({ sums: [2] });
+  });
+
+  it('moves in a plan, with its open decisions and ids', async () => {
+    const stage = await Stage.open(spec);
+    stage.muteOwners();
+    stage.steer(D, via(A, B));
+    await stage.call(D, { ...ADD, id: 'once' });
+    await stage.call(D, ADD);
+    stage.steer(D, { ...via(A, B, C, X, Y) });
+    await stage.plan({
+      kind: 'stage-replication',
+      namespace: stage.namespaceId,
+      ...spec,
+      home: 'dc2',
+    });
+    for (const name of [A, B, C]) stage.kill(name);
+    expect(await stage.call(X, { ...ADD, id: 'once' })).toMatchObject({ sums: [1] });
+    expect(await stage.call(Y, GET)).toMatchObject({ value: '2' });
+  });
+
+  it('cannot lose all its replicas', async () => {
+    const stage = await Stage.open({ ...spec, home: 'dc2' });
+    const { topology } = stage.at(D).node.admin;
+    const how = { checks: 'enabled', commit: false, dryRun: false } as const;
+    const change = { action: 'replicate', namespace: NAMESPACE, replication: { dc1: 3 } } as const;
+    expect((await stage.failure(topology.change({ change, ...how }, 5_000))).message).toContain(
+      'cannot be the home',
+    );
+    await stage.run(topology.change({ change: { action: 'leave', node: X }, ...how }, 5_000));
+    const last = topology.change({ change: { action: 'leave', node: Y }, ...how }, 5_000);
+    expect((await stage.failure(last)).message).toContain('move its home first');
+  });
+});

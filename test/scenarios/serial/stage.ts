@@ -1,0 +1,208 @@
+import type { KvError } from '../../../src/core/errors.js';
+import type { DataRequest } from '../../../src/core/messages.js';
+import type { MetadataChange, NamespaceSpec } from '../../../src/core/metadata/cluster-metadata.js';
+import { namespaceNamed } from '../../../src/core/metadata/namespaces.js';
+import type { ClientRequest, ClientResult } from '../../../src/core/operations.js';
+import { STATE_KEYS, STATE_KIND } from '../../../src/core/serial/state-format.js';
+import type { PeerLink } from '../../../src/env/transport.js';
+import { eachTurn } from '../../../src/node/io/turn.js';
+import { LOG_FOLDER } from '../../../src/node/store/log/log-disk.js';
+import { SHARD_FOLDER } from '../../../src/node/store/store.js';
+import { Scheduler } from '../../../src/sim/scheduler.js';
+import {
+  checkPartition,
+  type SerialCall,
+  type SerialOutcome,
+} from '../../../src/sim/serial/check-serial.js';
+import {
+  createNamespace,
+  keyOf,
+  NAMESPACE,
+  outcomeOf,
+  transactionOf,
+  type SerialOrder,
+} from '../../../src/sim/serial/serial-calls.js';
+import { utf8Encode } from '../../../src/stdx/bytes.js';
+import { BootedCluster } from '../cluster/booted-cluster.js';
+
+/** A, B and C own the partition, and D is the spare node in dc1. X and Y, in dc2, only coordinate. */
+export const [D, A, B, C, X, Y] = ['n1', 'n2', 'n3', 'n4', 'n5', 'n6'] as const;
+
+const STEERED = ['inspect', 'prepare', 'accept', 'commit', 'write'] as const;
+
+/** The nodes that each kind of message reaches. Kinds that are not listed reach none. */
+type Reach = Partial<Record<(typeof STEERED)[number], readonly string[]>> & {
+  /** Accepts for these nodes wait for `release`. */
+  readonly holds?: readonly string[];
+};
+
+export type Order = Omit<SerialOrder, 'partition'> & { readonly timeoutMs?: number };
+
+/** Reaches these replicas with everything but commits and hints. */
+export function via(...nodes: readonly string[]): Reach {
+  return { inspect: nodes, prepare: nodes, accept: nodes };
+}
+
+/** A cluster in which a test steers the messages of one serial partition, and records its history. */
+export class Stage extends BootedCluster {
+  partition = '';
+  readonly #history: SerialCall[] = [];
+  readonly #reach = new Map<string, Reach>();
+  readonly #held = new Map<string, (() => void)[]>();
+
+  static async open({
+    graceMs,
+    ...spec
+  }: Partial<NamespaceSpec> & { readonly graceMs?: number } = {}): Promise<Stage> {
+    const stage = new Stage(new Scheduler(eachTurn), 1);
+    stage.hasRecordLog = true;
+    stage.startOptions = { vnodes: 4, repairCycleMs: graceMs ?? 3_600_000 };
+    if (graceMs !== undefined)
+      stage.settings = { ...stage.settings, graceMs, hintWindowMs: graceMs };
+    stage.locationOf = (host) => ({
+      host,
+      rack: 'rack1',
+      dc: host === X || host === Y ? 'dc2' : 'dc1',
+    });
+    stage.observer = {
+      launched: ({ machine }, env) => {
+        const link = env.transport.link.bind(env.transport);
+        env.transport.link = (address) => stage.#steered(machine.name, link(address));
+        return env;
+      },
+      up: () => undefined,
+      failed: () => undefined,
+    };
+    await stage.boot(6);
+    await createNamespace(stage, { replication: { dc1: 3 }, ...spec });
+    await stage.run(stage.at(D).node.metadata.open(5_000));
+    await stage.scheduler.advance(100);
+    stage.partition = stage.keyWhere(
+      D,
+      (replicas) => !replicas.includes(D) && replicas.find((name) => name < X) === A,
+    );
+    return stage;
+  }
+
+  get namespaceId(): number {
+    return namespaceNamed(this.view(D).metadata.namespaces, NAMESPACE).id;
+  }
+
+  /** Limits the messages that a node sends; without `reach`, lifts the limit. */
+  steer(from: string, reach?: Reach): void {
+    if (reach === undefined) this.#reach.delete(from);
+    else this.#reach.set(from, reach);
+  }
+
+  /** Keeps the owners from finishing open proposals. */
+  muteOwners(): void {
+    for (const owner of [A, B, C]) this.steer(owner, {});
+  }
+
+  /** Sends a node's delayed accepts, and lifts its limit. */
+  release(from: string): void {
+    for (const send of this.#held.get(from)?.splice(0) ?? []) send();
+    this.steer(from);
+  }
+
+  requestOf(order: Order): ClientRequest {
+    const { partition } = this;
+    const common = {
+      namespace: NAMESPACE,
+      level: '',
+      trace: true,
+      key: utf8Encode(keyOf(partition, order.get ?? 'note')),
+    };
+    if (order.get !== undefined) return { kind: 'get', ...common };
+    return {
+      kind: 'transact',
+      id: order.id,
+      version: undefined,
+      ...transactionOf({ partition, ...order }),
+      ...common,
+    };
+  }
+
+  send(name: string, request: ClientRequest, timeoutMs = 2_000): Promise<ClientResult | KvError> {
+    return new Promise((done) => {
+      this.at(name).node.execute(request, timeoutMs, done);
+    });
+  }
+
+  /** Starts a call without advancing time. A repeat of an id extends the first call with it. */
+  async begin(client: string, order: Order): Promise<SerialOutcome> {
+    const first = this.#history.find((call) => 'id' in call && call.id === order.id);
+    const call: SerialCall = first ?? {
+      client,
+      startMs: this.scheduler.nowMs(),
+      endMs: Infinity,
+      outcome: { kind: 'unknown', code: 'pending' },
+      ...order,
+    };
+    if (first === undefined) this.#history.push(call);
+    const outcome = outcomeOf(
+      order,
+      await this.send(client, this.requestOf(order), order.timeoutMs),
+    );
+    if (call.outcome.kind === 'unknown')
+      Object.assign(call, { outcome, endMs: this.scheduler.nowMs() });
+    return outcome;
+  }
+
+  /** Runs a call to its end, and gives its commits time to arrive. */
+  async call(client: string, order: Order): Promise<SerialOutcome> {
+    const outcome = await this.run(this.begin(client, order));
+    await this.scheduler.advance(50);
+    return outcome;
+  }
+
+  /** Returns the checker's complaint about the history, if any. */
+  verdict(): string | undefined {
+    const verdict = checkPartition(this.partition, this.#history);
+    return typeof verdict === 'object' ? verdict.message : verdict;
+  }
+
+  /** Runs a plan with one change to its end. */
+  async plan(change: MetadataChange): Promise<void> {
+    for (const entry of [change, { kind: 'begin-plan' } as const])
+      await this.run(this.at(D).node.metadata.change(() => entry, 5_000));
+    await this.until(() => this.view(D).metadata.plan === undefined);
+    await this.scheduler.advance(100);
+  }
+
+  async loseDisk(name: string): Promise<void> {
+    this.kill(name);
+    for (const folder of [SHARD_FOLDER, LOG_FOLDER]) this.machine(name).disk.loseFolder(folder);
+    this.startOptions = { ...this.startOptions, acceptLoss: true };
+    await this.start(name);
+    await this.scheduler.advance(1_500);
+  }
+
+  stateKeys(name: string, kind: keyof typeof STATE_KIND): readonly Uint8Array[] {
+    return this.machine(name)
+      .disk.keys(SHARD_FOLDER, STATE_KEYS)
+      .filter((key) => key[1] === STATE_KIND[kind]);
+  }
+
+  #steered(from: string, link: PeerLink): PeerLink {
+    const data = link.data.bind(link);
+    link.data = (request, remainingMs, done) => {
+      const reach = this.#reach.get(from);
+      const kind = STEERED.find((one) => one === kindOf(request));
+      const send = (): void => {
+        data(request, remainingMs, done);
+      };
+      if (reach === undefined || kind === undefined) send();
+      else if (reach[kind]?.includes(link.address.host) !== true)
+        done({ kind: 'failed', code: 'KV_UNREACHABLE', message: 'cut off' });
+      else if (reach.holds?.includes(link.address.host) === true && kind === 'accept')
+        this.#held.set(from, [...(this.#held.get(from) ?? []), send]);
+      else send();
+    };
+    return link;
+  }
+}
+
+function kindOf(request: DataRequest): string {
+  return request.kind === 'serial' ? request.question.kind : request.kind;
+}

@@ -1,0 +1,151 @@
+import { describe, expect, it } from 'vitest';
+import { KvError } from '../../../../src/core/errors.js';
+import type {
+  Proposal,
+  Receipt,
+  SerialAnswer,
+  SerialQuestion,
+} from '../../../../src/core/serial/serial-messages.js';
+import {
+  decodeHead,
+  decodeOpen,
+  decodeReceipt,
+  encodeHead,
+  encodeOpen,
+  encodeReceipt,
+  STATE_KIND,
+  stateKey,
+} from '../../../../src/core/serial/state-format.js';
+import { encodeId, encodeResult, hashOf } from '../../../../src/node/serial/receipts.js';
+import { BadFrame } from '../../../../src/rpc/wire/bad-frame.js';
+import {
+  decodeAnswer,
+  decodeQuestion,
+  encodeAnswer,
+  encodeQuestion,
+  serialAnswerBytes,
+  serialQuestionBytes,
+} from '../../../../src/rpc/wire/serial-message.js';
+import { toHex, utf8Encode } from '../../../../src/stdx/bytes.js';
+
+const key = utf8Encode('k');
+const version = { ms: 2 ** 47 + 5, logical: 65_535, writerHi: 2 ** 32 - 1, writerLo: 7 };
+const ballot = { ...version, writerLo: 8 };
+const transaction = {
+  conditions: [{ kind: 'absent', key }],
+  writes: [{ kind: 'add', key, amount: -5n, ttlMs: 9 }],
+} as const;
+const receipt: Receipt = {
+  id: encodeId('i'),
+  version,
+  hash: hashOf(transaction),
+  untilMs: 3,
+  result: encodeResult([-5n]),
+};
+const records = [{ key, value: utf8Encode('v') }];
+const proposal: Proposal = { version, after: ballot, receipts: [receipt], records };
+const run = { from: 1, to: 2 };
+
+const QUESTIONS: readonly SerialQuestion[] = [
+  { kind: 'inspect', keys: [key], wantsValues: true },
+  { kind: 'prepare', ballot, keys: [key], ids: [receipt.id] },
+  { kind: 'accept', ballot, proposal },
+  { kind: 'commit', ballot, version, proposal },
+  { kind: 'commit', ballot, version, proposal: undefined },
+  { kind: 'fetch', version },
+  { kind: 'list-open', runs: [run], fenceMs: 4, after: key },
+  { kind: 'list-heads', run, after: undefined },
+  { kind: 'list-receipts', run, after: key },
+  { kind: 'adopt', entries: records },
+  {
+    kind: 'forward',
+    request: {
+      kind: 'transact',
+      namespace: 'n',
+      key,
+      level: '',
+      trace: false,
+      version,
+      id: 'i',
+      isRetry: true,
+      ...transaction,
+    },
+  },
+];
+
+const ANSWERS: readonly SerialAnswer[] = [
+  {
+    kind: 'state',
+    head: { ballot, version },
+    open: { ballot, proposal },
+    watermarkMs: 1,
+    copies: [undefined, key, version],
+    receipts: [receipt],
+  },
+  { kind: 'rejected', ballot },
+  { kind: 'accepted', sequence: 2 ** 40 },
+  { kind: 'lacks' },
+  { kind: 'done' },
+  { kind: 'decision', proposal },
+  { kind: 'open', partitions: [key], lostBelowMs: 6 },
+  { kind: 'entries', entries: records, until: key },
+  { kind: 'result', result: new KvError('KV_WRITE_TIMEOUT', 'late', { outcome: 'unknown' }) },
+];
+
+describe('serial messages', () => {
+  it.each(QUESTIONS)('question $kind round-trips, and is rejected when truncated', (question) => {
+    const bytes = encodeQuestion(question).slice();
+    expect(decodeQuestion(bytes)).toEqual(question);
+    expect(bytes.length).toBeLessThanOrEqual(serialQuestionBytes(question));
+    for (let end = 0; end < bytes.length; end++)
+      expect(() => decodeQuestion(bytes.subarray(0, end))).toThrow(BadFrame);
+  });
+
+  it.each(ANSWERS)('answer $kind round-trips, and is rejected when truncated', (answer) => {
+    const bytes = encodeAnswer(answer).slice();
+    expect(decodeAnswer(bytes)).toEqual(answer);
+    expect(bytes.length).toBeLessThanOrEqual(serialAnswerBytes(answer));
+    for (let end = 0; end < bytes.length; end++)
+      expect(() => decodeAnswer(bytes.subarray(0, end))).toThrow(BadFrame);
+  });
+
+  it('carry more than the shared buffer holds', () => {
+    const question = {
+      kind: 'adopt',
+      entries: [{ key, value: new Uint8Array(70_000).fill(1) }, ...records],
+    } as const;
+    expect(decodeQuestion(encodeQuestion(question))).toEqual(question);
+  });
+});
+
+describe('stored Paxos state', () => {
+  const stored = stateKey(
+    STATE_KIND.receipt,
+    { namespace: 1, token: 2, partition: key },
+    receipt.id,
+  );
+  const head = { ballot, version, receipts: [receipt], written: [{ key, version }] };
+  const cases = [
+    ['head', head, encodeHead(stored, head), decodeHead],
+    ['open proposal', { ballot, proposal }, encodeOpen(stored, { ballot, proposal }), decodeOpen],
+    ['receipt', receipt, encodeReceipt(stored, receipt), decodeReceipt],
+  ] as const;
+
+  it.each(cases)('%s round-trips and reveals any damage', (...[, content, value, decode]) => {
+    expect(decode(stored, value)).toEqual(content);
+    expect(decode(stored.with(5, 9), value)).toBeUndefined();
+    for (const [at, byte] of value.entries())
+      expect(decode(stored, value.with(at, byte ^ 1))).toBeUndefined();
+  });
+
+  it('keeps its bytes across releases', () => {
+    expect([stored, ...cases.map(([, , value]) => value)].map(toHex)).toMatchInlineSnapshot(`
+      [
+        "7002000000010000000200016b0169",
+        "01800000000005ffffffffffff00000008800000000005ffffffffffff000000070001000000020169800000000005ffffffffffff0000000767bc016591d032df00000000000300000009000001000000022d350001000000016b800000000005ffffffffffff0000000740cae00d",
+        "01800000000005ffffffffffff00000008800000000005ffffffffffff0000000701800000000005ffffffffffff000000080001000000020169800000000005ffffffffffff0000000767bc016591d032df00000000000300000009000001000000022d350001000000016b0000000176a8cd4787",
+        "01800000000005ffffffffffff0000000767bc016591d032df00000000000300000009000001000000022d352d05e9f6",
+      ]
+    `);
+  });
+});
