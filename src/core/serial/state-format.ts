@@ -5,6 +5,7 @@ import { SLOT_COUNT, SLOT_SIZE } from '../ring/token.js';
 import type { Version } from '../version/version.js';
 import { FieldReader, FieldWriter, MalformedFields } from './fields.js';
 import type { OpenProposal, Receipt, Vote } from './serial-messages.js';
+import { transientBytes } from '../../stdx/transient-bytes.js';
 
 /** First byte of every key that holds Paxos state: `p`. */
 export const STATE_PREFIX = 0x70;
@@ -122,8 +123,10 @@ export function decodeReceipt(key: Uint8Array, value: Uint8Array): Receipt | und
 
 /** Appends a checksum over key and value, as the record log requires. */
 function sealed(key: Uint8Array, fields: FieldWriter): Uint8Array {
-  const value = fields.u32(0).copy();
-  const end = value.length - CHECKSUM;
+  const body = fields.view();
+  const end = body.length;
+  const value = transientBytes(end + CHECKSUM);
+  value.set(body);
   writeU32be(value, end, crc32c(value, crc32c(key), end));
   return value;
 }
