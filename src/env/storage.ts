@@ -2,7 +2,13 @@ import type { LogFigures } from '../core/views/log-views.js';
 
 /** One operation in a batch. */
 export type BatchOperation =
-  | { readonly type: 'put'; readonly key: Uint8Array; readonly value: Uint8Array }
+  | {
+      readonly type: 'put';
+      readonly key: Uint8Array;
+      readonly value: Uint8Array;
+      /** The writer guarantees that the key does not exist, which saves looking up its old value. */
+      readonly isNew?: boolean | undefined;
+    }
   | { readonly type: 'del'; readonly key: Uint8Array };
 
 /** A range of keys, in byte order. */

@@ -18,6 +18,7 @@ import {
   encodeHead,
   encodeOpen,
   encodeReceipt,
+  STATE_KEYS,
   STATE_KIND,
   STATE_PREFIX,
   stateKey,
@@ -48,6 +49,8 @@ import {
 import { isDamaged } from './receipts.js';
 import { SERIAL_LIMITS } from './serial-limits.js';
 import { verified, type StateStore } from './state-store.js';
+import type { ReceiptFilter } from './receipt-filter.js';
+import { takeEntries } from '../store/background-store.js';
 
 export interface AcceptorParts {
   readonly clock: Clock;
@@ -58,6 +61,7 @@ export interface AcceptorParts {
   readonly state: StateStore;
   readonly lanes: Lanes;
   readonly gate: BallotGate;
+  readonly filter: ReceiptFilter;
   readonly isOwned: (address: PartitionAddress) => boolean;
   /** Whether the other owners can decide without this node. */
   readonly isDispensable: (address: PartitionAddress) => boolean;
@@ -159,7 +163,9 @@ export class Acceptor {
   }
 
   async #loadOpen(): Promise<void> {
-    const { store, lanes, clock, isOwned } = this.#parts;
+    const { store, lanes, clock, isOwned, filter } = this.#parts;
+    // Otherwise the first sweep completes the filter.
+    if ((await takeEntries(store, { ...STATE_KEYS, limit: 1 })).length === 0) filter.complete();
     for await (const { key, value } of store.scan(OPEN_KEYS)) {
       const address = decodeStateKey(key);
       if (address === undefined || !isOwned(address)) continue;
@@ -171,7 +177,7 @@ export class Acceptor {
   }
 
   async #report(lane: Lane, question: Question<'inspect' | 'prepare'>): Promise<SerialAnswer> {
-    const { state, gate } = this.#parts;
+    const { state, gate, filter } = this.#parts;
     const { address } = lane;
     const isPrepare = question.kind === 'prepare';
     const wantsValues = isPrepare || question.wantsValues;
@@ -181,10 +187,12 @@ export class Acceptor {
     for (const [at, key] of question.keys.entries())
       reads.push(state.copyOf(address, key, wantsValues).then((copy) => (copies[at] = copy)));
     if (isPrepare)
-      for (const id of question.ids) reads.push(this.#findReceipt(address, id, receipts));
+      for (const id of question.ids)
+        if (!filter.isAbsent(id)) reads.push(this.#findReceipt(address, id, receipts));
     // Wait even after a failure: a load that outlived its turn could overwrite a newer head.
-    for (const read of await Promise.allSettled(reads))
-      if (read.status === 'rejected') throw read.reason;
+    if (reads.length > 0)
+      for (const read of await Promise.allSettled(reads))
+        if (read.status === 'rejected') throw read.reason;
     this.#refuseDamaged(lane);
     const { head, open } = lane;
     const answer: PartitionState = {
@@ -239,7 +247,7 @@ export class Acceptor {
     let operations: BatchOperation[] = [];
     if (before !== undefined) {
       head = { ballot: higherOf(before.version, head?.ballot), version: before.version };
-      operations = commitOperations(address, headOf(head, before));
+      operations = commitOperations(this.#parts.filter, address, headOf(head, before));
     }
     const key = stateKey(STATE_KIND.open, address);
     operations.push({ type: 'put', key, value: encodeOpen(key, open) });
@@ -271,7 +279,8 @@ export class Acceptor {
       if (proposal === undefined) return LACKS;
       await this.#learn(lane, headOf(commit, proposal), verified(lane.address, proposal.records));
     }
-    return isSame(lane.head?.version, version) ? DONE : LACKS;
+    // A replica that accepted the proposal has normally committed it with its successor.
+    return commit.proposal === undefined || isSame(lane.head?.version, version) ? DONE : LACKS;
   }
 
   async #learn(
@@ -284,7 +293,7 @@ export class Acceptor {
     const next = afterCommit(lane, { ballot, version });
     // Only a decision that started after the damage makes the unreadable votes obsolete.
     if (next === undefined || !isAbove(version, damagedBelow)) return;
-    const operations = commitOperations(address, {
+    const operations = commitOperations(this.#parts.filter, address, {
       ballot: next.head.ballot,
       version,
       receipts,
@@ -340,14 +349,24 @@ function headOf({ ballot, version }: Vote, { receipts, records }: Proposal): Hea
   };
 }
 
-function commitOperations(address: PartitionAddress, head: Head): BatchOperation[] {
+function commitOperations(
+  filter: ReceiptFilter,
+  address: PartitionAddress,
+  head: Head,
+): BatchOperation[] {
   const headKey = stateKey(STATE_KIND.head, address);
   const operations: BatchOperation[] = [
     { type: 'put', key: headKey, value: encodeHead(headKey, head) },
   ];
   for (const receipt of head.receipts) {
     const key = stateKey(STATE_KIND.receipt, address, receipt.id);
-    operations.push({ type: 'put', key, value: encodeReceipt(key, receipt) });
+    operations.push({
+      type: 'put',
+      key,
+      value: encodeReceipt(key, receipt),
+      isNew: filter.isAbsent(receipt.id),
+    });
+    filter.note(receipt.id);
   }
   return operations;
 }

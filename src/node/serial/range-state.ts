@@ -24,11 +24,13 @@ import { isAbove } from './paxos-rules.js';
 import { isUserId } from './receipts.js';
 import { SERIAL_LIMITS } from './serial-limits.js';
 import type { StateStore } from './state-store.js';
+import type { ReceiptFilter } from './receipt-filter.js';
 
 export interface RangeStateParts {
   readonly state: StateStore;
   readonly lanes: Lanes;
   readonly gate: BallotGate;
+  readonly filter: ReceiptFilter;
   readonly acceptor: Acceptor;
   readonly isOwned: (address: PartitionAddress) => boolean;
 }
@@ -107,6 +109,7 @@ export class RangeState {
     const receipt = address.kind === STATE_KIND.receipt ? decodeReceipt(key, value) : undefined;
     if (receipt === undefined)
       throw new KvError('KV_CORRUPT', 'received Paxos state failed its checksum');
+    this.#parts.filter.note(receipt.id);
     await replaceReceipt({ lanes, state }, address, {
       operation: { type: 'put', key, value },
       replaces: (held) => isAbove(receipt.version, held?.version),
@@ -129,8 +132,9 @@ export async function replaceReceipt(
     readonly replaces: (held: Receipt | undefined) => boolean;
   },
 ): Promise<void> {
-  const write = (): Promise<void> =>
-    state.write({ operations: [operation], priority: 'background' });
+  // A put must not overtake a commit that has declared the same key as new.
+  const priority = operation.type === 'put' ? 'live' : 'background';
+  const write = (): Promise<void> => state.write({ operations: [operation], priority });
   if (!isUserId(address.id)) {
     await write();
     return;

@@ -13,7 +13,7 @@ import { versionOfRecord } from '../../core/version/record-codec.js';
 import type { Version } from '../../core/version/version.js';
 import type { Random } from '../../env/random.js';
 import { assert } from '../../stdx/assert.js';
-import type { ByteBudget } from '../admission/byte-budget.js';
+
 import { findUnavailable, unavailable, type OperationKind } from '../coordinator/explain.js';
 import { observeReply, type OperationContext } from '../coordinator/operation-context.js';
 import type { TraceRecorder } from '../coordinator/trace-recorder.js';
@@ -24,6 +24,7 @@ import { Poll, type Electorate, type PollTask } from './poll.js';
 import type { SerialMetrics } from './serial-metrics.js';
 import { votersOf, type Voters } from './voters.js';
 import type { DurableHlc } from '../store/hlc-service.js';
+import type { CommitQueue } from './commit-queue.js';
 
 /** The dependencies shared by all proposers of a node. */
 export interface ProposerParts {
@@ -32,8 +33,7 @@ export interface ProposerParts {
   readonly hlc: Pick<DurableHlc, 'issueMany'>;
   readonly hints: HintKeeper;
   readonly counters: SerialMetrics;
-  /** Bounds the decisions that wait for their commits to be confirmed. */
-  readonly commits: ByteBudget;
+  readonly commits: CommitQueue;
   /** Records the durable sequence of a peer's store. */
   readonly noteSequence: (nodeId: NodeId, sequence: number) => void;
   readonly stopping: AbortSignal;
@@ -119,7 +119,7 @@ export class Round implements Electorate {
   /** Proposes to all voters and returns whether a quorum accepted. Commits follow in the background. */
   async decide(ballot: Version, proposal: Proposal): Promise<boolean> {
     const accept = { kind: 'accept', ballot, proposal } as const;
-    const isDecided = await this.#run({
+    const deciding = this.#run({
       wanted: 'accepted',
       ask: (replica, done) => {
         this.#send(replica, accept, (reply) => {
@@ -131,6 +131,8 @@ export class Round implements Electorate {
         });
       },
     });
+    this.#parts.commits.flush();
+    const isDecided = await deciding;
     if (isDecided) for (const replica of this.alive.keys()) this.#commit(replica, accept);
     return isDecided;
   }
@@ -211,7 +213,7 @@ export class Round implements Electorate {
   #commit(replica: number, { ballot, proposal }: OpenProposal): void {
     const { commits } = this.#parts;
     const bytes = proposalBytes(proposal);
-    if (this.alive[replica] !== true || !commits.admit(bytes)) {
+    if (this.alive[replica] !== true || !commits.budget.admit(bytes)) {
       this.#hint(replica, proposal);
       return;
     }
@@ -225,12 +227,14 @@ export class Round implements Electorate {
             send(proposal);
             return;
           }
-          commits.release(bytes);
+          commits.budget.release(bytes);
           if (kind !== 'done') this.#hint(replica, proposal);
         },
       );
     };
-    send(this.poll.hasVoted(replica) || this.poll.isPending(replica) ? undefined : proposal);
+    commits.add(() => {
+      send(this.poll.hasVoted(replica) || this.poll.isPending(replica) ? undefined : proposal);
+    });
   }
 
   #hint(replica: number, { records }: Proposal): void {

@@ -18,7 +18,7 @@ export const SERIAL_LIMITS = {
   failures: 6,
   failureWaitMs: 5,
   /** How long a commit waits to share the sync of an accept. */
-  commitDelayMs: 5,
+  commitDelayMs: 10,
   /** Bytes of decisions whose commits are unconfirmed. Above this, records become hints at once. */
   commitBytes: 32 * MIB,
   /** Partitions cached by a replica, and the requests that may wait for one of them. */

@@ -8,14 +8,12 @@ import type {
   SerialRequest,
 } from '../../core/serial/serial-messages.js';
 import type { PartitionAddress } from '../../core/serial/state-format.js';
-import type { Clock, Timer } from '../../env/clock.js';
-import { Deferred } from '../../stdx/deferred.js';
+import type { Clock } from '../../env/clock.js';
 import type { Recovery } from '../repair/recovery.js';
 import type { HlcService, MetadataService } from '../services.js';
 import type { Acceptor } from './acceptor.js';
 import type { Lanes } from './lanes.js';
 import type { RangeState } from './range-state.js';
-import { SERIAL_LIMITS } from './serial-limits.js';
 
 export interface SerialReplicaParts {
   readonly clock: Clock;
@@ -37,9 +35,6 @@ export interface SerialReplicaParts {
 /** Fences serial requests by placement epoch and passes them to their partition's lane. */
 export class SerialReplica {
   readonly #parts: SerialReplicaParts;
-  /** Commits wait here for the next accept, so that they need no sync of their own. */
-  #ride: Deferred<void> | undefined;
-  #rideTimer: Timer | undefined;
 
   constructor(parts: SerialReplicaParts) {
     this.#parts = parts;
@@ -67,12 +62,6 @@ export class SerialReplica {
     return { kind: 'fenced', epoch: now.epoch };
   }
 
-  /** Releases the waiting commits. */
-  flush(): void {
-    this.#ride?.resolve();
-    this.#ride = undefined;
-  }
-
   async #answer(request: SerialRequest, deadlineMs: number): Promise<SerialAnswer> {
     const { acceptor, ranges, lanes, clock, execute, isOwned } = this.#parts;
     const { namespace, key: partition, question } = request;
@@ -95,8 +84,6 @@ export class SerialReplica {
       case 'accept':
       case 'commit':
       case 'fetch': {
-        if (question.kind === 'accept') this.flush();
-        if (question.kind === 'commit' && question.proposal === undefined) await this.#nextSync();
         const address = { namespace, token: tokenOf(partition), partition };
         if (!isOwned(address)) throw moved();
         const lane = lanes.of(address);
@@ -128,14 +115,6 @@ export class SerialReplica {
         'KV_NOT_READY',
         'this node lost data in this range and has not recovered it yet',
       );
-  }
-
-  #nextSync(): Promise<void> {
-    this.#rideTimer ??= this.#parts.clock.after(SERIAL_LIMITS.commitDelayMs, () => {
-      this.#rideTimer = undefined;
-      this.flush();
-    });
-    return (this.#ride ??= new Deferred<void>()).promise;
   }
 }
 

@@ -105,12 +105,14 @@ export class Upkeep {
     };
     do after = (await this.#pace.work(stopping, sweepPage)).until;
     while (after !== undefined && !stopping.aborted);
+    if (after === undefined) this.#parts.filter.complete();
   }
 
   async #sweepEntry({ key, value }: KeyValue): Promise<void> {
     const { state, lanes, acceptor, isOwned } = this.#parts;
     const address = decodeStateKey(key);
     if (address === undefined) return;
+    if (address.kind === STATE_KIND.receipt) this.#parts.filter.note(address.id);
     if (!isOwned(address)) {
       const refuses = (): KvError | undefined =>
         isOwned(address)

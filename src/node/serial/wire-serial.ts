@@ -2,7 +2,7 @@ import type { NodeId } from '../../core/metadata/cluster-metadata.js';
 import type { PartitionAddress } from '../../core/serial/state-format.js';
 import { DEFAULT_SETTINGS, type ClusterSettings } from '../../core/settings.js';
 import type { DataKey } from '../../core/version/data-key.js';
-import { ByteBudget } from '../admission/byte-budget.js';
+
 import type { OperationContext } from '../coordinator/operation-context.js';
 import type { PeerMemory } from '../identity/peer-memory.js';
 import type { NodeFoundation } from '../node-foundation.js';
@@ -14,7 +14,8 @@ import { Handover } from './handover.js';
 import { Lanes } from './lanes.js';
 import { RangeState } from './range-state.js';
 import { SerialCoordinator } from './serial-coordinator.js';
-import { SERIAL_LIMITS } from './serial-limits.js';
+import { CommitQueue } from './commit-queue.js';
+import { ReceiptFilter } from './receipt-filter.js';
 import { serialMetrics } from './serial-metrics.js';
 import { SerialReplica, type SerialReplicaParts } from './serial-replica.js';
 import { StateStore } from './state-store.js';
@@ -61,6 +62,8 @@ export function wireSerial(foundation: NodeFoundation, parts: SerialParts): Seri
     settings,
     lanes,
     log: env.log.child('serial'),
+    commits: new CommitQueue(env.clock),
+    filter: new ReceiptFilter(),
     state: new StateStore(store, parts.heal),
     gate: new BallotGate({ ...foundation, settings }),
   };
@@ -73,7 +76,7 @@ export function wireSerial(foundation: NodeFoundation, parts: SerialParts): Seri
   const coordinator = new SerialCoordinator({
     ...shared,
     counters: serialMetrics(env.metrics, lanes),
-    commits: new ByteBudget(SERIAL_LIMITS.commitBytes),
+
     noteSequence: sequenceRecorder(parts),
   });
   const upkeep = new Upkeep({ ...shared, acceptor, coordinator });
@@ -92,7 +95,7 @@ export function wireSerial(foundation: NodeFoundation, parts: SerialParts): Seri
     },
     close: () => {
       coordinator.close();
-      replica.flush();
+      shared.commits.flush();
     },
     idle: () => upkeep.idle(),
   };

@@ -55,7 +55,12 @@ export type FrameOperation =
    * Writes a record or a hint. In a decoded frame, `value` is the head of a large value, or empty
    * for a small one.
    */
-  | { readonly kind: 'put'; readonly key: Uint8Array; readonly value: Uint8Array }
+  | {
+      readonly kind: 'put';
+      readonly isNew?: boolean | undefined;
+      readonly key: Uint8Array;
+      readonly value: Uint8Array;
+    }
   | { readonly kind: 'remove'; readonly key: Uint8Array }
   /**
    * Removes a record that may still exist in an older segment. Applies only to records written

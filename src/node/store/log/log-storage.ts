@@ -466,8 +466,9 @@ export class LogStorage implements Storage, LogUpkeep {
       const name = byteText(key);
       const known = located.get(name);
       if (known !== undefined) return known;
-      const place = this.#places.get(key);
-      const record: Located = { key, place: place ?? 'none' };
+      const isNew = operation.kind === 'put' && operation.isNew === true;
+      const place = isNew ? 'none' : this.#places.get(key);
+      const record: Located = { key, isNew, place: place ?? 'none' };
       if (place === undefined) uncached.push(record);
       located.set(name, record);
       return record;
@@ -552,7 +553,9 @@ export class LogStorage implements Storage, LogUpkeep {
 function frameOperation(operation: BatchOperation): FrameOperation {
   const { key } = operation;
   if (operation.type === 'put')
-    return { kind: isRecordKey(key) ? 'put' : 'put-raw', key, value: operation.value };
+    return isRecordKey(key)
+      ? { kind: 'put', key, value: operation.value, isNew: operation.isNew }
+      : { kind: 'put-raw', key, value: operation.value };
   return { kind: isRecordKey(key) ? 'remove' : 'remove-raw', key };
 }
 

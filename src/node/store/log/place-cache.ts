@@ -46,7 +46,8 @@ export class PlaceCache {
   /** Caches the locations of a frame's keys, once the frame is durable and in the index. */
   written(located: Iterable<Located>): void {
     this.#frames += 1;
-    for (const { key, place } of located) this.#cache.set(key, cacheHash(key), encode(place));
+    for (const { key, place, isNew } of located)
+      if (isNew !== true) this.#cache.set(key, cacheHash(key), encode(place));
   }
 
   /**
@@ -64,6 +65,8 @@ export class PlaceCache {
 
 /** A key of the frame being built, and the location of its latest record. */
 export interface Located {
+  /** A key that is known to be new is written only once, and would just evict useful entries. */
+  readonly isNew?: boolean | undefined;
   readonly key: Uint8Array;
   place: KnownPlace;
 }

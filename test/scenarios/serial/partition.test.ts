@@ -23,7 +23,7 @@ describe('a serial partition', () => {
   it('needs two round trips for a write, and one for a read or a failed condition', async () => {
     const stage = await Stage.open();
     const steps = stepsOf(await stage.run(stage.send(A, stage.requestOf(ADD))));
-    expect(steps?.join(' ')).toBe('prepare prepare accept accept accept commit commit commit');
+    expect(steps?.join(' ')).toBe('prepare prepare accept accept accept');
     expect(stepsOf(await stage.run(stage.send(A, stage.requestOf(GET))))).toEqual([
       'inspect',
       'inspect',
@@ -77,6 +77,19 @@ describe('a serial partition', () => {
     expect(await stage.run(stage.send(Y, retry))).toMatchObject({ code: 'KV_CONDITION_FAILED' });
     await stage.call(Y, ADD);
     expect(await stage.run(stage.send(X, request))).toMatchObject({ code: 'KV_CONDITION_FAILED' });
+  });
+
+  it('recognises a retry after a restart, before and after the first sweep', async () => {
+    const stage = await Stage.open({ graceMs: 15_000, replication: { dc1: 1 } });
+    const request = { ...stage.requestOf(ADD), version: ballotAt(stage.machine(A).clock.wallMs()) };
+    await stage.run(stage.send(A, request));
+    await stage.call(A, ADD);
+    stage.kill(A);
+    await stage.start(A);
+    for (const waitMs of [0, 16_000]) {
+      await stage.scheduler.advance(waitMs);
+      expect(await stage.run(stage.send(A, request))).toMatchObject({ sums: [1n], repeated: true });
+    }
   });
 
   it('says whether a failed write may still apply, and its owners then finish it', async () => {
