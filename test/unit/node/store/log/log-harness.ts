@@ -20,7 +20,7 @@ import type { Prng } from '../../../../../src/stdx/prng.js';
 import { turn } from '../store-harness.js';
 
 /** Limits small enough that a few writes roll segments and take checkpoints. */
-const SMALL_LOG: LogLimits = {
+export const SMALL_LOG: LogLimits = {
   segmentBytes: { most: 16 * 1024, least: 4 * 1024 },
   checkpoint: { bytes: 8 * 1024, operations: 40, ms: 60_000 },
   garbage: { from: 0.2, to: 0.35, leastBytes: 4 * 1024 },
