@@ -8,7 +8,6 @@ import {
 } from '../core/transaction.js';
 import type { Clock } from '../env/clock.js';
 import type { Random } from '../env/random.js';
-import { Backoff } from '../stdx/backoff.js';
 import { toHex, utf8Encode } from '../stdx/bytes.js';
 import { bytesOf, checkOptions, NUMBER, type BytesLike } from './arguments.js';
 import { getResult, type GetResult } from './get-result.js';
@@ -40,6 +39,9 @@ export interface TransactionScope {
 }
 
 const EXPIRY = { ttlMs: NUMBER };
+/** Bounds of the delay after a first conflict: in durations of that attempt, and in ms. */
+const DELAY_ATTEMPTS = 4;
+const DELAY_MAX_MS = 200;
 
 /**
  * Runs `body`, then commits its writes on the condition that every key it read is unchanged. All
@@ -54,11 +56,14 @@ export async function runTransaction<T>(
 ): Promise<T> {
   const { clock, random } = parts;
   const deadlineMs = clock.monotonicMs() + parts.timeoutMs;
-  const backoff = new Backoff({ baseMs: 4, maxMs: 200, random: () => random.nextFloat() });
   for (let attempts = 1; ; attempts++) {
+    const beganMs = clock.monotonicMs();
     const end = await new Attempt(parts).run(body);
     if (!(end instanceof KvError)) return end.result;
-    const delayMs = backoff.nextMs();
+    // The delay shrinks with each conflict. A growing one would let the last winner, which does not
+    // wait at all, starve the others.
+    const boundMs = Math.min(DELAY_MAX_MS, DELAY_ATTEMPTS * (clock.monotonicMs() - beganMs));
+    const delayMs = 1 + (boundMs / attempts) * random.nextFloat();
     if (clock.monotonicMs() + delayMs >= deadlineMs)
       throw new KvError(
         end.code,
