@@ -18,6 +18,7 @@ const SERIAL = 'SERIAL MODE';
 /** Makes a write in a serial namespace safe to repeat. */
 export const ID_FLAG = {
   id: Flags.string({
+    helpGroup: SERIAL,
     helpValue: 'ID',
     summary: 'apply at most once, however often it is repeated in 24 hours',
   }),
@@ -36,7 +37,7 @@ export const CONDITION_FLAGS = {
     helpValue: 'TEXT',
     summary: 'only if the key has this value',
   }),
-  id: { ...ID_FLAG.id, helpGroup: SERIAL },
+  ...ID_FLAG,
 };
 
 export const IF_ABSENT_FLAG = {

@@ -1,3 +1,5 @@
+// Lets programs with an older `lib` setting compile `Symbol.asyncDispose` below.
+/// <reference lib="esnext.disposable" preserve="true" />
 import type { AdminCalls } from '../core/admin-calls.js';
 import { KvError } from '../core/errors.js';
 import { LIMITS } from '../core/limits.js';
@@ -56,8 +58,6 @@ import { RingCopy } from './ring-copy.js';
 import { transactionOf, type TransactionInput } from './transaction-input.js';
 import { runTransaction, type TransactionScope } from './transaction.js';
 import type { Endpoint } from './transport.js';
-
-// Lets programs with an older `lib` setting compile `Symbol.asyncDispose` below.
 
 export type { ClientOptions, ReadOptions, WriteOptions };
 export type ReadResult = Extract<ClientResult, { readonly kind: 'read' }>;

@@ -12,7 +12,7 @@ export default class Dashboard extends ClientCommand {
   static override readonly summary = 'open the live cluster dashboard';
 
   static override readonly description =
-    'Requires a terminal; without one, use `kv status -w`. Press ? to list the key bindings.';
+    'Requires a terminal; without one, use `kv status -w`. Press ? to list the key bindings. Key lookups use the namespace given with -n.';
 
   static override readonly examples = [
     '<%= config.bin %> <%= command.id %>',
@@ -27,10 +27,7 @@ export default class Dashboard extends ClientCommand {
       options: ['overview', 'ring', 'gossip', 'node', 'hints', 'jobs', 'events'] as const,
     })(),
     interval: durationFlag({ summary: 'refresh interval [default: 1s]' }),
-    namespace: {
-      ...NAMESPACE_FLAG.namespace,
-      summary: 'namespace for key lookups [default: default]',
-    },
+    ...NAMESPACE_FLAG,
     ascii: Flags.boolean({ summary: 'draw with ASCII characters only' }),
   };
 

@@ -52,7 +52,6 @@ const refusals: readonly Refusal[] = [
   [['put', 'x'.repeat(2049), 'v'], 'KV_KEY_INVALID', 'the key has 2049 bytes'],
   [['get', 'zz', '--key-encoding', 'hex'], 'KV_USAGE', 'is not valid hex'],
   [['put', 'k', 'v', '-c', 'qourum'], 'KV_LEVEL_UNKNOWN', 'did you mean quorum?'],
-  [['put', 'k', 'v', '-c', 'serial'], 'KV_LEVEL_NOT_HERE', 'serial'],
   [['put', 'k'], 'KV_USAGE', 'no VALUE was given'],
   [['put', 'k', 'v', '--ttl', '0s'], 'KV_USAGE', 'not a positive duration'],
   [['put', 'k', 'v', '--ttl', '999999999d'], 'KV_USAGE', '999999999d is too long'],

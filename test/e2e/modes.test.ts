@@ -41,6 +41,7 @@ it('refuses what a mode does not support, and writes nothing', async () => {
     [() => client.put('bad', 'v', { context }), 'KV_WRONG_MODE'],
     [() => client.update('bad', () => 'v'), 'KV_WRONG_MODE'],
     [() => client.add('bad', 1, carts), 'KV_WRONG_MODE'],
+    [() => client.put('bad', 'v', { level: 'serial' }), 'KV_LEVEL_NOT_HERE'],
     [() => client.put('bad', 'v', { context, ...carts }), 'KV_CONTEXT_INVALID'],
     [() => client.delete('bad', carts), 'KV_CONTEXT_INVALID'],
     [() => client.get('bad', { level: 'quorum', ...accounts }), 'KV_LEVEL_NOT_HERE'],
