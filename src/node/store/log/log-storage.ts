@@ -475,7 +475,11 @@ export class LogStorage implements Storage, LogUpkeep {
     });
     if (uncached.length === 0) return records;
     const held = await this.#parts.index.getMany(uncached.map(({ key }) => key));
-    for (const [at, record] of uncached.entries()) record.place = placeOf(record.key, held[at]);
+    for (const [at, record] of uncached.entries()) {
+      record.place = placeOf(record.key, held[at]);
+      if (record.place === 'none' && held[at] !== undefined && this.isRebuildable())
+        throw new StoreDamage('An index entry is damaged');
+    }
     return records;
   }
 

@@ -71,6 +71,14 @@ describe('a damaged index', () => {
     },
   );
 
+  it('is reported by an overwrite that cannot tell which record it replaces', async () => {
+    await put(storage, 'dkey', 1);
+    await storage.close();
+    disk.damageRaw('index', keyOf('dkey'), (entry) => entry.fill(0xee, 5, 6));
+    storage = await openLog(disk);
+    await expect(put(storage, 'dkey', 2)).rejects.toThrow('An index entry is damaged');
+  });
+
   it.each(['dsmall', 'dlarge'])(
     'is reported for a flipped bit in the entry of %s, but not for one in the log',
     async (name) => {
