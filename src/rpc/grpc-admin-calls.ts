@@ -153,7 +153,7 @@ export class GrpcAdminCalls implements AdminCalls {
   }
 
   namespaces(timeoutMs: number): Promise<NamespacesView> {
-    const answer = this.#caller.unary(AdminService.namespaces, {}, timeoutMs);
+    const answer = this.#caller.unary(AdminService.namespaces, { allModes: true }, timeoutMs);
     return this.#read(answer, namespacesFromMessage);
   }
 

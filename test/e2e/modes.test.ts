@@ -3,7 +3,10 @@ import { credentials } from '@grpc/grpc-js';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { KvClient } from '../../src/client/client.js';
 import { formatVersion } from '../../src/core/version/version.js';
+import { AdminService } from '../../src/generated/kv/v1/admin.js';
 import { KvClient as GrpcKv } from '../../src/generated/kv/v1/kv.js';
+import { SystemClock } from '../../src/node/io/system-clock.js';
+import { Connection } from '../../src/rpc/connection.js';
 import { toHex, utf8Encode } from '../../src/stdx/bytes.js';
 import { runKv } from './kv-process.js';
 import { RealCluster } from './real-cluster.js';
@@ -51,6 +54,15 @@ it('refuses what a mode does not support, and writes nothing', async () => {
     await expect(call()).rejects.toMatchObject({ code, outcome: 'not_applied' });
   for (const options of [accounts, carts, { namespace: 'default' }])
     expect(await texts('bad', options)).toEqual([]);
+});
+
+it('lists only lww namespaces for a client that knows no other mode', async () => {
+  const connection = new Connection(cluster.node('n1').client, new SystemClock());
+  const old = await connection.unary(AdminService.namespaces, { allModes: false }, 10_000);
+  connection.discard();
+
+  expect(old.namespaces.map(({ name }) => name)).toEqual(['default']);
+  expect((await kv('namespace list')).stdout).toMatch(/accounts[^]*carts|carts[^]*accounts/);
 });
 
 describe('siblings mode', () => {

@@ -917,6 +917,8 @@ export interface GridVerdict {
 }
 
 export interface NamespacesRequest {
+  /** Include namespaces of every mode. Otherwise only lww ones are listed, because older clients reject other modes. */
+  readonly allModes: boolean;
 }
 
 export interface NamespacesResponse {
@@ -8739,11 +8741,14 @@ export const GridVerdict: MessageFns<GridVerdict> = {
 };
 
 function createBaseNamespacesRequest(): NamespacesRequest {
-  return {};
+  return { allModes: false };
 }
 
 export const NamespacesRequest: MessageFns<NamespacesRequest> = {
-  encode(_: NamespacesRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: NamespacesRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.allModes !== false) {
+      writer.uint32(8).bool(message.allModes);
+    }
     return writer;
   },
 
@@ -8760,6 +8765,14 @@ export const NamespacesRequest: MessageFns<NamespacesRequest> = {
       while (reader.pos < end) {
         const tag = reader.uint32();
         switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.allModes = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;

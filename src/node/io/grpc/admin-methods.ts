@@ -72,8 +72,8 @@ export function adminMethods({ admin, tick }: ClientFacade): AdminMethods {
     tombstones: view(AdminService.tombstones, async (_, ms) =>
       tombstonesToMessage(await admin.tombstones(ms)),
     ),
-    namespaces: view(AdminService.namespaces, async (_, ms) =>
-      namespacesToMessage(await admin.namespaces(ms)),
+    namespaces: view(AdminService.namespaces, async ({ allModes }, ms) =>
+      namespacesToMessage(await admin.namespaces(ms), allModes),
     ),
     topology: view(AdminService.topology, async (_, ms) =>
       topologyToMessage(await admin.topology(ms)),
@@ -193,8 +193,9 @@ export function unary<Q, R>(
   };
 }
 
-function namespacesToMessage(view: NamespacesView): NamespacesResponse {
-  return { ...view, namespaces: view.namespaces.map(namespaceToMessage) };
+function namespacesToMessage(view: NamespacesView, allModes: boolean): NamespacesResponse {
+  const listed = view.namespaces.filter(({ mode }) => allModes || mode === 'lww');
+  return { ...view, namespaces: listed.map(namespaceToMessage) };
 }
 
 function namespaceChangedToMessage(changed: NamespaceChanged): ChangeNamespaceResponse {
