@@ -37,7 +37,7 @@ describe('a node whose index is lost', () => {
       /^this node rebuilt its index from the record log: check the disk \(the .+\)$/,
     );
     const { shards } = await cluster.run(cluster.at('n2').node.admin.upkeep.view());
-    expect(events[0]?.message).toContain(shards[0]?.log?.rebuilt);
+    expect(events[0]?.message).toContain(shards[0]?.log?.rebuilt?.toLowerCase());
     cluster.kill('n2');
     expect(await toldAtStart()).toEqual([]);
   });
