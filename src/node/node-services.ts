@@ -44,17 +44,15 @@ export function wireServices(foundation: NodeFoundation): NodeServices {
   const { nodeId, name, boot } = directory;
   const cluster = wireCluster(foundation);
   const budget = budgetOf(foundation);
-  const { shared, membership, metadata, admission, departure } = cluster;
+  const { shared, membership, metadata, admission, departure, peerMemory } = cluster;
   const parts = { ...env, ownId: nodeId, name, metadata, hlc, store, readiness, ...shared };
   const recovery = (): RepairServices['recovery'] => repair.recovery;
-  const { memory: peerMemory } = cluster.peerMemory;
-  const data = wireData(foundation, { ...parts, recovery, peerMemory }, budget);
-  const { replica, coordinator, hints, heal } = data;
-  const marks = (): HintService['marks'] => hints.marks;
+  const data = wireData(foundation, { ...parts, recovery, peerMemory: peerMemory.memory }, budget);
+  const { replica, coordinator, hints, serial, heal } = data;
   const watch = new ClientLoadMonitor({ ...env, served: () => replica.served() });
   const clients = (): ClientLoad => watch.load();
-  const repairing = { boot: boot.boot, marks, heal, clients, handover: data.serial.handover };
-  const repair = wireRepair({ ...parts, ...foundation, ...repairing });
+  const repairing = { marks: (): HintService['marks'] => hints.marks, handover: serial.handover };
+  const repair = wireRepair({ ...parts, ...foundation, ...repairing, ...boot, heal, clients });
   const report = reporter({
     ...parts,
     ...foundation,

@@ -7,6 +7,7 @@ import {
   encodeReceipt,
   STATE_KEYS,
   STATE_KIND,
+  STATE_PREFIX,
   type StateKey,
 } from '../../core/serial/state-format.js';
 import type { ClusterSettings } from '../../core/settings.js';
@@ -22,6 +23,7 @@ import { replaceReceipt, type RangeStateParts } from './range-state.js';
 import { damagedReceipt } from './receipts.js';
 import type { SerialCoordinator } from './serial-coordinator.js';
 import { SERIAL_LIMITS } from './serial-limits.js';
+import type { KeyRange } from '../../env/storage.js';
 
 export interface UpkeepParts extends RangeStateParts {
   readonly clock: Clock;
@@ -33,27 +35,29 @@ export interface UpkeepParts extends RangeStateParts {
   readonly stopping: AbortSignal;
 }
 
+const RECEIPTS_START = Uint8Array.of(STATE_PREFIX, STATE_KIND.receipt);
+
 /** Finishes abandoned proposals, and removes expired receipts, purged heads and unowned state. */
 export class Upkeep {
   readonly #parts: UpkeepParts;
-  readonly #pace: Pace;
   #running: Promise<unknown> | undefined;
 
   constructor(parts: UpkeepParts) {
     this.#parts = parts;
-    // Every write leaves a receipt, so the sweep must keep up with the writes.
-    this.#pace = new Pace(parts.clock, {
-      restsPerWork: 1,
-      bytesPerSecond: STORE_LIMITS.sweepBytesPerSecond,
-    });
   }
 
   /** Idempotent. */
   start(): void {
+    const { graceMs } = this.#parts.settings();
     this.#running ??= Promise.all([
       this.#repeat(SERIAL_LIMITS.openLookMs, () => this.#finishAbandoned()),
-      this.#repeat(Math.min(SERIAL_LIMITS.sweepMs, this.#parts.settings().graceMs), () =>
-        this.#sweep(),
+      this.#repeat(Math.min(SERIAL_LIMITS.receiptSweepMs, graceMs), async () => {
+        // Every write leaves a receipt, so this sweep must keep up with the writes.
+        if (await this.#sweep({ gte: RECEIPTS_START, lt: STATE_KEYS.lt }, 1))
+          this.#parts.filter.complete();
+      }),
+      this.#repeat(Math.min(SERIAL_LIMITS.headSweepMs, graceMs), () =>
+        this.#sweep({ gte: STATE_KEYS.gte, lt: RECEIPTS_START }, STORE_LIMITS.scrubRestsPerWork),
       ),
     ]);
   }
@@ -63,7 +67,7 @@ export class Upkeep {
     await this.#running;
   }
 
-  async #repeat(everyMs: number, work: () => Promise<void>): Promise<void> {
+  async #repeat(everyMs: number, work: () => Promise<unknown>): Promise<void> {
     const { clock, random, acceptor, log, stopping } = this.#parts;
     const isStopped = (): boolean => stopping.aborted;
     for (;;) {
@@ -94,18 +98,23 @@ export class Upkeep {
     });
   }
 
-  async #sweep(): Promise<void> {
-    const { state, hlc, stopping } = this.#parts;
-    if (!hlc.isCompared()) return;
+  /** Returns whether it reached the end of the range. */
+  async #sweep(range: KeyRange, restsPerWork: number): Promise<boolean> {
+    const { state, clock, hlc, stopping } = this.#parts;
+    if (!hlc.isCompared()) return false;
+    const pace = new Pace(clock, {
+      restsPerWork,
+      bytesPerSecond: STORE_LIMITS.sweepBytesPerSecond,
+    });
     let after: Uint8Array | undefined;
     const sweepPage = async (): ReturnType<typeof state.page> => {
-      const page = await state.page(STATE_KEYS, after);
+      const page = await state.page(range, after);
       await Promise.all(page.entries.map((entry) => this.#sweepEntry(entry)));
       return page;
     };
-    do after = (await this.#pace.work(stopping, sweepPage)).until;
+    do after = (await pace.work(stopping, sweepPage)).until;
     while (after !== undefined && !stopping.aborted);
-    if (after === undefined) this.#parts.filter.complete();
+    return after === undefined;
   }
 
   async #sweepEntry({ key, value }: KeyValue): Promise<void> {

@@ -1,12 +1,10 @@
 import type { KvClient } from '../../client/client.js';
 import type { ScheduledFault } from '../faults/fault.js';
-import { SiblingsWorkload } from '../siblings/siblings-workload.js';
 import type { SimProcess } from '../sim-process.js';
 import type { Findings } from './findings.js';
 import type { SimReport } from './report.js';
-import type { SimMode, SimOptions } from './sim-options.js';
+import type { SimOptions } from './sim-options.js';
 import type { World } from './world.js';
-import { SerialWorkload } from '../serial/serial-workload.js';
 
 /** A client library instance on a machine that the fault schedule can pause, skew and cut off. */
 export interface ModeClient {
@@ -32,8 +30,4 @@ export interface ModeWorkload {
   audit(auditor: ModeClient): Promise<void>;
   /** Checks the history, even of an aborted run, and returns its statistics. */
   check(): Pick<SimReport, 'operations' | 'linearized'>;
-}
-
-export function modeWorkloadOf(mode: SimMode, parts: ModeParts): ModeWorkload {
-  return mode === 'serial' ? new SerialWorkload(parts) : new SiblingsWorkload(parts);
 }

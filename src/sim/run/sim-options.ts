@@ -3,7 +3,7 @@ import type { Intensity } from '../faults/random-schedule.js';
 import type { Turns } from '../scheduler.js';
 
 /** The namespace modes that have a workload of their own. */
-export type SimMode = 'serial' | 'siblings';
+type SimMode = 'serial' | 'siblings';
 
 /** The inputs of a simulation. Equal options produce identical runs. */
 export interface SimOptions {

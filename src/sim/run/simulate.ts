@@ -36,7 +36,11 @@ import { Supervisor } from './supervisor.js';
 import { TreeWatch } from './tree-watch.js';
 import { WatermarkWatch } from './watermark-watch.js';
 import { chanceOf, type World } from './world.js';
-import { type ModeClient, type ModeWorkload, modeWorkloadOf } from './mode-workload.js';
+import { SerialWorkload } from '../serial/serial-workload.js';
+import { SiblingsWorkload } from '../siblings/siblings-workload.js';
+import type { ModeClient, ModeWorkload } from './mode-workload.js';
+
+const WORKLOADS = { serial: SerialWorkload, siblings: SiblingsWorkload };
 
 const MINUTE_MS = 60_000;
 /** Mean time between a client's operations. */
@@ -151,7 +155,7 @@ class Simulation {
   async run(): Promise<SimReport> {
     const options = this.#options;
     if (options.mode !== undefined)
-      this.#mode = modeWorkloadOf(options.mode, {
+      this.#mode = new WORKLOADS[options.mode]({
         world: this.#world,
         findings: this.#findings,
         options,

@@ -75,7 +75,7 @@ const denyingUnknown = inMethod(
   SerialCoordinator.prototype,
   'execute',
   (right) =>
-    function (this: SerialCoordinator, namespace, operation, done) {
+    function (this: SerialCoordinator, ...[namespace, operation, done]) {
       right.call(this, namespace, operation, (result) => {
         done(result instanceof KvError ? new KvError(result.code, result.message) : result);
       });

@@ -23,6 +23,7 @@ import { SERIAL_LIMITS } from '../../../../src/node/serial/serial-limits.js';
 import { utf8Encode } from '../../../../src/stdx/bytes.js';
 import { Prng } from '../../../../src/stdx/prng.js';
 
+const EMPTY: AcceptorState = { head: undefined, open: undefined };
 const REPLICAS = [0, 1, 2];
 const isQuorum: IsQuorum = (passes) => REPLICAS.filter(passes).length >= 2;
 
@@ -30,7 +31,7 @@ const isQuorum: IsQuorum = (passes) => REPLICAS.filter(passes).length >= 2;
 function race(seed: number, survey: typeof surveyOf): string | undefined {
   const random = Prng.named(`${seed}`);
   const nodes = REPLICAS.map(() => ({
-    state: { head: undefined, open: undefined } as AcceptorState,
+    state: EMPTY,
     promised: ballotAt(0),
     committed: new Set([0]),
   }));
