@@ -54,7 +54,7 @@ const histories = fc.array(steps, { minLength: 3, maxLength: 120, size: 'max' })
   const states = [NOTHING];
   const replicas = [NOTHING, NOTHING, NOTHING];
   for (const [i, { kind, replica, other, ttlMs }] of all.entries()) {
-    const [own, seen] = [replicas[replica]!, states.at(-1 - (other % states.length))!];
+    const [own, seen] = [replicas[replica]!, states.at(-1 - (other % states.length)) ?? NOTHING];
     const expired = own.added.filter((id) => id + (all[id]!.ttlMs ?? Infinity) <= i);
     const added = union(own.added, seen.added, kind === 'put' ? [i] : []);
     const value = kind === 'put' ? Uint8Array.of(i) : undefined;

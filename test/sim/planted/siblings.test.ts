@@ -21,7 +21,7 @@ describe('the simulator catches lost or resurrected siblings when', () => {
       ReplicaRouter.prototype,
       'send',
       (right) =>
-        function (this: ReplicaRouter, nodeId, envelope, done) {
+        function (this: ReplicaRouter, ...[nodeId, envelope, done]) {
           const { request, remainingMs } = envelope;
           const write = request.kind === 'assign' ? decodeSiblingWrite(request.write) : undefined;
           if (write === undefined) {
