@@ -43,6 +43,9 @@ export interface SiblingWrite {
 /** Part of the format: replicas that kept different numbers would never have equal bytes. */
 export const RECEIPTS_KEPT = 32;
 
+/** The coordinator checks a TTL by its own clock, and the owner's may be ahead. */
+const EXPIRY_MAX_MS = 0xffff_ffff_ffff;
+
 export const EMPTY_SET: SiblingSet = { clock: [], values: [], receipts: [] };
 
 /** Whether the clock includes the dot. */
@@ -67,6 +70,17 @@ export function mergeSets(a: SiblingSet, b: SiblingSet): SiblingSet {
 }
 
 /**
+ * Merges two sets for storage. It also drops the remaining copies of a retried put that was
+ * replaced, which would otherwise outlive the receipt that hides them. Like a sweep, this removes
+ * only covered dots, so replicas still converge.
+ */
+export function reconcileSets(a: SiblingSet, b: SiblingSet): SiblingSet {
+  const { clock, values, receipts } = mergeSets(a, b);
+  const known = [...a.receipts, ...b.receipts, ...a.values, ...b.values];
+  return { clock, values: withoutReplacedRetries(values, known), receipts };
+}
+
+/**
  * Applies a write under a new dot. The set must include every earlier dot that the same writer
  * gave to this key, because the new dot covers them. A delete takes a dot too, which dates it for
  * the purge watermark.
@@ -77,7 +91,7 @@ export function applyWrite(set: SiblingSet, write: SiblingWrite, dot: Version): 
   const unseen = set.values.filter((one) => !covers(context, one.dot) && !isExpired(one, dot.ms));
   const values = withoutReplacedRetries(unseen, [...set.receipts, ...set.values]);
   if (value === undefined) return { clock, values, receipts: set.receipts };
-  const expiresAtMs = ttlMs === undefined ? undefined : dot.ms + ttlMs;
+  const expiresAtMs = ttlMs === undefined ? undefined : Math.min(dot.ms + ttlMs, EXPIRY_MAX_MS);
   return {
     clock,
     values: [...values, { dot, request, expiresAtMs, value }].sort(byDot),
@@ -105,6 +119,11 @@ export function visibleValues(set: SiblingSet, nowMs: number): readonly Sibling[
   return withoutReplacedRetries(live, [...set.receipts, ...set.values]).filter(
     ({ request }, i, all) => all.findIndex((one) => one.request === request) === i,
   );
+}
+
+/** Counts the distinct writers of some dots. */
+export function countWriters(dots: readonly Version[]): number {
+  return joined([...dots]).length;
 }
 
 function withoutReplacedRetries(

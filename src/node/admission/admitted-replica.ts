@@ -1,5 +1,6 @@
 import type { DataReply, DataRequest } from '../../core/messages.js';
 import type { ReplicaService } from '../services.js';
+import { oversizedReply } from '../siblings/oversized-set.js';
 import { REQUEST_OVERHEAD_BYTES, type ByteBudget } from './byte-budget.js';
 import { payloadBytes } from '../../core/operations.js';
 import { questionBytes } from '../../core/serial/serial-messages.js';
@@ -26,7 +27,7 @@ export class AdmittedReplica implements ReplicaService {
     }
     this.#replica.handle(request, remainingMs, (reply) => {
       this.#budget.release(sizeBytes);
-      done(reply);
+      done(reply.kind === 'value' ? (oversizedReply(reply.record) ?? reply) : reply);
     });
   }
 }

@@ -20,6 +20,7 @@ import type {
   Readiness,
   ReplicaService,
 } from '../services.js';
+import { oversizedError } from '../siblings/oversized-set.js';
 import { withSiblings } from '../siblings/sibling-read.js';
 import { SiblingWriteOperation } from '../siblings/sibling-write.js';
 import { CoordinatorMetrics, OperationStats } from './coordinator-metrics.js';
@@ -279,7 +280,7 @@ export class Coordinator {
     }).start();
   }
 
-  #found(running: Running, result: ReadResult): ClientResult {
+  #found(running: Running, result: ReadResult): ClientResult | KvError {
     const { found, digest, record, route, repaired, siblings } = result;
     const readRepair =
       repaired.length === 0 ? 'none' : `repaired ${repaired.join(', ')} before answering`;
@@ -293,9 +294,9 @@ export class Coordinator {
       tookMs: this.#tookMs(running),
       trace: this.#trace(running, { route, readRepair }),
     };
-    return siblings === undefined
-      ? read
-      : withSiblings(read, siblings, running.request.kind === 'get');
+    if (siblings === undefined) return read;
+    if (running.request.kind !== 'get') return withSiblings(read, siblings, false);
+    return oversizedError(record?.encoded) ?? withSiblings(read, siblings, true);
   }
 
   #trace(

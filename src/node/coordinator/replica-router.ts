@@ -3,6 +3,7 @@ import type { DataReply, DataRequest } from '../../core/messages.js';
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
 import type { Clock } from '../../env/clock.js';
 import type { LivenessService, PeerDirectory, ReplicaService } from '../services.js';
+import { oversizedReply } from '../siblings/oversized-set.js';
 import type { ReplicaSighting } from './replica-outcome.js';
 import type { ReplicaPlan } from './replica-plan.js';
 
@@ -106,7 +107,9 @@ export class ReplicaRouter {
       return;
     }
     const link = this.#parts.peers.linkTo(nodeId);
-    if (link === undefined)
+    const oversized = request.kind === 'write' ? oversizedReply(request.record) : undefined;
+    if (oversized !== undefined) done(oversized);
+    else if (link === undefined)
       done({ kind: 'failed', code: 'KV_UNREACHABLE', message: 'no address is known' });
     else link.data(request, remainingMs, done);
   }

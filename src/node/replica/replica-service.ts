@@ -48,6 +48,13 @@ export interface ReplicaParts {
   readonly isReadElsewhere?: ((namespace: number, token: number) => boolean) | undefined;
 }
 
+/** Unlike a superseded record, a refused set may hold news, so its hint must not be dropped. */
+const SET_REFUSED: DataReply = {
+  kind: 'failed',
+  code: 'KV_UNAVAILABLE',
+  message: 'the set has a value from before the purge watermark; repair the key',
+};
+
 type Done = (reply: DataReply) => void;
 
 /** An admitted request's cluster view, token and deadline. */
@@ -167,6 +174,8 @@ export class Replica implements ReplicaService {
       (outcome) => {
         const moved = this.#movedSince(view);
         if (moved !== undefined) done(moved);
+        else if (outcome.kind === 'superseded' && isSetRecord({ header: record }))
+          done(SET_REFUSED);
         else done(outcome.kind === 'written' ? this.#written(record) : this.#refused(outcome));
       },
     );

@@ -54,7 +54,7 @@ export function assignDot(
   }
   const update = new DotAssignment({
     write,
-    owners: view.ownersOf(found, token).write.length,
+    owners: view.ownersOf(found, token).read.length,
     nextDot: () => store.siblings.dotOf(hlc.issue(), token),
   });
   const query = { namespace, token, key, deadlineMs };

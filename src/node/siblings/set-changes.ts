@@ -6,16 +6,17 @@ import {
   applyWrite,
   covers,
   dotOfRequest,
-  mergeSets,
+  reconcileSets,
   visibleValues,
   withoutExpired,
   type SiblingSet,
   type SiblingWrite,
+  countWriters,
 } from '../../core/siblings/sibling-set.js';
 import { highestOf } from '../../core/version/hlc.js';
 import { isSetRecord } from '../../core/version/record-codec.js';
 import type { StoredRecord } from '../../core/version/record.js';
-import { compareVersions, type Version } from '../../core/version/version.js';
+import { compareVersions, type Version, compareStamps } from '../../core/version/version.js';
 import { equalBytes } from '../../stdx/bytes.js';
 import { formatSize } from '../../stdx/size.js';
 import type { ApplyOutcome, HeldRecord, RecordUpdate } from '../store/mutation.js';
@@ -25,7 +26,7 @@ export const SIBLING_LIMITS = {
   warnValues: 10,
   values: 100,
   /** Clock entries above which a context may not add more. */
-  writers: 8192,
+  writers: 512,
 } as const;
 
 const WRITTEN: ApplyOutcome = { kind: 'written' };
@@ -65,14 +66,14 @@ export class SetMerge implements RecordUpdate {
     );
     if (isInDoubt) return repair ? failed(needsRepair()) : obsolete;
     if (held === undefined) return record;
-    const merged = recordOfSet(dataKey, mergeSets(own, incoming));
+    const merged = recordOfSet(dataKey, reconcileSets(own, incoming));
     return equalBytes(merged.encoded, held.encoded) ? WRITTEN : merged;
   }
 }
 
 interface AssignmentParts {
   readonly write: SiblingWrite;
-  /** The number of replicas. Each may fill its share of the largest message. */
+  /** The number of owners that may assign dots. Each may fill its share of the largest message. */
   readonly owners: number;
   /** @throws KvError if the clock cannot issue a timestamp */
   readonly nextDot: () => Version;
@@ -120,8 +121,11 @@ export class DotAssignment implements RecordUpdate {
     if (covers(before.clock, dot))
       throw new KvError('KV_NOT_READY', "this node's clock is behind the key's; retry");
     const after = applyWrite(before, write, dot);
-    if (after.clock.length > Math.max(SIBLING_LIMITS.writers, before.clock.length + 1))
+    if (after.clock.length > Math.max(SIBLING_LIMITS.writers, countWriters([...before.clock, dot])))
       throw invalidContext('names too many writers');
+    // Such an entry would cover writes yet to come, and push every replica's clock forward.
+    if (write.context.some((seen) => compareStamps(seen, dot) > 0 && !covers(before.clock, seen)))
+      throw new KvError('KV_CLOCK_SKEW', "the context is ahead of this replica's clock; retry");
     const record = recordOfSet(dataKey, after);
     if (write.value === undefined) return record;
     const count = visibleValues(after, dot.ms).length;

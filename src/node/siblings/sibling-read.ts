@@ -1,7 +1,7 @@
 import type { ClientResult } from '../../core/operations.js';
 import { encodeContext } from '../../core/siblings/context.js';
 import { recordOfSet, setOf } from '../../core/siblings/set-codec.js';
-import { mergeSets, visibleValues, type Sibling } from '../../core/siblings/sibling-set.js';
+import { reconcileSets, visibleValues, type Sibling } from '../../core/siblings/sibling-set.js';
 import type { StoredRecord } from '../../core/version/record.js';
 
 /** A set as it appears to a reader at one time. */
@@ -15,7 +15,7 @@ export function unionOf(
   dataKey: Uint8Array,
   records: readonly (StoredRecord | undefined)[],
 ): StoredRecord {
-  return recordOfSet(dataKey, records.map(setOf).reduce(mergeSets));
+  return recordOfSet(dataKey, records.map(setOf).reduce(reconcileSets));
 }
 
 /** Returns the live values of a key, and the context that replaces them. */

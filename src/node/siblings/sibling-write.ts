@@ -9,6 +9,7 @@ import { encodeDataKey } from '../../core/version/data-key.js';
 import type { StoredRecord } from '../../core/version/record.js';
 import { formatVersion, type Version } from '../../core/version/version.js';
 import { hex32, utf8Encode } from '../../stdx/bytes.js';
+import { crc32c } from '../../stdx/crc32c.js';
 import { hash64 } from '../../stdx/hash64.js';
 import { describeReports } from '../coordinator/explain.js';
 import type { HintedHandoff } from '../coordinator/hinted-handoff.js';
@@ -108,10 +109,10 @@ export class SiblingWriteOperation implements Timed {
     const dataKey = encodeDataKey({ namespace, token: tokenOf(key), key });
     const write = this.#writeOf(route, dataKey);
     if (write instanceof KvError) return write;
-    // An owner that is still receiving the range cannot enforce the limits, so it is asked last.
-    const rankOf = (replica: number): number =>
-      Number(move?.[move.reads].includes(replica) === false);
+    // An owner that is still receiving the range cannot enforce the limits, so it is asked only
+    // if all complete owners are dead and forgotten.
     const order = this.#context.router.orderOf(plan, alive, preferred);
+    const complete = order.filter((replica) => move?.[move.reads].includes(replica) !== false);
     return {
       route,
       plan,
@@ -119,7 +120,7 @@ export class SiblingWriteOperation implements Timed {
       dataKey,
       write,
       request: { kind: 'assign', epoch, namespace, key, write: encodeSiblingWrite(write) },
-      unasked: order.toSorted((a, b) => rankOf(a) - rankOf(b)),
+      unasked: complete.length > 0 ? complete : [...order],
       askedAtMs: replicas.map(() => undefined),
       replies: replicas.map(() => undefined),
     };
@@ -130,7 +131,7 @@ export class SiblingWriteOperation implements Timed {
     const { hlc } = this.#context;
     const context = request.context === undefined ? [] : decodeContext(dataKey, request.context);
     if (context instanceof KvError) return context;
-    // Replicas merge the set's highest dot into their clocks. A real dot is within the skew limit
+    // Owners refuse a future dot, but only after retries. A real dot is within the skew limit
     // of its owner's clock, and that clock and this one are each within the limit of their peers'.
     const latestMs = hlc.ownMs() + 3 * planCache.view.metadata.settings.clockSkewMaxMs;
     if (context.some(({ ms }) => ms > latestMs))
@@ -142,8 +143,10 @@ export class SiblingWriteOperation implements Timed {
     const id = this.#id ?? issue(hlc);
     if (id instanceof KvError) return id;
     this.#id = id;
-    const { hi, lo } = hash64(utf8Encode(formatVersion(id)), REQUEST_HASH_KEY);
     const isPut = request.kind === 'put';
+    // Other content under the same id is another write, not a retry.
+    const content = [request.context && crc32c(request.context), isPut && crc32c(request.value)];
+    const { hi, lo } = hash64(utf8Encode([formatVersion(id), ...content].join()), REQUEST_HASH_KEY);
     return {
       request: hex32(hi) + hex32(lo),
       context,

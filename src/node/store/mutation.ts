@@ -71,8 +71,10 @@ export interface RecordUpdate {
 /** An update of one key. */
 export interface Update extends RecordQuery {
   readonly update: RecordUpdate;
-  /** The expected size of the new record. */
+  /** Bytes charged to the queue and the batch. */
   readonly sizeBytes: number;
+  /** Further bytes that the update reads and rewrites, charged only to the batch. */
+  readonly heldBytes?: number | undefined;
   readonly priority: Mutation['priority'];
 }
 
@@ -167,6 +169,7 @@ export interface PendingSystem extends Pending {
 /** An update waiting for the writer. */
 export interface PendingUpdate extends Pending {
   readonly kind: 'update';
+  readonly heldBytes: number;
   readonly dataKey: Uint8Array;
   readonly update: RecordUpdate;
 }

@@ -203,7 +203,17 @@ export class Store {
     else if (isSetRecord(record)) {
       const nowMs = this.#parts.env.clock.wallMs();
       const update = new SetMerge({ record, repair: mutation.repair, nowMs });
-      this.update({ update, sizeBytes: record.encodedBytes, ...mutation }, done);
+      // The head only sizes the batch. The writer reads the record again, and reports any problem.
+      const sized = (head: ReadOutcome<RecordHead>): void => {
+        const heldBytes = head.kind === 'found' ? head.record.encodedBytes : 0;
+        this.update({ update, sizeBytes: record.encodedBytes, heldBytes, ...mutation }, done);
+      };
+      this.#reader.enqueue({
+        dataKey,
+        deadlineMs: mutation.deadlineMs,
+        headOnly: true,
+        done: sized,
+      });
     } else {
       const sizeBytes = dataKey.length + record.encoded.length + QUEUE_OVERHEAD;
       const { repair, deadlineMs, priority } = mutation;
@@ -217,11 +227,11 @@ export class Store {
     const error = this.#refusal() ?? this.#parts.refuses?.();
     if (error !== undefined) done({ kind: 'failed', error });
     else {
-      const { update, deadlineMs, priority } = change;
+      const { update, deadlineMs, priority, heldBytes = 0 } = change;
       const dataKey = encodeDataKey(change);
       const sizeBytes = dataKey.length + change.sizeBytes + QUEUE_OVERHEAD;
       this.#writer.enqueue(
-        { kind: 'update', dataKey, update, deadlineMs, sizeBytes, done },
+        { kind: 'update', dataKey, update, deadlineMs, sizeBytes, heldBytes, done },
         priority,
       );
     }

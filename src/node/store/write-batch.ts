@@ -111,6 +111,7 @@ export class WriteBatch implements BatchLoad {
     before: WriteBatch | undefined,
   ): void {
     this.#sizeBytes += pending.sizeBytes;
+    if (pending.kind === 'update') this.#sizeBytes += pending.heldBytes;
     if (priority === 'live') this.#liveBytes += pending.sizeBytes;
     this.#mutations += 1;
     if (pending.kind === 'system') this.#addSystem(pending, before);

@@ -4,7 +4,8 @@ import type { ClientRequest, ClientResult } from '../../../src/core/operations.j
 import { tokenOf } from '../../../src/core/ring/token.js';
 import { DEFAULT_SETTINGS } from '../../../src/core/settings.js';
 import { encodeContext } from '../../../src/core/siblings/context.js';
-import { setOf } from '../../../src/core/siblings/set-codec.js';
+import { setOf, recordOfSet } from '../../../src/core/siblings/set-codec.js';
+import { applyWrite, EMPTY_SET } from '../../../src/core/siblings/sibling-set.js';
 import { encodeDataKey } from '../../../src/core/version/data-key.js';
 import { decodeRecord } from '../../../src/core/version/record-codec.js';
 import type { Version } from '../../../src/core/version/version.js';
@@ -141,6 +142,8 @@ describe('a write to a siblings namespace', () => {
     await remove('n2', await seen('n2'));
     await put('n3', 'a', { version });
     await allStore('');
+    await put('n3', 'other content', { version });
+    expect(await get('n1')).toBe('other content');
   });
 
   it('is refused with a damaged, foreign or future context', async () => {
@@ -272,6 +275,44 @@ it('repair restores a sibling that a replica lost below its watermark', async ()
   await put('n1', 'b');
   await cluster.start('n3');
   await allStore('a b');
+});
+
+it('a set that is too large to send fails only its own reads, and can be deleted', async () => {
+  await boot(3, () => (cluster.hasRecordLog = false));
+  const { version } = await put('n1', 'a', { level: 'all' });
+  const write = {
+    request: '0'.repeat(16),
+    context: [],
+    value: new Uint8Array(2 ** 24 + 2 ** 16),
+    ttlMs: undefined,
+  };
+  const { encoded } = recordOfSet(
+    dataKey,
+    applyWrite(EMPTY_SET, write, { ...version, logical: version.logical + 1 }),
+  );
+  cluster.machine('n1').disk.damage(SHARD_FOLDER, dataKey, () => encoded);
+  await expect(get('n1', 'one').then(() => 'sent')).rejects.toHaveProperty(
+    'code',
+    'KV_TOO_MANY_SIBLINGS',
+  );
+  for (const name of ['n1', 'n2'])
+    await expect(get(name, 'all')).rejects.toThrow('too large to send');
+  const { context } = await send('n1', { kind: 'exists', ...COMMON, level: 'one' });
+  await remove('n1', { context });
+  expect(await get('n2', 'all')).toBe('');
+});
+
+it('an owner that is still receiving the range assigns no dots', async () => {
+  await boot();
+  const [owner = '', gainer = ''] = cluster.replicas('n1', 'cart');
+  await put(owner, 'a');
+  await replicate(1);
+  const change = { action: 'replicate', namespace: 'carts', replication: { dc1: 2 } } as const;
+  await cluster.order('n1', change, { commit: true });
+  await cluster.stepped(gainer, 'write-both');
+  cluster.isolate(owner);
+  await expect(put(gainer, 'b')).rejects.toHaveProperty('code', 'KV_WRITE_TIMEOUT');
+  expect(stored(gainer)).not.toContain('b');
 });
 
 describe('an owner becomes a new writer', () => {

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { compareCopies } from '../../../../src/core/repair/compare-copies.js';
-import { recordOfSet } from '../../../../src/core/siblings/set-codec.js';
+import { recordOfSet, setOf } from '../../../../src/core/siblings/set-codec.js';
 import {
   applyWrite,
   EMPTY_SET,
@@ -10,9 +10,13 @@ import {
 import { digestOf, makeSetRecord } from '../../../../src/core/version/record-codec.js';
 import type { StoredRecord } from '../../../../src/core/version/record.js';
 import type { Version } from '../../../../src/core/version/version.js';
-import { DotAssignment, SetMerge } from '../../../../src/node/siblings/set-changes.js';
+import {
+  DotAssignment,
+  SetMerge,
+  SIBLING_LIMITS,
+} from '../../../../src/node/siblings/set-changes.js';
 import type { HeldRecord } from '../../../../src/node/store/mutation.js';
-import { dataKeyOf } from '../store/store-harness.js';
+import { coordinates, dataKeyOf, StoreUnderTest } from '../store/store-harness.js';
 
 const dataKey = dataKeyOf();
 const STATE: HeldRecord = { dataKey, held: undefined, wasCorrupt: false, watermarkMs: 0 };
@@ -49,6 +53,37 @@ describe('merging a set', () => {
     expect(merge(setAt(1), { held: 'corrupt' }, true)).toEqual(setAt(1));
   });
 
+  it('drops the other copy of a retried put once one copy is deleted', () => {
+    const retry = applyWrite(EMPTY_SET, writeOf(1), dotOf(2));
+    const deleted = applyWrite(
+      retry,
+      { ...writeOf(3), context: retry.clock, value: undefined },
+      dotOf(3),
+    );
+    expect(merge(recordOfSet(dataKey, deleted), { held: setAt(1) })).toHaveProperty(
+      'tombstone',
+      true,
+    );
+  });
+
+  it('counts the stored sets towards the size of a batch', async () => {
+    const { store } = await StoreUnderTest.open();
+    const applyAll = (ms: number, sizeBytes: number): Promise<unknown> =>
+      Promise.all(
+        ['a', 'b', 'c'].map((key) => {
+          const set = applyWrite(EMPTY_SET, writeOf(ms, sizeBytes), dotOf(ms));
+          const record = recordOfSet(dataKeyOf(key), set).encoded;
+          return new Promise((done) => {
+            store.apply({ record, repair: false, priority: 'live', ...coordinates(key) }, done);
+          });
+        }),
+      );
+    await applyAll(1, 2 ** 20);
+    const before = store.sequence();
+    await applyAll(2, 1);
+    expect(store.sequence() - before).toBe(3);
+  });
+
   it('rejects a malformed set with a valid checksum', () => {
     const record = makeSetRecord(dataKey, { ...setAt(1), value: Uint8Array.of(9, 9) }, false);
     expect(merge(record, {})).toMatchObject({ error: { code: 'KV_CORRUPT' } });
@@ -60,6 +95,35 @@ describe('assigning a dot', () => {
     new DotAssignment({ write: writeOf(9, sizeBytes), owners: 16, nextDot: () => dotOf(9) }).decide(
       { ...STATE, ...state },
     );
+
+  const assignWith = (write: Partial<SiblingWrite>, held?: StoredRecord): unknown =>
+    new DotAssignment({
+      write: { ...writeOf(99), ...write },
+      owners: 3,
+      nextDot: () => ({ ...dotOf(1), ms: 9 }),
+    }).decide({ ...STATE, held });
+
+  it('is refused while the context names an unknown write in the future', () => {
+    expect(assignWith({ context: [dotOf(20)] })).toHaveProperty('error.code', 'KV_CLOCK_SKEW');
+    expect(assignWith({ context: [dotOf(20)] }, setAt(20))).toHaveProperty('encodedBytes');
+  });
+
+  it('caps the expiry at the largest time that a record can hold', () => {
+    expect(assignWith({ ttlMs: 2 ** 48 - 2 })).toHaveProperty('expiresAtMs', 2 ** 48 - 1);
+  });
+
+  it('lets no context add a writer to a full clock', () => {
+    const clock = Array.from({ length: SIBLING_LIMITS.writers }, (_, writerLo) => ({
+      ...dotOf(1),
+      writerLo,
+    }));
+    const held = recordOfSet(dataKey, { ...setOf(setAt(1)), clock });
+    expect(assignWith({ context: [{ ...dotOf(1), writerHi: 7 }] }, held)).toHaveProperty(
+      'error.code',
+      'KV_CONTEXT_INVALID',
+    );
+    expect(assignWith({ context: [dotOf(2)] }, held)).toHaveProperty('encodedBytes');
+  });
 
   it('is refused in the batch that heals the record', () => {
     expect(assign(1, { held: setAt(1), wasCorrupt: true })).toEqual({ kind: 'corrupt' });
