@@ -6,10 +6,15 @@ import { LIMITS } from '../../../../src/core/limits.js';
 import type { ClientRequest } from '../../../../src/core/operations.js';
 import { Connection } from '../../../../src/rpc/connection.js';
 import { utf8Encode } from '../../../../src/stdx/bytes.js';
+import { endpointOf } from '../../../e2e/real-node.js';
+import { unusedAddress } from '../../../e2e/unused-address.js';
 
-it('a full session queue rejects an operation with QueueFull', () => {
+it('a full session queue rejects an operation with QueueFull', async () => {
   const env = systemEnv();
-  const stream = new SessionStream(new Connection({ host: '127.0.0.1', port: 1 }, env.clock), env);
+  const stream = new SessionStream(
+    new Connection(endpointOf(await unusedAddress()), env.clock),
+    env,
+  );
   const request: ClientRequest = {
     kind: 'put',
     key: utf8Encode('k'),
