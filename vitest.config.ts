@@ -21,11 +21,12 @@ const PROJECTS: readonly (readonly [name: string, options: Options, ...files: st
   [
     'full-seeds',
     SHARED,
-    'sim/**/!(determinism)',
+    'sim/**/*',
     'scenarios/cluster/{crash-moments,crashed-plans}',
     'unit/node/store/log/log-crash',
     'unit/cli/run-seeds',
-    'unit/sim/{gossip,ring}/*',
+    'unit/sim/**/*',
+    'property/{check-history,ring-allocation,linearizability/*}',
     'e2e/{sim-*,test-count}',
   ],
   [
@@ -38,9 +39,10 @@ const PROJECTS: readonly (readonly [name: string, options: Options, ...files: st
   [
     'full-drills',
     WAITING,
-    'e2e/{one-endpoint,commands-refused}',
+    'e2e/{one-endpoint,commands-live,commands-refused}',
+    'integration/{level-tables,slow-line,store-loss}',
     'e2e/cluster/{identity,joining-together,moved,storage}',
-    'e2e/daemon/{refusals,same-command}',
+    'e2e/daemon/{lifecycle,refusals,same-command}',
     'e2e/dev/*',
     'e2e/install/package',
   ],
@@ -54,8 +56,9 @@ const PROJECTS: readonly (readonly [name: string, options: Options, ...files: st
   [
     'main-clusters',
     WAITING,
-    '{scenarios,sim,unit/sim}/**/*',
-    'property/{check-history,paxos,ring-allocation,linearizability/*}',
+    'scenarios/**/*',
+    'property/{paxos,repair-sums,store-model,quorum/*}',
+    'unit/node/store/log/{log-lives,log-space}',
   ],
   ['quick', SHARED, '**/*'],
 ];
@@ -67,6 +70,8 @@ export default defineConfig({
   test: {
     pool: 'forks',
     maxWorkers: 2,
+    // Simulated clusters allocate fast, and the other core is busy with another file.
+    execArgv: ['--max-semi-space-size=64', '--single-threaded-gc'],
     allowOnly: false,
     testTimeout: 120_000,
     hookTimeout: 120_000,
