@@ -1,7 +1,7 @@
 import type { DataReply, RecordDigest } from '../../core/messages.js';
 import { encodeDataKey } from '../../core/version/data-key.js';
 import { reconcile } from '../../core/version/reconcile.js';
-import { decodeRecord, decodeVerifiedRecord, digestOf } from '../../core/version/record-codec.js';
+import { decodeRecord, digestOf } from '../../core/version/record-codec.js';
 import type { StoredRecord } from '../../core/version/record.js';
 import { formatVersion } from '../../core/version/version.js';
 import { assert } from '../../stdx/assert.js';
@@ -120,11 +120,11 @@ export interface VerifiedReply {
 
 /**
  * Verifies the record again on the coordinator, so that corruption in transit never reaches a
- * client. A damaged record makes the reply `corrupt`. The local store has verified its own.
+ * client. A damaged record makes the reply `corrupt`. This also covers the record cache.
  */
-export function verifyReply(dataKey: Uint8Array, reply: DataReply, isLocal = false): VerifiedReply {
+export function verifyReply(dataKey: Uint8Array, reply: DataReply): VerifiedReply {
   if (reply.kind !== 'value' || reply.record === undefined) return { reply, record: undefined };
-  const record = isLocal ? decodeVerifiedRecord(reply.record) : decodeRecord(dataKey, reply.record);
+  const record = decodeRecord(dataKey, reply.record);
   if (record === 'corrupt') return { reply: { kind: 'corrupt' }, record: undefined };
   if (record === 'unknown-format') {
     const message = 'the record was written by a newer version of kv';

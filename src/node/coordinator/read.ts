@@ -370,7 +370,7 @@ function askReplica(owner: ReadOwner, attempt: ReadAttempt, { replica, mode }: R
     observeReply(context, reply);
     if (reply.kind !== 'failed') router.noteAnswer(nodeId);
     else if (reply.code === 'KV_STORE_FAILED') router.noteSilence(nodeId);
-    const verified = verifyReply(attempt.dataKey, reply, nodeId === router.ownId);
+    const verified = verifyReply(attempt.dataKey, reply);
     if (verified.reply.kind === 'corrupt')
       context.reportCorrupt({ namespace: route.namespace.name, key, nodeId });
     if (!owner.isCurrent(attempt)) return;
