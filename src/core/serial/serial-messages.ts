@@ -63,7 +63,12 @@ export interface PartitionState extends AcceptorState {
 }
 
 /** A step of Paxos in one partition. */
-export type PartitionQuestion =
+export type PartitionQuestion = PartitionStep & {
+  /** The ballot needs every voter, so even one with lost or corrupt state takes part. */
+  readonly isUnanimous?: boolean | undefined;
+};
+
+type PartitionStep =
   | {
       readonly kind: 'inspect';
       readonly keys: readonly Uint8Array[];
@@ -77,7 +82,12 @@ export type PartitionQuestion =
     }
   | ({ readonly kind: 'accept' } & OpenProposal)
   /** `proposal` is set for a replica that has not accepted it. */
-  | ({ readonly kind: 'commit'; readonly proposal: Proposal | undefined } & Vote)
+  | ({
+      readonly kind: 'commit';
+      /** An accept is waiting for this commit, so even a full disk takes it. */
+      readonly isNeeded: boolean;
+      readonly proposal: Proposal | undefined;
+    } & Vote)
   /** Requests the content of the replica's head, if it has this version. */
   | { readonly kind: 'fetch'; readonly version: Version };
 

@@ -120,7 +120,7 @@ export class RangeRepair {
     this.#step('hash');
     const lost = begun.flatMap(({ hasLost }, place) => (hasLost ? [place] : []));
     const { handover } = this.#parts;
-    const isFinished = handover === undefined || (await handover.finishOpen(lost));
+    if (handover !== undefined) await handover.finishOpen(lost);
     const search = this.#searchFor([...(this.#plan.gainers ?? []), ...lost]);
     const differing = await search.slots(runs);
     if (differing.length > 0) await this.#repairSlots(search, differing);
@@ -145,10 +145,8 @@ export class RangeRepair {
     await this.#awaitHealing();
     if (isWhole) {
       this.#step('complete');
-      await complete(places, isFinished ? floorMs : 0);
+      await complete(places, floorMs);
     }
-    if (!isFinished && isMoving)
-      throw new KvError('KV_NOT_READY', 'open proposals wait for an owner to recover its data');
     return this.#tally;
   }
 

@@ -4,11 +4,11 @@ import type { SlotRun } from '../../core/repair/slot-map.js';
 /** The steps that a serial namespace adds to a repair, for state outside the hash tree. */
 export interface StateHandover {
   /**
-   * Finishes open proposals before records are compared. Returns false if some must wait until the
-   * partners at the `lost` indexes have recovered from data loss.
+   * Finishes open proposals before records are compared. `lost` has the indexes of the partners
+   * that are recovering from data loss.
    * @throws KvError
    */
-  finishOpen(lost: readonly number[]): Promise<boolean>;
+  finishOpen(lost: readonly number[]): Promise<void>;
   /** Copies heads and receipts after the records. @throws KvError */
   copyState(): Promise<void>;
 }

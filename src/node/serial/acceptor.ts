@@ -63,8 +63,6 @@ export interface AcceptorParts {
   readonly gate: BallotGate;
   readonly filter: ReceiptFilter;
   readonly isOwned: (address: PartitionAddress) => boolean;
-  /** Whether the other owners can decide without this node. */
-  readonly isDispensable: (address: PartitionAddress) => boolean;
 }
 
 type Question<K extends PartitionQuestion['kind']> = Extract<PartitionQuestion, { kind: K }>;
@@ -134,6 +132,7 @@ export class Acceptor {
       ballot,
       version,
       proposal: undefined,
+      isNeeded: false,
     });
     if (answer.kind === 'done') return;
     const copies = await Promise.all(
@@ -142,7 +141,7 @@ export class Acceptor {
     const isHeld = copies.every(
       (copy, at) => !(copy instanceof Uint8Array) && !isAbove(head.written[at]!.version, copy),
     );
-    if (isHeld) await this.#learn(lane, head, []);
+    if (isHeld && isAbove(version, lane.damagedBelow)) await this.#learn(lane, head, []);
   }
 
   /** Removes a head at or below the purge watermark. */
@@ -180,12 +179,16 @@ export class Acceptor {
     const { state, gate, filter } = this.#parts;
     const { address } = lane;
     const isPrepare = question.kind === 'prepare';
+    // Otherwise one replica with room could accept a write, and the others would have to finish it.
+    if (isPrepare && question.ids.length > 0) this.#requireSpace();
     const wantsValues = isPrepare || question.wantsValues;
     const reads: Promise<unknown>[] = lane.isLoaded ? [] : [this.load(lane)];
-    const copies: PartitionState['copies'][number][] = question.keys.map(() => undefined);
+    const copies: PartitionState['copies'][number][] = [];
     const receipts: Receipt[] = [];
-    for (const [at, key] of question.keys.entries())
-      reads.push(state.copyOf(address, key, wantsValues).then((copy) => (copies[at] = copy)));
+    if (question.keys.length > 0)
+      reads.push(
+        this.#readCopies(address, question.keys, wantsValues).then((read) => copies.push(...read)),
+      );
     if (isPrepare)
       for (const id of question.ids)
         if (!filter.isAbsent(id)) reads.push(this.#findReceipt(address, id, receipts));
@@ -193,7 +196,7 @@ export class Acceptor {
     if (reads.length > 0)
       for (const read of await Promise.allSettled(reads))
         if (read.status === 'rejected') throw read.reason;
-    this.#refuseDamaged(lane);
+    this.#refuseDamaged(lane, question);
     const { head, open } = lane;
     const answer: PartitionState = {
       kind: 'state',
@@ -212,6 +215,27 @@ export class Acceptor {
     return answer;
   }
 
+  /** Reads a few keys at a time, so that a small request cannot load far more than a reply holds. */
+  async #readCopies(
+    address: PartitionAddress,
+    keys: readonly Uint8Array[],
+    wantsValues: boolean,
+  ): Promise<PartitionState['copies']> {
+    const copies: PartitionState['copies'][number][] = [];
+    let bytes = 0;
+    while (copies.length < keys.length) {
+      const some = keys.slice(copies.length, copies.length + SERIAL_LIMITS.readKeys);
+      for (const copy of await Promise.all(
+        some.map((key) => this.#parts.state.copyOf(address, key, wantsValues)),
+      )) {
+        copies.push(copy);
+        if (copy instanceof Uint8Array) bytes += copy.length;
+      }
+      checkSize(bytes);
+    }
+    return copies;
+  }
+
   async #findReceipt(address: PartitionAddress, id: Uint8Array, found: Receipt[]): Promise<void> {
     const key = stateKey(STATE_KIND.receipt, address, id);
     const value = await this.#parts.state.get(key);
@@ -228,20 +252,20 @@ export class Acceptor {
     return isAbove(highest, ballot) ? { kind: 'rejected', ballot: highest } : undefined;
   }
 
-  async #accept(lane: Lane, open: OpenProposal): Promise<SerialAnswer> {
+  async #accept(lane: Lane, open: Question<'accept'>): Promise<SerialAnswer> {
     const { state, store, lanes, gate, clock } = this.#parts;
     const { address } = lane;
     const { ballot, proposal } = open;
     if (!lane.isLoaded) await this.load(lane);
-    this.#refuseDamaged(lane);
+    this.#refuseDamaged(lane, open);
     gate.admit(ballot);
     const rejection = this.#rejectionOf(lane, ballot);
     if (rejection !== undefined) return rejection;
     if (isSame(ballot, lane.open?.ballot) || isSame(ballot, lane.head?.ballot))
       return { kind: 'accepted', sequence: store.sequence() };
+    this.#refuseWhenFull(open);
     const before = predecessorOf(lane, proposal);
     if (before === 'lacks') return LACKS;
-    this.#refuseWhenFull(open);
     verified(address, proposal.records);
     let { head } = lane;
     let operations: BatchOperation[] = [];
@@ -263,10 +287,14 @@ export class Acceptor {
   /** Only new writes are refused. Reads depend on finishing proposals and on empty ones. */
   #refuseWhenFull({ ballot, proposal }: OpenProposal): void {
     if (proposal.receipts.length === 0 || !isSame(ballot, proposal.version)) return;
-    const refusal = this.#parts.disk.refuse();
-    if (refusal !== undefined) throw refusal;
+    this.#requireSpace();
     if (this.#parts.lanes.openBytes > SERIAL_LIMITS.openBytes)
       throw new KvError('KV_OVERLOADED', 'too many proposals are waiting for their commits');
+  }
+
+  #requireSpace(): void {
+    const refusal = this.#parts.disk.refuse();
+    if (refusal !== undefined) throw refusal;
   }
 
   async #commit(lane: Lane, commit: Question<'commit'>): Promise<SerialAnswer> {
@@ -277,6 +305,10 @@ export class Acceptor {
         ? lane.open?.proposal
         : commit.proposal;
       if (proposal === undefined) return LACKS;
+      // An older head would hide the damage from the next start.
+      if (!isAbove(version, lane.damagedBelow) && commit.isUnanimous !== true) return LACKS;
+      if (proposal !== lane.open?.proposal && !commit.isNeeded && proposal.records.length > 0)
+        this.#requireSpace();
       await this.#learn(lane, headOf(commit, proposal), verified(lane.address, proposal.records));
     }
     // A replica that accepted the proposal has normally committed it with its successor.
@@ -292,18 +324,19 @@ export class Acceptor {
     const { address, damagedBelow } = lane;
     const next = afterCommit(lane, { ballot, version });
     // Only a decision that started after the damage makes the unreadable votes obsolete.
-    if (next === undefined || !isAbove(version, damagedBelow)) return;
+    const isHealed = damagedBelow !== undefined && isAbove(version, damagedBelow);
+    if (next === undefined) return;
     const operations = commitOperations(this.#parts.filter, address, {
       ballot: next.head.ballot,
       version,
       receipts,
       written,
     });
-    if (next.open === undefined && (lane.open ?? damagedBelow) !== undefined)
+    if (next.open === undefined && (lane.open !== undefined || isHealed))
       operations.push({ type: 'del', key: stateKey(STATE_KIND.open, address) });
     await state.write({ operations, priority: 'live', records });
     hlc.observe(ballot);
-    lane.damagedBelow = undefined;
+    if (isHealed) lane.damagedBelow = undefined;
     lanes.update(lane, next, clock.monotonicMs());
   }
 
@@ -333,9 +366,8 @@ export class Acceptor {
     events.emit({ kind: 'store', severity: 'bad', message });
   }
 
-  /** If every quorum needs this node, it also includes every other owner, and they know the votes. */
-  #refuseDamaged({ damagedBelow, address }: Lane): void {
-    if (damagedBelow !== undefined && this.#parts.isDispensable(address))
+  #refuseDamaged({ damagedBelow }: Lane, { isUnanimous }: PartitionQuestion): void {
+    if (damagedBelow !== undefined && isUnanimous !== true)
       throw new KvError('KV_CORRUPT', 'the Paxos state of the partition is unreadable');
   }
 }
@@ -375,6 +407,6 @@ function checkSize(bytes: number): void {
   if (bytes > SERIAL_LIMITS.readBytes)
     throw new KvError(
       'KV_VALUE_TOO_LARGE',
-      `a transaction can read at most ${formatSize(SERIAL_LIMITS.readBytes)}, but its keys hold ${formatSize(bytes)}; use fewer conditions`,
+      `a transaction can read at most ${formatSize(SERIAL_LIMITS.readBytes)}, but its keys hold at least ${formatSize(bytes)}; use fewer conditions`,
     );
 }

@@ -35,7 +35,7 @@ export type Command =
   | Write
   | { readonly kind: 'read'; readonly key: Uint8Array }
   /** Decides a proposal, so that every earlier one is committed on a quorum or can never apply. */
-  | { readonly kind: 'settle' };
+  | { readonly kind: 'settle'; readonly isUnanimous?: boolean };
 
 export type Effect =
   | { readonly kind: 'read'; readonly record: StoredRecord | undefined; readonly found: boolean }
@@ -60,6 +60,8 @@ export interface DraftBasis {
   readonly nowMs: number;
 }
 
+/** The last expiry that a record can hold. A TTL is validated before its ballot is issued. */
+const LAST_MS = 2 ** 48 - 1;
 const NO_VALUE = new Uint8Array(0);
 
 /** Returns the keys whose records a command needs. A plain put or delete needs none. */
@@ -232,7 +234,7 @@ export class Draft {
 
   #expiryOf(write: TransactionWrite, { ms }: Version): number | undefined {
     if (write.kind === 'delete') return undefined;
-    if (write.ttlMs !== undefined) return ms + write.ttlMs;
+    if (write.ttlMs !== undefined) return Math.min(ms + write.ttlMs, LAST_MS);
     const counter = write.kind === 'add' ? this.#liveOf(write.key) : undefined;
     if (counter !== undefined) return counter.expiresAtMs;
     const { defaultTtlMs } = this.#basis;

@@ -2,21 +2,19 @@ import { KvError } from '../../core/errors.js';
 import type { DataReply } from '../../core/messages.js';
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
 import type { SlotRun } from '../../core/repair/slot-map.js';
-import { tokenOf } from '../../core/ring/token.js';
 import type { KeyValue, RangeQuestion, SerialAnswer } from '../../core/serial/serial-messages.js';
 import { decodeHead, decodeReceipt } from '../../core/serial/state-format.js';
 import type { Version } from '../../core/version/version.js';
 import { eachAtOnce } from '../../stdx/at-once.js';
 import { byteText } from '../../stdx/byte-text.js';
 import { compareBytes } from '../../stdx/bytes.js';
-import type { OperationContext } from '../coordinator/operation-context.js';
+import { observeReply, type OperationContext } from '../coordinator/operation-context.js';
 import type { HandoverOrder, StateHandover } from '../repair/state-handover.js';
 import { REPAIR_LIMITS } from '../repair/repair-limits.js';
 import { ballotAt, isAbove, isSame } from './paxos-rules.js';
 import { noteOf } from './round.js';
 import type { SerialCoordinator } from './serial-coordinator.js';
 import { SERIAL_LIMITS } from './serial-limits.js';
-import { votersOf } from './voters.js';
 
 export interface HandoverParts {
   readonly context: OperationContext;
@@ -32,6 +30,7 @@ interface Best {
   readonly holders: Set<NodeId>;
 }
 
+const PROBE = { kind: 'list-open', runs: [], fenceMs: 0, after: undefined } as const;
 const NO_KEY = new Uint8Array(0);
 
 /** Carries a range's Paxos state through a repair that moves, restores or purges it. See SERIAL.md. */
@@ -45,12 +44,12 @@ export class Handover implements StateHandover {
     this.#order = order;
   }
 
-  async finishOpen(lostPlaces: readonly number[]): Promise<boolean> {
+  async finishOpen(lostPlaces: readonly number[]): Promise<void> {
     const { partners, isTransfer, isPurge, isWhole } = this.#order;
     const lost = lostPlaces.map((place) => partners[place]!);
     const isRecovery = isWhole && lost.length > 0;
     this.#isCopied = isTransfer || isRecovery;
-    if (!this.#isCopied && !isPurge) return true;
+    if (!this.#isCopied && !isPurge) return;
     if (
       !isWhole &&
       this.#order.isEnough?.(partners.filter((nodeId) => !lost.includes(nodeId))) === false
@@ -59,16 +58,13 @@ export class Handover implements StateHandover {
         'KV_NOT_READY',
         'an owner lost data while another is down: bring that one back, or remove both with --forget',
       );
-    const fenceMs = isRecovery ? await this.#outwaitLostBallots(lost) : 0;
-    let isFinished = true;
+    const lostMs = isRecovery ? await this.#outwaitLostBallots(lost) : 0;
+    const fenceMs = Math.max(lostMs, isTransfer ? await this.#abovePromisesMs() : 0);
     for (const nodeId of partners)
       for await (const partitions of this.#openOn(nodeId, fenceMs))
         await eachAtOnce(partitions, SERIAL_LIMITS.settlesAtOnce, async (partition) => {
-          if (this.#canDecide(partition, lost))
-            await this.#parts.coordinator.settle(this.#order.namespace, partition);
-          else isFinished = false;
+          await this.#parts.coordinator.settle(this.#order.namespace, partition);
         });
-    return isFinished;
   }
 
   async copyState(): Promise<void> {
@@ -89,14 +85,19 @@ export class Handover implements StateHandover {
 
   /** Waits until every forgotten ballot is in the past, so that fencing them moves no clock. */
   async #outwaitLostBallots(lost: readonly NodeId[]): Promise<number> {
-    const question = { kind: 'list-open', runs: [], fenceMs: 0, after: undefined } as const;
-    const answers = await Promise.all(lost.map((nodeId) => this.#ask(nodeId, question, 'open')));
+    const answers = await Promise.all(lost.map((nodeId) => this.#ask(nodeId, PROBE, 'open')));
     const fenceMs = Math.max(...answers.map(({ lostBelowMs }) => lostBelowMs));
     const waitMs = fenceMs - this.#parts.context.hlc.ownMs();
     if (waitMs > SERIAL_LIMITS.lostBallotsMs)
       throw new KvError('KV_NOT_READY', 'the ballots that an owner lost are not in the past yet');
     await this.#order.pause(waitMs);
     return fenceMs;
+  }
+
+  /** An absent owner may hold a vote under any ballot that a partner has promised. */
+  async #abovePromisesMs(): Promise<number> {
+    await Promise.all(this.#order.partners.map((nodeId) => this.#ask(nodeId, PROBE, 'open')));
+    return this.#parts.context.hlc.read().ms + 1;
   }
 
   async *#openOn(nodeId: NodeId, fenceMs: number): AsyncGenerator<readonly Uint8Array[]> {
@@ -107,14 +108,6 @@ export class Handover implements StateHandover {
       yield partitions;
       after = partitions.at(-1);
     } while (after !== undefined);
-  }
-
-  #canDecide(partition: Uint8Array, lost: readonly NodeId[]): boolean {
-    const { plan, isQuorum } = votersOf(this.#parts.context.plans(), {
-      namespace: this.#order.namespace,
-      token: tokenOf(partition),
-    });
-    return isQuorum((replica) => !lost.includes(plan.replicas[replica]!.nodeId));
   }
 
   /** Copies up to the lowest key at which any partner's page ends, and returns that key. */
@@ -172,6 +165,7 @@ export class Handover implements StateHandover {
     const reply = await new Promise<DataReply>((done) => {
       router.send(nodeId, { request, remainingMs: REPAIR_LIMITS.askMs }, done);
     });
+    observeReply(this.#parts.context, reply);
     // The cast is safe because `kind` discriminates the union.
     if (reply.kind === 'serial' && reply.answer.kind === kind)
       return reply.answer as Extract<SerialAnswer, { kind: K }>;

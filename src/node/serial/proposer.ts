@@ -110,8 +110,10 @@ export class Proposer {
         waiting.timer.owner.onTimer();
         continue;
       }
+      // A replica with lost data may vote in a unanimous ballot, but must not serve clients.
+      if (isUnanimous(waiting) && batch.length > 0) break;
       batch.push(waiting);
-      if (waiting.runsAlone || this.#waiting.size === 1) break;
+      if (waiting.runsAlone || isUnanimous(waiting) || this.#waiting.size === 1) break;
       keys += command.kind === 'write' ? command.conditions.length + command.writes.length : 1;
       bytes += command.kind === 'write' ? transactionBytes(command) : 0;
       if (keys >= SERIAL_LIMITS.batchKeys || bytes >= SERIAL_LIMITS.batchBytes) break;
@@ -135,6 +137,7 @@ export class Proposer {
     const round = new Round(this.#parts, {
       address: this.#address,
       operation: operationOf(batch[0]!),
+      isUnanimous: isUnanimous(batch[0]!),
       deadlineMs,
       traces,
     });
@@ -321,6 +324,10 @@ export class Proposer {
     this.#parts.context.timers.cancel(waiting.timer);
     waiting.submission.done(result);
   }
+}
+
+function isUnanimous({ submission: { command } }: Waiting): boolean {
+  return command.kind === 'settle' && command.isUnanimous === true;
 }
 
 function operationOf({ submission }: Waiting): OperationKind {

@@ -54,7 +54,7 @@ export function withOutcome(error: KvError, mayApply: boolean): KvError {
   const { code, message, replicas, hints } = error;
   if (!mayApply)
     return code === 'KV_WRITE_TIMEOUT'
-      ? new KvError(code, `${message}; it was not applied`, { replicas, hints })
+      ? new KvError(code, `${message}; this attempt was not applied`, { replicas, hints })
       : error;
   return new KvError(
     code === 'KV_DISK_FULL' || code === 'KV_OVERLOADED' ? code : 'KV_WRITE_TIMEOUT',

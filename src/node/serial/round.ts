@@ -22,7 +22,7 @@ import type { Draft, DraftBasis } from './draft.js';
 import { isAbove, isSame, openWith, surveyOf } from './paxos-rules.js';
 import { Poll, type Electorate, type PollTask } from './poll.js';
 import type { SerialMetrics } from './serial-metrics.js';
-import { votersOf, type Voters } from './voters.js';
+import { unanimous, votersOf, type Voters } from './voters.js';
 import type { DurableHlc } from '../store/hlc-service.js';
 import type { CommitQueue } from './commit-queue.js';
 
@@ -42,6 +42,7 @@ export interface ProposerParts {
 export interface RoundTask {
   readonly address: PartitionAddress;
   readonly operation: OperationKind;
+  readonly isUnanimous: boolean;
   readonly deadlineMs: number;
   readonly traces: readonly TraceRecorder[];
 }
@@ -68,9 +69,17 @@ export class Round implements Electorate {
     this.#task = task;
     this.context = parts.context;
     this.deadlineMs = task.deadlineMs;
-    this.voters = votersOf(plans(), task.address);
+    const voters = votersOf(plans(), task.address);
+    this.alive = router.aliveOf(voters.plan);
+    this.voters = task.isUnanimous
+      ? unanimous(
+          voters,
+          (replica) =>
+            this.alive[replica] !== true &&
+            isDead(parts.context, voters.plan.replicas[replica]!.nodeId),
+        )
+      : voters;
     const { plan, requirement, isVoter, preferred } = this.voters;
-    this.alive = router.aliveOf(plan);
     const short = findUnavailable(requirement, this.alive);
     if (short !== undefined) throw unavailable(task.operation, short, router.sightingsOf(plan));
     this.order = router.orderOf(plan, this.alive, preferred).filter((replica) => isVoter[replica]);
@@ -195,7 +204,13 @@ export class Round implements Electorate {
   async #bring(replica: number, version: Version): Promise<void> {
     const proposal = await (this.#predecessor ??= this.#fetch(version));
     if (proposal !== undefined)
-      await this.#ask(replica, { kind: 'commit', ballot: version, version, proposal });
+      await this.#ask(replica, {
+        kind: 'commit',
+        ballot: version,
+        version,
+        proposal,
+        isNeeded: true,
+      });
   }
 
   async #fetch(version: Version): Promise<Proposal | undefined> {
@@ -220,7 +235,7 @@ export class Round implements Electorate {
     const send = (content: Proposal | undefined): void => {
       this.#send(
         replica,
-        { kind: 'commit', ballot, version: proposal.version, proposal: content },
+        { kind: 'commit', ballot, version: proposal.version, proposal: content, isNeeded: false },
         (reply) => {
           const kind = kindOf(reply);
           if (kind === 'lacks' && content === undefined) {
@@ -250,7 +265,8 @@ export class Round implements Electorate {
     });
   }
 
-  #send(replica: number, question: PartitionQuestion, done: Done): void {
+  #send(replica: number, step: PartitionQuestion, done: Done): void {
+    const question = this.#task.isUnanimous ? { ...step, isUnanimous: true } : step;
     const { router, clock, hlc } = this.context;
     const { epoch, namespace, replicas } = this.voters.plan;
     const { address, traces } = this.#task;
@@ -270,6 +286,15 @@ export class Round implements Electorate {
       done(reply);
     });
   }
+}
+
+/** Whether the running plan removes or replaces a node as dead. */
+function isDead({ metadata }: OperationContext, nodeId: NodeId): boolean {
+  return (metadata.current()?.metadata.plan?.changes ?? []).some((change) =>
+    change.kind === 'leave'
+      ? change.isDead && change.nodeId === nodeId
+      : change.kind === 'join' && change.replaces === nodeId,
+  );
 }
 
 function statesOf(poll: Poll): readonly (PartitionState | undefined)[] {

@@ -78,16 +78,23 @@ export class SerialCoordinator {
 
   /** Commits every earlier proposal of a partition on a quorum, or rules it out. @throws KvError */
   async settle(namespace: number, partition: Uint8Array): Promise<void> {
+    const address = addressOf(namespace, partition);
+    const result = await this.#settle(address, false);
+    // Lost or corrupt state may leave no quorum. Asking every voter finds all surviving votes.
+    if (result instanceof KvError && (await this.#settle(address, true)) instanceof KvError)
+      throw result;
+  }
+
+  #settle(address: PartitionAddress, isUnanimous: boolean): Promise<Completed | KvError> {
     const deadlineMs = this.#parts.context.clock.monotonicMs() + LIMITS.requestMs;
-    const result = await new Promise<Completed | KvError>((done) => {
-      this.#submit(addressOf(namespace, partition), {
-        command: { kind: 'settle' },
+    return new Promise((done) => {
+      this.#submit(address, {
+        command: { kind: 'settle', isUnanimous },
         deadlineMs,
         trace: undefined,
         done,
       });
     });
-    if (result instanceof KvError) throw result;
   }
 
   /** Reads a key's decided record for healing. A plain quorum read would miss an open decision. */

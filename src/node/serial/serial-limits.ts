@@ -8,6 +8,8 @@ export const SERIAL_LIMITS = {
   /** The largest value, and the most that one ballot reads. A reply with both fits one frame. */
   valueBytes: 4 * MIB,
   readBytes: 9 * MIB,
+  /** Records that one request reads concurrently. */
+  readKeys: 8,
   /** A proposal takes no further requests once it has this many keys or bytes. */
   batchKeys: 256,
   batchBytes: 256 * 1024,

@@ -99,7 +99,7 @@ export class SerialReplica {
 
   #admit(
     { namespace, token }: PartitionAddress,
-    { kind }: PartitionQuestion,
+    { kind, isUnanimous }: PartitionQuestion,
     deadlineMs: number,
   ): void {
     const { readiness, recovery, clock } = this.#parts;
@@ -109,6 +109,7 @@ export class SerialReplica {
     if (kind === 'commit') return;
     if (clock.monotonicMs() > deadlineMs)
       throw new KvError('KV_READ_TIMEOUT', 'the request timed out waiting for its partition');
+    if (isUnanimous === true && kind !== 'fetch') return;
     const slot = slotOf(token);
     if (recovery().hasLost(namespace, [{ from: slot, to: slot + 1 }]))
       throw new KvError(

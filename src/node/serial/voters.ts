@@ -54,6 +54,16 @@ export function votersOf(
   return voters;
 }
 
+/** Requires the vote of every replica that is not excused, in addition to the usual quorum. */
+export function unanimous(voters: Voters, isExcused: (replica: number) => boolean): Voters {
+  const members = [...voters.isVoter.keys()].filter(
+    (replica) => voters.isVoter[replica] === true && !isExcused(replica),
+  );
+  const groups = [...voters.requirement.groups, { dc: undefined, needed: members.length, members }];
+  const requirement: Requirement = { level: 'all', groups };
+  return { ...voters, requirement, isQuorum: (passes) => meets(requirement, passes) };
+}
+
 function majorityOf(
   { replicas, move }: ReplicaPlan,
   set: OwnerSet,

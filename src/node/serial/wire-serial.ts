@@ -20,7 +20,6 @@ import { serialMetrics } from './serial-metrics.js';
 import { SerialReplica, type SerialReplicaParts } from './serial-replica.js';
 import { StateStore } from './state-store.js';
 import { Upkeep } from './upkeep.js';
-import { votersOf } from './voters.js';
 
 /** The node services that serial namespaces depend on. */
 export interface SerialParts extends Pick<SerialReplicaParts, 'recovery' | 'execute'> {
@@ -57,7 +56,7 @@ export function wireSerial(foundation: NodeFoundation, parts: SerialParts): Seri
     ...env,
     ...foundation,
     ...parts,
-    ...ownershipOf(context),
+    isOwned: (address: PartitionAddress) => isOwned(context, address),
     metadata,
     settings,
     lanes,
@@ -101,27 +100,6 @@ export function wireSerial(foundation: NodeFoundation, parts: SerialParts): Seri
   };
 }
 
-function ownershipOf({
-  metadata,
-  plans,
-  router: { ownId },
-}: OperationContext): Record<'isOwned' | 'isDispensable', (address: PartitionAddress) => boolean> {
-  return {
-    isOwned: (address) => {
-      const view = metadata.current();
-      const namespace = view?.metadata.namespaces.find(({ id }) => id === address.namespace);
-      return (
-        namespace?.mode === 'serial' &&
-        view?.ownersOf(namespace, address.token).write.includes(ownId) === true
-      );
-    },
-    isDispensable: (address) => {
-      const { plan, isQuorum } = votersOf(plans(), address);
-      return isQuorum((replica) => plan.replicas[replica]!.nodeId !== ownId);
-    },
-  };
-}
-
 /** Gossip reports a sequence only every second, which would hide a rollback of the last votes. */
 function sequenceRecorder({
   context,
@@ -136,4 +114,13 @@ function sequenceRecorder({
     if (hello?.nodeId === nodeId)
       peerMemory.observe({ nodeId, boot: hello.boot, nonce: hello.nonce, sequence, direct: false });
   };
+}
+
+function isOwned({ metadata, router }: OperationContext, address: PartitionAddress): boolean {
+  const view = metadata.current();
+  const namespace = view?.metadata.namespaces.find(({ id }) => id === address.namespace);
+  return (
+    namespace?.mode === 'serial' &&
+    view?.ownersOf(namespace, address.token).write.includes(router.ownId) === true
+  );
 }

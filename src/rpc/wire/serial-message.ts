@@ -37,6 +37,8 @@ const ANSWERS = [
   'entries',
   'result',
 ] as const;
+/** Added to the tag of a question in a unanimous ballot. */
+const UNANIMOUS = 0x80;
 const COPY = { none: 0, record: 1, version: 2 } as const;
 
 /** Returns an upper bound on the length of `encodeQuestion`. */
@@ -53,7 +55,11 @@ export function serialAnswerBytes(answer: SerialAnswer): number {
 
 /** Encodes a question into a shared buffer, which the caller must copy immediately. */
 export function encodeQuestion(question: SerialQuestion): Uint8Array {
-  return writeQuestion(new FieldWriter().u8(QUESTIONS.indexOf(question.kind)), question).view();
+  const flag = 'isUnanimous' in question && question.isUnanimous === true ? UNANIMOUS : 0;
+  return writeQuestion(
+    new FieldWriter().u8(QUESTIONS.indexOf(question.kind) + flag),
+    question,
+  ).view();
 }
 
 function writeQuestion(fields: FieldWriter, question: SerialQuestion): FieldWriter {
@@ -66,7 +72,7 @@ function writeQuestion(fields: FieldWriter, question: SerialQuestion): FieldWrit
     case 'accept':
       return fields.version(question.ballot).proposal(question.proposal);
     case 'commit':
-      fields.version(question.ballot).version(question.version);
+      fields.version(question.ballot).version(question.version).u8(Number(question.isNeeded));
       return fields.optional(question.proposal, (proposal) => fields.proposal(proposal));
     case 'fetch':
       return fields.version(question.version);
@@ -88,12 +94,13 @@ function writeQuestion(fields: FieldWriter, question: SerialQuestion): FieldWrit
 
 /** @throws BadFrame if the question is malformed */
 export function decodeQuestion(bytes: Uint8Array): SerialQuestion {
-  return decode(bytes, readQuestion);
+  const question = decode(bytes, readQuestion);
+  return bytes[0]! < UNANIMOUS ? question : Object.assign(question, { isUnanimous: true });
 }
 
 function readQuestion(fields: FieldReader): SerialQuestion {
   const bytes = (): Uint8Array => fields.bytes();
-  const kind = QUESTIONS[fields.u8()];
+  const kind = QUESTIONS[fields.u8() % UNANIMOUS];
   if (kind === undefined) throw new MalformedFields('an unknown kind');
   switch (kind) {
     case 'inspect':
@@ -107,6 +114,7 @@ function readQuestion(fields: FieldReader): SerialQuestion {
         kind,
         ballot: fields.version(),
         version: fields.version(),
+        isNeeded: fields.u8() !== 0,
         proposal: fields.optional(() => fields.proposal()),
       };
     case 'fetch':

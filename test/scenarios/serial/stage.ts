@@ -1,4 +1,4 @@
-import type { KvError } from '../../../src/core/errors.js';
+import { KvError } from '../../../src/core/errors.js';
 import type { DataRequest } from '../../../src/core/messages.js';
 import type { MetadataChange, NamespaceSpec } from '../../../src/core/metadata/cluster-metadata.js';
 import { namespaceNamed } from '../../../src/core/metadata/namespaces.js';
@@ -46,6 +46,8 @@ export function via(...nodes: readonly string[]): Reach {
 /** A cluster in which a test steers the messages of one serial partition, and records its history. */
 export class Stage extends BootedCluster {
   partition = '';
+  /** An owner that takes no part in the repairs that D drives, as if it were down. */
+  absent: string | undefined;
   readonly #history: SerialCall[] = [];
   readonly #reach = new Map<string, Reach>();
   readonly #held = new Map<string, (() => void)[]>();
@@ -185,6 +187,11 @@ export class Stage extends BootedCluster {
   }
 
   #steered(from: string, link: PeerLink): PeerLink {
+    const repair = link.repair.bind(link);
+    link.repair = (request, remainingMs) =>
+      from === D && link.address.host === this.absent
+        ? Promise.reject(new KvError('KV_NOT_READY', 'absent'))
+        : repair(request, remainingMs);
     const data = link.data.bind(link);
     link.data = (request, remainingMs, done) => {
       const reach = this.#reach.get(from);

@@ -2,6 +2,7 @@ import { A, B, C, D, Stage, via, X, Y, type Order } from './stage.js';
 
 export const ADD: Order = { changes: [{ cell: 'a', add: 1 }] };
 export const GET: Order = { get: 'a' };
+const ADD_FIVE: Order = { changes: [{ cell: 'a', add: 5 }] };
 const PATIENT: Order = { ...ADD, timeoutMs: 50_000 };
 
 export function put(set: string, ttlMs?: number): Order {
@@ -15,16 +16,16 @@ export async function acceptedByTwo(stage: Stage, order: Order = ADD): Promise<v
   await stage.call(X, order);
 }
 
-async function acceptedByOne(stage: Stage): Promise<void> {
-  stage.steer(X, { prepare: [A, B], accept: [A] });
-  await stage.call(X, ADD);
+async function acceptedByOne(stage: Stage, name: string = A, order = ADD): Promise<void> {
+  stage.steer(X, { prepare: [name === A ? B : A, name], accept: [name] });
+  await stage.call(X, order);
   await stage.scheduler.advance(500);
 }
 
 /** Replaces A with D, after which Y talks to the two owners that were not involved before. */
 async function replaceOwner(stage: Stage): Promise<void> {
   await stage.plan({ kind: 'stage-leave', nodeId: stage.at(A).node.nodeId, isDead: false });
-  stage.steer(Y, via(C, D));
+  stage.steer(Y, { ...via(C, D), commit: [C, D] });
 }
 
 /** Plays a story and returns the checker's complaint, if any. Each story ends with a read. */
@@ -111,11 +112,27 @@ export const STORIES = {
     stage.stepClock(X, 4_000);
     stage.stepClock(Y, -8_000);
     await stage.scheduler.advance(10_000);
-    stage.steer(X, { ...via(A, B), commit: [A, B] });
-    await stage.call(X, put('x'));
+    stage.muteOwners();
+    await acceptedByOne(stage, B);
+    stage.absent = B;
     await replaceOwner(stage);
-    await stage.call(Y, put('y'));
-    return { get: 'note' };
+    await stage.call(Y, ADD_FIVE);
+    stage.steer(Y, { ...via(B, C), commit: [B, C] });
+    return GET;
+  }),
+
+  moveWithoutLoser: story(async (stage) => {
+    stage.muteOwners();
+    await acceptedByOne(stage, C, {
+      changes: [{ cell: 'b', add: 1 }],
+      tests: [{ cell: 'a', is: '' }],
+    });
+    stage.absent = C;
+    stage.steer(X, { ...via(A, B), commit: [A, B] });
+    await stage.call(X, { ...ADD, tests: [{ cell: 'b', is: '' }] });
+    await replaceOwner(stage);
+
+    return { get: 'b' };
   }),
 
   ballotAcrossMove: story(

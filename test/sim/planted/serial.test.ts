@@ -13,7 +13,7 @@ import { SerialCoordinator } from '../../../src/node/serial/serial-coordinator.j
 import { SerialReplica } from '../../../src/node/serial/serial-replica.js';
 import { assert } from '../../../src/stdx/assert.js';
 import { STORIES } from '../../scenarios/serial/stories.js';
-import { inMethod } from './find-violation.js';
+import { both, inMethod } from './find-violation.js';
 
 type Plant = ReturnType<typeof inMethod>;
 
@@ -82,6 +82,7 @@ const denyingUnknown = inMethod(
     },
 );
 
+const notFencing = inMethod(BallotGate.prototype, 'fence', () => () => undefined);
 const notSettling = inMethod(SerialCoordinator.prototype, 'settle', () => () => Promise.resolve());
 
 const BUGS: readonly (readonly [bug: string, story: keyof typeof STORIES, plant: Plant])[] = [
@@ -114,23 +115,24 @@ const BUGS: readonly (readonly [bug: string, story: keyof typeof STORIES, plant:
   ['a timeout is reported as not applied', 'readMeetsOneAccept', denyingUnknown],
   ['state is purged by age alone', 'openPastGracePeriod', notSettling],
   ['a move does not finish open proposals', 'moveWithOpenDecision', notSettling],
-  ['a move does not copy heads', 'moveThenSlowClock', notCopying('list-heads')],
+  ['a move does not copy heads', 'moveWithoutLoser', notCopying('list-heads')],
+  ['a move does not fence old promises', 'moveThenSlowClock', notFencing],
   ['a move does not copy ids', 'retryAfterMove', notCopying('list-receipts')],
   [
     'a ballot outlives its epoch',
     'ballotAcrossMove',
-    inMethod(SerialReplica.prototype, 'fenceOf', () => () => undefined),
+    // A takes part in the handover, whose fence would also stop this ballot.
+    both(
+      inMethod(SerialReplica.prototype, 'fenceOf', () => () => undefined),
+      notFencing,
+    ),
   ],
   [
     'a node votes before it has recovered',
     'lostDisk',
     inMethod(Recovery.prototype, 'hasLost', () => () => false),
   ],
-  [
-    'recovery does not fence the lost ballots',
-    'voteOutlivesLostDisk',
-    inMethod(BallotGate.prototype, 'fence', () => () => undefined),
-  ],
+  ['recovery does not fence the lost ballots', 'voteOutlivesLostDisk', notFencing],
   [
     'a read reports an expiry without a decision',
     'expiryDuringWrite',

@@ -175,6 +175,12 @@ describe('a draft', () => {
     expect(draft.records().map(({ key }) => key)).toEqual([a]);
   });
 
+  it('caps an expiry that would not fit a record', () => {
+    const draft = draftAt(1);
+    draft.run(write('1', { kind: 'put', key: a, value: b, ttlMs: 2 ** 48 - 1 }), ballotAt(9));
+    expect(draft.recordOf(a)?.expiresAtMs).toBe(2 ** 48 - 1);
+  });
+
   it("keeps a counter's expiry", () => {
     const draft = draftAt(1);
     for (const ms of [1, 50]) draft.run(write(`${ms}`, add(a)), ballotAt(ms));

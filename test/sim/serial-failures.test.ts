@@ -1,0 +1,62 @@
+import { expect, it } from 'vitest';
+import { DATA_KEYS } from '../../src/core/version/data-key.js';
+import { SHARD_FOLDER } from '../../src/node/store/store.js';
+import { A, B, C, D, Stage, via, X, Y } from '../scenarios/serial/stage.js';
+import { acceptedByTwo, ADD, GET } from '../scenarios/serial/stories.js';
+
+it('keeps an open decision when the only next owner loses its disk', async () => {
+  const stage = await Stage.open();
+  const { metadata } = stage.at(D).node;
+  await acceptedByTwo(stage);
+  for (const name of [D, X, Y]) stage.steer(name, {});
+  const change = {
+    kind: 'stage-replication',
+    namespace: stage.namespaceId,
+    replication: { dc1: 1 },
+  } as const;
+  for (const entry of [change, { kind: 'begin-plan' } as const])
+    await stage.run(metadata.change(() => entry, 5_000));
+  await stage.until(() => stage.view(A).metadata.plan?.step === 'write-both');
+  await stage.loseDisk(A);
+  await stage.scheduler.advance(40_000);
+  stage.steer(Y, via(A, C));
+  await stage.call(Y, GET);
+  for (const name of [A, B, C, D, X, Y]) stage.steer(name);
+  await stage.until(() => stage.view(D).metadata.plan === undefined);
+  expect(await stage.call(Y, GET)).toMatchObject({ value: '1' });
+  expect(stage.verdict()).toBeUndefined();
+});
+
+it.each([
+  ['on the only replica', 1, [A], undefined],
+  ['on one of two replicas', 2, [A], undefined],
+  ['on two of three replicas', 3, [A, B], undefined],
+  ['beside a lost disk', 3, [B], A],
+] as const)('replaces a corrupt head %s', async (...[, dc1, names, lost]) => {
+  const stage = await Stage.open({ replication: { dc1 } });
+  await stage.call(X, ADD);
+  for (const name of names) {
+    stage
+      .machine(name)
+      .disk.damage(SHARD_FOLDER, stage.stateKeys(name, 'head')[0]!, (value) => value.with(0, 9));
+    await stage.run(stage.drain(name));
+    await stage.start(name);
+  }
+  if (lost !== undefined) await stage.loseDisk(lost);
+  await stage.call(A, GET);
+  await stage.scheduler.advance(lost === undefined ? 5_000 : 40_000);
+  expect(await stage.call(Y, ADD)).toMatchObject({ sums: [2] });
+});
+
+it('stores no new writes on a full disk, and applies none without room on a quorum', async () => {
+  const stage = await Stage.open();
+  for (const [name, kind] of [
+    [C, 'applied'],
+    [B, 'not_applied'],
+  ] as const) {
+    stage.machine(name).disk.setFreeBytes(1_000_000);
+    await stage.scheduler.advance(2_500);
+    for (let i = 0; i < 2; i++) expect(await stage.call(A, ADD)).toMatchObject({ kind });
+  }
+  expect(stage.machine(C).disk.keys(SHARD_FOLDER, DATA_KEYS)).toEqual([]);
+});
