@@ -73,6 +73,8 @@ export interface ReadRequest {
   readonly namespace: number;
   readonly key: Uint8Array;
   readonly mode: 'value' | 'digest';
+  /** Bypasses the record cache, so that the reply describes what is on disk. */
+  readonly skipsCache?: true | undefined;
   /** Clock of the coordinator, which the replica merges. */
   readonly stamp: Stamp;
 }

@@ -49,6 +49,7 @@ export const dataRequests: fc.Arbitrary<DataRequest> = fc.oneof(
     key: bytes,
     mode: fc.constantFrom('value' as const, 'digest' as const),
     stamp: stamps,
+    skipsCache: maybe(fc.constant(true as const)),
   }),
   fc.record({
     kind: fc.constant('discard' as const),

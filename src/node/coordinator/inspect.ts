@@ -49,6 +49,7 @@ function inspectCopy(
       namespace: plan.namespace,
       key,
       mode: 'digest',
+      skipsCache: true,
       stamp: context.hlc.read(),
     } as const;
     context.router.send(nodeId, { request, remainingMs }, (reply) => {

@@ -362,7 +362,17 @@ function askReplica(owner: ReadOwner, attempt: ReadAttempt, { replica, mode }: R
   const { nodeId } = plan.replicas[replica]!;
   const { epoch, namespace } = plan;
   const { key } = attempt;
-  const request: ReadRequest = { kind: 'read', epoch, namespace, key, mode, stamp: hlc.read() };
+  // Operators read at `all` to check and heal a key, so that level must see the disks.
+  const skipsCache = route.requirement.level === 'all' || undefined;
+  const request: ReadRequest = {
+    kind: 'read',
+    epoch,
+    namespace,
+    key,
+    mode,
+    stamp: hlc.read(),
+    skipsCache,
+  };
   attempt.askedAtMs[replica] = clock.monotonicMs();
   const what = mode === 'value' ? 'full read' : 'digest';
   const step = trace?.begin(router.nameOf(nodeId), what);

@@ -276,7 +276,7 @@ export class Replica implements ReplicaService {
       done(failure(new KvError('KV_NOT_READY', message)));
       return;
     }
-    const query = { namespace, token, key, deadlineMs };
+    const query = { namespace, token, key, deadlineMs, skipsCache: request.skipsCache };
     if (request.mode === 'value')
       store.read(query, (outcome) => {
         done(this.#movedSince(view) ?? this.#answer(request, outcome));

@@ -115,7 +115,7 @@ type CopyIdentity = Pick<StoredRecord, 'version' | 'checksum'>;
 
 /** The record to read, with a deadline in monotonic time. */
 export interface RecordQuery {
-  /** Reads the value from disk, so that corruption there is noticed. */
+  /** Reads from disk, so that corruption there is noticed. */
   readonly skipsCache?: boolean | undefined;
   readonly namespace: number;
   readonly token: number;

@@ -309,12 +309,15 @@ export class Store {
     if (error !== undefined) done({ kind: 'failed', error });
     else {
       const { deadlineMs } = query;
-      this.#reader.enqueue({
-        dataKey: encodeDataKey(query),
-        deadlineMs,
-        headOnly: true,
-        done: this.#checkingAbsence(query, done),
-      });
+      this.#reader.enqueue(
+        {
+          dataKey: encodeDataKey(query),
+          deadlineMs,
+          headOnly: true,
+          done: this.#checkingAbsence(query, done),
+        },
+        query.skipsCache,
+      );
     }
   }
 

@@ -43,7 +43,10 @@ export function writeDataRequest(
   if (request.kind === 'write') writer.bytes(7, request.record);
   if (request.kind === 'assign') writer.bytes(7, request.write);
   if (request.kind === 'serial') writer.bytes(7, encodeQuestion(request.question));
-  if (request.kind === 'read') writer.stamp(8, request.stamp);
+  if (request.kind === 'read') {
+    writer.stamp(8, request.stamp);
+    writer.bool(9, request.skipsCache === true);
+  }
   writer.end(start);
 }
 
@@ -58,6 +61,7 @@ export function readDataRequest(reader: ProtoReader): NumberedRequest<DataReques
     key: EMPTY,
     record: EMPTY,
     stamp: undefined,
+    skipsCache: undefined,
   };
   for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) readField(reader, tag, fields);
   return { id: fields.id, remainingMs: fields.remainingMs, request: requestOf(fields) };
@@ -85,6 +89,7 @@ interface OpFields {
   key: Uint8Array;
   record: Uint8Array;
   stamp: Stamp | undefined;
+  skipsCache: true | undefined;
 }
 
 function readField(reader: ProtoReader, tag: number, fields: OpFields): void {
@@ -113,6 +118,9 @@ function readField(reader: ProtoReader, tag: number, fields: OpFields): void {
     case 66:
       fields.stamp = reader.stamp();
       return;
+    case 72:
+      fields.skipsCache = reader.bool() || undefined;
+      return;
     default:
       reader.skip(tag);
   }
@@ -136,5 +144,5 @@ function requestOf(fields: OpFields): DataRequest {
     throw new BadFrame(`a request of unknown kind ${kind}`);
   if (stamp === undefined) throw new BadFrame('a read without a timestamp');
   const mode = kind === READ_VALUE ? 'value' : 'digest';
-  return { kind: 'read', epoch, namespace, key, mode, stamp };
+  return { kind: 'read', epoch, namespace, key, mode, stamp, skipsCache: fields.skipsCache };
 }

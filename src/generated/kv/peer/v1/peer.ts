@@ -175,6 +175,8 @@ export interface DataOp {
   readonly record: Uint8Array;
   /** For a read: the coordinator's clock, 8 bytes. */
   readonly stamp: Uint8Array;
+  /** For a read: bypass the record cache. */
+  readonly skipsCache?: boolean | undefined;
 }
 
 export interface DataReply {
@@ -1013,6 +1015,7 @@ function createBaseDataOp(): DataOp {
     key: new Uint8Array(0),
     record: new Uint8Array(0),
     stamp: new Uint8Array(0),
+    skipsCache: undefined,
   };
 }
 
@@ -1041,6 +1044,9 @@ export const DataOp: MessageFns<DataOp> = {
     }
     if (message.stamp.length !== 0) {
       writer.uint32(66).bytes(message.stamp);
+    }
+    if (message.skipsCache !== undefined) {
+      writer.uint32(72).bool(message.skipsCache);
     }
     return writer;
   },
@@ -1120,6 +1126,14 @@ export const DataOp: MessageFns<DataOp> = {
             }
 
             message.stamp = reader.bytes();
+            continue;
+          }
+          case 9: {
+            if (tag !== 72) {
+              break;
+            }
+
+            message.skipsCache = reader.bool();
             continue;
           }
         }
