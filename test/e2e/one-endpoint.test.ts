@@ -50,6 +50,18 @@ const SIDE_BY_SIDE: readonly (readonly Row[])[] = [
     ['hints purge n3 --confirm n3', 0, /^0 hints purged/],
     ['hints list', 0, /no hints/],
   ],
+  [
+    ['namespace create accounts --mode serial', 0, /accounts/],
+    ['add k 41 -n accounts', 0, /41/],
+    ['txn --if k>=41 --add k=1 -n accounts', 0, /42/],
+  ],
+  [
+    ['namespace create carts --mode siblings', 0, /carts/],
+    ['put k milk -n carts', 0, /^k written/],
+    ['put k eggs -n carts', 0, /^k written/],
+    ['siblings show k -n carts', 0, /milk[^]*eggs/],
+    ['siblings resolve k --keep 1 -n carts', 0, /\bk\b/],
+  ],
   [['delete gone', 0, /^gone deleted by /]],
   [['status', 0, /\n. n3 +up /]],
   [['node list', 0, /\n. n3 +up /]],
