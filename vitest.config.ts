@@ -6,7 +6,7 @@ type Options = NonNullable<TestProjectInlineConfiguration['test']>;
 const SHARED: Options = { isolate: false, restoreMocks: true };
 /** These tests spend much of their time waiting, so more files than cores run at once. */
 const WAITING: Options = { ...SHARED, maxWorkers: 3, sequence: { groupOrder: 1 } };
-/** One file at a time, for tests that measure time or load a cluster fully. */
+/** One file at a time: they measure time, or run `kv dev`, whose clusters prefer the same ports. */
 const EXCLUSIVE: Options = { maxWorkers: 1, sequence: { groupOrder: 2 } };
 
 /**
@@ -30,9 +30,10 @@ const PROJECTS: readonly (readonly [name: string, options: Options, ...files: st
     'e2e/{sim-*,test-count}',
   ],
   [
-    'full-timed',
+    'full-exclusive',
     EXCLUSIVE,
     'e2e/start-up',
+    'e2e/dev/*',
     'e2e/daemon/collections',
     'e2e/cluster/{failures,kills}',
   ],
@@ -43,7 +44,6 @@ const PROJECTS: readonly (readonly [name: string, options: Options, ...files: st
     'integration/{level-tables,slow-line,store-loss}',
     'e2e/cluster/{identity,joining-together,moved,storage}',
     'e2e/daemon/{lifecycle,refusals,same-command}',
-    'e2e/dev/*',
     'e2e/install/package',
   ],
   [
