@@ -6,7 +6,7 @@ import { compareStamps, compareVersions, type Version } from '../version/version
 export type VersionVector = readonly Version[];
 
 /** The dot that an owner gave to a client's put. */
-export interface Receipt {
+interface Receipt {
   readonly dot: Version;
   /** 16 hex digits, equal in all attempts of one operation. */
   readonly request: string;

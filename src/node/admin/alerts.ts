@@ -211,7 +211,7 @@ function reportsOf({ answers }: ViewContext): readonly NodeReport[] {
 }
 
 /** Builds an alert with its fields in display order. */
-export function alert(
+function alert(
   severity: AlertView['severity'],
   code: string,
   rest: Pick<AlertView, 'node' | 'message' | 'hints'>,

@@ -193,9 +193,9 @@ export function unary<Q, R>(
   };
 }
 
-function namespacesToMessage(view: NamespacesView, allModes: boolean): NamespacesResponse {
-  const listed = view.namespaces.filter(({ mode }) => allModes || mode === 'lww');
-  return { ...view, namespaces: listed.map(namespaceToMessage) };
+function namespacesToMessage(listing: NamespacesView, allModes: boolean): NamespacesResponse {
+  const listed = listing.namespaces.filter(({ mode }) => allModes || mode === 'lww');
+  return { ...listing, namespaces: listed.map(namespaceToMessage) };
 }
 
 function namespaceChangedToMessage(changed: NamespaceChanged): ChangeNamespaceResponse {
@@ -222,10 +222,13 @@ function storageJobOf({ kind, action, range }: Message): StorageJobRequest {
   };
 }
 
-function tombstonesToMessage(view: TombstonesView): TombstonesResponse {
+function tombstonesToMessage(listing: TombstonesView): TombstonesResponse {
   return {
-    ...view,
-    namespaces: view.namespaces.map(({ isCounted, ...rest }) => ({ ...rest, counted: isCounted })),
+    ...listing,
+    namespaces: listing.namespaces.map(({ isCounted, ...rest }) => ({
+      ...rest,
+      counted: isCounted,
+    })),
   };
 }
 
