@@ -129,7 +129,7 @@ const readiness = {
     throw error;
   },
 };
-const { store, grid } = await openStore({ env, readiness });
+const { store, hashTree } = await openStore({ env, readiness });
 let ownMs = (): number => 0;
 const sweeper = new Sweeper({
   env,
@@ -170,7 +170,7 @@ try {
   printReport(title, rows, { json: flags.includes('--json') });
 } finally {
   await sweeper.stop();
-  await grid.stop();
+  await hashTree.stop();
   await store.close();
   await rm(path, { recursive: true, force: true });
 }

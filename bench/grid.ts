@@ -49,7 +49,7 @@ async function measure(what: Case): Promise<object> {
   const [plainEnv, treeEnv] = paths.map((path) => benchEnv(new LevelDisk(path)));
   if (plainEnv === undefined || treeEnv === undefined) throw new Error('expected two paths');
   const plain = await Store.open({ env: plainEnv, readiness });
-  const { store, grid } = await openStore({ env: treeEnv, readiness });
+  const { store, hashTree } = await openStore({ env: treeEnv, readiness });
   const [without, with_] = [new Bench(plain), new Bench(store)];
   const count = Math.min(ROUND_COUNT, Math.floor(ROUND_BYTES / what.valueBytes));
   const pairs: (readonly [Round, Round])[] = [];
@@ -63,7 +63,7 @@ async function measure(what: Case): Promise<object> {
       pairs.push(first === without ? [one, other] : [other, one]);
     }
   } finally {
-    await grid.stop();
+    await hashTree.stop();
     await Promise.all([plain.close(), store.close()]);
     for (const path of paths) await rm(path, { recursive: true, force: true });
   }

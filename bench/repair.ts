@@ -87,7 +87,7 @@ class Replica {
     this.name = `n${n}`;
     this.#opened = opened;
     this.#effort = effort;
-    const { store, grid } = opened;
+    const { store, hashTree } = opened;
     this.#replica = new RepairReplica({
       ownId: idOf(n),
       boot: 1,
@@ -98,7 +98,7 @@ class Replica {
       },
       clock: env.clock,
       store: {
-        floors: store.floors,
+        watermarks: store.watermarks,
         checkSlot: (namespace, slot) => store.checkSlot(namespace, slot),
         queueBytes: () => store.queueBytes(),
         apply: (mutation, done) => store.apply(mutation, done),
@@ -110,7 +110,7 @@ class Replica {
         },
         scan: (range) => counted(store.scan(range), effort),
       },
-      grid,
+      hashTree,
       hlc: {
         observe: () => undefined,
         read: () => ({ ms: 0, logical: 0 }),
@@ -243,8 +243,8 @@ async function measure(perLeaf: number): Promise<readonly object[]> {
     opened.map((one, i) => new Replica(i + 1, one, { env: envs[i]!, effort }));
   let opened = await open();
   const close = async (): Promise<void> => {
-    for (const { grid, store } of opened) {
-      await grid.stop();
+    for (const { hashTree, store } of opened) {
+      await hashTree.stop();
       await store.close();
     }
   };

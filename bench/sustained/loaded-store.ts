@@ -95,7 +95,7 @@ export class LoadedStore {
   }
 
   async close(): Promise<void> {
-    await this.#opened.grid.stop();
+    await this.#opened.hashTree.stop();
     await this.#opened.store.close();
   }
 

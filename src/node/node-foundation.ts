@@ -14,7 +14,7 @@ export interface NodeFoundation {
   readonly env: NodeEnv;
   readonly directory: OpenedDirectory;
   readonly store: Store;
-  readonly grid: HashTree;
+  readonly hashTree: HashTree;
   readonly hlc: DurableHlc;
   readonly events: EventLog;
   readonly readiness: NodeReadiness;

@@ -123,8 +123,8 @@ export class KvNode {
   }
 
   /** The hash tree over this node's records, by slot. */
-  get grid(): HashTree {
-    return this.#opened.grid;
+  get hashTree(): HashTree {
+    return this.#opened.hashTree;
   }
 
   /** Returns this node's progress on the running plan. */

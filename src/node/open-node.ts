@@ -17,7 +17,7 @@ import { openStore } from './store/open-store.js';
 /** The directory, store and clock, opened before the node services are created. */
 export interface OpenedNode extends Pick<
   NodeFoundation,
-  'directory' | 'store' | 'disk' | 'grid' | 'hlc' | 'events' | 'readiness'
+  'directory' | 'store' | 'disk' | 'hashTree' | 'hlc' | 'events' | 'readiness'
 > {
   /**
    * Closes the store and unlocks the directory. A caller that started the clock must stop it first.
@@ -43,7 +43,7 @@ export async function openNode(
   try {
     await disk.start();
     const refuses = (): KvError | undefined => disk.refuse();
-    const { store, grid } = await openStore({
+    const { store, hashTree } = await openStore({
       ...{ env, readiness, refuses },
       options: options.storage,
       cacheBytes: options.cacheBytes,
@@ -65,11 +65,11 @@ export async function openNode(
     });
     const close = async (): Promise<void> => {
       disk.stop();
-      await grid.stop();
+      await hashTree.stop();
       await store.close();
       await directory.close();
     };
-    return { directory, store, disk, grid, hlc, events, readiness, close };
+    return { directory, store, disk, hashTree, hlc, events, readiness, close };
   } catch (error) {
     disk.stop();
     await directory.close();

@@ -22,7 +22,7 @@ export interface StorageServiceParts {
   readonly ownId: NodeId;
   readonly name: string;
   readonly store: Store;
-  readonly grid: HashTree;
+  readonly hashTree: HashTree;
   readonly disk: DiskReserve;
   readonly metadata: MetadataService;
   readonly liveness: LivenessService;

@@ -64,13 +64,13 @@ describe('a process that owns a store', () => {
       if (acknowledged.length === 3000) child.kill('SIGKILL');
     }
     await disk.lock();
-    const { store, grid } = await openSmallWithTree(disk);
+    const { store, hashTree } = await openSmallWithTree(disk);
     expect(acknowledged.length).toBeGreaterThanOrEqual(3000);
     const texts = await Promise.all(acknowledged.map((index) => textOf(store, `k${index}`)));
     expect(texts).toEqual(acknowledged.map((index) => `v${index + 1}`));
-    expect(grid.isComplete()).toBe(true);
-    expect(await grid.verify()).toMatchObject({ differingCount: 0, unknown: 0, unreadable: 0 });
-    await grid.stop();
+    expect(hashTree.isComplete()).toBe(true);
+    expect(await hashTree.verify()).toMatchObject({ differingCount: 0, unknown: 0, unreadable: 0 });
+    await hashTree.stop();
     await store.close();
     await disk.unlock();
   });
@@ -105,20 +105,20 @@ it('a store with records but no hash tree builds one and keeps it across a resta
   const plain = await openSmall(disk);
   for (let i = 0; i < 200; i++) await apply(plain, `k${i}`, 1);
   await plain.close();
-  const { store, grid } = await openSmallWithTree(disk);
-  expect(grid.isComplete()).toBe(false);
+  const { store, hashTree } = await openSmallWithTree(disk);
+  expect(hashTree.isComplete()).toBe(false);
   for (let i = 0; i < 300; i++) await apply(store, `k${i}`, 2);
-  await expect.poll(() => grid.isComplete(), { timeout: 60_000 }).toBe(true);
-  expect(await grid.verify()).toMatchObject({ differingCount: 0, unknown: 0 });
-  const roots = await grid.root(1, [{ from: 0, to: 2 ** 20 }]);
+  await expect.poll(() => hashTree.isComplete(), { timeout: 60_000 }).toBe(true);
+  expect(await hashTree.verify()).toMatchObject({ differingCount: 0, unknown: 0 });
+  const roots = await hashTree.root(1, [{ from: 0, to: 2 ** 20 }]);
   // Stopping the tree aborts the verification in progress, so the store can close.
-  const verdict = expect(grid.verify()).rejects.toMatchObject({ code: 'KV_NOT_READY' });
-  await grid.stop();
+  const verdict = expect(hashTree.verify()).rejects.toMatchObject({ code: 'KV_NOT_READY' });
+  await hashTree.stop();
   await verdict;
   await store.close();
   const again = await openSmallWithTree(disk);
-  expect(await again.grid.root(1, [{ from: 0, to: 2 ** 20 }])).toEqual(roots);
-  await again.grid.stop();
+  expect(await again.hashTree.root(1, [{ from: 0, to: 2 ** 20 }])).toEqual(roots);
+  await again.hashTree.stop();
   await again.store.close();
   await disk.unlock();
 });

@@ -20,7 +20,7 @@ beforeEach(async () => {
   path = await mkdtemp(join(tmpdir(), 'kv-loss-'));
   disk = new LevelDisk(path);
   lost = [];
-  const { store, grid } = await openSmallWithTree(disk);
+  const { store, hashTree } = await openSmallWithTree(disk);
   for (let i = 0; i < RECORDS; i += 50)
     await Promise.all(
       Array.from({ length: 50 }, (_, k) => {
@@ -37,9 +37,9 @@ beforeEach(async () => {
     await new Promise((resolve) =>
       store.apply(mutation({ key: `late${i}`, ms: 5, value }), resolve),
     );
-  await store.floors.raise(1, [{ from: 0, to: 1 << 20 }], 7);
+  await store.watermarks.raise(1, [{ from: 0, to: 1 << 20 }], 7);
   before = { sequence: store.sequence(), writer: store.writerId() };
-  await grid.stop();
+  await hashTree.stop();
   await store.close();
 });
 afterEach(async () => {
@@ -81,8 +81,8 @@ async function keysIn({ store }: OpenedStore): Promise<number> {
   return found;
 }
 
-async function closed({ store, grid }: OpenedStore): Promise<void> {
-  await grid.stop();
+async function closed({ store, hashTree }: OpenedStore): Promise<void> {
+  await hashTree.stop();
   await store.close();
 }
 
@@ -118,14 +118,14 @@ describe.each([
 
   it('opens with the remaining data once the loss is accepted, and treats none of it as complete', async () => {
     const opened = await accepting();
-    const { store, grid } = opened;
+    const { store, hashTree } = opened;
     expect(lost).toHaveLength(1);
     expect(store.sequence()).toBeGreaterThan(before.sequence);
     expect(store.writerId()).not.toEqual(before.writer);
-    expect(store.floors.within(1, { from: 0, to: 1 << 20 })).toMatchObject([{ value: 0 }]);
+    expect(store.watermarks.within(1, { from: 0, to: 1 << 20 })).toMatchObject([{ value: 0 }]);
     expect(await keysIn(opened)).toBeGreaterThanOrEqual(left);
-    await expect.poll(() => grid.isComplete(), { timeout: 60_000 }).toBe(true);
-    expect(await grid.verify()).toMatchObject({ differingCount: 0, unreadable: 0, unknown: 0 });
+    await expect.poll(() => hashTree.isComplete(), { timeout: 60_000 }).toBe(true);
+    expect(await hashTree.verify()).toMatchObject({ differingCount: 0, unreadable: 0, unknown: 0 });
     const { kind } = await new Promise<{ kind: string }>((resolve) =>
       store.apply(mutation({ key: 'after', ms: 9 }), resolve),
     );

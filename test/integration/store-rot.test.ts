@@ -59,11 +59,11 @@ it('the scrub finds corrupt records in a table, and repairing them restores the 
       ),
     );
   await first.store.engine.compact({ gte: Uint8Array.of(0), lt: Uint8Array.of(0xff) });
-  await first.grid.stop();
+  await first.hashTree.stop();
   await first.store.close();
   await flipBytes();
 
-  const { store, grid } = await openSmallWithTree(disk);
+  const { store, hashTree } = await openSmallWithTree(disk);
   const healed = new Set<string>();
   const scrubber = new Scrubber({
     env: storeEnv(disk),
@@ -89,6 +89,6 @@ it('the scrub finds corrupt records in a table, and repairing them restores the 
     );
     expect(kind).toBe('found');
   }
-  await grid.stop();
+  await hashTree.stop();
   await store.close();
 });

@@ -60,8 +60,8 @@ async function fill(store: Store): Promise<void> {
   await store.engine.compact({ gte: Uint8Array.of(0), lt: Uint8Array.of(0xff) });
 }
 
-async function closed({ store, grid }: OpenedStore): Promise<void> {
-  await grid.stop();
+async function closed({ store, hashTree }: OpenedStore): Promise<void> {
+  await hashTree.stop();
   await store.close();
 }
 

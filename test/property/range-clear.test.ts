@@ -65,7 +65,7 @@ class Run {
     const others = this.#held().filter(({ token }) => !isWithin(token, run));
     await under.cleared([run]);
     expect(this.#held()).toEqual(others);
-    expect(under.store.floors.within(1, run)).toEqual([{ ...run, value: 0 }]);
+    expect(under.store.watermarks.within(1, run)).toEqual([{ ...run, value: 0 }]);
     expect(under.times.oldest(1, [run])).toBe(0);
     if (!this.isCorrupt) expect(indexEntries(under)).toEqual(wantedEntries(under));
     await this.#checkTree(run);
@@ -106,7 +106,7 @@ class Run {
         slot,
         this.#held().filter(({ token }) => isWithin(token, { from: slot, to: slot + 1 })),
       );
-    await this.#under.store.floors.raise(1, [run], 20);
+    await this.#under.store.watermarks.raise(1, [run], 20);
     await this.#under.times.note(1, [run], 70);
   }
 
@@ -135,7 +135,7 @@ class Run {
     this.#clearing = Promise.resolve();
     await this.#under.reopen();
     for (const [slot, whole] of this.#whole) {
-      const [floor] = this.#under.store.floors.within(1, { from: slot, to: slot + 1 });
+      const [floor] = this.#under.store.watermarks.within(1, { from: slot, to: slot + 1 });
       if (floor?.value === 0) this.#whole.delete(slot);
       else expect(this.#held()).toEqual(expect.arrayContaining([...whole]));
     }
@@ -148,10 +148,10 @@ class Run {
   }
 
   async #checkTree(empty: SlotRun): Promise<void> {
-    const { grid } = this.#under;
+    const { hashTree } = this.#under;
     await this.#under.complete();
-    expect(await grid.root(1, [empty])).toEqual({ hi: 0, lo: 0 });
-    const verdict = await grid.verify();
+    expect(await hashTree.root(1, [empty])).toEqual({ hi: 0, lo: 0 });
+    const verdict = await hashTree.verify();
     // Exactly the leaves with corrupt records are unreadable.
     const unreadable = this.#rottenSlots().size;
     expect(verdict).toMatchObject({ differing: [], unreadable, unknown: 0 });

@@ -101,7 +101,7 @@ class Run {
   }
 
   #verify(): void {
-    void this.#under.grid.verify().then((verdict) => {
+    void this.#under.hashTree.verify().then((verdict) => {
       this.verdicts.push(verdict);
     });
   }
@@ -120,7 +120,7 @@ class Run {
    */
   async #check(): Promise<void> {
     const under = this.#under;
-    this.verdicts.push(await under.grid.verify());
+    this.verdicts.push(await under.hashTree.verify());
     let held = await under.held(1, TOKENS);
     // A damaged page is only detected when it is read.
     for (let i = 0; held === undefined && i <= KEYS.length; i++) {
@@ -134,7 +134,7 @@ class Run {
       naive.delete(name);
     }
     expect(held).toEqual(naive);
-    const verdict = await under.grid.verify();
+    const verdict = await under.hashTree.verify();
     expect(verdict.unknown).toBe(0);
     this.verdicts.push(verdict);
     this.checks += 1;

@@ -13,7 +13,7 @@ import type { StorageJobs } from '../store/upkeep/storage-jobs.js';
 export interface StorageViewParts {
   readonly node: string;
   readonly store: Store;
-  readonly grid: HashTree;
+  readonly hashTree: HashTree;
   readonly disk: DiskReserve;
   readonly scrubber: Scrubber;
   readonly jobs: StorageJobs;
@@ -41,7 +41,7 @@ export async function storageView(parts: StorageViewParts): Promise<StorageView>
   };
 }
 
-async function shardView({ store, grid, scrubber }: StorageViewParts): Promise<ShardView> {
+async function shardView({ store, hashTree, scrubber }: StorageViewParts): Promise<ShardView> {
   const { engine } = store;
   const figures = await engine.figures();
   const log = engine.logFigures();
@@ -57,7 +57,7 @@ async function shardView({ store, grid, scrubber }: StorageViewParts): Promise<S
     writeAmplification: amplification({ ...figures, log }, writtenBytes),
     tombstoneShare: recordBytes === 0 ? undefined : Math.min(1, tombstoneBytes / recordBytes),
     sequence: store.sequence(),
-    gridComplete: grid.isComplete(),
+    gridComplete: hashTree.isComplete(),
     scrub: scrubber.view(),
     rotten: store.rotten.report(),
   };

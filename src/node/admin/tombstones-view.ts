@@ -19,7 +19,7 @@ export interface TombstonesViewParts {
   readonly node: string;
   readonly ownId: NodeId;
   readonly clock: Clock;
-  readonly store: Pick<BackgroundStore, 'scan'> & { readonly floors: PurgeWatermarks };
+  readonly store: Pick<BackgroundStore, 'scan'> & { readonly watermarks: PurgeWatermarks };
   readonly liveness: Pick<LivenessService, 'stateOf'>;
   readonly nameOf: (nodeId: NodeId) => string;
   /**
@@ -61,7 +61,7 @@ async function ofNamespace(
   const ranges = groups.map((group) => heldRange(parts, group));
   ranges.sort((a, b) => a.floorMs - b.floorMs);
   const runs = groups.flatMap((group) => group.runs);
-  const held = runs.flatMap((run) => parts.store.floors.within(namespace.id, run));
+  const held = runs.flatMap((run) => parts.store.watermarks.within(namespace.id, run));
   const atZero = held.filter(({ value }) => value === 0);
   return {
     namespace: namespace.name,
@@ -99,7 +99,7 @@ function heldRange(parts: TombstonesViewParts, group: RepairGroup): HeldRange {
   const { store, ownId, liveness, nameOf } = parts;
   const { namespace, owners, runs } = group;
   const [first, last] = [runs[0], runs.at(-1)];
-  const values = runs.flatMap((run) => store.floors.within(namespace, run));
+  const values = runs.flatMap((run) => store.watermarks.within(namespace, run));
   const floorMs = Math.min(...values.map(({ value }) => value));
   const away = owners.filter((id) => id !== ownId && liveness.stateOf(id) !== 'up');
   const repairedAtMs = parts.repairedAtMs(group);

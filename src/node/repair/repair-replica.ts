@@ -49,7 +49,7 @@ export interface RepairReplicaParts {
   readonly boot: number;
   readonly clock: Clock;
   readonly store: RepairStore;
-  readonly grid: RepairTree;
+  readonly hashTree: RepairTree;
   readonly hlc: HlcService;
   readonly metadata: MetadataService;
   /**
@@ -95,7 +95,7 @@ export class RepairReplica {
     switch (question.kind) {
       case 'begin': {
         const { boot, store, hasLost } = this.#parts;
-        const floors = question.runs.flatMap((run) => store.floors.within(namespace, run));
+        const floors = question.runs.flatMap((run) => store.watermarks.within(namespace, run));
         return { kind: 'begun', boot, floors, hasLost: hasLost(namespace, question.runs) };
       }
       case 'settle':
@@ -138,7 +138,7 @@ export class RepairReplica {
   async #settle(namespace: number, { floors, after }: PurgeRequest): Promise<PurgeEnd> {
     const { store, purge } = this.#parts;
     const own = floors.flatMap((asked) =>
-      store.floors
+      store.watermarks
         .within(namespace, asked)
         .map((run) => ({ ...run, value: Math.min(run.value, asked.value) })),
     );
@@ -184,7 +184,7 @@ export class RepairReplica {
     namespace: number,
     { runs, pieces }: { readonly runs: readonly LeafRun[]; readonly pieces: number },
   ): Promise<LeafHashes> {
-    const roots = await this.#parts.grid.roots(namespace, splitRuns(runs, pieces));
+    const roots = await this.#parts.hashTree.roots(namespace, splitRuns(runs, pieces));
     if (roots === undefined)
       throw new KvError('KV_NOT_READY', 'this node is still building its hash tree');
     const hashes = emptyLeaves(roots.length);
@@ -238,8 +238,8 @@ export class RepairReplica {
     const isSet = isSetRecord({ header: record });
     // The driver found the record on a complete replica, so this replica lost it and is not
     // complete.
-    if (!isSet && version.ms <= store.floors.ofKey(dataKey))
-      await store.floors.reset(parts.namespace, slotOf(parts.token));
+    if (!isSet && version.ms <= store.watermarks.ofKey(dataKey))
+      await store.watermarks.reset(parts.namespace, slotOf(parts.token));
     const apply = (): Promise<ApplyOutcome> =>
       new Promise((done) => {
         // Do not overwrite an unreadable record: too few owners may be taking part to rule out that
@@ -249,7 +249,7 @@ export class RepairReplica {
     let outcome = await apply();
     // Old sets are sent to complete replicas too, so only a refusal shows that something was lost.
     if (isSet && outcome.kind === 'superseded') {
-      await store.floors.reset(parts.namespace, slotOf(parts.token));
+      await store.watermarks.reset(parts.namespace, slotOf(parts.token));
       outcome = await apply();
     }
     if (outcome.kind === 'corrupt') this.#parts.heal(parts);
@@ -270,7 +270,7 @@ export class RepairReplica {
     if (boot !== this.#parts.boot)
       throw new KvError('KV_EPOCH_CHANGED', 'this node restarted during the repair');
     const heldMs = Math.min(floorMs, this.#oldMs());
-    if (heldMs > 0) await store.floors.raise(namespace, runs, heldMs);
+    if (heldMs > 0) await store.watermarks.raise(namespace, runs, heldMs);
     // The driver sends an age, so the stored time depends only on the local clock.
     await times.note(namespace, runs, Math.floor(hlc.ownMs() - agoMs));
   }

@@ -5,7 +5,7 @@ import type { PurgeWatermarks } from '../store/purge-watermarks.js';
 
 /** The store operations that repair needs. */
 export interface RepairStore extends BackgroundStore {
-  readonly floors: PurgeWatermarks;
+  readonly watermarks: PurgeWatermarks;
   /** Checks that the index covers every record in a slot. @throws KvError if it does not */
   checkSlot(namespace: number, slot: number): Promise<SlotState>;
   /** Bytes waiting to be written. */

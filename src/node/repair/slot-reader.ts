@@ -27,7 +27,7 @@ type Question<K extends RepairQuestion['kind']> = Extract<RepairQuestion, { read
 
 export interface SlotReaderParts {
   readonly clock: Pick<Clock, 'monotonicMs'>;
-  readonly store: Pick<RepairStore, 'scan' | 'floors' | 'checkSlot'>;
+  readonly store: Pick<RepairStore, 'scan' | 'watermarks' | 'checkSlot'>;
   readonly ownId: NodeId;
   /** Starts healing an unreadable record from a quorum of the other owners. */
   readonly heal: (copy: DataKey) => void;
@@ -110,7 +110,7 @@ export class SlotReader {
       }
     }
     await this.#vouchFor(namespace, slot);
-    const [floor] = store.floors.within(namespace, { from: slot, to: slot + 1 });
+    const [floor] = store.watermarks.within(namespace, { from: slot, to: slot + 1 });
     const until = left === 0 ? last : undefined;
     return { kind: 'listed', copies, unreadable, floorMs: floor?.value ?? 0, until };
   }
@@ -140,7 +140,7 @@ export class SlotReader {
         if (typeof record !== 'object') await this.#meet(key, record);
         // Skip tombstones at or below the watermark, so that the result is the same whether or not
         // they were purged.
-        else if (!record.tombstone || record.version.ms > store.floors.ofKey(key))
+        else if (!record.tombstone || record.version.ms > store.watermarks.ofKey(key))
           copies.push({ dataKey: key, record: value });
         if (clock.monotonicMs() >= untilMs) return { copies, until: key };
       }
@@ -156,8 +156,8 @@ export class SlotReader {
   async #vouchFor(namespace: number, slot: number): Promise<void> {
     const { store } = this.#parts;
     const state = await store.checkSlot(namespace, slot);
-    if (state === 'corrupt') await store.floors.reset(namespace, slot);
-    const [floor] = store.floors.within(namespace, { from: slot, to: slot + 1 });
+    if (state === 'corrupt') await store.watermarks.reset(namespace, slot);
+    const [floor] = store.watermarks.within(namespace, { from: slot, to: slot + 1 });
     if (state === 'unknown' && (floor?.value ?? 0) > 0)
       throw new KvError('KV_NOT_READY', 'this node is still building its hash tree');
   }
@@ -165,7 +165,7 @@ export class SlotReader {
   async #meet(dataKey: Uint8Array, why: 'corrupt' | 'unknown-format'): Promise<void> {
     const { store, heal } = this.#parts;
     const copy = decodeDataKey(dataKey);
-    await store.floors.reset(copy.namespace, slotOf(copy.token));
+    await store.watermarks.reset(copy.namespace, slotOf(copy.token));
     if (why === 'corrupt') heal(copy);
   }
 }

@@ -26,7 +26,7 @@ export interface RepairFoundation {
   readonly ownId: NodeId;
   readonly boot: number;
   readonly store: RepairStore & RecoveryParts['store'];
-  readonly grid: RepairReplicaParts['grid'];
+  readonly hashTree: RepairReplicaParts['hashTree'];
   readonly hlc: HlcService;
   readonly metadata: MetadataService;
   readonly liveness: LivenessService;
@@ -75,7 +75,13 @@ export function wireRepair(foundation: RepairFoundation): RepairServices {
     hasLost: (namespace, runs) => recovery.hasLost(namespace, runs),
     mend: (namespace, runs, sinceMs) => cycle.mend(namespace, runs, sinceMs),
   });
-  const repairs = new GroupRepairs({ ...foundation, clock, random, replica, floors: store.floors });
+  const repairs = new GroupRepairs({
+    ...foundation,
+    clock,
+    random,
+    replica,
+    floors: store.watermarks,
+  });
   const metrics = repairMetrics(env.metrics, {
     report: () => cycle.report(),
     slowest: () => repairs.pace.slowestOfAll(),

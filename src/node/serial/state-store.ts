@@ -34,7 +34,7 @@ export class StateStore {
   }
 
   watermarkOf({ namespace, token }: PartitionAddress): number {
-    return this.#store.floors.ofSlot(namespace, slotOf(token));
+    return this.#store.watermarks.ofSlot(namespace, slotOf(token));
   }
 
   /** Reads a state key. Concurrent reads share one storage call. */

@@ -19,7 +19,7 @@ const CHECKS = { permits: 32, maxWaiting: STORE_LIMITS.readQueueKeys };
 
 export interface AbsenceCheckParts {
   readonly clock: Pick<Clock, 'monotonicMs'>;
-  readonly grid: Pick<HashTree, 'checkSlot'>;
+  readonly hashTree: Pick<HashTree, 'checkSlot'>;
   readonly onDamage: (detail: string) => void;
 }
 
@@ -54,10 +54,10 @@ export class AbsenceCheck {
   }
 
   async #compare(id: number, namespace: number, slot: number): Promise<SlotState> {
-    const { clock, grid, onDamage } = this.#parts;
+    const { clock, hashTree, onDamage } = this.#parts;
     await this.#turns.acquire();
     try {
-      const { state, records } = await grid.checkSlot(namespace, slot);
+      const { state, records } = await hashTree.checkSlot(namespace, slot);
       if (state === 'differs')
         onDamage(
           `The index hides records of namespace ${namespace} near token ${hex32(slot * SLOT_SIZE)}`,

@@ -6,7 +6,7 @@ import { Store, type StoreParts } from './store.js';
 /** A node's records, and the hash tree used to compare them with other replicas. */
 export interface OpenedStore {
   readonly store: Store;
-  readonly grid: HashTree;
+  readonly hashTree: HashTree;
 }
 
 /**
@@ -20,17 +20,17 @@ export async function openStore(parts: Omit<StoreParts, 'derivations'>): Promise
   const store = await Store.open({
     ...parts,
     derivations: async (storage, last) => {
-      const grid = await HashTree.open({ env: { ...env, log }, storage }, last);
-      opened.push(grid);
+      const hashTree = await HashTree.open({ env: { ...env, log }, storage }, last);
+      opened.push(hashTree);
       return opened;
     },
   });
-  const [grid] = opened;
-  assert(grid !== undefined, 'the hash tree was opened with the store');
-  grid.start(store);
+  const [hashTree] = opened;
+  assert(hashTree !== undefined, 'the hash tree was opened with the store');
+  hashTree.start(store);
   const onDamage = (detail: string): void => {
     store.reportIndexDamage(detail);
   };
-  store.checkAbsences(new AbsenceCheck({ clock: env.clock, grid, onDamage }));
-  return { store, grid };
+  store.checkAbsences(new AbsenceCheck({ clock: env.clock, hashTree, onDamage }));
+  return { store, hashTree };
 }

@@ -21,11 +21,11 @@ type WriteWatermarks = (operationsNow: () => readonly BatchOperation[]) => Promi
  * corrupt slots use it.
  */
 export class PurgeWatermarks {
-  readonly #floors: Map<number, SlotMap>;
+  readonly #watermarks: Map<number, SlotMap>;
   #write: WriteWatermarks | undefined;
 
-  private constructor(floors: Map<number, SlotMap>) {
-    this.#floors = floors;
+  private constructor(watermarks: Map<number, SlotMap>) {
+    this.#watermarks = watermarks;
   }
 
   /** Loads the watermarks from disk. Damaged ones reset to 0. */
@@ -33,14 +33,14 @@ export class PurgeWatermarks {
     storage: Storage,
     onDamage: (namespace: number) => void,
   ): Promise<PurgeWatermarks> {
-    const floors = new Map<number, SlotMap>();
+    const watermarks = new Map<number, SlotMap>();
     for await (const { key, value } of storage.iterate(FLOORS)) {
       const namespace = namespaceOfKey(key);
       const runs = unsealRuns(key, value);
       if (runs === undefined) onDamage(namespace);
-      else floors.set(namespace, new SlotMap(runs));
+      else watermarks.set(namespace, new SlotMap(runs));
     }
-    return new PurgeWatermarks(floors);
+    return new PurgeWatermarks(watermarks);
   }
 
   /** Sets the write function. Called once, after the writer is created. */
@@ -50,18 +50,18 @@ export class PurgeWatermarks {
 
   /** Returns the watermark of a data key's slot. */
   ofKey(dataKey: Uint8Array): number {
-    if (this.#floors.size === 0) return 0;
+    if (this.#watermarks.size === 0) return 0;
     const { namespace, token } = decodeDataKey(dataKey);
-    return this.#floors.get(namespace)?.at(slotOf(token)) ?? 0;
+    return this.#watermarks.get(namespace)?.at(slotOf(token)) ?? 0;
   }
 
   ofSlot(namespace: number, slot: number): number {
-    return this.#floors.get(namespace)?.at(slot) ?? 0;
+    return this.#watermarks.get(namespace)?.at(slot) ?? 0;
   }
 
   /** Returns the watermarks of a run of slots, including zeros. */
   within(namespace: number, run: SlotRun): readonly ValuedRun[] {
-    return this.#floors.get(namespace)?.within(run) ?? [{ ...run, value: 0 }];
+    return this.#watermarks.get(namespace)?.within(run) ?? [{ ...run, value: 0 }];
   }
 
   /**
@@ -79,7 +79,7 @@ export class PurgeWatermarks {
    * @throws KvError if the write fails
    */
   async reset(namespace: number, slot: number): Promise<void> {
-    const map = this.#floors.get(namespace);
+    const map = this.#watermarks.get(namespace);
     if (map === undefined || map.at(slot) === 0) return;
     map.set({ from: slot, to: slot + 1 }, 0);
     await this.#store(namespace);
@@ -87,7 +87,7 @@ export class PurgeWatermarks {
 
   /** Like `reset`, for a run of slots. */
   async resetRun(namespace: number, run: SlotRun): Promise<void> {
-    const map = this.#floors.get(namespace);
+    const map = this.#watermarks.get(namespace);
     if (map === undefined || map.within(run).every(({ value }) => value === 0)) return;
     map.set(run, 0);
     await this.#store(namespace);
@@ -99,15 +99,15 @@ export class PurgeWatermarks {
    * @throws KvError if the write fails
    */
   async forget(namespace: number, runs: readonly SlotRun[]): Promise<void> {
-    const map = this.#floors.get(namespace);
+    const map = this.#watermarks.get(namespace);
     if (map === undefined) return;
     for (const run of runs) map.set(run, 0);
     await this.#store(namespace);
   }
 
   #mapOf(namespace: number): SlotMap {
-    let map = this.#floors.get(namespace);
-    if (map === undefined) this.#floors.set(namespace, (map = new SlotMap()));
+    let map = this.#watermarks.get(namespace);
+    if (map === undefined) this.#watermarks.set(namespace, (map = new SlotMap()));
     return map;
   }
 

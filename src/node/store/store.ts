@@ -72,7 +72,7 @@ export type StoreEngine = Pick<
 interface OpenedShard {
   readonly recovered: RecoveredShard;
   readonly derivations: readonly Derivation[];
-  readonly floors: PurgeWatermarks;
+  readonly watermarks: PurgeWatermarks;
   readonly size: RecordBytes;
 }
 
@@ -86,7 +86,7 @@ const QUEUE_OVERHEAD = 64;
  */
 export class Store {
   /** The purge watermarks of the shard's slots. */
-  readonly floors: PurgeWatermarks;
+  readonly watermarks: PurgeWatermarks;
   /** Records recently found corrupt. */
   readonly rotten: CorruptRecords;
   readonly siblings: ShardSiblings;
@@ -104,13 +104,13 @@ export class Store {
   #load = { diskBytes: 0, atWritten: 0, atMs: 0, asking: false };
 
   private constructor(parts: StoreParts, storage: Storage, opened: OpenedShard) {
-    const { recovered, derivations, floors, size } = opened;
+    const { recovered, derivations, watermarks, size } = opened;
     const { clock, buggify } = parts.env;
     this.#parts = parts;
     this.#storage = storage;
     this.#recovered = recovered;
     this.#options = parts.options ?? STORE_OPTIONS;
-    this.floors = floors;
+    this.watermarks = watermarks;
     this.#size = size;
     this.rotten = new CorruptRecords(clock);
     this.siblings = new ShardSiblings(parts.env.random, recovered.siblings);
@@ -132,7 +132,7 @@ export class Store {
     const cache = cacheBytes === 0 ? undefined : new RecordCache(cacheBytes, parts.env.metrics);
     const rules: BatchRules = {
       cache,
-      watermarkMsOf: (dataKey) => floors.ofKey(dataKey),
+      watermarkMsOf: (dataKey) => watermarks.ofKey(dataKey),
       onCorrupt: (dataKey) => {
         metrics.corrupt.inc();
         cache?.invalidate(dataKey);
@@ -160,7 +160,7 @@ export class Store {
       },
     });
     this.#reader = new StoreReader({ storage, clock, buggify, metrics, rules });
-    floors.writeWith((operations) => writePatiently(this, operations, clock));
+    watermarks.writeWith((operations) => writePatiently(this, operations, clock));
   }
 
   /**
@@ -175,12 +175,12 @@ export class Store {
       const { last } = recovered.markers;
       const size = await RecordBytes.open(storage, last);
       const derivations = (await parts.derivations?.(storage, last)) ?? [];
-      const floors = await PurgeWatermarks.read(storage, (namespace) => {
+      const watermarks = await PurgeWatermarks.read(storage, (namespace) => {
         parts.env.log.warn('the purge watermarks of a namespace are damaged; resetting them to 0', {
           namespace,
         });
       });
-      const store = new Store(parts, storage, { recovered, derivations, floors, size });
+      const store = new Store(parts, storage, { recovered, derivations, watermarks, size });
       await store.#measureLoad();
       return store;
     } catch (error) {
@@ -493,7 +493,7 @@ export class Store {
    */
   #distrust(dataKey: Uint8Array): void {
     const { namespace, token } = decodeDataKey(dataKey);
-    this.floors.reset(namespace, slotOf(token)).catch((error: unknown) => {
+    this.watermarks.reset(namespace, slotOf(token)).catch((error: unknown) => {
       this.#parts.env.log.warn('could not persist the watermark reset of a damaged slot', {
         error,
       });

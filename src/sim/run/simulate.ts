@@ -73,7 +73,7 @@ class Simulation {
   readonly #world: World;
   readonly #injector: FaultInjector;
   readonly #metadata: MetadataWatch;
-  readonly #grids: TreeWatch;
+  readonly #hashTrees: TreeWatch;
   readonly #indexes: IndexWatch;
   readonly #hints: HintWatch;
   readonly #floors: WatermarkWatch;
@@ -127,7 +127,7 @@ class Simulation {
     this.#metadata = new MetadataWatch(this.#findings, (process) =>
       this.#injector.isImpostor(process),
     );
-    this.#grids = new TreeWatch(this.#findings);
+    this.#hashTrees = new TreeWatch(this.#findings);
     this.#indexes = new IndexWatch(this.#findings);
     this.#hints = new HintWatch(this.#cluster, this.#findings);
     this.#repairs = new FailingRepairs(chanceOf(seed, 'repairs'));
@@ -203,7 +203,7 @@ class Simulation {
     if (this.#options.ringChanges === true) await checkLeftovers(this.#world, this.#findings);
     await this.#hints.judge();
     await checkIdle(this.#world, this.#findings);
-    await this.#grids.judge(this.#world);
+    await this.#hashTrees.judge(this.#world);
     this.#indexes.judge(this.#world);
     for (const name of this.#operator.forgottenBy())
       this.#findings.add('waits-for-ever', `${name} never responded to a metadata change`);
@@ -268,7 +268,7 @@ class Simulation {
         const { length } = run.node.admin.describe().nodes;
         this.#chronicle.add(run.machine.name, `is up, cluster size ${length}`);
         this.#metadata.follow(run);
-        this.#grids.follow(run);
+        this.#hashTrees.follow(run);
         this.#indexes.follow(run);
       },
       failed: (run, error) => {

@@ -28,7 +28,8 @@ export class TreeWatch {
 
   /** Checks all nodes at the end of the run. */
   async judge({ cluster }: World): Promise<void> {
-    const complete = (): boolean => cluster.running().every(({ node }) => node.grid.isComplete());
+    const complete = (): boolean =>
+      cluster.running().every(({ node }) => node.hashTree.isComplete());
     if (!(await cluster.scheduler.reached(complete, KNOWN_MS)))
       this.#findings.add(
         'grid-differs',
@@ -40,7 +41,7 @@ export class TreeWatch {
 
   async #compare(run: NodeRun, when: string): Promise<void> {
     try {
-      this.#judge(run, await run.node.grid.verify(), when);
+      this.#judge(run, await run.node.hashTree.verify(), when);
     } catch (error) {
       // A KvError means that the store failed or closed, so there is nothing to compare.
       if (!(error instanceof KvError)) this.#findings.add('assertion', String(error));

@@ -64,7 +64,7 @@ describe('a node whose store has lost batches', () => {
       /^data loss was accepted \(batch.* missing.*\): this node continues/,
     );
     await cluster.until(() => new Set(disks(cluster)).size === 1, 120_000);
-    expect((await cluster.run(node.grid.verify())).differingCount).toBe(0);
+    expect((await cluster.run(node.hashTree.verify())).differingCount).toBe(0);
     // The peers must not mistake the node for an old disk image.
     cluster.startOptions = {};
     cluster.kill('n2');

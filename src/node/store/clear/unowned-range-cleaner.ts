@@ -266,7 +266,7 @@ function leftoverMetrics(metrics: Metrics, left: () => number): { readonly remov
 
 interface RangeClearParts extends RemovalParts {
   readonly store: BackgroundStore & {
-    readonly floors: Pick<PurgeWatermarks, 'within' | 'forget'>;
+    readonly watermarks: Pick<PurgeWatermarks, 'within' | 'forget'>;
     readonly siblings?: Pick<ShardSiblings, 'forget'> | undefined;
   };
   /** Durably clears the repair times of the slots. */
@@ -287,7 +287,7 @@ export async function clearRanges(
 ): Promise<number> {
   const { namespace, runs } = order;
   endWhenCutOff(signal);
-  await parts.store.floors.forget(namespace, runs);
+  await parts.store.watermarks.forget(namespace, runs);
   endWhenCutOff(signal);
   await parts.forgetTimes(namespace, runs);
   parts.store.siblings?.forget(runs);
@@ -300,12 +300,12 @@ export async function clearRanges(
  * @throws KvError KV_STORE_FAILED
  */
 export async function holdsAnything(
-  store: Pick<RangeClearParts['store'], 'scan' | 'floors'>,
+  store: Pick<RangeClearParts['store'], 'scan' | 'watermarks'>,
   namespace: number,
   runs: readonly SlotRun[],
 ): Promise<boolean> {
   for (const run of runs) {
-    if (store.floors.within(namespace, run).some(({ value }) => value > 0)) return true;
+    if (store.watermarks.within(namespace, run).some(({ value }) => value > 0)) return true;
     const entries = await takeEntries(store, { ...dataOfSlots(namespace, run), limit: 1 });
     if (entries.length > 0) return true;
   }

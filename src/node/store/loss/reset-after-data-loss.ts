@@ -1,7 +1,7 @@
 import { KvError } from '../../../core/errors.js';
 import type { NodeEnv } from '../../../env/env.js';
 import type { BatchOperation, KeyRange, Storage } from '../../../env/storage.js';
-import * as grid from '../hash-tree/tree-keys.js';
+import * as hashTree from '../hash-tree/tree-keys.js';
 import {
   CEILING_KEY,
   FLOORS,
@@ -35,9 +35,9 @@ const FORGOTTEN: readonly Pick<KeyRange, 'gte' | 'lt'>[] = [
   REPAIR_TIMES,
   // This node may have lost the data that these jobs repaired.
   REPAIR_JOBS,
-  grid.DELTAS,
-  grid.PAGES,
-  grid.UNKNOWN_PAGES,
+  hashTree.DELTAS,
+  hashTree.PAGES,
+  hashTree.UNKNOWN_PAGES,
   MARKERS,
 ];
 
@@ -66,7 +66,7 @@ export async function resetAfterDataLoss(
   for (const range of FORGOTTEN) await forget(storage, range);
   const marker = markerKey(sequence);
   const operations: BatchOperation[] = [
-    ...[grid.STATE_KEY, INDEXED_KEY, SCRUB_KEY].map((key) => ({ type: 'del', key }) as const),
+    ...[hashTree.STATE_KEY, INDEXED_KEY, SCRUB_KEY].map((key) => ({ type: 'del', key }) as const),
     ...(await readableCeiling(storage)),
     { type: 'put', key: WRITER_KEY, value: seal(WRITER_KEY, random.bytes(8)) },
     {
@@ -82,7 +82,7 @@ export async function resetAfterDataLoss(
 /** Returns the highest batch number found in a marker or delta. */
 async function lastSequence(storage: Storage): Promise<number> {
   let last = 0;
-  for (const range of [MARKERS, grid.DELTAS])
+  for (const range of [MARKERS, hashTree.DELTAS])
     for await (const { key } of storage.iterate({ ...range, reverse: true, limit: 1 }))
       last = Math.max(last, sequenceOf(key));
   return last;

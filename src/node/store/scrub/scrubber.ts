@@ -31,7 +31,7 @@ import { unreadablePart } from './unreadable-part.js';
 
 export interface ScrubberParts {
   readonly env: Pick<NodeEnv, 'clock' | 'log' | 'metrics'>;
-  readonly store: BackgroundStore & { readonly floors: Pick<PurgeWatermarks, 'resetRun'> };
+  readonly store: BackgroundStore & { readonly watermarks: Pick<PurgeWatermarks, 'resetRun'> };
   readonly events: EventSink;
   /** Target duration of one pass over all records. */
   readonly cycleMs: number;
@@ -214,7 +214,7 @@ export class Scrubber {
       severity: 'bad',
       message: `part of the store is unreadable (${midSentence(error.message)}): replace this node, or restart it with --accept-loss`,
     });
-    for (const { namespace, ...run } of slots) await store.floors.resetRun(namespace, run);
+    for (const { namespace, ...run } of slots) await store.watermarks.resetRun(namespace, run);
     const endedAtMs = this.#parts.env.clock.wallMs();
     const end = next === undefined ? { endedAtMs, endedRecords: this.#place.records } : {};
     this.#place = { ...this.#place, ...end, next };

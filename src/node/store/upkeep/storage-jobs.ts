@@ -19,7 +19,7 @@ export interface StorageJobsParts {
   readonly env: Pick<NodeEnv, 'clock' | 'metrics'>;
   readonly node: string;
   readonly engine: StoreEngine;
-  readonly grid: VerifiedTree;
+  readonly hashTree: VerifiedTree;
   readonly events: EventSink;
   /** Returns the ids of the current namespaces. */
   readonly namespaces: () => readonly number[];
@@ -102,7 +102,7 @@ export class StorageJobs {
     { kind, range }: Pick<StorageJobRequest, 'kind' | 'range'>,
     progress: JobProgress,
   ): Promise<void> {
-    const { engine, env, grid } = this.#parts;
+    const { engine, env, hashTree } = this.#parts;
     const { clock } = env;
     const scope = { namespaces: this.#parts.namespaces(), range };
     if (kind === 'flush') await flush(engine, progress);
@@ -112,7 +112,7 @@ export class StorageJobs {
         if (clock.monotonicMs() - this.#askedMs < STORE_LIMITS.verifyLeaseMs) return;
         throw new KvError('KV_NOT_READY', 'no client is waiting for the result');
       };
-      await verify({ engine, grid, checkpoint }, scope, progress);
+      await verify({ engine, hashTree, checkpoint }, scope, progress);
     }
   }
 

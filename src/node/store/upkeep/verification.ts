@@ -12,7 +12,7 @@ export type VerifiedTree = Pick<HashTree, 'verify' | 'recompute'>;
 
 export interface VerificationParts {
   readonly engine: Pick<StoreEngine, 'approximateSize' | 'logUpkeep'>;
-  readonly grid: VerifiedTree;
+  readonly hashTree: VerifiedTree;
   /** Throws if the verification must stop. */
   readonly checkpoint: () => void;
 }
@@ -29,7 +29,7 @@ const NAMED = 20;
  * @throws KvError
  */
 export async function verify(
-  { engine, grid, checkpoint }: VerificationParts,
+  { engine, hashTree, checkpoint }: VerificationParts,
   { namespaces, range }: CompactionScope,
   job: JobProgress,
 ): Promise<void> {
@@ -49,7 +49,7 @@ export async function verify(
   for (const { namespace, runs, sizeBytes } of pieces) {
     if (job.signal.aborted) break;
     checkpoint();
-    const found = await grid.verify({ namespace, runs });
+    const found = await hashTree.verify({ namespace, runs });
     verdict = {
       pages: verdict.pages + found.pages,
       differing: verdict.differing + found.differingCount,
@@ -65,7 +65,7 @@ export async function verify(
       upkeep.reportIndexDamage('The index does not match the hash tree');
       return;
     }
-    grid.recompute(found.differingPages);
+    hashTree.recompute(found.differingPages);
   }
 }
 

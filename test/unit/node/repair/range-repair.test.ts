@@ -183,9 +183,9 @@ describe('a repair of replicas that differ', () => {
   it("fails if a key's only record is unreadable, even after the hashes were recomputed", async () => {
     await replicas.put('{t}a', { ms: 5 }, [1]);
     replicas.rot('{t}a', 1);
-    const { grid, scheduler } = replicas.stores[1]!;
-    grid.recompute([pageIdOf(1, replicas.leafOf('{t}a'))]);
-    await scheduler.until(() => grid.isComplete(), 60_000);
+    const { hashTree, scheduler } = replicas.stores[1]!;
+    hashTree.recompute([pageIdOf(1, replicas.leafOf('{t}a'))]);
+    await scheduler.until(() => hashTree.isComplete(), 60_000);
     await expect(replicas.repair({ isWhole: false })).rejects.toThrow('a record cannot be read');
   });
 
@@ -290,7 +290,7 @@ describe('the purge watermark', () => {
     await replicas.put('a', { ms: 5 }, [0]);
     await replicas.bury('b', 6, [1]);
     const run = { from: replicas.leafOf('a'), to: replicas.leafOf('a') + 1 };
-    await replicas.stores[0]!.store.floors.raise(1, [run], 10);
+    await replicas.stores[0]!.store.watermarks.raise(1, [run], 10);
     await replicas.repair();
     expect(replicas.contents()).toEqual(['a=v5 b=x6', 'a=v5 b=x6', 'a=v5 b=x6']);
   });

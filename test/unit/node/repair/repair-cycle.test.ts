@@ -54,7 +54,7 @@ describe('the repair cycle', () => {
     await node.under.apply({ key: 'k', ms: 5, tombstone: true });
     node.cycle.start();
     await node.under.scheduler.advance(3 * CYCLE_MS);
-    expect(node.under.store.floors.within(DEFAULT, { from: 0, to: 1 })[0]?.value).toBe(0);
+    expect(node.under.store.watermarks.within(DEFAULT, { from: 0, to: 1 })[0]?.value).toBe(0);
     expect(await node.under.textOf('k')).not.toBe('(missing)');
 
     node.isCompared = true;

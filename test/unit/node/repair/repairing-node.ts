@@ -56,7 +56,7 @@ export class RepairingNode {
   #view: ReturnType<typeof clusterViewOf>;
 
   private constructor(under: TreeUnderTest, nodes: number) {
-    const { store, grid, clock, metrics } = under;
+    const { store, hashTree, clock, metrics } = under;
     this.under = under;
     this.#view = clusterViewOf(after(clusterOfSize(nodes), { kind: 'open' }));
     const log = under.log.logger('repair');
@@ -73,9 +73,19 @@ export class RepairingNode {
       issue: () => ({ ms: nowMs(), logical: 0, writerHi: 0, writerLo: 1 }),
     };
     const shared = {
-      ...{ ownId: driverIn(this.#view), boot: 1, clock, log, store, grid, hlc, events, stopping },
+      ...{
+        ownId: driverIn(this.#view),
+        boot: 1,
+        clock,
+        log,
+        store,
+        hashTree,
+        hlc,
+        events,
+        stopping,
+      },
       ...{ metadata: this.#metadata(), liveness: liveness(() => this.upMs), peers: this.#peers() },
-      ...{ times: this.times, floors: store.floors, random: new Prng(1), cycleMs: CYCLE_MS },
+      ...{ times: this.times, floors: store.watermarks, random: new Prng(1), cycleMs: CYCLE_MS },
     };
     const replica = new RepairReplica({
       ...shared,

@@ -41,7 +41,7 @@ async function sceneOf(copies: readonly number[], eachMs = 0): Promise<Scene> {
   };
   const reader = new SlotReader({
     clock: { monotonicMs: () => nowMs },
-    store: { floors: store.floors, scan, checkSlot: store.checkSlot.bind(store) },
+    store: { watermarks: store.watermarks, scan, checkSlot: store.checkSlot.bind(store) },
     ownId: idOf(1),
     heal: () => undefined,
   });

@@ -129,11 +129,11 @@ export class ThreeReplicas {
 
   async raiseFloor(floorMs: number, where: readonly number[]): Promise<void> {
     for (const store of where)
-      await this.stores[store]!.store.floors.raise(NAMESPACE, WHOLE_RING, floorMs);
+      await this.stores[store]!.store.watermarks.raise(NAMESPACE, WHOLE_RING, floorMs);
   }
 
   watermarkOf(key: string, replica: number): number {
-    return this.stores[replica]!.store.floors.ofKey(keyOf(key));
+    return this.stores[replica]!.store.watermarks.ofKey(keyOf(key));
   }
 
   /** Repairs the whole ring, in virtual time. */
@@ -228,7 +228,7 @@ export class ThreeReplicas {
       boot: this.boots[replica]!,
       clock: under.clock,
       store: under.store,
-      grid: under.grid,
+      hashTree: under.hashTree,
       hlc: {
         observe: () => undefined,
         read: () => ({ ms: 0, logical: 0 }),

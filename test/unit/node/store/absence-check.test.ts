@@ -11,13 +11,13 @@ describe('a key that is absent from the index', () => {
 
   beforeEach(async () => {
     under = await TreeUnderTest.open();
-    const { clock, store, grid } = under;
+    const { clock, store, hashTree } = under;
     const onDamage = store.reportIndexDamage.bind(store);
-    store.checkAbsences(new AbsenceCheck({ clock, grid, onDamage }));
+    store.checkAbsences(new AbsenceCheck({ clock, hashTree, onDamage }));
     for (const key of ['{t}a', '{t}b']) await under.apply({ key, ms: 5 });
   });
   afterEach(async () => {
-    await under.grid.stop();
+    await under.hashTree.stop();
     await under.store.close();
   });
 

@@ -42,7 +42,7 @@ export class CleanerUnderTest extends ClearUnderTest {
       env: { clock, metrics, log: log.logger('clear') },
       ownId: idOf(1),
       store: {
-        floors: store.floors,
+        watermarks: store.watermarks,
         scan: (range) => {
           this.scans += 1;
           return scan === undefined ? store.scan(range) : scan(range);

@@ -37,8 +37,8 @@ async function rootsAreThoseOfAnEmptyStore(): Promise<void> {
   await empty.complete();
   await under.complete();
   for (const runs of [[RUN], ALL])
-    expect(await under.grid.root(1, runs)).toEqual(await empty.grid.root(1, runs));
-  const verdict = await under.grid.verify();
+    expect(await under.hashTree.root(1, runs)).toEqual(await empty.hashTree.root(1, runs));
+  const verdict = await under.hashTree.verify();
   expect(verdict).toMatchObject({ differing: [], unknown: 0 });
 }
 
@@ -71,7 +71,7 @@ describe('clearing ranges', () => {
     expect(await under.cleared(ends)).toBe(3);
     expect(under.slots()).toEqual([99, 200]);
     await under.complete();
-    expect((await under.grid.verify()).differing).toEqual([]);
+    expect((await under.hashTree.verify()).differing).toEqual([]);
   });
 
   it('removes unreadable and newer-format records, and counts the corrupt ones as healed', async () => {
@@ -130,15 +130,15 @@ describe('clearing ranges', () => {
 
   it('durably resets their watermarks and repair times', async () => {
     const around = { from: 50, to: 250 };
-    await under.store.floors.raise(1, [around], 40);
-    await under.store.floors.raise(2, [around], 40);
+    await under.store.watermarks.raise(1, [around], 40);
+    await under.store.watermarks.raise(2, [around], 40);
     await under.times.note(1, [around], 70);
     await under.cleared([RUN]);
     for (const reopen of [false, true]) {
       if (reopen) await under.crash();
-      const floors = under.store.floors.within(1, around).map(({ value }) => value);
+      const floors = under.store.watermarks.within(1, around).map(({ value }) => value);
       expect(floors).toEqual([40, 0, 40]);
-      expect(under.store.floors.within(2, around)).toEqual([{ ...around, value: 40 }]);
+      expect(under.store.watermarks.within(2, around)).toEqual([{ ...around, value: 40 }]);
       expect(under.times.oldest(1, [{ from: 50, to: 100 }])).toBe(70);
       expect(under.times.oldest(1, [{ from: 199, to: 200 }])).toBe(0);
     }
@@ -153,7 +153,7 @@ describe('clearing ranges', () => {
       for (let syncs = 0; syncs < 7; syncs++) {
         under = await ClearUnderTest.open();
         await fill();
-        await under.store.floors.raise(1, [RUN], 9);
+        await under.store.watermarks.raise(1, [RUN], 9);
         await under.times.note(1, [RUN], 70);
         under.gate.shut('sync');
         const clearing = under.clear([RUN]).catch((error: unknown) => error);
@@ -166,7 +166,7 @@ describe('clearing ranges', () => {
         await under.gate.open();
         await under.reopen();
         void clearing;
-        const [floor] = under.store.floors.within(1, RUN);
+        const [floor] = under.store.watermarks.within(1, RUN);
         const left = under.disk.keys(SHARD_FOLDER, {
           gte: keyAt({ token: 0 }),
           lt: keyAt({ namespace: 2, token: 0 }),
@@ -177,7 +177,7 @@ describe('clearing ranges', () => {
         under.removed = 0;
         expect(await under.cleared([RUN])).toBe(left.length);
         expect(under.slots()).toEqual([]);
-        expect(under.store.floors.within(1, RUN)).toEqual([{ ...RUN, value: 0 }]);
+        expect(under.store.watermarks.within(1, RUN)).toEqual([{ ...RUN, value: 0 }]);
         await rootsAreThoseOfAnEmptyStore();
       }
     expect(crashes).toBeGreaterThan(1);
@@ -200,10 +200,10 @@ describe('a clear', () => {
 
   it('does nothing if it is already aborted', async () => {
     await fill(3);
-    await under.store.floors.raise(1, [RUN], 9);
+    await under.store.watermarks.raise(1, [RUN], 9);
     const clearing = under.clear([RUN], { signal: AbortSignal.abort() });
     await expect(clearing).rejects.toMatchObject({ code: 'KV_NOT_READY' });
-    expect(under.store.floors.within(1, RUN)).toEqual([{ ...RUN, value: 9 }]);
+    expect(under.store.watermarks.within(1, RUN)).toEqual([{ ...RUN, value: 9 }]);
     expect(under.slots()).toHaveLength(3);
   });
 
@@ -279,14 +279,14 @@ describe('holdsAnything', () => {
     expect(await holds()).toBe(false);
     await under.put({ token: RUN.to * SLOT_SIZE });
     await under.put({ namespace: 2, token: inRun(1) });
-    await under.store.floors.raise(1, [{ from: 0, to: 100 }], 9);
+    await under.store.watermarks.raise(1, [{ from: 0, to: 100 }], 9);
     expect(await holds()).toBe(false);
     await under.put({ token: 200 * SLOT_SIZE - 1, tombstone: true });
     expect(await holds()).toBe(true);
     await under.cleared([RUN]);
     expect(await holds([])).toBe(false);
     expect(await holds()).toBe(false);
-    await under.store.floors.raise(1, [{ from: 199, to: 201 }], 9);
+    await under.store.watermarks.raise(1, [{ from: 199, to: 201 }], 9);
     expect(await holds()).toBe(true);
     await under.cleared([RUN]);
     expect(await holds()).toBe(false);

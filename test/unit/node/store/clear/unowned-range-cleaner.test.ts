@@ -34,7 +34,7 @@ afterEach(async () => {
 describe('the unowned range cleaner', () => {
   it('removes only the records of unowned ranges, after a startup delay', async () => {
     await under.putAll();
-    await under.store.floors.raise(1, [ALL], 3);
+    await under.store.watermarks.raise(1, [ALL], 3);
     await under.times.note(1, [ALL], 70);
     under.cleaner.start();
     await under.scheduler.advance(STORE_LIMITS.leftoverAfterMs - 1);
@@ -47,11 +47,11 @@ describe('the unowned range cleaner', () => {
     for (const slot of slotsOf(PARTS)) {
       const isOwn = slotsOf(OWN).includes(slot);
       const run = { from: slot, to: slot + 1 };
-      expect(under.store.floors.within(1, run)[0]?.value).toBe(isOwn ? 3 : 0);
+      expect(under.store.watermarks.within(1, run)[0]?.value).toBe(isOwn ? 3 : 0);
       expect(under.times.oldest(1, [run])).toBe(isOwn ? 70 : 0);
     }
     await under.complete();
-    expect((await under.grid.verify()).differing).toEqual([]);
+    expect((await under.hashTree.verify()).differing).toEqual([]);
   });
 
   it('slows down while clients are waiting, except for clears that a plan requests', async () => {

@@ -96,11 +96,11 @@ describe('a range', () => {
     for (const [i, token] of tokens.entries())
       if (slot(token) >= start || slot(token) < end)
         expected = xorOf(expected, itemHash(dataKeyOf(`k${i}`), copyOf({ key: `k${i}`, ms: 1 })));
-    expect(await under.grid.root(1, runs)).toEqual(expected);
-    const pieces = (await under.grid.roots(1, splitRuns(runs, 7))) ?? [];
+    expect(await under.hashTree.root(1, runs)).toEqual(expected);
+    const pieces = (await under.hashTree.roots(1, splitRuns(runs, 7))) ?? [];
     expect(pieces.length).toBe(7);
     expect(pieces.reduce(xorOf)).toEqual(expected);
-    const leaves = (await under.grid.leaves(1, runs)) ?? emptyLeaves(1);
+    const leaves = (await under.hashTree.leaves(1, runs)) ?? emptyLeaves(1);
     expect(hashAt(leaves, 0)).toEqual(await under.leafOf(start));
     expect(hashAt(leaves, leaves.length / 2 - 1)).toEqual(await under.leafOf(end - 4096));
   });
@@ -111,7 +111,7 @@ describe('a range', () => {
       await under.reopen();
       await under.complete();
       under.gate.steps.length = 0;
-      expect(await under.grid.roots(1, splitRuns(ALL, pieces))).toHaveLength(pieces);
+      expect(await under.hashTree.roots(1, splitRuns(ALL, pieces))).toHaveLength(pieces);
       return under.gate.steps.filter((step) => step === 'read').length;
     };
     expect(await readsOf(1024)).toBe(await readsOf(1));
@@ -128,9 +128,9 @@ describe('after a crash', () => {
     const deltas = under.disk.keys(SHARD_FOLDER, keys.DELTAS).length;
     expect(deltas).toBeLessThan(60);
     await under.crash('kept');
-    expect(under.grid.isComplete()).toBe(true);
+    expect(under.hashTree.isComplete()).toBe(true);
     expect(await under.held(1, tokensOf(30))).toEqual(under.naive());
-    expect(await under.grid.verify()).toMatchObject({ differingCount: 0, unknown: 0 });
+    expect(await under.hashTree.verify()).toMatchObject({ differingCount: 0, unknown: 0 });
   });
 });
 
@@ -145,7 +145,7 @@ describe('the cache', () => {
     expect(await under.held(1, tokensOf(120))).toEqual(under.naive());
     await under.crash();
     expect(await under.held(1, tokensOf(120))).toEqual(under.naive());
-    expect((await under.grid.root(1, ALL)) ?? NO_RECORDS).not.toEqual(NO_RECORDS);
+    expect((await under.hashTree.root(1, ALL)) ?? NO_RECORDS).not.toEqual(NO_RECORDS);
   });
 });
 
@@ -154,8 +154,8 @@ describe('the hash tree', () => {
     const before = await StoreUnderTest.open();
     for (let i = 0; i < 20; i++) await before.apply({ key: `k${i}`, ms: 1 });
     under = await TreeUnderTest.openOn(before);
-    expect(under.grid.isComplete()).toBe(false);
-    expect(await under.grid.root(1, ALL)).toBeUndefined();
+    expect(under.hashTree.isComplete()).toBe(false);
+    expect(await under.hashTree.root(1, ALL)).toBeUndefined();
     for (let i = 0; i < 30; i++) {
       await under.scheduler.advance(1);
       await under.apply({ key: `k${i}`, ms: 2 });
@@ -163,7 +163,7 @@ describe('the hash tree', () => {
     await under.complete();
     expect(await under.held(1, tokensOf(30))).toEqual(under.naive());
     await under.crash();
-    expect(under.grid.isComplete()).toBe(true);
+    expect(under.hashTree.isComplete()).toBe(true);
     expect(await under.held(1, tokensOf(30))).toEqual(under.naive());
   });
 
@@ -175,7 +175,7 @@ describe('the hash tree', () => {
     expect(await under.leafOf(coordinates('k3').token)).toBeUndefined();
     expect(await under.leafOf(coordinates('k4').token)).toBeDefined();
     await under.crash();
-    expect(under.grid.isComplete()).toBe(false);
+    expect(under.hashTree.isComplete()).toBe(false);
     await under.complete();
     expect(await under.held(1, tokensOf(10))).toEqual(under.naive());
     expect(under.disk.keys(SHARD_FOLDER, keys.UNKNOWN_PAGES)).toEqual([]);
@@ -206,7 +206,7 @@ describe('the hash tree', () => {
     expect(await under.swap('any', undefined, 'k4')).toEqual(WRITTEN);
     under.disk.damage(SHARD_FOLDER, which(), (value) => value.fill(9, 0, 3));
     await under.crash();
-    expect(under.grid.isComplete()).toBe(false);
+    expect(under.hashTree.isComplete()).toBe(false);
     const warned = (): number =>
       under.log.lines.filter(({ message }) => message.includes('rebuilding it')).length;
     expect(warned()).toBe(1);
@@ -224,7 +224,7 @@ describe('a verification', () => {
     under.disk.damage(SHARD_FOLDER, dataKeyOf('k3'), () => mutation({ key: 'k3', ms: 7 }).record);
     under.disk.damage(SHARD_FOLDER, dataKeyOf('k6'), (value) => value.fill(1, 3, 5));
     under.gate.shut('read');
-    const verdict = under.grid.verify();
+    const verdict = under.hashTree.verify();
     const writes = Array.from({ length: 10 }, (_, i) => under.apply({ key: `k${i}`, ms: 9 }));
     await under.gate.open();
     await Promise.all(writes);
@@ -249,17 +249,25 @@ describe('a verification', () => {
       });
     };
     flip();
-    under.grid.recompute(pages);
+    under.hashTree.recompute(pages);
     await under.complete();
     // The hash differs from that of an empty leaf, so repair detects the record.
     expect(await under.leafOf(token)).not.toEqual(NO_RECORDS);
-    expect(await under.grid.verify()).toMatchObject({ differing: [], unreadable: 1, unknown: 0 });
+    expect(await under.hashTree.verify()).toMatchObject({
+      differing: [],
+      unreadable: 1,
+      unknown: 0,
+    });
     flip();
-    expect(await under.grid.verify()).toMatchObject({ differing: leaves, unreadable: 0 });
-    under.grid.recompute(pages);
+    expect(await under.hashTree.verify()).toMatchObject({ differing: leaves, unreadable: 0 });
+    under.hashTree.recompute(pages);
     await under.complete();
     expect(await under.held(1, tokensOf(10))).toEqual(under.naive());
-    expect(await under.grid.verify()).toMatchObject({ differing: [], unreadable: 0, unknown: 0 });
+    expect(await under.hashTree.verify()).toMatchObject({
+      differing: [],
+      unreadable: 0,
+      unknown: 0,
+    });
   });
 
   it('checks only the requested leaves', async () => {
@@ -271,17 +279,18 @@ describe('a verification', () => {
       { from: 0, to: leaf },
       { from: leaf + 1, to: LEAF_COUNT },
     ];
-    const of = (runs: typeof inside): Promise<object> => under.grid.verify({ namespace: 1, runs });
+    const of = (runs: typeof inside): Promise<object> =>
+      under.hashTree.verify({ namespace: 1, runs });
     expect(await of(inside)).toMatchObject({ pages: 1, differingCount: 1 });
     expect(await of(outside)).toMatchObject({ differingCount: 0 });
-    expect(await under.grid.verify({ namespace: 2, runs: ALL })).toMatchObject({ pages: 0 });
+    expect(await under.hashTree.verify({ namespace: 2, runs: ALL })).toMatchObject({ pages: 0 });
   });
 
   it('is aborted when the tree stops', async () => {
     await fill(3);
     under.gate.shut('read');
-    const verdict = expect(under.grid.verify()).rejects.toMatchObject({ code: 'KV_NOT_READY' });
-    const stopped = under.grid.stop();
+    const verdict = expect(under.hashTree.verify()).rejects.toMatchObject({ code: 'KV_NOT_READY' });
+    const stopped = under.hashTree.stop();
     await under.gate.open();
     await stopped;
     await verdict;

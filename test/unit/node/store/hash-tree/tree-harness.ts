@@ -14,7 +14,7 @@ export const ALL = [{ from: 0, to: LEAF_COUNT }];
 
 /** A store that maintains a hash tree. */
 export class TreeUnderTest extends StoreUnderTest {
-  grid!: HashTree;
+  hashTree!: HashTree;
   /** Page cache size. A small value forces frequent evictions. */
   cacheBytes: number | undefined;
 
@@ -40,23 +40,23 @@ export class TreeUnderTest extends StoreUnderTest {
     const { clock, metrics, log, unlikely, cacheBytes } = this;
     const env = { clock, metrics, log: log.logger('grid'), buggify: unlikely.buggify };
     this.openDerivations = async (storage, last) => {
-      this.grid = await HashTree.open({ env, storage, cacheBytes }, last);
-      return [this.grid];
+      this.hashTree = await HashTree.open({ env, storage, cacheBytes }, last);
+      return [this.hashTree];
     };
     const store = await super.reopen();
-    this.grid.start(store);
+    this.hashTree.start(store);
     return store;
   }
 
   /** Advances time until the tree has computed all unknown pages. */
   async complete(): Promise<void> {
-    await this.scheduler.until(() => this.grid.isComplete(), 60_000);
+    await this.scheduler.until(() => this.hashTree.isComplete(), 60_000);
   }
 
   /** The hash of a leaf, by its token. */
   async leafOf(token: number, namespace = 1): Promise<Hash64 | undefined> {
     const leaf = leafOf(token);
-    const leaves = await this.grid.leaves(namespace, [{ from: leaf, to: leaf + 1 }]);
+    const leaves = await this.hashTree.leaves(namespace, [{ from: leaf, to: leaf + 1 }]);
     return leaves && hashAt(leaves, 0);
   }
 

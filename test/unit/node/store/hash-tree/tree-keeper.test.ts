@@ -48,7 +48,7 @@ describe('a page whose records cannot be read', () => {
     for (const key of KEYS) await under.apply({ key, ms: 1 });
     damage();
     const lost = [coordinates(DAMAGED).token, ...OTHERS].map(leafOf);
-    under.grid.recompute(lost.map((leaf) => pageIdOf(1, leaf)));
+    under.hashTree.recompute(lost.map((leaf) => pageIdOf(1, leaf)));
     await expectOthersKnown();
     await expectAllKnownOnceHealed();
   });

@@ -39,7 +39,7 @@ function scrubberOf(store: BackgroundStore): Scrubber {
   const opened = new Scrubber({
     env: { clock, metrics, log: log.logger('scrub') },
     store: {
-      floors: kept.floors,
+      watermarks: kept.watermarks,
       scan: (range) => store.scan(range),
       read: (query, done) => {
         kept.read(query, done);
@@ -108,10 +108,10 @@ describe('a scrub', () => {
     const { namespace, token } = coordinates('k7');
     const slot = token >>> 12;
     const run = { from: slot, to: slot + 1 };
-    await under.scheduler.settle(under.store.floors.raise(namespace, [run], 5), 60_000);
+    await under.scheduler.settle(under.store.watermarks.raise(namespace, [run], 5), 60_000);
     rot('k7');
     await under.scheduler.advance(CYCLE_MS + 60_000);
-    expect(under.store.floors.within(namespace, run)).toEqual([{ ...run, value: 0 }]);
+    expect(under.store.watermarks.within(namespace, run)).toEqual([{ ...run, value: 0 }]);
   });
 
   it('resumes from its position after a restart', async () => {
@@ -131,13 +131,13 @@ describe('a scrub', () => {
     await under.scheduler.settle(scrubber.stop(), 60_000);
     scrubber = scrubberOf(withBadBlock(under.store, broken));
     const run = { from: 0, to: 2 ** 20 };
-    await under.scheduler.settle(under.store.floors.raise(1, [run], 5), 60_000);
+    await under.scheduler.settle(under.store.watermarks.raise(1, [run], 5), 60_000);
     await under.scheduler.advance(CYCLE_MS + 120_000);
     expect(scrubber.view().unreadable).toBe(1);
     expect(scrubber.view().endedRecords).toBeGreaterThan(RECORDS * 0.9);
     expect(told).toHaveLength(1);
     expect(told[0]).toContain('--accept-loss');
-    const zero = under.store.floors.within(1, run).filter(({ value }) => value === 0);
+    const zero = under.store.watermarks.within(1, run).filter(({ value }) => value === 0);
     expect(zero).toHaveLength(1);
     expect(zero[0]?.from).toBeLessThanOrEqual(0x40000);
     expect(zero[0]?.to).toBeLessThanOrEqual(0x48000);
@@ -175,9 +175,9 @@ describe('a scrub of several namespaces', () => {
     await under.scheduler.settle(scrubber.stop(), 60_000);
     scrubber = scrubberOf(withBadBlock(under.store, broken));
     const run = { from: 0, to: 2 ** 20 };
-    await under.scheduler.settle(under.store.floors.raise(4, [run], 5), 60_000);
+    await under.scheduler.settle(under.store.watermarks.raise(4, [run], 5), 60_000);
     await under.scheduler.advance(CYCLE_MS);
-    expect(under.store.floors.within(4, run)).toEqual([{ ...run, value: 0 }]);
+    expect(under.store.watermarks.within(4, run)).toEqual([{ ...run, value: 0 }]);
   });
 });
 

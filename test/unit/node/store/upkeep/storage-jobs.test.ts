@@ -46,10 +46,10 @@ beforeEach(async () => {
         await new Promise<void>((resolve) => clock.after(1_000, resolve));
       },
     },
-    grid: {
-      verify: async (range) => await under.grid.verify(range),
+    hashTree: {
+      verify: async (range) => await under.hashTree.verify(range),
       recompute: (pages) => {
-        under.grid.recompute(pages);
+        under.hashTree.recompute(pages);
       },
     },
     events: { emit: ({ message }) => told.push(message) },
