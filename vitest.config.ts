@@ -58,7 +58,9 @@ const PROJECTS: readonly (readonly [name: string, options: Options, ...files: st
     WAITING,
     'scenarios/**/*',
     'property/{paxos,repair-sums,store-model,quorum/*}',
-    'unit/node/store/log/{log-lives,log-space}',
+    'unit/node/store/log/{log-collection,log-lives,log-space}',
+    'unit/node/repair/{bulk-copy,repair-cycle}',
+    'printed-advice',
   ],
   ['quick', SHARED, '**/*'],
 ];

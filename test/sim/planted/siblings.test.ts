@@ -67,7 +67,15 @@ describe('the simulator catches lost or resurrected siblings when', () => {
           },
       ),
     );
-    await expectCaught({ ...HUNT, faults: ROT, plant, rule: 'acknowledged-write-lost' });
+    // A cached head would hide the corrupt record from the planted bug.
+    await expectCaught({
+      ...HUNT,
+      seeds: 8,
+      cacheBytes: 0,
+      faults: ROT,
+      plant,
+      rule: 'acknowledged-write-lost',
+    });
   });
 
   it('merges are capped', async () => {
