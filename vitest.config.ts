@@ -41,6 +41,7 @@ const PROJECTS: readonly (readonly [name: string, options: Options, ...files: st
     'full-drills',
     WAITING,
     'e2e/{one-endpoint,commands-live,commands-refused}',
+    'e2e/drills/**/*',
     'integration/{level-tables,slow-line,store-loss}',
     'e2e/cluster/{identity,joining-together,moved,storage}',
     'e2e/daemon/{lifecycle,refusals,same-command}',
