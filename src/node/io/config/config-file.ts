@@ -1,7 +1,7 @@
-import { closeSync, openSync, readSync } from 'node:fs';
 import { parse, TomlError } from 'smol-toml';
 import { KvError } from '../../../core/errors.js';
 import { decodeText, type DecodedText } from '../../../stdx/decode-text.js';
+import { readAtMost } from '../files/secret-file.js';
 import { keyPlaces, parsed, type KeyPlace, type Place } from './toml-places.js';
 
 /** A key in a settings file, with its value and position. */
@@ -102,23 +102,6 @@ export class ConfigFile {
     const reason = /^Invalid TOML document: (.*)/.exec(error.message)?.[1] ?? error.message;
     const advice = adviceFor(reason, source, source.slice(error.column - 1));
     return advice ?? reason;
-  }
-}
-
-/** Reads up to `most` bytes of a file. */
-function readAtMost(path: string, most: number): Uint8Array {
-  const file = openSync(path, 'r');
-  try {
-    const bytes = new Uint8Array(most);
-    let length = 0;
-    while (length < most) {
-      const count = readSync(file, bytes, length, most - length, null);
-      if (count === 0) break;
-      length += count;
-    }
-    return bytes.subarray(0, length);
-  } finally {
-    closeSync(file);
   }
 }
 
