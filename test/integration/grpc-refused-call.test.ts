@@ -51,7 +51,13 @@ describe('an admin command in progress', () => {
     await expect(refused).rejects.toMatchObject({ code: 'KV_NOT_READY' });
     const again = connection.unary(AdminService.status, {}, 5_000);
     await expect(again).rejects.toMatchObject({ code: 'KV_NOT_READY' });
-    expect(port.metrics.value('kv_transport_connections', { listener: 'client' })).toBe(1);
+    expect(
+      port.metrics.value('kv_transport_connections', {
+        listener: 'client',
+        tls: 'false',
+        auth: 'none',
+      }),
+    ).toBe(1);
     dials[0]!();
     answers[0]!(DRAINED);
     expect(await answer).toEqual(DRAINED);

@@ -6,11 +6,17 @@ import { LIMITS } from '../../../core/limits.js';
 import type { Logger } from '../../../env/log.js';
 import type { Counter, Metrics } from '../../../env/metrics.js';
 import { COMMON_OPTIONS } from '../../../rpc/channel-options.js';
+import { Acceptor, type TlsSource } from '../tls/acceptor.js';
+import type { Inbound } from '../tls/inbound.js';
 
-/** A listener's log and metrics. */
+/** A listener's log, metrics and certificates. */
 export interface ListenerEnv {
   readonly log: Logger;
   readonly metrics: Metrics;
+  readonly tls?: TlsSource | undefined;
+  /** Returns false to close a new connection before any of its bytes are parsed. */
+  readonly admits?: ((inbound: Inbound) => boolean) | undefined;
+  readonly handshakeFailed?: ((host: string, why: string) => void) | undefined;
 }
 
 /** A bind address. Port 0 picks a free port. */
@@ -30,6 +36,13 @@ export interface Call {
   getPeer(): string;
 }
 
+const CONNECTION_KINDS = [
+  { tls: false, auth: 'none' },
+  { tls: true, auth: 'none' },
+  { tls: true, auth: 'certificate' },
+  { tls: true, auth: 'password' },
+] as const;
+
 /**
  * A gRPC server that manages its own socket. This lets it report a port conflict as a coded error,
  * and drop and count connections that do not speak gRPC. Add services to `server` before calling
@@ -40,7 +53,7 @@ export class GrpcListener {
   readonly #log: Logger;
   /** Counts connections closed because of an invalid frame. */
   readonly badFrames: Counter;
-  readonly #sockets = new Map<string, Socket>();
+  readonly #acceptor: Acceptor;
   readonly #injector: ReturnType<Server['createConnectionInjector']>;
   #listening: NetServer | undefined;
 
@@ -62,20 +75,40 @@ export class GrpcListener {
       help: 'Connections closed because of an invalid frame.',
       labels: { listener: name },
     });
-    env.metrics.gaugeFrom(
-      {
-        name: 'kv_transport_connections',
-        help: 'Open inbound connections.',
-        labels: { listener: name },
+    this.#acceptor = new Acceptor({
+      tls: env.tls,
+      protocol: 'h2',
+      serve: (socket, inbound) => {
+        if (env.admits?.(inbound) === false) inbound.end();
+        else this.#serve(socket, inbound.address);
       },
-      () => this.#sockets.size,
-    );
+      failed: (host, why) => env.handshakeFailed?.(host, why),
+    });
+    for (const { tls, auth } of CONNECTION_KINDS)
+      env.metrics.gaugeFrom(
+        {
+          name: 'kv_transport_connections',
+          help: 'Open inbound connections.',
+          labels: { listener: name, tls: String(tls), auth },
+        },
+        () => this.connections().filter((one) => one.tls === tls && one.auth === auth).length,
+      );
+  }
+
+  /** Returns the connection that carries a call, or undefined if it has closed. */
+  connectionOf(call: Call): Inbound | undefined {
+    return this.#acceptor.find(call.getPeer());
+  }
+
+  /** Returns the open connections. */
+  connections(): Inbound[] {
+    return this.#acceptor.connections();
   }
 
   /** Resolves to the bound port. @throws KvError KV_ADDRESS_IN_USE, KV_CONFIG_INVALID */
   listen(address: ListenAddress): Promise<number> {
     const listening = createServer({ noDelay: true, keepAlive: true }, (socket) => {
-      this.#accept(socket);
+      this.#acceptor.accept(socket);
     });
     this.#listening = listening;
     return new Promise((resolve, reject) => {
@@ -95,7 +128,7 @@ export class GrpcListener {
   disconnect(call: Call, why: string): void {
     const peer = call.getPeer();
     this.#countBadFrame(peer, why);
-    this.#sockets.get(peer)?.destroy();
+    this.#acceptor.find(peer)?.end();
   }
 
   /** Stops accepting new connections. */
@@ -107,19 +140,14 @@ export class GrpcListener {
   close(): void {
     this.stopAccepting();
     this.server.forceShutdown();
-    for (const socket of this.#sockets.values()) socket.destroy();
+    this.#acceptor.close();
   }
 
-  #accept(socket: Socket): void {
-    const peer = `${socket.remoteAddress ?? '?'}:${socket.remotePort ?? 0}`;
-    this.#sockets.set(peer, socket);
+  #serve(socket: Socket, peer: string): void {
     socket.on('error', (error: NodeJS.ErrnoException) => {
       // HTTP/2 parse errors, such as a wrong preface or a malformed frame, arrive here. Other
       // errors are harmless resets.
       if (error.code?.startsWith('ERR_HTTP2') === true) this.#countBadFrame(peer, error.message);
-    });
-    socket.once('close', () => {
-      this.#sockets.delete(peer);
     });
     this.#injector.injectConnection(socket);
   }
