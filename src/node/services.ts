@@ -7,6 +7,7 @@ import type {
   NodeId,
   NodeAddresses,
 } from '../core/metadata/cluster-metadata.js';
+import type { Author } from '../core/metadata/security-state.js';
 import type { Placement } from '../core/ring/placement.js';
 import type { Ring } from '../core/ring/ring.js';
 import type { Token } from '../core/ring/token.js';
@@ -57,12 +58,13 @@ export interface MetadataService {
   open(remainingMs: number): Promise<ClusterView>;
   /**
    * Proposes the change that `decide` computes from the latest state, retrying after each lost race
-   * until it commits. `decide` returns undefined if no change is needed.
+   * until it commits. `decide` returns undefined if no change is needed. `by` is the client that asked.
    * @throws KvError KV_NO_VOTER_MAJORITY, or any error from `decide`
    */
   change(
     decide: (view: ClusterView) => MetadataChange | undefined,
     remainingMs: number,
+    by?: Author,
   ): Promise<ClusterView>;
   /** Calls the listener when new epochs are applied. Returns a function that unsubscribes it. */
   subscribe(listener: (view: ClusterView) => void): () => void;

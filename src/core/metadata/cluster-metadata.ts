@@ -1,14 +1,16 @@
 import type { ClusterSettings } from '../settings.js';
 import type { PlannedChange, PlanStep, TopologyPlan } from '../topology/topology-plan.js';
+import type { Author, SecurityChange, SecurityStage, SecurityState } from './security-state.js';
 
 /** 16 random hex digits, never reused after a removal. */
 export type NodeId = string;
 
 /**
  * The newest supported metadata format. Format 2 adds namespace changes, 3 adds plans, 4 adds
- * plan extensions, maintenance and recoveries, and 5 adds the modes `serial` and `siblings`.
+ * plan extensions, maintenance and recoveries, 5 adds the modes `serial` and `siblings`, and 6
+ * adds security and the author and time of each entry.
  */
-export const METADATA_FORMAT = 5;
+export const METADATA_FORMAT = 6;
 
 export interface NodeAddresses {
   /** The advertised host for all three ports. */
@@ -95,6 +97,8 @@ export interface ClusterMetadata {
   readonly streamBytesPerSecond?: number | undefined;
   /** The most recently ended plans, oldest first; absent if there are none. */
   readonly ended?: readonly EndedPlan[] | undefined;
+  /** Absent until an entry changes it; read it with `securityOf`. */
+  readonly security?: SecurityState | undefined;
 }
 
 /** An epoch decided by the surviving nodes instead of the previous epoch's voters. */
@@ -119,8 +123,11 @@ export interface EndedPlan {
  * cannot compute different rings.
  */
 export type MetadataChange =
+  | SecurityChange
   | {
       readonly kind: 'init';
+      /** Absent for a cluster that starts without certificates. */
+      readonly stage?: SecurityStage | undefined;
       readonly clusterId: string;
       readonly clusterName: string;
       readonly settings: ClusterSettings;
@@ -196,4 +203,8 @@ export interface MetadataEntry {
   /** 16 hex digits, unique, so that a retried proposal cannot apply twice. */
   readonly id: string;
   readonly change: MetadataChange;
+  /** The client that asked for the change. Absent before format 6, and for a node's own changes. */
+  readonly by?: Author | undefined;
+  /** The proposer's wall time. Absent before format 6. */
+  readonly atMs?: number | undefined;
 }

@@ -18,7 +18,7 @@ import {
   type NodeDescriptor,
 } from './cluster-metadata.js';
 import { JsonReader } from './json-reader.js';
-import { formatOf } from './metadata-format.js';
+import { formatOfEntry } from './metadata-format.js';
 import { readIds, readNode, readNodeFields, NODE_FIELDS, readTokens } from './node-json.js';
 import {
   isPlanKind,
@@ -29,10 +29,18 @@ import {
   readPlannedChange,
   readPlanEntry,
 } from './plan-json.js';
+import {
+  isSecurityKind,
+  readAuthor,
+  readSecurity,
+  readSecurityChange,
+  SECURITY_KINDS,
+} from './security-json.js';
+import { SECURITY_STAGES } from './security-state.js';
 
 /** Encodes an entry for disk and wire as canonical JSON, so that equal entries have equal bytes. */
 export function encodeEntry(entry: MetadataEntry): Uint8Array {
-  return utf8Encode(canonicalJson({ format: formatOf(entry.change), entry }));
+  return utf8Encode(canonicalJson({ format: formatOfEntry(entry), entry }));
 }
 
 /** @throws KvError KV_FORMAT_UNKNOWN */
@@ -62,7 +70,7 @@ export function decodeDescriptor(bytes: Uint8Array): NodeDescriptor {
 
 /** Encodes the state that a voter must persist for an undecided epoch. */
 export function encodeAcceptor(state: AcceptorState): Uint8Array {
-  const format = state.accepted === undefined ? 1 : formatOf(state.accepted.entry.change);
+  const format = state.accepted === undefined ? 1 : formatOfEntry(state.accepted.entry);
   return utf8Encode(canonicalJson({ format, acceptor: state }));
 }
 
@@ -104,8 +112,9 @@ function readBallot(reader: JsonReader): Ballot {
 }
 
 function readEntry(reader: JsonReader): MetadataEntry {
-  const { epoch, id, change } = reader.object(['epoch', 'id', 'change']);
-  return { epoch: epoch.count(), id: id.text(), change: readChange(change) };
+  const { epoch, id, change, by, atMs } = reader.object(['epoch', 'id', 'change', 'by', 'atMs']);
+  const origin = atMs.optional((time) => ({ atMs: time.count(), by: by.optional(readAuthor) }));
+  return { epoch: epoch.count(), id: id.text(), change: readChange(change), ...origin };
 }
 
 const KINDS = [
@@ -119,11 +128,13 @@ const KINDS = [
   'alter-namespace',
   'drop-namespace',
   ...PLAN_KINDS,
+  ...SECURITY_KINDS,
 ] as const;
 
 function readChange(reader: JsonReader): MetadataChange {
   const kind = reader.field('kind').oneOf(KINDS);
   if (isPlanKind(kind)) return readPlanEntry(kind, reader);
+  if (isSecurityKind(kind)) return readSecurityChange(kind, reader);
   switch (kind) {
     case 'init':
       return readInit(reader);
@@ -163,6 +174,7 @@ function readInit(reader: JsonReader): MetadataChange {
     'settings',
     'member',
     'tokens',
+    'stage',
   ]);
   return {
     kind: 'init',
@@ -171,6 +183,7 @@ function readInit(reader: JsonReader): MetadataChange {
     settings: readSettings(fields.settings),
     member: readNode(fields.member),
     tokens: readTokens(fields.tokens),
+    ...fields.stage.optional((item) => ({ stage: item.oneOf(SECURITY_STAGES) })),
   };
 }
 
@@ -264,6 +277,7 @@ function readState(reader: JsonReader): ClusterMetadata {
     'streamBytesPerSecond',
     'maintenance',
     'recoveries',
+    'security',
   ]);
   const staged = fields.staged.optional((item) => item.list(readPlannedChange));
   const plan = fields.plan.optional(readPlan);
@@ -288,5 +302,6 @@ function readState(reader: JsonReader): ClusterMetadata {
     ...(recoveries === undefined ? {} : { recoveries }),
     ...(maintenance === undefined ? {} : { maintenance }),
     ...(streamBytesPerSecond === undefined ? {} : { streamBytesPerSecond }),
+    ...fields.security.optional((item) => ({ security: readSecurity(item) })),
   };
 }

@@ -1,4 +1,4 @@
-import type { MetadataChange } from './cluster-metadata.js';
+import type { ClusterMetadata, MetadataChange, MetadataEntry } from './cluster-metadata.js';
 
 const FORMATS: Readonly<Record<MetadataChange['kind'], number>> = {
   init: 1,
@@ -21,6 +21,11 @@ const FORMATS: Readonly<Record<MetadataChange['kind'], number>> = {
   'limit-streams': 4,
   maintain: 4,
   recover: 4,
+  'set-stage': 6,
+  'set-audit': 6,
+  'put-user': 6,
+  'delete-user': 6,
+  'revoke-certs': 6,
 };
 
 /**
@@ -28,10 +33,29 @@ const FORMATS: Readonly<Record<MetadataChange['kind'], number>> = {
  * the cluster makes such a change.
  */
 export function formatOf(change: MetadataChange): number {
+  if (change.kind === 'init' && change.stage !== undefined) return 6;
   if (change.kind === 'create-namespace' && change.namespace.mode !== 'lww') return 5;
   if (change.kind === 'stage-replication' && change.home !== undefined) return 5;
   // Older readers reject these fields as unknown.
   const isForgotten = change.kind === 'stage-leave' && change.isForgotten !== undefined;
   const isPausedFor = change.kind === 'pause-plan' && change.pausedFor !== undefined;
   return isForgotten || isPausedFor ? 4 : FORMATS[change.kind];
+}
+
+/** The first format in which entries have an author and a time. */
+const ATTRIBUTED_SINCE = 6;
+
+/** Returns the oldest metadata format that supports an entry. */
+export function formatOfEntry({ change, atMs }: MetadataEntry): number {
+  return Math.max(formatOf(change), atMs === undefined ? 1 : ATTRIBUTED_SINCE);
+}
+
+/** Adds the author and time to an entry, unless that alone would lock older nodes out of the log. */
+export function attributed(
+  { minFormat }: ClusterMetadata,
+  entry: MetadataEntry,
+  { by, wallMs }: { readonly by: MetadataEntry['by']; readonly wallMs: number },
+): MetadataEntry {
+  if (Math.max(minFormat, formatOf(entry.change)) < ATTRIBUTED_SINCE) return entry;
+  return { ...entry, by, atMs: Math.max(0, Math.floor(wallMs)) };
 }

@@ -28,8 +28,11 @@ import {
 } from './member-changes.js';
 import { memberOf } from './member-of.js';
 import { checkDescriptor, checkId, checkName, checkTokens } from './member-rules.js';
-import { formatOf } from './metadata-format.js';
+import { formatOf, formatOfEntry } from './metadata-format.js';
 import { alterNamespace, createNamespace, DEFAULT_NAMESPACE, dropNamespace } from './namespaces.js';
+import { changeSecurity, revokeRemoved } from './security-changes.js';
+import { SECURITY_KINDS } from './security-json.js';
+import { securityOf } from './security-state.js';
 
 /** The change kinds that this release can apply. Any other kind must stop the node. */
 const KINDS: ReadonlySet<string> = new Set([
@@ -53,6 +56,7 @@ const KINDS: ReadonlySet<string> = new Set([
   'limit-streams',
   'maintain',
   'recover',
+  ...SECURITY_KINDS,
 ] satisfies MetadataChange['kind'][]);
 
 /**
@@ -77,10 +81,11 @@ export function applyEntry(
   if (change.kind === 'init') return init(state, change);
   if (state === undefined)
     throw new KvError('KV_NOT_READY', 'this node does not belong to a cluster yet');
-  const minFormat = Math.max(state.minFormat, formatOf(change));
+  const minFormat = Math.max(state.minFormat, formatOfEntry(entry));
   if (change.kind === 'recover')
     return { ...recoverVoters(state, change, entry), epoch, minFormat };
-  return { ...applyChange(state, change), epoch, minFormat };
+  const next = { ...applyChange(state, change), epoch, minFormat };
+  return entry.atMs === undefined ? next : revokeRemoved(state, next, entry.atMs);
 }
 
 function applyChange(
@@ -129,6 +134,12 @@ function applyChange(
       return maintainMember(state, change);
     case 'limit-streams':
       return limitStreams(state, change);
+    case 'set-stage':
+    case 'set-audit':
+    case 'put-user':
+    case 'delete-user':
+    case 'revoke-certs':
+      return { ...state, security: changeSecurity(state, change) };
     default:
       return unreachable(change);
   }
@@ -144,6 +155,7 @@ function init(state: ClusterMetadata | undefined, change: ChangeOf<'init'>): Clu
   checkName('cluster name', change.clusterName);
   checkDescriptor(change.member);
   checkTokens(change.tokens, []);
+  const { stage } = change;
   return {
     epoch: 1,
     clusterId: change.clusterId,
@@ -155,6 +167,7 @@ function init(state: ClusterMetadata | undefined, change: ChangeOf<'init'>): Clu
     settings: change.settings,
     namespaces: [DEFAULT_NAMESPACE],
     placementEpoch: 1,
+    ...(stage === undefined ? {} : { security: { ...securityOf(undefined), stage } }),
   };
 }
 

@@ -7,6 +7,7 @@ import type {
 } from '../../core/metadata/cluster-metadata.js';
 import { createNamespace, namespaceNamed } from '../../core/metadata/namespaces.js';
 import { effectiveReplication } from '../../core/metadata/replication.js';
+import type { Author } from '../../core/metadata/security-state.js';
 import type {
   NamespaceChange,
   NamespaceChanged,
@@ -18,6 +19,7 @@ import { assert } from '../../stdx/assert.js';
 import { checkReplicasExist } from '../rebalance/check-replicas-remain.js';
 import type { ClusterView, MetadataService } from '../services.js';
 import type { ClusterReports } from './cluster-reports.js';
+import { membersBehind } from './members-behind.js';
 
 export interface NamespaceAdminParts {
   readonly clock: Clock;
@@ -26,9 +28,6 @@ export interface NamespaceAdminParts {
   /** The name of this node. */
   readonly name: string;
 }
-
-/** Polling interval while a change propagates. */
-const LOOK_MS = 500;
 
 /** Lists namespaces and changes them through the metadata log. */
 export class NamespaceAdmin {
@@ -55,11 +54,15 @@ export class NamespaceAdmin {
    * @throws KvError KV_NAMESPACE_UNKNOWN, KV_NAMESPACE_EXISTS, KV_USAGE, KV_LEVEL_UNKNOWN,
    * KV_LEVEL_NOT_HERE, KV_NO_VOTER_MAJORITY
    */
-  async change(change: NamespaceChange, remainingMs: number): Promise<NamespaceChanged> {
+  async change(
+    change: NamespaceChange,
+    remainingMs: number,
+    by?: Author,
+  ): Promise<NamespaceChanged> {
     const { clock, metadata } = this.#parts;
     const endMs = clock.monotonicMs() + remainingMs;
     let before: Namespace | undefined;
-    const view = await metadata.change(({ metadata: state }) => {
+    const decide = ({ metadata: state }: ClusterView): MetadataChange => {
       before =
         change.action === 'create' ? undefined : namespaceNamed(state.namespaces, change.name);
       if (change.action === 'create' && (state.plan ?? state.staged) !== undefined)
@@ -67,7 +70,8 @@ export class NamespaceAdmin {
         // with the plan.
         checkReplicasExist(createNamespace(state, change.namespace), change.namespace);
       return entryOf(change, before);
-    }, remainingMs);
+    };
+    const view = await metadata.change(decide, remainingMs, by);
     const { metadata: state } = view;
     const name = change.action === 'create' ? change.namespace.name : change.name;
     const namespace = state.namespaces.find((one) => one.name === name) ?? before;
@@ -78,26 +82,8 @@ export class NamespaceAdmin {
       cluster: state.clusterName,
       epoch: state.epoch,
       namespace: viewOf(state, namespace),
-      behind: await this.#behind(view, spreadMs),
+      behind: await membersBehind(this.#parts, view, spreadMs),
     };
-  }
-
-  /** Returns the names of the members that do not report the view's epoch within `withinMs`. */
-  async #behind({ metadata }: ClusterView, withinMs: number): Promise<readonly string[]> {
-    const { clock, survey } = this.#parts;
-    const members = metadata.members.filter(({ state }) => state !== 'removed');
-    const endMs = clock.monotonicMs() + withinMs;
-    for (;;) {
-      const answers = await survey.ask(members.map(({ nodeId }) => nodeId));
-      const behind = members.filter(
-        ({ nodeId }) => (answers.get(nodeId)?.report?.epoch ?? 0) < metadata.epoch,
-      );
-      const isSilent = behind.every(({ nodeId }) => answers.get(nodeId)?.error !== undefined);
-      if (isSilent || clock.monotonicMs() + LOOK_MS > endMs) return behind.map(({ name }) => name);
-      await new Promise<void>((resolve) => {
-        clock.after(LOOK_MS, resolve);
-      });
-    }
   }
 
   #current(): ClusterView {

@@ -5,7 +5,8 @@ import type {
   MetadataEntry,
   NodeId,
 } from '../../core/metadata/cluster-metadata.js';
-import { formatOf } from '../../core/metadata/metadata-format.js';
+import { attributed, formatOf } from '../../core/metadata/metadata-format.js';
+import type { Author } from '../../core/metadata/security-state.js';
 import { applyEntry } from '../../core/metadata/transformations.js';
 import type { Buggify } from '../../env/buggify.js';
 import type { Clock } from '../../env/clock.js';
@@ -46,6 +47,7 @@ export type Decide = (view: ClusterView) => MetadataChange | undefined;
 /** The state of one `change` call. */
 interface Attempt {
   readonly decide: Decide;
+  readonly by: Author | undefined;
   readonly deadlineMs: number;
   readonly backoff: Backoff;
   /** Ids of all entries proposed by this call. Another proposer may commit any of them. */
@@ -88,10 +90,11 @@ export class ChangeDriver {
   }
 
   /** See `MetadataService.change`. */
-  async change(decide: Decide, remainingMs: number): Promise<ClusterView> {
+  async change(decide: Decide, remainingMs: number, by?: Author): Promise<ClusterView> {
     const { clock, random } = this.#options;
     const attempt: Attempt = {
       decide,
+      by,
       deadlineMs: clock.monotonicMs() + remainingMs,
       backoff: new Backoff({ ...BACKOFF_MS, random: () => random.nextFloat() }),
       ids: new Set(),
@@ -151,7 +154,9 @@ export class ChangeDriver {
     if (attempt.entry?.epoch === epoch) return attempt.entry;
     const change = attempt.decide(view);
     if (change === undefined) return undefined;
-    const entry: MetadataEntry = { epoch, id: toHex(this.#options.random.bytes(8)), change };
+    const { clock, random } = this.#options;
+    const origin = { by: attempt.by, wallMs: clock.wallMs() };
+    const entry = attributed(view.metadata, { epoch, id: toHex(random.bytes(8)), change }, origin);
     applyEntry(view.metadata, entry);
     attempt.ids.add(entry.id);
     attempt.entry = entry;

@@ -7,10 +7,13 @@ import type {
 import { describePlan, describeStep } from '../../core/topology/describe-plan.js';
 import { formatSize } from '../../stdx/size.js';
 import { unreachable } from '../../stdx/unreachable.js';
+import { describeSecurity } from './describe-security.js';
 
 /** Returns a one-line description of the entry that produced `state`. */
 export function describeEntry(state: ClusterMetadata, entry: MetadataEntry): string {
-  return `epoch ${entry.epoch}: ${describeChange(state, entry)}`;
+  const { epoch, by } = entry;
+  const author = by && ` (by ${by.user ?? 'an anonymous client'} from ${by.address})`;
+  return `epoch ${epoch}: ${describeChange(state, entry)}${author ?? ''}`;
 }
 
 function describeChange(state: ClusterMetadata, { change, epoch }: MetadataEntry): string {
@@ -67,6 +70,12 @@ function describeChange(state: ClusterMetadata, { change, epoch }: MetadataEntry
       return `${nameOf(change.nodeId)} ${change.on ? 'enters' : 'leaves'} maintenance`;
     case 'limit-streams':
       return `streaming is limited to ${formatSize(change.bytesPerSecond ?? LIMITS.planBytesPerSecond)}/s`;
+    case 'set-stage':
+    case 'set-audit':
+    case 'put-user':
+    case 'delete-user':
+    case 'revoke-certs':
+      return describeSecurity(change);
     default:
       return unreachable(change);
   }

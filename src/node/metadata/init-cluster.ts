@@ -1,5 +1,6 @@
 import { KvError } from '../../core/errors.js';
 import type { NodeDescriptor } from '../../core/metadata/cluster-metadata.js';
+import type { SecurityStage } from '../../core/metadata/security-state.js';
 import type { ClusterSettings } from '../../core/settings.js';
 import type { Random } from '../../env/random.js';
 import { toHex } from '../../stdx/bytes.js';
@@ -13,6 +14,8 @@ export interface NewCluster {
   readonly descriptor: NodeDescriptor;
   readonly vnodes: number;
   readonly settings: ClusterSettings;
+  /** Absent for a cluster that starts without certificates. */
+  readonly stage?: SecurityStage | undefined;
 }
 
 /**
@@ -26,7 +29,7 @@ export async function initCluster(
 ): Promise<ClusterView> {
   if (service.current() !== undefined)
     throw new KvError('KV_ALREADY_INITIALIZED', 'this data directory already belongs to a cluster');
-  const { clusterName, descriptor, vnodes, settings } = cluster;
+  const { clusterName, descriptor, vnodes, settings, stage } = cluster;
   checkVnodes(vnodes);
   const newId = (): string => toHex(random.bytes(8));
   const entry = {
@@ -39,6 +42,7 @@ export async function initCluster(
       settings,
       member: descriptor,
       tokens: chooseTokens({ state: undefined, settings, member: descriptor, vnodes }, random),
+      ...(stage === undefined ? {} : { stage }),
     },
   } as const;
   await service.adopt(entry);

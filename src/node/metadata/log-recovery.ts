@@ -1,6 +1,8 @@
 import { KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import type { MetadataEntry, NodeId } from '../../core/metadata/cluster-metadata.js';
+import { attributed } from '../../core/metadata/metadata-format.js';
+import type { Author } from '../../core/metadata/security-state.js';
 import { applyEntry } from '../../core/metadata/transformations.js';
 import type { Clock } from '../../env/clock.js';
 import type { Random } from '../../env/random.js';
@@ -33,6 +35,7 @@ export interface RecoveryOrder {
   /** All live members, including this node. */
   readonly electorate: readonly NodeId[];
   readonly voters: readonly NodeId[];
+  readonly by?: Author | undefined;
 }
 
 const BACKOFF_MS = { baseMs: 50, maxMs: 500 };
@@ -61,10 +64,9 @@ export async function recoverLog(
       throw new KvError('KV_NOT_READY', 'this node does not belong to a cluster yet');
     if (keeper.hasApplied(ids)) return view;
     const epoch = view.metadata.epoch + 1;
-    const entry: MetadataEntry = {
-      ...{ epoch, id: toHex(random.bytes(8)) },
-      change: { kind: 'recover', voters: order.voters },
-    };
+    const change = { kind: 'recover', voters: order.voters } as const;
+    const origin = { by: order.by, wallMs: clock.wallMs() };
+    const entry = attributed(view.metadata, { epoch, id: toHex(random.bytes(8)), change }, origin);
     applyEntry(view.metadata, entry);
     ids.add(entry.id);
     round = Math.max(round, keeper.promisedRound()) + 1;

@@ -8,6 +8,7 @@ import type {
   NodeId,
 } from '../../core/metadata/cluster-metadata.js';
 import { refuseRequest } from '../../core/metadata/peer-rights.js';
+import type { Author } from '../../core/metadata/security-state.js';
 import type { VoteRequest, VoterState } from '../../core/metadata/voter.js';
 import type { NodeEnv } from '../../env/env.js';
 import type { Storage } from '../../env/storage.js';
@@ -129,8 +130,9 @@ export class LogService implements MetadataService {
   async change(
     decide: (view: ClusterView) => MetadataChange | undefined,
     remainingMs: number,
+    by?: Author,
   ): Promise<ClusterView> {
-    return await this.#driver.change(decide, remainingMs);
+    return await this.#driver.change(decide, remainingMs, by);
   }
 
   async open(remainingMs: number): Promise<ClusterView> {

@@ -4,6 +4,7 @@ import type {
   MetadataChange,
   NodeId,
 } from '../../core/metadata/cluster-metadata.js';
+import type { Author } from '../../core/metadata/security-state.js';
 import { applyEntry } from '../../core/metadata/transformations.js';
 import { majority, targetVoters } from '../../core/metadata/voters.js';
 import { blockersOf } from '../../core/topology/plan-blockers.js';
@@ -19,6 +20,7 @@ import type {
 } from '../../core/views/topology-views.js';
 import type { Clock } from '../../env/clock.js';
 import { clusterViewOf } from '../metadata/cluster-view.js';
+import type { RecoveryOrder } from '../metadata/log-recovery.js';
 import { refuseOlder, refuseUnreadable } from '../metadata/older-members.js';
 import type { ClusterView, LivenessService, MetadataService, PeerDirectory } from '../services.js';
 import { checkReplicasRemain } from './check-replicas-remain.js';
@@ -44,10 +46,7 @@ export interface TopologyAdminParts {
   /** Collects the reports of all members that respond. */
   readonly ask: () => Promise<ReadonlyMap<NodeId, NodeReport>>;
   /** Replaces the voters. The whole electorate must agree. */
-  readonly recover: (
-    order: { readonly electorate: readonly NodeId[]; readonly voters: readonly NodeId[] },
-    remainingMs: number,
-  ) => Promise<unknown>;
+  readonly recover: (order: RecoveryOrder, remainingMs: number) => Promise<unknown>;
   /** The name of this node. */
   readonly name: () => string;
 }
@@ -83,7 +82,7 @@ export class TopologyAdmin {
    * @throws KvError KV_PLAN_REFUSED, KV_USAGE for an unknown node, KV_NAMESPACE_UNKNOWN,
    * KV_EPOCH_CHANGED, KV_NO_VOTER_MAJORITY
    */
-  async change(order: TopologyOrder, remainingMs: number): Promise<TopologyView> {
+  async change(order: TopologyOrder, remainingMs: number, by?: Author): Promise<TopologyView> {
     const { clock } = this.#parts;
     const endMs = clock.monotonicMs() + remainingMs;
     // Collecting reports uses part of the timeout. Track the remainder so that the caller gets a
@@ -95,7 +94,7 @@ export class TopologyAdmin {
     if (wanted.action === 'recover') {
       const after = afterLostVoters(this.#current(), knowledge, wanted.isMinorityMeant);
       await refuseOlder(this.#parts, after.electorate, ({ wireMax }) => wireMax >= 2);
-      if (!order.dryRun) await this.#parts.recover(after, leftMs());
+      if (!order.dryRun) await this.#parts.recover({ by, ...after }, leftMs());
       return this.#viewOf(this.#current().metadata, knowledge);
     }
     const logged: LoggedOrder = { change: wanted, commit };
@@ -126,7 +125,7 @@ export class TopologyAdmin {
     const entries = this.#entriesOf(before, logged);
     for (const [at, change] of entries.entries())
       try {
-        await metadata.change((view) => decide(view.metadata, change), leftMs());
+        await metadata.change((view) => decide(view.metadata, change), leftMs(), by);
       } catch (error) {
         if (at === 0 || !(error instanceof KvError)) throw error;
         throw halfDone(error, entries.slice(0, at), wanted);

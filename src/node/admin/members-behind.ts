@@ -1,0 +1,27 @@
+import type { Clock } from '../../env/clock.js';
+import type { ClusterView } from '../services.js';
+import type { ClusterReports } from './cluster-reports.js';
+
+/** Polling interval while a change propagates. */
+const LOOK_MS = 500;
+
+/** Returns the names of the members that do not report the view's epoch within `withinMs`. */
+export async function membersBehind(
+  { clock, survey }: { readonly clock: Clock; readonly survey: Pick<ClusterReports, 'ask'> },
+  { metadata }: ClusterView,
+  withinMs: number,
+): Promise<readonly string[]> {
+  const members = metadata.members.filter(({ state }) => state !== 'removed');
+  const endMs = clock.monotonicMs() + withinMs;
+  for (;;) {
+    const answers = await survey.ask(members.map(({ nodeId }) => nodeId));
+    const behind = members.filter(
+      ({ nodeId }) => (answers.get(nodeId)?.report?.epoch ?? 0) < metadata.epoch,
+    );
+    const isSilent = behind.every(({ nodeId }) => answers.get(nodeId)?.error !== undefined);
+    if (isSilent || clock.monotonicMs() + LOOK_MS > endMs) return behind.map(({ name }) => name);
+    await new Promise<void>((resolve) => {
+      clock.after(LOOK_MS, resolve);
+    });
+  }
+}
