@@ -1,4 +1,5 @@
 import { KvError } from '../../core/errors.js';
+import { FEATURES, waitsForUpgrade, type Feature } from '../../core/features.js';
 import { GOSSIP_LIMITS } from '../../core/gossip-limits.js';
 import type { Hello } from '../../core/messages.js';
 import type { ClusterMetadata, NodeId } from '../../core/metadata/cluster-metadata.js';
@@ -10,48 +11,53 @@ export interface OtherMembers {
   readonly peers: PeerDirectory;
 }
 
+type LiveMembers = OtherMembers & { readonly liveness: Pick<LivenessService, 'stateOf'> };
+
 /**
- * Checks that every live member supports a metadata format, because a node stops at an entry that
- * it cannot read. The check is skipped once the log uses the format, because older nodes are then
- * refused. Down nodes are ignored because they may never return. An older node that does return is
- * refused until it is upgraded.
+ * Checks that every live member supports a metadata format or a feature, because a node stops at an
+ * entry that it cannot read and drops a connection that carries an unknown request. The check is
+ * skipped once the log uses the format, because older nodes are then refused. Down nodes are
+ * ignored because they may never return. An older node that returns to a newer log is refused until
+ * it is upgraded.
  * @throws KvError KV_PLAN_REFUSED
  */
 export async function refuseUnreadable(
-  parts: OtherMembers & { readonly liveness: Pick<LivenessService, 'stateOf'> },
+  parts: LiveMembers,
   { members, minFormat }: Pick<ClusterMetadata, 'members' | 'minFormat'>,
-  format: number,
+  needed: number | Feature,
 ): Promise<void> {
+  const format = typeof needed === 'number' ? needed : FEATURES[needed].format;
   if (format <= minFormat) return;
   const up = members.filter(
     ({ nodeId, state }) => state !== 'removed' && parts.liveness.stateOf(nodeId) !== 'down',
   );
   const ids = up.map(({ nodeId }) => nodeId);
-  await refuseOlder(parts, ids, (hello) => hello.format >= format);
+  const older = await olderAmong(parts, ids, (hello) => hello.format >= format);
+  if (older.length > 0)
+    throw waitsForUpgrade(older, typeof needed === 'number' ? undefined : needed);
 }
 
 /**
- * Checks that each of these nodes supports a feature, based on its hello.
+ * Checks that each of these nodes supports a change, based on its hello.
  * @throws KvError KV_PLAN_REFUSED
  */
 export async function refuseOlder(
-  { ownId, peers }: OtherMembers,
+  parts: OtherMembers,
   nodeIds: readonly NodeId[],
   knows: (hello: Hello) => boolean,
 ): Promise<void> {
+  const older = await olderAmong(parts, nodeIds, knows);
+  if (older.length > 0) throw waitsForUpgrade(older);
+}
+
+async function olderAmong(
+  { ownId, peers }: OtherMembers,
+  nodeIds: readonly NodeId[],
+  knows: (hello: Hello) => boolean,
+): Promise<readonly string[]> {
   const others = nodeIds.filter((nodeId) => nodeId !== ownId);
   const hellos = await Promise.all(others.map((nodeId) => helloOf(peers, nodeId)));
-  const older = hellos.flatMap((hello) =>
-    hello === undefined || knows(hello) ? [] : [hello.name],
-  );
-  if (older.length === 0) return;
-  const names = older.sort().join(' ');
-  const [runs, them] = older.length === 1 ? ['runs', 'it'] : ['run', 'them'];
-  throw new KvError(
-    'KV_PLAN_REFUSED',
-    `${names} ${runs} an older version of kv that does not support this change: upgrade ${them} first`,
-    { hints: ['kv node list'] },
-  );
+  return hellos.flatMap((hello) => (hello === undefined || knows(hello) ? [] : [hello.name]));
 }
 
 /** Returns a peer's latest hello, probing the peer if there is none yet. */

@@ -1,0 +1,45 @@
+import { compareNames } from '../stdx/compare-names.js';
+import { KvError } from './errors.js';
+
+/**
+ * The features that need every node upgraded, each with the metadata format of the first build that
+ * has it. Nodes state their format in every hello; builds of one release number can differ in it.
+ */
+export const FEATURES = {
+  modes: { format: 5, title: 'serial and siblings mode' },
+  scan: { format: 6, title: 'scans' },
+  backup: { format: 6, title: 'backups' },
+  security: { format: 6, title: 'security' },
+} as const;
+
+export type Feature = keyof typeof FEATURES;
+
+/** Builds the refusal of a feature, or of any other change, that these nodes are too old for. */
+export function waitsForUpgrade(nodes: readonly string[], feature?: Feature): KvError {
+  const names = nodes.toSorted(compareNames).join(' ');
+  const [runs, them] = nodes.length === 1 ? ['runs', 'it'] : ['run', 'them'];
+  const what = feature === undefined ? 'this change' : FEATURES[feature].title;
+  return new KvError(
+    'KV_PLAN_REFUSED',
+    `${names} ${runs} an older version of kv that does not support ${what}: upgrade ${them} first`,
+    { hints: ['kv cluster upgrade'] },
+  );
+}
+
+/**
+ * Explains a call that failed because the node lacks its method. Other errors are returned as they
+ * are.
+ * @param node the name or address of a server that is known to be a kv node
+ */
+export function explainMissingMethod<E>(error: E, node: string, feature: Feature): E | KvError {
+  return isMissingMethod(error) ? waitsForUpgrade([node], feature) : error;
+}
+
+/** Whether a direct or forwarded call failed because the node does not have its method. */
+export function isMissingMethod(error: unknown): boolean {
+  if (!(error instanceof KvError)) return false;
+  if (error.code === 'KV_NOT_A_KV_NODE')
+    return error.message.includes('does not serve this kv API');
+  // Older nodes have no code for this.
+  return error.code === 'KV_USAGE' && error.message.includes('does not accept forwarded');
+}
