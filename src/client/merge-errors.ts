@@ -1,4 +1,5 @@
-import { KvError } from '../core/errors.js';
+import { HandshakeError } from '../core/access/handshake-error.js';
+import { ERRORS, KvError } from '../core/errors.js';
 
 /** Maximum number of errors to quote. Further errors rarely add information. */
 const TOLD = 5;
@@ -10,8 +11,15 @@ const TOLD = 5;
 export function mergeErrors(errors: readonly KvError[]): KvError {
   const [first] = errors;
   if (first === undefined) return new KvError('KV_UNREACHABLE', 'no endpoint responded in time');
+  if (errors.every((error) => error instanceof HandshakeError))
+    return new KvError('KV_TLS_FAILED', first.message, { cause: first });
   if (errors.length === 1) return first;
   const more = errors.length > TOLD ? [`and ${errors.length - TOLD} more`] : [];
   const message = [...errors.slice(0, TOLD).map((error) => error.message), ...more].join('; ');
   return new KvError(first.code, message, { hints: first.hints, cause: errors });
+}
+
+/** Whether a certificate, a login or a role was refused. Waiting does not help. */
+export function isRefusal(error: KvError): boolean {
+  return error.row.exit === ERRORS.KV_FORBIDDEN.exit;
 }

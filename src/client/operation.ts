@@ -1,3 +1,4 @@
+import { HandshakeError } from '../core/access/handshake-error.js';
 import { KvError } from '../core/errors.js';
 import { LIMITS } from '../core/limits.js';
 import {
@@ -330,12 +331,13 @@ class Operation implements Sendable {
 
   /**
    * Whether the endpoints are wrong or no node is running. That is assumed if no node has ever
-   * replied and every known node refused a connection, some twice.
+   * replied and every known node failed its handshake or refused a connection, some twice.
    */
   #nobodyThere(error: KvError): boolean {
     if (error.code !== 'KV_UNREACHABLE' || this.#unknown !== undefined) return false;
     if (this.#context.window.hasHeard) return false;
     const routes = allRoutes(this.#call.request, this.#context.sources);
+    if (routes.every((route) => this.#unreached?.get(route) instanceof HandshakeError)) return true;
     const broken = routes.every((connection) => connection.state() === 'broken');
     return broken && this.#tried.length > routes.length + 1;
   }

@@ -6,6 +6,7 @@ export { KvClient } from './client.js';
 export type { ClientOptions, ReadOptions, ReadResult } from './client.js';
 export type { AddResult, WriteOptions, WriteResult } from './client.js';
 export type { BytesLike } from './arguments.js';
+export type { SecurityOptions, TlsOptions } from './credentials.js';
 export type { FoundValue, GetResult, NoValue } from './get-result.js';
 export { connect } from './grpc/connect.js';
 export type { ConnectOptions, Endpoints } from './grpc/connect.js';

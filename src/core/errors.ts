@@ -237,10 +237,15 @@ export const ERRORS = {
     'The caller lacks permission for this operation.',
     'Use a caller with the required role; nothing was done.',
   ),
+  KV_TLS_FAILED: row(
+    [77, 'FAILED_PRECONDITION', false],
+    "The node's certificate was not accepted, or the node does not speak TLS.",
+    'Follow the advice in the message; nothing was sent.',
+  ),
   KV_CONFIG_INVALID: row(
     [78, 'INVALID_ARGUMENT', false],
-    "The node's configuration is invalid.",
-    'Correct the setting named in the message.',
+    'A setting, context, certificate or key file is invalid.',
+    'Correct the setting or file named in the message.',
   ),
   KV_CLUSTER_MISMATCH: row(
     [78, 'FAILED_PRECONDITION', false],

@@ -1,4 +1,5 @@
 import { status as codes, type StatusObject } from '@grpc/grpc-js';
+import { isTlsRequired, tlsRequiredAt } from '../core/access/tls-required.js';
 import { KvError } from '../core/errors.js';
 import { decodeError, ERROR_TRAILER } from './wire/error-message.js';
 
@@ -26,8 +27,8 @@ export function connectionError(
   { code, details, metadata }: StatusObject,
 ): KvError {
   const trailer = metadata.get(ERROR_TRAILER)[0];
-  if (trailer instanceof Buffer) return serverError(trailer);
   const address = `${target.host}:${target.port}`;
+  if (trailer instanceof Buffer) return serverError(trailer, address);
   if (code === codes.UNIMPLEMENTED)
     return new KvError('KV_NOT_A_KV_NODE', `${address} responds, but does not serve this kv API`);
   if (code === codes.UNAVAILABLE && NOT_HTTP2.test(details))
@@ -70,9 +71,10 @@ export function orderError(
   return new KvError('KV_ANSWER_LOST', message, { outcome: 'unknown', cause: failure });
 }
 
-function serverError(trailer: Buffer): KvError {
+function serverError(trailer: Buffer, address: string): KvError {
   try {
-    return decodeError(trailer);
+    const error = decodeError(trailer);
+    return isTlsRequired(error) ? tlsRequiredAt(address, error) : error;
   } catch (cause) {
     return new KvError('KV_INTERNAL', 'the node sent a malformed error response', {
       cause,

@@ -1,6 +1,4 @@
-import type { Socket } from 'node:net';
 import {
-  ChannelCredentials,
   Client,
   connectivityState,
   Metadata,
@@ -9,12 +7,14 @@ import {
   type ClientReadableStream,
   type MethodDefinition,
   type ServiceError,
+  type StatusObject,
 } from '@grpc/grpc-js';
 import { KvError } from '../core/errors.js';
 import { LIMITS } from '../core/limits.js';
 import type { Clock } from '../env/clock.js';
 import { CHANNEL_OPTIONS } from './channel-options.js';
 import { connectionError, isConnectionLost, orderError } from './connection-error.js';
+import { DialCredentials, type DialSecurity } from './dial-credentials.js';
 
 /** A listener's address. */
 export interface Target {
@@ -30,12 +30,14 @@ const asIs = (bytes: Buffer): Buffer => bytes;
 /** Matches the time that keepalive takes to detect a dead host on an established connection. */
 const REDIAL_MS = 15_000;
 
-/** Dial timeouts and the message size limit. */
+/** Dial timeouts, the message size limit and credentials. */
 export interface ConnectionBounds {
   readonly dialMs?: number | undefined;
   /** A socket that gets no response for this long is closed, and the next call dials a new one. */
   readonly redialMs?: number | undefined;
   readonly receiveBytes?: number | undefined;
+  /** Asked for each new channel, so that it uses the current certificates. */
+  readonly security?: (() => DialSecurity | undefined) | undefined;
 }
 
 /** One TCP connection to a listener, dialled by the first call, replaced after `discard`. */
@@ -46,7 +48,13 @@ export class Connection {
   readonly #clock: Clock;
   readonly #redialMs: number;
   readonly #receiveBytes: number;
+  readonly #security: ConnectionBounds['security'];
   #client: Client | undefined;
+  #credentials = new DialCredentials();
+  /** The `authorization` header of the current client. */
+  #login: string | undefined;
+  /** The credentials that each call was dialled with. */
+  readonly #dialledWith = new WeakMap<object, DialCredentials>();
   /** Clients that were connected when discarded. Their in-flight calls run to completion. */
   readonly #discarded = new WeakSet<Client>();
   /** Start time of the current dial, if any. */
@@ -59,6 +67,7 @@ export class Connection {
       dialMs = LIMITS.dialMs,
       redialMs = REDIAL_MS,
       receiveBytes = LIMITS.grpcReceiveBytes,
+      security,
     }: ConnectionBounds = {},
   ) {
     this.target = target;
@@ -66,11 +75,19 @@ export class Connection {
     this.#redialMs = redialMs;
     this.#receiveBytes = receiveBytes;
     this.#clock = clock;
+    this.#security = security;
   }
 
   /** Opens a bidirectional stream. The caller must listen for `error` and `status`. */
   stream(path: string): FrameCall {
-    return this.#current().makeBidiStreamRequest(path, asIs, asIs, new Metadata(), {});
+    const call = this.#current().makeBidiStreamRequest(path, asIs, asIs, this.#headers(), {});
+    this.#dialledWith.set(call, this.#credentials);
+    return call;
+  }
+
+  /** Converts the status that ended one of this connection's streams to a coded error. */
+  errorOf(call: object, status: StatusObject): KvError {
+    return this.#handshakeError(call, status) ?? connectionError(this.target, status);
   }
 
   /**
@@ -102,16 +119,17 @@ export class Connection {
         method.requestSerialize,
         method.responseDeserialize,
         request,
-        new Metadata(),
+        this.#headers(),
         // gRPC expects a wall-clock deadline in ms.
         { deadline: this.#clock.wallMs() + timeoutMs },
         (error, response) => {
           dial.cancel();
-          if (error !== null) reject(this.#failure(client, error, isOrder));
+          if (error !== null) reject(this.#failure(client, error, { call, isOrder }));
           else if (response === undefined) reject(new KvError('KV_INTERNAL', 'empty response'));
           else resolve(response);
         },
       );
+      this.#dialledWith.set(call, this.#credentials);
       const dial = this.#clock.after(Math.min(this.dialMs, timeoutMs), () => {
         if (!this.#isReached(client)) call.cancel();
       });
@@ -131,9 +149,10 @@ export class Connection {
       method.requestSerialize,
       method.responseDeserialize,
       request,
-      new Metadata(),
+      this.#headers(),
       {},
     );
+    this.#dialledWith.set(call, this.#credentials);
     const dial = this.#clock.after(this.dialMs, () => {
       if (!this.#isReached(client)) call.cancel();
     });
@@ -161,11 +180,32 @@ export class Connection {
 
   #current(): Client {
     this.#endLostDial();
-    this.#client ??= new Client(addressOf(this.target), new DialCredentials(), {
+    if (this.#client !== undefined) return this.#client;
+    const { tls, login } = this.#security?.() ?? {};
+    const address = addressOf(this.target);
+    this.#credentials = new DialCredentials(
+      tls && { tls, address, host: this.target.host, clock: this.#clock },
+    );
+    this.#login =
+      tls && login && `Basic ${Buffer.from(`${login.user}:${login.password}`).toString('base64')}`;
+    this.#client = new Client(address, this.#credentials, {
       ...CHANNEL_OPTIONS,
       'grpc.max_receive_message_length': this.#receiveBytes,
     });
     return this.#client;
+  }
+
+  #headers(): Metadata {
+    const headers = new Metadata();
+    if (this.#login !== undefined) headers.set('authorization', this.#login);
+    return headers;
+  }
+
+  /** Only for a call that found no connection: one that was sent may have been executed. */
+  #handshakeError(call: object, status: StatusObject): KvError | undefined {
+    const isUnsent =
+      isConnectionLost(status) && status.details.startsWith('No connection established');
+    return isUnsent ? this.#dialledWith.get(call)?.failure : undefined;
   }
 
   /**
@@ -181,10 +221,16 @@ export class Connection {
     this.#dialledMs = nowMs;
   }
 
-  #failure(client: Client, error: ServiceError, isOrder: boolean): KvError {
+  #failure(
+    client: Client,
+    error: ServiceError,
+    { call, isOrder }: { readonly call: object; readonly isOrder: boolean },
+  ): KvError {
     const reached = this.#isReached(client);
     // Discard the connection, so that the next call does not wait for gRPC's reconnect backoff.
     if (isConnectionLost(error) && client === this.#client) this.discard();
+    const refused = this.#handshakeError(call, error);
+    if (refused !== undefined) return refused;
     if (isOrder) return orderError(this.target, error, reached);
     if (reached && error.code === codes.DEADLINE_EXCEEDED)
       return new KvError(
@@ -210,46 +256,5 @@ function stateOf(client: Client): connectivityState {
   } catch {
     // It throws only if the channel is closed.
     return connectivityState.SHUTDOWN;
-  }
-}
-
-type CreateConnector = ChannelCredentials['_createSecureConnector'];
-type Connector = ReturnType<CreateConnector>;
-
-/**
- * Plaintext credentials like `createInsecure`, except that closing the channel also closes a socket
- * that never got a response. gRPC would otherwise wait on that socket forever.
- */
-export class DialCredentials extends ChannelCredentials {
-  readonly #plain = ChannelCredentials.createInsecure();
-
-  override _isSecure(): boolean {
-    return false;
-  }
-
-  override _equals(other: ChannelCredentials): boolean {
-    return other instanceof DialCredentials;
-  }
-
-  override _createSecureConnector(...about: Parameters<CreateConnector>): Connector {
-    const plain = this.#plain._createSecureConnector(...about);
-    let last: Socket | undefined;
-    let isClosed = false;
-    return {
-      waitForReady: () => plain.waitForReady(),
-      getCallCredentials: () => plain.getCallCredentials(),
-      connect: (socket) => {
-        // gRPC closes the socket when a connector fails.
-        if (isClosed) return Promise.reject(new Error('the channel was closed'));
-        last = socket;
-        return plain.connect(socket);
-      },
-      destroy: () => {
-        isClosed = true;
-        // A socket that got a response may have calls in flight. gRPC closes it when they finish.
-        if (last?.bytesRead === 0) last.destroy();
-        plain.destroy();
-      },
-    };
   }
 }

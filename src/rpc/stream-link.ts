@@ -3,7 +3,7 @@ import { KvError } from '../core/errors.js';
 import type { Clock, Timer } from '../env/clock.js';
 import type { Random } from '../env/random.js';
 import { Backoff } from '../stdx/backoff.js';
-import { connectionError, isConnectionLost } from './connection-error.js';
+import { isConnectionLost } from './connection-error.js';
 import { addressOf, type Connection, type FrameCall } from './connection.js';
 import { BadFrame } from './wire/bad-frame.js';
 
@@ -126,7 +126,7 @@ export class StreamLink {
     // `status` reports every ending, but an unhandled `error` would crash the process.
     call.on('error', () => undefined);
     call.on('status', (status: StatusObject) => {
-      if (call === this.#call) this.#ended(status);
+      if (call === this.#call) this.#ended(call, status);
     });
     call.on('metadata', (headers: Metadata) => {
       if (call === this.#call) this.#owner.answered(headers);
@@ -137,10 +137,10 @@ export class StreamLink {
     this.#owner.opened(call);
   }
 
-  #ended(status: StatusObject): void {
+  #ended(call: FrameCall, status: StatusObject): void {
     // Discard the connection, so that this link's backoff controls the redial, not gRPC's.
     if (isConnectionLost(status)) this.#connection.discard();
-    this.fail(connectionError(this.#connection.target, status));
+    this.fail(this.#connection.errorOf(call, status));
   }
 
   #receive(bytes: Buffer): void {

@@ -2,7 +2,6 @@ import type { ServiceError } from '@grpc/grpc-js';
 import { KvError } from '../core/errors.js';
 import type { WatchTick } from '../core/views/event-views.js';
 import { AdminService, type WatchTick as TickMessage } from '../generated/kv/v1/admin.js';
-import { connectionError } from './connection-error.js';
 import { addressOf, type Connection } from './connection.js';
 import { BadFrame } from './wire/bad-frame.js';
 import { tickFromMessage } from './wire/gossip-message.js';
@@ -35,7 +34,7 @@ export async function* watchTicks(
     }
     if (!aborted()) throw unreachable(connection, 'the node closed the watch');
   } catch (error) {
-    if (!aborted()) throw watchError(connection, error);
+    if (!aborted()) throw watchError(connection, call, error);
   } finally {
     signal.removeEventListener('abort', cancel);
     release();
@@ -43,8 +42,8 @@ export async function* watchTicks(
   }
 }
 
-function watchError(connection: Connection, error: unknown): unknown {
-  if (isServiceError(error)) return connectionError(connection.target, error);
+function watchError(connection: Connection, call: object, error: unknown): unknown {
+  if (isServiceError(error)) return connection.errorOf(call, error);
   if (error instanceof BadFrame) return unreachable(connection, error.message);
   return error;
 }

@@ -2,11 +2,13 @@ import { KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import { arrayOf, check, checkOptions, type Check, type OptionChecks } from '../arguments.js';
 import { KvClient, type ClientOptions } from '../client.js';
-import { mergeErrors } from '../merge-errors.js';
+import type { SecurityOptions } from '../credentials.js';
+import { isRefusal, mergeErrors } from '../merge-errors.js';
 import { CLIENT_OPTIONS, ENDPOINT } from '../options.js';
 import { parseEndpoints } from '../parse-endpoints.js';
 import type { Endpoint } from '../transport.js';
 import { GrpcClientTransport } from './grpc-client-transport.js';
+import { SECURITY_OPTIONS } from './security-options.js';
 import { systemEnv } from './system-env.js';
 
 /**
@@ -15,10 +17,8 @@ import { systemEnv } from './system-env.js';
 export type Endpoints = string | readonly (string | Endpoint)[];
 
 /** Options for `connect`. */
-export interface ConnectOptions extends Pick<
-  ClientOptions,
-  'timeoutMs' | 'dc' | 'level' | 'namespace'
-> {
+export interface ConnectOptions
+  extends SecurityOptions, Pick<ClientOptions, 'timeoutMs' | 'dc' | 'level' | 'namespace'> {
   /** Initial nodes to contact. The client discovers the rest from them. */
   readonly endpoints?: Endpoints | undefined;
 }
@@ -42,6 +42,7 @@ const CONNECT_OPTIONS: OptionChecks<ConnectOptions> = {
   dc,
   level,
   namespace,
+  ...SECURITY_OPTIONS,
 };
 
 /**
@@ -56,7 +57,7 @@ const CONNECT_OPTIONS: OptionChecks<ConnectOptions> = {
  * await kv.close();
  *
  * @throws KvError KV_UNREACHABLE, with a reason per address, if no node replies within 5 s or a
- * shorter `timeoutMs`
+ * shorter `timeoutMs`; KV_TLS_FAILED; the node's error if it refuses the login
  */
 export async function connect(
   to?: Endpoints | ConnectOptions,
@@ -64,10 +65,10 @@ export async function connect(
 ): Promise<KvClient> {
   const given = optionsOf(to, options);
   checkOptions(given, CONNECT_OPTIONS);
-  const { endpoints: named, ...rest } = given;
+  const { endpoints: named, tls, user, password, ...rest } = given;
   const { endpoints, advice } = named === undefined ? fromEnvironment() : chosen(named);
   const env = systemEnv();
-  const transport = new GrpcClientTransport(env);
+  const transport = new GrpcClientTransport(env, { tls, user, password });
   const client = new KvClient({ ...env, ...rest, strict: true, endpoints, transport });
   try {
     await anyAnswers(client, endpoints);
@@ -75,6 +76,8 @@ export async function connect(
   } catch (error) {
     client.close();
     if (!(error instanceof KvError)) throw error;
+    // A node that refused the connection did respond, and its error says what to do.
+    if (isRefusal(error)) throw error;
     const { code, hints } = error;
     throw new KvError(code, `no node responded: ${error.message}; ${advice}`, {
       hints,
@@ -134,6 +137,7 @@ async function anyAnswers(client: KvClient, endpoints: readonly Endpoint[]): Pro
     await Promise.any(asked);
   } catch (error) {
     if (!(error instanceof AggregateError)) throw error;
-    throw mergeErrors(error.errors.filter((one) => one instanceof KvError));
+    const errors = error.errors.filter((one) => one instanceof KvError);
+    throw errors.find(isRefusal) ?? mergeErrors(errors);
   }
 }

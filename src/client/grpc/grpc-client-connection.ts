@@ -2,6 +2,7 @@ import type { AdminCalls } from '../../core/admin-calls.js';
 import type { KvError } from '../../core/errors.js';
 import type { ClientRequest, ClientResult } from '../../core/operations.js';
 import { Connection } from '../../rpc/connection.js';
+import type { DialSecurity } from '../../rpc/dial-credentials.js';
 import { directCaller, GrpcAdminCalls } from '../../rpc/grpc-admin-calls.js';
 import type { AdmitsCluster, ClientConnection, Endpoint } from '../transport.js';
 import { ForwardingCaller } from './forwarding-caller.js';
@@ -25,9 +26,14 @@ export class GrpcClientConnection extends GrpcAdminCalls implements ClientConnec
     {
       dialMs,
       admits,
-    }: { readonly dialMs?: number | undefined; readonly admits?: AdmitsCluster | undefined },
+      security,
+    }: {
+      readonly dialMs?: number | undefined;
+      readonly admits?: AdmitsCluster | undefined;
+      readonly security?: DialSecurity | undefined;
+    },
   ) {
-    const connection = new Connection(endpoint, env.clock, { dialMs });
+    const connection = new Connection(endpoint, env.clock, { dialMs, security: () => security });
     super(directCaller(connection));
     this.endpoint = endpoint;
     this.#env = env;

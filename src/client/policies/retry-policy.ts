@@ -87,6 +87,7 @@ export function decideRetry(error: KvError, attempts: number): RetryDecision {
     case 'KV_CLONE':
     case 'KV_FORMAT_UNKNOWN':
     case 'KV_FORBIDDEN':
+    case 'KV_TLS_FAILED':
     case 'KV_ANSWER_LOST':
     case 'KV_CANCELLED':
     case 'KV_INTERNAL':

@@ -1,0 +1,69 @@
+import { createPrivateKey, X509Certificate } from 'node:crypto';
+import { KvError } from '../../core/errors.js';
+import type { DialSecurity, DialTls } from '../../rpc/dial-credentials.js';
+import { decodeText } from '../../stdx/decode-text.js';
+import { checkOptions, TEXT, type Check, type OptionChecks } from '../arguments.js';
+import type { SecurityOptions, TlsOptions } from '../credentials.js';
+
+/** Unlike other checks, it never quotes the value. */
+function secret(wanted: string, accepts: (given: unknown) => boolean): Check {
+  return (name, given) => {
+    if (!accepts(given)) throw new TypeError(`${name} must be ${wanted}`);
+  };
+}
+
+const PEM = secret(
+  'the contents of a PEM file, as a string or a Buffer',
+  (given) => typeof given === 'string' || ArrayBuffer.isView(given),
+);
+
+export const SECURITY_OPTIONS: OptionChecks<SecurityOptions> = {
+  tls: secret('an object such as { ca, cert, key }', (given) => typeof given === 'object'),
+  user: TEXT,
+  password: secret('a string', (given) => typeof given === 'string'),
+};
+
+/**
+ * Checks the options once, so that a mistake is not reported as an unreachable node.
+ * @throws KvError KV_USAGE; TypeError
+ */
+export function dialSecurityOf(options: SecurityOptions): DialSecurity {
+  checkOptions(options, SECURITY_OPTIONS, { ignoreUnknown: true });
+  const tls = options.tls ? checkedTls(options.tls) : undefined;
+  const { user, password } = options;
+  if (!user && !password) return { tls };
+  if (!user || !password) throw usage('user and password belong together: pass both');
+  if (user.includes(':')) throw usage('a user name cannot contain a colon');
+  if (tls === undefined) throw usage('a password is sent only over TLS: pass tls: { ca }');
+  return { tls, login: { user, password } };
+}
+
+function checkedTls(given: TlsOptions): DialTls {
+  checkOptions(given, { ca: PEM, cert: PEM, key: PEM }, { required: ['ca'] });
+  const ca = textOf(given.ca);
+  parsed('ca', () => new X509Certificate(ca));
+  if (!given.cert && !given.key) return { ca };
+  if (!given.cert || !given.key) throw usage('tls.cert and tls.key belong together: pass both');
+  const [cert, key] = [textOf(given.cert), textOf(given.key)];
+  const certificate = parsed('cert', () => new X509Certificate(cert));
+  if (!certificate.checkPrivateKey(parsed('key', () => createPrivateKey(key))))
+    throw usage('tls.key is not the key of tls.cert: pass the two files that were issued together');
+  return { ca, cert, key };
+}
+
+function textOf(given: string | Uint8Array): string {
+  return typeof given === 'string' ? given : decodeText(given).text;
+}
+
+function parsed<T>(name: keyof TlsOptions, parse: () => T): T {
+  try {
+    return parse();
+  } catch (cause) {
+    const what = name === 'key' ? 'an unencrypted PEM key' : 'a PEM certificate';
+    throw usage(`tls.${name} is not ${what}: pass the file's contents, not its path`, cause);
+  }
+}
+
+function usage(message: string, cause?: unknown): KvError {
+  return new KvError('KV_USAGE', message, { cause });
+}

@@ -1,0 +1,15 @@
+import { KvError } from '../errors.js';
+
+/**
+ * A failed TLS handshake with one node. Nothing was sent and another node may work, so callers
+ * treat the node as unreachable. The client reports KV_TLS_FAILED once every node has failed so.
+ */
+export class HandshakeError extends KvError {
+  /** Node.js's code for the failure, such as `CERT_HAS_EXPIRED`. */
+  readonly tlsCode: string;
+
+  constructor(tlsCode: string, message: string) {
+    super('KV_UNREACHABLE', message);
+    this.tlsCode = tlsCode;
+  }
+}

@@ -1,0 +1,144 @@
+import { isIP, type Socket } from 'node:net';
+import { connect, type PeerCertificate, type TLSSocket } from 'node:tls';
+import { ChannelCredentials } from '@grpc/grpc-js';
+import { HandshakeError } from '../core/access/handshake-error.js';
+import type { Clock } from '../env/clock.js';
+import { certificateProblem, protocolProblem, type Handshake } from './handshake-problem.js';
+
+/** The trusted authorities and the caller's own certificate, as PEM text. */
+export interface DialTls {
+  readonly ca: string;
+  readonly cert?: string | undefined;
+  readonly key?: string | undefined;
+  /** Replaces the host check, for peers. Returns what is wrong with a verified certificate. */
+  readonly checkServer?: ((certificate: PeerCertificate) => string | undefined) | undefined;
+}
+
+/** How a connection is encrypted, and who makes its calls. */
+export interface DialSecurity {
+  readonly tls?: DialTls | undefined;
+  /** Sent only over TLS. */
+  readonly login?: { readonly user: string; readonly password: string } | undefined;
+}
+
+interface SecureDial {
+  readonly tls: DialTls;
+  readonly host: string;
+  readonly address: string;
+  readonly clock: Clock;
+}
+
+type CreateConnector = ChannelCredentials['_createSecureConnector'];
+type Connector = ReturnType<CreateConnector>;
+
+/**
+ * Credentials for a plain or TLS 1.3 channel. Unlike gRPC's own, they keep the reason for a failed
+ * handshake, and closing the channel also closes a socket that never got a response.
+ */
+export class DialCredentials extends ChannelCredentials {
+  readonly #plain = ChannelCredentials.createInsecure();
+  readonly #secure: SecureDial | undefined;
+  #failure: HandshakeError | undefined;
+
+  constructor(secure?: SecureDial) {
+    super();
+    this.#secure = secure;
+  }
+
+  /** Why the latest handshake failed. gRPC passes on only text, and only for the last address. */
+  get failure(): HandshakeError | undefined {
+    return this.#failure;
+  }
+
+  override _isSecure(): boolean {
+    return this.#secure !== undefined;
+  }
+
+  override _equals(other: ChannelCredentials): boolean {
+    return other instanceof DialCredentials && other.#secure === this.#secure;
+  }
+
+  override _createSecureConnector(...about: Parameters<CreateConnector>): Connector {
+    const plain = this.#plain._createSecureConnector(...about);
+    let last: Socket | undefined;
+    let isClosed = false;
+    return {
+      waitForReady: () => plain.waitForReady(),
+      getCallCredentials: () => plain.getCallCredentials(),
+      connect: async (socket) => {
+        // gRPC closes the socket when a connector fails.
+        if (isClosed) throw new Error('the channel was closed');
+        last = socket;
+        if (this.#secure === undefined) return await plain.connect(socket);
+        const secured = startTls(socket, this.#secure);
+        last = secured;
+        this.#failure = await verdictOn(secured, this.#secure);
+        if (this.#failure === undefined) return { socket: secured, secure: true };
+        secured.destroy();
+        throw this.#failure;
+      },
+      destroy: () => {
+        isClosed = true;
+        // A socket that got a response may have calls in flight. gRPC closes it when they finish.
+        if (last?.bytesRead === 0) last.destroy();
+        plain.destroy();
+      },
+    };
+  }
+}
+
+function startTls(socket: Socket, { tls, host }: SecureDial): TLSSocket {
+  const { ca, cert, key, checkServer } = tls;
+  return connect({
+    socket,
+    host,
+    // A list, because Node.js trusts the public authorities if `ca` is an empty string.
+    ca: [ca],
+    cert,
+    key,
+    minVersion: 'TLSv1.3',
+    ALPNProtocols: ['h2'],
+    // `verdictOn` refuses instead, while it can still read the certificate for its message.
+    rejectUnauthorized: false,
+    ...(isIP(host) === 0 && { servername: host }),
+    ...(checkServer && { checkServerIdentity: () => undefined }),
+  });
+}
+
+/** Waits for the handshake, and returns undefined if the server is trusted. */
+async function verdictOn(
+  socket: TLSSocket,
+  { tls, host, address, clock }: SecureDial,
+): Promise<HandshakeError | undefined> {
+  const isPeer = tls.checkServer !== undefined;
+  const about = (code: string): Handshake => ({
+    code,
+    host,
+    address,
+    isPeer,
+    nowMs: clock.wallMs(),
+  });
+  const failed = await handshakeEnd(socket);
+  if (failed !== undefined) return new HandshakeError(failed, protocolProblem(about(failed)));
+  const certificate = socket.getPeerCertificate();
+  const code = socket.authorized ? 'WRONG_SUBJECT' : String(socket.authorizationError);
+  const problem = socket.authorized
+    ? tls.checkServer?.(certificate)
+    : certificateProblem(about(code), certificate);
+  return problem === undefined ? undefined : new HandshakeError(code, `${address}: ${problem}`);
+}
+
+/** Resolves with the code of a TLS error, if any. Rejects if the connection itself is lost. */
+function handshakeEnd(socket: TLSSocket): Promise<string | undefined> {
+  return new Promise((resolve, reject) => {
+    const lost = (): void => {
+      reject(new Error('Failed to connect: closed during the TLS handshake'));
+    };
+    socket.once('secureConnect', () => resolve(undefined));
+    socket.once('close', lost);
+    socket.on('error', ({ code }: NodeJS.ErrnoException) => {
+      if (code?.startsWith('ERR_SSL_') === true) resolve(code);
+      else lost();
+    });
+  });
+}

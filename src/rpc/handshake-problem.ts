@@ -1,0 +1,83 @@
+import type { PeerCertificate } from 'node:tls';
+import { isName } from '../core/metadata/member-rules.js';
+
+/** What is known about a failed handshake. */
+export interface Handshake {
+  /** Node.js's error code. */
+  readonly code: string;
+  readonly host: string;
+  readonly address: string;
+  readonly nowMs: number;
+  /** Peers have no contexts or flags, so they get other advice. */
+  readonly isPeer: boolean;
+}
+
+const OTHER_AUTHORITY = /SELF_SIGNED|UNABLE_TO_(GET_ISSUER|VERIFY_LEAF)|CERT_SIGNATURE_FAILURE/;
+const NOT_TLS = /WRONG_VERSION_NUMBER|PACKET_LENGTH_TOO_LONG/;
+const LOOPBACK = new Set(['localhost', '127.0.0.1', '0:0:0:0:0:0:0:1']);
+
+/** Explains a handshake that ended before the node showed a certificate. */
+export function protocolProblem({ code, address, isPeer }: Handshake): string {
+  if (NOT_TLS.test(code)) {
+    const or = isPeer ? '' : ', or choose a context without TLS';
+    return `${address} does not speak TLS. Install its certificate${or}.`;
+  }
+  if (/PROTOCOL_VERSION|UNSUPPORTED_PROTOCOL/.test(code))
+    return `${address} does not speak TLS 1.3. Check that the address is a kv node's.`;
+  return `${address}: the TLS handshake failed (${code}). Check the node's log.`;
+}
+
+/** Explains why a node's certificate was not accepted, and what to do. */
+export function certificateProblem(handshake: Handshake, certificate: PeerCertificate): string {
+  const { code, host, nowMs, isPeer } = handshake;
+  const issue = `kv cert node ${nameIn(certificate)} HOST...`;
+  if (OTHER_AUTHORITY.test(code)) {
+    const advice = isPeer
+      ? 'Install the same ca.crt on both nodes.'
+      : 'Check the context (kv context list) or pass --ca FILE.';
+    return `the certificate is from another authority. ${advice}`;
+  }
+  if (code === 'CERT_HAS_EXPIRED') {
+    const endMs = Date.parse(certificate.valid_to);
+    return endMs <= nowMs
+      ? `the node's certificate expired on ${minuteOf(endMs).day}. Renew it: ${issue}`
+      : "the authority's certificate has expired. Replace it: kv cert rotate";
+  }
+  if (code === 'CERT_NOT_YET_VALID')
+    return `${tooEarly(Date.parse(certificate.valid_from), nowMs)}. Set the clock.`;
+  if (code === 'ERR_TLS_CERT_ALTNAME_INVALID') {
+    const hosts = hostsIn(certificate);
+    const use = hosts.length > 1 ? 'one of those names' : 'that name';
+    return hosts.length === 0
+      ? `the certificate does not cover ${host}. Add it: ${issue}`
+      : `the certificate covers ${hosts.join(', ')}, not ${host}. Use ${use}, or add ${host}: ${issue}`;
+  }
+  return `the certificate is not valid for a node (${code}). Issue one: ${issue}`;
+}
+
+function tooEarly(fromMs: number, nowMs: number): string {
+  if (!(fromMs > nowMs)) return "the authority's certificate is not valid yet";
+  // Round up, so that the two times never read the same.
+  const [from, now] = [minuteOf(fromMs + 59_999), minuteOf(nowMs)];
+  const show = ({ day, time }: typeof now): string =>
+    from.day === now.day ? `${time} UTC` : `${day} ${time} UTC`;
+  return `the certificate is valid from ${show(from)}, but this clock says ${show(now)}`;
+}
+
+function minuteOf(ms: number): { readonly day: string; readonly time: string } {
+  const text = new Date(ms).toISOString();
+  return { day: text.slice(0, 10), time: text.slice(11, 16) };
+}
+
+/** The certificate is untrusted, and users paste the advice, so only a plain name gets into it. */
+function nameIn({ subject }: Partial<PeerCertificate>): string {
+  const name: unknown = subject?.CN;
+  return typeof name === 'string' && isName(name) && !name.startsWith('-') ? name : 'NAME';
+}
+
+function hostsIn({ subjectaltname = '' }: PeerCertificate): readonly string[] {
+  return subjectaltname
+    .split(', ')
+    .flatMap((entry) => /^(?:DNS|IP Address):([\w.:*-]+)$/.exec(entry)?.[1] ?? [])
+    .filter((host) => !LOOPBACK.has(host));
+}
