@@ -12,7 +12,7 @@ export const EXIT = {
   notFound: 3,
   /** `get`: a key has several siblings. */
   siblings: 4,
-  /** `status --fail-on`: health is at or below the given state. */
+  /** `status --fail-on`, `cluster upgrade --check`: the cluster is not in the wanted state. */
   belowHealth: 5,
   /** `storage verify`: data is inconsistent with the records, or unreadable. */
   unsound: 5,

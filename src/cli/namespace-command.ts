@@ -1,5 +1,6 @@
 import type { KvClient } from '../client/client.js';
 import { KvError } from '../core/errors.js';
+import { waitsForUpgrade } from '../core/features.js';
 import type { DescribeView } from '../core/views/describe-views.js';
 import type { NamespaceChange, NamespaceChanged } from '../core/views/namespace-views.js';
 import type { Warning } from './envelope.js';
@@ -29,12 +30,7 @@ export abstract class NamespaceCommand extends TopologyCommand {
         cause instanceof KvError &&
         cause.code === 'KV_USAGE' &&
         /"create-(?:serial|siblings)"/.test(cause.message);
-      if (!isOlder) throw cause;
-      throw new KvError(
-        'KV_PLAN_REFUSED',
-        `${described.name} runs an older version of kv that does not support this mode: upgrade all nodes first`,
-        { hints: ['kv node list'], cause },
-      );
+      throw isOlder ? waitsForUpgrade([described.name], 'modes') : cause;
     }
   }
 

@@ -82,6 +82,7 @@ const SIDE_BY_SIDE: readonly (readonly Row[])[] = [
   [['storage flush', 0, /n1[^]*n2[^]*n3/]],
   [['storage verify', 0, /n1[^]*n2[^]*n3/]],
   [['cluster show', 0, /n3/]],
+  [['cluster upgrade --check', 0, /upgrade is complete/]],
   [['cluster recover --confirm kv', 6, /no recovery is needed/]],
   [['cluster rebalance', 0, /^Already balanced/]],
   [['node replace n3 --with n9', 2, /n9/]],

@@ -3,7 +3,7 @@ import { GrpcClientTransport } from '../../src/client/grpc/grpc-client-transport
 import { systemEnv } from '../../src/client/grpc/system-env.js';
 import { KvError } from '../../src/core/errors.js';
 import type { StatusView } from '../../src/core/views/status-views.js';
-import { startNode, type RealNode } from './real-node.js';
+import { startNode, startOtherBuild, type RealNode } from './real-node.js';
 import type { Stage } from './stage.js';
 
 const TICK_MS = 100;
@@ -15,7 +15,7 @@ export class RealCluster {
   readonly #flags: readonly string[];
   readonly #nodes = new Map<string, RealNode>();
 
-  private constructor(stage: Stage, flags: readonly string[]) {
+  constructor(stage: Stage, flags: readonly string[] = []) {
     this.#flags = flags;
     this.#stage = stage;
   }
@@ -42,9 +42,16 @@ export class RealCluster {
     return node;
   }
 
-  /** Starts or restarts a node, on new ports each time. */
-  async startNode(name: string, extra: readonly string[] = []): Promise<RealNode> {
-    const node = await startNode(this.#stage, name, [...this.#flags, ...extra]);
+  /** Starts or restarts a node, on new ports each time. `launcher` selects another build. */
+  async startNode(
+    name: string,
+    extra: readonly string[] = [],
+    launcher?: string,
+  ): Promise<RealNode> {
+    const flags = [...this.#flags, ...extra];
+    const node = await (launcher === undefined
+      ? startNode(this.#stage, name, flags)
+      : startOtherBuild(this.#stage, name, { launcher, flags }));
     this.#nodes.set(name, node);
     return node;
   }

@@ -47,6 +47,17 @@ export async function startNode(
   return await whenReady(stage, name, spawnNode(stage, name, extra));
 }
 
+/** Like `startNode`, with the `bin/run.js` of another build. */
+export async function startOtherBuild(
+  stage: Stage,
+  name: string,
+  { launcher, flags }: { readonly launcher: string; readonly flags: readonly string[] },
+): Promise<RealNode> {
+  rmSync(readyFile(stage, name), { force: true });
+  const command = [process.execPath, launcher, ...nodeArguments(stage, name, flags)];
+  return await whenReady(stage, name, stage.run(command));
+}
+
 /** Waits for the ready file and returns the node. Rejects if the process exits first. */
 export async function whenReady(
   stage: Stage,

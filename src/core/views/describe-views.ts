@@ -15,6 +15,18 @@ export interface DescribeView {
   readonly valueBytesMax: number;
   readonly nodes: readonly DescribedNode[];
   readonly namespaces: readonly DescribedNamespace[];
+  /** Absent before metadata format 6. */
+  readonly formats?: Formats | undefined;
+}
+
+/** The formats that decide which versions of kv a node can work with. */
+export interface Formats {
+  /** The newest metadata format that the node supports. */
+  readonly metadata: number;
+  /** The format that the cluster's metadata has reached. */
+  readonly metadataInUse: number;
+  /** The format of the node's data directory. */
+  readonly data: number;
 }
 
 /** The namespace details that a routing client needs. */

@@ -1,5 +1,10 @@
 import { KvError } from '../../core/errors.js';
-import type { ClusterMetadata, Member, NodeId } from '../../core/metadata/cluster-metadata.js';
+import {
+  METADATA_FORMAT,
+  type ClusterMetadata,
+  type Member,
+  type NodeId,
+} from '../../core/metadata/cluster-metadata.js';
 import { DEFAULT_NAMESPACE, namespaceNamed } from '../../core/metadata/namespaces.js';
 import { effectiveReplication } from '../../core/metadata/replication.js';
 import { unknownNode } from '../../core/metadata/unknown-node.js';
@@ -21,6 +26,7 @@ import type { OtherClusters } from '../identity/other-clusters.js';
 import type { TopologyAdmin } from '../rebalance/topology-admin.js';
 import type { RepairJobs } from '../repair/repair-jobs.js';
 import type { ClusterView, LivenessService, MetadataService, PeerDirectory } from '../services.js';
+import { DATA_FORMAT_NUMBER } from '../store/format.js';
 import { ClusterReports } from './cluster-reports.js';
 import { presentMembers, viewContext, type ViewContext } from './context.js';
 import type { EventLog } from './event-log.js';
@@ -114,6 +120,11 @@ export class AdminService {
         copies: effectiveReplication(metadata, one),
         ...modeView(one),
       })),
+      formats: {
+        metadata: METADATA_FORMAT,
+        metadataInUse: metadata.minFormat,
+        data: DATA_FORMAT_NUMBER,
+      },
     };
   }
 

@@ -5,7 +5,8 @@ import { utf8Decode, utf8Encode } from '../../stdx/bytes.js';
 /** The file that names the format of a data directory. */
 export const FORMAT_FILE = 'FORMAT';
 /** The current format, described in docs/storage-format.md. */
-const DATA_FORMAT = 'kv-data 2\n';
+export const DATA_FORMAT_NUMBER = 2;
+const DATA_FORMAT = `kv-data ${DATA_FORMAT_NUMBER}\n`;
 /**
  * The format without a record log. A new directory starts in it and is upgraded when its store is
  * opened.

@@ -80,6 +80,17 @@ export interface DescribeResponse {
   readonly valueBytesMax: number;
   readonly nodes: readonly DescribedNode[];
   readonly namespaces: readonly DescribedNamespace[];
+  /** Absent before metadata format 6. */
+  readonly formats?: Formats | undefined;
+}
+
+export interface Formats {
+  /** The newest metadata format that the node supports. */
+  readonly metadata: number;
+  /** The format that the cluster's metadata has reached. Nodes that lack it are refused. */
+  readonly metadataInUse: number;
+  /** The format of the node's data directory. */
+  readonly data: number;
 }
 
 export interface DescribedNamespace {
@@ -1474,6 +1485,7 @@ function createBaseDescribeResponse(): DescribeResponse {
     valueBytesMax: 0,
     nodes: [],
     namespaces: [],
+    formats: undefined,
   };
 }
 
@@ -1511,6 +1523,9 @@ export const DescribeResponse: MessageFns<DescribeResponse> = {
     }
     for (const v of message.namespaces) {
       DescribedNamespace.encode(v!, writer.uint32(90).fork()).join();
+    }
+    if (message.formats !== undefined) {
+      Formats.encode(message.formats, writer.uint32(98).fork()).join();
     }
     return writer;
   },
@@ -1614,6 +1629,82 @@ export const DescribeResponse: MessageFns<DescribeResponse> = {
             }
 
             message.namespaces.push(DescribedNamespace.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 12: {
+            if (tag !== 98) {
+              break;
+            }
+
+            message.formats = Formats.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseFormats(): Formats {
+  return { metadata: 0, metadataInUse: 0, data: 0 };
+}
+
+export const Formats: MessageFns<Formats> = {
+  encode(message: Formats, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.metadata !== 0) {
+      writer.uint32(8).uint32(message.metadata);
+    }
+    if (message.metadataInUse !== 0) {
+      writer.uint32(16).uint32(message.metadataInUse);
+    }
+    if (message.data !== 0) {
+      writer.uint32(24).uint32(message.data);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): Formats {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseFormats() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.metadata = reader.uint32();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.metadataInUse = reader.uint32();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.data = reader.uint32();
             continue;
           }
         }

@@ -1,0 +1,78 @@
+import { migrationText } from '../../core/views/log-views.js';
+import type { StatusView } from '../../core/views/status-views.js';
+import { UNKNOWN } from '../../stdx/figures.js';
+import { countOf } from '../../stdx/wording.js';
+import { tableWidth, type Look } from '../look.js';
+import { cleanText } from '../show-key.js';
+import { renderTable, type Column } from '../table.js';
+import { wrapText } from '../text-width.js';
+import {
+  namesOf,
+  type UpgradeFeature,
+  type UpgradeNode,
+  type UpgradeView,
+} from '../upgrade/upgrade-view.js';
+import { adviceLines, document } from './lines.js';
+import { stateMark, stateRole } from './node-state.js';
+
+const LABEL = 26;
+
+const COLUMNS: readonly Column<UpgradeNode>[] = [
+  { title: '  NODE', cell: ({ name, state }) => `${stateMark(state)} ${name}` },
+  { title: 'STATE', cell: ({ state }) => state, role: ({ state }) => stateRole(state) },
+  { title: 'VERSION', cell: ({ release }) => release ?? UNKNOWN, drop: 1 },
+  { title: 'METADATA', align: 'right', cell: (node) => `${node.metadataFormat ?? UNKNOWN}` },
+  { title: 'DATA', align: 'right', cell: (node) => `${node.dataFormat ?? UNKNOWN}` },
+  {
+    title: 'UPGRADE',
+    cell: ({ upgrade }) => upgrade,
+    role: ({ upgrade }) => (upgrade === 'done' ? 'ok' : 'warn'),
+  },
+];
+
+/** Renders each node's formats, the waiting features, the ways back and the next step. */
+export function renderUpgrade(view: UpgradeView, status: StatusView, look: Look): string {
+  const { nodes, features, downgrades, targetFormat } = view;
+  const done = nodes.filter(({ upgrade }) => upgrade === 'done').length;
+  const wrapped = (text: string): readonly string[] => wrapText(cleanText(text), tableWidth(look));
+  const line = (label: string, text: string): readonly string[] =>
+    wrapText(cleanText(text), tableWidth(look) - LABEL - 2).map(
+      (part, i) => `  ${(i === 0 ? label : '').padEnd(LABEL)}${part}`,
+    );
+  return document([
+    ...wrapped(
+      `${status.cluster}: ${done} of ${countOf(nodes.length, 'node')} upgraded to metadata format ${targetFormat}, view of ${status.viewedFrom}`,
+    ),
+    '',
+    ...renderTable(COLUMNS, nodes, look),
+    ...nodes.flatMap(({ name, migration }) =>
+      migration === undefined ? [] : wrapped(`${name} ${migrationText(migration)}`),
+    ),
+    '',
+    look.paint('bold', 'Features'),
+    ...features.flatMap((feature) => line(feature.title, featureText(feature))),
+    ...(downgrades.length === 0 ? [] : ['', look.paint('bold', 'Going back to a version with')]),
+    ...downgrades.flatMap(({ metadataFormat, dataFormat, possible, reason }) =>
+      line(`metadata ${metadataFormat}, data ${dataFormat}`, `${possible}: ${reason}`),
+    ),
+    '',
+    ...wrapped(nextStep(view, status)),
+    ...adviceLines(view.complete ? [] : ['kv status --until healthy'], look),
+  ]);
+}
+
+function featureText({ waitsFor, unconfirmed }: UpgradeFeature): string {
+  const perhaps = unconfirmed.join(' ');
+  if (waitsFor.length === 0) return perhaps === '' ? 'available' : `not confirmed by ${perhaps}`;
+  return `waiting for ${waitsFor.join(' ')}${perhaps === '' ? '' : `, and perhaps ${perhaps}`}`;
+}
+
+function nextStep({ nodes }: UpgradeView, { ranges }: StatusView): string {
+  const silent = namesOf(nodes, ({ upgrade }) => upgrade === 'unknown').join(' ');
+  if (silent !== '') return `No response from ${silent}. Stop no other node until all respond.`;
+  const next = nodes.find(({ upgrade }) => upgrade === 'needed');
+  if (next === undefined) return 'The upgrade is complete.';
+  const wait = ranges.degraded + ranges.noQuorum > 0 ? 'wait for all replicas, then ' : '';
+  const warning = next.dataFormat === 1 ? ' This converts its data and cannot be undone.' : '';
+  return `Next: ${wait}restart ${next.name} with the new version.${warning}`;
+}

@@ -1,0 +1,122 @@
+import { FEATURES } from '../../core/features.js';
+import { METADATA_FORMAT } from '../../core/metadata/cluster-metadata.js';
+import type { Formats } from '../../core/views/describe-views.js';
+import type { MigrationFigures } from '../../core/views/log-views.js';
+import type { NodeView } from '../../core/views/node-views.js';
+
+/** What tells one version of kv from another. */
+type Build = Pick<Formats, 'metadata' | 'data'>;
+
+export const FIRST_RELEASE: Build = { metadata: 4, data: 1 };
+export const RECORD_LOG_RELEASE: Build = { metadata: 5, data: 2 };
+
+/** The formats of a node that responded. */
+export interface NodeFormats extends Build {
+  readonly nodeId: string;
+  readonly metadataInUse?: number | undefined;
+  readonly migration?: MigrationFigures | undefined;
+}
+
+/** One node. The formats are null if it did not respond, since it may return as any version. */
+export interface UpgradeNode extends Pick<NodeView, 'name' | 'state'> {
+  readonly release: string | null;
+  readonly metadataFormat: number | null;
+  readonly dataFormat: number | null;
+  readonly upgrade: 'done' | 'needed' | 'unknown';
+  readonly migration: MigrationFigures | undefined;
+}
+
+export interface UpgradeFeature {
+  readonly feature: string;
+  readonly title: string;
+  readonly waitsFor: readonly string[];
+  /** Nodes that did not respond and may be too old. */
+  readonly unconfirmed: readonly string[];
+}
+
+/** Whether the cluster can return to an earlier version. */
+export interface Downgrade {
+  readonly metadataFormat: number;
+  readonly dataFormat: number;
+  readonly possible: 'yes' | 'no' | 'unknown';
+  readonly reason: string;
+}
+
+/** The result of `kv cluster upgrade`. */
+export interface UpgradeView {
+  readonly complete: boolean;
+  /** The newest metadata format of any node or of this program. */
+  readonly targetFormat: number;
+  /** The format that the metadata has reached. Null if no node is new enough to report it. */
+  readonly formatInUse: number | null;
+  readonly nodes: readonly UpgradeNode[];
+  readonly features: readonly UpgradeFeature[];
+  readonly downgrades: readonly Downgrade[];
+}
+
+/** Works out how far an upgrade has come. */
+export function upgradeView(
+  members: readonly NodeView[],
+  answers: readonly NodeFormats[],
+): UpgradeView {
+  const targetFormat = Math.max(METADATA_FORMAT, ...answers.map(({ metadata }) => metadata));
+  const reported = answers.flatMap(({ metadataInUse }) => metadataInUse ?? []);
+  const formatInUse = reported.length === 0 ? null : Math.max(...reported);
+  const nodes = members.map(({ nodeId, name, state, report }): UpgradeNode => {
+    const found = answers.find((one) => one.nodeId === nodeId);
+    const known = found?.metadata === targetFormat ? 'done' : 'needed';
+    return {
+      name,
+      state,
+      release: report?.release ?? null,
+      metadataFormat: found?.metadata ?? null,
+      dataFormat: found?.data ?? null,
+      upgrade: found === undefined ? 'unknown' : known,
+      migration: found?.migration,
+    };
+  });
+  const features = Object.entries(FEATURES).map(([feature, { format, title }]) => ({
+    feature,
+    title,
+    waitsFor: namesOf(nodes, ({ metadataFormat }) => (metadataFormat ?? format) < format),
+    unconfirmed: (formatInUse ?? 0) >= format ? [] : namesOf(nodes, isUnknown),
+  }));
+  const downgrades = [RECORD_LOG_RELEASE, FIRST_RELEASE]
+    .filter((build) => answers.some(({ metadata }) => metadata > build.metadata))
+    .map((build) => ({
+      metadataFormat: build.metadata,
+      dataFormat: build.data,
+      ...verdictOn(build, nodes, formatInUse),
+    }));
+  const complete = nodes.every(({ upgrade }) => upgrade === 'done');
+  return { complete, targetFormat, formatInUse, nodes, features, downgrades };
+}
+
+function verdictOn(
+  build: Build,
+  nodes: readonly UpgradeNode[],
+  formatInUse: number | null,
+): Pick<Downgrade, 'possible' | 'reason'> {
+  if (formatInUse !== null && formatInUse > build.metadata)
+    return { possible: 'no', reason: `the cluster metadata has format ${formatInUse}` };
+  const converted = namesOf(nodes, ({ dataFormat }) => (dataFormat ?? 0) > build.data);
+  if (converted.length > 0)
+    return { possible: 'no', reason: `it cannot open the data of ${converted.join(' ')}` };
+  // A silent node may hold a newer metadata entry than those that responded.
+  const silent = namesOf(nodes, isUnknown);
+  if (silent.length > 0)
+    return { possible: 'unknown', reason: `${silent.join(' ')} did not respond` };
+  return { possible: 'yes', reason: 'nothing stored needs a newer version yet' };
+}
+
+function isUnknown({ upgrade }: UpgradeNode): boolean {
+  return upgrade === 'unknown';
+}
+
+/** Returns the names of the nodes that match. */
+export function namesOf(
+  nodes: readonly UpgradeNode[],
+  matches: (node: UpgradeNode) => boolean,
+): readonly string[] {
+  return nodes.filter(matches).map(({ name }) => name);
+}

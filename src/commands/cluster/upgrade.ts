@@ -1,0 +1,40 @@
+import { Flags } from '@oclif/core';
+import { ClientCommand } from '../../cli/client-command.js';
+import { missingWarnings } from '../../cli/envelope.js';
+import { EXIT } from '../../cli/exit-codes.js';
+import { renderUpgrade } from '../../cli/render/upgrade.js';
+import { askFormats } from '../../cli/upgrade/ask-formats.js';
+import { upgradeView } from '../../cli/upgrade/upgrade-view.js';
+
+/** Shows the progress of a rolling upgrade. */
+export default class ClusterUpgrade extends ClientCommand {
+  static override readonly summary = 'show the progress of a rolling upgrade';
+
+  static override readonly description = `Shows what each node runs, which features wait for the last node, and whether you can go back. It changes nothing: to upgrade, restart the nodes one at a time with the new version.
+
+Versions are compared by their formats. METADATA is the newest metadata format that a node supports, and DATA is the format of its directory.`;
+
+  static override readonly examples = [
+    '<%= config.bin %> <%= command.id %>',
+    '<%= config.bin %> <%= command.id %> --check --json',
+  ];
+
+  static override readonly flags = {
+    check: Flags.boolean({ summary: 'exit with 5 unless every node responds and is upgraded' }),
+  };
+
+  async run(): Promise<void> {
+    const { flags } = await this.parse(ClusterUpgrade);
+    const { status, answers, missing } = await this.withClient(flags, askFormats);
+    const view = upgradeView(status.nodes, answers);
+    await this.print({
+      cluster: status.cluster,
+      viewedFrom: status.viewedFrom,
+      result: view,
+      warnings: missingWarnings(missing),
+      partial: missing,
+      exit: flags.check && !view.complete ? EXIT.belowHealth : undefined,
+      text: (look) => renderUpgrade(view, status, look),
+    });
+  }
+}
