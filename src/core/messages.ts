@@ -6,6 +6,7 @@ import type {
   NodeId,
 } from './metadata/cluster-metadata.js';
 import type { LogHistory } from './metadata/recoveries.js';
+import type { Author } from './metadata/security-state.js';
 import type { Ballot } from './paxos/ballot.js';
 import type { Stamp, Version } from './version/version.js';
 import type { NodeReport } from './views/node-views.js';
@@ -239,6 +240,8 @@ export interface AdminCall {
   readonly request: Uint8Array;
   /** The call changes state, so it may have taken effect even if the response is lost. */
   readonly order: boolean;
+  /** The client whose rights apply. Absent from older nodes, and for a node's own calls. */
+  readonly by?: Author | undefined;
 }
 
 /** The first wire version that supports `admin`. */

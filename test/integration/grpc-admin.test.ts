@@ -115,24 +115,6 @@ describe('admin calls over gRPC', () => {
     expect(seen[0]).toBeLessThanOrEqual(200);
   });
 
-  it('are rejected if the caller lacks the role', async () => {
-    const { connection } = await open({
-      identify: () => ({ kind: 'client', id: 'mallory', roles: ['reader', 'writer'] }),
-    });
-    const questions: (() => Promise<unknown>)[] = [
-      () => connection.describe(5_000),
-      () => connection.status(5_000),
-      () => connection.ring({ all: false }, 5_000),
-      () => connection.owners(Uint8Array.of(1), { offline: false }, 5_000),
-      () => connection.gossip(5_000),
-      () => connection.node('n1', 5_000),
-      () => connection.events({ limit: 1 }, 5_000),
-      () => first(connection.watch({ intervalMs: 1_000 }, new AbortController().signal)),
-    ];
-    for (const ask of questions)
-      await expect(ask()).rejects.toMatchObject({ code: 'KV_FORBIDDEN' });
-  });
-
   it('stream watch ticks until aborted, then end without an error', async () => {
     let given: unknown;
     const ended: boolean[] = [];

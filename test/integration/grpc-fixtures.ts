@@ -123,7 +123,7 @@ export interface ClientPortOptions {
   readonly clusterId?: string;
   readonly tick?: ClientFacade['tick'];
   readonly forward?: ClientFacade['forward'];
-  readonly identify?: ClientServerEnv['identify'];
+  readonly access?: Pick<ClientServerEnv, 'tls' | 'metadata' | 'observer'>;
   /** If set, the port replies to peer data streams with these bytes instead. */
   readonly peerNoise?: Buffer;
 }
@@ -148,7 +148,7 @@ export async function openClientPort(options: ClientPortOptions = {}): Promise<C
   const asked: ClientPort['asked'] = [];
   const server = new GrpcClientServer({
     ...env,
-    identify: options.identify,
+    ...options.access,
     facade: {
       execute: (request, context, done) => {
         asked.push({ request, context });

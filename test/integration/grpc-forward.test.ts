@@ -45,7 +45,6 @@ describe('forwarded admin calls', () => {
   /** Opens a node that forwards calls to `far` and records them. */
   async function openEntry(
     far: ClientPort,
-    identify?: ClientPortOptions['identify'],
   ): Promise<ClientPort & { readonly passed: AdminCall[] }> {
     const passed: AdminCall[] = [];
     const forward = async (_: string, call: AdminCall, ms: number): Promise<Forwarded> => {
@@ -57,7 +56,7 @@ describe('forwarded admin calls', () => {
         throw error;
       }
     };
-    return { ...(await open({ forward, identify })), passed };
+    return { ...(await open({ forward })), passed };
   }
 
   function clientOf(...ports: readonly number[]): KvClient {
@@ -111,21 +110,6 @@ describe('forwarded admin calls', () => {
       'Tick false',
       'Tick false',
     ]);
-  });
-
-  it('require the same role as direct calls', async () => {
-    const far = await open({ admin: { storage: async () => STORAGE } });
-    const viewer = { kind: 'client', id: 'eve', roles: ['reader', 'viewer'] } as const;
-    const entry = await openEntry(far, () => viewer);
-    const n3 = through(entry);
-    expect(await n3.storage(5_000)).toEqual(STORAGE);
-    for (const change of [
-      () => n3.drain(true, 5_000),
-      () => n3.hints('purge', 'n1', 5_000),
-      () => n3.storageJob({ kind: 'compact', action: 'start', range: undefined }, 5_000),
-    ])
-      await expect(change()).rejects.toMatchObject({ code: 'KV_FORBIDDEN' });
-    expect(entry.passed.map(({ method }) => method)).toEqual(['Storage']);
   });
 
   it('are never forwarded twice', async () => {

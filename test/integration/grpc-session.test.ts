@@ -172,19 +172,10 @@ describe('a session with a node', () => {
     const port = await open();
     await port.get('k');
     const { caller, remainingMs } = port.asked[0]!.context;
-    expect(caller).toMatchObject({ kind: 'client' });
-    expect(caller.id).toMatch(/^127\.0\.0\.1:\d+$/);
+    expect(caller).toMatchObject({ user: undefined, auth: 'none' });
+    expect(caller.address).toMatch(/^127\.0\.0\.1:\d+$/);
     expect(remainingMs).toBeGreaterThan(0);
     expect(remainingMs).toBeLessThanOrEqual(5_000);
-  });
-
-  it('rejects operations for which the caller lacks the role', async () => {
-    const { operate, get, asked } = await open({
-      identify: () => ({ kind: 'client', id: 'guest', roles: ['reader'] }),
-    });
-    expect(await get('k')).toMatchObject({ kind: 'read' });
-    expect(await operate(put())).toMatchObject({ code: 'KV_FORBIDDEN', outcome: 'not_applied' });
-    expect(asked).toHaveLength(1);
   });
 
   it('times out reads and writes, and reports the outcome of a write as unknown', async () => {

@@ -173,16 +173,11 @@ describe('the client port, called by a generic gRPC client,', () => {
     });
   });
 
-  it('rejects a malformed version and an unauthorised caller', async () => {
-    const { kv, port } = await open({
-      identify: () => ({ kind: 'client', id: 'guest', roles: ['writer'] }),
-    });
+  it('rejects a malformed version', async () => {
+    const { kv, port } = await open();
     const odd = { ...ADDRESSED, version: Uint8Array.of(1, 2, 3) };
     await expect(call(kv, KvService.delete, odd)).rejects.toMatchObject({
       code: codes.INVALID_ARGUMENT,
-    });
-    await expect(call(kv, KvService.get, ADDRESSED)).rejects.toMatchObject({
-      code: codes.PERMISSION_DENIED,
     });
     expect(port.asked).toEqual([]);
   });

@@ -1,22 +1,59 @@
 import { KvError } from '../errors.js';
-import type { Caller, Role } from './caller.js';
+import { isName } from '../metadata/member-rules.js';
+import type { Role } from '../metadata/security-state.js';
+import type { Caller } from './caller.js';
+import { ACTION_BITS, type Action } from './rights.js';
 
-/** The kind of request, for permission checks. */
-export type Action = 'read' | 'write' | 'view-cluster' | 'change-cluster';
+/** The permission that a request needs. */
+export interface Need {
+  readonly action: Action;
+  /** If absent, the role must cover all namespaces. */
+  readonly namespace?: string | undefined;
+  /** A user who needs no role for this request after logging in with a password. */
+  readonly owner?: string | undefined;
+}
 
-const NEEDED: Readonly<Record<Action, Role>> = {
-  read: 'reader',
-  write: 'writer',
-  'view-cluster': 'viewer',
-  'change-cluster': 'operator',
+const WORDS: Readonly<Record<Action, readonly [verb: string, role: Role]>> = {
+  describe: ['view', 'reader'],
+  'view-cluster': ['view', 'reader'],
+  read: ['read from', 'reader'],
+  write: ['write to', 'writer'],
+  'change-cluster': ['change', 'operator'],
+  administer: ['administer', 'admin'],
+  'change-security': ['manage the users and security of', 'admin'],
 };
 
 /**
  * Returns undefined if the caller may perform the action, otherwise the error to reply with. All
- * permission checks go through here.
+ * permission checks go through here. Without a namespace, the role must cover all of them.
  */
-export function authorize(caller: Caller, action: Action): KvError | undefined {
-  const role = NEEDED[action];
-  if (caller.roles.includes(role)) return undefined;
-  return new KvError('KV_FORBIDDEN', `${caller.id} may not ${action} (missing role: ${role})`);
+export function authorize(caller: Caller, action: Action, namespace?: string): KvError | undefined {
+  const { everywhere, byNamespace, refusal } = caller.rights();
+  const bit = ACTION_BITS[action];
+  if ((everywhere & bit) !== 0) return undefined;
+  if (namespace !== undefined && ((byNamespace.get(namespace) ?? 0) & bit) !== 0) return undefined;
+  return refusal ?? missingRole(caller, action, namespace);
+}
+
+/** Like `authorize`, for the result of an access rule. */
+export function authorizeNeed(caller: Caller, need: Need): KvError | undefined {
+  const isOwner = caller.auth === 'password' && caller.user === need.owner;
+  return authorize(caller, isOwner ? 'view-cluster' : need.action, need.namespace);
+}
+
+function missingRole({ user }: Caller, action: Action, namespace: string | undefined): KvError {
+  if (user === undefined)
+    return new KvError(
+      'KV_FORBIDDEN',
+      'only an admin who has logged in over TLS may manage users and security',
+      { hints: ['kv context list', 'kv help cert init'] },
+    );
+  const [verb, role] = WORDS[action];
+  const message = `user ${user} may not ${verb} ${targetOf(namespace)} (missing role: ${role})`;
+  return new KvError('KV_FORBIDDEN', message, { hints: ['kv whoami'] });
+}
+
+function targetOf(namespace: string | undefined): string {
+  if (namespace === undefined) return 'the cluster';
+  return isName(namespace) ? `namespace ${namespace}` : 'that namespace';
 }

@@ -1,13 +1,55 @@
-/** A set of permissions. */
-export type Role = 'reader' | 'writer' | 'viewer' | 'operator';
+import type { ClusterMetadata } from '../metadata/cluster-metadata.js';
+import type { Author } from '../metadata/security-state.js';
+import { rightsOf, type Proof, type Rights } from './rights.js';
 
-/** The sender of a request. Every handler on the client port receives one. */
-export interface Caller {
-  readonly kind: 'client';
-  /** The remote address; callers have no names yet. */
-  readonly id: string;
-  readonly roles: readonly Role[];
+/** Returns the node's current metadata, or undefined while the node is starting. */
+export type MetadataSource = () => ClusterMetadata | undefined;
+
+/** The sender of a request. Its rights follow the metadata, however long a session holds it. */
+export class Caller {
+  /** Undefined for an anonymous client or a node. */
+  readonly user: string | undefined;
+  readonly address: string;
+  /** How the caller logged in to this node. */
+  readonly auth: 'none' | 'certificate' | 'password';
+  readonly #proof: Proof;
+  readonly #metadata: MetadataSource;
+  #judgedBy: ClusterMetadata | undefined;
+  #rights: Rights;
+
+  constructor(proof: Proof, address: string, metadata: MetadataSource) {
+    this.user = userOf(proof);
+    this.address = address;
+    this.auth = proof.kind === 'certificate' || proof.kind === 'password' ? proof.kind : 'none';
+    this.#proof = proof;
+    this.#metadata = metadata;
+    this.#judgedBy = metadata();
+    this.#rights = rightsOf(proof, this.#judgedBy);
+  }
+
+  /** Returns the current rights, which are computed once per epoch. */
+  rights(): Rights {
+    const metadata = this.#metadata();
+    if (metadata !== this.#judgedBy) {
+      this.#judgedBy = metadata;
+      this.#rights = rightsOf(this.#proof, metadata);
+    }
+    return this.#rights;
+  }
+
+  /** Whether the caller may do anything at all. */
+  isAccepted(): boolean {
+    return this.rights().everywhere !== 0;
+  }
 }
 
-/** An anonymous caller has every role, because nodes do not authenticate clients. */
-export const ANONYMOUS_ROLES: readonly Role[] = ['reader', 'writer', 'viewer', 'operator'];
+/** Names a caller in a log entry or a forwarded call. */
+export function authorOf({ user, address }: Caller): Author {
+  return { user, address };
+}
+
+function userOf(proof: Proof): string | undefined {
+  if (proof.kind === 'none') return undefined;
+  if (proof.kind !== 'certificate') return proof.user;
+  return proof.subject.kind === 'user' ? proof.subject.name : undefined;
+}

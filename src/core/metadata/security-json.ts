@@ -80,10 +80,9 @@ export function readPasswordHash(reader: JsonReader): PasswordHash {
 }
 
 function readUser(reader: JsonReader): User {
-  const fields = reader.object(['name', 'id', 'grants', 'password', 'disabled', 'recovered']);
+  const fields = reader.object(['name', 'grants', 'password', 'disabled', 'recovered']);
   return {
     name: fields.name.text(),
-    id: fields.id.count(),
     grants: fields.grants.list(readGrant),
     password: fields.password.optional(readPasswordHash),
     disabled: fields.disabled.flag(),

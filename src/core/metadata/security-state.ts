@@ -23,8 +23,6 @@ export interface PasswordHash {
 
 export interface User {
   readonly name: string;
-  /** The epoch that created the user, which tells a recreated user from the deleted one. */
-  readonly id: number;
   /** At most one grant per role. */
   readonly grants: readonly Grant[];
   /** Absent for a user who can only log in with a certificate. */
@@ -92,7 +90,7 @@ export const ADMIN_USER = 'admin';
 
 const UNSECURED: SecurityState = {
   stage: 'off',
-  users: [{ name: ADMIN_USER, id: 0, grants: [{ role: 'admin' }], disabled: false }],
+  users: [{ name: ADMIN_USER, grants: [{ role: 'admin' }], disabled: false }],
   revocations: { node: [], user: [] },
 };
 

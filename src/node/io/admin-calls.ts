@@ -1,10 +1,9 @@
-import type { AdminCalls } from '../../core/admin-calls.js';
 import type { KvError } from '../../core/errors.js';
 import type { WatchTick } from '../../core/views/event-views.js';
 import type { Clock } from '../../env/clock.js';
 import { pause } from '../../env/pause.js';
 import type { KvNode } from '../node.js';
-import type { ClientFacade } from './grpc/client-facade.js';
+import type { ClientFacade, ServedAdminCalls } from './grpc/client-facade.js';
 
 export interface AdminFacadeParts {
   readonly node: () => KvNode | undefined;
@@ -39,7 +38,7 @@ export function adminFacade({
   };
 }
 
-function adminCalls(running: () => KvNode, clock: Clock): AdminCalls {
+function adminCalls(running: () => KvNode, clock: Clock): ServedAdminCalls {
   return {
     describe: async () => running().admin.describe(),
     status: async () => await running().admin.status(),
@@ -54,9 +53,10 @@ function adminCalls(running: () => KvNode, clock: Clock): AdminCalls {
     tombstones: async () => await running().admin.upkeep.tombstones(),
     storageJob: async (request) => running().admin.upkeep.job(request),
     namespaces: async () => running().admin.namespaces.view(),
-    changeNamespace: async (change, ms) => await running().admin.namespaces.change(change, ms),
+    changeNamespace: async (change, ms, by) =>
+      await running().admin.namespaces.change(change, ms, by),
     topology: async () => await running().admin.topology.view(),
-    changeTopology: async (order, ms) => await running().admin.topology.change(order, ms),
+    changeTopology: async (order, ms, by) => await running().admin.topology.change(order, ms, by),
     drain: async (drained) => running().admin.drain(drained),
     watch: (options, signal) => ticks({ node: running, clock, signal }, options.intervalMs),
   };

@@ -150,6 +150,7 @@ function serve(parts: {
   node.readiness.subscribe(follow);
   follow();
   listeners.client.entered();
+  node.metadata.subscribe(() => listeners.client.reviewCallers());
   const ready = readyFacts(config, listeners.addresses, node);
   warnOfOpenPorts(config, log);
   const name = node.metadata.current()?.metadata.clusterName;
@@ -192,6 +193,7 @@ async function openListeners(
   const { base, metrics, node, starting } = parts;
   const client = new GrpcClientServer({
     ...base,
+    metadata: () => node()?.metadata.current()?.metadata,
     facade: {
       execute: (request, { remainingMs }, done) => {
         const running = node();

@@ -5,10 +5,9 @@ import type {
   ServerUnaryCall,
   UntypedHandleCall,
 } from '@grpc/grpc-js';
-import { authorize, type Action } from '../../../core/access/authorize.js';
+import { authorOf, type Caller } from '../../../core/access/caller.js';
 import { KvError } from '../../../core/errors.js';
 import { LIMITS } from '../../../core/limits.js';
-import type { AdminCall } from '../../../core/messages.js';
 import type { HintsAction } from '../../../core/views/hint-views.js';
 import type {
   NamespaceChanged,
@@ -35,14 +34,13 @@ import { remainingOf } from './call-deadline.js';
 import type { ClientServiceEnv } from './client-env.js';
 import type { ClientFacade } from './client-facade.js';
 import { failure, toKvError } from './failure.js';
+import { methodKey } from './forwarded-call.js';
 
 /** A unary kv.v1.Admin method, which clients call directly or through another node. */
 export interface AdminMethod {
-  /** The permission that the caller needs. */
-  readonly action: Action;
   readonly handler: (env: Pick<ClientServiceEnv, 'clock' | 'identify'>) => UntypedHandleCall;
   /** Handles a forwarded call. @throws KvError the same errors as `handler` */
-  readonly answer: (request: Uint8Array, remainingMs: number) => Promise<Uint8Array>;
+  readonly answer: Answer<Uint8Array, Uint8Array>;
 }
 
 type MethodName = Exclude<keyof typeof AdminService, 'watch' | 'forward'>;
@@ -53,69 +51,62 @@ export type AdminMethods = Readonly<Record<MethodName, AdminMethod>>;
 /** Binds the admin methods to a facade. */
 export function adminMethods({ admin, tick }: ClientFacade): AdminMethods {
   return {
-    describe: view(AdminService.describe, (_, ms) => admin.describe(ms)),
-    status: view(AdminService.status, (_, ms) => admin.status(ms)),
-    ring: view(AdminService.ring, ({ all }, ms) => admin.ring({ all }, ms)),
-    owners: view(AdminService.owners, ({ key, offline, namespace }, ms) =>
+    describe: method(AdminService.describe, (_, ms) => admin.describe(ms)),
+    status: method(AdminService.status, (_, ms) => admin.status(ms)),
+    ring: method(AdminService.ring, ({ all }, ms) => admin.ring({ all }, ms)),
+    owners: method(AdminService.owners, ({ key, offline, namespace }, ms) =>
       admin.owners(key, { offline, namespace: namespace === '' ? undefined : namespace }, ms),
     ),
-    gossip: view(AdminService.gossip, async (_, ms) => gossipToMessage(await admin.gossip(ms))),
-    node: view(AdminService.node, ({ name }, ms) => admin.node(name, ms)),
-    events: view(AdminService.events, async ({ limit }, ms) => ({
+    gossip: method(AdminService.gossip, async (_, ms) => gossipToMessage(await admin.gossip(ms))),
+    node: method(AdminService.node, ({ name }, ms) => admin.node(name, ms)),
+    events: method(AdminService.events, async ({ limit }, ms) => ({
       events: await admin.events({ limit: limit === 0 ? LIMITS.events : limit }, ms),
     })),
-    tick: view(AdminService.tick, async ({ afterEvent }, ms) => {
+    tick: method(AdminService.tick, async ({ afterEvent }, ms) => {
       const answer = await tick(afterEvent, ms);
       return { tick: tickToMessage(answer.tick), lastEvent: answer.lastEvent };
     }),
-    storage: view(AdminService.storage, (_, ms) => admin.storage(ms)),
-    tombstones: view(AdminService.tombstones, async (_, ms) =>
+    storage: method(AdminService.storage, (_, ms) => admin.storage(ms)),
+    tombstones: method(AdminService.tombstones, async (_, ms) =>
       tombstonesToMessage(await admin.tombstones(ms)),
     ),
-    namespaces: view(AdminService.namespaces, async ({ allModes }, ms) =>
+    namespaces: method(AdminService.namespaces, async ({ allModes }, ms) =>
       namespacesToMessage(await admin.namespaces(ms), allModes),
     ),
-    topology: view(AdminService.topology, async (_, ms) =>
+    topology: method(AdminService.topology, async (_, ms) =>
       topologyToMessage(await admin.topology(ms)),
     ),
-    repair: change(AdminService.repair, async (request, ms) =>
+    repair: method(AdminService.repair, async (request, ms) =>
       repairAnswerToMessage(await admin.repair(repairCallFromMessage(request), ms)),
     ),
-    hints: change(AdminService.hints, async ({ action, target }, ms) =>
+    hints: method(AdminService.hints, async ({ action, target }, ms) =>
       admin.hints(hintsActionOf(action), target, ms),
     ),
-    storageJob: change(AdminService.storageJob, async (request, ms) =>
+    storageJob: method(AdminService.storageJob, async (request, ms) =>
       admin.storageJob(storageJobOf(request), ms),
     ),
-    changeNamespace: change(AdminService.changeNamespace, async (request, ms) =>
-      namespaceChangedToMessage(await admin.changeNamespace(changeFromMessage(request), ms)),
+    changeNamespace: method(AdminService.changeNamespace, async (request, ms, caller) =>
+      namespaceChangedToMessage(
+        await admin.changeNamespace(changeFromMessage(request), ms, authorOf(caller)),
+      ),
     ),
-    changeTopology: change(AdminService.changeTopology, async (request, ms) =>
-      topologyToMessage(await admin.changeTopology(orderFromMessage(request), ms)),
+    changeTopology: method(AdminService.changeTopology, async (request, ms, caller) =>
+      topologyToMessage(
+        await admin.changeTopology(orderFromMessage(request), ms, authorOf(caller)),
+      ),
     ),
-    drain: change(AdminService.drain, ({ drained }, ms) => admin.drain(drained, ms)),
+    drain: method(AdminService.drain, ({ drained }, ms) => admin.drain(drained, ms)),
   };
 }
 
 /**
- * Looks up a forwarded call's method by name, such as `Storage`. Returns undefined if it is unknown
- * or cannot be forwarded.
+ * Looks up a forwarded call's method by name, such as `Storage`.
+ * @throws KvError KV_USAGE if it is unknown or cannot be forwarded
  */
-export function methodCalled(methods: AdminMethods, name: string): AdminMethod | undefined {
-  const key = `${name.charAt(0).toLowerCase()}${name.slice(1)}`;
-  return isMethodName(methods, key) ? methods[key] : undefined;
-}
-
-/** Handles a call forwarded by another node. @throws KvError the same errors as a direct call */
-export async function answerCall(
-  methods: AdminMethods,
-  { method, request }: AdminCall,
-  remainingMs: number,
-): Promise<Uint8Array> {
-  const found = methodCalled(methods, method);
-  if (found === undefined)
-    throw new KvError('KV_USAGE', `this node does not accept forwarded ${method} calls`);
-  return await found.answer(request, remainingMs);
+export function methodCalled(methods: AdminMethods, name: string): AdminMethod {
+  const key = methodKey(name);
+  if (isMethodName(methods, key)) return methods[key];
+  throw new KvError('KV_USAGE', `this node does not accept forwarded ${name} calls`);
 }
 
 function isMethodName(methods: AdminMethods, key: string): key is MethodName {
@@ -137,28 +128,17 @@ function hintsActionOf(text: string): HintsAction {
  */
 const ANSWER_SHARE = 0.9;
 
-type Answer<Q, R> = (request: Q, remainingMs: number) => Promise<R>;
+type Answer<Q, R> = (request: Q, remainingMs: number, caller: Caller) => Promise<R>;
 
-function view<Q, R>(definition: MethodDefinition<Q, R>, answer: Answer<Q, R>): AdminMethod {
-  return unaryMethod(definition, answer, 'view-cluster');
-}
-
-function change<Q, R>(definition: MethodDefinition<Q, R>, answer: Answer<Q, R>): AdminMethod {
-  return unaryMethod(definition, answer, 'change-cluster');
-}
-
-function unaryMethod<Q, R>(
-  definition: MethodDefinition<Q, R>,
-  answer: Answer<Q, R>,
-  action: Action,
-): AdminMethod {
+function method<Q, R>(definition: MethodDefinition<Q, R>, answer: Answer<Q, R>): AdminMethod {
   return {
-    action,
-    handler: (env) => unary(env, answer, action),
-    answer: async (bytes, remainingMs) => {
+    handler: (env) => unary(env, answer),
+    answer: async (bytes, remainingMs, caller) => {
       try {
         const request = definition.requestDeserialize(Buffer.from(bytes));
-        return definition.responseSerialize(await answer(request, remainingMs * ANSWER_SHARE));
+        return definition.responseSerialize(
+          await answer(request, remainingMs * ANSWER_SHARE, caller),
+        );
       } catch (error) {
         throw toKvError(error);
       }
@@ -166,23 +146,14 @@ function unaryMethod<Q, R>(
   };
 }
 
-/**
- * Wraps `answer` as a unary gRPC handler that authorises the caller and reports rejections as coded
- * errors.
- */
+/** Wraps `answer` as a unary gRPC handler that reports rejections as coded errors. */
 export function unary<Q, R>(
   env: Pick<ClientServiceEnv, 'clock' | 'identify'>,
   answer: Answer<Q, R>,
-  action: Action | ((request: Q) => Action),
 ): handleUnaryCall<Q, R> {
   return (call: ServerUnaryCall<Q, R>, callback: sendUnaryData<R>) => {
-    const needed = typeof action === 'function' ? action(call.request) : action;
-    const refusal = authorize(env.identify(call), needed);
-    if (refusal !== undefined) {
-      callback(failure(refusal));
-      return;
-    }
-    answer(call.request, remainingOf(call, env.clock.wallMs()) * ANSWER_SHARE).then(
+    const remainingMs = remainingOf(call, env.clock.wallMs()) * ANSWER_SHARE;
+    answer(call.request, remainingMs, env.identify(call)).then(
       (response) => {
         callback(null, response);
       },

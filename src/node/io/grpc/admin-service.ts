@@ -1,5 +1,5 @@
 import type { handleServerStreamingCall, UntypedHandleCall } from '@grpc/grpc-js';
-import { authorize } from '../../../core/access/authorize.js';
+import { authorOf } from '../../../core/access/caller.js';
 import { KvError } from '../../../core/errors.js';
 import { LIMITS } from '../../../core/limits.js';
 import {
@@ -12,7 +12,7 @@ import {
 import { errorToMessage } from '../../../rpc/wire/error-message.js';
 import { unreachable } from '../../../stdx/unreachable.js';
 import type { Forwarded } from '../../admin/admin-forwarder.js';
-import { methodCalled, unary, type AdminMethods } from './admin-methods.js';
+import { unary, type AdminMethods } from './admin-methods.js';
 import type { ClientServiceEnv } from './client-env.js';
 import { failure } from './failure.js';
 import { WatchServing } from './watch-serving.js';
@@ -33,11 +33,9 @@ export function addAdminService(env: ClientServiceEnv, methods: AdminMethods): W
     ...Object.fromEntries(handlers),
     forward: unary(
       env,
-      async ({ node, ...call }: ForwardRequest, ms): Promise<ForwardResponse> => ({
-        body: bodyOf(await env.facade.forward(node, call, ms)),
+      async ({ node, ...call }: ForwardRequest, ms, caller): Promise<ForwardResponse> => ({
+        body: bodyOf(await env.facade.forward(node, { ...call, by: authorOf(caller) }, ms)),
       }),
-      // Assume that an unknown method, which the target may still support, changes the cluster.
-      ({ method }) => methodCalled(methods, method)?.action ?? 'change-cluster',
     ),
     watch: watchOf(env, watches),
   });
@@ -69,12 +67,8 @@ function watchOf(
   watches: Set<WatchServing>,
 ): handleServerStreamingCall<WatchRequest, WatchTick> {
   return (call) => {
-    const refusal =
-      authorize(env.identify(call), 'view-cluster') ??
-      (watches.size >= LIMITS.watchStreams
-        ? new KvError('KV_OVERLOADED', 'the node has too many open watches')
-        : undefined);
-    if (refusal !== undefined) {
+    if (watches.size >= LIMITS.watchStreams) {
+      const refusal = new KvError('KV_OVERLOADED', 'the node has too many open watches');
       call.emit('error', failure(refusal));
       return;
     }

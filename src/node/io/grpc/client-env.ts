@@ -1,5 +1,7 @@
-import { ANONYMOUS_ROLES, type Caller } from '../../../core/access/caller.js';
+import type { Caller } from '../../../core/access/caller.js';
 import type { Clock } from '../../../env/clock.js';
+import type { AccessGate } from './access-gate.js';
+import type { CallObserver } from './call-observer.js';
 import type { ClientFacade } from './client-facade.js';
 import type { Call, GrpcListener } from './grpc-listener.js';
 
@@ -8,11 +10,8 @@ export interface ClientServiceEnv {
   readonly listener: GrpcListener;
   readonly clock: Clock;
   readonly facade: ClientFacade;
-  /** Identifies the caller. */
+  readonly gate: Pick<AccessGate, 'refused'>;
+  readonly observer: CallObserver | undefined;
+  /** Returns the caller, who has already passed the method's access rule. */
   readonly identify: (call: Call) => Caller;
-}
-
-/** Grants all roles to any caller that can connect. Callers are identified only by address. */
-export function anonymous(call: Call): Caller {
-  return { kind: 'client', id: call.getPeer(), roles: ANONYMOUS_ROLES };
 }

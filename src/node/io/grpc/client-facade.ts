@@ -2,14 +2,27 @@ import type { Caller } from '../../../core/access/caller.js';
 import type { AdminCalls } from '../../../core/admin-calls.js';
 import type { KvError } from '../../../core/errors.js';
 import type { AdminCall } from '../../../core/messages.js';
+import type { Author } from '../../../core/metadata/security-state.js';
 import type { ClientRequest, ClientResult } from '../../../core/operations.js';
 import type { WatchTick } from '../../../core/views/event-views.js';
+import type { NamespaceChange, NamespaceChanged } from '../../../core/views/namespace-views.js';
+import type { TopologyOrder, TopologyView } from '../../../core/views/topology-views.js';
 import type { Forwarded } from '../../admin/admin-forwarder.js';
 
 /** The caller and its remaining timeout. */
 export interface CallContext {
   readonly caller: Caller;
   readonly remainingMs: number;
+}
+
+/** The admin calls as a node serves them: a change of the metadata names its author. */
+export interface ServedAdminCalls extends AdminCalls {
+  changeNamespace(
+    change: NamespaceChange,
+    timeoutMs: number,
+    by?: Author,
+  ): Promise<NamespaceChanged>;
+  changeTopology(order: TopologyOrder, timeoutMs: number, by?: Author): Promise<TopologyView>;
 }
 
 /** The node's interface to its client port: the coordinator and the admin API. */
@@ -23,7 +36,7 @@ export interface ClientFacade {
   /** This node's cluster id; empty until it belongs to a cluster. */
   readonly clusterId: () => string;
   /** The server side of the client library's admin calls. */
-  readonly admin: AdminCalls;
+  readonly admin: ServedAdminCalls;
   /**
    * Returns a snapshot with the events after `afterEvent`, or with no past events if it is
    * undefined.

@@ -1,17 +1,37 @@
 import { authorize } from '../../../core/access/authorize.js';
 import type { KvError } from '../../../core/errors.js';
 import type { ClientRequest, ClientResult } from '../../../core/operations.js';
-import type { CallContext, ClientFacade } from './client-facade.js';
+import type { ClientServiceEnv } from './client-env.js';
+import type { CallContext } from './client-facade.js';
+
+const METHODS: Readonly<Record<ClientRequest['kind'], string>> = {
+  get: 'Get',
+  exists: 'Exists',
+  put: 'Put',
+  delete: 'Delete',
+  transact: 'Transact',
+};
 
 /** Executes an operation if the caller is authorised. An empty namespace means `default`. */
 export function executeAuthorized(
-  facade: ClientFacade,
-  { request, context }: { readonly request: ClientRequest; readonly context: CallContext },
+  { facade, gate, observer }: ClientServiceEnv,
+  { request: sent, context }: { readonly request: ClientRequest; readonly context: CallContext },
   done: (result: ClientResult | KvError) => void,
 ): void {
-  const reads = request.kind === 'get' || request.kind === 'exists';
-  const refusal = authorize(context.caller, reads ? 'read' : 'write');
-  if (refusal !== undefined) done(refusal);
-  else if (request.namespace !== '') facade.execute(request, context, done);
-  else facade.execute({ ...request, namespace: 'default' }, context, done);
+  const request = sent.namespace === '' ? { ...sent, namespace: 'default' } : sent;
+  const { kind, namespace } = request;
+  const { caller } = context;
+  const action = kind === 'get' || kind === 'exists' ? 'read' : 'write';
+  const refusal = authorize(caller, action, namespace);
+  if (refusal !== undefined) {
+    gate.refused(caller, { method: METHODS[kind], need: { action, namespace } }, refusal);
+    done(refusal);
+  } else if (observer?.watchesData() === true) {
+    facade.execute(request, context, (result) => {
+      observer.operation(caller, request, result);
+      done(result);
+    });
+  } else {
+    facade.execute(request, context, done);
+  }
 }

@@ -10,7 +10,11 @@ export function failure(error: KvError): ServiceError {
   const metadata = new Metadata();
   metadata.set(ERROR_TRAILER, encodeError(error));
   const details = `${error.code}: ${error.message}`;
-  return Object.assign(new Error(details), { code: codes[error.row.grpc], details, metadata });
+  return Object.assign(new Error(details, { cause: error }), {
+    code: codes[error.row.grpc],
+    details,
+    metadata,
+  });
 }
 
 /** Returns a KvError unchanged. Any other error is a bug and becomes KV_INTERNAL. */

@@ -3,12 +3,16 @@ import { fileURLToPath } from 'node:url';
 import { loadSync } from '@grpc/proto-loader';
 import { ReflectionService } from '@grpc/reflection';
 import { HealthImplementation } from 'grpc-health-check';
+import type { MetadataSource } from '../../../core/access/caller.js';
 import type { Clock } from '../../../env/clock.js';
 import { assert } from '../../../stdx/assert.js';
 import type { AnswerAdminCall } from '../../services.js';
-import { adminMethods, answerCall } from './admin-methods.js';
+import { Passwords } from '../access/passwords.js';
+import { AccessGate } from './access-gate.js';
+import { adminMethods, methodCalled } from './admin-methods.js';
 import { addAdminService, type Watches } from './admin-service.js';
-import { anonymous, type ClientServiceEnv } from './client-env.js';
+import type { CallObserver } from './call-observer.js';
+import type { ClientServiceEnv } from './client-env.js';
 import type { ClientFacade } from './client-facade.js';
 import { GrpcListener, type ListenAddress, type ListenerEnv } from './grpc-listener.js';
 import { addKvService, type Sessions } from './kv-service.js';
@@ -16,17 +20,20 @@ import { addKvService, type Sessions } from './kv-service.js';
 /** Polling interval while draining. */
 const DRAIN_STEP_MS = 10;
 
-/** Dependencies of the client server. `identify` overrides the default anonymous caller. */
+/** Dependencies of the client server. */
 export interface ClientServerEnv extends ListenerEnv {
   readonly clock: Clock;
   readonly facade: ClientFacade;
-  readonly identify?: ClientServiceEnv['identify'] | undefined;
+  /** Holds the users and the security stage. Without it, the port behaves as on a starting node. */
+  readonly metadata?: MetadataSource | undefined;
+  readonly observer?: CallObserver | undefined;
 }
 
 /** The client port: kv.v1.Kv, kv.v1.Admin, health and reflection. */
 export class GrpcClientServer {
   readonly #clock: Clock;
   readonly #listener: GrpcListener;
+  readonly #gate: AccessGate;
   readonly #sessions: Sessions;
   readonly #watches: Watches;
   /** Handles an admin call forwarded by another node. */
@@ -36,13 +43,21 @@ export class GrpcClientServer {
 
   constructor(env: ClientServerEnv) {
     const listener = new GrpcListener('client', env);
-    const { clock, facade, identify = anonymous } = env;
+    const { clock, metrics, facade, observer, metadata = () => undefined } = env;
+    const passwords = new Passwords(env);
+    const gate = new AccessGate({ listener, clock, metrics, metadata, passwords, observer });
+    const identify: ClientServiceEnv['identify'] = (call) => gate.callerOf(call);
+    const services: ClientServiceEnv = { listener, clock, facade, gate, observer, identify };
+    this.#gate = gate;
     this.#clock = clock;
     this.#listener = listener;
-    this.#sessions = addKvService({ listener, clock, facade, identify });
+    this.#sessions = addKvService(services);
     const methods = adminMethods(facade);
-    this.#watches = addAdminService({ listener, clock, facade, identify }, methods);
-    this.answerAdmin = (call, remainingMs) => answerCall(methods, call, remainingMs);
+    this.#watches = addAdminService(services, methods);
+    this.answerAdmin = async (call, remainingMs) => {
+      const { answer } = methodCalled(methods, call.method);
+      return await answer(call.request, remainingMs, gate.admitForwarded(call));
+    };
     this.setServing = addHealth(listener);
     addReflection(listener);
     env.metrics.gaugeFrom(
@@ -69,6 +84,11 @@ export class GrpcClientServer {
     this.#sessions.endEarly();
   }
 
+  /** Call when the metadata changes. Disconnects the callers who are no longer accepted. */
+  reviewCallers(): void {
+    this.#gate.admitted.review();
+  }
+
   /**
    * Stops accepting connections. Resolves once all session operations have finished and their
    * replies are sent, or after `graceMs`.
@@ -87,6 +107,7 @@ export class GrpcClientServer {
 
   /** Closes all connections. */
   close(): void {
+    this.#gate.admitted.stop();
     this.#listener.close();
   }
 }

@@ -89,7 +89,7 @@ function unary<Q, R>(
       const request = requestOf(call.request);
       const remainingMs = remainingOf(call, env.clock.wallMs());
       const context = { caller: env.identify(call), remainingMs };
-      executeAuthorized(env.facade, { request, context }, (result) => {
+      executeAuthorized(env, { request, context }, (result) => {
         if (result instanceof KvError) callback(failure(errorForCaller(request, result)));
         else callback(null, responseOf(result));
       });

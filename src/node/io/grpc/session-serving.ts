@@ -96,7 +96,7 @@ export class SessionServing implements StreamService<ClientOp, OpResult> {
 
   serve({ id, request }: ClientOp, remainingMs: number, done: (answer: OpResult) => void): void {
     const context = { caller: this.#caller, remainingMs };
-    executeAuthorized(this.#env.facade, { request, context }, (result) => {
+    executeAuthorized(this.#env, { request, context }, (result) => {
       done({ id, result });
     });
   }

@@ -327,6 +327,14 @@ export interface AdminCall {
   readonly method: string;
   readonly request: Uint8Array;
   readonly order: boolean;
+  /** The client whose rights apply. Absent from older nodes, and for a node's own calls. */
+  readonly by?: Author | undefined;
+}
+
+export interface Author {
+  /** Absent for an anonymous client. */
+  readonly user?: string | undefined;
+  readonly address: string;
 }
 
 export interface AdminAnswer {
@@ -2558,7 +2566,7 @@ export const MetaResponse: MessageFns<MetaResponse> = {
 };
 
 function createBaseAdminCall(): AdminCall {
-  return { method: "", request: new Uint8Array(0), order: false };
+  return { method: "", request: new Uint8Array(0), order: false, by: undefined };
 }
 
 export const AdminCall: MessageFns<AdminCall> = {
@@ -2571,6 +2579,9 @@ export const AdminCall: MessageFns<AdminCall> = {
     }
     if (message.order !== false) {
       writer.uint32(24).bool(message.order);
+    }
+    if (message.by !== undefined) {
+      Author.encode(message.by, writer.uint32(34).fork()).join();
     }
     return writer;
   },
@@ -2610,6 +2621,71 @@ export const AdminCall: MessageFns<AdminCall> = {
             }
 
             message.order = reader.bool();
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.by = Author.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseAuthor(): Author {
+  return { user: undefined, address: "" };
+}
+
+export const Author: MessageFns<Author> = {
+  encode(message: Author, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.user !== undefined) {
+      writer.uint32(10).string(message.user);
+    }
+    if (message.address !== "") {
+      writer.uint32(18).string(message.address);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): Author {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseAuthor() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.user = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.address = reader.string();
             continue;
           }
         }

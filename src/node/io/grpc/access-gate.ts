@@ -1,0 +1,214 @@
+import type { EventEmitter } from 'node:events';
+import type { Metadata } from '@grpc/grpc-js';
+import { authorize, authorizeNeed } from '../../../core/access/authorize.js';
+import { Caller, type MetadataSource } from '../../../core/access/caller.js';
+import { KvError } from '../../../core/errors.js';
+import type { AdminCall } from '../../../core/messages.js';
+import type { Clock } from '../../../env/clock.js';
+import type { Counter, Metrics } from '../../../env/metrics.js';
+import type { ForwardRequest, ForwardResponse } from '../../../generated/kv/v1/admin.js';
+import { assert } from '../../../stdx/assert.js';
+import { AdmittedCalls, type Admitted } from '../access/admitted-calls.js';
+import { Authenticator } from '../access/authenticator.js';
+import type { Passwords } from '../access/passwords.js';
+import type { Inbound } from '../tls/inbound.js';
+import { ACCESS_RULES, needOf, type Rule } from './access-rules.js';
+import type { CallObserver, ObservedCall } from './call-observer.js';
+import { failure, toKvError } from './failure.js';
+import { askedIn, methodName, outcomeIn, type Asked } from './forwarded-call.js';
+import type { Call, GrpcListener } from './grpc-listener.js';
+
+interface GateParts {
+  readonly listener: GrpcListener;
+  readonly clock: Clock;
+  readonly metrics: Metrics;
+  readonly metadata: MetadataSource;
+  readonly passwords: Passwords;
+  readonly observer: CallObserver | undefined;
+}
+
+/** What the four kinds of gRPC call have in common. */
+interface AnyCall extends Call, EventEmitter {
+  readonly metadata: Metadata;
+  readonly cancelled: boolean;
+  readonly request?: unknown;
+}
+
+type Respond = (error: Error | null, response?: unknown) => void;
+
+/** `respond` is absent if the method answers with a stream. */
+type Handler = (call: AnyCall, respond?: Respond) => void;
+
+/** One call on its way to its handler. */
+interface Arrival {
+  readonly method: string;
+  readonly rule: Rule;
+  readonly handler: Handler;
+  readonly call: AnyCall;
+  readonly respond: Respond | undefined;
+}
+
+/**
+ * Stands before every handler of the client port: it identifies the caller, applies the method's
+ * rule and tells the observer. Create it before adding services to the listener.
+ */
+export class AccessGate {
+  readonly #parts: GateParts;
+  readonly #authenticator: Authenticator;
+  readonly #callers = new WeakMap<Call, Caller>();
+  readonly #refusals: Readonly<Record<'login' | 'role', Counter>>;
+  readonly admitted: AdmittedCalls;
+
+  constructor(parts: GateParts) {
+    const { listener, clock, metrics } = parts;
+    this.#parts = parts;
+    this.#authenticator = new Authenticator(parts);
+    this.admitted = new AdmittedCalls({
+      clock,
+      connections: () => listener.connections(),
+      hasExpired: (connection) => this.#authenticator.hasExpired(connection),
+    });
+    const counter = (reason: string): Counter =>
+      metrics.counter({
+        name: 'kv_access_refused_total',
+        help: 'Client requests refused for lack of a valid login or of a role.',
+        labels: { reason },
+      });
+    this.#refusals = { login: counter('login'), role: counter('role') };
+    // All methods pass through `register`, including those that libraries add. A gRPC interceptor
+    // would cost time for every frame of a session, and could not stop the node at start.
+    const register = listener.server.register.bind(listener.server);
+    listener.server.register = (path, handler, ...rest) =>
+      register(path, this.#guard(path, handler as Handler), ...rest);
+  }
+
+  /** Returns the caller of a call that has reached its handler. */
+  callerOf(call: Call): Caller {
+    const caller = this.#callers.get(call);
+    assert(caller !== undefined, 'a call passes the gate before its handler runs');
+    return caller;
+  }
+
+  /** Checks a peer's call against this node's rules, and returns its caller. @throws KvError */
+  admitForwarded(call: AdminCall): Caller {
+    const { user, address = 'a peer' } = call.by ?? {};
+    const caller = new Caller({ kind: 'peer', user }, address, this.#parts.metadata);
+    const refusal = authorizeNeed(caller, askedIn(call).need);
+    if (refusal !== undefined) throw refusal;
+    return caller;
+  }
+
+  /** Counts and reports a refusal. */
+  refused(caller: Caller, { method, node, need }: Asked, error: KvError): void {
+    if (error.code !== 'KV_FORBIDDEN') return;
+    const action = caller.isAccepted() ? need.action : 'login';
+    this.#refusals[action === 'login' ? 'login' : 'role'].inc();
+    const { namespace } = need;
+    void this.#parts.observer?.call({ caller, method, node, action, namespace, error });
+  }
+
+  #guard(path: string, handler: Handler): Handler {
+    const rule = ACCESS_RULES.get(path);
+    assert(rule !== undefined, `${path} needs an access rule`);
+    if (rule === 'public') return handler;
+    const method = methodName(path);
+    return (call, respond) => {
+      const arrival = { method, rule, handler, call, respond };
+      const connection = this.#parts.listener.connectionOf(call);
+      if (connection === undefined) {
+        fail(arrival, new KvError('KV_UNREACHABLE', 'the connection has closed'));
+        return;
+      }
+      const [header] = call.metadata.get('authorization');
+      const found = this.#authenticator.identify(connection, header?.toString());
+      if (found instanceof Caller) this.#decide(arrival, connection, found);
+      else void found.then((caller) => this.#decide(arrival, connection, caller));
+    };
+  }
+
+  #decide(arrival: Arrival, connection: Inbound, caller: Caller): void {
+    try {
+      const asked = askedBy(caller, arrival);
+      const refusal = authorizeNeed(caller, asked.need);
+      if (refusal !== undefined) {
+        this.refused(caller, asked, refusal);
+        fail(arrival, refusal);
+        return;
+      }
+      // The client may have left during the password check, and the handler would never learn it.
+      if (arrival.call.cancelled) return;
+      this.#callers.set(arrival.call, caller);
+      const admitted = this.admitted.admit(connection, caller);
+      if (arrival.respond === undefined) this.#stream(arrival, asked, admitted);
+      else this.#unary(arrival, asked, admitted);
+    } catch (error) {
+      fail(arrival, toKvError(error));
+    }
+  }
+
+  #stream(arrival: Arrival, asked: Asked, { caller, streams }: Admitted): void {
+    const { call, rule, handler } = arrival;
+    const review = (): void => {
+      const refusal = authorizeNeed(caller, asked.need);
+      // A session refuses each new operation, and still owes the replies to earlier ones.
+      if (refusal === undefined || rule === 'per-operation') return;
+      streams.delete(stream);
+      fail(arrival, refusal);
+    };
+    const stream = { caller, review };
+    streams.add(stream);
+    call.once('close', () => streams.delete(stream));
+    if (rule !== 'per-operation') void this.#parts.observer?.call(observed(caller, asked));
+    handler(call);
+  }
+
+  #unary({ call, rule, handler, respond }: Arrival, asked: Asked, admitted: Admitted): void {
+    const { caller } = admitted;
+    const observer = rule === 'per-operation' ? undefined : this.#parts.observer;
+    handler(call, (error, response) => {
+      const answer = (): void => {
+        admitted.unanswered -= 1;
+        respond?.(error, response);
+      };
+      const recorded = observer?.call({
+        ...observed(caller, asked),
+        ...(error === null
+          ? outcomeOf(asked, response)
+          : { error: toKvError(error.cause ?? error) }),
+      });
+      if (recorded instanceof Promise) void recorded.finally(answer);
+      else answer();
+    });
+    // Counted last, because a handler that throws never answers.
+    admitted.unanswered += 1;
+  }
+}
+
+/** @throws KvError KV_USAGE for a malformed forwarded call */
+function askedBy(caller: Caller, { method, rule, call: { request } }: Arrival): Asked {
+  if (rule !== 'forwarded' || authorize(caller, 'view-cluster') !== undefined)
+    return { method, request, need: needOf(rule, request) };
+  // Only `Forward` has this rule.
+  const forward = request as ForwardRequest;
+  return { node: forward.node, ...askedIn(forward) };
+}
+
+function outcomeOf({ node, method }: Asked, response: unknown): Partial<ObservedCall> {
+  return node === undefined ? { response } : outcomeIn(response as ForwardResponse, method);
+}
+
+function observed(caller: Caller, { method, node, request, need }: Asked): ObservedCall {
+  const { action, namespace } = need;
+  return { caller, method, node, action, namespace, request: withoutPassword(request) };
+}
+
+function withoutPassword(request: unknown): unknown {
+  if (typeof request !== 'object' || request === null || !('password' in request)) return request;
+  const { password: _, ...rest } = request;
+  return rest;
+}
+
+function fail({ call, respond }: Arrival, error: KvError): void {
+  if (respond === undefined) call.emit('error', failure(error));
+  else respond(failure(error));
+}
