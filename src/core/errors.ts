@@ -177,6 +177,11 @@ export const ERRORS = {
     'The record fails its checksum on every replica that replied.',
     "Retry at quorum so that an intact replica heals it; check the named node's disk.",
   ),
+  KV_BACKUP_DAMAGED: row(
+    [74, 'DATA_LOSS', false],
+    "A backup is damaged or unfinished, or a node's part of it is missing.",
+    "Gather all nodes' folders in one directory, or use another backup.",
+  ),
   KV_UNAVAILABLE: row(
     [75, 'UNAVAILABLE', true],
     'Too few replicas are alive for the level; nothing was sent.',

@@ -1,0 +1,36 @@
+import { join } from 'node:path';
+import { isBackupId, type BackupSegment } from '../../../core/backup/manifest.js';
+
+/** A manifest's file extension: finished, still being written, or being deleted. */
+const STAGES = ['manifest', 'pending', 'deleting'] as const;
+export type ManifestStage = (typeof STAGES)[number];
+
+/** Names the folder that holds one node's parts of all backups in a directory. */
+export function nodeFolder(dir: string, node: { name: string; nodeId: string }): string {
+  return join(dir, `${node.name}-${node.nodeId}`);
+}
+
+export function isNodeFolderName(name: string): boolean {
+  return /^.+-[0-9a-f]{16}$/.test(name);
+}
+
+export function manifestPath(folder: string, id: string, stage: ManifestStage): string {
+  return join(folder, `${id}.${stage}`);
+}
+
+/** Returns undefined for any file that is not a manifest. */
+export function parseManifestName(name: string): { id: string; stage: ManifestStage } | undefined {
+  const stage = STAGES.find((one) => name.endsWith(`.${one}`));
+  const id = name.slice(0, name.lastIndexOf('.'));
+  return stage !== undefined && isBackupId(id) ? { id, stage } : undefined;
+}
+
+export function segmentsFolder(folder: string): string {
+  return join(folder, 'segments');
+}
+
+/** Equal names mean equal content, even if a node that lost its log has reused a number. */
+export function segmentPath(folder: string, { number, seed, bytes }: BackupSegment): string {
+  const name = `${number}-${seed.toString(16).padStart(8, '0')}-${bytes}.seg`;
+  return join(segmentsFolder(folder), name);
+}
