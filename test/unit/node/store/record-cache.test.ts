@@ -57,6 +57,18 @@ describe('a record cache', () => {
   const dataKey = dataKeyOf();
   const [before, after] = [copyOf({ ms: 1 }), copyOf({ ms: 2 })];
 
+  it('counts hits and misses', () => {
+    const metrics = new MetricsRecorder();
+    const cache = new RecordCache(65_536, metrics);
+    cache.record(dataKey);
+    cache.offerRecord(dataKey, before, cache.batches);
+    cache.record(dataKey);
+    cache.record(dataKey);
+
+    expect(metrics.value('kv_store_cache_hits_total')).toBe(2);
+    expect(metrics.value('kv_store_cache_misses_total')).toBe(1);
+  });
+
   it('ignores a read that started before a write and finished after it', () => {
     const cache = new RecordCache(65_536, new MetricsRecorder());
     const { batches } = cache;
