@@ -177,7 +177,7 @@ export default defineConfig(
   },
   {
     // The caller supplies the JSON type, as in a cast. It cannot be inferred from the arguments.
-    files: ['src/client/get-result.ts'],
+    files: ['src/client/get-result.ts', 'src/client/scan-entry.ts'],
     rules: { '@typescript-eslint/no-unnecessary-type-parameters': 'off' },
   },
   {

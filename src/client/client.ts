@@ -55,6 +55,7 @@ import { allRoutes, isLocal, type RouteSources } from './policies/route-policy.j
 import { requestRefusal, transactRequest, writeRequest } from './requests.js';
 import { RetryBudget } from './retry-budget.js';
 import { RingCopy } from './ring-copy.js';
+import { Scan, type ScanOptions } from './scan.js';
 import { transactionOf, type TransactionInput } from './transaction-input.js';
 import { runTransaction, type TransactionScope } from './transaction.js';
 import type { Endpoint } from './transport.js';
@@ -276,6 +277,16 @@ export class KvClient {
     const list = keysOf(keys);
     this.#check<WriteOptions>(options, OPERATION_OPTIONS);
     return await runMany(list, (key) => this.delete(key, options));
+  }
+
+  /**
+   * Lists the keys of a namespace in token order, or those of one hash tag in key order. Nothing is
+   * sent until the result is iterated.
+   */
+  scan(options: ScanOptions = {}): Scan {
+    const { sources, observe } = this.#context;
+    const parts = { options: this.#options, ring: this.#ring, pin: this.#pin, order: this.#order };
+    return new Scan({ sources, observe, ...parts }, options);
   }
 
   async describe(): Promise<DescribeView> {

@@ -18,6 +18,8 @@ export type { KeyFailure } from './many-keys.js';
 export { mergeCounters, mergeMax, mergeUnion, sumCounters } from './merges.js';
 export type { Merge } from './merges.js';
 export type { ConsistencyLevel, DeleteOptions, PutOptions, TransactOptions } from './options.js';
+export type { ScanEntry } from './scan-entry.js';
+export type { Scan, ScanOptions, ScanPage } from './scan.js';
 export type { ConditionInput, TransactionInput, WriteInput } from './transaction-input.js';
 export type { TransactionScope } from './transaction.js';
 export type { Endpoint } from './transport.js';

@@ -1,6 +1,7 @@
 import type { AdminCalls } from '../core/admin-calls.js';
 import { KvError } from '../core/errors.js';
 import type { ClientRequest, ClientResult } from '../core/operations.js';
+import type { ScanRequest, ScanResult } from '../core/scan/scan-messages.js';
 
 /** The address of a node's client listener. */
 export interface Endpoint {
@@ -41,6 +42,8 @@ export interface ClientConnection extends AdminCalls {
    * forward.
    */
   through?(node: string): AdminCalls;
+  /** Fetches one page of a scan. Absent if the transport cannot scan. */
+  scan?(request: ScanRequest, timeoutMs: number): Promise<ScanResult>;
   close(): void;
 }
 

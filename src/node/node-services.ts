@@ -14,6 +14,8 @@ import type { HintService } from './hints/hint-service.js';
 import type { NodeFoundation } from './node-foundation.js';
 import { wireTopology, type TopologyServices } from './rebalance/wire-topology.js';
 import { wireRepair, type RepairServices } from './repair/wire-repair.js';
+import { ScanCoordinator } from './scan/scan-coordinator.js';
+import { ScanReplica } from './scan/scan-replica.js';
 import { wireStorage, type StorageServices } from './storage-services.js';
 
 /** All services of one node, wired together. */
@@ -21,6 +23,7 @@ export interface NodeServices extends ClusterServices, DataServices {
   readonly budget: ByteBudget;
   readonly clients: ClientLoadMonitor;
   readonly repair: RepairServices;
+  readonly scans: ScanCoordinator;
   readonly storage: StorageServices;
   readonly topology: TopologyServices;
   readonly admin: AdminService;
@@ -52,7 +55,8 @@ export function wireServices(foundation: NodeFoundation): NodeServices {
   const watch = new ClientLoadMonitor({ ...env, served: () => replica.served() });
   const clients = (): ClientLoad => watch.load();
   const repairing = { marks: (): HintService['marks'] => hints.marks, handover: serial.handover };
-  const repair = wireRepair({ ...parts, ...foundation, ...repairing, ...boot, heal, clients });
+  const reading = { ...parts, ...foundation, serial, recovery, heal, clients };
+  const repair = wireRepair({ ...reading, ...repairing, ...boot, scans: new ScanReplica(reading) });
   const report = reporter({
     ...parts,
     ...foundation,
@@ -102,6 +106,7 @@ export function wireServices(foundation: NodeFoundation): NodeServices {
     budget,
     clients: watch,
     repair,
+    scans: new ScanCoordinator({ ...reading, context: coordinator.context, local: repair.replica }),
     storage: keeping,
     topology,
     admin,

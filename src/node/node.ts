@@ -2,6 +2,7 @@ import { KvError } from '../core/errors.js';
 import { LIMITS } from '../core/limits.js';
 import type { ClusterMetadata, NodeDescriptor } from '../core/metadata/cluster-metadata.js';
 import type { ClientRequest, ClientResult } from '../core/operations.js';
+import type { ScanRequest, ScanResult } from '../core/scan/scan-messages.js';
 import { DEFAULT_SETTINGS, type ClusterSettings } from '../core/settings.js';
 import type { Timer } from '../env/clock.js';
 import type { AdminForwarder } from './admin/admin-forwarder.js';
@@ -157,6 +158,11 @@ export class KvNode {
     done: (result: ClientResult | KvError) => void,
   ): void {
     this.#services.coordinator.execute(request, remainingMs, done);
+  }
+
+  /** Returns one page of a scan. @throws KvError */
+  scan(request: ScanRequest, remainingMs: number): Promise<ScanResult> {
+    return this.#services.scans.page(request, remainingMs);
   }
 
   /** Rejects new work and notifies peers, while in-flight work continues. Idempotent. */

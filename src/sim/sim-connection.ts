@@ -8,6 +8,7 @@ import {
   type ClientRequest,
   type ClientResult,
 } from '../core/operations.js';
+import type { ScanRequest, ScanResult } from '../core/scan/scan-messages.js';
 import type { DescribeView } from '../core/views/describe-views.js';
 import type { EventView, WatchTick } from '../core/views/event-views.js';
 import type { GossipView } from '../core/views/gossip-views.js';
@@ -128,6 +129,10 @@ export class SimConnection implements ClientConnection, Connection {
     );
   }
 
+  scan(request: ScanRequest, timeoutMs: number): Promise<ScanResult> {
+    return this.#ask(timeoutMs, (_admin, node) => node.scan(request, timeoutMs));
+  }
+
   describe(timeoutMs: number): Promise<DescribeView> {
     return this.#ask(timeoutMs, async (admin) => admin.describe());
   }
@@ -216,7 +221,10 @@ export class SimConnection implements ClientConnection, Connection {
     this.#parts.network.forget(this);
   }
 
-  #ask<T>(timeoutMs: number, question: (admin: AdminService) => Promise<T>): Promise<T> {
+  #ask<T>(
+    timeoutMs: number,
+    question: (admin: AdminService, node: KvNode) => Promise<T>,
+  ): Promise<T> {
     return new Promise((resolve, reject) => {
       this.#exchange<T>(
         {
@@ -224,7 +232,7 @@ export class SimConnection implements ClientConnection, Connection {
           bytes: SMALL_BYTES,
           late: (why) => this.#unreachable(why),
           serve: (target, reply) => {
-            question(target.node.admin).then(reply, (error: unknown) => {
+            question(target.node.admin, target.node).then(reply, (error: unknown) => {
               // A bug must stop the run instead of looking like an error response.
               if (!(error instanceof KvError)) throw error;
               reply(error);

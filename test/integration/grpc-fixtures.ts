@@ -1,7 +1,7 @@
 import { GrpcClientTransport } from '../../src/client/grpc/grpc-client-transport.js';
 import type { ClientConnection } from '../../src/client/transport.js';
 import type { AdminCalls } from '../../src/core/admin-calls.js';
-import type { KvError } from '../../src/core/errors.js';
+import { KvError } from '../../src/core/errors.js';
 import type { DataReply, Hello, ReadRequest } from '../../src/core/messages.js';
 import type { ClientRequest, ClientResult } from '../../src/core/operations.js';
 import type { PeerAddress } from '../../src/env/transport.js';
@@ -156,6 +156,7 @@ export async function openClientPort(options: ClientPortOptions = {}): Promise<C
         else options.execute(request, done, context);
       },
       clusterId: () => options.clusterId ?? 'c1',
+      scan: () => Promise.reject(new KvError('KV_NOT_READY', 'this server has no store')),
       // A call that the test has not stubbed throws.
       admin: (options.admin ?? {}) as AdminCalls,
       tick: options.tick ?? unasked,

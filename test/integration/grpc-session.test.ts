@@ -218,7 +218,13 @@ describe('a session with a node', () => {
         execute: (_, __, done) => {
           done(WRITTEN);
         },
-        ...{ clusterId: () => '', admin: {} as never, tick: unasked, forward: unasked },
+        ...{
+          clusterId: () => '',
+          admin: {} as never,
+          tick: unasked,
+          scan: unasked,
+          forward: unasked,
+        },
       },
     });
     closing.push(() => {

@@ -1,11 +1,13 @@
 import type { AdminCalls } from '../../core/admin-calls.js';
 import type { KvError } from '../../core/errors.js';
 import type { ClientRequest, ClientResult } from '../../core/operations.js';
+import type { ScanRequest, ScanResult } from '../../core/scan/scan-messages.js';
 import { Connection } from '../../rpc/connection.js';
 import type { DialSecurity } from '../../rpc/dial-credentials.js';
 import { directCaller, GrpcAdminCalls } from '../../rpc/grpc-admin-calls.js';
 import type { AdmitsCluster, ClientConnection, Endpoint } from '../transport.js';
 import { ForwardingCaller } from './forwarding-caller.js';
+import { scanPage } from './scan-call.js';
 import { SessionStream } from './session-stream.js';
 import type { SystemEnv } from './system-env.js';
 
@@ -55,6 +57,10 @@ export class GrpcClientConnection extends GrpcAdminCalls implements ClientConnec
     done: (result: ClientResult | KvError) => void,
   ): void {
     this.#session.operate(request, remainingMs, done);
+  }
+
+  scan(request: ScanRequest, timeoutMs: number): Promise<ScanResult> {
+    return scanPage(this.#connection, request, timeoutMs);
   }
 
   through(node: string): AdminCalls {

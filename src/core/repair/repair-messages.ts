@@ -2,6 +2,7 @@ import type { Hash64 } from '../../stdx/hash64.js';
 import type { LeafHashes } from '../hash-tree/leaf-hashes.js';
 import type { LeafRun } from '../hash-tree/leaf-runs.js';
 import type { RecordDigest } from '../messages.js';
+import type { PageQuestion, PageReply } from '../scan/scan-messages.js';
 import type { ListedCopy } from './compare-copies.js';
 import type { SlotRun, ValuedRun } from './slot-map.js';
 import type { PartRun } from './slot-parts.js';
@@ -69,6 +70,8 @@ export type RepairQuestion =
       /** Maximum reply size, except that one record always fits. */
       readonly pageBytes: number;
     }
+  /** A page of a client's scan. It shares the repair connection, away from live requests. */
+  | PageQuestion
   /** Writes missing records and drops dead ones. */
   | {
       readonly kind: 'apply';
@@ -119,6 +122,7 @@ export interface RepairRequest {
 }
 
 export type RepairReply =
+  | PageReply
   | {
       readonly kind: 'begun';
       readonly boot: number;

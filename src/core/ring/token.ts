@@ -42,7 +42,7 @@ export function distanceBetween(start: Token, end: Token): number {
  * Returns the bytes between the first `{` and the next `}`, if there are any, as Redis Cluster
  * does. `{user:1}:name` has a hash tag; `{}x`, `a}{b` and `{{` do not.
  */
-function hashTagOf(key: Uint8Array): Uint8Array | undefined {
+export function hashTagOf(key: Uint8Array): Uint8Array | undefined {
   const open = key.indexOf(OPEN_BRACE);
   if (open < 0) return undefined;
   const close = key.indexOf(CLOSE_BRACE, open + 1);

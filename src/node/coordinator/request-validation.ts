@@ -47,7 +47,7 @@ export class RequestValidator {
     const { settings } = metadata;
     const namespace = metadata.namespaces.find(({ name }) => name === request.namespace);
     return (
-      this.#ownClockRefusal(settings) ??
+      this.ownClockRefusal(settings) ??
       expiredRefusal(request, remainingMs) ??
       (request.kind === 'transact'
         ? this.#transactionRefusal(request, settings)
@@ -62,7 +62,7 @@ export class RequestValidator {
    * A node with a badly skewed clock would assign wrong timestamps and expire values at the wrong
    * time for all clients.
    */
-  #ownClockRefusal({ clockSkewMaxMs }: ClusterSettings): KvError | undefined {
+  ownClockRefusal({ clockSkewMaxMs }: ClusterSettings): KvError | undefined {
     const offsetMs = this.#parts.liveness.clockOffsetMs();
     if (offsetMs === undefined || Math.abs(offsetMs) <= clockSkewMaxMs) return undefined;
     const side = offsetMs > 0 ? 'ahead of' : 'behind';

@@ -37,7 +37,8 @@ export function findRoute(context: OperationContext, query: RouteQuery): Route |
   return { planCache, namespace, plan, requirement, spread, preferred, alive };
 }
 
-function anyRead(): KvError {
+/** Builds the refusal of a read at level `any`. */
+export function anyRead(): KvError {
   return new KvError(
     'KV_LEVEL_NOT_HERE',
     'level any is only for writes, because hints cannot serve reads; use level one',

@@ -12,13 +12,13 @@ export interface AdminFacadeParts {
 }
 
 /**
- * Builds the admin API of the client port. All calls fail with `starting` until the node exists.
+ * Builds the client port's admin API and scans. They fail with `starting` until the node exists.
  */
 export function adminFacade({
   node,
   starting,
   clock,
-}: AdminFacadeParts): Pick<ClientFacade, 'admin' | 'tick' | 'forward'> {
+}: AdminFacadeParts): Pick<ClientFacade, 'admin' | 'tick' | 'forward' | 'scan'> {
   const running = (): KvNode => {
     const found = node();
     if (found === undefined) throw starting();
@@ -34,6 +34,7 @@ export function adminFacade({
       const tick = await admin.tick(seen ?? lastEvent);
       return { tick, lastEvent: tick.events.at(-1)?.sequence ?? lastEvent };
     },
+    scan: async (request, ms) => await running().scan(request, ms),
     forward: async (name, call, ms) => await running().forwarder.forward(name, call, ms),
   };
 }

@@ -16,7 +16,9 @@ import { isMovingToken } from '../../core/topology/owners.js';
 import { decodeDataKey, type DataKey } from '../../core/version/data-key.js';
 import { versionOfRecord, isSetRecord } from '../../core/version/record-codec.js';
 import type { Clock } from '../../env/clock.js';
+import { assert } from '../../stdx/assert.js';
 import type { Hash64 } from '../../stdx/hash64.js';
+import type { ScanReplica } from '../scan/scan-replica.js';
 import type { HlcService, MetadataService } from '../services.js';
 import { readCopy, swapCopy } from '../store/background-store.js';
 import type { ApplyOutcome } from '../store/mutation.js';
@@ -64,6 +66,8 @@ export interface RepairReplicaParts {
   readonly heal: (copy: DataKey) => void;
   /** Whether this node is serving clients, and whether they are delayed. */
   readonly clients: () => ClientLoad;
+  /** Serves the pages of clients' scans, which are fenced like repairs. */
+  readonly scans?: Pick<ScanReplica, 'answer'> | undefined;
   /** Schedules a repair of the slots and returns when they were last repaired. */
   readonly mend: (
     namespace: number,
@@ -128,6 +132,9 @@ export class RepairReplica {
         return { kind: 'completed' };
       case 'mend':
         return this.#mend(namespace, question);
+      case 'page':
+        assert(this.#parts.scans !== undefined, 'a whole node serves scans');
+        return await this.#parts.scans.answer({ ...request, question }, remainingMs);
     }
   }
 
@@ -300,6 +307,7 @@ function tokensOf(question: RepairRequest['question']): readonly number[] {
     case 'complete':
     case 'mend':
     case 'scan':
+    case 'page':
       return question.runs.map(({ from }) => from * SLOT_SIZE);
     case 'sums':
       return question.slots.map((slot) => slot * SLOT_SIZE);

@@ -12,6 +12,7 @@ export function repairRequestBytes({ question }: RepairRequest): number {
     case 'hashes':
     case 'complete':
     case 'mend':
+    case 'page':
       return question.runs.length * RUN_BYTES;
     case 'settle':
       return question.floors.length * RUN_BYTES + (question.after?.length ?? 0);
@@ -46,6 +47,8 @@ export function repairReplyBytes(reply: RepairReply): number {
       return sum(reply.records, (record) => record?.length ?? 0);
     case 'scanned':
       return sentBytes(reply.copies);
+    case 'paged':
+      return sum(reply.copies, ({ dataKey, bytes }) => dataKey.length + bytes.length);
     case 'mended':
       return reply.beganMs.length * 8;
     case 'settled':

@@ -39,6 +39,7 @@ export interface RepairFoundation {
   readonly heal: RepairReplicaParts['heal'];
   /** Whether this node is serving clients, and whether they are delayed. */
   readonly clients: RepairReplicaParts['clients'];
+  readonly scans?: RepairReplicaParts['scans'];
   readonly handover?: GroupRepairParts['handover'];
   readonly repairCycleMs?: number | undefined;
 }

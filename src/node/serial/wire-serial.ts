@@ -11,7 +11,7 @@ import type { ClusterView, HintKeeper, PeerDirectory } from '../services.js';
 import { Acceptor } from './acceptor.js';
 import { BallotGate } from './ballot-gate.js';
 import { Handover } from './handover.js';
-import { Lanes } from './lanes.js';
+import { Lanes, type Lane } from './lanes.js';
 import { RangeState } from './range-state.js';
 import { SerialCoordinator } from './serial-coordinator.js';
 import { CommitQueue } from './commit-queue.js';
@@ -35,6 +35,8 @@ export interface SerialServices {
   readonly coordinator: SerialCoordinator;
   readonly replica: SerialReplica;
   readonly handover: (order: HandoverOrder) => StateHandover;
+  /** Returns the partitions with an open proposal or damaged state. @throws KvError */
+  unsettled(): Promise<Iterable<Lane>>;
   start(): void;
   /** Fails operations in progress at shutdown. Abort `stopping` first. */
   close(): void;
@@ -88,6 +90,10 @@ export function wireSerial(foundation: NodeFoundation, parts: SerialParts): Seri
     coordinator,
     replica,
     handover: (order) => new Handover({ context, coordinator }, order),
+    unsettled: async () => {
+      await acceptor.open();
+      return lanes.unsettled.keys();
+    },
     start: () => {
       follow(metadata.current());
       metadata.subscribe(follow);

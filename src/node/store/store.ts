@@ -5,7 +5,13 @@ import { DATA_KEYS, decodeDataKey, encodeDataKey } from '../../core/version/data
 import { decodeRecord, isSetRecord } from '../../core/version/record-codec.js';
 import type { RecordHead } from '../../core/version/record.js';
 import type { NodeEnv } from '../../env/env.js';
-import type { KeyRange, Storage, StorageEntry, StorageOptions } from '../../env/storage.js';
+import type {
+  HeadEntry,
+  KeyRange,
+  Storage,
+  StorageEntry,
+  StorageOptions,
+} from '../../env/storage.js';
 import type { Readiness } from '../services.js';
 import { SetMerge } from '../siblings/set-changes.js';
 import { ShardSiblings } from '../siblings/shard-siblings.js';
@@ -271,7 +277,7 @@ export class Store {
     }
   }
 
-  /** Reads the durable values of non-record keys. @throws KvError if the store has stopped */
+  /** Reads durable values as stored, past the cache. @throws KvError if the store has stopped */
   async readSystem(keys: readonly Uint8Array[]): Promise<readonly Raw<Uint8Array>[]> {
     const values = await readMany(this.#storage, keys);
     const error = this.#refusal();
@@ -283,6 +289,13 @@ export class Store {
   scan(range: KeyRange): AsyncIterable<StorageEntry> {
     if (this.#indexDamage !== undefined) throw this.#indexDamage;
     return this.#storage.iterate(range);
+  }
+
+  /** Like `scan`, but reads only the index, which has the heads of large records. */
+  scanHeads(range: KeyRange): AsyncIterable<HeadEntry> {
+    const error = this.#refusal();
+    if (error !== undefined) throw error;
+    return this.#storage.iterateHeads(range);
   }
 
   /** Reads a record. It sees every write acknowledged earlier, and none that a crash could undo. */

@@ -133,7 +133,7 @@ export function withSerial(
 }
 
 /** Returns the `siblings` part of a read result. The newest value travels in the result itself. */
-export function siblingsToMessage({ siblings }: Read): Siblings | undefined {
+export function siblingsToMessage({ siblings }: Pick<Read, 'siblings'>): Siblings | undefined {
   if (siblings === undefined) return undefined;
   const older = siblings.slice(0, -1);
   return {

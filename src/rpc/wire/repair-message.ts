@@ -26,11 +26,14 @@ import { unreachable } from '../../stdx/unreachable.js';
 import { BadFrame } from './bad-frame.js';
 import { required } from './required.js';
 import { versionFromBytes, versionToBytes } from './version-bytes.js';
+import { wordOf } from './words.js';
 
 const HASH_BYTES = 8;
 const NO_BYTES = new Uint8Array(0);
 /** Minimum size of a data key: prefix, namespace and token. */
 const DATA_KEY_LEAST = 10;
+
+const contentOf = wordOf('values', 'heads', 'open');
 
 /** Builds the body of a RepairRequest. */
 export function repairRequestBody(question: RepairQuestion): NonNullable<RequestMessage['body']> {
@@ -57,6 +60,8 @@ export function repairRequestBody(question: RepairQuestion): NonNullable<Request
       return { $case: 'fetch', value: question };
     case 'scan':
       return { $case: 'scan', value: question };
+    case 'page':
+      return { $case: 'page', value: question };
     case 'apply': {
       const drops = question.drops.map(({ dataKey, digest: { version, checksum } }) => ({
         dataKey,
@@ -125,6 +130,10 @@ export function repairQuestionOf(body: RequestMessage['body']): RepairQuestion {
     }
     case 'mend':
       return { kind: 'mend', runs: body.value.runs.map(runOf), since: sinceOf(body.value) };
+    case 'page': {
+      const { runs, content } = body.value;
+      return { kind: 'page', ...body.value, runs: runs.map(runOf), content: contentOf(content) };
+    }
     case undefined:
       throw new BadFrame('a repair request of an unknown kind');
     default:
@@ -162,6 +171,8 @@ export function repairReplyBody(reply: RepairReply): NonNullable<ResponseMessage
       return { $case: 'applied', value: { ...reply, clients: clientsMessage[reply.clients] } };
     case 'completed':
       return { $case: 'completed', value: {} };
+    case 'paged':
+      return { $case: 'paged', value: reply };
     case 'mended':
       return { $case: 'mended', value: { ...reply, beganMs: [...reply.beganMs] } };
     default:
@@ -202,6 +213,8 @@ export function repairReplyOf(body: ResponseMessage['body']): RepairReply {
       };
     case 'completed':
       return { kind: 'completed' };
+    case 'paged':
+      return { kind: 'paged', ...body.value };
     case 'mended':
       return { kind: 'mended', ...body.value };
     case 'refused':

@@ -12,8 +12,10 @@ import {
   Client,
   type ClientDuplexStream,
   type ClientOptions,
+  type ClientReadableStream,
   type ClientUnaryCall,
   type handleBidiStreamingCall,
+  type handleServerStreamingCall,
   type handleUnaryCall,
   makeGenericClientConstructor,
   type Metadata,
@@ -361,6 +363,58 @@ export interface TraceStep {
   /** Absent if the step did not finish. */
   readonly tookMs?: number | undefined;
   readonly note: string;
+}
+
+export interface ScanRequest {
+  /** Empty: `default`. */
+  readonly namespace: string;
+  /** The level of each page, as in GetRequest. */
+  readonly level: string;
+  /** Only keys that start with these bytes. */
+  readonly prefix: Uint8Array;
+  /** Only keys with this hash tag. A tag in `prefix`, `from` or `to` has the same effect. */
+  readonly tag: Uint8Array;
+  /** Only the keys in [from, to) of one hash tag. Empty: no bound. */
+  readonly from: Uint8Array;
+  readonly to: Uint8Array;
+  /** Only keys last written less than, or at least, this long before the scan's first page. */
+  readonly newerThanMs?: number | undefined;
+  readonly olderThanMs?: number | undefined;
+  readonly keysOnly: boolean;
+  /** Continues a scan with the same namespace and filters. */
+  readonly cursor: string;
+  /** Maximum entries per page. Default and upper limit: 1000. */
+  readonly pageSize: number;
+  /** Ends the stream after this many entries, or pages. 0: no limit. */
+  readonly limit: number;
+  readonly maxPages: number;
+}
+
+export interface ScanResponse {
+  /** May be empty even though more pages follow. */
+  readonly entries: readonly ScanEntry[];
+  /** Continues after this page. Empty when the scan is complete. */
+  readonly cursor: string;
+  /** Requests this page again. */
+  readonly startCursor: string;
+  /** The share of the ring that is done, from 0 to 1. Within a hash tag it is 0 until the end. */
+  readonly progress: number;
+  readonly clusterId: string;
+}
+
+export interface ScanEntry {
+  readonly key: Uint8Array;
+  /** Empty with `keys_only`. With several siblings, this is the newest. */
+  readonly value: Uint8Array;
+  /** Length of the value, even with `keys_only`. */
+  readonly sizeBytes: number;
+  readonly version: Uint8Array;
+  readonly expiresAtMs?:
+    | number
+    | undefined;
+  /** Siblings mode only, as in ReadResponse. `keys_only` omits `siblings`. */
+  readonly siblings: Siblings | undefined;
+  readonly context?: Uint8Array | undefined;
 }
 
 function createBaseGetRequest(): GetRequest {
@@ -2614,6 +2668,408 @@ export const TraceStep: MessageFns<TraceStep> = {
   },
 };
 
+function createBaseScanRequest(): ScanRequest {
+  return {
+    namespace: "",
+    level: "",
+    prefix: new Uint8Array(0),
+    tag: new Uint8Array(0),
+    from: new Uint8Array(0),
+    to: new Uint8Array(0),
+    newerThanMs: undefined,
+    olderThanMs: undefined,
+    keysOnly: false,
+    cursor: "",
+    pageSize: 0,
+    limit: 0,
+    maxPages: 0,
+  };
+}
+
+export const ScanRequest: MessageFns<ScanRequest> = {
+  encode(message: ScanRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.namespace !== "") {
+      writer.uint32(10).string(message.namespace);
+    }
+    if (message.level !== "") {
+      writer.uint32(18).string(message.level);
+    }
+    if (message.prefix.length !== 0) {
+      writer.uint32(26).bytes(message.prefix);
+    }
+    if (message.tag.length !== 0) {
+      writer.uint32(34).bytes(message.tag);
+    }
+    if (message.from.length !== 0) {
+      writer.uint32(42).bytes(message.from);
+    }
+    if (message.to.length !== 0) {
+      writer.uint32(50).bytes(message.to);
+    }
+    if (message.newerThanMs !== undefined) {
+      writer.uint32(56).uint64(message.newerThanMs);
+    }
+    if (message.olderThanMs !== undefined) {
+      writer.uint32(64).uint64(message.olderThanMs);
+    }
+    if (message.keysOnly !== false) {
+      writer.uint32(72).bool(message.keysOnly);
+    }
+    if (message.cursor !== "") {
+      writer.uint32(82).string(message.cursor);
+    }
+    if (message.pageSize !== 0) {
+      writer.uint32(88).uint32(message.pageSize);
+    }
+    if (message.limit !== 0) {
+      writer.uint32(96).uint64(message.limit);
+    }
+    if (message.maxPages !== 0) {
+      writer.uint32(104).uint32(message.maxPages);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ScanRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseScanRequest() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.namespace = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.level = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.prefix = reader.bytes();
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.tag = reader.bytes();
+            continue;
+          }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.from = reader.bytes();
+            continue;
+          }
+          case 6: {
+            if (tag !== 50) {
+              break;
+            }
+
+            message.to = reader.bytes();
+            continue;
+          }
+          case 7: {
+            if (tag !== 56) {
+              break;
+            }
+
+            message.newerThanMs = longToNumber(reader.uint64());
+            continue;
+          }
+          case 8: {
+            if (tag !== 64) {
+              break;
+            }
+
+            message.olderThanMs = longToNumber(reader.uint64());
+            continue;
+          }
+          case 9: {
+            if (tag !== 72) {
+              break;
+            }
+
+            message.keysOnly = reader.bool();
+            continue;
+          }
+          case 10: {
+            if (tag !== 82) {
+              break;
+            }
+
+            message.cursor = reader.string();
+            continue;
+          }
+          case 11: {
+            if (tag !== 88) {
+              break;
+            }
+
+            message.pageSize = reader.uint32();
+            continue;
+          }
+          case 12: {
+            if (tag !== 96) {
+              break;
+            }
+
+            message.limit = longToNumber(reader.uint64());
+            continue;
+          }
+          case 13: {
+            if (tag !== 104) {
+              break;
+            }
+
+            message.maxPages = reader.uint32();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseScanResponse(): ScanResponse {
+  return { entries: [], cursor: "", startCursor: "", progress: 0, clusterId: "" };
+}
+
+export const ScanResponse: MessageFns<ScanResponse> = {
+  encode(message: ScanResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.entries) {
+      ScanEntry.encode(v!, writer.uint32(10).fork()).join();
+    }
+    if (message.cursor !== "") {
+      writer.uint32(18).string(message.cursor);
+    }
+    if (message.startCursor !== "") {
+      writer.uint32(26).string(message.startCursor);
+    }
+    if (message.progress !== 0) {
+      writer.uint32(33).double(message.progress);
+    }
+    if (message.clusterId !== "") {
+      writer.uint32(42).string(message.clusterId);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ScanResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseScanResponse() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.entries.push(ScanEntry.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.cursor = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.startCursor = reader.string();
+            continue;
+          }
+          case 4: {
+            if (tag !== 33) {
+              break;
+            }
+
+            message.progress = reader.double();
+            continue;
+          }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.clusterId = reader.string();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseScanEntry(): ScanEntry {
+  return {
+    key: new Uint8Array(0),
+    value: new Uint8Array(0),
+    sizeBytes: 0,
+    version: new Uint8Array(0),
+    expiresAtMs: undefined,
+    siblings: undefined,
+    context: undefined,
+  };
+}
+
+export const ScanEntry: MessageFns<ScanEntry> = {
+  encode(message: ScanEntry, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.key.length !== 0) {
+      writer.uint32(10).bytes(message.key);
+    }
+    if (message.value.length !== 0) {
+      writer.uint32(18).bytes(message.value);
+    }
+    if (message.sizeBytes !== 0) {
+      writer.uint32(24).uint32(message.sizeBytes);
+    }
+    if (message.version.length !== 0) {
+      writer.uint32(34).bytes(message.version);
+    }
+    if (message.expiresAtMs !== undefined) {
+      writer.uint32(40).uint64(message.expiresAtMs);
+    }
+    if (message.siblings !== undefined) {
+      Siblings.encode(message.siblings, writer.uint32(50).fork()).join();
+    }
+    if (message.context !== undefined) {
+      writer.uint32(58).bytes(message.context);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ScanEntry {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseScanEntry() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.key = reader.bytes();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.value = reader.bytes();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.sizeBytes = reader.uint32();
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.version = reader.bytes();
+            continue;
+          }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.expiresAtMs = longToNumber(reader.uint64());
+            continue;
+          }
+          case 6: {
+            if (tag !== 50) {
+              break;
+            }
+
+            message.siblings = Siblings.decode(reader, reader.uint32());
+            continue;
+          }
+          case 7: {
+            if (tag !== 58) {
+              break;
+            }
+
+            message.context = reader.bytes();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
 export type KvService = typeof KvService;
 export const KvService = {
   get: {
@@ -2663,6 +3119,19 @@ export const KvService = {
     responseDeserialize: (value: Buffer): WriteResponse => WriteResponse.decode(value),
   },
   /**
+   * Lists the keys of a namespace in token order, one page per message. Keys with the same hash tag
+   * come in key order. After an error, call any node again with the last cursor.
+   */
+  scan: {
+    path: "/kv.v1.Kv/Scan" as const,
+    requestStream: false as const,
+    responseStream: true as const,
+    requestSerialize: (value: ScanRequest): Buffer => Buffer.from(ScanRequest.encode(value).finish()),
+    requestDeserialize: (value: Buffer): ScanRequest => ScanRequest.decode(value),
+    responseSerialize: (value: ScanResponse): Buffer => Buffer.from(ScanResponse.encode(value).finish()),
+    responseDeserialize: (value: Buffer): ScanResponse => ScanResponse.decode(value),
+  },
+  /**
    * Operations and results may arrive in any order and are matched by id. A malformed frame closes
    * the connection.
    */
@@ -2684,6 +3153,11 @@ export interface KvServer extends UntypedServiceImplementation {
   delete: handleUnaryCall<DeleteRequest, WriteResponse>;
   /** Conditional writes, additions and transactions, in a namespace in serial mode. */
   transact: handleUnaryCall<TransactRequest, WriteResponse>;
+  /**
+   * Lists the keys of a namespace in token order, one page per message. Keys with the same hash tag
+   * come in key order. After an error, call any node again with the last cursor.
+   */
+  scan: handleServerStreamingCall<ScanRequest, ScanResponse>;
   /**
    * Operations and results may arrive in any order and are matched by id. A malformed frame closes
    * the connection.
@@ -2759,6 +3233,12 @@ export interface KvClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: WriteResponse) => void,
   ): ClientUnaryCall;
+  /**
+   * Lists the keys of a namespace in token order, one page per message. Keys with the same hash tag
+   * come in key order. After an error, call any node again with the last cursor.
+   */
+  scan(request: ScanRequest, options?: Partial<CallOptions>): ClientReadableStream<ScanResponse>;
+  scan(request: ScanRequest, metadata?: Metadata, options?: Partial<CallOptions>): ClientReadableStream<ScanResponse>;
   /**
    * Operations and results may arrive in any order and are matched by id. A malformed frame closes
    * the connection.

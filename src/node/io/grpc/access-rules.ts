@@ -48,6 +48,7 @@ export const ACCESS_RULES: ReadonlyMap<string, Rule> = new Map<string, Rule>([
     put: 'per-operation',
     delete: 'per-operation',
     transact: 'per-operation',
+    scan: ({ namespace }) => reading(namespace),
   }),
   ...rulesOf(AdminService, {
     describe: 'describe',

@@ -4,6 +4,7 @@ import type { KvError } from '../../../core/errors.js';
 import type { AdminCall } from '../../../core/messages.js';
 import type { Author } from '../../../core/metadata/security-state.js';
 import type { ClientRequest, ClientResult } from '../../../core/operations.js';
+import type { ScanRequest, ScanResult } from '../../../core/scan/scan-messages.js';
 import type { WatchTick } from '../../../core/views/event-views.js';
 import type { NamespaceChange, NamespaceChanged } from '../../../core/views/namespace-views.js';
 import type { TopologyOrder, TopologyView } from '../../../core/views/topology-views.js';
@@ -33,6 +34,8 @@ export interface ClientFacade {
     context: CallContext,
     done: (result: ClientResult | KvError) => void,
   ): void;
+  /** Returns one page of a scan. @throws KvError */
+  readonly scan: (request: ScanRequest, remainingMs: number) => Promise<ScanResult>;
   /** This node's cluster id; empty until it belongs to a cluster. */
   readonly clusterId: () => string;
   /** The server side of the client library's admin calls. */

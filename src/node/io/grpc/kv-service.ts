@@ -24,6 +24,7 @@ import type { ClientServiceEnv } from './client-env.js';
 import { executeAuthorized } from './execute-authorized.js';
 import { failure, toKvError } from './failure.js';
 import { rawMethod } from './raw-method.js';
+import { scanHandler } from './scan-serving.js';
 import type { FrameServerCall } from './serving-stream.js';
 import { SessionServing } from './session-serving.js';
 
@@ -63,6 +64,7 @@ export function addKvService(env: ClientServiceEnv): Sessions {
       put: unary(env, putRequest, writeResponse),
       delete: unary(env, deleteRequest, writeResponse),
       transact: unary(env, transactRequest, writeResponse),
+      scan: scanHandler(env),
     },
   );
   return {

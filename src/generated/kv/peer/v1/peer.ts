@@ -444,6 +444,7 @@ export interface RepairRequest {
     | { readonly $case: "complete"; readonly value: RepairComplete }
     | { readonly $case: "mend"; readonly value: RepairMend }
     | { readonly $case: "scan"; readonly value: RepairScan }
+    | { readonly $case: "page"; readonly value: ScanPage }
     | undefined;
 }
 
@@ -462,6 +463,7 @@ export interface RepairResponse {
     | { readonly $case: "completed"; readonly value: RepairCompleted }
     | { readonly $case: "mended"; readonly value: RepairMended }
     | { readonly $case: "scanned"; readonly value: RepairScanned }
+    | { readonly $case: "paged"; readonly value: ScanPaged }
     | undefined;
 }
 
@@ -642,6 +644,39 @@ export interface RepairScanned {
   /** The last data key read. Absent on the last page. */
   readonly until?: Uint8Array | undefined;
   readonly clients: ClientLoad;
+}
+
+/** Requests a replica's part of one page of a client's scan. Requires metadata format 6 or later. */
+export interface ScanPage {
+  readonly runs: readonly Slots[];
+  /** Only the data keys in [gte, lt). */
+  readonly gte: Uint8Array;
+  readonly lt: Uint8Array;
+  readonly prefix: Uint8Array;
+  readonly tag: Uint8Array;
+  /** One of: values, heads, open (the keys of open Paxos proposals). */
+  readonly content: string;
+  /** The replica may stop after this many live records. */
+  readonly limit: number;
+}
+
+export interface PagedCopy {
+  readonly dataKey: Uint8Array;
+  /**
+   * The record, or its head if that is shorter than `length`. For `heads`, a sibling set has each
+   * value replaced by its length.
+   */
+  readonly bytes: Uint8Array;
+  readonly length: number;
+}
+
+export interface ScanPaged {
+  /** Every matching record and tombstone below the data key `until`. */
+  readonly copies: readonly PagedCopy[];
+  readonly until: Uint8Array;
+  /** The pause that the replica wants before the next page. */
+  readonly restMs: number;
+  readonly clockMs: number;
 }
 
 export interface RepairCompleted {
@@ -3615,6 +3650,9 @@ export const RepairRequest: MessageFns<RepairRequest> = {
       case "scan":
         RepairScan.encode(message.body.value, writer.uint32(106).fork()).join();
         break;
+      case "page":
+        ScanPage.encode(message.body.value, writer.uint32(114).fork()).join();
+        break;
     }
     return writer;
   },
@@ -3736,6 +3774,14 @@ export const RepairRequest: MessageFns<RepairRequest> = {
             message.body = { $case: "scan", value: RepairScan.decode(reader, reader.uint32()) };
             continue;
           }
+          case 14: {
+            if (tag !== 114) {
+              break;
+            }
+
+            message.body = { $case: "page", value: ScanPage.decode(reader, reader.uint32()) };
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -3788,6 +3834,9 @@ export const RepairResponse: MessageFns<RepairResponse> = {
         break;
       case "scanned":
         RepairScanned.encode(message.body.value, writer.uint32(90).fork()).join();
+        break;
+      case "paged":
+        ScanPaged.encode(message.body.value, writer.uint32(98).fork()).join();
         break;
     }
     return writer;
@@ -3892,6 +3941,14 @@ export const RepairResponse: MessageFns<RepairResponse> = {
             }
 
             message.body = { $case: "scanned", value: RepairScanned.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 12: {
+            if (tag !== 98) {
+              break;
+            }
+
+            message.body = { $case: "paged", value: ScanPaged.decode(reader, reader.uint32()) };
             continue;
           }
         }
@@ -5413,6 +5470,273 @@ export const RepairScanned: MessageFns<RepairScanned> = {
             }
 
             message.clients = reader.int32() as any;
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseScanPage(): ScanPage {
+  return {
+    runs: [],
+    gte: new Uint8Array(0),
+    lt: new Uint8Array(0),
+    prefix: new Uint8Array(0),
+    tag: new Uint8Array(0),
+    content: "",
+    limit: 0,
+  };
+}
+
+export const ScanPage: MessageFns<ScanPage> = {
+  encode(message: ScanPage, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.runs) {
+      Slots.encode(v!, writer.uint32(10).fork()).join();
+    }
+    if (message.gte.length !== 0) {
+      writer.uint32(18).bytes(message.gte);
+    }
+    if (message.lt.length !== 0) {
+      writer.uint32(26).bytes(message.lt);
+    }
+    if (message.prefix.length !== 0) {
+      writer.uint32(34).bytes(message.prefix);
+    }
+    if (message.tag.length !== 0) {
+      writer.uint32(42).bytes(message.tag);
+    }
+    if (message.content !== "") {
+      writer.uint32(50).string(message.content);
+    }
+    if (message.limit !== 0) {
+      writer.uint32(56).uint32(message.limit);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ScanPage {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseScanPage() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.runs.push(Slots.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.gte = reader.bytes();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.lt = reader.bytes();
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.prefix = reader.bytes();
+            continue;
+          }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.tag = reader.bytes();
+            continue;
+          }
+          case 6: {
+            if (tag !== 50) {
+              break;
+            }
+
+            message.content = reader.string();
+            continue;
+          }
+          case 7: {
+            if (tag !== 56) {
+              break;
+            }
+
+            message.limit = reader.uint32();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBasePagedCopy(): PagedCopy {
+  return { dataKey: new Uint8Array(0), bytes: new Uint8Array(0), length: 0 };
+}
+
+export const PagedCopy: MessageFns<PagedCopy> = {
+  encode(message: PagedCopy, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.dataKey.length !== 0) {
+      writer.uint32(10).bytes(message.dataKey);
+    }
+    if (message.bytes.length !== 0) {
+      writer.uint32(18).bytes(message.bytes);
+    }
+    if (message.length !== 0) {
+      writer.uint32(24).uint32(message.length);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): PagedCopy {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBasePagedCopy() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.dataKey = reader.bytes();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.bytes = reader.bytes();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.length = reader.uint32();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseScanPaged(): ScanPaged {
+  return { copies: [], until: new Uint8Array(0), restMs: 0, clockMs: 0 };
+}
+
+export const ScanPaged: MessageFns<ScanPaged> = {
+  encode(message: ScanPaged, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.copies) {
+      PagedCopy.encode(v!, writer.uint32(10).fork()).join();
+    }
+    if (message.until.length !== 0) {
+      writer.uint32(18).bytes(message.until);
+    }
+    if (message.restMs !== 0) {
+      writer.uint32(25).double(message.restMs);
+    }
+    if (message.clockMs !== 0) {
+      writer.uint32(32).uint64(message.clockMs);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ScanPaged {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseScanPaged() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.copies.push(PagedCopy.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.until = reader.bytes();
+            continue;
+          }
+          case 3: {
+            if (tag !== 25) {
+              break;
+            }
+
+            message.restMs = reader.double();
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.clockMs = longToNumber(reader.uint64());
             continue;
           }
         }

@@ -1,0 +1,28 @@
+import { isMissingMethod, waitsForUpgrade } from '../../core/features.js';
+import type { ScanRequest, ScanResult } from '../../core/scan/scan-messages.js';
+import { AdminService } from '../../generated/kv/v1/admin.js';
+import { KvService } from '../../generated/kv/v1/kv.js';
+import type { Connection } from '../../rpc/connection.js';
+import { scanFromMessage } from '../../rpc/wire/scan-message.js';
+
+/**
+ * Fetches one page. On the wire a stream of one message is a unary call, so each page has its own
+ * deadline, and none piles up in a buffer while the program is busy.
+ * @throws KvError
+ */
+export async function scanPage(
+  connection: Connection,
+  request: ScanRequest,
+  timeoutMs: number,
+): Promise<ScanResult> {
+  try {
+    return scanFromMessage(
+      await connection.unary(KvService.scan, { maxPages: 1, limit: 0, ...request }, timeoutMs),
+    );
+  } catch (cause) {
+    if (!isMissingMethod(cause)) throw cause;
+    // This call fails in the same way unless the server is a node of an older release.
+    const { name } = await connection.unary(AdminService.describe, {}, timeoutMs);
+    throw waitsForUpgrade([name], 'scan');
+  }
+}

@@ -1,0 +1,134 @@
+import { KvError, type ErrorCode } from '../core/errors.js';
+import { LIMITS } from '../core/limits.js';
+import type { ScanRequest, ScanResult } from '../core/scan/scan-messages.js';
+import type { Version } from '../core/version/version.js';
+import { pause } from '../env/pause.js';
+import { Backoff } from '../stdx/backoff.js';
+import { onAbort } from '../stdx/on-abort.js';
+import type { AnswerOrder } from './answer-order.js';
+import type { ClusterPin } from './cluster-pin.js';
+import { addressOf } from './connections.js';
+import { mergeErrors } from './merge-errors.js';
+import type { ClientOptions, ReadOptions } from './options.js';
+import { allRoutes, isLocal, type RouteSources } from './policies/route-policy.js';
+import type { RingCopy } from './ring-copy.js';
+import type { ClientConnection } from './transport.js';
+
+/** The parts of a client that a scan uses. */
+export interface PageSource {
+  readonly options: ClientOptions;
+  readonly sources: RouteSources;
+  readonly ring: RingCopy;
+  readonly pin: ClusterPin;
+  readonly order: AnswerOrder;
+  /** Orders the client's later writes after a version that it has read. */
+  readonly observe: (version: Version) => void;
+}
+
+/** Errors that waiting does not cure, but that another node may not have. */
+const OF_ONE_NODE: readonly ErrorCode[] = [
+  'KV_NOT_A_KV_NODE',
+  'KV_PLAN_REFUSED',
+  'KV_CLUSTER_MISMATCH',
+  'KV_CLOCK_SKEW',
+  'KV_STORE_FAILED',
+];
+
+const LONGEST_ATTEMPT_MS = 30_000;
+
+/**
+ * Fetches one page from the first node that can serve it, retrying until the timeout.
+ * @throws KvError
+ */
+export async function fetchPage(
+  source: PageSource,
+  request: ScanRequest,
+  { signal, timeoutMs }: ReadOptions,
+): Promise<ScanResult> {
+  const { clock, random } = source.options;
+  const totalMs = timeoutMs ?? source.options.timeoutMs ?? LIMITS.clientTotalMs;
+  const deadlineMs = clock.monotonicMs() + totalMs;
+  const leftMs = (): number => deadlineMs - clock.monotonicMs();
+  const backoff = new Backoff({ baseMs: 50, maxMs: 1_000, random: () => random.nextFloat() });
+  const errors = new Map<ClientConnection, KvError>();
+  for (;;) {
+    const routes = await cancellable(() => routesFor(source, request, leftMs()), signal);
+    for (const node of routes) {
+      if (leftMs() <= 0) break;
+      // Leave time for another node, if there is one.
+      const ms = Math.min(leftMs(), routes.length > 1 ? totalMs / 2 : totalMs, LONGEST_ATTEMPT_MS);
+      const page = await cancellable(() => attempt(source, { node, request, ms }), signal);
+      if (!(page instanceof KvError)) return page;
+      if (!mayPass(page) && !OF_ONE_NODE.includes(page.code)) throw page;
+      // An attempt that the deadline cut short says less than the one before it.
+      if (page.code !== 'KV_READ_TIMEOUT' || !errors.has(node)) errors.set(node, page);
+    }
+    const all = [...errors.values()];
+    const replied = all.find((error) => mayPass(error) && error.code !== 'KV_UNREACHABLE');
+    // A scan that has begun waits for a node to restart. One that reaches nobody fails at once.
+    const isWorthWaiting = request.cursor === '' ? replied !== undefined : all.some(mayPass);
+    const restMs = backoff.nextMs();
+    if (!isWorthWaiting || 2 * restMs >= leftMs()) throw replied ?? mergeErrors(all);
+    await pause(clock, restMs, signal ?? new AbortController().signal);
+  }
+}
+
+/** @throws KvError KV_CANCELLED */
+export function throwIfCancelled(signal: AbortSignal | undefined): void {
+  if (signal?.aborted === true) throw cancelled(signal);
+}
+
+/** A scan that meets a corrupt record starts to heal it. */
+function mayPass({ row, code }: KvError): boolean {
+  return row.retryable || code === 'KV_CORRUPT';
+}
+
+async function routesFor(
+  { options, sources, ring, order }: PageSource,
+  { tag, namespace, level }: ScanRequest,
+  leftMs: number,
+): Promise<readonly ClientConnection[]> {
+  if (isLocal(level) || options.routing !== 'any') ring.keepFresh();
+  if (isLocal(level) && ring.map === undefined) await ring.known(leftMs);
+  const routes = allRoutes({ key: tag, namespace, level }, sources);
+  // Stay with the node that replied last: the advertised addresses may be out of reach.
+  return order.of(routes).filter((node) => routes.includes(node));
+}
+
+async function attempt(
+  { order, pin, observe }: PageSource,
+  {
+    node,
+    request,
+    ms,
+  }: { readonly node: ClientConnection; readonly request: ScanRequest; readonly ms: number },
+): Promise<ScanResult | KvError> {
+  if (node.scan === undefined)
+    return new KvError('KV_USAGE', 'the transport of this client cannot scan');
+  order.asked(node);
+  try {
+    const page = await node.scan(request, ms);
+    const stranger = pin.admit(addressOf(node.endpoint), page.clusterId);
+    if (stranger !== undefined) return stranger;
+    order.answered(node);
+    for (const { version } of page.entries) observe(version);
+    return page;
+  } catch (error) {
+    if (!(error instanceof KvError)) throw error;
+    order.failed(node, error);
+    return error;
+  }
+}
+
+function cancellable<T>(work: () => Promise<T>, signal: AbortSignal | undefined): Promise<T> {
+  if (signal === undefined) return work();
+  return new Promise((resolve, reject) => {
+    throwIfCancelled(signal);
+    const forget = onAbort(signal, () => reject(cancelled(signal)));
+    work().finally(forget).then(resolve, reject);
+  });
+}
+
+function cancelled({ reason }: AbortSignal): KvError {
+  return new KvError('KV_CANCELLED', 'the scan was cancelled', { cause: reason });
+}

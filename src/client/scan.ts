@@ -1,0 +1,179 @@
+import { KvError } from '../core/errors.js';
+import { cursorAfter, decodeCursor } from '../core/scan/scan-cursor.js';
+import { checkedFilter } from '../core/scan/scan-filter.js';
+import type { ScanRequest, ScanResult } from '../core/scan/scan-messages.js';
+import { bytesOf, check, checkOptions, FLAG, TEXT, type BytesLike } from './arguments.js';
+import { OPERATION_OPTIONS, type ReadOptions } from './options.js';
+import { ScanEntry } from './scan-entry.js';
+import { fetchPage, throwIfCancelled, type PageSource } from './scan-failover.js';
+
+/** The options of `scan`. `timeoutMs` applies to each page, not to the whole scan. */
+export interface ScanOptions extends Omit<ReadOptions, 'trace'> {
+  /** Only keys that start with this. Unless it contains a hash tag, every key is still examined. */
+  readonly prefix?: BytesLike | undefined;
+  /** Only keys with this hash tag. They come in key order, and no others are examined. */
+  readonly tag?: BytesLike | undefined;
+  /** The first key of a range within one hash tag. */
+  readonly from?: BytesLike | undefined;
+  /** The key before which that range ends. */
+  readonly to?: BytesLike | undefined;
+  /** Only keys last written less than this long before the scan began. */
+  readonly newerThanMs?: number | undefined;
+  /** Only keys last written at least this long before the scan began. */
+  readonly olderThanMs?: number | undefined;
+  /** Leaves the values on the replicas. */
+  readonly keysOnly?: boolean | undefined;
+  /** Stops after this many keys. */
+  readonly limit?: number | undefined;
+  /** Maximum keys per page. Nodes return at most 1,000. */
+  readonly pageSize?: number | undefined;
+  /** Continues an earlier scan, which must have had the same namespace and filters. */
+  readonly cursor?: string | undefined;
+}
+
+/** One page of a scan. It may be empty even though more follow. */
+export interface ScanPage {
+  readonly entries: readonly ScanEntry[];
+  /** Continues after this page; undefined after the last one. */
+  readonly cursor: string | undefined;
+  /** The share of the ring that is done, from 0 to 1. Within a hash tag it is 0 until the end. */
+  readonly progress: number;
+}
+
+const atLeast = (least: number, given: unknown): boolean =>
+  typeof given === 'number' && given >= least;
+const isWhole = (given: unknown): boolean => Number.isInteger(given) || given === Infinity;
+const AGE = check('a number of milliseconds, 0 or more', (given) => atLeast(0, given));
+const U32_MAX = 0xffff_ffff;
+
+const SCAN_OPTIONS = {
+  ...OPERATION_OPTIONS,
+  prefix: bytesOf,
+  tag: bytesOf,
+  from: bytesOf,
+  to: bytesOf,
+  newerThanMs: AGE,
+  olderThanMs: AGE,
+  keysOnly: FLAG,
+  limit: check('a whole number, 0 or more', (given) => isWhole(given) && atLeast(0, given)),
+  pageSize: check('a whole number, 1 or more', (given) => isWhole(given) && atLeast(1, given)),
+  cursor: TEXT,
+};
+
+/**
+ * The keys of a namespace in token order. It fetches a page only when the previous one is used up,
+ * and holds nothing on the nodes, so a loop may be slow or end early. Each loop starts afresh.
+ *
+ * @example
+ * for await (const entry of kv.scan({ prefix: 'user:' })) console.log(entry.keyText(), entry.json());
+ */
+export class Scan implements AsyncIterable<ScanEntry> {
+  readonly #source: PageSource;
+  readonly #options: ScanOptions;
+  readonly #request: ScanRequest;
+  #cursor: string;
+  /** Set while a page is partly consumed. Most loops never ask for the cursor of each key. */
+  #lastKey: Uint8Array | undefined;
+
+  /** @throws TypeError for a wrong option, KvError KV_USAGE for an impossible filter or cursor */
+  constructor(source: PageSource, options: ScanOptions) {
+    // Always strict: ignoring a misspelt filter would return every key.
+    checkOptions<ScanOptions>(options, SCAN_OPTIONS);
+    this.#source = source;
+    this.#options = { ...options };
+    this.#request = requestOf(options, source.options);
+    this.#cursor = this.#request.cursor;
+    if (this.#cursor !== '') decodeCursor(this.#cursor);
+  }
+
+  /** Continues after the last entry or page that a loop received. Undefined at the end. */
+  get cursor(): string | undefined {
+    if (this.#lastKey !== undefined) return cursorAfter(this.#cursor, this.#lastKey);
+    return this.#cursor === '' ? undefined : this.#cursor;
+  }
+
+  /** @throws KvError if no node can serve a page in time; `cursor` then still resumes the scan */
+  async *[Symbol.asyncIterator](): AsyncGenerator<ScanEntry, void, undefined> {
+    const { keysOnly } = this.#request;
+    for await (const { entries, cursor, startCursor } of this.#results(keysOnly)) {
+      if (entries.length === 0) this.#moveTo(cursor);
+      for (const entry of entries) {
+        throwIfCancelled(this.#options.signal);
+        if (entry === entries.at(-1)) this.#moveTo(cursor);
+        else this.#moveTo(startCursor, entry.key);
+        yield new ScanEntry(entry, keysOnly);
+      }
+    }
+  }
+
+  /** Yields whole pages, including empty ones. @throws KvError */
+  async *pages(): AsyncGenerator<ScanPage, void, undefined> {
+    const { keysOnly } = this.#request;
+    for await (const { entries, cursor, progress } of this.#results(keysOnly)) {
+      this.#moveTo(cursor);
+      yield {
+        entries: entries.map((entry) => new ScanEntry(entry, keysOnly)),
+        cursor: this.cursor,
+        progress,
+      };
+    }
+  }
+
+  /** Counts the matching keys, up to `limit`, without fetching values. @throws KvError */
+  async count(): Promise<number> {
+    let count = 0;
+    for await (const { entries, cursor } of this.#results(true)) {
+      this.#moveTo(cursor);
+      count += entries.length;
+    }
+    return count;
+  }
+
+  async *#results(keysOnly: boolean): AsyncGenerator<ScanResult, void, undefined> {
+    let { cursor } = this.#request;
+    let left = this.#options.limit ?? Infinity;
+    this.#moveTo(cursor);
+    while (left > 0) {
+      const pageSize = Math.min(left, this.#request.pageSize);
+      const page = await fetchPage(
+        this.#source,
+        { ...this.#request, keysOnly, cursor, pageSize },
+        this.#options,
+      );
+      yield page;
+      if (page.cursor === '') return;
+      cursor = page.cursor;
+      left -= page.entries.length;
+    }
+  }
+
+  #moveTo(cursor: string, lastKey?: Uint8Array): void {
+    this.#cursor = cursor;
+    this.#lastKey = lastKey;
+  }
+}
+
+function requestOf(options: ScanOptions, defaults: PageSource['options']): ScanRequest {
+  const bytes = (name: 'prefix' | 'tag' | 'from' | 'to'): Uint8Array =>
+    bytesOf(name, options[name] ?? '');
+  const age = (ms: number | undefined): number | undefined =>
+    typeof ms === 'number' ? Math.min(Math.round(ms), Number.MAX_SAFE_INTEGER) : undefined;
+  // An unset variable must not turn the scan of one tag into a scan of everything.
+  if ((options.tag ?? undefined) !== undefined && bytes('tag').length === 0)
+    throw new KvError('KV_USAGE', 'the hash tag is empty; leave it out to scan all keys');
+  return {
+    namespace: options.namespace ?? defaults.namespace ?? 'default',
+    level: options.level ?? defaults.level ?? '',
+    keysOnly: options.keysOnly ?? false,
+    pageSize: Math.min(options.pageSize ?? Infinity, U32_MAX),
+    cursor: options.cursor ?? '',
+    ...checkedFilter({
+      prefix: bytes('prefix'),
+      tag: bytes('tag'),
+      from: bytes('from'),
+      to: bytes('to'),
+      newerThanMs: age(options.newerThanMs),
+      olderThanMs: age(options.olderThanMs),
+    }),
+  };
+}

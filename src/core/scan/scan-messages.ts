@@ -1,0 +1,89 @@
+import type { Sibling } from '../operations.js';
+import type { SlotRun } from '../repair/slot-map.js';
+import type { Version } from '../version/version.js';
+
+/** Which keys a scan returns. Empty bytes do not restrict it. */
+export interface ScanFilter {
+  readonly prefix: Uint8Array;
+  readonly tag: Uint8Array;
+  /** Inclusive. Like `to`, it is a whole key and needs a hash tag. */
+  readonly from: Uint8Array;
+  /** Exclusive. */
+  readonly to: Uint8Array;
+  /** Ages count back from the first page of the scan. */
+  readonly newerThanMs?: number | undefined;
+  readonly olderThanMs?: number | undefined;
+}
+
+/** A client's request for one page. */
+export interface ScanRequest extends ScanFilter {
+  readonly namespace: string;
+  readonly level: string;
+  readonly keysOnly: boolean;
+  /** Maximum entries. 0 leaves the choice to the node. */
+  readonly pageSize: number;
+  /** Empty for the first page. */
+  readonly cursor: string;
+}
+
+/** A live key. With siblings, the single-value fields describe the newest one. */
+export interface ScannedKey {
+  readonly key: Uint8Array;
+  /** Empty if only keys were requested. */
+  readonly value: Uint8Array;
+  readonly sizeBytes: number;
+  readonly version: Version;
+  readonly expiresAtMs: number | undefined;
+  /** `siblings` only, and only with values: all live values, oldest first. */
+  readonly siblings?: readonly Sibling[] | undefined;
+  readonly context?: Uint8Array | undefined;
+}
+
+/** One page of a scan. It may be empty even though more follow. */
+export interface ScanResult {
+  readonly entries: readonly ScannedKey[];
+  /** Requests the next page. Empty after the last one. */
+  readonly cursor: string;
+  /** Requests this page again. */
+  readonly startCursor: string;
+  /** The share of the ring that is done, from 0 to 1. */
+  readonly progress: number;
+  readonly clusterId: string;
+}
+
+/** Asks a replica for the leading records that lie both in the runs and in [gte, lt). */
+export interface PageQuestion extends Pick<ScanFilter, 'prefix' | 'tag'> {
+  readonly kind: 'page';
+  /** Ascending. */
+  readonly runs: readonly SlotRun[];
+  /** Data keys. */
+  readonly gte: Uint8Array;
+  readonly lt: Uint8Array;
+  /** `open` lists the keys that open Paxos proposals would write, without their records. */
+  readonly content: 'values' | 'heads' | 'open';
+  /** The replica may stop after this many live records. */
+  readonly limit: number;
+}
+
+/** A record or tombstone in a replica's page. */
+export interface PagedCopy {
+  readonly dataKey: Uint8Array;
+  /**
+   * The record, or only its head. A sibling set cannot be merged by its head, so it is sent with
+   * each value replaced by its length as u32be.
+   */
+  readonly bytes: Uint8Array;
+  /** Length of the whole record. */
+  readonly length: number;
+}
+
+/** A replica's page. It holds every matching record below `until`. */
+export interface PageReply {
+  readonly kind: 'paged';
+  readonly copies: readonly PagedCopy[];
+  readonly until: Uint8Array;
+  /** The pause that the replica wants before the next page, for the sake of its other clients. */
+  readonly restMs: number;
+  /** The replica's hybrid clock. */
+  readonly clockMs: number;
+}

@@ -1,0 +1,121 @@
+import { KvError } from '../../core/errors.js';
+import type { Namespace, NodeId } from '../../core/metadata/cluster-metadata.js';
+import type { SlotRun } from '../../core/repair/slot-map.js';
+import { SLOT_COUNT, SLOT_SIZE, slotOf } from '../../core/ring/token.js';
+import { ownedRanges, type OwnedRange } from '../../core/topology/owner-ranges.js';
+import { describeNeed, findUnavailable, unavailable } from '../coordinator/explain.js';
+import type { PlannedRequest, ReplicaPlanCache } from '../coordinator/replica-plan-cache.js';
+import type { ReplicaRouter } from '../coordinator/replica-router.js';
+import type { QuorumGroup } from '../coordinator/requirement.js';
+import { votersOf } from '../serial/voters.js';
+import { SCAN_LIMITS } from './scan-limits.js';
+
+export interface PlanOrder {
+  readonly plans: ReplicaPlanCache;
+  readonly router: ReplicaRouter;
+  readonly namespace: Namespace;
+  readonly level: string;
+  /** The nodes that could not serve this page, and why. */
+  readonly failed: ReadonlyMap<NodeId, KvError>;
+}
+
+/** The runs to ask of each node, so that every slot below `endSlot` meets the level. */
+export interface PagePlan {
+  readonly runs: ReadonlyMap<NodeId, readonly SlotRun[]>;
+  readonly endSlot: number;
+}
+
+type Quorums = Pick<PlannedRequest, 'plan' | 'requirement' | 'preferred'>;
+
+/**
+ * Chooses replicas for as many leading ranges as one request to each node can cover.
+ * @throws KvError if the first range cannot meet the level
+ */
+export function planPage(order: PlanOrder, wanted: SlotRun): PagePlan {
+  const ranges = ownedRanges(order.plans.view, order.namespace);
+  const runs = new Map<NodeId, SlotRun[]>();
+  let from = wanted.from;
+  while (from < wanted.to) {
+    const chosen = chooseReplicas(order, from * SLOT_SIZE);
+    if (chosen instanceof KvError) {
+      if (from === wanted.from) throw chosen;
+      break;
+    }
+    if (from > wanted.from && !hasRoom(runs, chosen)) break;
+    const to = Math.min(wanted.to, endOfRange(ranges, from));
+    for (const nodeId of chosen) {
+      const own = runs.get(nodeId) ?? [];
+      const adjacent = own.at(-1)?.to === from ? own.pop() : undefined;
+      own.push({ from: adjacent?.from ?? from, to });
+      runs.set(nodeId, own);
+    }
+    from = to;
+  }
+  return { runs, endSlot: from };
+}
+
+function hasRoom(runs: PagePlan['runs'], chosen: readonly NodeId[]): boolean {
+  const added = chosen.filter((nodeId) => !runs.has(nodeId)).length;
+  if (added > 0 && runs.size + added > SCAN_LIMITS.nodes) return false;
+  return chosen.every((nodeId) => (runs.get(nodeId)?.length ?? 0) < SCAN_LIMITS.runs);
+}
+
+/** Returns the first slot after `slot` at which a range starts, or the end of the ring. */
+function endOfRange(ranges: readonly OwnedRange[], slot: number): number {
+  let [low, high] = [0, ranges.length];
+  while (low < high) {
+    const middle = (low + high) >>> 1;
+    if (slotOf(ranges[middle]!.start) > slot) high = middle;
+    else low = middle + 1;
+  }
+  return low === ranges.length ? SLOT_COUNT : slotOf(ranges[low]!.start);
+}
+
+/** Picks the nearest replicas that meet the requirement of a read of this token. */
+function chooseReplicas(order: PlanOrder, token: number): readonly NodeId[] | KvError {
+  const { plans, router, namespace, level, failed } = order;
+  const quorums =
+    namespace.mode === 'serial'
+      ? votersOf(plans, { namespace: namespace.id, token })
+      : plans.request(namespace, { operation: 'read', token, level });
+  if (quorums instanceof KvError) return quorums;
+  const { plan, requirement, preferred } = quorums;
+  const alive = router.aliveOf(plan);
+  const down = findUnavailable(requirement, alive);
+  if (down !== undefined) return unavailable('read', down, router.sightingsOf(plan));
+  const usable = plan.replicas.map(({ nodeId }, at) => alive[at]! && !failed.has(nodeId));
+  const short = findUnavailable(requirement, usable);
+  if (short !== undefined) return tooFewReplies(order, quorums, short);
+  const ranked = router.orderOf(plan, usable, preferred);
+  const chosen = requirement.groups.flatMap(({ members, needed }) =>
+    ranked.filter((replica) => members.includes(replica)).slice(0, needed),
+  );
+  return [...new Set(chosen)].map((replica) => plan.replicas[replica]!.nodeId);
+}
+
+/** The causes that keep their code, because the advice for them differs. */
+const DISTINCT_CAUSES = [
+  'KV_CORRUPT',
+  'KV_PLAN_REFUSED',
+  'KV_OVERLOADED',
+  'KV_READ_TIMEOUT',
+] as const;
+
+function tooFewReplies(
+  { router, failed }: PlanOrder,
+  { plan }: Quorums,
+  group: QuorumGroup,
+): KvError {
+  const nodes = group.members.map((member) => plan.replicas[member]!.nodeId);
+  const errors = nodes.flatMap((nodeId) => failed.get(nodeId) ?? []);
+  const code = DISTINCT_CAUSES.find((one) => errors.every((error) => error.code === one));
+  const states = nodes.map(
+    (nodeId) =>
+      `${router.nameOf(nodeId)}: ${failed.get(nodeId)?.message ?? router.sightingOf(nodeId).state}`,
+  );
+  return new KvError(
+    code ?? 'KV_UNAVAILABLE',
+    `the scan needs ${describeNeed(group)} (${states.join('; ')})`,
+    { hints: ['kv status'] },
+  );
+}

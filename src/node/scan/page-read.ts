@@ -1,0 +1,205 @@
+import { KvError } from '../../core/errors.js';
+import { quoteBytes } from '../../core/quote-bytes.js';
+import { SLOT_SIZE } from '../../core/ring/token.js';
+import { matchesKey } from '../../core/scan/scan-filter.js';
+import type { PagedCopy, PageQuestion } from '../../core/scan/scan-messages.js';
+import { recordOfSet, setOf } from '../../core/siblings/set-codec.js';
+import { DATA_KEY_HEADER, decodeDataKey, type DataKey } from '../../core/version/data-key.js';
+import { decodeRecord, isSetRecord } from '../../core/version/record-codec.js';
+import type { RecordHead, StoredRecord } from '../../core/version/record.js';
+import { hex32, writeU32be } from '../../stdx/bytes.js';
+import { readCopy } from '../store/background-store.js';
+import { dataBound, dataOfSlots } from '../store/data-range.js';
+import type { HashTree } from '../store/hash-tree/hash-tree.js';
+import { HEAD_BYTES, headOf } from '../store/log/index-entry.js';
+import { decodeHead } from '../store/read-many.js';
+import { newerFormat } from '../store/store-refusals.js';
+import type { Store } from '../store/store.js';
+import { higher, intersect, isBelow, lower, slotsOf, type DataRange } from './scan-range.js';
+import { SeenRecords } from './seen-records.js';
+import type { SlotChecks } from './slot-checks.js';
+
+export interface PageReadParts {
+  readonly store: Pick<Store, 'scanHeads' | 'readSystem' | 'read'>;
+  readonly hashTree: Pick<HashTree, 'roots' | 'leaves'>;
+  readonly checks: SlotChecks;
+  /** Starts healing an unreadable record from a quorum of the other owners. */
+  readonly heal: (copy: DataKey) => void;
+}
+
+interface PageTask {
+  readonly namespace: number;
+  readonly question: PageQuestion;
+  readonly budget: { readonly records: number; readonly bytes: number };
+  readonly deadlineMs: number;
+}
+
+/** The matching records below `until`. `obstacle` is why this replica cannot go further. */
+export interface LocalPage {
+  readonly copies: readonly PagedCopy[];
+  readonly until: Uint8Array;
+  readonly obstacle: KvError | undefined;
+}
+
+interface Match {
+  readonly dataKey: Uint8Array;
+  record: StoredRecord | RecordHead;
+}
+
+/**
+ * Reads one page from the local store, past the record cache. It walks the index, and reads a
+ * large value only if its key matches. The page ends before anything that cannot be verified.
+ */
+export class PageRead {
+  readonly #parts: PageReadParts;
+  readonly #task: PageTask;
+  readonly #matches: Match[] = [];
+  readonly #spent = { records: 0, live: 0, bytes: 0 };
+  #until: Uint8Array;
+  #obstacle: KvError | undefined;
+
+  constructor(parts: PageReadParts, task: PageTask) {
+    this.#parts = parts;
+    this.#task = task;
+    this.#until = task.question.lt;
+  }
+
+  /** @throws KvError if the store has failed or is closing */
+  async run(): Promise<LocalPage> {
+    const { namespace, question } = this.#task;
+    const differing: number[] = [];
+    for (const run of question.runs) {
+      const range = intersect(dataOfSlots(namespace, run), { gte: question.gte, lt: this.#until });
+      if (!isBelow(range.gte, range.lt)) continue;
+      const seen = await this.#walk(range);
+      if (!isBelow(range.gte, this.#until)) break;
+      const walked = slotsOf({ gte: range.gte, lt: lower(range.lt, this.#until) });
+      for (const slot of await seen.differing(this.#parts.hashTree, namespace, walked))
+        differing.push(slot);
+    }
+    await this.#verify(differing);
+    await this.#loadValues();
+    const copies = this.#covered().map((match) => copyOf(match, question));
+    return { copies, until: this.#until, obstacle: this.#obstacle };
+  }
+
+  async #walk(range: DataRange): Promise<SeenRecords> {
+    const { question, budget } = this.#task;
+    const spent = this.#spent;
+    const seen = new SeenRecords();
+    // The entry after the budget shows where the next page starts.
+    const limit = budget.records - spent.records + 1;
+    for await (const { key: dataKey, head } of this.#parts.store.scanHeads({ limit, ...range })) {
+      const record = decodeHead(dataKey, head);
+      if (typeof record === 'string') {
+        await this.#endAtUnreadable(dataKey, record);
+        break;
+      }
+      seen.add(dataKey, record);
+      if (
+        spent.records >= budget.records ||
+        spent.bytes >= budget.bytes ||
+        spent.live >= question.limit
+      ) {
+        this.#endAt(dataKey);
+        break;
+      }
+      spent.records += 1;
+      if (!matchesKey(question, dataKey.subarray(DATA_KEY_HEADER))) continue;
+      this.#matches.push({ dataKey, record });
+      spent.bytes += dataKey.length + (this.#needsValue(record) ? record.encodedBytes : HEAD_BYTES);
+      if (!record.tombstone) spent.live += 1;
+    }
+    return seen;
+  }
+
+  async #verify(slots: readonly number[]): Promise<void> {
+    const { namespace } = this.#task;
+    const doubt = await this.#parts.checks.firstInDoubt(namespace, slots);
+    if (doubt === undefined) return;
+    const token = doubt.slot * SLOT_SIZE;
+    // An unreadable record could mask hidden ones, so its whole slot is in doubt.
+    const obstacle = doubt.isCorrupt
+      ? (this.#obstacle ??
+        new KvError('KV_CORRUPT', `a record near token ${hex32(token)} is corrupt`))
+      : undefined;
+    this.#endAt(dataBound(namespace, token), obstacle);
+  }
+
+  /** A value may be newer, and larger, than the head that the walk saw. */
+  async #loadValues(): Promise<void> {
+    const large = this.#covered().filter(
+      ({ record }) => !('encoded' in record) && this.#needsValue(record),
+    );
+    if (large.length === 0) return;
+    const values = await this.#parts.store.readSystem(large.map(({ dataKey }) => dataKey));
+    let bytes = 0;
+    for (const [at, match] of large.entries()) {
+      const value = values[at];
+      if (bytes >= this.#task.budget.bytes) {
+        this.#endAt(match.dataKey);
+        return;
+      }
+      if (value === undefined) {
+        this.#endAt(
+          match.dataKey,
+          new KvError('KV_UNAVAILABLE', 'a record was removed while it was read'),
+        );
+        return;
+      }
+      const record = value === 'unreadable' ? 'corrupt' : decodeRecord(match.dataKey, value);
+      if (typeof record === 'string') {
+        await this.#endAtUnreadable(match.dataKey, record);
+        return;
+      }
+      match.record = record;
+      bytes += record.encodedBytes;
+    }
+  }
+
+  async #endAtUnreadable(dataKey: Uint8Array, why: 'corrupt' | 'unknown-format'): Promise<void> {
+    if (why === 'unknown-format') throw newerFormat();
+    const copy = decodeDataKey(dataKey);
+    // A read makes the store count the record and distrust its slot.
+    await readCopy(this.#parts.store, copy, this.#task.deadlineMs);
+    this.#parts.heal(copy);
+    this.#endAt(
+      dataKey,
+      new KvError('KV_CORRUPT', `the record of ${quoteBytes(copy.key)} is corrupt`),
+    );
+  }
+
+  #endAt(bound: Uint8Array, obstacle?: KvError): void {
+    this.#until = higher(this.#task.question.gte, lower(this.#until, bound));
+    this.#obstacle = obstacle;
+  }
+
+  #covered(): readonly Match[] {
+    return this.#matches.slice(
+      0,
+      this.#matches.findLastIndex(({ dataKey }) => isBelow(dataKey, this.#until)) + 1,
+    );
+  }
+
+  #needsValue(record: RecordHead): boolean {
+    return this.#task.question.content === 'values' || isSetRecord(record);
+  }
+}
+
+function copyOf({ dataKey, record }: Match, { content }: PageQuestion): PagedCopy {
+  const length = record.encodedBytes;
+  if (!('encoded' in record)) return { dataKey, bytes: record.header, length };
+  if (content === 'values' || length <= HEAD_BYTES)
+    return { dataKey, bytes: record.encoded, length };
+  if (!isSetRecord(record)) return { dataKey, bytes: headOf(record.encoded), length };
+  const set = setOf(record);
+  const values = set.values.map((one) => ({ ...one, value: lengthOf(one.value) }));
+  const { encoded } = recordOfSet(dataKey, { ...set, values });
+  return { dataKey, bytes: encoded, length: encoded.length };
+}
+
+function lengthOf(value: Uint8Array): Uint8Array {
+  const bytes = new Uint8Array(4);
+  writeU32be(bytes, 0, value.length);
+  return bytes;
+}

@@ -1,0 +1,269 @@
+import { KvError } from '../../core/errors.js';
+import { FEATURES, waitsForUpgrade } from '../../core/features.js';
+import type { Member, Namespace } from '../../core/metadata/cluster-metadata.js';
+import { levelRefusal } from '../../core/mode-rules.js';
+import { RING_SIZE, SLOT_COUNT, SLOT_SIZE, slotOf } from '../../core/ring/token.js';
+import {
+  decodeCursor,
+  encodeCursor,
+  filterChecksum,
+  scopeChecksum,
+  type ScanCursor,
+} from '../../core/scan/scan-cursor.js';
+import { checkedFilter, matchesAge } from '../../core/scan/scan-filter.js';
+import type {
+  PageQuestion,
+  ScanFilter,
+  ScannedKey,
+  ScanRequest,
+  ScanResult,
+} from '../../core/scan/scan-messages.js';
+import { decodeDataKey, encodeDataKey, tokenOfData } from '../../core/version/data-key.js';
+import type { Counter, Metrics } from '../../env/metrics.js';
+import { pause } from '../../env/pause.js';
+import { Semaphore } from '../../stdx/semaphore.js';
+import { RequestValidator, type RequestValidatorParts } from '../coordinator/request-validation.js';
+import { anyRead } from '../coordinator/route.js';
+import { dataBound } from '../store/data-range.js';
+import { entryOf } from './merge-pages.js';
+import { PageGather, type Gathered, type PageGatherParts } from './page-gather.js';
+import { SCAN_LIMITS } from './scan-limits.js';
+import { higher, isBelow, lower, rangeOf, type DataRange } from './scan-range.js';
+
+export interface ScanCoordinatorParts extends PageGatherParts, RequestValidatorParts {
+  readonly metrics: Metrics;
+  readonly stopping: AbortSignal;
+}
+
+/** A validated request. */
+interface Admitted extends Pick<ScanRequest, 'level' | 'keysOnly'> {
+  readonly clusterId: string;
+  readonly namespace: Namespace;
+  readonly filter: ScanFilter;
+  readonly cursor: ScanCursor;
+  /** What is left to scan. */
+  readonly range: DataRange;
+  readonly limit: number;
+  readonly isFirst: boolean;
+}
+
+interface Filled {
+  readonly entries: readonly ScannedKey[];
+  readonly until: Uint8Array;
+}
+
+const START = { token: 0, key: new Uint8Array(0), spanSlots: SCAN_LIMITS.spanSlots };
+
+/** Serves the pages of scans. All state is in the cursor, so any node can serve the next page. */
+export class ScanCoordinator {
+  readonly #parts: ScanCoordinatorParts;
+  readonly #validator: RequestValidator;
+  readonly #turns = new Semaphore(SCAN_LIMITS.coordinated);
+  readonly #counters: Readonly<Record<'pages' | 'keys' | 'failures', Counter>>;
+  /** Shared by all scans, so that several together get no more than one. */
+  #restUntilMs = 0;
+
+  constructor(parts: ScanCoordinatorParts) {
+    this.#parts = parts;
+    this.#validator = new RequestValidator(parts);
+    const counter = (name: string, help: string): Counter => parts.metrics.counter({ name, help });
+    this.#counters = {
+      pages: counter('kv_scan_pages_total', 'Scan pages that this node returned to clients.'),
+      keys: counter('kv_scan_keys_total', 'Keys in the scan pages that this node returned.'),
+      failures: counter(
+        'kv_scan_failures_total',
+        'Scan pages that this node refused or could not complete.',
+      ),
+    };
+  }
+
+  /** Returns the page at the request's cursor. @throws KvError */
+  async page(request: ScanRequest, remainingMs: number): Promise<ScanResult> {
+    const { clock, stopping } = this.#parts;
+    const startMs = clock.monotonicMs();
+    try {
+      const scan = this.#admit(request);
+      // A short range of one hash tag is itself live traffic, so first pages are not paced.
+      if (!scan.isFirst && this.#restUntilMs > startMs)
+        await pause(clock, Math.min(this.#restUntilMs - startMs, remainingMs / 4), stopping);
+      const result = resultOf(scan, await this.#read(scan, startMs + remainingMs));
+      this.#counters.pages.inc();
+      this.#counters.keys.inc(result.entries.length);
+      return result;
+    } catch (error) {
+      this.#counters.failures.inc();
+      throw error;
+    }
+  }
+
+  #admit(request: ScanRequest): Admitted {
+    const { context, readiness } = this.#parts;
+    const { level, keysOnly, pageSize } = request;
+    const plans = context.plans();
+    if (plans === undefined)
+      throw new KvError('KV_NOT_READY', 'the node has not joined its cluster yet');
+    const { clusterId, settings } = plans.view.metadata;
+    const unfit = readiness.refusesClients() ?? this.#validator.ownClockRefusal(settings);
+    if (unfit !== undefined) throw unfit;
+    const namespace = plans.namespace(request.namespace);
+    if (namespace instanceof KvError) throw namespace;
+    const effective = level || namespace.defaultLevel;
+    const refusal =
+      levelRefusal(namespace, effective) ?? (effective === 'any' ? anyRead() : undefined);
+    if (refusal !== undefined) throw refusal;
+    if (request.cursor === '') this.#refuseOlder(plans.view.metadata.members);
+    const filter = checkedFilter(request);
+    const first = {
+      scope: scopeChecksum(clusterId, namespace.id),
+      filter: filterChecksum(filter),
+      startedMs: this.#nowMs(),
+      ...START,
+    };
+    const cursor = request.cursor === '' ? first : resumed(request.cursor, first);
+    const { gte, lt } = rangeOf(namespace.id, filter);
+    const range = { gte: higher(gte, encodeDataKey({ namespace: namespace.id, ...cursor })), lt };
+    const limit = Math.min(pageSize || Infinity, SCAN_LIMITS.pageEntries);
+    return {
+      clusterId,
+      namespace,
+      level,
+      keysOnly,
+      filter,
+      cursor,
+      range,
+      limit,
+      isFirst: cursor === first,
+    };
+  }
+
+  /** Otherwise the scan could stop halfway, at the first range that needs an older node. */
+  #refuseOlder(members: readonly Member[]): void {
+    const { context, peers, liveness } = this.#parts;
+    const older = members.filter(
+      ({ nodeId }) =>
+        nodeId !== context.router.ownId &&
+        liveness.stateOf(nodeId) !== 'down' &&
+        (peers.linkTo(nodeId)?.remote()?.format ?? Infinity) < FEATURES.scan.format,
+    );
+    if (older.length > 0)
+      throw waitsForUpgrade(
+        older.map(({ name }) => name),
+        'scan',
+      );
+  }
+
+  async #read(scan: Admitted, deadlineMs: number): Promise<Filled> {
+    const { namespace, level, range } = scan;
+    if (!isBelow(range.gte, range.lt)) return { entries: [], until: range.lt };
+    if (this.#turns.waiting >= SCAN_LIMITS.coordinated.maxWaiting)
+      throw new KvError('KV_OVERLOADED', 'too many scans are waiting on this node; retry later');
+    // Each holder of a turn ends by its own deadline, which bounds this wait.
+    await this.#turns.acquire();
+    try {
+      const gathered = await new PageGather(this.#parts, {
+        namespace,
+        level,
+        question: questionOf(scan),
+        deadlineMs,
+      }).run();
+      const filled = fill(scan, gathered, this.#nowMs());
+      if (!scan.isFirst) this.#rest(gathered.restMs);
+      return filled;
+    } finally {
+      this.#turns.release();
+    }
+  }
+
+  #rest(restMs: number): void {
+    const nowMs = this.#parts.clock.monotonicMs();
+    this.#restUntilMs = Math.min(
+      nowMs + SCAN_LIMITS.restMs,
+      Math.max(nowMs, this.#restUntilMs) + restMs,
+    );
+  }
+
+  /** The hybrid clock has merged those of the replicas, as in a read. */
+  #nowMs(): number {
+    return this.#parts.hlc.read().ms;
+  }
+}
+
+/** Decodes a cursor. In another scan it would silently skip keys, so that is refused. */
+function resumed(text: string, first: ScanCursor): ScanCursor {
+  const cursor = decodeCursor(text);
+  if (cursor.scope !== first.scope)
+    throw new KvError(
+      'KV_USAGE',
+      'the cursor belongs to another namespace or cluster; scan that one, or start without a cursor',
+    );
+  if (cursor.filter !== first.filter)
+    throw new KvError(
+      'KV_USAGE',
+      'the cursor belongs to a scan with other filters; repeat its prefix, tag, range and ages, or start without a cursor',
+    );
+  return cursor;
+}
+
+function questionOf({
+  namespace,
+  filter,
+  cursor,
+  range,
+  keysOnly,
+  limit,
+}: Admitted): Omit<PageQuestion, 'runs'> {
+  const spanSlots = Math.min(Math.max(1, cursor.spanSlots), SCAN_LIMITS.spanSlots);
+  const endSlot = Math.min(SLOT_COUNT, slotOf(tokenOfData(range.gte)) + spanSlots);
+  const hasAges = (filter.newerThanMs ?? filter.olderThanMs) !== undefined;
+  return {
+    kind: 'page',
+    gte: range.gte,
+    lt: lower(range.lt, dataBound(namespace.id, endSlot * SLOT_SIZE)),
+    prefix: filter.prefix,
+    tag: filter.tag,
+    content: keysOnly ? 'heads' : 'values',
+    // Only the merged record shows a key's age, so a replica cannot tell which records count.
+    limit: hasAges ? SCAN_LIMITS.pageEntries : limit,
+  };
+}
+
+/** Takes the live keys that pass the age filter, until the page is full. */
+function fill(
+  { filter, cursor, keysOnly, limit }: Admitted,
+  { copies, until }: Gathered,
+  nowMs: number,
+): Filled {
+  const entries: ScannedKey[] = [];
+  const viewing = { keysOnly, nowMs };
+  let bytes = 0;
+  for (const copy of copies) {
+    const entry = entryOf(copy, viewing);
+    if (entry === undefined || !matchesAge(filter, cursor.startedMs - entry.version.ms)) continue;
+    const size =
+      entry.key.length + (keysOnly ? (entry.context?.length ?? 0) : copy.record.encodedBytes);
+    // A replica's last record may exceed its budget. Allowing for that avoids reading it twice.
+    const isFull =
+      bytes >= SCAN_LIMITS.pageBytes || (bytes > 0 && bytes + size > 2 * SCAN_LIMITS.pageBytes);
+    if (entries.length === limit || isFull) return { entries, until: copy.dataKey };
+    bytes += size;
+    entries.push(entry);
+  }
+  return { entries, until };
+}
+
+function resultOf(
+  { clusterId, cursor, range, filter }: Admitted,
+  { entries, until }: Filled,
+): ScanResult {
+  const page = { entries, clusterId, startCursor: encodeCursor(cursor) };
+  if (!isBelow(until, range.lt)) return { cursor: '', progress: 1, ...page };
+  const { token, key } = decodeDataKey(until);
+  // Asking for much more than fits would make the owners of later ranges read in vain.
+  const covered = slotOf(token) - slotOf(tokenOfData(range.gte)) + 1;
+  const spanSlots = Math.max(2 * covered, cursor.spanSlots >>> 2);
+  return {
+    cursor: encodeCursor({ ...cursor, token, key, spanSlots }),
+    progress: filter.tag.length > 0 ? 0 : token / RING_SIZE,
+    ...page,
+  };
+}

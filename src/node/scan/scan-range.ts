@@ -1,0 +1,62 @@
+import type { SlotRun } from '../../core/repair/slot-map.js';
+import { RING_SIZE, SLOT_SIZE, slotOf, tokenOf } from '../../core/ring/token.js';
+import type { ScanFilter } from '../../core/scan/scan-messages.js';
+import {
+  DATA_KEY_HEADER,
+  encodeDataKey,
+  namespaceOfData,
+  tokenOfData,
+} from '../../core/version/data-key.js';
+import { compareBytes } from '../../stdx/bytes.js';
+import { dataBound } from '../store/data-range.js';
+
+/** The data keys in [gte, lt). */
+export interface DataRange {
+  readonly gte: Uint8Array;
+  readonly lt: Uint8Array;
+}
+
+/** Returns the data keys that can match a checked filter. Only a hash tag narrows them. */
+export function rangeOf(namespace: number, { tag, prefix, from, to }: ScanFilter): DataRange {
+  if (tag.length === 0)
+    return { gte: dataBound(namespace, 0), lt: dataBound(namespace, RING_SIZE) };
+  const token = tokenOf(tag);
+  const at = (key: Uint8Array): Uint8Array => encodeDataKey({ namespace, token, key });
+  const ends = [to, afterPrefix(prefix)].filter(({ length }) => length > 0).map(at);
+  return { gte: at(higher(prefix, from)), lt: ends.reduce(lower, dataBound(namespace, token + 1)) };
+}
+
+export function intersect(a: DataRange, b: DataRange): DataRange {
+  return { gte: higher(a.gte, b.gte), lt: lower(a.lt, b.lt) };
+}
+
+export function isBelow(a: Uint8Array, b: Uint8Array): boolean {
+  return compareBytes(a, b) < 0;
+}
+
+export function lower(a: Uint8Array, b: Uint8Array): Uint8Array {
+  return isBelow(a, b) ? a : b;
+}
+
+export function higher(a: Uint8Array, b: Uint8Array): Uint8Array {
+  return isBelow(a, b) ? b : a;
+}
+
+/** Returns the token of a bound, or `RING_SIZE` for the end of the namespace. */
+function tokenAt(namespace: number, bound: Uint8Array): number {
+  return namespaceOfData(bound) === namespace ? tokenOfData(bound) : RING_SIZE;
+}
+
+/** Returns the lowest key above all keys with the prefix, or no bytes if there is none. */
+function afterPrefix(prefix: Uint8Array): Uint8Array {
+  const last = prefix.findLastIndex((byte) => byte !== 0xff);
+  return Uint8Array.from(prefix.subarray(0, last + 1), (byte, at) =>
+    at === last ? byte + 1 : byte,
+  );
+}
+
+/** Returns the slots that a non-empty range touches. */
+export function slotsOf({ gte, lt }: DataRange): SlotRun {
+  const end = tokenAt(namespaceOfData(gte), lt) + (lt.length > DATA_KEY_HEADER ? 1 : 0);
+  return { from: slotOf(tokenOfData(gte)), to: Math.ceil(end / SLOT_SIZE) };
+}

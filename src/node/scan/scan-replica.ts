@@ -1,0 +1,104 @@
+import { KvError } from '../../core/errors.js';
+import type { ClientLoad } from '../../core/repair/repair-messages.js';
+import type { SlotRun } from '../../core/repair/slot-map.js';
+import { SLOT_SIZE } from '../../core/ring/token.js';
+import type { PageQuestion, PageReply } from '../../core/scan/scan-messages.js';
+import type { Clock } from '../../env/clock.js';
+import type { Recovery } from '../repair/recovery.js';
+import type { SerialServices } from '../serial/wire-serial.js';
+import type { HlcService, MetadataService } from '../services.js';
+import { dataOfSlots } from '../store/data-range.js';
+import type { Store } from '../store/store.js';
+import { listOpenKeys } from './open-keys.js';
+import { PageRead, type LocalPage, type PageReadParts } from './page-read.js';
+import { PAGE_BUDGETS, SCAN_LIMITS } from './scan-limits.js';
+import { isBelow, lower } from './scan-range.js';
+import { SlotChecks } from './slot-checks.js';
+
+export interface ScanReplicaParts extends Pick<PageReadParts, 'hashTree' | 'heal'> {
+  readonly clock: Clock;
+  readonly hlc: HlcService;
+  readonly store: Store;
+  readonly metadata: MetadataService;
+  readonly serial: Pick<SerialServices, 'unsettled'>;
+  readonly recovery: () => Pick<Recovery, 'hasLost'>;
+  readonly clients: () => ClientLoad;
+}
+
+/** A question with the epoch at which the coordinator chose this replica. */
+export interface PageRequest {
+  readonly epoch: number;
+  readonly namespace: number;
+  readonly question: PageQuestion;
+}
+
+/** The replica side of a scan. It keeps no snapshot or iterator between pages. */
+export class ScanReplica {
+  readonly #parts: ScanReplicaParts & PageReadParts;
+  #running = 0;
+
+  constructor(parts: ScanReplicaParts) {
+    this.#parts = { checks: new SlotChecks(parts.clock, parts.store), ...parts };
+  }
+
+  /**
+   * Serves a request that has passed the fence of `RepairReplica`.
+   * @throws KvError if this replica cannot vouch for the start of the range
+   */
+  async answer(request: PageRequest, remainingMs: number): Promise<PageReply> {
+    const { clock, hlc, metadata, clients } = this.#parts;
+    if (this.#running >= SCAN_LIMITS.served)
+      throw new KvError('KV_OVERLOADED', 'too many scans are reading from this node');
+    const startMs = clock.monotonicMs();
+    const load = clients();
+    this.#running += 1;
+    const { copies, until, obstacle } = await this.#read(
+      request,
+      load,
+      startMs + remainingMs,
+    ).finally(() => {
+      this.#running -= 1;
+    });
+    // A range that moved away meanwhile may already be partly deleted.
+    if ((metadata.current()?.metadata.placementEpoch ?? 0) > request.epoch)
+      throw new KvError('KV_EPOCH_CHANGED', 'the owners changed during the scan');
+    if (obstacle !== undefined && !isBelow(request.question.gte, until)) throw obstacle;
+    const restMs = (clock.monotonicMs() - startMs) * PAGE_BUDGETS[load].restsPerWork;
+    return { kind: 'paged', copies, until, restMs, clockMs: hlc.read().ms };
+  }
+
+  async #read(request: PageRequest, load: ClientLoad, deadlineMs: number): Promise<LocalPage> {
+    const { namespace } = request;
+    const question = this.#beforeLoss(request);
+    if (question.content === 'open')
+      return listOpenKeys(await this.#parts.serial.unsettled(), namespace, question);
+    return await new PageRead(this.#parts, {
+      namespace,
+      question,
+      budget: PAGE_BUDGETS[load],
+      deadlineMs,
+    }).run();
+  }
+
+  /** Ends the question at the first run that other owners have yet to restore. */
+  #beforeLoss({ namespace, question }: PageRequest): PageQuestion {
+    const lost = question.runs.find((run) => this.#awaitsRecovery(namespace, run));
+    if (lost === undefined) return question;
+    const lt = lower(question.lt, dataOfSlots(namespace, lost).gte);
+    if (isBelow(question.gte, lt)) return { ...question, lt };
+    throw new KvError(
+      'KV_NOT_READY',
+      'this node lost data in this range and has not recovered it yet',
+    );
+  }
+
+  #awaitsRecovery(id: number, run: SlotRun): boolean {
+    if (!this.#parts.recovery().hasLost(id, [run])) return false;
+    const view = this.#parts.metadata.current();
+    const namespace = view?.metadata.namespaces.find((one) => one.id === id);
+    // Nobody can restore the range of a sole owner.
+    return (
+      namespace === undefined || view?.ownersOf(namespace, run.from * SLOT_SIZE).read.length !== 1
+    );
+  }
+}

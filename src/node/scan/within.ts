@@ -1,0 +1,9 @@
+import type { Clock } from '../../env/clock.js';
+
+/** Waits for `work`, or resolves to undefined after `ms`. The work itself continues. */
+export function within<T>(clock: Clock, ms: number, work: Promise<T>): Promise<T | undefined> {
+  return new Promise((resolve, reject) => {
+    const timer = clock.after(Math.max(0, ms), () => resolve(undefined));
+    work.finally(() => timer.cancel()).then(resolve, reject);
+  });
+}
