@@ -108,6 +108,23 @@ export const ALERTS = {
     means: 'Some nodes have not confirmed a namespace change yet.',
     next: 'Bring back any nodes that are down; they catch up automatically.',
   },
+  KV_OPEN_ACCESS: {
+    means: 'A node listens on the network, and the cluster does not require TLS and a login.',
+    next: 'Install certificates and change the security stage to required, or keep the nodes behind a firewall.',
+  },
+  KV_CERT_EXPIRING: {
+    means: 'A node certificate expires within 30 days, or an authority within 180 days.',
+    next: 'Issue and install a new one; nodes load it without a restart.',
+  },
+  KV_CERT_NOT_LOADED: {
+    means:
+      'The files in the TLS directory of a node are unusable, so it keeps those that it has loaded.',
+    next: 'Correct the file named in the message; the node would not start with it.',
+  },
+  KV_CERT_UNTRUSTED: {
+    means: 'A node has a certificate from an authority that other nodes do not trust.',
+    next: 'Add the authority to `ca.crt` on every node.',
+  },
 } as const satisfies Readonly<Record<string, AlertRow>>;
 
 export type AlertCode = keyof typeof ALERTS;

@@ -132,6 +132,11 @@ export const ERRORS = {
     'This topology change is not possible now.',
     'Read the reason in the message; check the staged changes and the running plan.',
   ),
+  KV_STAGE_REFUSED: row(
+    [6, 'FAILED_PRECONDITION', false],
+    'The cluster is not ready for this security stage.',
+    'Correct the problems listed and try again; the stage has not changed.',
+  ),
   KV_NOT_CONFIRMED: row(
     [7, 'FAILED_PRECONDITION', false],
     'The command needs confirmation and did not get it.',

@@ -11,6 +11,7 @@ import type { Ballot } from './paxos/ballot.js';
 import type { Stamp, Version } from './version/version.js';
 import type { NodeReport } from './views/node-views.js';
 import type { SerialReply, SerialRequest } from './serial/serial-messages.js';
+import type { TlsCheck } from './views/security-views.js';
 
 /**
  * The supported wire versions, sent in every hello.
@@ -231,6 +232,8 @@ export type MetaRequest =
   | { readonly kind: 'join'; readonly member: NodeDescriptor; readonly vnodes: number }
   /** Requests the receiver's report, to build a cluster-wide view. */
   | { readonly kind: 'report' }
+  /** Asks the receiver to dial these nodes over TLS. Requires the `security` feature. */
+  | { readonly kind: 'tls-check'; readonly nodeIds: readonly NodeId[] }
   /** A forwarded admin call. Requires wire version `ADMIN_CALLS_SINCE`. */
   | { readonly kind: 'admin'; readonly call: AdminCall };
 
@@ -263,5 +266,6 @@ export type MetaReply =
     }
   | { readonly kind: 'joined'; readonly clusterId: string; readonly epoch: number }
   | { readonly kind: 'report'; readonly report: NodeReport }
+  | ({ readonly kind: 'tls-checked' } & TlsCheck)
   | { readonly kind: 'admin'; readonly response: Uint8Array }
   | { readonly kind: 'ok' };

@@ -5,6 +5,7 @@ import type { Metrics } from './metrics.js';
 import type { ProcessFacts } from './process-facts.js';
 import type { Random } from './random.js';
 import type { Disk } from './storage.js';
+import type { NodeTls } from './tls.js';
 import type { Transport } from './transport.js';
 
 /** All of a node's external dependencies. A node can be constructed from these alone. */
@@ -13,6 +14,8 @@ export interface NodeEnv {
   readonly random: Random;
   readonly disk: Disk;
   readonly transport: Transport;
+  /** Absent if the transport cannot encrypt. */
+  readonly tls?: NodeTls | undefined;
   readonly log: Logger;
   readonly metrics: Metrics;
   readonly facts: ProcessFacts;

@@ -11,6 +11,7 @@ import { FACT, FAILED } from './membership/fact-names.js';
 import { Membership } from './membership/membership.js';
 import { LogService } from './metadata/metadata-service.js';
 import type { NodeFoundation } from './node-foundation.js';
+import { SecurityAdmin } from './tls/security-admin.js';
 
 /** The services that track the cluster and its members. */
 export interface ClusterServices {
@@ -30,6 +31,7 @@ export interface ClusterServices {
   readonly peerMemory: PeerMemoryKeeper;
   readonly admission: PeerAdmission;
   readonly departure: Departure;
+  readonly security: SecurityAdmin;
   /** Builds the hello that this node sends to its peers. */
   readonly hello: () => Hello;
 }
@@ -81,7 +83,9 @@ export function wireCluster(foundation: NodeFoundation): ClusterServices {
   });
   const departure = new Departure(directory);
   const known = { ...shared, others: othersOf(foundation) };
-  return { shared: known, membership, metadata, peerMemory, admission, departure, hello };
+  const { stopping } = foundation;
+  const security = new SecurityAdmin({ ...env, ...shared, ownId: nodeId, metadata, stopping });
+  return { shared: known, membership, metadata, peerMemory, admission, departure, security, hello };
 }
 
 /** Creates the tracker for nodes of other clusters and registers its metric. */

@@ -17,6 +17,7 @@ import type { Membership } from './membership/membership.js';
 import type { LogService } from './metadata/metadata-service.js';
 import type { RepairReplica } from './repair/repair-replica.js';
 import type { AnswerAdminCall, EventSink, Readiness, ReplicaService } from './services.js';
+import type { SecurityAdmin } from './tls/security-admin.js';
 
 export interface DispatchParts {
   readonly membership: Membership;
@@ -26,6 +27,7 @@ export interface DispatchParts {
   readonly readiness: Readiness;
   readonly events: EventSink;
   readonly report: () => NodeReport;
+  readonly security: Pick<SecurityAdmin, 'check'>;
   readonly answerAdmin: AnswerAdminCall;
   /** Validates each peer's hello and requests. */
   readonly admission: PeerAdmission;
@@ -68,6 +70,8 @@ export class Dispatch implements PeerHandler {
     const refusal = this.#parts.admission.admitRequest(from, request.kind, history);
     if (refusal !== undefined) throw refusal;
     if (request.kind === 'report') return { kind: 'report', report: this.#parts.report() };
+    if (request.kind === 'tls-check')
+      return { kind: 'tls-checked', ...(await this.#parts.security.check(request.nodeIds)) };
     if (request.kind === 'admin')
       return {
         kind: 'admin',

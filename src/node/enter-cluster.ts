@@ -55,7 +55,8 @@ async function begin({
 }: Entering): Promise<string> {
   if (intent.kind !== 'init') throw new KvError('KV_INTERNAL', 'only --init creates a cluster');
   const { clusterName = DEFAULT_CLUSTER_NAME, settings } = intent;
-  const cluster = { clusterName, settings, descriptor, vnodes };
+  const stage = (env.tls?.generation() ?? 0) > 0 ? 'required' : undefined;
+  const cluster = { clusterName, settings, descriptor, vnodes, stage } as const;
   const view = await initCluster(metadata, cluster, env.random);
   const { clusterId } = view.metadata;
   // Epoch 1 must be durable first, because a directory with an identity is never initialised again.

@@ -1,4 +1,5 @@
 import type { KvError } from '../core/errors.js';
+import type { SecurityReport } from '../core/views/security-views.js';
 import type { NodeEnv } from '../env/env.js';
 import type { EventLog } from './admin/event-log.js';
 import type { NodeReadiness } from './admin/node-readiness.js';
@@ -21,6 +22,7 @@ export interface NodeFoundation {
   /** Returns an empty string until the node has joined its cluster. */
   readonly clusterId: () => string;
   readonly clientStreams: () => number;
+  readonly securityReport: () => SecurityReport | undefined;
   readonly answerAdmin: AnswerAdminCall;
   readonly disk: DiskReserve;
   /** Aborted at shutdown to stop background work. */

@@ -47,7 +47,7 @@ export function wireServices(foundation: NodeFoundation): NodeServices {
   const { nodeId, name, boot } = directory;
   const cluster = wireCluster(foundation);
   const budget = budgetOf(foundation);
-  const { shared, membership, metadata, admission, departure, peerMemory } = cluster;
+  const { shared, metadata, peerMemory } = cluster;
   const parts = { ...env, ownId: nodeId, name, metadata, hlc, store, readiness, ...shared };
   const recovery = (): RepairServices['recovery'] => repair.recovery;
   const data = wireData(foundation, { ...parts, recovery, peerMemory: peerMemory.memory }, budget);
@@ -92,9 +92,7 @@ export function wireServices(foundation: NodeFoundation): NodeServices {
   const dispatch = new Dispatch({
     ...parts,
     ...foundation,
-    membership,
-    admission,
-    departure,
+    ...cluster,
     report,
     replica: new AdmittedReplica(replica, budget),
     repair: repair.replica,

@@ -20,6 +20,7 @@ import type { MetadataService } from './services.js';
 import { DroppedCleaner } from './store/clear/dropped-cleaner.js';
 import type { HashTree } from './store/hash-tree/hash-tree.js';
 import { Sweeper } from './store/expiry-sweeper.js';
+import { PeerSecurity } from './tls/peer-security.js';
 
 const HOUSEKEEPING_MS = 1_000;
 /** Timeout for announcing shutdown to peers. */
@@ -38,6 +39,7 @@ export class KvNode {
   readonly #options: NodeOptions;
   readonly #opened: OpenedNode;
   readonly #services: NodeServices;
+  readonly #peerSecurity: PeerSecurity;
   readonly #sweeper: Sweeper;
   readonly #dropped: DroppedCleaner;
   #clusterId: string;
@@ -47,7 +49,14 @@ export class KvNode {
   #ended = false;
   readonly #stopping = new AbortController();
 
-  private constructor(options: NodeOptions, opened: OpenedNode) {
+  private constructor(given: NodeOptions, opened: OpenedNode) {
+    this.#peerSecurity = new PeerSecurity({
+      env: given.env,
+      events: opened.events,
+      metadata: () => this.#services.metadata.current()?.metadata,
+      isMember: opened.directory.plan.kind === 'member',
+    });
+    const options = { ...given, env: { ...given.env, transport: this.#peerSecurity.transport } };
     this.#options = options;
     this.#opened = opened;
     this.#clusterId = opened.directory.clusterId;
@@ -60,6 +69,7 @@ export class KvNode {
       env: options.env,
       clusterId: () => this.#clusterId,
       clientStreams: options.clientStreams ?? ((): number => 0),
+      securityReport: () => this.#peerSecurity.report(),
       answerAdmin: options.answerAdmin ?? refuseAdminCall,
       stopping: this.#stopping.signal,
       repairCycleMs: options.repairCycleMs,
@@ -106,6 +116,11 @@ export class KvNode {
 
   get admin(): AdminService {
     return this.#services.admin;
+  }
+
+  /** Changes the security stage and revokes node certificates. */
+  get security(): NodeServices['security'] {
+    return this.#services.security;
   }
 
   /** Forwards admin calls to their target node. */
@@ -290,6 +305,7 @@ export class KvNode {
   }
 
   #note(metadata: ClusterMetadata): void {
+    this.#peerSecurity.applied();
     this.readiness.setMaintained(metadata.maintenance?.includes(this.nodeId) === true);
     this.#services.departure.note(metadata);
   }

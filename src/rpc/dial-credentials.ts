@@ -1,5 +1,5 @@
 import { isIP, type Socket } from 'node:net';
-import { connect, type PeerCertificate, type TLSSocket } from 'node:tls';
+import { connect, type DetailedPeerCertificate, type TLSSocket } from 'node:tls';
 import { ChannelCredentials } from '@grpc/grpc-js';
 import { HandshakeError } from '../core/access/handshake-error.js';
 import type { Clock } from '../env/clock.js';
@@ -11,7 +11,7 @@ export interface DialTls {
   readonly cert?: string | undefined;
   readonly key?: string | undefined;
   /** Replaces the host check, for peers. Returns what is wrong with a verified certificate. */
-  readonly checkServer?: ((certificate: PeerCertificate) => string | undefined) | undefined;
+  readonly checkServer?: ((certificate: DetailedPeerCertificate) => string | undefined) | undefined;
 }
 
 /** How a connection is encrypted, and who makes its calls. */
@@ -120,7 +120,7 @@ async function verdictOn(
   });
   const failed = await handshakeEnd(socket);
   if (failed !== undefined) return new HandshakeError(failed, protocolProblem(about(failed)));
-  const certificate = socket.getPeerCertificate();
+  const certificate = socket.getPeerCertificate(true);
   const code = socket.authorized ? 'WRONG_SUBJECT' : String(socket.authorizationError);
   const problem = socket.authorized
     ? tls.checkServer?.(certificate)

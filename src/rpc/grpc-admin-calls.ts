@@ -23,7 +23,7 @@ import type {
 import type { TopologyOrder, TopologyView } from '../core/views/topology-views.js';
 import type { Clock } from '../env/clock.js';
 import { AdminService } from '../generated/kv/v1/admin.js';
-import { addressOf, Connection, type Target } from './connection.js';
+import { addressOf, Connection, type ConnectionBounds, type Target } from './connection.js';
 import { watchTicks } from './watch-ticks.js';
 import { BadFrame } from './wire/bad-frame.js';
 import { gossipFromMessage } from './wire/gossip-message.js';
@@ -69,10 +69,10 @@ export function directCaller(connection: Connection): AdminCaller {
 /** Calls Describe on a client address over a temporary connection. */
 export async function describeAt(
   target: Target,
-  clock: Clock,
+  { clock, security }: { readonly clock: Clock } & Pick<ConnectionBounds, 'security'>,
   timeoutMs: number,
 ): Promise<DescribeView> {
-  const connection = new Connection(target, clock, {});
+  const connection = new Connection(target, clock, { security });
   try {
     return await new GrpcAdminCalls(directCaller(connection)).describe(timeoutMs);
   } finally {

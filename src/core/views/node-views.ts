@@ -4,6 +4,7 @@ import type { HintReport } from './hint-views.js';
 import type { LogFigures } from './log-views.js';
 import type { PlanReport } from './plan-views.js';
 import type { RepairReport } from './repair-views.js';
+import type { SecurityReport } from './security-views.js';
 
 /**
  * Views of a cluster, shared by tables, JSON output and the dashboard. Fractions are 0..1, sizes
@@ -99,6 +100,8 @@ export interface NodeReport extends RepairReport {
   readonly repairMarkedSlots: number;
   /** Keys on this node with more than one value; absent unless a namespace is in siblings mode. */
   readonly keysWithSiblings?: number | undefined;
+  /** Certificates and connections; absent from older nodes. */
+  readonly security?: SecurityReport | undefined;
   /** Damage found in the node's store. */
   readonly damage: DamageReport;
   /** Record log statistics; undefined if not reported. */

@@ -11,11 +11,13 @@ import { stuckText } from '../../core/views/log-views.js';
 import type { NodeReport, NodeView } from '../../core/views/node-views.js';
 import { changesText } from '../../core/views/plan-words.js';
 import type { RepairReport } from '../../core/views/repair-views.js';
+import { securityReports } from '../../core/views/security-summary.js';
 import type { AlertView } from '../../core/views/status-views.js';
 import type { PeerAddress } from '../../env/transport.js';
 import { formatDuration } from '../../stdx/duration.js';
 import type { OtherNode } from '../identity/other-clusters.js';
 import { plannedViews } from '../rebalance/planned-views.js';
+import { securityAlerts } from '../tls/security-alerts.js';
 import { agreement, nameOf, type ViewContext } from './context.js';
 
 /** Returns the active alerts, most severe first. */
@@ -24,6 +26,7 @@ export function alertsOf(context: ViewContext, nodes: readonly NodeView[]): read
     ...nodes.flatMap((node) => nodeAlerts(context, node)),
     ...hintAlerts(reportsOf(context), nodes),
     ...clusterAlerts(context, nodes),
+    ...securityAlerts(context.view.metadata.clusterName, securityReports(nodes), context.atMs),
   ];
   return [
     ...alerts.filter((one) => one.severity === 'bad'),

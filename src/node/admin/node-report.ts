@@ -38,6 +38,7 @@ export interface ReportParts {
     readonly waitsFor: string;
     readonly stalledMs: number;
   };
+  readonly securityReport: () => NodeReport['security'];
   readonly clientStreams: () => number;
   /** The last measured free space, and the error if the disk is too full for writes. */
   readonly disk: { freeBytes(): number | undefined; fullness(): KvError | undefined };
@@ -84,6 +85,7 @@ export function reporter(parts: ReportParts): () => NodeReport {
       repairMarkedSlots: parts.hints.marks.count,
       damage: parts.damage(),
       log: store.engine.logFigures(),
+      security: parts.securityReport(),
       planReport: plan.report,
       planWaitsFor: plan.waitsFor,
       planStalledMs: plan.stalledMs,

@@ -47,11 +47,15 @@ const REMARKS = ['KV_FEWER_COPIES', 'KV_NODE_DRAINED', 'KV_NODE_MAINTENANCE', 'K
 /** At severity `warn`, these alerts report disk damage that left all data readable. */
 const DISK_REMARKS = ['KV_ROTTEN_COPIES', 'KV_SEGMENTS_STUCK'];
 
+/** At severity `warn`, these alerts give notice while every connection still works. */
+const SECURITY_REMARKS = ['KV_OPEN_ACCESS', 'KV_CERT_EXPIRING', 'KV_CERT_NOT_LOADED'];
+
 /**
  * Whether an alert is informational and does not degrade health. Any unavailable replicas are
  * counted separately.
  */
 function isRemark({ code, severity }: AlertView): boolean {
+  if (SECURITY_REMARKS.includes(code)) return severity === 'warn';
   return REMARKS.includes(code) || (DISK_REMARKS.includes(code) && severity === 'warn');
 }
 

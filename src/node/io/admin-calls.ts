@@ -18,7 +18,7 @@ export function adminFacade({
   node,
   starting,
   clock,
-}: AdminFacadeParts): Pick<ClientFacade, 'admin' | 'tick' | 'forward' | 'scan'> {
+}: AdminFacadeParts): Pick<ClientFacade, 'admin' | 'tick' | 'forward' | 'security' | 'scan'> {
   const running = (): KvNode => {
     const found = node();
     if (found === undefined) throw starting();
@@ -35,6 +35,7 @@ export function adminFacade({
       return { tick, lastEvent: tick.events.at(-1)?.sequence ?? lastEvent };
     },
     scan: async (request, ms) => await running().scan(request, ms),
+    security: () => running().security,
     forward: async (name, call, ms) => await running().forwarder.forward(name, call, ms),
   };
 }

@@ -1,13 +1,13 @@
 import { KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
-import type { NodeEnv } from '../../env/env.js';
 import { pause } from '../../env/pause.js';
 import { describeAt } from '../../rpc/grpc-admin-calls.js';
 import type { KvNode } from '../node.js';
 import { formatAddress, type HostPort } from './config/host-port.js';
+import type { SeedEnv } from './seeds.js';
 
 export interface PeerFinderParts {
-  readonly env: Pick<NodeEnv, 'clock' | 'random' | 'log'>;
+  readonly env: SeedEnv;
   readonly node: Pick<KvNode, 'nodeId' | 'clusterId' | 'peers'>;
   /** Client addresses from --join. */
   readonly join: readonly HostPort[];
@@ -57,7 +57,7 @@ export class PeerFinder {
   async #ask(endpoint: HostPort): Promise<void> {
     const { env, node } = this.#parts;
     try {
-      const view = await describeAt(endpoint, env.clock, LIMITS.requestMs);
+      const view = await describeAt(endpoint, env, LIMITS.requestMs);
       // Trust only the responder's own address. Its addresses for other nodes may be stale.
       const there = view.nodes.find(({ nodeId }) => nodeId === view.nodeId);
       if (there === undefined || view.clusterId !== node.clusterId()) return;

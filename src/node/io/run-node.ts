@@ -50,7 +50,9 @@ export async function runNode(options: RunOptions): Promise<DaemonEnd> {
     log.warn(
       `this node's data is in ${config.dataDir}, but ~ now means the home directory: stop the node and move the data to ${settings['data-dir']?.value ?? ''}`,
     );
+  let running: RunningNode | undefined;
   reloadAtHangup(log, () => {
+    running?.reloadTls();
     const level = options.settings()['log-level']?.value ?? 'info';
     log.setLevel(level);
     log.info(`SIGHUP: log level ${level}`);
@@ -62,7 +64,6 @@ export async function runNode(options: RunOptions): Promise<DaemonEnd> {
     startAgain: options.startAgain(settings, config.dataDir),
   };
   const stopListening = process.pid === 1 ? endAtSignals() : undefined;
-  let running: RunningNode;
   try {
     running = await startNode(config, context);
   } catch (error) {

@@ -1,8 +1,11 @@
+import { HandshakeError } from '../../core/access/handshake-error.js';
+import { isTlsRequired } from '../../core/access/tls-required.js';
 import { KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import { clustersText, type DescribeView } from '../../core/views/describe-views.js';
 import type { NodeEnv } from '../../env/env.js';
 import type { PeerAddress } from '../../env/transport.js';
+import type { DialSecurity } from '../../rpc/dial-credentials.js';
 import { describeAt } from '../../rpc/grpc-admin-calls.js';
 import { Backoff } from '../../stdx/backoff.js';
 import { formatAddress, type HostPort } from './config/host-port.js';
@@ -19,7 +22,10 @@ export type SeedAnswer =
   | { readonly address: string; readonly view: DescribeView }
   | { readonly address: string; readonly error: KvError };
 
-export type SeedEnv = Pick<NodeEnv, 'clock' | 'random' | 'log'>;
+export interface SeedEnv extends Pick<NodeEnv, 'clock' | 'random' | 'log'> {
+  /** A node with a certificate asks its seeds only over TLS. */
+  readonly security?: (() => DialSecurity | undefined) | undefined;
+}
 
 /** How long to retry seeds, which may still be starting. */
 const FIND_MS = 30_000;
@@ -36,10 +42,10 @@ export async function askSeeds(
     join.map(async (endpoint): Promise<SeedAnswer> => {
       const address = formatAddress(endpoint);
       try {
-        return { address, view: await describeAt(endpoint, env.clock, timeoutMs) };
+        return { address, view: await describeAt(endpoint, env, timeoutMs) };
       } catch (error) {
         if (!(error instanceof KvError)) throw error;
-        return { address, error };
+        return { address, error: isTlsRequired(error) ? needsCertificate(address) : error };
       }
     }),
   );
@@ -60,7 +66,9 @@ export async function findCluster(join: readonly HostPort[], env: SeedEnv): Prom
     if (found !== undefined) return found;
     const failures = answers.flatMap((answer) => ('error' in answer ? [answer.error] : []));
     const delayMs = backoff.nextMs();
-    const hopeless = failures.every((error) => !error.row.retryable);
+    const hopeless = failures.every(
+      (error) => !error.row.retryable || error instanceof HandshakeError,
+    );
     if (hopeless || clock.monotonicMs() + delayMs > deadlineMs) throw noSeed(join, failures);
     log.info('no --join address has responded yet', { addresses: join.map(formatAddress) });
     await new Promise<void>((resolve) => {
@@ -137,12 +145,19 @@ function foundIn(view: DescribeView): FoundCluster {
   };
 }
 
+function needsCertificate(address: string): KvError {
+  return new KvError(
+    'KV_FORBIDDEN',
+    `${address} requires TLS. Issue this node a certificate (kv cert node NAME HOST...) and pass --tls-dir`,
+  );
+}
+
 function noSeed(join: readonly HostPort[], failures: readonly KvError[]): KvError {
   const [first] = failures;
   const addresses = join.map(formatAddress).join(', ');
   const reasons = failures.map((error) => error.message).join('; ');
   return new KvError(
-    first?.code ?? 'KV_UNREACHABLE',
+    first instanceof HandshakeError ? 'KV_TLS_FAILED' : (first?.code ?? 'KV_UNREACHABLE'),
     `cannot join through ${addresses}: ${reasons}`,
     { cause: first },
   );

@@ -1,7 +1,9 @@
 import { collectDefaultMetrics } from 'prom-client';
 import { KvError } from '../../core/errors.js';
 import type { NodeAddresses } from '../../core/metadata/cluster-metadata.js';
+import { stageOf } from '../../core/metadata/security-state.js';
 import { DEFAULT_SETTINGS } from '../../core/settings.js';
+import { openNotice } from '../../core/views/security-summary.js';
 import type { NodeEnv } from '../../env/env.js';
 import { StoreDamage } from '../../env/store-damage.js';
 import { readIdentity, type Identity } from '../identity/identity-file.js';
@@ -10,12 +12,13 @@ import type { NodeIntent } from '../open-directory.js';
 import { LogDisk } from '../store/log/log-disk.js';
 import { adminFacade } from './admin-calls.js';
 import { formatAddress, type HostPort } from './config/host-port.js';
-import type { NodeConfig } from './config/node-config.js';
+import { tlsDirOf, type NodeConfig } from './config/node-config.js';
 import { Ballast } from './files/ballast.js';
 import { beginOrJoin, foundersOf, waitsToBegin } from './first-start.js';
 import { GrpcClientServer } from './grpc/grpc-client-server.js';
 import { GrpcTransport } from './grpc/grpc-transport.js';
-import { listenHttp, type HttpListener } from './http/http-server.js';
+import { listenHttp, type HttpFacade, type HttpListener } from './http/http-server.js';
+import { metricsGuard } from './http/metrics-access.js';
 import { LevelDisk } from './level/level-disk.js';
 import { PrometheusMetrics } from './metrics/prometheus-metrics.js';
 import { PeerFinder } from './peer-finder.js';
@@ -23,15 +26,18 @@ import { asKvError } from './process/as-kv-error.js';
 import type { PinoLogger } from './process/pino-logger.js';
 import { NodeProcessFacts } from './process/process-facts.js';
 import { clearReadyFile, readyFacts, writeReadyFile, type ReadyFacts } from './ready-file.js';
-import { checkJoin, findCluster } from './seeds.js';
+import { checkJoin, findCluster, type SeedEnv } from './seeds.js';
 import { SystemClock } from './system-clock.js';
 import { SystemRandom } from './system-random.js';
+import { PortSecurity } from './tls/port-security.js';
 import { tellWaiting, type WaitingHow } from './waiting-node.js';
 
 /** A node running in this process. */
 export interface RunningNode {
   readonly facts: ReadyFacts;
   readonly drain: () => Promise<void>;
+  /** Reads the certificate files now. */
+  readonly reloadTls: () => void;
   /** Resolves on a fatal error. */
   readonly failed: Promise<KvError>;
   /**
@@ -53,10 +59,10 @@ interface Listeners {
   readonly client: GrpcClientServer;
   readonly peers: GrpcTransport;
   readonly http: HttpListener;
+  readonly tls: PortSecurity;
   readonly addresses: NodeAddresses;
 }
 
-const LOOPBACK = new Set(['127.0.0.1', '::1', 'localhost']);
 const CLIENT_DRAIN_MS = 10_000;
 
 /**
@@ -91,6 +97,7 @@ export async function startNode(config: NodeConfig, context: StartContext): Prom
       ...base,
       disk,
       transport: listeners.peers,
+      tls: listeners.tls,
       buggify: () => false,
       fatal: (error) => {
         fail(asKvError(error));
@@ -108,7 +115,7 @@ export async function startNode(config: NodeConfig, context: StartContext): Prom
       gossipIntervalMs: config.gossipIntervalMs,
       acceptLoss: context.acceptLoss,
       intent: await intentOf(config, {
-        ...{ env, known },
+        ...{ env, known, tls: listeners.tls },
         own: { host: config.advertise, port: listeners.addresses.clientPort },
         tellStarting: (answer) => {
           starting = answer;
@@ -123,7 +130,7 @@ export async function startNode(config: NodeConfig, context: StartContext): Prom
     throw withAdvice(error, context.startAgain);
   }
   try {
-    const finder = new PeerFinder({ env: base, node, join: config.join });
+    const finder = new PeerFinder({ env: seedEnv(base, listeners.tls), node, join: config.join });
     const running = serve({ config, log, listeners, node, failed, finder, ballast });
     finder.start();
     return running;
@@ -152,7 +159,7 @@ function serve(parts: {
   listeners.client.entered();
   node.metadata.subscribe(() => listeners.client.reviewCallers());
   const ready = readyFacts(config, listeners.addresses, node);
-  warnOfOpenPorts(config, log);
+  warnOfOpenPorts(node, listeners.tls, log);
   const name = node.metadata.current()?.metadata.clusterName;
   if (config.clusterName !== undefined && config.clusterName !== name)
     log.warn(
@@ -167,6 +174,7 @@ function serve(parts: {
   return {
     facts: ready,
     failed,
+    reloadTls: () => listeners.tls.reload(),
     tellWaiting: (how) => tellWaiting(node, ready.listen, how),
     drain: async () => {
       draining.abort();
@@ -190,9 +198,11 @@ async function openListeners(
     readonly starting: () => KvError;
   },
 ): Promise<Listeners> {
-  const { base, metrics, node, starting } = parts;
+  const { base, node, starting } = parts;
+  const tls = await loadTls(config, base);
   const client = new GrpcClientServer({
     ...base,
+    ...tls.listener('client'),
     metadata: () => node()?.metadata.current()?.metadata,
     facade: {
       execute: (request, { remainingMs }, done) => {
@@ -204,25 +214,23 @@ async function openListeners(
       ...adminFacade({ node, starting, clock: base.clock }),
     },
   });
-  const peers = new GrpcTransport(base);
+  const peers = new GrpcTransport({ ...base, ...tls.listener('peer'), gate: tls.gate });
   let http: HttpListener | undefined;
   try {
     const clientPort = await client.listen(config.listen);
     const peerPort = await peers.listen(config.peerListen);
-    http = await listenHttp(config.httpListen, {
-      metrics: async () => ({
-        contentType: metrics.registry.contentType,
-        body: await metrics.registry.metrics(),
-      }),
-      notReady: () => {
-        const running = node();
-        return running === undefined
-          ? starting().message
-          : running.readiness.refusesClients()?.message;
-      },
-    });
+    http = await listenHttp(
+      config.httpListen,
+      httpFacade(config, tls, parts),
+      tls.listener('http'),
+    );
+    const bound = [
+      { ...config.listen, port: clientPort },
+      { ...config.peerListen, port: peerPort },
+    ];
+    tls.start({ client, peers, http, bound });
     const addresses = { host: config.advertise, clientPort, peerPort, httpPort: http.port };
-    return { client, peers, http, addresses };
+    return { client, peers, http, tls, addresses };
   } catch (error) {
     client.close();
     await peers.close();
@@ -231,7 +239,47 @@ async function openListeners(
   }
 }
 
-async function closeListeners({ client, peers, http }: Listeners): Promise<void> {
+/** @throws KvError KV_CONFIG_INVALID unless the certificate files are absent or this node's */
+async function loadTls(
+  config: NodeConfig,
+  env: Pick<NodeEnv, 'clock' | 'log' | 'metrics'>,
+): Promise<PortSecurity> {
+  const known = await readIdentity(new LevelDisk(config.dataDir));
+  const settings = {
+    path: tlsDirOf(config),
+    isExplicit: config.tlsDir !== undefined,
+    name: known?.name ?? config.name ?? config.defaultName,
+    cluster: known === undefined && config.init ? config.clusterName : undefined,
+  };
+  return new PortSecurity(settings, env);
+}
+
+function seedEnv(env: SeedEnv, tls: PortSecurity): SeedEnv {
+  return { ...env, security: tls.gate.dial(true).security };
+}
+
+function httpFacade(
+  { metricsAccess }: NodeConfig,
+  tls: PortSecurity,
+  { metrics, node, starting }: Parameters<typeof openListeners>[1],
+): HttpFacade {
+  return {
+    metrics: async () => ({
+      contentType: metrics.registry.contentType,
+      body: await metrics.registry.metrics(),
+    }),
+    refuseMetrics: metricsGuard(metricsAccess, tls, () => node()?.metadata.current()?.metadata),
+    notReady: () => {
+      const running = node();
+      return running === undefined
+        ? starting().message
+        : running.readiness.refusesClients()?.message;
+    },
+  };
+}
+
+async function closeListeners({ client, peers, http, tls }: Listeners): Promise<void> {
+  tls.stop();
   client.close();
   await peers.close();
   await http.close();
@@ -242,17 +290,21 @@ async function closeListeners({ client, peers, http }: Listeners): Promise<void>
  * @throws KvError from `findCluster`, `checkJoin` or `beginOrJoin`
  */
 async function intentOf(
-  { init, join, clusterName }: NodeConfig,
+  { init, join, clusterName: given }: NodeConfig,
   found: {
     readonly env: NodeEnv;
     readonly known: Identity | undefined;
+    readonly tls: PortSecurity;
     /** The client address of this node. */
     readonly own: HostPort;
     /** Sets the error that clients get until the node exists. */
     readonly tellStarting: (answer: KvError) => void;
   },
 ): Promise<NodeIntent> {
-  const { env, known } = found;
+  const { known, tls } = found;
+  const env = seedEnv(found.env, tls);
+  const certified = known === undefined ? tls.directory.current()?.own.cluster : undefined;
+  const clusterName = given ?? certified;
   const begin = { kind: 'init', clusterName, settings: DEFAULT_SETTINGS } as const;
   if (join.length === 0) return init ? begin : { kind: 'restart' };
   const own = formatAddress(found.own);
@@ -266,15 +318,11 @@ async function intentOf(
   return cluster === undefined ? begin : { kind: 'join', ...cluster };
 }
 
-function warnOfOpenPorts(config: NodeConfig, log: PinoLogger): void {
-  const open = [config.listen, config.peerListen, config.httpListen].filter(
-    ({ host }) => !LOOPBACK.has(host),
-  );
-  if (open.length === 0) return;
-  const addresses = open.map(formatAddress).join(', ');
-  log.warn(
-    `anyone who can reach ${addresses} can read and change everything: keep the node behind a firewall`,
-  );
+function warnOfOpenPorts(node: KvNode, tls: PortSecurity, log: PinoLogger): void {
+  const metadata = node.metadata.current()?.metadata;
+  const report = { stage: stageOf(metadata), ...tls.report() };
+  const notice = openNotice(metadata?.clusterName ?? '', [report]);
+  if (notice !== undefined) log.warn(notice);
 }
 
 /**

@@ -50,7 +50,7 @@ export interface LogServiceOptions {
 }
 
 /** The meta requests that this service handles. Reports and admin calls are handled elsewhere. */
-export type LogRequest = Exclude<MetaRequest, { kind: 'report' | 'admin' }>;
+export type LogRequest = Exclude<MetaRequest, { kind: 'report' | 'admin' | 'tls-check' }>;
 
 type JoinAsked = Extract<MetaRequest, { kind: 'join' }>;
 

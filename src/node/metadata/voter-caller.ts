@@ -92,6 +92,7 @@ function asAnswer(reply: MetaReply): VoterAnswer {
     case 'joined':
     case 'report':
     case 'admin':
+    case 'tls-checked':
     case 'ok':
       return { kind: 'silent', reason: `sent an unexpected reply: ${reply.kind}` };
   }

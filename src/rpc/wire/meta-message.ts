@@ -43,6 +43,8 @@ export function metaRequestBody(request: MetaRequest): NonNullable<RequestMessag
       return { $case: 'report', value: {} };
     case 'admin':
       return { $case: 'admin', value: request.call };
+    case 'tls-check':
+      return { $case: 'tlsCheck', value: request };
     default:
       return unreachable(request);
   }
@@ -94,6 +96,8 @@ export function metaRequestOf(body: RequestMessage['body']): MetaRequest {
     }
     case 'report':
       return { kind: 'report' };
+    case 'tlsCheck':
+      return { kind: 'tls-check', ...body.value };
     case 'admin':
       return { kind: 'admin', call: body.value };
     case undefined:
@@ -126,6 +130,8 @@ export function metaReplyBody(reply: MetaReply): NonNullable<ResponseMessage['bo
       return { $case: 'report', value: reply };
     case 'admin':
       return { $case: 'admin', value: reply };
+    case 'tls-checked':
+      return { $case: 'tlsChecked', value: reply };
     case 'ok':
       return { $case: 'ok', value: {} };
     default:
@@ -163,6 +169,8 @@ export function metaReplyOf(body: MetaReplyBody): MetaReply {
       return { kind: 'report', report: reportFromMessage(required(body.value.report)) };
     case 'admin':
       return { kind: 'admin', response: body.value.response };
+    case 'tlsChecked':
+      return { kind: 'tls-checked', ...body.value };
     case 'ok':
       return { kind: 'ok' };
     case undefined:

@@ -54,10 +54,10 @@ export function encodeHello(hello: Hello): Buffer {
   return writer.finish();
 }
 
-/** Encodes a rejection of the peer's hello, together with this node's hello. */
-export function encodeRefusal(error: KvError, hello: Hello): Buffer {
+/** Encodes a rejection of the peer's hello, with this node's hello if the peer may see it. */
+export function encodeRefusal(error: KvError, hello: Hello | undefined): Buffer {
   const writer = new ProtoWriter(256);
-  writer.bytesAlways(1, HelloMessage.encode(hello).finish());
+  if (hello !== undefined) writer.bytesAlways(1, HelloMessage.encode(hello).finish());
   writer.bytesAlways(2, encodeError(error));
   return writer.finish();
 }

@@ -228,7 +228,7 @@ function handlerOf(
     meta: async (from, request, remainingMs) => {
       const refusal = admission.admitRequest(from, request.kind);
       if (refusal !== undefined) throw refusal;
-      if (request.kind === 'report' || request.kind === 'admin')
+      if (request.kind === 'report' || request.kind === 'admin' || request.kind === 'tls-check')
         throw new KvError('KV_NOT_READY', 'no reports here');
       return await service.handleMeta(from, request, remainingMs);
     },

@@ -312,7 +312,50 @@ export interface NodeReport {
     | ValueLog
     | undefined;
   /** Keys on this node with more than one value. Absent unless a namespace is in siblings mode. */
-  readonly keysWithSiblings?: number | undefined;
+  readonly keysWithSiblings?:
+    | number
+    | undefined;
+  /** Absent from older nodes. */
+  readonly security?: SecurityReport | undefined;
+}
+
+/** A node's certificates and inbound connections. Each list has at most 32 entries. */
+export interface SecurityReport {
+  /** off, optional or required. */
+  readonly stage: string;
+  readonly directory: string;
+  readonly certificate?: SecurityReport_Certificate | undefined;
+  readonly authorities: readonly SecurityReport_Authority[];
+  /** Why the files in the directory were not loaded; otherwise empty. */
+  readonly loadError: string;
+  /** The listeners that other machines can reach. */
+  readonly exposed: readonly string[];
+  readonly clientConnections: number;
+  readonly anonymousConnections: number;
+  readonly anonymousClients: readonly SecurityReport_AnonymousClient[];
+  /** Names of the peers that are connected without TLS. */
+  readonly plainPeers: readonly string[];
+}
+
+export interface SecurityReport_Certificate {
+  /** The fingerprint of its authority. */
+  readonly authority: string;
+  readonly expiresAtMs: number;
+}
+
+export interface SecurityReport_Authority {
+  readonly name: string;
+  /** SHA-256. */
+  readonly fingerprint: string;
+  readonly expiresAtMs: number;
+  /** Inbound connections with a certificate from this authority. */
+  readonly connections: number;
+}
+
+export interface SecurityReport_AnonymousClient {
+  readonly host: string;
+  readonly tls: boolean;
+  readonly connections: number;
 }
 
 /** One node's progress in a plan. */
@@ -3093,6 +3136,7 @@ function createBaseNodeReport(): NodeReport {
     diskBytes: undefined,
     log: undefined,
     keysWithSiblings: undefined,
+    security: undefined,
   };
 }
 
@@ -3214,6 +3258,9 @@ export const NodeReport: MessageFns<NodeReport> = {
     }
     if (message.keysWithSiblings !== undefined) {
       writer.uint32(312).uint64(message.keysWithSiblings);
+    }
+    if (message.security !== undefined) {
+      SecurityReport.encode(message.security, writer.uint32(322).fork()).join();
     }
     return writer;
   },
@@ -3541,6 +3588,374 @@ export const NodeReport: MessageFns<NodeReport> = {
             }
 
             message.keysWithSiblings = longToNumber(reader.uint64());
+            continue;
+          }
+          case 40: {
+            if (tag !== 322) {
+              break;
+            }
+
+            message.security = SecurityReport.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseSecurityReport(): SecurityReport {
+  return {
+    stage: "",
+    directory: "",
+    certificate: undefined,
+    authorities: [],
+    loadError: "",
+    exposed: [],
+    clientConnections: 0,
+    anonymousConnections: 0,
+    anonymousClients: [],
+    plainPeers: [],
+  };
+}
+
+export const SecurityReport: MessageFns<SecurityReport> = {
+  encode(message: SecurityReport, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.stage !== "") {
+      writer.uint32(10).string(message.stage);
+    }
+    if (message.directory !== "") {
+      writer.uint32(18).string(message.directory);
+    }
+    if (message.certificate !== undefined) {
+      SecurityReport_Certificate.encode(message.certificate, writer.uint32(26).fork()).join();
+    }
+    for (const v of message.authorities) {
+      SecurityReport_Authority.encode(v!, writer.uint32(34).fork()).join();
+    }
+    if (message.loadError !== "") {
+      writer.uint32(42).string(message.loadError);
+    }
+    for (const v of message.exposed) {
+      writer.uint32(50).string(v!);
+    }
+    if (message.clientConnections !== 0) {
+      writer.uint32(56).uint32(message.clientConnections);
+    }
+    if (message.anonymousConnections !== 0) {
+      writer.uint32(64).uint32(message.anonymousConnections);
+    }
+    for (const v of message.anonymousClients) {
+      SecurityReport_AnonymousClient.encode(v!, writer.uint32(74).fork()).join();
+    }
+    for (const v of message.plainPeers) {
+      writer.uint32(82).string(v!);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): SecurityReport {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseSecurityReport() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.stage = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.directory = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.certificate = SecurityReport_Certificate.decode(reader, reader.uint32());
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.authorities.push(SecurityReport_Authority.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.loadError = reader.string();
+            continue;
+          }
+          case 6: {
+            if (tag !== 50) {
+              break;
+            }
+
+            message.exposed.push(reader.string());
+            continue;
+          }
+          case 7: {
+            if (tag !== 56) {
+              break;
+            }
+
+            message.clientConnections = reader.uint32();
+            continue;
+          }
+          case 8: {
+            if (tag !== 64) {
+              break;
+            }
+
+            message.anonymousConnections = reader.uint32();
+            continue;
+          }
+          case 9: {
+            if (tag !== 74) {
+              break;
+            }
+
+            message.anonymousClients.push(SecurityReport_AnonymousClient.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 10: {
+            if (tag !== 82) {
+              break;
+            }
+
+            message.plainPeers.push(reader.string());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseSecurityReport_Certificate(): SecurityReport_Certificate {
+  return { authority: "", expiresAtMs: 0 };
+}
+
+export const SecurityReport_Certificate: MessageFns<SecurityReport_Certificate> = {
+  encode(message: SecurityReport_Certificate, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.authority !== "") {
+      writer.uint32(10).string(message.authority);
+    }
+    if (message.expiresAtMs !== 0) {
+      writer.uint32(17).double(message.expiresAtMs);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): SecurityReport_Certificate {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseSecurityReport_Certificate() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.authority = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 17) {
+              break;
+            }
+
+            message.expiresAtMs = reader.double();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseSecurityReport_Authority(): SecurityReport_Authority {
+  return { name: "", fingerprint: "", expiresAtMs: 0, connections: 0 };
+}
+
+export const SecurityReport_Authority: MessageFns<SecurityReport_Authority> = {
+  encode(message: SecurityReport_Authority, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.name !== "") {
+      writer.uint32(10).string(message.name);
+    }
+    if (message.fingerprint !== "") {
+      writer.uint32(18).string(message.fingerprint);
+    }
+    if (message.expiresAtMs !== 0) {
+      writer.uint32(25).double(message.expiresAtMs);
+    }
+    if (message.connections !== 0) {
+      writer.uint32(32).uint32(message.connections);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): SecurityReport_Authority {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseSecurityReport_Authority() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.name = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.fingerprint = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 25) {
+              break;
+            }
+
+            message.expiresAtMs = reader.double();
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.connections = reader.uint32();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseSecurityReport_AnonymousClient(): SecurityReport_AnonymousClient {
+  return { host: "", tls: false, connections: 0 };
+}
+
+export const SecurityReport_AnonymousClient: MessageFns<SecurityReport_AnonymousClient> = {
+  encode(message: SecurityReport_AnonymousClient, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.host !== "") {
+      writer.uint32(10).string(message.host);
+    }
+    if (message.tls !== false) {
+      writer.uint32(16).bool(message.tls);
+    }
+    if (message.connections !== 0) {
+      writer.uint32(24).uint32(message.connections);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): SecurityReport_AnonymousClient {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseSecurityReport_AnonymousClient() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.host = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.tls = reader.bool();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.connections = reader.uint32();
             continue;
           }
         }

@@ -4,7 +4,7 @@ import { readIdentity } from '../../identity/identity-file.js';
 import { LevelDisk } from '../level/level-disk.js';
 import type { RawSettings } from './gather-settings.js';
 import { formatAddress } from './host-port.js';
-import { nodeConfig } from './node-config.js';
+import { nodeConfig, tlsDirOf } from './node-config.js';
 import { NODE_SETTINGS, type NodeSettingName } from './node-settings.js';
 
 /** A setting's effective value and source. */
@@ -30,6 +30,8 @@ export async function describeSettings(raw: RawSettings): Promise<readonly Descr
     'peer-listen': formatAddress(config.peerListen),
     'http-listen': formatAddress(config.httpListen),
     advertise: config.advertise,
+    'tls-dir': resolve(tlsDirOf(config)),
+    'metrics-access': config.metricsAccess,
     host: config.host,
     rack: config.rack,
     dc: config.dc,

@@ -28,6 +28,9 @@ export interface NodeConfig {
   readonly httpListen: HostPort;
   /** The host that peers and clients use to reach this node. */
   readonly advertise: string;
+  /** If undefined, the node looks in its data directory; see `tlsDirOf`. */
+  readonly tlsDir: string | undefined;
+  readonly metricsAccess: 'auto' | 'open' | 'certificate';
   readonly host: string;
   readonly rack: string;
   readonly dc: string;
@@ -62,6 +65,8 @@ export function nodeConfig(raw: RawSettings): NodeConfig {
     peerListen: raw['peer-listen']?.value ?? offset(listen, PEER_OFFSET, 'peer-listen'),
     httpListen: raw['http-listen']?.value ?? offset(listen, HTTP_OFFSET, 'http-listen'),
     advertise: raw.advertise?.value ?? defaultAdvertise(listen),
+    tlsDir: raw['tls-dir']?.value,
+    metricsAccess: raw['metrics-access']?.value ?? 'auto',
     host: raw.host?.value ?? defaultName,
     rack: raw.rack?.value ?? 'rack1',
     dc: raw.dc?.value ?? 'dc1',
@@ -73,6 +78,11 @@ export function nodeConfig(raw: RawSettings): NodeConfig {
     logLevel: raw['log-level']?.value ?? 'info',
     logFormat: raw['log-format']?.value ?? 'auto',
   };
+}
+
+/** The default lets a running node find certificates without a restart. */
+export function tlsDirOf({ tlsDir, dataDir }: NodeConfig): string {
+  return tlsDir ?? join(dataDir, 'tls');
 }
 
 /**

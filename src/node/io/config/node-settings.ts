@@ -72,6 +72,20 @@ export const NODE_SETTINGS = [
     help: 'host that others use to reach this node',
   },
   {
+    name: 'tls-dir',
+    value: 'text',
+    helpValue: 'DIR',
+    fallback: 'DATA-DIR/tls',
+    help: 'holds ca.crt, node.crt and node.key',
+  },
+  {
+    name: 'metrics-access',
+    value: 'text',
+    helpValue: 'WHO',
+    fallback: 'auto',
+    help: 'open, certificate or auto (open until TLS is required)',
+  },
+  {
     name: 'host',
     value: 'text',
     helpValue: 'NAME',

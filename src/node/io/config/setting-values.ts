@@ -99,6 +99,8 @@ const PARSERS = {
   'peer-listen': parseAddress,
   'http-listen': parseAddress,
   advertise: parseHost,
+  'tls-dir': parsePath,
+  'metrics-access': oneOf(['auto', 'open', 'certificate'] as const),
   host: parseName,
   rack: parseName,
   dc: parseName,

@@ -3,6 +3,7 @@ import type { Action } from '../../../core/access/rights.js';
 import { DEFAULT_NAMESPACE } from '../../../core/metadata/namespaces.js';
 import { AdminService } from '../../../generated/kv/v1/admin.js';
 import { KvService } from '../../../generated/kv/v1/kv.js';
+import { SecurityService } from '../../../generated/kv/v1/security.js';
 
 /**
  * Who may call a method: callers who may perform an action, which can depend on the request, or
@@ -77,6 +78,7 @@ export const ACCESS_RULES: ReadonlyMap<string, Rule> = new Map<string, Rule>([
     drain: 'change-cluster',
     forward: 'forwarded',
   }),
+  ...rulesOf(SecurityService, { setStage: 'change-security', revokeNode: 'change-security' }),
   // Load balancers and probes have no certificate.
   ['/grpc.health.v1.Health/Check', 'public'],
   ['/grpc.health.v1.Health/List', 'public'],

@@ -9,6 +9,7 @@ import type { WatchTick } from '../../../core/views/event-views.js';
 import type { NamespaceChange, NamespaceChanged } from '../../../core/views/namespace-views.js';
 import type { TopologyOrder, TopologyView } from '../../../core/views/topology-views.js';
 import type { Forwarded } from '../../admin/admin-forwarder.js';
+import type { SecurityAdmin } from '../../tls/security-admin.js';
 
 /** The caller and its remaining timeout. */
 export interface CallContext {
@@ -45,6 +46,8 @@ export interface ClientFacade {
    * undefined.
    */
   readonly tick: (afterEvent: number | undefined, remainingMs: number) => Promise<TickAnswer>;
+  /** Serves kv.v1.Security. @throws KvError while the node is starting */
+  readonly security?: () => SecurityAdmin;
   /** Forwards a call to the node with this name or id. @throws KvError if the call was not sent */
   readonly forward: (node: string, call: AdminCall, remainingMs: number) => Promise<Forwarded>;
 }

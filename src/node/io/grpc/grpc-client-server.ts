@@ -8,6 +8,7 @@ import type { Clock } from '../../../env/clock.js';
 import { assert } from '../../../stdx/assert.js';
 import type { AnswerAdminCall } from '../../services.js';
 import { Passwords } from '../access/passwords.js';
+import type { Inbound } from '../tls/inbound.js';
 import { AccessGate } from './access-gate.js';
 import { adminMethods, methodCalled } from './admin-methods.js';
 import { addAdminService, type Watches } from './admin-service.js';
@@ -16,6 +17,7 @@ import type { ClientServiceEnv } from './client-env.js';
 import type { ClientFacade } from './client-facade.js';
 import { GrpcListener, type ListenAddress, type ListenerEnv } from './grpc-listener.js';
 import { addKvService, type Sessions } from './kv-service.js';
+import { addSecurityService } from './security-service.js';
 
 /** Polling interval while draining. */
 const DRAIN_STEP_MS = 10;
@@ -58,6 +60,7 @@ export class GrpcClientServer {
       const { answer } = methodCalled(methods, call.method);
       return await answer(call.request, remainingMs, gate.admitForwarded(call));
     };
+    if (facade.security !== undefined) addSecurityService(services, facade.security);
     this.setServing = addHealth(listener);
     addReflection(listener);
     env.metrics.gaugeFrom(
@@ -69,6 +72,11 @@ export class GrpcClientServer {
   /** Resolves to the bound port. @throws KvError KV_ADDRESS_IN_USE, KV_CONFIG_INVALID */
   listen(address: ListenAddress): Promise<number> {
     return this.#listener.listen(address);
+  }
+
+  /** Returns the open connections. */
+  connections(): Inbound[] {
+    return this.#listener.connections();
   }
 
   /** Returns the number of open sessions and watches. */
@@ -113,12 +121,12 @@ export class GrpcClientServer {
 }
 
 const PROTO_DIRECTORY = fileURLToPath(new URL('../../../../proto', import.meta.url));
-const SERVICES = ['kv.v1.Kv', 'kv.v1.Admin'];
+const SERVICES = ['kv.v1.Kv', 'kv.v1.Admin', 'kv.v1.Security'];
 
 /** Adds server reflection for the client services, using the bundled `.proto` files. */
 function addReflection(listener: GrpcListener): void {
   assert(existsSync(PROTO_DIRECTORY), 'the program is shipped with its proto directory');
-  const definition = loadSync(['kv/v1/kv.proto', 'kv/v1/admin.proto'], {
+  const definition = loadSync(['kv/v1/kv.proto', 'kv/v1/admin.proto', 'kv/v1/security.proto'], {
     includeDirs: [PROTO_DIRECTORY],
     keepCase: true,
   });

@@ -10,7 +10,8 @@ import type {
   MetaRequest,
 } from '../../../core/messages.js';
 import type { RepairReply, RepairRequest } from '../../../core/repair/repair-messages.js';
-import type { LinkState, PeerAddress, PeerLink } from '../../../env/transport.js';
+import type { ReplaceableLink } from '../../../env/tls.js';
+import type { LinkState, PeerAddress } from '../../../env/transport.js';
 import { PeerService, type MetaResponse } from '../../../generated/kv/peer/v1/peer.js';
 import { Connection } from '../../../rpc/connection.js';
 import { BadFrame } from '../../../rpc/wire/bad-frame.js';
@@ -20,15 +21,22 @@ import { errorFromMessage } from '../../../rpc/wire/error-message.js';
 import { metaReplyOf, metaRequestBody } from '../../../rpc/wire/meta-message.js';
 import { repairReplyOf, repairRequestBody } from '../../../rpc/wire/repair-message.js';
 import { required } from '../../../rpc/wire/required.js';
-import { PeerStream, type PeerStreamEnv, type Settle } from './peer-stream.js';
+import type { PeerDial } from '../tls/peer-gate.js';
+import { PeerStream, type PeerStreamEnv, type PeerStreamKind, type Settle } from './peer-stream.js';
+
+export interface PeerLinkEnv extends PeerStreamEnv {
+  /** Returns the identity checks for one connection. */
+  dial(): PeerDial | undefined;
+}
 
 /**
  * The outbound connections to one peer: one each for data, control and metadata, repair, and
  * forwarded admin calls.
  */
-export class GrpcPeerLink implements PeerLink {
+export class GrpcPeerLink implements ReplaceableLink {
   readonly address: PeerAddress;
-  readonly #env: PeerStreamEnv;
+  readonly #env: PeerLinkEnv;
+  readonly #dials = new Map<Connection, PeerDial>();
   readonly #controlConnection: Connection;
   readonly #repairConnection: Connection;
   /** Dialled by the first forwarded call. */
@@ -37,20 +45,32 @@ export class GrpcPeerLink implements PeerLink {
   readonly #control: PeerStream<ControlRequest, ControlReply | KvError>;
   readonly #closed: () => void;
   #roundTripMs: number | undefined;
+  #unaryCalls = 0;
 
-  constructor(address: PeerAddress, env: PeerStreamEnv, closed: () => void) {
+  constructor(address: PeerAddress, env: PeerLinkEnv, closed: () => void) {
     this.address = address;
     this.#env = env;
     this.#closed = closed;
     const { data, control } = PeerService;
-    const dataConnection = new Connection(address, env.clock);
-    this.#controlConnection = new Connection(address, env.clock);
-    const receiveBytes = LIMITS.peerReceiveBytes;
-    this.#repairConnection = new Connection(address, env.clock, { receiveBytes });
-    this.#adminConnection = new Connection(address, env.clock);
-    this.#data = new PeerStream(dataConnection, { path: data.path, codec: dataCodec }, env);
+    this.#controlConnection = this.#connection();
+    this.#repairConnection = this.#connection(LIMITS.peerReceiveBytes);
+    this.#adminConnection = this.#connection();
+    this.#data = this.#stream(this.#connection(), { path: data.path, codec: dataCodec });
     const controlKind = { path: control.path, codec: controlCodec };
-    this.#control = new PeerStream(this.#controlConnection, controlKind, env);
+    this.#control = this.#stream(this.#controlConnection, controlKind);
+  }
+
+  connect(): void {
+    this.#data.connect();
+    this.#control.connect();
+  }
+
+  isBusy(): boolean {
+    return this.#unaryCalls > 0 || this.#data.isBusy() || this.#control.isBusy();
+  }
+
+  isTrusted(): boolean {
+    return [...this.#dials.values()].every((dial) => dial.isTrusted());
   }
 
   state(): LinkState {
@@ -99,19 +119,23 @@ export class GrpcPeerLink implements PeerLink {
     const message = { ...this.#about(remainingMs), body: metaRequestBody(request) };
     const isAdmin = request.kind === 'admin';
     const connection = isAdmin ? this.#adminConnection : this.#controlConnection;
-    const response =
+    const response = await this.#counted(
       isAdmin && request.call.order
-        ? await connection.order(PeerService.meta, message, remainingMs)
-        : await connection.unary(PeerService.meta, message, remainingMs);
-    return this.#parsed(connection, () => metaReplyOf(this.#bodyOf(response)));
+        ? connection.order(PeerService.meta, message, remainingMs)
+        : connection.unary(PeerService.meta, message, remainingMs),
+    );
+    return this.#parsed(connection, () => metaReplyOf(this.#bodyOf(connection, response)));
   }
 
   async repair(request: RepairRequest, remainingMs: number): Promise<RepairReply> {
     const { epoch, namespace, question } = request;
     const body = repairRequestBody(question);
     const message = { ...this.#about(remainingMs), epoch, namespace, body };
-    const response = await this.#repairConnection.unary(PeerService.repair, message, remainingMs);
-    return this.#parsed(this.#repairConnection, () => repairReplyOf(this.#bodyOf(response)));
+    const connection = this.#repairConnection;
+    const response = await this.#counted(
+      connection.unary(PeerService.repair, message, remainingMs),
+    );
+    return this.#parsed(connection, () => repairReplyOf(this.#bodyOf(connection, response)));
   }
 
   close(): void {
@@ -120,6 +144,32 @@ export class GrpcPeerLink implements PeerLink {
     this.#repairConnection.discard();
     this.#adminConnection.discard();
     this.#closed();
+  }
+
+  #connection(receiveBytes?: number): Connection {
+    const dial = this.#env.dial();
+    const bounds = { receiveBytes, security: dial?.security };
+    const connection = new Connection(this.address, this.#env.clock, bounds);
+    if (dial !== undefined) this.#dials.set(connection, dial);
+    return connection;
+  }
+
+  #stream<Q, R>(connection: Connection, kind: PeerStreamKind<Q, R>): PeerStream<Q, R> {
+    const admit = (remote: Hello): KvError | undefined => this.#admit(connection, remote);
+    return new PeerStream(connection, kind, { ...this.#env, admit });
+  }
+
+  #admit(connection: Connection, remote: Hello): KvError | undefined {
+    return this.#dials.get(connection)?.refuse(remote) ?? this.#env.admit(remote);
+  }
+
+  async #counted<R>(call: Promise<R>): Promise<R> {
+    this.#unaryCalls += 1;
+    try {
+      return await call;
+    } finally {
+      this.#unaryCalls -= 1;
+    }
   }
 
   /**
@@ -143,16 +193,16 @@ export class GrpcPeerLink implements PeerLink {
   }
 
   /** Returns the body of a unary response, after checking that each side admits the other. */
-  #bodyOf<B extends { readonly $case: string }>({
-    hello,
-    body,
-  }: UnaryAnswer<B>): Exclude<B, Refused> | undefined {
+  #bodyOf<B extends { readonly $case: string }>(
+    connection: Connection,
+    { hello, body }: UnaryAnswer<B>,
+  ): Exclude<B, Refused> | undefined {
     if (isRefused(body)) {
       const error = errorFromMessage(body.value);
       this.#env.refused(error, hello);
       throw error;
     }
-    const refusal = this.#env.admit(required(hello));
+    const refusal = this.#admit(connection, required(hello));
     if (refusal !== undefined) throw refusal;
     // The refusal case was excluded above.
     return body as Exclude<B, Refused> | undefined;

@@ -1,24 +1,28 @@
+import { HandshakeError } from '../../../core/access/handshake-error.js';
+import { isTlsRequired } from '../../../core/access/tls-required.js';
 import type { KvError } from '../../../core/errors.js';
 import { LIMITS } from '../../../core/limits.js';
 import type { Hello } from '../../../core/messages.js';
 import type { Clock } from '../../../env/clock.js';
-import type { Logger } from '../../../env/log.js';
-import type { Metrics } from '../../../env/metrics.js';
 import type { Random } from '../../../env/random.js';
+import type { LinkOptions, ReplaceableLink } from '../../../env/tls.js';
 import type { PeerAddress, PeerHandler, PeerLink, Transport } from '../../../env/transport.js';
 import { WINDOW_BYTES } from '../../../rpc/channel-options.js';
+import { addressOf } from '../../../rpc/connection.js';
 import { assert } from '../../../stdx/assert.js';
-import { GrpcListener } from './grpc-listener.js';
+import type { Inbound } from '../tls/inbound.js';
+import type { PeerGate } from '../tls/peer-gate.js';
+import { GrpcListener, type ListenerEnv } from './grpc-listener.js';
 import { GrpcPeerLink } from './grpc-peer-link.js';
 import { addPeerService } from './peer-server.js';
 import type { PeerNode } from './peer-serving.js';
 
 /** Dependencies of the peer transport. */
-export interface GrpcTransportEnv {
+export interface GrpcTransportEnv extends ListenerEnv {
   readonly clock: Clock;
   readonly random: Random;
-  readonly log: Logger;
-  readonly metrics: Metrics;
+  /** Without it, links are plain and any peer may send a hello. */
+  readonly gate?: PeerGate | undefined;
 }
 
 /** The gRPC transport between nodes: one listener, and one link per peer. */
@@ -31,7 +35,8 @@ export class GrpcTransport implements Transport {
   constructor(env: GrpcTransportEnv) {
     this.#env = env;
     const bounds = { receiveBytes: LIMITS.peerReceiveBytes, windowBytes: WINDOW_BYTES };
-    this.#listener = new GrpcListener('peer', env, bounds);
+    const admits = (inbound: Inbound): boolean => env.gate?.admits(inbound) ?? true;
+    this.#listener = new GrpcListener('peer', { ...env, admits }, bounds);
     addPeerService({ listener: this.#listener, clock: env.clock }, () => this.#node);
     env.metrics.gaugeFrom(
       { name: 'kv_peer_queued_bytes', help: 'Bytes queued towards all peers and not yet sent.' },
@@ -49,10 +54,21 @@ export class GrpcTransport implements Transport {
 
   start(handler: PeerHandler, hello: () => Hello): void {
     assert(this.#node === undefined, 'a transport is started once');
-    this.#node = { handler, hello };
+    this.#node = {
+      handler,
+      hello,
+      authenticate: (call, sender) =>
+        this.#env.gate?.refuse(this.#listener.connectionOf(call), sender),
+    };
   }
 
-  link(address: PeerAddress): PeerLink {
+  /** Returns the open inbound connections. */
+  connections(): Inbound[] {
+    return this.#listener.connections();
+  }
+
+  link(address: PeerAddress, options: LinkOptions = { tls: false }): ReplaceableLink {
+    const { gate } = this.#env;
     const node = this.#node;
     assert(node !== undefined, 'a transport is started before it creates links');
     const env = {
@@ -62,10 +78,17 @@ export class GrpcTransport implements Transport {
       hello: node.hello,
       admit: (remote: Hello) => node.handler.admit(remote),
       refused: (error: KvError, by?: Hello) => {
-        node.handler.refused(address, error, by);
+        if (isTlsRequired(error)) options.onTlsRequired?.();
+        // `broken` reports a refused certificate, and only once.
+        else if (error.code !== 'KV_FORBIDDEN') node.handler.refused(address, error, by);
       },
+      broken: (error: KvError) => {
+        if (error instanceof HandshakeError || error.code === 'KV_FORBIDDEN')
+          gate?.dialFailed(addressOf(address), error);
+      },
+      dial: () => gate?.dial(options.tls),
     };
-    const link: PeerLink = new GrpcPeerLink(address, env, () => this.#links.delete(link));
+    const link: ReplaceableLink = new GrpcPeerLink(address, env, () => this.#links.delete(link));
     this.#links.add(link);
     return link;
   }

@@ -21,7 +21,8 @@ import { metaReplyBody, metaRequestOf } from '../../../rpc/wire/meta-message.js'
 import { repairQuestionOf, repairReplyBody } from '../../../rpc/wire/repair-message.js';
 import { required } from '../../../rpc/wire/required.js';
 import { failure, toKvError } from './failure.js';
-import { PeerServing, type PeerNode, type PeerProtocol } from './peer-serving.js';
+import type { Call } from './grpc-listener.js';
+import { PeerServing, refuseHello, type PeerNode, type PeerProtocol } from './peer-serving.js';
 import { rawMethod } from './raw-method.js';
 import type { FrameServerCall, ServingEnv } from './serving-stream.js';
 
@@ -38,11 +39,11 @@ export function addPeerService(env: ServingEnv, node: () => PeerNode | undefined
       else new PeerServing(present, protocol(present), { ...env, call }).start();
     };
   const unary =
-    <Q, R>(answer: (request: Q, node: PeerNode) => Promise<R>): handleUnaryCall<Q, R> =>
+    <Q, R>(answer: (request: Q, node: PeerNode, call: Call) => Promise<R>): handleUnaryCall<Q, R> =>
     (call, callback) => {
       const present = node();
       const answered =
-        present === undefined ? Promise.reject(notReady()) : answer(call.request, present);
+        present === undefined ? Promise.reject(notReady()) : answer(call.request, present, call);
       answered.then(
         (response) => {
           callback(null, response);
@@ -93,23 +94,35 @@ function controlProtocol({
 async function answerMeta(
   { hello, remainingMs, body }: MetaRequestMessage,
   node: PeerNode,
+  call: Call,
 ): Promise<MetaResponseMessage> {
   const remote = required(hello);
-  const refusal = node.handler.admit(remote);
+  const refusal = refuseHello(node, call, remote);
   if (refusal !== undefined)
-    return { hello: node.hello(), body: { $case: 'refused', value: errorToMessage(refusal) } };
-  const reply = await node.handler.meta(remote, metaRequestOf(body), remainingMs);
+    return {
+      hello: refusal.hello,
+      body: { $case: 'refused', value: errorToMessage(refusal.error) },
+    };
+  const request = metaRequestOf(body);
+  // A node may only ask to join under the name in its certificate.
+  const unproven = request.kind === 'join' ? node.authenticate(call, request.member) : undefined;
+  if (unproven !== undefined) throw unproven;
+  const reply = await node.handler.meta(remote, request, remainingMs);
   return { hello: node.hello(), body: metaReplyBody(reply) };
 }
 
 async function answerRepair(
   { hello, remainingMs, epoch, namespace, body }: RepairRequestMessage,
   node: PeerNode,
+  call: Call,
 ): Promise<RepairResponseMessage> {
   const remote = required(hello);
-  const refusal = node.handler.admit(remote);
+  const refusal = refuseHello(node, call, remote);
   if (refusal !== undefined)
-    return { hello: node.hello(), body: { $case: 'refused', value: errorToMessage(refusal) } };
+    return {
+      hello: refusal.hello,
+      body: { $case: 'refused', value: errorToMessage(refusal.error) },
+    };
   const request = { epoch, namespace, question: repairQuestionOf(body) };
   const reply = await node.handler.repair(remote, request, remainingMs);
   return { hello: node.hello(), body: repairReplyBody(reply) };

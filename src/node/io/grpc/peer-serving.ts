@@ -16,7 +16,9 @@ import {
   type PeerCodec,
 } from '../../../rpc/wire/peer-frame.js';
 import { assert } from '../../../stdx/assert.js';
+import type { Sender } from '../tls/peer-gate.js';
 import { failure } from './failure.js';
+import type { Call } from './grpc-listener.js';
 import {
   ServingStream,
   type FrameServerCall,
@@ -28,6 +30,20 @@ import {
 export interface PeerNode {
   readonly handler: PeerHandler;
   readonly hello: () => Hello;
+  /** Returns an error unless the call's connection may speak for this sender. */
+  readonly authenticate: (call: Call, sender: Sender) => KvError | undefined;
+}
+
+/** Checks the hello of any peer call. Only an authenticated peer gets this node's hello back. */
+export function refuseHello(
+  node: PeerNode,
+  call: Call,
+  remote: Hello,
+): { readonly error: KvError; readonly hello: Hello | undefined } | undefined {
+  const unproven = node.authenticate(call, remote);
+  if (unproven !== undefined) return { error: unproven, hello: undefined };
+  const error = node.handler.admit(remote);
+  return error && { error, hello: node.hello() };
 }
 
 /** One kind of peer stream: its codec and request handler. */
@@ -41,6 +57,7 @@ export class PeerServing<Q, R> implements StreamService<NumberedRequest<Q>, Numb
   readonly format: FrameFormat<NumberedReply<R>>;
   readonly limitBytes = LIMITS.peerQueueBytes;
   readonly #node: PeerNode;
+  readonly #call: Call;
   readonly #protocol: PeerProtocol<Q, R>;
   readonly #stream: ServingStream<NumberedRequest<Q>, NumberedReply<R>>;
   readonly #chunks = new ChunkAssembly();
@@ -53,6 +70,7 @@ export class PeerServing<Q, R> implements StreamService<NumberedRequest<Q>, Numb
     env: ServingEnv & { readonly call: FrameServerCall },
   ) {
     this.#node = node;
+    this.#call = env.call;
     this.#protocol = protocol;
     const { codec } = protocol;
     this.format = {
@@ -110,12 +128,12 @@ export class PeerServing<Q, R> implements StreamService<NumberedRequest<Q>, Numb
   #greet(hello: Hello | undefined): void {
     if (hello === undefined) throw new BadFrame('a stream that does not begin with a hello');
     this.#helloTimer.cancel();
-    const refusal = this.#node.handler.admit(hello);
+    const refusal = refuseHello(this.#node, this.#call, hello);
     if (refusal === undefined) {
       this.#from = hello;
       this.#stream.greet(encodeHello(this.#node.hello()));
     } else {
-      this.#stream.greet(encodeRefusal(refusal, this.#node.hello()));
+      this.#stream.greet(encodeRefusal(refusal.error, refusal.hello));
       this.#stream.end();
     }
   }

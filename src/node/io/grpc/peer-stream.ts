@@ -36,6 +36,8 @@ export interface PeerStreamEnv {
   admit(remote: Hello): KvError | undefined;
   /** Called when the peer rejects this node. `by` is the peer's hello, if it sent one. */
   refused(error: KvError, by?: Hello): void;
+  /** Called when a stream breaks or fails to open. */
+  broken?(error: KvError): void;
 }
 
 /** One kind of stream: its method path and codec. */
@@ -106,6 +108,14 @@ export class PeerStream<Q, R> {
     return this.#sender.queuedBytes();
   }
 
+  isBusy(): boolean {
+    return this.#pending.size > 0;
+  }
+
+  connect(): void {
+    this.#link.connect();
+  }
+
   /** Sends a request, dialling if necessary. `settle` may be called before this returns. */
   ask(request: Q, remainingMs: number, settle: Settle<R>): void {
     if (this.#link.state() === 'broken') {
@@ -157,6 +167,7 @@ export class PeerStream<Q, R> {
       broken: (error) => {
         this.#sender.reset();
         for (const asked of this.#pending.drain()) asked.settle.fail(error.code, error.message);
+        this.#env.broken?.(error);
       },
       badFrame: () => {
         this.#env.badFrames.inc();

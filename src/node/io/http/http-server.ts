@@ -1,6 +1,8 @@
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
-import type { AddressInfo } from 'node:net';
+import type { AddressInfo, Socket } from 'node:net';
 import { KvError } from '../../../core/errors.js';
+import { Acceptor, type TlsSource } from '../tls/acceptor.js';
+import { inboundOf, type Inbound } from '../tls/inbound.js';
 
 /** The read-only data that the HTTP listener serves. */
 export interface HttpFacade {
@@ -8,10 +10,19 @@ export interface HttpFacade {
   metrics(): Promise<{ readonly contentType: string; readonly body: string }>;
   /** Returns a one-line reason why the node is not ready, or undefined if it is. */
   notReady(): string | undefined;
+  /** Returns why a connection may not read the metrics, or undefined if it may. */
+  refuseMetrics(inbound: Inbound): string | undefined;
+}
+
+/** The certificates for HTTPS, which shares the port with plain HTTP. */
+export interface HttpTls {
+  readonly tls: TlsSource;
+  readonly handshakeFailed: (host: string, why: string) => void;
 }
 
 export interface HttpListener {
   readonly port: number;
+  connections(): readonly Inbound[];
   close(): Promise<void>;
 }
 
@@ -26,6 +37,7 @@ const MAX_CONNECTIONS = 256;
 export async function listenHttp(
   address: { readonly host: string; readonly port: number },
   facade: HttpFacade,
+  https: HttpTls,
 ): Promise<HttpListener> {
   const server = createServer((request, response) => {
     answer(facade, request, response).catch((error: unknown) => {
@@ -35,17 +47,38 @@ export async function listenHttp(
   server.headersTimeout = HEADERS_MS;
   server.requestTimeout = REQUEST_MS;
   server.maxConnections = MAX_CONNECTIONS;
+  const acceptor = acceptTls(server, https);
   const port = await bind(server, address);
   return {
     port,
+    connections: () => acceptor.connections(),
     close: () =>
       new Promise((resolve) => {
         server.close(() => {
           resolve();
         });
-        server.closeAllConnections();
+        acceptor.close();
       }),
   };
+}
+
+/**
+ * Puts an acceptor between the server's socket and its parser. The server itself has to listen,
+ * because it enforces its timeouts only then.
+ */
+function acceptTls(server: Server, { tls, handshakeFailed }: HttpTls): Acceptor {
+  const parsers = server.listeners('connection');
+  const acceptor = new Acceptor({
+    tls,
+    protocol: 'http/1.1',
+    failed: handshakeFailed,
+    serve: (socket) => {
+      for (const parse of parsers) Reflect.apply(parse, server, [socket]);
+    },
+  });
+  server.removeAllListeners('connection');
+  server.on('connection', (socket: Socket) => acceptor.accept(socket));
+  return acceptor;
 }
 
 function bind(server: Server, address: { host: string; port: number }): Promise<number> {
@@ -94,6 +127,11 @@ async function answer(
       return;
     }
     case '/metrics': {
+      const refusal = facade.refuseMetrics(inboundOf(request.socket));
+      if (refusal !== undefined) {
+        reply(response, 403, `forbidden: ${refusal}\n`);
+        return;
+      }
       const { contentType, body } = await facade.metrics();
       response.setHeader('content-type', contentType);
       reply(response, 200, body);

@@ -299,6 +299,9 @@ export interface MetaRequest {
     | //
     /** Requires wire version 4 or later. */
     { readonly $case: "admin"; readonly value: AdminCall }
+    | //
+    /** Requires metadata format 6 or later in the receiver's hello. */
+    { readonly $case: "tlsCheck"; readonly value: TlsCheck }
     | undefined;
 }
 
@@ -318,6 +321,7 @@ export interface MetaResponse {
     | { readonly $case: "report"; readonly value: Report }
     | { readonly $case: "ok"; readonly value: Ok }
     | { readonly $case: "admin"; readonly value: AdminAnswer }
+    | { readonly $case: "tlsChecked"; readonly value: TlsChecked }
     | undefined;
 }
 
@@ -339,6 +343,17 @@ export interface Author {
 
 export interface AdminAnswer {
   readonly response: Uint8Array;
+}
+
+/** Asks the receiver to read its certificate files, then to dial these nodes over TLS. */
+export interface TlsCheck {
+  readonly nodeIds: readonly string[];
+}
+
+export interface TlsChecked {
+  readonly failures: readonly string[];
+  /** Names of the peers that are connected to the receiver without TLS. */
+  readonly plainPeers: readonly string[];
 }
 
 export interface Ballot {
@@ -2329,6 +2344,9 @@ export const MetaRequest: MessageFns<MetaRequest> = {
       case "admin":
         AdminCall.encode(message.body.value, writer.uint32(74).fork()).join();
         break;
+      case "tlsCheck":
+        TlsCheck.encode(message.body.value, writer.uint32(82).fork()).join();
+        break;
     }
     return writer;
   },
@@ -2418,6 +2436,14 @@ export const MetaRequest: MessageFns<MetaRequest> = {
             message.body = { $case: "admin", value: AdminCall.decode(reader, reader.uint32()) };
             continue;
           }
+          case 10: {
+            if (tag !== 82) {
+              break;
+            }
+
+            message.body = { $case: "tlsCheck", value: TlsCheck.decode(reader, reader.uint32()) };
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -2473,6 +2499,9 @@ export const MetaResponse: MessageFns<MetaResponse> = {
         break;
       case "admin":
         AdminAnswer.encode(message.body.value, writer.uint32(98).fork()).join();
+        break;
+      case "tlsChecked":
+        TlsChecked.encode(message.body.value, writer.uint32(106).fork()).join();
         break;
     }
     return writer;
@@ -2585,6 +2614,14 @@ export const MetaResponse: MessageFns<MetaResponse> = {
             }
 
             message.body = { $case: "admin", value: AdminAnswer.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 13: {
+            if (tag !== 106) {
+              break;
+            }
+
+            message.body = { $case: "tlsChecked", value: TlsChecked.decode(reader, reader.uint32()) };
             continue;
           }
         }
@@ -2767,6 +2804,109 @@ export const AdminAnswer: MessageFns<AdminAnswer> = {
             }
 
             message.response = reader.bytes();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseTlsCheck(): TlsCheck {
+  return { nodeIds: [] };
+}
+
+export const TlsCheck: MessageFns<TlsCheck> = {
+  encode(message: TlsCheck, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.nodeIds) {
+      writer.uint32(10).string(v!);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): TlsCheck {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseTlsCheck() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.nodeIds.push(reader.string());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseTlsChecked(): TlsChecked {
+  return { failures: [], plainPeers: [] };
+}
+
+export const TlsChecked: MessageFns<TlsChecked> = {
+  encode(message: TlsChecked, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.failures) {
+      writer.uint32(10).string(v!);
+    }
+    for (const v of message.plainPeers) {
+      writer.uint32(18).string(v!);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): TlsChecked {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseTlsChecked() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.failures.push(reader.string());
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.plainPeers.push(reader.string());
             continue;
           }
         }

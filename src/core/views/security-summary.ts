@@ -1,0 +1,73 @@
+import { compareNames } from '../../stdx/compare-names.js';
+import type { NodeView } from './node-views.js';
+import type { AnonymousClient, AuthorityReport, SecurityReport } from './security-views.js';
+
+/** An authority and its use across the nodes that responded. */
+export interface AuthorityUse extends AuthorityReport {
+  readonly trustedBy: readonly string[];
+  /** The nodes whose certificate it issued. */
+  readonly nodes: readonly string[];
+}
+
+export type NamedSecurity = SecurityReport & { readonly name: string };
+
+/** Returns the security reports of the nodes that sent one. */
+export function securityReports(nodes: readonly NodeView[]): NamedSecurity[] {
+  return nodes.flatMap(({ name, report }) =>
+    report?.security === undefined ? [] : [{ name, ...report.security }],
+  );
+}
+
+/** Returns the stage on the viewing node. An older release reports none, and has no TLS. */
+export function viewedStage(nodes: readonly NodeView[]): string {
+  return nodes.find(({ viewing }) => viewing)?.report?.security?.stage ?? 'off';
+}
+
+/** Lists the trusted authorities, the first to expire first. */
+export function authorityUses(reports: readonly NamedSecurity[]): AuthorityUse[] {
+  const uses = new Map<string, AuthorityUse>();
+  for (const { name, authorities, certificate } of reports)
+    for (const authority of authorities) {
+      const { connections = 0, trustedBy = [], nodes = [] } = uses.get(authority.fingerprint) ?? {};
+      uses.set(authority.fingerprint, {
+        ...authority,
+        connections: connections + authority.connections,
+        trustedBy: [...trustedBy, name],
+        nodes: certificate?.authority === authority.fingerprint ? [...nodes, name] : nodes,
+      });
+    }
+  return [...uses.values()].sort((a, b) => a.expiresAtMs - b.expiresAtMs);
+}
+
+/** Adds up the connections of each host, the busiest first. */
+export function mergeClients(clients: readonly AnonymousClient[]): AnonymousClient[] {
+  const merged = new Map<string, AnonymousClient>();
+  for (const { host, tls, connections } of clients) {
+    const key = `${host} ${String(tls)}`;
+    merged.set(key, { host, tls, connections: connections + (merged.get(key)?.connections ?? 0) });
+  }
+  return [...merged.values()].sort(
+    (a, b) => b.connections - a.connections || compareNames(a.host, b.host),
+  );
+}
+
+const NAMES_LISTED = 3;
+
+/** Lists the first few names, and counts the rest. */
+export function someOf(names: readonly string[]): string {
+  const listed = names.slice(0, NAMES_LISTED).join(', ');
+  return names.length > NAMES_LISTED ? `${listed} and ${names.length - NAMES_LISTED} more` : listed;
+}
+
+/** Says what is open before stage `required`, and how to close it. Undefined if nothing is. */
+export function openNotice(
+  cluster: string,
+  reports: readonly SecurityReport[],
+): string | undefined {
+  const open = reports.flatMap(({ stage, exposed }) => (stage === 'required' ? [] : exposed));
+  if (open.length === 0) return undefined;
+  const certified = reports.filter(({ certificate }) => certificate !== undefined).length;
+  const first = certified === 0 ? `kv cert init --name ${cluster}` : 'kv cert node NAME HOST';
+  const steps = `${certified === reports.length ? '' : `${first}, then `}kv security stage required`;
+  return `anyone who can reach ${someOf([...new Set(open)])} can read and change everything. To close it: ${steps}`;
+}

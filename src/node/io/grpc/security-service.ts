@@ -1,0 +1,28 @@
+import { authorOf } from '../../../core/access/caller.js';
+import { KvError } from '../../../core/errors.js';
+import { isName } from '../../../core/metadata/member-rules.js';
+import { SECURITY_STAGES } from '../../../core/metadata/security-state.js';
+import {
+  SecurityService,
+  type RevokeNodeRequest,
+  type SetStageRequest,
+} from '../../../generated/kv/v1/security.js';
+import type { SecurityAdmin } from '../../tls/security-admin.js';
+import { unary } from './admin-methods.js';
+import type { ClientServiceEnv } from './client-env.js';
+
+/** Serves kv.v1.Security on the listener. `admin` throws while the node is starting. */
+export function addSecurityService(env: ClientServiceEnv, admin: () => SecurityAdmin): void {
+  env.listener.server.addService(SecurityService, {
+    setStage: unary(env, async (request: SetStageRequest, ms, caller) => {
+      const stage = SECURITY_STAGES.find((one) => one === request.stage);
+      if (stage === undefined)
+        throw new KvError('KV_USAGE', `unknown stage: use ${SECURITY_STAGES.join(', ')}`);
+      return await admin().setStage({ ...request, stage }, ms, authorOf(caller));
+    }),
+    revokeNode: unary(env, async ({ name }: RevokeNodeRequest, ms, caller) => {
+      if (!isName(name)) throw new KvError('KV_USAGE', 'that is not a valid node name');
+      return await admin().revokeNode(name, ms, authorOf(caller));
+    }),
+  });
+}

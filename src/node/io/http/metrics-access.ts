@@ -1,0 +1,33 @@
+import { Caller, type MetadataSource } from '../../../core/access/caller.js';
+import { stageOf } from '../../../core/metadata/security-state.js';
+import type { NodeConfig } from '../config/node-config.js';
+import type { Inbound } from '../tls/inbound.js';
+import type { PortSecurity } from '../tls/port-security.js';
+import type { HttpFacade } from './http-server.js';
+
+/** Applies `--metrics-access` to each scrape, and counts the refusals. */
+export function metricsGuard(
+  access: NodeConfig['metricsAccess'],
+  tls: PortSecurity,
+  metadata: MetadataSource,
+): HttpFacade['refuseMetrics'] {
+  return (inbound) => {
+    if (access === 'open' || (access === 'auto' && tls.generation() === 0)) return undefined;
+    // The stage and the users are not known yet.
+    if (metadata() === undefined) return 'the node is starting';
+    if (access === 'auto' && stageOf(metadata()) !== 'required') return undefined;
+    const problem = problemOf(inbound, metadata);
+    if (problem !== undefined) tls.refusals.add('http', inbound.host, problem);
+    return problem;
+  };
+}
+
+function problemOf(inbound: Inbound, metadata: MetadataSource): string | undefined {
+  const { certificate: subject, certificateError, address } = inbound;
+  if (certificateError !== undefined) return certificateError.message;
+  if (subject === undefined)
+    return "/metrics needs HTTPS and a user's certificate, unless the node runs with --metrics-access open";
+  if (new Caller({ kind: 'certificate', subject }, address, metadata).isAccepted())
+    return undefined;
+  return 'the certificate is revoked, or is not for an enabled user of this cluster';
+}

@@ -1,0 +1,48 @@
+import type { Clock } from '../../../env/clock.js';
+import type { Counter, Metrics } from '../../../env/metrics.js';
+import type { EventSink } from '../../services.js';
+
+type Listener = 'client' | 'peer' | 'http';
+
+/** A refusal is reported again after it has not occurred for this long. */
+const QUIET_MS = 10 * 60_000;
+/** Further refusals are only counted, so that strangers cannot flood the event log. */
+const MOST_REPORTED = 64;
+
+/** Counts refused connections. A refused node redials every second, but causes only one event. */
+export class Refusals {
+  readonly #clock: Clock;
+  readonly #events: EventSink;
+  readonly #counters: Readonly<Record<Listener, Counter>>;
+  readonly #lastMs = new Map<string, number>();
+
+  constructor(env: { readonly clock: Clock; readonly metrics: Metrics }, events: EventSink) {
+    this.#clock = env.clock;
+    this.#events = events;
+    const counter = (listener: Listener): Counter =>
+      env.metrics.counter({
+        name: 'kv_tls_refused_total',
+        help: 'Failed TLS handshakes, and peers or scrapes without an acceptable certificate.',
+        labels: { listener },
+      });
+    this.#counters = { client: counter('client'), peer: counter('peer'), http: counter('http') };
+  }
+
+  /** Records that this node refused a connection. */
+  add(listener: Listener, host: string, why: string): void {
+    this.#counters[listener].inc();
+    this.report(`refused ${host} on the ${listener} port: ${why}`);
+  }
+
+  /** Emits an event, unless it repeats a recent one. */
+  report(message: string): void {
+    const nowMs = this.#clock.monotonicMs();
+    for (const [known, atMs] of this.#lastMs)
+      if (nowMs - atMs > QUIET_MS) this.#lastMs.delete(known);
+    if (!this.#lastMs.has(message)) {
+      if (this.#lastMs.size >= MOST_REPORTED) return;
+      this.#events.emit({ kind: 'transport', severity: 'warn', message });
+    }
+    this.#lastMs.set(message, nowMs);
+  }
+}

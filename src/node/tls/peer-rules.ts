@@ -1,0 +1,46 @@
+import { isRevoked } from '../../core/access/certificate-times.js';
+import { TLS_REQUIRED_MESSAGE } from '../../core/access/tls-required.js';
+import { KvError } from '../../core/errors.js';
+import type { ClusterMetadata } from '../../core/metadata/cluster-metadata.js';
+import { removedIdentity } from '../../core/metadata/member-changes.js';
+import { memberOf } from '../../core/metadata/member-of.js';
+import { certsSinceOf, type SecurityStage } from '../../core/metadata/security-state.js';
+import type { PeerRules } from '../../env/tls.js';
+
+/** Decides which peers to accept, from the stage and the revocations in the metadata log. */
+export function peerRules(
+  metadata: () => ClusterMetadata | undefined,
+  stage: () => SecurityStage,
+): PeerRules {
+  const allows: PeerRules['allows'] = (certificate) => {
+    if (certificate === undefined) return stage() !== 'required';
+    const state = metadata();
+    if (state === undefined) return true;
+    return !isRevoked(certificate.issuedMs, certsSinceOf(state, 'node', certificate.name));
+  };
+  return {
+    allows,
+    cluster: () => metadata()?.clusterName,
+    refuse: (sender, certificate) => {
+      if (certificate === undefined)
+        return allows(undefined) ? undefined : forbidden(TLS_REQUIRED_MESSAGE);
+      const { name } = certificate;
+      const state = metadata();
+      const member = state && memberOf(state, sender.nodeId);
+      if (sender.name !== name || (member !== undefined && member.name !== name))
+        return forbidden(`the certificate of ${name} was presented for another node`);
+      if (allows(certificate)) return undefined;
+      // A removed node stops only when it gets this code.
+      if (state !== undefined && member?.state === 'removed') return removedIdentity(state, member);
+      return forbidden(revokedText(name));
+    },
+  };
+}
+
+export function revokedText(name: string): string {
+  return `the certificate of ${name} was revoked. Issue a new one: kv cert node ${name} HOST...`;
+}
+
+function forbidden(message: string): KvError {
+  return new KvError('KV_FORBIDDEN', message);
+}
