@@ -75,6 +75,8 @@ export default defineConfig({
     maxWorkers: 2,
     // Simulated clusters allocate fast, and the other core is busy with another file.
     execArgv: ['--max-semi-space-size=64', '--single-threaded-gc'],
+    // A developer's current context must not direct a test to a real cluster.
+    env: { XDG_CONFIG_HOME: '/nonexistent' },
     allowOnly: false,
     testTimeout: 120_000,
     hookTimeout: 120_000,

@@ -82,6 +82,9 @@ function textsIn(file: string): readonly Text[] {
 /** Matches `kv ...` as a whole line or after `try:`. */
 const COMMAND = /^(?:try: | {5})?((?:npx )?kv .*)$/;
 
+/** A failed handshake is explained in one line, because programs and peers log only the message. */
+const ONE_LINE = /^(?:rpc\/handshake-problem|core\/access\/tls-required)\.ts/;
+
 const lines = readdirSync(`${root}src`, { recursive: true, encoding: 'utf8' })
   // Skip generated code and the dashboard's confirmation prompts, which contain no advice.
   .filter((file) => /\.tsx?$/.test(file) && !/^generated|^tui\/act\.ts/.test(file))
@@ -137,7 +140,8 @@ describe('printed advice', () => {
   });
 
   it('appears on its own line, never within a sentence', () => {
-    const within = lines.filter(({ line }) => {
+    const within = lines.filter(({ place, line }) => {
+      if (ONE_LINE.test(place)) return false;
       const [, first = '', second = ''] = /\bkv ([a-z]+)(?: ([a-z]+))?/.exec(line) ?? [];
       return !COMMAND.test(line) && (ids.has(`${first}:${second}`) || ids.has(first));
     });

@@ -3,8 +3,11 @@ import { shellQuote, shellWords } from '../stdx/shell-words.js';
 /** The parts of a command definition needed to build advice. */
 export interface KnownCommand {
   readonly id: string;
-  readonly flags: Readonly<Record<string, unknown>>;
+  readonly flags: Readonly<Record<string, { readonly type: string }>>;
 }
+
+/** Flag values by long name. */
+export type GivenFlags = Readonly<Record<string, string | undefined>>;
 
 /** Completes a suggested command for pasting, or returns undefined to hide it. */
 export type Advise = (command: string) => string | undefined;
@@ -16,6 +19,7 @@ const HARMFUL: ReadonlySet<string> = new Set([
   'cluster discard',
   'cluster recover',
   'compact stop',
+  'context remove',
   'delete',
   'dev down',
   'dev kill',
@@ -58,14 +62,10 @@ export function isHarmless(command: string): boolean {
 }
 
 /**
- * Adds the user's `-e` and `-n` to each suggested command so that it targets the same cluster and
- * namespace. Other advice, such as a flag to add, is unchanged.
+ * Adds the user's flags to each suggested command so that it targets the same cluster and namespace
+ * with the same login. Other advice, such as a flag to add, is unchanged.
  */
-export function adviseWith(
-  commands: readonly KnownCommand[],
-  endpoint: string | undefined,
-  namespace?: string,
-): Advise {
+export function adviseWith(commands: readonly KnownCommand[], given: GivenFlags): Advise {
   return (command) => {
     if (!/^(?:npx )?kv /.test(command)) return command;
     if (!isHarmless(command)) return undefined;
@@ -74,17 +74,26 @@ export function adviseWith(
     const end = words.indexOf('--');
     const head = end === -1 ? words : words.slice(0, end);
     const flags = flagsOf(head, commands);
-    const missing = (name: string, short: string, value: string | undefined): readonly string[] =>
-      value === undefined || !(name in flags) || head.includes(short) || head.includes(`--${name}`)
-        ? []
-        : [short, value];
-    const added = [
-      ...missing('namespace', '-n', namespace),
-      ...missing('endpoint', '-e', endpoint),
-    ];
+    const isMissing = (name: string): boolean =>
+      flags[name]?.type === 'option' && !head.includes(spelt(name)) && !head.includes(`--${name}`);
+    const added = flagWords(given, isMissing);
     if (added.length === 0) return command;
     return [...head, ...added, ...words.slice(head.length)].map(shellQuote).join(' ');
   };
+}
+
+/** Spells flags as the words of a command line. */
+export function flagWords(
+  given: GivenFlags,
+  isWanted: (name: string) => boolean = () => true,
+): readonly string[] {
+  return Object.entries(given).flatMap(([name, value]) =>
+    value !== undefined && isWanted(name) ? [spelt(name), value] : [],
+  );
+}
+
+function spelt(name: string): string {
+  return name === 'namespace' || name === 'endpoint' ? `-${name.charAt(0)}` : `--${name}`;
 }
 
 function flagsOf(

@@ -1,7 +1,7 @@
 import { Command, Errors, type Interfaces } from '@oclif/core';
 import { KvError } from '../core/errors.js';
 import { readVariable, isSwitchedOn } from '../stdx/variables.js';
-import { advised, adviseWith, type Advise } from './advice.js';
+import { advised, adviseWith, type Advise, type GivenFlags } from './advice.js';
 import {
   colourPaint,
   plainPaint,
@@ -19,7 +19,7 @@ import type { Look } from './look.js';
 import { Output, ReaderGone } from './output.js';
 import { cleanText } from './show-key.js';
 import { usageError } from './usage-error.js';
-import { trimVariables, variableNotes } from './variables.js';
+import { trimVariables } from './variables.js';
 
 /** A command's result and its text rendering. */
 export interface Answer extends Facts {
@@ -65,8 +65,9 @@ export abstract class BaseCommand extends Command {
     quiet: false,
     verbose: false,
   };
-  #advise: Advise = adviseWith([], undefined);
-  #endpoint: string | undefined;
+  #advise: Advise = adviseWith([], {});
+  /** The name of the context in use, for JSON output. */
+  protected contextName: string | undefined;
 
   /** True if the output format is JSON or NDJSON. */
   protected get wantsJson(): boolean {
@@ -83,11 +84,6 @@ export abstract class BaseCommand extends Command {
 
   protected get verbose(): boolean {
     return this.#choice.verbose;
-  }
-
-  /** The value of -e on the command line. If undefined, suggested commands need no -e either. */
-  protected get givenEndpoint(): string | undefined {
-    return this.#endpoint;
   }
 
   /** The command name as typed, such as `ring owners`. */
@@ -136,14 +132,14 @@ export abstract class BaseCommand extends Command {
     const parsed = await super.parse<F, B, A>(options, argv);
     const given = (name: string): string | undefined =>
       parsed.raw.find((token) => token.type === 'flag' && token.flag === name)?.input;
-    this.#endpoint = given('endpoint');
+    const typed = Object.entries<unknown>(parsed.flags).flatMap(([name, value]) =>
+      typeof value === 'string' && given(name) !== undefined ? [[name, value] as const] : [],
+    );
     // Advice omits `-n default`, which is wrong if KV_NAMESPACE selects another namespace.
     const namespace =
       readVariable(process.env, 'KV_NAMESPACE') === undefined ? undefined : given('namespace');
-    // For a node whose join is rejected, --join is the only known address of the cluster.
-    this.#advise = adviseWith(this.config.commands, this.#endpoint ?? given('join'), namespace);
     // Every command has the base flags, but the type of `options` cannot express that.
-    const flags = parsed.flags as ParsedOutputFlags & { readonly endpoint?: string | undefined };
+    const flags = parsed.flags as ParsedOutputFlags;
     this.#choice = {
       format: flags.json === true ? 'json' : (flags.output ?? 'table'),
       colour: flags['no-color'] === true ? 'never' : (flags.color ?? 'auto'),
@@ -151,9 +147,16 @@ export abstract class BaseCommand extends Command {
       quiet: flags.quiet === true,
       verbose: flags.verbose === true,
     };
-    if ('endpoint' in this.ctor.baseFlags)
-      for (const text of variableNotes(process.env, flags.endpoint)) await this.note(text);
+    const connection = await this.prepareConnection(Object.fromEntries(typed));
+    // For a node whose join is rejected, --join is the only known address of the cluster.
+    const endpoint = given('endpoint') ?? given('join');
+    this.#advise = adviseWith(this.config.commands, { namespace, endpoint, ...connection });
     return parsed;
+  }
+
+  /** Receives the text flags on the command line, and returns those that advice must repeat. */
+  protected async prepareConnection(_typed: GivenFlags): Promise<GivenFlags> {
+    return {};
   }
 
   /** Prints the result and its warnings in the requested format and sets the exit code. */
@@ -162,7 +165,9 @@ export abstract class BaseCommand extends Command {
     if (this.wantsJson) {
       const documents = this.#choice.format === 'ndjson' ? (answer.each ?? [answer]) : [answer];
       for (const facts of documents)
-        await this.#printJson(successEnvelope(this.commandName, facts, Date.now()));
+        await this.#printJson(
+          successEnvelope(this.commandName, { context: this.contextName, ...facts }, Date.now()),
+        );
       return;
     }
     for (const { message } of answer.warnings ?? [])

@@ -2,25 +2,61 @@ import { closeSync, constants, fstatSync, openSync } from 'node:fs';
 import { Socket } from 'node:net';
 import type { Interfaces } from '@oclif/core';
 import type { KvClient } from '../client/client.js';
+import type { SecurityOptions } from '../client/credentials.js';
 import type { Endpoint } from '../client/transport.js';
+import type { GivenFlags } from './advice.js';
 import { BaseCommand } from './base-command.js';
 import { chooseEndpoints } from './endpoints.js';
 import { Interrupted, type Failure } from './exit-codes.js';
 import { CONNECTION_FLAGS } from './flags.js';
 import { ReaderGone } from './output.js';
+import { chooseDestination, type Destination } from './security/destination.js';
+import { LOGIN_FLAGS } from './security/login-flags.js';
 import { unreachableError } from './unreachable-error.js';
+import { variableNotes } from './variables.js';
 
 export type ConnectionFlags = Interfaces.InferredFlags<typeof CONNECTION_FLAGS>;
 
 /** A command that connects to a running cluster and always closes the connection. */
 export abstract class ClientCommand extends BaseCommand {
-  static override baseFlags = { ...BaseCommand.baseFlags, ...CONNECTION_FLAGS };
+  /** The type omits the login flags, which only this class reads. */
+  static override baseFlags: typeof BaseCommand.baseFlags & typeof CONNECTION_FLAGS = {
+    ...BaseCommand.baseFlags,
+    ...CONNECTION_FLAGS,
+    ...LOGIN_FLAGS,
+  };
 
   /**
    * True for commands that stream until stopped. They exit when the reader closes standard output.
    */
   protected readonly follows: boolean = false;
+  /** The flags on the command line that choose the cluster and the login. */
+  protected connectionFlags: GivenFlags = {};
   #endpointsNamed = true;
+  #destination: Destination = { endpoint: undefined, login: {} };
+  #security: Promise<SecurityOptions> | undefined;
+
+  protected override async prepareConnection(typed: GivenFlags): Promise<GivenFlags> {
+    const names = ['endpoint', ...Object.keys(LOGIN_FLAGS)];
+    this.connectionFlags = Object.fromEntries(names.map((name) => [name, typed[name]]));
+    this.#destination = await chooseDestination(this.connectionFlags, process.env);
+    const { endpoint, context, skipped } = this.#destination;
+    this.contextName = context;
+    for (const text of variableNotes(process.env, endpoint)) await this.note(text);
+    if (skipped !== undefined)
+      await this.note(
+        `connecting without TLS: the context ${skipped} does not list this endpoint; to use its login, add --context ${skipped}`,
+      );
+    return this.connectionFlags;
+  }
+
+  /** Reads the login once, so that a command prompts at most once. @throws KvError, Interrupted */
+  protected async security(): Promise<SecurityOptions> {
+    const { login } = this.#destination;
+    if (Object.values(login).every((value) => value === undefined)) return {};
+    const { loadLogin } = await import('./security/load-login.js');
+    return await (this.#security ??= loadLogin(login, process.env));
+  }
 
   /**
    * Runs `use` with a client. Ctrl-C aborts `signal` and stops the command.
@@ -40,8 +76,8 @@ export abstract class ClientCommand extends BaseCommand {
   }
 
   /** Returns the initial endpoints. @throws KvError KV_USAGE */
-  protected endpoints(flags: ConnectionFlags): readonly Endpoint[] {
-    const choice = chooseEndpoints(flags.endpoint, process.env);
+  protected endpoints(_flags?: ConnectionFlags): readonly Endpoint[] {
+    const choice = chooseEndpoints(this.#destination.endpoint, process.env);
     this.#endpointsNamed = choice.named;
     return choice.endpoints;
   }
@@ -59,13 +95,17 @@ export abstract class ClientCommand extends BaseCommand {
       endpoints,
       dialTimeoutMs: flags['dial-timeout'],
       timeoutMs: flags.timeout,
+      security: await this.security(),
     });
   }
 
   protected override failureOf(thrown: unknown): Failure {
     const failure = super.failureOf(thrown);
     if (failure.error.code !== 'KV_UNREACHABLE') return failure;
-    return { ...failure, error: unreachableError(failure.error, this.#endpointsNamed) };
+    return {
+      ...failure,
+      error: unreachableError(failure.error, this.#endpointsNamed, this.contextName),
+    };
   }
 }
 

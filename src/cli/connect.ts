@@ -1,4 +1,5 @@
 import { KvClient } from '../client/client.js';
+import type { SecurityOptions } from '../client/credentials.js';
 import { GrpcClientTransport } from '../client/grpc/grpc-client-transport.js';
 import { systemEnv } from '../client/grpc/system-env.js';
 import type { Endpoint } from '../client/transport.js';
@@ -11,12 +12,13 @@ export function connect(options: {
   readonly endpoints: readonly Endpoint[];
   readonly dialTimeoutMs: number | undefined;
   readonly timeoutMs: number | undefined;
+  readonly security?: SecurityOptions | undefined;
 }): KvClient {
   const env = systemEnv();
   return new KvClient({
     ...env,
     endpoints: options.endpoints,
-    transport: new GrpcClientTransport(env, { dialMs: options.dialTimeoutMs }),
+    transport: new GrpcClientTransport(env, { dialMs: options.dialTimeoutMs, ...options.security }),
     timeoutMs: options.timeoutMs,
     routing: 'any',
   });

@@ -1,4 +1,5 @@
 import type { KvClient } from '../client/client.js';
+import { isRefusal } from '../client/merge-errors.js';
 import type { NodeEndpoint } from '../client/node-calls.js';
 import type { Endpoint } from '../client/transport.js';
 import type { AdminCalls } from '../core/admin-calls.js';
@@ -22,6 +23,8 @@ export class DashboardSource implements TickSource {
   #opened: KvClient | undefined;
   /** Index of the first endpoint of the next round. */
   #first = 0;
+  readonly #refusal = new AbortController();
+  #wasAdmitted = false;
 
   /** Tries `endpoints` in order unless a specific node is requested. Looks up keys in `namespace`. */
   constructor(
@@ -32,6 +35,11 @@ export class DashboardSource implements TickSource {
     this.#namespace = namespace;
     this.#endpoints = endpoints;
     this.#connect = connect;
+  }
+
+  /** Aborts with the error if the cluster refuses the first connection, as retrying cannot help. */
+  get refused(): AbortSignal {
+    return this.#refusal.signal;
   }
 
   async *watch(options: TickOptions, signal: AbortSignal): AsyncIterable<WatchTick> {
@@ -46,6 +54,7 @@ export class DashboardSource implements TickSource {
           signal,
         )) {
           ticked = true;
+          this.#wasAdmitted = true;
           yield tick;
         }
         return;
@@ -55,6 +64,8 @@ export class DashboardSource implements TickSource {
         errors.push(error);
       }
     }
+    const refusal = errors.find(isRefusal);
+    if (refusal !== undefined && !this.#wasAdmitted) this.#refusal.abort(refusal);
     throw new KvError('KV_UNREACHABLE', errors.map(({ message }) => message).join('; '));
   }
 

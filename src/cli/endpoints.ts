@@ -30,7 +30,9 @@ export function chooseEndpoints(
 }
 
 /** Returns the client addresses of the local cluster, if its supervisor is running. */
-function devEndpoints(env: Readonly<Record<string, string | undefined>>): readonly Endpoint[] {
+export function devEndpoints(
+  env: Readonly<Record<string, string | undefined>>,
+): readonly Endpoint[] {
   const state = readDevState(devPaths(devDir(undefined, env)).stateFile);
   if (state === undefined || !isAlive(state.pid)) return [];
   return state.nodes.flatMap(({ pid, listen }) => {

@@ -28,6 +28,7 @@ export function missingWarnings(missing: readonly MissingPart[]): readonly Warni
 /** A command's result, before rendering as text or JSON. */
 export interface Facts {
   readonly result: object;
+  readonly context?: string | undefined;
   readonly cluster?: string | undefined;
   /** Name of the node that provided this view. */
   readonly viewedFrom?: string | undefined;
@@ -42,6 +43,7 @@ export function successEnvelope(command: string, facts: Facts, nowMs: number): o
   return {
     schemaVersion: SCHEMA_VERSION,
     command,
+    context: facts.context,
     cluster: facts.cluster,
     viewedFrom: facts.viewedFrom,
     at: new Date(facts.atMs ?? nowMs).toISOString(),

@@ -143,7 +143,9 @@ const FLAGS: Readonly<Record<string, string>> = {
   '--bucket': 'namespace',
   '--expire': 'ttl',
   '--lease': 'ttl',
-  '--context': 'causal-context',
+  '--password': 'password-file',
+  '--username': 'user',
+  '--tls': 'ca',
   '--vclock': 'causal-context',
   '--in': 'file',
 };

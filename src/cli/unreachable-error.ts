@@ -4,9 +4,14 @@ import { KvError } from '../core/errors.js';
 const ADDRESS = /^\S+:\d+: /;
 
 /** Builds the error for an unreachable cluster. If no endpoint was given, suggests starting one. */
-export function unreachableError(error: KvError, endpointsNamed: boolean): KvError {
+export function unreachableError(
+  error: KvError,
+  endpointsNamed: boolean,
+  context?: string,
+): KvError {
+  const whose = context === undefined ? '' : ` of the context ${context}`;
   const message = ADDRESS.test(error.message)
-    ? `no node responded: ${error.message}`
+    ? `no node${whose} responded: ${error.message}`
     : error.message;
   return new KvError(error.code, message, {
     outcome: error.outcome,

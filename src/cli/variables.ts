@@ -6,6 +6,13 @@ import { readVariable, type Variables } from '../stdx/variables.js';
 /** Environment variables that commands read, other than those of `kv node start`. */
 export const CLI_VARIABLES: readonly string[] = [
   'KV_ENDPOINTS',
+  'KV_CONTEXT',
+  'KV_CA',
+  'KV_CERT',
+  'KV_CERT_KEY',
+  'KV_USER',
+  'KV_PASSWORD_FILE',
+  'KV_PASSWORD',
   'KV_DIAL_TIMEOUT',
   'KV_TIMEOUT',
   'KV_CONSISTENCY',
@@ -16,11 +23,11 @@ export const CLI_VARIABLES: readonly string[] = [
 
 /**
  * Trims the variables that the flag parser reads directly. The parser treats an empty value as
- * unset.
+ * unset. A password may begin or end with a space.
  */
 export function trimVariables(env: NodeJS.ProcessEnv): void {
   for (const name of [...CLI_VARIABLES, variableOf('config')])
-    if (env[name] !== undefined) env[name] = env[name].trim();
+    if (env[name] !== undefined && name !== 'KV_PASSWORD') env[name] = env[name].trim();
 }
 
 /** Notes about variables that have no effect: an empty KV_ENDPOINTS, and misspelt names. */

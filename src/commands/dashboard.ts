@@ -1,4 +1,5 @@
 import { Flags } from '@oclif/core';
+import { flagWords } from '../cli/advice.js';
 import { ClientCommand } from '../cli/client-command.js';
 import { DashboardSource } from '../cli/dashboard-source.js';
 import { durationFlag } from '../cli/flags.js';
@@ -35,20 +36,28 @@ export default class Dashboard extends ClientCommand {
     const { flags } = await this.parse(Dashboard);
     await requireTerminal();
     const { connect } = await import('../cli/connect.js');
+    const security = await this.security();
     const source = new DashboardSource(
       this.endpoints(flags),
       (endpoints) =>
-        connect({ endpoints, dialTimeoutMs: flags['dial-timeout'], timeoutMs: flags.timeout }),
+        connect({
+          endpoints,
+          dialTimeoutMs: flags['dial-timeout'],
+          timeoutMs: flags.timeout,
+          security,
+        }),
       flags.namespace,
     );
     try {
       await openDashboard(source, {
         intervalMs: flags.interval ?? INTERVAL_MS,
         initialView: flags.view,
-        endpoint: this.givenEndpoint,
+        connection: flagWords(this.connectionFlags),
+        signal: source.refused,
         ascii: flags.ascii ? true : undefined,
         color: flags['no-color'] || flags.color === 'never' ? false : undefined,
       });
+      source.refused.throwIfAborted();
     } finally {
       source.close();
     }

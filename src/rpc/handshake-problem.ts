@@ -1,4 +1,5 @@
 import type { PeerCertificate } from 'node:tls';
+import { hostsIn } from '../core/access/certificate-hosts.js';
 import { isName } from '../core/metadata/member-rules.js';
 
 /** What is known about a failed handshake. */
@@ -14,7 +15,6 @@ export interface Handshake {
 
 const OTHER_AUTHORITY = /SELF_SIGNED|UNABLE_TO_(GET_ISSUER|VERIFY_LEAF)|CERT_SIGNATURE_FAILURE/;
 const NOT_TLS = /WRONG_VERSION_NUMBER|PACKET_LENGTH_TOO_LONG/;
-const LOOPBACK = new Set(['localhost', '127.0.0.1', '0:0:0:0:0:0:0:1']);
 
 /** Explains a handshake that ended before the node showed a certificate. */
 export function protocolProblem({ code, address, isPeer }: Handshake): string {
@@ -46,7 +46,7 @@ export function certificateProblem(handshake: Handshake, certificate: PeerCertif
   if (code === 'CERT_NOT_YET_VALID')
     return `${tooEarly(Date.parse(certificate.valid_from), nowMs)}. Set the clock.`;
   if (code === 'ERR_TLS_CERT_ALTNAME_INVALID') {
-    const hosts = hostsIn(certificate);
+    const hosts = hostsIn(certificate.subjectaltname);
     const use = hosts.length > 1 ? 'one of those names' : 'that name';
     return hosts.length === 0
       ? `the certificate does not cover ${host}. Add it: ${issue}`
@@ -73,11 +73,4 @@ function minuteOf(ms: number): { readonly day: string; readonly time: string } {
 function nameIn({ subject }: Partial<PeerCertificate>): string {
   const name: unknown = subject?.CN;
   return typeof name === 'string' && isName(name) && !name.startsWith('-') ? name : 'NAME';
-}
-
-function hostsIn({ subjectaltname = '' }: PeerCertificate): readonly string[] {
-  return subjectaltname
-    .split(', ')
-    .flatMap((entry) => /^(?:DNS|IP Address):([\w.:*-]+)$/.exec(entry)?.[1] ?? [])
-    .filter((host) => !LOOPBACK.has(host));
 }

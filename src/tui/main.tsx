@@ -26,8 +26,8 @@ export interface DashboardOptions {
    * when there are clients.
    */
   readonly stopsCluster?: boolean | undefined;
-  /** The endpoints that the user specified, repeated in suggested commands. */
-  readonly endpoint?: string | undefined;
+  /** The connection flags that the user typed, repeated in suggested commands. */
+  readonly connection?: readonly string[] | undefined;
   /** Called when the user quits, before the returned promise resolves. */
   readonly onQuit?: (() => void) | undefined;
   /** Closes the dashboard when aborted. */
@@ -97,7 +97,7 @@ function makeStore(terminal: Terminal, options: DashboardOptions): Store {
     intervalMs: options.intervalMs,
     view: options.initialView ?? 'overview',
     stopsCluster: options.stopsCluster,
-    endpoint: options.endpoint,
+    connection: options.connection,
   });
   return new Store(state, read);
 }

@@ -91,10 +91,8 @@ export type Severity = EventView['severity'];
 
 /** Everything needed to render a frame. */
 export interface State {
-  /**
-   * The endpoints that the user specified. Undefined if commands can find the cluster without them.
-   */
-  readonly endpoint: string | undefined;
+  /** The flags that suggested commands need to reach this cluster. */
+  readonly connection: readonly string[];
   readonly now: Moment;
   readonly size: Size;
   readonly facts: Facts;
@@ -144,11 +142,11 @@ export function initialState(
     readonly intervalMs: number;
     readonly view: ViewName;
     readonly stopsCluster?: boolean | undefined;
-    readonly endpoint?: string | undefined;
+    readonly connection?: readonly string[] | undefined;
   },
 ): State {
   return {
-    endpoint: options.endpoint,
+    connection: options.connection ?? [],
     now,
     size: options.size,
     facts: {

@@ -99,10 +99,11 @@ async function endLeftovers(nodes: readonly DevNode[]): Promise<void> {
  * Deletes only the files of previous runs.
  * @throws KvError KV_DATA_DIR_LOCKED if one of their nodes is still running
  */
-async function deleteOld({ dir, stateFile }: DevPaths): Promise<void> {
+async function deleteOld({ dir, stateFile, certsDir }: DevPaths): Promise<void> {
   const old = readDevState(stateFile)?.nodes ?? [];
   for (const { name } of old) await refuseInUse(nodePaths(dir, name).dataDir);
   for (const { name } of old) rmSync(join(dir, name), { recursive: true, force: true });
+  rmSync(certsDir, { recursive: true, force: true });
   rmSync(stateFile, { force: true });
 }
 

@@ -3,15 +3,17 @@ import { KvError } from '../../core/errors.js';
 import type { StatusView } from '../../core/views/status-views.js';
 import { parseAddress } from '../../node/io/config/host-port.js';
 import { connect } from '../connect.js';
+import { loadTls } from '../security/load-login.js';
+import { devLogin } from './dev-dir.js';
 import type { ClusterProbe } from './supervisor.js';
 
 const ASK_MS = 2_000;
 const PAUSE_MS = 100;
 
-/** Queries nodes over gRPC. */
-export const clusterProbe: ClusterProbe = {
+/** Queries the nodes of the local cluster in `dir` over gRPC. */
+export const clusterProbe = (dir: string): ClusterProbe => ({
   status: async (endpoints) => {
-    const client = clientOf(endpoints);
+    const client = clientOf(dir, endpoints);
     try {
       return await client.status();
     } finally {
@@ -20,7 +22,7 @@ export const clusterProbe: ClusterProbe = {
   },
 
   until: async (endpoints, accept, { timeoutMs, movingMs, signal, hints }) => {
-    const client = clientOf(endpoints);
+    const client = clientOf(dir, endpoints);
     const startMs = performance.now();
     let deadlineMs = startMs + timeoutMs;
     let last: StatusView | KvError | undefined;
@@ -39,14 +41,15 @@ export const clusterProbe: ClusterProbe = {
     }
     throw last instanceof KvError ? last : notAgreed(last, { timeoutMs, hints });
   },
-};
+});
 
-function clientOf(endpoints: readonly string[]): ReturnType<typeof connect> {
+function clientOf(dir: string, endpoints: readonly string[]): ReturnType<typeof connect> {
   const addresses = endpoints.flatMap((text) => {
     const address = parseAddress(text);
     return 'wanted' in address ? [] : [address];
   });
-  return connect({ endpoints: addresses, dialTimeoutMs: ASK_MS, timeoutMs: ASK_MS });
+  const security = { tls: loadTls(devLogin(dir)) };
+  return connect({ endpoints: addresses, dialTimeoutMs: ASK_MS, timeoutMs: ASK_MS, security });
 }
 
 /** Tolerates errors from a node that is still starting. Any other error is a bug. */

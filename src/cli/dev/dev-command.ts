@@ -6,7 +6,7 @@ import type { Look } from '../look.js';
 import { adviceLines } from '../render/lines.js';
 import { renderTable, type Column } from '../table.js';
 import { askControl, type ControlRequest } from './control-socket.js';
-import { devDir, devPaths } from './dev-dir.js';
+import { devDir, devPaths, isSecure } from './dev-dir.js';
 import { devHint, nodesHint } from './dev-hint.js';
 import { readDevState, type DevNode, type DevState } from './dev-state.js';
 
@@ -29,6 +29,9 @@ export const UP_FLAGS = {
     summary: 'number of nodes [default: same as the last run, or 3]',
   }),
   fresh: Flags.boolean({ summary: 'delete data from the previous run first' }),
+  secure: Flags.boolean({
+    summary: 'create the cluster with TLS and logins; commands log in as admin',
+  }),
 };
 
 const COLUMNS: readonly Column<DevNode>[] = [
@@ -73,7 +76,7 @@ export abstract class DevCommand extends BaseCommand {
   protected async printState(state: DevState): Promise<void> {
     const { dir, nodes } = state;
     await this.print({
-      result: { dir, running: state.pid !== 0, nodes: nodes.map(withPid) },
+      result: { dir, running: state.pid !== 0, secure: isSecure(dir), nodes: nodes.map(withPid) },
       text: (look) => `${[...lines(state, look)].join('\n')}\n`,
     });
   }
@@ -89,6 +92,7 @@ function* lines(state: DevState, look: Look): Iterable<string> {
   yield pid === 0
     ? `local cluster in ${dir}: not running`
     : `local cluster in ${dir}: process ${pid}, ${mode}`;
+  if (isSecure(dir)) yield `secure: certificates are in ${devPaths(dir).certsDir}`;
   if (nodes.length > 0) yield* renderTable(COLUMNS, nodes, look);
   const next =
     pid === 0

@@ -5,6 +5,10 @@ import { join, resolve } from 'node:path';
 import { KvError } from '../../core/errors.js';
 import { parsePath } from '../../node/io/config/paths.js';
 import { readVariable } from '../../stdx/variables.js';
+import { adminFiles } from '../security/config-dir.js';
+
+/** The name of every local cluster. */
+export const DEV_CLUSTER = 'dev';
 
 /** Unix socket paths are limited to 107 bytes, and some systems silently truncate longer ones. */
 const SOCKET_PATH_MAX = 100;
@@ -28,6 +32,8 @@ export interface DevPaths {
   readonly supervisorLog: string;
   /** Contains the lock that the supervisor holds. */
   readonly lockDir: string;
+  /** The authority of a secure cluster. */
+  readonly certsDir: string;
 }
 
 export function devPaths(dir: string): DevPaths {
@@ -40,7 +46,18 @@ export function devPaths(dir: string): DevPaths {
     socket: Buffer.byteLength(beside) <= SOCKET_PATH_MAX ? beside : short,
     supervisorLog: join(dir, 'supervisor.log'),
     lockDir: join(dir, 'lock'),
+    certsDir: join(dir, 'certs'),
   };
+}
+
+/** Whether the local cluster was created with `--secure`. */
+export function isSecure(dir: string): boolean {
+  return existsSync(adminFiles(devPaths(dir).certsDir).ca);
+}
+
+/** Returns the admin's files if the local cluster is secure. */
+export function devLogin(dir: string): Partial<ReturnType<typeof adminFiles>> {
+  return isSecure(dir) ? adminFiles(devPaths(dir).certsDir) : {};
 }
 
 /** Files of one node in a local cluster. */

@@ -1,5 +1,8 @@
 import { shellQuote } from '../../stdx/shell-words.js';
-import { devDir } from './dev-dir.js';
+import { readVariable } from '../../stdx/variables.js';
+import { flagWords } from '../advice.js';
+import { hasContexts } from '../security/config-dir.js';
+import { devDir, devLogin } from './dev-dir.js';
 import type { DevState } from './dev-state.js';
 
 /** Adds --dir to a suggested `kv dev` command unless the directory is the default. */
@@ -9,13 +12,22 @@ export function devHint(dir: string, command: string): string {
   return command.replace(/kv dev \w+/, (start) => `${start} --dir ${shellQuote(dir)}`);
 }
 
-/**
- * Adds -e to a suggested command. Only the cluster in the default directory is found without it.
- */
-export function nodesHint({ dir, nodes }: DevState, command: string): string {
+/** Adds `localFlags` to a suggested command. */
+export function nodesHint(state: DevState, command: string): string {
   if (/^(?:npx )?kv help /.test(command)) return command;
-  const listen = nodes.find((node) => node.pid !== undefined)?.listen;
-  return isUsual(dir) || listen === undefined ? command : `${command} -e ${listen}`;
+  return [command, ...localFlags(state).map(shellQuote)].join(' ');
+}
+
+/**
+ * Returns the flags that direct a command to a local cluster. The one in the default directory
+ * needs none, unless a context or variable could send the command to a real cluster.
+ */
+export function localFlags({ dir, nodes }: DevState): readonly string[] {
+  const endpoint = nodes.find((node) => node.pid !== undefined)?.listen;
+  if (!isUsual(dir)) return flagWords({ endpoint, ...devLogin(dir) });
+  const isDiverted =
+    hasContexts(process.env) || readVariable(process.env, 'KV_ENDPOINTS') !== undefined;
+  return isDiverted ? flagWords({ endpoint }) : [];
 }
 
 function isUsual(dir: string): boolean {

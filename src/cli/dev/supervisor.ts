@@ -4,7 +4,16 @@ import type { StatusView } from '../../core/views/status-views.js';
 import { shellQuote } from '../../stdx/shell-words.js';
 import { claim, type Claim } from './claim.js';
 import type { ControlRequest } from './control-socket.js';
-import { devPaths, hasIdentity, nodeName, nodeNumber, type DevPaths } from './dev-dir.js';
+import { prepareCertificates, requireSecure, tlsFlags } from './dev-certificates.js';
+import {
+  DEV_CLUSTER,
+  devPaths,
+  hasIdentity,
+  isSecure,
+  nodeName,
+  nodeNumber,
+  type DevPaths,
+} from './dev-dir.js';
 import { devHint } from './dev-hint.js';
 import { readDevState, writeDevState, type DevState } from './dev-state.js';
 import { NodeProcess } from './node-process.js';
@@ -42,6 +51,8 @@ export interface SupervisorOptions {
   /** Defaults to the previous number of nodes, or three. */
   readonly nodes: number | undefined;
   readonly fresh: boolean;
+  /** Creates the cluster with TLS. It then stays secure until `fresh`. */
+  readonly secure?: boolean | undefined;
   readonly mode: DevState['mode'];
   readonly binary: string;
   readonly probe: ClusterProbe;
@@ -115,6 +126,7 @@ export class Supervisor {
     const { dir, nodes: wanted = 0 } = this.#options;
     const old = readDevState(this.#paths.stateFile)?.nodes ?? [];
     const known = old.filter((node) => hasIdentity(dir, node.name));
+    if (this.#options.secure === true && known.length > 0) requireSecure(dir);
     // A node that exited on its own may have left the cluster. Restarting it reveals that.
     this.#refuseFewer(wanted, known.filter(({ state }) => state !== 'exited').length);
     await this.#make(known.map(({ name }) => name));
@@ -195,7 +207,16 @@ export class Supervisor {
       nodes.push(new NodeProcess({ dir, name, binary, changed, ports }));
     }
     this.#nodes = [...this.#nodes, ...nodes];
+    await this.#certify(names);
     return nodes;
+  }
+
+  async #certify(names: readonly string[]): Promise<void> {
+    const { dir, secure = false } = this.#options;
+    if (names.length === 0 || !(secure || isSecure(dir))) return;
+    // Without a state file, the next start would take the certificates for someone else's files.
+    if (readDevState(this.#paths.stateFile) === undefined) this.#record();
+    await prepareCertificates(dir, names);
   }
 
   /**
@@ -225,7 +246,7 @@ export class Supervisor {
     const [first, ...rest] = newcomers;
     if (first === undefined) return;
     if (this.endpoints().length === 0)
-      await this.#start(first, ['--init', '--cluster-name', 'dev']);
+      await this.#start(first, ['--init', '--cluster-name', DEV_CLUSTER]);
     else rest.unshift(first);
     const seeds = this.endpoints().join(',');
     await Promise.all(rest.map((node) => this.#start(node, ['--join', seeds])));
@@ -237,7 +258,7 @@ export class Supervisor {
    */
   async #start(node: NodeProcess, extra: readonly string[]): Promise<void> {
     if (this.#stopping) throw new KvError('KV_NOT_READY', 'this local cluster is stopping');
-    await node.start(extra);
+    await node.start([...extra, ...tlsFlags(this.#options.dir, node.name)]);
   }
 
   /** Waits until all running nodes are serving. Other members may be down. */

@@ -1,9 +1,10 @@
 import { Flags } from '@oclif/core';
 import { clusterProbe } from '../../cli/dev/cluster-probe.js';
 import { askControl } from '../../cli/dev/control-socket.js';
+import { requireSecure } from '../../cli/dev/dev-certificates.js';
 import { DevCommand, UP_FLAGS } from '../../cli/dev/dev-command.js';
-import { devDir, devPaths } from '../../cli/dev/dev-dir.js';
-import { devHint, nodesHint } from '../../cli/dev/dev-hint.js';
+import { devDir, devLogin, devPaths, isSecure } from '../../cli/dev/dev-dir.js';
+import { devHint, localFlags, nodesHint } from '../../cli/dev/dev-hint.js';
 import type { DevState } from '../../cli/dev/dev-state.js';
 import { LAUNCHER } from '../../cli/dev/launcher.js';
 import { runningCluster } from '../../cli/dev/running-cluster.js';
@@ -13,6 +14,7 @@ import { hasTerminal, openDashboard } from '../../cli/open-dashboard.js';
 import { adviceLines } from '../../cli/render/lines.js';
 import { renderStatus } from '../../cli/render/status.js';
 import { statusFacts } from '../../cli/results.js';
+import { loadTls } from '../../cli/security/load-login.js';
 import type { StatusView } from '../../core/views/status-views.js';
 
 const TICK_MS = 1_000;
@@ -37,6 +39,7 @@ If the local cluster is already running, this command opens its dashboard and le
   static override readonly examples = [
     '<%= config.bin %> <%= command.id %>',
     '<%= config.bin %> <%= command.id %> -n 5 --fresh',
+    '<%= config.bin %> <%= command.id %> --secure',
     '<%= config.bin %> <%= command.id %> --no-dashboard',
   ];
 
@@ -54,7 +57,7 @@ If the local cluster is already running, this command opens its dashboard and le
 
   async run(): Promise<void> {
     const { flags } = await this.parse(Dev);
-    const { nodes, fresh, dashboard } = flags;
+    const { nodes, fresh, secure, dashboard } = flags;
     const wanted = { dir: devDir(flags.dir, process.env), nodes, fresh, dashboard };
     const closing = new AbortController();
     let stopped: Promise<void> | undefined;
@@ -67,13 +70,14 @@ If the local cluster is already running, this command opens its dashboard and le
     onStopSignals({ stop, force, isStopping, withParent: true });
     // The supervisor rejects --fresh if a cluster is running.
     const running = fresh ? undefined : await runningCluster(devPaths(wanted.dir), closing.signal);
+    if (running !== undefined && secure) requireSecure(wanted.dir);
     if (running !== undefined) await this.#attach(running, wanted, closing.signal);
     if (running !== undefined || closing.signal.aborted) return;
     this.#supervisor = new Supervisor({
-      ...{ dir: wanted.dir, nodes, fresh },
+      ...{ dir: wanted.dir, nodes, fresh, secure },
       mode: 'foreground',
       binary: LAUNCHER,
-      probe: clusterProbe,
+      probe: clusterProbe(wanted.dir),
       onDown: stop,
     });
     await this.#serve(this.#supervisor, wanted, closing.signal);
@@ -104,14 +108,13 @@ If the local cluster is already running, this command opens its dashboard and le
       state = await askControl(devPaths(dir).socket, { op: 'grow', nodes: count }, signal);
     }
     if (state === undefined || signal.aborted) return;
-    const endpoints = state.nodes.map(({ listen }) => listen);
     if (await this.#wantsDashboard(wanted.dashboard)) {
-      await this.#dashboard(endpoints, { signal, stopsCluster: false });
+      await this.#dashboard(state, { signal, stopsCluster: false });
       await this.note('the local cluster is still running');
       await this.#adviseStop(dir);
       return;
     }
-    await this.#printStatus(endpoints);
+    await this.#printStatus(state);
     await this.#adviseStop(dir);
   }
 
@@ -125,8 +128,8 @@ If the local cluster is already running, this command opens its dashboard and le
     return dashboard && !this.wantsJson && (await hasTerminal());
   }
 
-  async #printStatus(endpoints: readonly string[]): Promise<StatusView> {
-    const status = await clusterProbe.status(endpoints);
+  async #printStatus({ dir, nodes }: DevState): Promise<StatusView> {
+    const status = await clusterProbe(dir).status(nodes.map(({ listen }) => listen));
     await this.print({ ...statusFacts(status), text: (look) => renderStatus(status, look) });
     return status;
   }
@@ -134,15 +137,16 @@ If the local cluster is already running, this command opens its dashboard and le
   /** Shows the cluster until the user quits or the signal aborts. */
   async #show(supervisor: Supervisor, dashboard: boolean, signal: AbortSignal): Promise<void> {
     if (await this.#wantsDashboard(dashboard)) {
-      await this.#dashboard(supervisor.endpoints(), { signal, stopsCluster: true });
+      await this.#dashboard(supervisor.state(), { signal, stopsCluster: true });
       await this.note('stopping the local cluster; press Ctrl-C to force');
       return;
     }
-    const status = await this.#printStatus(supervisor.endpoints());
     const state = supervisor.state();
+    const status = await this.#printStatus(state);
     // If the cluster already has data, the example could overwrite a real key.
     const first = status.opened ? [] : ['npx kv put hello world', 'npx kv get hello'];
-    const next = [...first, 'npx kv status', 'npx kv dashboard'];
+    const secure = isSecure(state.dir) ? ['npx kv security status', 'npx kv user list'] : [];
+    const next = [...first, 'npx kv status', ...secure, 'npx kv dashboard'];
     const commands = next.map((command) => nodesHint(state, command));
     await this.note(adviceLines(commands, this.noteLook).join('\n'));
     await this.note('serving until Ctrl-C');
@@ -155,18 +159,24 @@ If the local cluster is already running, this command opens its dashboard and le
   }
 
   async #dashboard(
-    addresses: readonly string[],
+    state: DevState,
     options: { readonly signal: AbortSignal; readonly stopsCluster: boolean },
   ): Promise<void> {
     const { connect } = await import('../../cli/connect.js');
     const { DashboardSource } = await import('../../cli/dashboard-source.js');
     const { chooseEndpoints } = await import('../../cli/endpoints.js');
+    const addresses = state.nodes.map(({ listen }) => listen);
+    const security = { tls: loadTls(devLogin(state.dir)) };
     const { endpoints } = chooseEndpoints(addresses.join(','), process.env);
     const source = new DashboardSource(endpoints, (nodes) =>
-      connect({ endpoints: nodes, dialTimeoutMs: undefined, timeoutMs: undefined }),
+      connect({ endpoints: nodes, dialTimeoutMs: undefined, timeoutMs: undefined, security }),
     );
     try {
-      await openDashboard(source, { intervalMs: TICK_MS, ...options });
+      await openDashboard(source, {
+        intervalMs: TICK_MS,
+        connection: localFlags(state),
+        ...options,
+      });
     } finally {
       source.close();
     }

@@ -17,14 +17,16 @@ export default class DevSupervise extends DevCommand {
 
   async run(): Promise<void> {
     const { flags } = await this.parse(DevSupervise);
+    const dir = devDir(flags.dir, process.env);
     const stopped = new Promise<void>((resolve) => {
       const supervisor = new Supervisor({
-        dir: devDir(flags.dir, process.env),
+        dir,
         nodes: flags.nodes,
         fresh: flags.fresh,
+        secure: flags.secure,
         mode: 'background',
         binary: LAUNCHER,
-        probe: clusterProbe,
+        probe: clusterProbe(dir),
         onDown: () => void supervisor.stop().then(resolve),
       });
       onStopSignals({

@@ -1,6 +1,7 @@
 import { spawn } from 'node:child_process';
 import { closeSync, mkdirSync, openSync } from 'node:fs';
 import { askControl } from '../../cli/dev/control-socket.js';
+import { requireSecure } from '../../cli/dev/dev-certificates.js';
 import { DevCommand, UP_FLAGS } from '../../cli/dev/dev-command.js';
 import { devDir, devPaths } from '../../cli/dev/dev-dir.js';
 import type { DevState } from '../../cli/dev/dev-state.js';
@@ -17,6 +18,7 @@ export default class DevUp extends DevCommand {
     '<%= config.bin %> <%= command.id %>',
     '<%= config.bin %> <%= command.id %> -n 5',
     '<%= config.bin %> <%= command.id %> -n 3 --fresh',
+    '<%= config.bin %> <%= command.id %> --secure',
   ];
 
   static override readonly flags = UP_FLAGS;
@@ -24,23 +26,25 @@ export default class DevUp extends DevCommand {
   async run(): Promise<void> {
     const { flags } = await this.parse(DevUp);
     const dir = devDir(flags.dir, process.env);
-    const grown = flags.fresh ? undefined : await this.#grow(dir, flags.nodes ?? 0);
+    const grown = flags.fresh ? undefined : await this.#grow(dir, flags.nodes ?? 0, flags.secure);
     if (grown !== undefined) {
       await this.printState(grown);
       return;
     }
     const nodes = flags.nodes === undefined ? [] : ['--nodes', String(flags.nodes)];
     const fresh = flags.fresh ? ['--fresh'] : [];
-    await this.printState(await startSupervisor(dir, [...nodes, ...fresh]));
+    const secure = flags.secure ? ['--secure'] : [];
+    await this.printState(await startSupervisor(dir, [...nodes, ...fresh, ...secure]));
   }
 
   /**
    * Grows the running cluster to `nodes`. Returns undefined if none is running, or if it is already
    * that large, in which case the new supervisor reports the conflict.
    */
-  async #grow(dir: string, nodes: number): Promise<DevState | undefined> {
+  async #grow(dir: string, nodes: number, secure: boolean): Promise<DevState | undefined> {
     const { socket } = devPaths(dir);
     const running = await askControl(socket, { op: 'status' });
+    if (running !== undefined && secure) requireSecure(dir);
     if (running === undefined || nodes <= running.nodes.length) return undefined;
     await this.note('adding nodes to the running cluster and streaming their data');
     return await askControl(socket, { op: 'grow', nodes });

@@ -1,0 +1,155 @@
+import type { X509Certificate } from 'node:crypto';
+import { existsSync, readdirSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { KvError } from '../../core/errors.js';
+import type { CertificateRequest, KeyPair } from '../../node/io/certificates/issue.js';
+import {
+  certificatesPem,
+  keyPem,
+  readCertificates,
+  readPrivateKey,
+} from '../../node/io/certificates/pem-files.js';
+import { asError } from '../../stdx/as-error.js';
+import { certificateView, type CertificateView } from './certificate-view.js';
+import { saveFile } from './save-file.js';
+
+export type Holder = Pick<CertificateRequest, 'kind' | 'name'>;
+
+/** A new certificate, and the two files that its holder needs with it. */
+export interface Issued extends CertificateView {
+  readonly keyFile: string;
+  readonly caFile: string;
+}
+
+/**
+ * A cluster's authority in the operator's directory. `ca.crt` lists the trusted authorities, oldest
+ * first, and `ca.key` signs. `nodes/` and `users/` keep what it issued, for renewal and rotation.
+ */
+export class Authority {
+  readonly dir: string;
+  readonly trusted: readonly X509Certificate[];
+  /** The trusted authority whose key is `ca.key`. */
+  readonly signer: X509Certificate;
+  readonly pair: KeyPair;
+  readonly view: CertificateView;
+
+  /** @throws KvError KV_CONFIG_INVALID */
+  constructor(dir: string) {
+    const [file, keyFile] = [join(dir, 'ca.crt'), join(dir, 'ca.key')];
+    const key = readPrivateKey(keyFile);
+    this.dir = dir;
+    this.trusted = readCertificates(file);
+    const signer = this.trusted.find((one) => one.checkPrivateKey(key));
+    if (signer === undefined)
+      throw new KvError(
+        'KV_CONFIG_INVALID',
+        `${keyFile} is not the key of ${file}: restore both from a backup`,
+      );
+    if (key.asymmetricKeyDetails?.namedCurve !== 'prime256v1')
+      throw new KvError(
+        'KV_CONFIG_INVALID',
+        `${keyFile} is not a P-256 key: issue certificates with the tool that created it`,
+      );
+    this.signer = signer;
+    this.pair = { cert: signer.toString(), key: keyPem(key) };
+    this.view = certificateView(signer, file);
+  }
+
+  /** @throws KvError KV_USAGE if the directory already holds an authority */
+  static async create(dir: string, cluster: string): Promise<Authority> {
+    if (['ca.crt', 'ca.key'].some((name) => existsSync(join(dir, name))))
+      throw new KvError(
+        'KV_USAGE',
+        `${dir} already holds an authority, which is never overwritten: choose another name, or rotate it`,
+        { hints: ['kv help cert rotate'] },
+      );
+    const { cert, key } = await newAuthority(cluster);
+    await saveFile(join(dir, 'ca.key'), key, 'create');
+    await saveFile(join(dir, 'ca.crt'), cert, 'create');
+    return new Authority(dir);
+  }
+
+  /** Returns the latest certificate of a node or user, if it has one. */
+  latest(holder: Holder): CertificateView | undefined {
+    const file = `${stemOf(this.dir, holder)}.crt`;
+    return existsSync(file) ? certificateView(readCertificates(file)[0], file) : undefined;
+  }
+
+  /** Issues a certificate in place of the holder's previous one, and copies the files to `out`. */
+  async issue(request: CertificateRequest, out?: string): Promise<Issued> {
+    const { state, expires } = this.view;
+    if (state === 'expired')
+      throw new KvError(
+        'KV_CONFIG_INVALID',
+        `the authority in ${this.dir} expired on ${expires.slice(0, 10)}: rotate it`,
+        { hints: ['kv help cert rotate'] },
+      );
+    const isNode = request.kind === 'node';
+    const kept = stemOf(this.dir, request);
+    const stem = out === undefined ? kept : join(out, isNode ? 'node' : request.name);
+    if (out !== undefined) refuseOverwrite(out, stem);
+    const { issueCertificate } = await import('../../node/io/certificates/issue.js');
+    const { cert, key } = await issueCertificate(this.pair, request);
+    let caFile = this.view.file;
+    for (const place of new Set([kept, stem])) {
+      if (isNode || place !== kept) {
+        caFile = join(dirname(place), 'ca.crt');
+        await saveFile(caFile, certificatesPem(this.trusted));
+      }
+      await saveFile(`${place}.key`, key);
+      await saveFile(`${place}.crt`, cert);
+    }
+    const file = `${stem}.crt`;
+    return { ...certificateView(readCertificates(file)[0], file), keyFile: `${stem}.key`, caFile };
+  }
+}
+
+/** Loads the X.509 library only now, because it is slow to load. */
+export async function newAuthority(cluster: string): Promise<KeyPair> {
+  const { createAuthority } = await import('../../node/io/certificates/issue.js');
+  return await createAuthority({ cluster, nowMs: Date.now() });
+}
+
+/**
+ * Waits for the next second and returns the time. Certificates hold whole seconds, so a
+ * replacement from the second of a revocation would count as revoked too.
+ */
+export async function issueTime(): Promise<number> {
+  const nextMs = (Math.floor(Date.now() / 1000) + 1) * 1000;
+  await sleep(Math.max(0, nextMs - Date.now()));
+  return Math.max(nextMs, Date.now());
+}
+
+/** Lists the certificates in a directory and in its `nodes` and `users`. Reads no key. */
+export function certificatesIn(dir: string): readonly CertificateView[] {
+  const nodes = pathsIn(join(dir, 'nodes')).map((node) => join(node, 'node.crt'));
+  return [...pathsIn(dir), ...nodes, ...pathsIn(join(dir, 'users'))]
+    .filter((file) => file.endsWith('.crt') && existsSync(file))
+    .flatMap((file) => readCertificates(file).map((one) => certificateView(one, file)));
+}
+
+/** Lists a directory, which may be missing. @throws KvError KV_IO_FAILED */
+export function pathsIn(dir: string): readonly string[] {
+  try {
+    return existsSync(dir)
+      ? readdirSync(dir)
+          .sort()
+          .map((name) => join(dir, name))
+      : [];
+  } catch (cause) {
+    throw new KvError('KV_IO_FAILED', `cannot list ${dir}: ${asError(cause).message}`, { cause });
+  }
+}
+
+function stemOf(dir: string, { kind, name }: Holder): string {
+  return kind === 'node' ? join(dir, 'nodes', name, 'node') : join(dir, 'users', name);
+}
+
+function refuseOverwrite(out: string, stem: string): void {
+  if (existsSync(join(out, 'ca.key')) || stem === join(out, 'ca'))
+    throw new KvError(
+      'KV_USAGE',
+      `the copy would overwrite an authority's ca.crt in ${out}: omit --out, or choose another directory`,
+    );
+}

@@ -1,0 +1,50 @@
+import type { X509Certificate } from 'node:crypto';
+import { hostsIn } from '../../core/access/certificate-hosts.js';
+
+/** What a certificate says, and where it is stored. */
+export interface CertificateView {
+  readonly file: string;
+  readonly cluster: string;
+  /** `authority`, `node` or `user`, if the certificate is meant for kv. */
+  readonly kind: string;
+  readonly name: string;
+  /** Without the loopback addresses, which every node's certificate covers. */
+  readonly hosts: readonly string[];
+  /** The name of the authority that signed it. */
+  readonly authority: string;
+  readonly validFrom: string;
+  readonly expires: string;
+  readonly state: 'valid' | 'expires soon' | 'expired' | 'not yet valid';
+  readonly fingerprint: string;
+}
+
+const DAY_MS = 86_400_000;
+
+export function certificateView(certificate: X509Certificate, file: string): CertificateView {
+  const { subject, issuer } = certificate.toLegacyObject();
+  return {
+    file,
+    cluster: fieldOf(subject, 'O'),
+    kind: certificate.ca ? 'authority' : fieldOf(subject, 'OU'),
+    name: fieldOf(subject, 'CN'),
+    hosts: hostsIn(certificate.subjectAltName),
+    authority: fieldOf(issuer, 'CN'),
+    validFrom: new Date(certificate.validFrom).toISOString(),
+    expires: new Date(certificate.validTo).toISOString(),
+    state: stateOf(certificate),
+    fingerprint: certificate.fingerprint256,
+  };
+}
+
+function stateOf({ validFrom, validTo, ca }: X509Certificate): CertificateView['state'] {
+  if (Date.parse(validFrom) > Date.now()) return 'not yet valid';
+  const leftMs = Date.parse(validTo) - Date.now();
+  if (leftMs <= 0) return 'expired';
+  return leftMs < (ca ? 180 : 30) * DAY_MS ? 'expires soon' : 'valid';
+}
+
+/** A repeated field is an array, and an empty name is absent. */
+function fieldOf(name: object | undefined, field: string): string {
+  const value: unknown = Reflect.get(name ?? {}, field);
+  return typeof value === 'string' ? value : '';
+}

@@ -1,0 +1,59 @@
+import { existsSync } from 'node:fs';
+import { basename, join, resolve } from 'node:path';
+import { Flags } from '@oclif/core';
+import { KvError } from '../../core/errors.js';
+import { shellQuote } from '../../stdx/shell-words.js';
+import { DEV_CLUSTER, devDir, devPaths, isSecure } from '../dev/dev-dir.js';
+import { durationFlag, pathFlag } from '../flags.js';
+import { pathsIn } from './authority.js';
+import { configDir } from './config-dir.js';
+
+/** Selects an authority. */
+export const AUTHORITY_FLAGS = {
+  cluster: Flags.string({
+    helpValue: 'NAME',
+    summary: 'cluster whose authority to use [default: the only one]',
+    exclusive: ['authority'],
+  }),
+  authority: pathFlag({
+    helpValue: 'DIR',
+    summary: "the authority's directory [default: ~/.config/kv/certs/CLUSTER]",
+  }),
+};
+
+/** Flags for issuing a certificate. */
+export const ISSUE_FLAGS = {
+  ...AUTHORITY_FLAGS,
+  out: pathFlag({ helpValue: 'DIR', summary: 'also copy the three files to this directory' }),
+  lifetime: durationFlag({ summary: 'how long the certificate is valid [default: 365d]' }),
+};
+
+export interface AuthorityChoice {
+  readonly cluster?: string | undefined;
+  readonly authority?: string | undefined;
+}
+
+/** The directory that holds one authority per cluster. */
+export function authoritiesDir(): string {
+  return join(configDir(process.env), 'certs');
+}
+
+/** Returns the directory of the chosen authority. Never guesses among several. @throws KvError */
+export function findAuthority({ cluster, authority }: AuthorityChoice): string {
+  if (authority !== undefined) return resolve(authority);
+  const all = pathsIn(authoritiesDir()).filter((dir) => existsSync(join(dir, 'ca.crt')));
+  const [first, second] = all.filter((dir) => cluster === undefined || basename(dir) === cluster);
+  if (second !== undefined)
+    throw new KvError('KV_USAGE', 'there are several authorities: choose one with --cluster', {
+      hints: all.map((dir) => `--cluster ${shellQuote(basename(dir))}`),
+    });
+  if (first !== undefined) return first;
+  const local = devDir(undefined, process.env);
+  if ((cluster ?? DEV_CLUSTER) === DEV_CLUSTER && isSecure(local)) return devPaths(local).certsDir;
+  const whose = cluster === undefined ? '' : ` for the cluster ${cluster}`;
+  throw new KvError(
+    'KV_USAGE',
+    `there is no authority${whose} in ${authoritiesDir()}: create one, or pass --authority DIR`,
+    { hints: ['kv help cert init'] },
+  );
+}

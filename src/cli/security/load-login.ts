@@ -1,0 +1,77 @@
+import { existsSync } from 'node:fs';
+import type { SecurityOptions, TlsOptions } from '../../client/credentials.js';
+import { KvError } from '../../core/errors.js';
+import { checkUserName } from '../../core/metadata/security-changes.js';
+import {
+  certificatesPem,
+  keyPem,
+  readCertificates,
+  readPrivateKey,
+} from '../../node/io/certificates/pem-files.js';
+import { readTextFile } from '../../node/io/files/secret-file.js';
+import type { Variables } from '../../stdx/variables.js';
+import { hasUser } from '../confirm.js';
+import type { Login } from './login-flags.js';
+import { askPassword, readPasswordFile } from './password.js';
+
+/** Reads a login's files, and prompts for a password if needed. @throws KvError, Interrupted */
+export async function loadLogin(login: Login, env: Variables): Promise<SecurityOptions> {
+  const tls = loadTls(login);
+  const { user, 'password-file': file } = login;
+  if (user === undefined) return { tls };
+  if (file !== undefined) return { tls, user, password: readPasswordFile(file) };
+  // An env file from Windows leaves a carriage return.
+  let password = env['KV_PASSWORD']?.replace(/\r?\n?$/, '') ?? '';
+  if (password === '' && hasUser()) password = await askPassword(`Password for ${user}: `);
+  if (password !== '') return { tls, user, password };
+  throw usage(
+    `no password for ${user}: pass --password-file FILE, or set KV_PASSWORD_FILE or KV_PASSWORD`,
+  );
+}
+
+/** Checks that a login is complete, and reads its certificates. @throws KvError */
+export function loadTls(login: Login): TlsOptions | undefined {
+  checkComplete(login);
+  if (login.ca === undefined) return undefined;
+  const trusted = readCertificates(login.ca);
+  if (!trusted.some((one) => one.ca))
+    throw invalid(`${login.ca} is not an authority's certificate: pass ca.crt to --ca`);
+  const ca = certificatesPem(trusted);
+  if (login.cert === undefined) return { ca };
+  const chain = readCertificates(login.cert);
+  if (chain[0].ca)
+    throw invalid(`${login.cert} is an authority's certificate: pass a user's to --cert`);
+  const keyFile = login['cert-key'] ?? keyFileOf(login.cert);
+  const key = readPrivateKey(keyFile);
+  if (!chain[0].checkPrivateKey(key))
+    throw invalid(`${keyFile} is not the key of ${login.cert}: copy both files again`);
+  return { ca, cert: certificatesPem(chain), key: keyPem(key) };
+}
+
+function checkComplete({ ca, cert, user, ...files }: Login): void {
+  if (user !== undefined) checkUserName(user);
+  if (cert === undefined && files['cert-key'] !== undefined)
+    throw usage("--cert-key (or --key) is a certificate's private key: add --cert FILE");
+  if (user === undefined && files['password-file'] !== undefined)
+    throw usage('--password-file holds the password to log in with: add --user NAME');
+  if (ca !== undefined) return;
+  if (user !== undefined)
+    throw usage(`the password of ${user} is sent only over TLS: add --ca FILE`);
+  if (cert !== undefined) throw usage('logging in with a certificate needs TLS: add --ca FILE');
+}
+
+/** The key is in the certificate's own file, or beside it. */
+function keyFileOf(cert: string): string {
+  if (readTextFile(cert).includes('PRIVATE KEY-----')) return cert;
+  const beside = cert.replace(/(\.(crt|cert?|pem))?$/, '.key');
+  if (existsSync(beside)) return beside;
+  throw invalid(`the key of ${cert} is not in ${beside}: pass --cert-key FILE`);
+}
+
+function usage(message: string): KvError {
+  return new KvError('KV_USAGE', message);
+}
+
+function invalid(message: string): KvError {
+  return new KvError('KV_CONFIG_INVALID', message);
+}

@@ -1,0 +1,89 @@
+import { rm } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
+import { BACKDATE_MS } from '../../core/access/certificate-times.js';
+import { KvError } from '../../core/errors.js';
+import { certificatesPem, keyPem, readPrivateKey } from '../../node/io/certificates/pem-files.js';
+import { Authority, certificatesIn, issueTime, newAuthority, type Holder } from './authority.js';
+import type { CertificateView } from './certificate-view.js';
+import { saveFile } from './save-file.js';
+
+/** Everyone trusts the new authority before it signs, and the old one until nobody uses it. */
+export const ROTATION_STEPS = ['start', 'switch', 'finish'] as const;
+export type RotationStep = (typeof ROTATION_STEPS)[number];
+
+const NEXT_KEY = 'ca-next.key';
+
+/** Reads the progress from the files alone, so an interrupted step is simply run again. */
+export function nextStep(authority: Authority): RotationStep {
+  if (authority.trusted.length === 1) return 'start';
+  return isSwitched(authority) && outdated(authority).length === 0 ? 'finish' : 'switch';
+}
+
+/** Runs the next step of the rotation. @throws KvError */
+export async function advanceRotation(authority: Authority): Promise<void> {
+  const { dir, trusted, pair, view } = authority;
+  switch (nextStep(authority)) {
+    case 'start': {
+      const { cert, key } = await newAuthority(view.cluster);
+      await saveFile(join(dir, NEXT_KEY), key);
+      await trust(dir, certificatesPem(trusted) + cert);
+      break;
+    }
+    case 'switch':
+      if (!isSwitched(authority)) await switchKey(authority);
+      await reissue(new Authority(dir));
+      break;
+    case 'finish':
+      await trust(dir, pair.cert);
+      break;
+  }
+}
+
+function isSwitched({ trusted, signer }: Authority): boolean {
+  return signer === trusted.at(-1);
+}
+
+/** Lists what the old authority issued. Other files, such as renamed copies, are left alone. */
+function outdated(authority: Authority): readonly (CertificateView & Holder)[] {
+  return certificatesIn(authority.dir).flatMap((one) => {
+    const { kind, name, file } = one;
+    if ((kind !== 'node' && kind !== 'user') || one.authority === authority.view.name) return [];
+    return authority.latest({ kind, name })?.file === file ? { ...one, kind } : [];
+  });
+}
+
+/** Writes the authority's own `ca.crt` last, because that completes the step. */
+async function trust(dir: string, pem: string): Promise<void> {
+  const nodes = certificatesIn(dir).filter(({ kind }) => kind === 'node');
+  for (const place of [...nodes.map(({ file }) => dirname(file)), dir])
+    await saveFile(join(place, 'ca.crt'), pem);
+}
+
+/** Keeps the old authority in `retired/`, so that no step destroys a key. */
+async function switchKey({ dir, trusted, signer, pair }: Authority): Promise<void> {
+  const file = join(dir, NEXT_KEY);
+  const key = readPrivateKey(file);
+  if (trusted.at(-1)?.checkPrivateKey(key) !== true)
+    throw new KvError(
+      'KV_CONFIG_INVALID',
+      `${file} is not the key of the last authority in ca.crt: remove that authority and start again`,
+    );
+  const retired = join(dir, 'retired', signer.serialNumber);
+  await saveFile(join(retired, 'ca.key'), pair.key);
+  await saveFile(join(retired, 'ca.crt'), pair.cert);
+  await saveFile(join(dir, 'ca.key'), keyPem(key));
+  await rm(file);
+}
+
+/** Keeps each certificate's hosts and lifetime, unless the old authority's end had cut it short. */
+async function reissue(authority: Authority): Promise<void> {
+  const nowMs = await issueTime();
+  const ends = authority.trusted.map(({ validTo }) => Date.parse(validTo));
+  for (const { kind, name, hosts, validFrom, expires } of outdated(authority)) {
+    const endMs = Date.parse(expires);
+    const lifetimeMs = ends.includes(endMs)
+      ? undefined
+      : endMs - Date.parse(validFrom) - BACKDATE_MS;
+    await authority.issue({ kind, name, hosts, nowMs, lifetimeMs });
+  }
+}

@@ -1,0 +1,73 @@
+import { Args } from '@oclif/core';
+import { BaseCommand } from '../../cli/base-command.js';
+import { issuedLines } from '../../cli/render/certificates.js';
+import { document } from '../../cli/render/lines.js';
+import { Authority, issueTime } from '../../cli/security/authority.js';
+import { Contexts } from '../../cli/security/contexts.js';
+import { findAuthority, ISSUE_FLAGS } from '../../cli/security/find-authority.js';
+import { certificateHost, checkedName } from '../../cli/security/names.js';
+import { formatAddress, splitList } from '../../node/io/config/host-port.js';
+
+/** Issues a node's certificate. */
+export default class CertNode extends BaseCommand {
+  static override readonly summary = "issue or renew a node's certificate";
+
+  static override readonly description = `List every name and address by which clients reach the node, including the one it advertises. Loopback is always covered. Without hosts, a renewal keeps the previous ones.
+
+Copy ca.crt, node.crt and node.key to the node's --tls-dir. A running node loads them without a restart.`;
+
+  static override readonly examples = [
+    '<%= config.bin %> <%= command.id %> n1 n1.example.org 10.0.0.11',
+    '<%= config.bin %> <%= command.id %> n1 --out /etc/kv/tls --lifetime 90d',
+  ];
+
+  static override readonly args = {
+    name: Args.string({ description: "the node's name", required: true, ignoreStdin: true }),
+    host: Args.string({
+      description: 'host names and IP addresses',
+      multiple: true,
+      ignoreStdin: true,
+    }),
+  };
+
+  static override readonly flags = ISSUE_FLAGS;
+
+  async run(): Promise<void> {
+    const { args, flags } = await this.parse(CertNode);
+    const holder = { kind: 'node', name: checkedName('node', args.name) } as const;
+    const given = (args.host ?? []).flatMap(splitList).map(certificateHost);
+    const authority = new Authority(findAuthority(flags));
+    const contexts = new Contexts(process.env);
+    const before = authority.latest(holder)?.hosts ?? [];
+    const hosts = given.length > 0 ? given : before.map(certificateHost);
+    const issued = await authority.issue(
+      { ...holder, hosts, lifetimeMs: flags.lifetime, nowMs: await issueTime() },
+      flags.out,
+    );
+    await learnHost(contexts, authority, hosts);
+    await this.print({
+      cluster: issued.cluster,
+      result: issued,
+      text: () => document(issuedLines(issued)),
+    });
+    const dropped = before.filter((host) => !issued.hosts.includes(host));
+    if (dropped.length > 0) await this.note(`it no longer covers ${dropped.join(', ')}`);
+    if (hosts.length === 0)
+      await this.note("no host was given, so only clients on the node's machine will accept it");
+    if (flags.out === undefined) await this.note("copy the three files to the node's --tls-dir");
+  }
+}
+
+/** Adds the node to the context that came with the authority, so that commands can find it. */
+async function learnHost(
+  contexts: Contexts,
+  { view }: Authority,
+  hosts: readonly string[],
+): Promise<void> {
+  const context = contexts.all.get(view.cluster);
+  const host = hosts.find((one) => !one.startsWith('*'));
+  if (context?.automatic !== true || context.ca !== view.file || host === undefined) return;
+  const endpoints = [...new Set([...context.endpoints, formatAddress({ host, port: 7400 })])];
+  contexts.all.set(view.cluster, { ...context, endpoints });
+  await contexts.save();
+}

@@ -1,0 +1,99 @@
+import { Args, Flags } from '@oclif/core';
+import { BaseCommand } from '../../cli/base-command.js';
+import { confirmYes, hasUser } from '../../cli/confirm.js';
+import { certificateTable } from '../../cli/render/certificates.js';
+import { adviceLines, document } from '../../cli/render/lines.js';
+import { Authority, certificatesIn } from '../../cli/security/authority.js';
+import { AUTHORITY_FLAGS, findAuthority } from '../../cli/security/find-authority.js';
+import { advanceRotation, nextStep, ROTATION_STEPS } from '../../cli/security/rotation.js';
+import { cleanText } from '../../cli/show-key.js';
+import { KvError } from '../../core/errors.js';
+
+/** The state before each step, and what the operator must do first. */
+const BEFORE = {
+  start: ['no rotation is in progress; the first step is "start"'],
+  switch: [
+    'step 1 of 3 is done: ca.crt holds the old and the new authority',
+    'next: install ca.crt on every node and client, then take the step "switch"',
+  ],
+  finish: [
+    'step 2 of 3 is done: the new authority has issued every certificate again',
+    'next: install nodes/NAME/* on each node and users/NAME.* on each client;',
+    '      when nothing uses the old authority, take the step "finish"',
+  ],
+};
+const FINISHED = [
+  'step 3 of 3 is done: ca.crt holds only the new authority',
+  'next: install ca.crt on every node and client, and back up the new ca.key',
+];
+
+const QUESTIONS = {
+  switch: 'Does every node and client have the ca.crt with both authorities',
+  finish: 'Does every node and client use its new certificate',
+};
+
+/** Replaces a cluster's authority in three steps. */
+export default class CertRotate extends BaseCommand {
+  static override readonly summary = 'replace the authority without downtime';
+
+  static override readonly description = `Each step changes only local files. Install them before you take the next step. Without a step, shows the progress.
+
+start: adds a new authority to ca.crt. Install ca.crt on every node and client.
+
+switch: issues every certificate again, from the new authority. Install them.
+
+finish: removes the old authority from ca.crt. Install ca.crt again.`;
+
+  static override readonly examples = [
+    '<%= config.bin %> <%= command.id %> start',
+    '<%= config.bin %> <%= command.id %> switch',
+    '<%= config.bin %> <%= command.id %> finish --yes',
+    '<%= config.bin %> <%= command.id %>',
+  ];
+
+  static override readonly args = {
+    step: Args.string({
+      description: 'the step to take',
+      options: [...ROTATION_STEPS],
+      ignoreStdin: true,
+    }),
+  };
+
+  static override readonly flags = {
+    ...AUTHORITY_FLAGS,
+    yes: Flags.boolean({
+      char: 'y',
+      summary: "confirm that the previous step's files are installed",
+    }),
+  };
+
+  async run(): Promise<void> {
+    const { args, flags } = await this.parse(CertRotate);
+    const dir = findAuthority(flags);
+    if (args.step !== undefined) await takeStep(new Authority(dir), args.step, flags.yes);
+    const authority = new Authority(dir);
+    const next = nextStep(authority);
+    const certificates = certificatesIn(dir);
+    const state = args.step === 'finish' ? FINISHED : BEFORE[next];
+    await this.print({
+      cluster: authority.view.cluster,
+      result: { dir, next, signer: authority.view.name, certificates },
+      text: (look) =>
+        document([
+          ...certificateTable(certificates, look),
+          '',
+          `files: ${cleanText(dir)}`,
+          ...state,
+          ...adviceLines(next === 'start' ? [] : ['kv security status'], look),
+        ]),
+    });
+  }
+}
+
+async function takeStep(authority: Authority, step: string, given: boolean): Promise<void> {
+  const next = nextStep(authority);
+  if (step !== next)
+    throw new KvError('KV_USAGE', `the next step is ${next}, not ${step}; nothing was changed`);
+  if (next !== 'start') await confirmYes({ what: QUESTIONS[next], given, interactive: hasUser() });
+  await advanceRotation(authority);
+}

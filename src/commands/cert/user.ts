@@ -1,0 +1,34 @@
+import { Args } from '@oclif/core';
+import { BaseCommand } from '../../cli/base-command.js';
+import { issuedLines } from '../../cli/render/certificates.js';
+import { document } from '../../cli/render/lines.js';
+import { ISSUE_FLAGS } from '../../cli/security/find-authority.js';
+import { issueUserFiles } from '../../cli/security/issue-user.js';
+
+/** Issues a user's certificate. */
+export default class CertUser extends BaseCommand {
+  static override readonly summary = "issue or renew a user's certificate";
+
+  static override readonly description = `The certificate only proves the name. The user and its roles come from \`kv user create\`. Earlier certificates stay valid until they expire or are revoked.`;
+
+  static override readonly examples = [
+    '<%= config.bin %> <%= command.id %> admin',
+    '<%= config.bin %> <%= command.id %> app --out app-tls --lifetime 90d',
+  ];
+
+  static override readonly args = {
+    name: Args.string({ description: "the user's name", required: true, ignoreStdin: true }),
+  };
+
+  static override readonly flags = ISSUE_FLAGS;
+
+  async run(): Promise<void> {
+    const { args, flags } = await this.parse(CertUser);
+    const issued = await issueUserFiles({ ...flags, name: args.name });
+    await this.print({
+      cluster: issued.cluster,
+      result: issued,
+      text: () => document(issuedLines(issued)),
+    });
+  }
+}

@@ -1,0 +1,43 @@
+import { Args } from '@oclif/core';
+import { BaseCommand } from '../../cli/base-command.js';
+import { NO_CONTEXT } from '../../cli/security/config-dir.js';
+import { Contexts } from '../../cli/security/contexts.js';
+import { cleanText } from '../../cli/show-key.js';
+import { readVariable } from '../../stdx/variables.js';
+
+/** Selects the current context. */
+export default class ContextUse extends BaseCommand {
+  static override readonly summary = 'select the context that commands use';
+
+  static override readonly description = `With \`none\`, commands connect to 127.0.0.1:7400 or the local cluster again.`;
+
+  static override readonly examples = [
+    '<%= config.bin %> <%= command.id %> prod',
+    '<%= config.bin %> <%= command.id %> none',
+  ];
+
+  static override readonly args = {
+    name: Args.string({
+      description: "the context's name, or none",
+      required: true,
+      ignoreStdin: true,
+    }),
+  };
+
+  async run(): Promise<void> {
+    const { name } = (await this.parse(ContextUse)).args;
+    const contexts = new Contexts(process.env);
+    const endpoints = name === NO_CONTEXT ? undefined : contexts.named(name).endpoints;
+    contexts.current = endpoints && name;
+    await contexts.save();
+    const what =
+      endpoints === undefined ? 'no context' : `the context ${name}: ${endpoints.join(',')}`;
+    await this.print({
+      result: { current: contexts.current ?? null },
+      text: () => `using ${cleanText(what)}\n`,
+    });
+    for (const variable of ['KV_CONTEXT', 'KV_ENDPOINTS', 'KV_CA', 'KV_CERT', 'KV_USER'])
+      if (readVariable(process.env, variable) !== undefined)
+        await this.note(`${variable} is set in this shell, and takes precedence`);
+  }
+}
