@@ -1,6 +1,7 @@
 import { pino, type DestinationStream, type Logger as Pino } from 'pino';
 import { KvError } from '../../../core/errors.js';
 import type { LogFields, Logger } from '../../../env/log.js';
+import { inertJson } from '../../../stdx/inert-text.js';
 import type { LogLevel } from '../config/setting-values.js';
 
 /** Logs JSON lines to a stream. The level can change at run time (SIGHUP). */
@@ -23,6 +24,7 @@ export class PinoLogger implements Logger {
         base: { node },
         timestamp: pino.stdTimeFunctions.isoTime,
         messageKey: 'msg',
+        hooks: { streamWrite: inertJson },
         serializers: { error: logError },
       },
       stream,

@@ -1,5 +1,6 @@
 import type { DestinationStream } from 'pino';
 import { prettyFactory } from 'pino-pretty';
+import { inertLine } from '../../../stdx/inert-text.js';
 
 /**
  * Formats log lines for humans: time, level, node and message. Uses colour on a terminal unless
@@ -15,7 +16,14 @@ export function pretty(lines: DestinationStream, terminal: boolean): Destination
   });
   return {
     write: (line) => {
-      lines.write(format(line));
+      lines.write(format(JSON.parse(line, inertField)));
     },
   };
+}
+
+/** Keeps text from clients and peers from forging a line or controlling the terminal. */
+function inertField(name: string, value: unknown): unknown {
+  if (typeof value !== 'string') return value;
+  // The formatter indents the lines of a stack.
+  return name === 'stack' ? value.split('\n').map(inertLine).join('\n') : inertLine(value);
 }
