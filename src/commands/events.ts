@@ -1,5 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Flags } from '@oclif/core';
+import { AuditFeed, type AuditPoll } from '../cli/audit/audit-feed.js';
+import { AUDIT_FLAGS, auditFilter } from '../cli/audit/audit-flags.js';
 import {
   ClientCommand,
   untilInterrupted,
@@ -11,14 +13,17 @@ import { missingWarnings } from '../cli/envelope.js';
 import { chosenEvents, EventFeed, type EventFilter } from '../cli/event-feed.js';
 import { durationFlag } from '../cli/flags.js';
 import { MissingNodes } from '../cli/missing-nodes.js';
-import { EventLines } from '../cli/render/events.js';
-import { document } from '../cli/render/lines.js';
+import { auditLine } from '../cli/render/audit.js';
+import { EventLines, type EventLine } from '../cli/render/events.js';
+import { adviceLines, document } from '../cli/render/lines.js';
 import { RoamingClient } from '../cli/roaming-client.js';
+import { cleanText } from '../cli/show-key.js';
 import type { KvClient } from '../client/client.js';
 import { KvError } from '../core/errors.js';
 import { LIMITS } from '../core/limits.js';
 import type { EventView } from '../core/views/event-views.js';
 import type { StatusView } from '../core/views/status-views.js';
+import { inertJson } from '../stdx/inert-text.js';
 
 const INTERVAL_MS = 2_000;
 const SHOWN = 100;
@@ -37,13 +42,18 @@ export default class Events extends ClientCommand {
 
   static override readonly description = `Each node keeps its last ${LIMITS.events} events since startup: peers going down and coming back, cluster changes, disk and clock faults, hints and repairs. Several nodes may report the same event from their own point of view. Markers: ! warn, x bad.
 
---follow prints new events until Ctrl-C, and reports how many it missed between polls.`;
+--follow prints new events until Ctrl-C, and reports how many it missed between polls.
+
+--audit shows who changed what, and who was refused. The audit log is kept on disk, and reading it needs the admin role.`;
 
   static override readonly examples = [
     '<%= config.bin %> <%= command.id %>',
     '<%= config.bin %> <%= command.id %> -f --severity warn',
     '<%= config.bin %> <%= command.id %> --node n4 --since 10m',
     '<%= config.bin %> <%= command.id %> -f -o ndjson',
+    '<%= config.bin %> <%= command.id %> --audit --by ana --since 24h',
+    '<%= config.bin %> <%= command.id %> --audit --outcome refused -f',
+    '<%= config.bin %> <%= command.id %> --audit --key cart:9',
   ];
 
   static override readonly flags = {
@@ -76,6 +86,7 @@ export default class Events extends ClientCommand {
       max: 100_000,
     }),
     interval: durationFlag({ summary: 'polling interval for --follow [default: 2s]' }),
+    ...AUDIT_FLAGS,
   };
 
   async run(): Promise<void> {
@@ -87,10 +98,18 @@ export default class Events extends ClientCommand {
       throw new KvError('KV_USAGE', '--follow prints one document per event: use -o ndjson', {
         hints: ['-o ndjson'],
       });
+    const audited = auditFilter(flags, filter.sinceMs);
     const client = new RoamingClient(this.endpoints(flags), (endpoints) =>
       this.connect(flags, endpoints),
     );
     try {
+      if (audited !== undefined) {
+        const feed = new AuditFeed({ filter: audited, node, limit });
+        const poll = (): Promise<AuditPoll> => client.ask((one, status) => feed.poll(one, status));
+        if (flags.follow) await this.#followAudit(poll, flags.interval);
+        else await this.#showAudit(await untilInterrupted(poll), audited.data);
+        return;
+      }
       const found = await untilInterrupted(() => look(client, node, LIMITS.events));
       const all = found.answers.flatMap(({ events }) => events);
       const shown = chosenEvents(all, filter).slice(limit === 0 ? 0 : -limit);
@@ -103,7 +122,7 @@ export default class Events extends ClientCommand {
       const feed = new EventFeed(nowMs);
       for (const { node: name, events } of found.answers) feed.take(name, events);
       const lines = new EventLines(this.look);
-      await this.#tell(shown, lines);
+      await this.#tell(shown, (event) => event, lines);
       await this.#follow(client, flags, { feed, missing, lines, filter });
     } finally {
       client.close();
@@ -136,35 +155,80 @@ export default class Events extends ClientCommand {
       readonly filter: EventFilter;
     },
   ): Promise<void> {
+    await this.#repeat(flags.interval, async () => {
+      const { answers, missing } = await look(client, flags.node, AT_ONCE);
+      const names = answers.map(({ node }) => node);
+      for (const line of on.missing.take(missing, names)) await this.note(line);
+      const fresh = answers.map(({ node, events }) => ({ node, ...on.feed.take(node, events) }));
+      for (const { node, missed } of fresh)
+        if (missed > 0) await this.note(`missed ${missed} events from ${node}`);
+      const events = fresh.flatMap((one) => one.events);
+      await this.#tell(chosenEvents(events, on.filter), (event) => event, on.lines);
+    });
+  }
+
+  async #showAudit(
+    { status, records, missing, warnings }: AuditPoll,
+    data: boolean,
+  ): Promise<void> {
+    await this.print({
+      cluster: status.cluster,
+      viewedFrom: status.viewedFrom,
+      result: { records },
+      warnings: [...missingWarnings(missing), ...warnings],
+      partial: missing,
+      text: (how) =>
+        document(
+          records.length === 0
+            ? ['no audit records', ...adviceLines(data ? ['kv security audit'] : [], how)]
+            : new EventLines(how).lines(records.map(auditLine)),
+        ),
+    });
+  }
+
+  async #followAudit(
+    poll: () => Promise<AuditPoll>,
+    intervalMs: number | undefined,
+  ): Promise<void> {
+    const silent = new MissingNodes();
+    const lines = new EventLines(this.look);
+    const step = async (): Promise<void> => {
+      const { records, missing, answered, warnings } = await poll();
+      const notes = [...silent.take(missing, answered), ...warnings.map(({ message }) => message)];
+      for (const note of notes) await this.note(cleanText(note));
+      await this.#tell(records, auditLine, lines);
+    };
+    await untilInterrupted(step);
+    await this.#repeat(intervalMs, step);
+  }
+
+  /** Polls until the command is stopped, and reports each outage once. */
+  async #repeat(intervalMs: number | undefined, poll: () => Promise<void>): Promise<void> {
     await whileRead(async (signal) => {
       let lost = '';
       while (!signal.aborted) {
-        await sleep(flags.interval ?? INTERVAL_MS, undefined, { signal });
+        await sleep(intervalMs ?? INTERVAL_MS, undefined, { signal });
         try {
-          const { answers, missing } = await look(client, flags.node, AT_ONCE);
+          await poll();
           lost = '';
-          const names = answers.map(({ node }) => node);
-          for (const line of on.missing.take(missing, names)) await this.note(line);
-          const fresh = answers.map(({ node, events }) => ({
-            node,
-            ...on.feed.take(node, events),
-          }));
-          for (const { node, missed } of fresh)
-            if (missed > 0) await this.note(`missed ${missed} events from ${node}`);
-          const events = fresh.flatMap((one) => one.events);
-          await this.#tell(chosenEvents(events, on.filter), on.lines);
         } catch (error) {
           if (!(error instanceof KvError) || !error.row.retryable) throw error;
-          if (lost !== error.message) await this.note(`${error.message}; retrying`);
+          if (lost !== error.message) await this.note(`${cleanText(error.message)}; retrying`);
           lost = error.message;
         }
       }
     });
   }
 
-  async #tell(events: readonly EventView[], lines: EventLines): Promise<void> {
+  async #tell<T>(
+    items: readonly T[],
+    lineOf: (item: T) => EventLine,
+    lines: EventLines,
+  ): Promise<void> {
     const texts =
-      this.format === 'ndjson' ? events.map((one) => JSON.stringify(one)) : lines.lines(events);
+      this.format === 'ndjson'
+        ? items.map((one) => inertJson(JSON.stringify(one)))
+        : lines.lines(items.map(lineOf));
     if (texts.length > 0) await this.output.data(`${texts.join('\n')}\n`);
   }
 }

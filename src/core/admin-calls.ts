@@ -1,3 +1,4 @@
+import type { AuditChange, AuditPage, AuditQuery, AuditSettingView } from './views/audit-views.js';
 import type { DescribeView } from './views/describe-views.js';
 import type { EventView, WatchTick } from './views/event-views.js';
 import type { GossipView } from './views/gossip-views.js';
@@ -44,6 +45,10 @@ export interface AdminCalls {
   changeTopology(order: TopologyOrder, timeoutMs: number): Promise<TopologyView>;
   /** Makes the receiving node redirect clients, or accept them again. */
   drain(drained: boolean, timeoutMs: number): Promise<DrainView>;
+  /** Reads one page of the receiving node's audit log. */
+  audit?(query: AuditQuery, timeoutMs: number): Promise<AuditPage>;
+  /** Sets which data operations the cluster audits, and returns the setting. */
+  changeAudit?(change: AuditChange, timeoutMs: number): Promise<AuditSettingView>;
   /** Yields ticks until `signal` aborts. Throws if the stream breaks. */
   watch(options: { readonly intervalMs: number }, signal: AbortSignal): AsyncIterable<WatchTick>;
 }

@@ -42,7 +42,7 @@ export const ALERTS = {
   },
   KV_MIXED_RELEASES: {
     means: 'The nodes run different versions of kv.',
-    next: 'Finish the upgrade; the node list shows the versions.',
+    next: 'Finish the upgrade, one node at a time.',
   },
   KV_FEWER_COPIES: {
     means: 'A data centre has fewer nodes than its replication factor.',
@@ -103,6 +103,10 @@ export const ALERTS = {
   KV_HINTED_ONLY: {
     means: 'A write at level any is stored as a hint, and no replica has it yet.',
     next: 'No action is needed; the write is unreadable until a replica is back, and is lost if the node storing the hint is lost.',
+  },
+  KV_AUDIT_INCOMPLETE: {
+    means: 'Audit records are delayed or missing; the node keeps serving.',
+    next: 'Free space in its data directory, or audit fewer data operations.',
   },
   KV_NODES_BEHIND: {
     means: 'Some nodes have not confirmed a namespace change yet.',

@@ -45,8 +45,8 @@ export interface LiveValue {
 }
 
 /** Limits that keep a transaction, with its encoding overhead, within one frame. */
-const CONDITIONS_MAX = 128;
-const WRITES_MAX = 128;
+export const CONDITIONS_MAX = 128;
+export const WRITES_MAX = 128;
 const BYTES_MAX = 4 * 1024 * 1024;
 const ID_BYTES_MAX = 128;
 /** An error must fit a gRPC trailer, so it carries only small values. */

@@ -1,3 +1,4 @@
+import type { AuditSink } from './audit.js';
 import type { Buggify } from './buggify.js';
 import type { Clock } from './clock.js';
 import type { Logger } from './log.js';
@@ -19,6 +20,8 @@ export interface NodeEnv {
   readonly log: Logger;
   readonly metrics: Metrics;
   readonly facts: ProcessFacts;
+  /** Absent in the simulator. */
+  readonly audit?: AuditSink | undefined;
   /** Lets the simulator force unlikely branches. Always false in production. */
   readonly buggify: Buggify;
   /**

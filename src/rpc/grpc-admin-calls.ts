@@ -1,6 +1,12 @@
 import type { MethodDefinition } from '@grpc/grpc-js';
 import type { AdminCalls } from '../core/admin-calls.js';
 import { KvError } from '../core/errors.js';
+import type {
+  AuditChange,
+  AuditPage,
+  AuditQuery,
+  AuditSettingView,
+} from '../core/views/audit-views.js';
 import type { DescribeView } from '../core/views/describe-views.js';
 import type { EventView, WatchTick } from '../core/views/event-views.js';
 import type { GossipView } from '../core/views/gossip-views.js';
@@ -168,6 +174,16 @@ export class GrpcAdminCalls implements AdminCalls {
 
   drain(drained: boolean, timeoutMs: number): Promise<DrainView> {
     return this.#caller.order(AdminService.drain, { drained }, timeoutMs);
+  }
+
+  audit(query: AuditQuery, timeoutMs: number): Promise<AuditPage> {
+    return this.#caller.unary(AdminService.audit, query, timeoutMs);
+  }
+
+  changeAudit(change: AuditChange, timeoutMs: number): Promise<AuditSettingView> {
+    return (change.data ?? change.keys) === undefined
+      ? this.#caller.unary(AdminService.changeAudit, change, timeoutMs)
+      : this.#caller.order(AdminService.changeAudit, change, timeoutMs);
   }
 
   topology(timeoutMs: number): Promise<TopologyView> {

@@ -102,6 +102,8 @@ export interface NodeReport extends RepairReport {
   readonly keysWithSiblings?: number | undefined;
   /** Certificates and connections; absent from older nodes. */
   readonly security?: SecurityReport | undefined;
+  /** Why audit records are late or lost. */
+  readonly auditProblem?: string | undefined;
   /** Damage found in the node's store. */
   readonly damage: DamageReport;
   /** Record log statistics; undefined if not reported. */

@@ -85,6 +85,7 @@ function nodeAlerts(context: ViewContext, node: NodeView): AlertView[] {
     ...repairAlerts(node.name, report),
     ...recoveryAlerts(node.name, report),
     ...damageAlerts(report),
+    ...auditAlerts(report),
   ];
 }
 
@@ -98,6 +99,12 @@ function maintenanceAlert({ name }: NodeView, state: string): AlertView {
     message: `in maintenance, ${state}: rejects clients; down alerts are silenced`,
     hints: [`kv node maintenance ${name} off`],
   });
+}
+
+function auditAlerts({ name, auditProblem }: NodeReport): AlertView[] {
+  if (auditProblem === undefined) return [];
+  const hints = [`kv storage show --node ${name}`, 'kv security audit'];
+  return [alert('warn', 'KV_AUDIT_INCOMPLETE', { node: name, message: auditProblem, hints })];
 }
 
 /** Alerts on ranges that are overdue for repair. */
@@ -160,7 +167,11 @@ function clusterAlerts(context: ViewContext, nodes: readonly NodeView[]): AlertV
   if (releases.size > 1) {
     const message = `nodes run different versions of kv: ${[...releases].sort().join(', ')}`;
     alerts.push(
-      alert('warn', 'KV_MIXED_RELEASES', { node: undefined, message, hints: ['kv node list'] }),
+      alert('warn', 'KV_MIXED_RELEASES', {
+        node: undefined,
+        message,
+        hints: ['kv cluster upgrade'],
+      }),
     );
   }
   return [...alerts, ...copiesAlerts(metadata)];

@@ -4,6 +4,7 @@ import type { HintReport } from '../../core/views/hint-views.js';
 import type { NodeReport, OperationView } from '../../core/views/node-views.js';
 import type { PlanReport } from '../../core/views/plan-views.js';
 import type { RepairReport } from '../../core/views/repair-views.js';
+import type { AuditSink } from '../../env/audit.js';
 import type { Clock } from '../../env/clock.js';
 import type { ProcessFacts } from '../../env/process-facts.js';
 import type { LivenessService, MetadataService } from '../services.js';
@@ -39,6 +40,7 @@ export interface ReportParts {
     readonly stalledMs: number;
   };
   readonly securityReport: () => NodeReport['security'];
+  readonly audit?: AuditSink | undefined;
   readonly clientStreams: () => number;
   /** The last measured free space, and the error if the disk is too full for writes. */
   readonly disk: { freeBytes(): number | undefined; fullness(): KvError | undefined };
@@ -86,6 +88,7 @@ export function reporter(parts: ReportParts): () => NodeReport {
       damage: parts.damage(),
       log: store.engine.logFigures(),
       security: parts.securityReport(),
+      auditProblem: parts.audit?.problem(),
       planReport: plan.report,
       planWaitsFor: plan.waitsFor,
       planStalledMs: plan.stalledMs,

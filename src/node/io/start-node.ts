@@ -1,4 +1,5 @@
 import { collectDefaultMetrics } from 'prom-client';
+import type { MetadataSource } from '../../core/access/caller.js';
 import { KvError } from '../../core/errors.js';
 import type { NodeAddresses } from '../../core/metadata/cluster-metadata.js';
 import { stageOf } from '../../core/metadata/security-state.js';
@@ -11,6 +12,8 @@ import { KvNode } from '../node.js';
 import type { NodeIntent } from '../open-directory.js';
 import { LogDisk } from '../store/log/log-disk.js';
 import { adminFacade } from './admin-calls.js';
+import { auditCalls } from './audit/audit-calls.js';
+import { AuditLog } from './audit/audit-log.js';
 import { formatAddress, type HostPort } from './config/host-port.js';
 import { tlsDirOf, type NodeConfig } from './config/node-config.js';
 import { Ballast } from './files/ballast.js';
@@ -60,6 +63,7 @@ interface Listeners {
   readonly peers: GrpcTransport;
   readonly http: HttpListener;
   readonly tls: PortSecurity;
+  readonly audit: AuditLog;
   readonly addresses: NodeAddresses;
 }
 
@@ -98,6 +102,7 @@ export async function startNode(config: NodeConfig, context: StartContext): Prom
       disk,
       transport: listeners.peers,
       tls: listeners.tls,
+      audit: listeners.audit,
       buggify: () => false,
       fatal: (error) => {
         fail(asKvError(error));
@@ -156,6 +161,7 @@ function serve(parts: {
   };
   node.readiness.subscribe(follow);
   follow();
+  listeners.audit.start(node.name);
   listeners.client.entered();
   node.metadata.subscribe(() => listeners.client.reviewCallers());
   const ready = readyFacts(config, listeners.addresses, node);
@@ -199,11 +205,15 @@ async function openListeners(
   },
 ): Promise<Listeners> {
   const { base, node, starting } = parts;
+  const metadata: MetadataSource = () => node()?.metadata.current()?.metadata;
+  const { dataDir, diskReserveBytes: reserveBytes } = config;
+  const audit = new AuditLog({ ...base, dataDir, reserveBytes, metadata });
   const tls = await loadTls(config, base);
   const client = new GrpcClientServer({
     ...base,
     ...tls.listener('client'),
-    metadata: () => node()?.metadata.current()?.metadata,
+    metadata,
+    observer: audit,
     facade: {
       execute: (request, { remainingMs }, done) => {
         const running = node();
@@ -211,6 +221,7 @@ async function openListeners(
         else running.execute(request, remainingMs, done);
       },
       clusterId: () => node()?.clusterId() ?? '',
+      audit: auditCalls({ ...base, audit, starting, metadata: () => node()?.metadata }),
       ...adminFacade({ node, starting, clock: base.clock }),
     },
   });
@@ -230,7 +241,7 @@ async function openListeners(
     ];
     tls.start({ client, peers, http, bound });
     const addresses = { host: config.advertise, clientPort, peerPort, httpPort: http.port };
-    return { client, peers, http, tls, addresses };
+    return { client, peers, http, tls, audit, addresses };
   } catch (error) {
     client.close();
     await peers.close();
@@ -278,11 +289,12 @@ function httpFacade(
   };
 }
 
-async function closeListeners({ client, peers, http, tls }: Listeners): Promise<void> {
+async function closeListeners({ client, peers, http, tls, audit }: Listeners): Promise<void> {
   tls.stop();
   client.close();
   await peers.close();
   await http.close();
+  await audit.close();
 }
 
 /**

@@ -16,7 +16,8 @@ export function describeEntry(state: ClusterMetadata, entry: MetadataEntry): str
   return `epoch ${epoch}: ${describeChange(state, entry)}${author ?? ''}`;
 }
 
-function describeChange(state: ClusterMetadata, { change, epoch }: MetadataEntry): string {
+/** Like `describeEntry`, without the epoch and the author. */
+export function describeChange(state: ClusterMetadata, { change, epoch }: MetadataEntry): string {
   const nameOf = (id: NodeId): string =>
     state.members.find((member) => member.nodeId === id)?.name ?? id;
   const namespaceOf = (id: number): string =>

@@ -17,6 +17,7 @@ import {
 import { historyOf, type LogHistory } from '../../core/metadata/recoveries.js';
 import { learn, vote, type VoteRequest, type VoterState } from '../../core/metadata/voter.js';
 import { FRESH_ACCEPTOR } from '../../core/paxos/acceptor.js';
+import type { AuditSink } from '../../env/audit.js';
 import type { Buggify } from '../../env/buggify.js';
 import type { Clock, Timer } from '../../env/clock.js';
 import type { Metrics } from '../../env/metrics.js';
@@ -25,7 +26,7 @@ import { assert } from '../../stdx/assert.js';
 import { Deferred } from '../../stdx/deferred.js';
 import type { ClusterView, EventSink } from '../services.js';
 import { clusterViewOf, type DerivedView } from './cluster-view.js';
-import { describeEntry } from './describe-entry.js';
+import { describeChange, describeEntry } from './describe-entry.js';
 import { MetadataJournal, type JournalStep } from './metadata-journal.js';
 
 export interface LogReplicaOptions {
@@ -36,6 +37,7 @@ export interface LogReplicaOptions {
   readonly buggify: Buggify;
   readonly metrics: Metrics;
   readonly events: EventSink;
+  readonly audit?: AuditSink | undefined;
   /** Called when the disk fails. The node must not acknowledge anything after that. */
   readonly onFailed: (error: KvError) => void;
   /** Called when an entry cannot be applied or conflicts with the log. The node must stop. */
@@ -133,6 +135,7 @@ export class LogReplica {
    * @throws KvError KV_STORE_FAILED
    */
   async learn(entries: readonly MetadataEntry[]): Promise<void> {
+    const audited: (readonly [MetadataEntry, string])[] = [];
     await this.#advance((before) => {
       let state = before;
       const applied: string[] = [];
@@ -142,10 +145,12 @@ export class LogReplica {
         state = learn(state, entry);
         assert(state.log.state !== undefined, 'a log with an entry has a state');
         applied.push(describeEntry(state.log.state, entry));
+        audited.push([entry, describeChange(state.log.state, entry)]);
       }
       const log = trimLog(state.log, LIMITS.metadataEntriesKept);
       return { state: log === state.log ? state : { ...state, log }, result: applied };
     });
+    for (const [entry, description] of audited) this.#options.audit?.applied(entry, description);
   }
 
   /**

@@ -32,7 +32,7 @@ import { LogUpkeep } from './log-upkeep.js';
 import { VoterCaller } from './voter-caller.js';
 
 export interface LogServiceOptions {
-  readonly env: Pick<NodeEnv, 'clock' | 'random' | 'log' | 'metrics' | 'buggify'>;
+  readonly env: Pick<NodeEnv, 'clock' | 'random' | 'log' | 'metrics' | 'buggify' | 'audit'>;
   readonly self: NodeId;
   /** The `meta/` database. The caller closes it after `stop`. */
   readonly storage: Storage;

@@ -20,6 +20,7 @@ import {
   type ServiceError,
   type UntypedServiceImplementation,
 } from "@grpc/grpc-js";
+import { AuditRequest, AuditResponse, ChangeAuditRequest, ChangeAuditResponse } from "./audit.js";
 import { Error } from "./kv.js";
 
 export const protobufPackage = "kv.v1";
@@ -316,7 +317,11 @@ export interface NodeReport {
     | number
     | undefined;
   /** Absent from older nodes. */
-  readonly security?: SecurityReport | undefined;
+  readonly security?:
+    | SecurityReport
+    | undefined;
+  /** Why audit records are late or lost. */
+  readonly auditProblem?: string | undefined;
 }
 
 /** A node's certificates and inbound connections. Each list has at most 32 entries. */
@@ -3137,6 +3142,7 @@ function createBaseNodeReport(): NodeReport {
     log: undefined,
     keysWithSiblings: undefined,
     security: undefined,
+    auditProblem: undefined,
   };
 }
 
@@ -3261,6 +3267,9 @@ export const NodeReport: MessageFns<NodeReport> = {
     }
     if (message.security !== undefined) {
       SecurityReport.encode(message.security, writer.uint32(322).fork()).join();
+    }
+    if (message.auditProblem !== undefined) {
+      writer.uint32(330).string(message.auditProblem);
     }
     return writer;
   },
@@ -3596,6 +3605,14 @@ export const NodeReport: MessageFns<NodeReport> = {
             }
 
             message.security = SecurityReport.decode(reader, reader.uint32());
+            continue;
+          }
+          case 41: {
+            if (tag !== 330) {
+              break;
+            }
+
+            message.auditProblem = reader.string();
             continue;
           }
         }
@@ -11483,6 +11500,26 @@ export const AdminService = {
     responseSerialize: (value: DrainResponse): Buffer => Buffer.from(DrainResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): DrainResponse => DrainResponse.decode(value),
   },
+  /** Returns one page of this node's audit log. */
+  audit: {
+    path: "/kv.v1.Admin/Audit" as const,
+    requestStream: false as const,
+    responseStream: false as const,
+    requestSerialize: (value: AuditRequest): Buffer => Buffer.from(AuditRequest.encode(value).finish()),
+    requestDeserialize: (value: Buffer): AuditRequest => AuditRequest.decode(value),
+    responseSerialize: (value: AuditResponse): Buffer => Buffer.from(AuditResponse.encode(value).finish()),
+    responseDeserialize: (value: Buffer): AuditResponse => AuditResponse.decode(value),
+  },
+  /** Sets which data operations the cluster audits, and returns the setting. */
+  changeAudit: {
+    path: "/kv.v1.Admin/ChangeAudit" as const,
+    requestStream: false as const,
+    responseStream: false as const,
+    requestSerialize: (value: ChangeAuditRequest): Buffer => Buffer.from(ChangeAuditRequest.encode(value).finish()),
+    requestDeserialize: (value: Buffer): ChangeAuditRequest => ChangeAuditRequest.decode(value),
+    responseSerialize: (value: ChangeAuditResponse): Buffer => Buffer.from(ChangeAuditResponse.encode(value).finish()),
+    responseDeserialize: (value: Buffer): ChangeAuditResponse => ChangeAuditResponse.decode(value),
+  },
   /**
    * Streams the full state at each interval, so a slow reader can safely miss ticks. Events are
    * never skipped.
@@ -11553,6 +11590,10 @@ export interface AdminServer extends UntypedServiceImplementation {
   changeTopology: handleUnaryCall<ChangeTopologyRequest, TopologyResponse>;
   /** Redirects this node's clients to other nodes, or accepts clients again. */
   drain: handleUnaryCall<DrainRequest, DrainResponse>;
+  /** Returns one page of this node's audit log. */
+  audit: handleUnaryCall<AuditRequest, AuditResponse>;
+  /** Sets which data operations the cluster audits, and returns the setting. */
+  changeAudit: handleUnaryCall<ChangeAuditRequest, ChangeAuditResponse>;
   /**
    * Streams the full state at each interval, so a slow reader can safely miss ticks. Events are
    * never skipped.
@@ -11830,6 +11871,38 @@ export interface AdminClient extends Client {
     metadata: Metadata,
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: DrainResponse) => void,
+  ): ClientUnaryCall;
+  /** Returns one page of this node's audit log. */
+  audit(
+    request: AuditRequest,
+    callback: (error: ServiceError | null, response: AuditResponse) => void,
+  ): ClientUnaryCall;
+  audit(
+    request: AuditRequest,
+    metadata: Metadata,
+    callback: (error: ServiceError | null, response: AuditResponse) => void,
+  ): ClientUnaryCall;
+  audit(
+    request: AuditRequest,
+    metadata: Metadata,
+    options: Partial<CallOptions>,
+    callback: (error: ServiceError | null, response: AuditResponse) => void,
+  ): ClientUnaryCall;
+  /** Sets which data operations the cluster audits, and returns the setting. */
+  changeAudit(
+    request: ChangeAuditRequest,
+    callback: (error: ServiceError | null, response: ChangeAuditResponse) => void,
+  ): ClientUnaryCall;
+  changeAudit(
+    request: ChangeAuditRequest,
+    metadata: Metadata,
+    callback: (error: ServiceError | null, response: ChangeAuditResponse) => void,
+  ): ClientUnaryCall;
+  changeAudit(
+    request: ChangeAuditRequest,
+    metadata: Metadata,
+    options: Partial<CallOptions>,
+    callback: (error: ServiceError | null, response: ChangeAuditResponse) => void,
   ): ClientUnaryCall;
   /**
    * Streams the full state at each interval, so a slow reader can safely miss ticks. Events are

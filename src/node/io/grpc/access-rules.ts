@@ -76,6 +76,9 @@ export const ACCESS_RULES: ReadonlyMap<string, Rule> = new Map<string, Rule>([
       operating(action === 'alter' || action === 'drop' ? name : undefined),
     changeTopology: 'change-cluster',
     drain: 'change-cluster',
+    audit: 'administer',
+    changeAudit: ({ data, keys }) =>
+      (data ?? keys) === undefined ? VIEW : { action: 'change-security' },
     forward: 'forwarded',
   }),
   ...rulesOf(SecurityService, { setStage: 'change-security', revokeNode: 'change-security' }),

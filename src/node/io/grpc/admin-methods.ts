@@ -30,6 +30,7 @@ import {
   repairCallFromMessage,
 } from '../../../rpc/wire/repair-job-message.js';
 import { orderFromMessage, topologyToMessage } from '../../../rpc/wire/topology-message.js';
+import type { AuditCalls } from '../audit/audit-calls.js';
 import { remainingOf } from './call-deadline.js';
 import type { ClientServiceEnv } from './client-env.js';
 import type { ClientFacade } from './client-facade.js';
@@ -49,7 +50,7 @@ type MethodName = Exclude<keyof typeof AdminService, 'watch' | 'forward'>;
 export type AdminMethods = Readonly<Record<MethodName, AdminMethod>>;
 
 /** Binds the admin methods to a facade. */
-export function adminMethods({ admin, tick }: ClientFacade): AdminMethods {
+export function adminMethods({ admin, audit, tick }: ClientFacade): AdminMethods {
   return {
     describe: method(AdminService.describe, (_, ms) => admin.describe(ms)),
     status: method(AdminService.status, (_, ms) => admin.status(ms)),
@@ -95,6 +96,10 @@ export function adminMethods({ admin, tick }: ClientFacade): AdminMethods {
         await admin.changeTopology(orderFromMessage(request), ms, authorOf(caller)),
       ),
     ),
+    audit: method(AdminService.audit, async (query) => served(audit).read(query)),
+    changeAudit: method(AdminService.changeAudit, async (change, ms, caller) =>
+      served(audit).change(change, ms, authorOf(caller)),
+    ),
     drain: method(AdminService.drain, ({ drained }, ms) => admin.drain(drained, ms)),
   };
 }
@@ -111,6 +116,11 @@ export function methodCalled(methods: AdminMethods, name: string): AdminMethod {
 
 function isMethodName(methods: AdminMethods, key: string): key is MethodName {
   return Object.hasOwn(methods, key);
+}
+
+function served(audit: AuditCalls | undefined): AuditCalls {
+  if (audit === undefined) throw new KvError('KV_USAGE', 'this node keeps no audit log');
+  return audit;
 }
 
 const HINTS_ACTIONS = ['pause', 'resume', 'replay', 'purge'] as const;

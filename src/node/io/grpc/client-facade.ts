@@ -10,6 +10,7 @@ import type { NamespaceChange, NamespaceChanged } from '../../../core/views/name
 import type { TopologyOrder, TopologyView } from '../../../core/views/topology-views.js';
 import type { Forwarded } from '../../admin/admin-forwarder.js';
 import type { SecurityAdmin } from '../../tls/security-admin.js';
+import type { AuditCalls } from '../audit/audit-calls.js';
 
 /** The caller and its remaining timeout. */
 export interface CallContext {
@@ -48,6 +49,7 @@ export interface ClientFacade {
   readonly tick: (afterEvent: number | undefined, remainingMs: number) => Promise<TickAnswer>;
   /** Serves kv.v1.Security. @throws KvError while the node is starting */
   readonly security?: () => SecurityAdmin;
+  readonly audit?: AuditCalls;
   /** Forwards a call to the node with this name or id. @throws KvError if the call was not sent */
   readonly forward: (node: string, call: AdminCall, remainingMs: number) => Promise<Forwarded>;
 }

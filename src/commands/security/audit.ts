@@ -1,0 +1,51 @@
+import { Flags } from '@oclif/core';
+import { ClientCommand } from '../../cli/client-command.js';
+import { describedEndpoint } from '../../cli/member-asker.js';
+import { auditSettingLines } from '../../cli/render/audit.js';
+import { adviceLines, document } from '../../cli/render/lines.js';
+import { waitsForUpgrade } from '../../core/features.js';
+import { AUDITED_DATA, AUDITED_KEYS } from '../../core/views/audit-views.js';
+import { assert } from '../../stdx/assert.js';
+
+/** Shows or changes which data operations are audited. */
+export default class SecurityAudit extends ClientCommand {
+  static override readonly summary = 'show or set what the audit log records';
+
+  static override readonly description = `Changes and refusals are always recorded. Reads and writes are recorded on request, by the node that coordinates them. Values are never recorded.
+
+A change applies to the whole cluster, and needs an admin over TLS.`;
+
+  static override readonly examples = [
+    '<%= config.bin %> <%= command.id %>',
+    '<%= config.bin %> <%= command.id %> --data writes',
+    '<%= config.bin %> <%= command.id %> --data all --keys plain',
+    '<%= config.bin %> <%= command.id %> --data off',
+  ];
+
+  static override readonly flags = {
+    data: Flags.option({ summary: 'data operations to record', options: AUDITED_DATA })(),
+    keys: Flags.option({
+      summary: 'how to record keys; hashed until you change it',
+      options: AUDITED_KEYS,
+    })(),
+  };
+
+  async run(): Promise<void> {
+    const { flags } = await this.parse(SecurityAudit);
+    await this.withClient(flags, async (client) => {
+      const described = await client.describe();
+      if (described.formats === undefined) throw waitsForUpgrade([described.name], 'security');
+      const setting = await client.askNode(describedEndpoint(described), (node, ms) => {
+        assert(node.changeAudit !== undefined, 'a gRPC connection has every admin call');
+        return node.changeAudit({ data: flags.data, keys: flags.keys }, ms);
+      });
+      const next = setting.data === 'off' ? 'kv events --audit' : 'kv events --audit --data';
+      await this.print({
+        cluster: described.cluster,
+        viewedFrom: described.name,
+        result: setting,
+        text: (look) => document([...auditSettingLines(setting), ...adviceLines([next], look)]),
+      });
+    });
+  }
+}

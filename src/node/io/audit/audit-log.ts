@@ -1,0 +1,198 @@
+import { join } from 'node:path';
+import type { Caller, MetadataSource } from '../../../core/access/caller.js';
+import { KvError } from '../../../core/errors.js';
+import type { MetadataEntry } from '../../../core/metadata/cluster-metadata.js';
+import type { AuditSetting } from '../../../core/metadata/security-state.js';
+import { isWrite, type ClientRequest, type ClientResult } from '../../../core/operations.js';
+import { CONDITIONS_MAX, WRITES_MAX } from '../../../core/transaction.js';
+import { ENTRY_ACTION, type AuditPage, type AuditQuery } from '../../../core/views/audit-views.js';
+import type { AuditSink } from '../../../env/audit.js';
+import type { NodeEnv } from '../../../env/env.js';
+import { asError } from '../../../stdx/as-error.js';
+import type { CallObserver, ObservedCall } from '../grpc/call-observer.js';
+import { AuditFiles } from './audit-files.js';
+import { clipped, keyLabel, type AuditFact } from './audit-line.js';
+import { AuditWriter } from './audit-writer.js';
+import { callName, describeChange } from './describe-call.js';
+import { readPage } from './read-page.js';
+import { RepeatedFailures } from './repeated-failures.js';
+
+const ROTATION = { fileBytes: 64 * 1024 * 1024, filesKept: 10 } as const;
+
+export interface AuditLogParts extends Pick<NodeEnv, 'clock' | 'log' | 'metrics'> {
+  readonly dataDir: string;
+  /** Free space that the records of data operations must leave to the store. */
+  readonly reserveBytes: number;
+  readonly metadata: MetadataSource;
+}
+
+interface Series {
+  readonly files: AuditFiles;
+  readonly writer: AuditWriter;
+}
+
+/**
+ * A node's record of who did what. Data operations have their own files and queue, because a busy
+ * node would otherwise rotate the changes away within minutes.
+ */
+export class AuditLog implements CallObserver, AuditSink {
+  readonly #parts: AuditLogParts;
+  readonly #changes: Series;
+  readonly #data: Series;
+  readonly #failures: RepeatedFailures;
+  #node: string | undefined;
+
+  constructor(parts: AuditLogParts) {
+    this.#parts = parts;
+    const folder = join(parts.dataDir, 'audit');
+    const series = (name: string, syncs: boolean, reserveBytes: number): Series => {
+      const files = new AuditFiles({ folder, name, syncs, reserveBytes, ...ROTATION });
+      return { files, writer: new AuditWriter({ ...parts, name, files }) };
+    };
+    this.#changes = series('changes', true, 0);
+    this.#data = series('data', false, parts.reserveBytes);
+    this.#failures = new RepeatedFailures(parts.clock, (fact) => this.#add(this.#changes, fact));
+  }
+
+  /** Begins to write. Until the node holds the lock on its directory, records wait in memory. */
+  start(node: string): void {
+    this.#node = node;
+    this.#changes.writer.start(node);
+    this.#data.writer.start(node);
+  }
+
+  async close(): Promise<void> {
+    this.#failures.endWindow();
+    await Promise.all([this.#changes.writer.close(), this.#data.writer.close()]);
+  }
+
+  problem(): string | undefined {
+    return this.#changes.writer.problem() ?? this.#data.writer.problem();
+  }
+
+  /** Records an event, and resolves once it is on disk. Repeated failures are merged. */
+  record(fact: AuditFact): Promise<void> | undefined {
+    if (fact.outcome === 'refused' || fact.outcome === 'failed') {
+      this.#failures.add(fact);
+      return undefined;
+    }
+    this.#add(this.#changes, fact);
+    return this.#changes.writer.flush();
+  }
+
+  applied({ epoch, change, by }: MetadataEntry, description: string): void {
+    const fact = {
+      action: `${ENTRY_ACTION}${change.kind}`,
+      target: clipped(description),
+      outcome: 'ok',
+      ...by,
+    };
+    this.#changes.writer.add({ atMs: this.#parts.clock.wallMs(), epoch, fact });
+  }
+
+  call(call: ObservedCall): Promise<void> | undefined {
+    const { error } = call;
+    if (error?.code === 'KV_FORBIDDEN') return this.record(this.#withoutRequest(call));
+    if (call.action === 'read' && this.#setting()?.data === 'all')
+      this.#add(this.#data, this.#withoutRequest(call));
+    const change = describeChange(call);
+    if (change === undefined) return undefined;
+    const fact = this.#withoutRequest(call);
+    // An invalid request may hold anything, such as a password in the place of a name.
+    if (error?.code === 'KV_USAGE') return this.record(fact);
+    const words = [...change.target, this.#placeOf(call)];
+    const target = clipped(words.filter((word) => word !== undefined && word !== '').join(' '));
+    return this.record({ ...fact, action: clipped(change.action), target: target || undefined });
+  }
+
+  watchesData(): boolean {
+    return (this.#setting()?.data ?? 'off') !== 'off';
+  }
+
+  operation(
+    { user, address }: Caller,
+    request: ClientRequest,
+    result: ClientResult | KvError,
+  ): void {
+    const setting = this.#setting();
+    if (setting === undefined || (setting.data !== 'all' && !isWrite(request))) return;
+    const error = result instanceof KvError ? result : undefined;
+    const outcome = outcomeOf(error);
+    const target = error === undefined ? request.namespace : this.#known(request.namespace);
+    for (const { kind, key } of keysOf(request, setting))
+      this.#add(this.#data, {
+        user,
+        address,
+        action: `data.${kind}`,
+        target,
+        key: keyLabel(key, setting),
+        outcome,
+        code: error?.code,
+      });
+  }
+
+  /** Reads one page. @throws KvError KV_UNAVAILABLE if the files cannot be read */
+  async read(query: AuditQuery): Promise<AuditPage> {
+    const { files, writer } = query.data ? this.#data : this.#changes;
+    if (query.position === undefined) await writer.flush();
+    try {
+      return await readPage(files, query, this.#setting()?.secret ?? '');
+    } catch (cause) {
+      const message = `cannot read the audit log: ${asError(cause).message}`;
+      throw new KvError('KV_UNAVAILABLE', message, { cause });
+    }
+  }
+
+  /** Describes a call without any text that the client chose. */
+  #withoutRequest(call: ObservedCall): AuditFact {
+    const { caller, error } = call;
+    return {
+      user: caller.user && clipped(caller.user),
+      address: caller.address,
+      action: callName(call),
+      target: call.action === 'login' ? undefined : this.#known(call.namespace),
+      outcome: outcomeOf(error),
+      code: error?.code,
+    };
+  }
+
+  /** Names the node that a call was forwarded to. */
+  #placeOf({ node }: ObservedCall): string | undefined {
+    const members = this.#parts.metadata()?.members;
+    const member = members?.find(({ nodeId, name }) => node === nodeId || node === name);
+    return member === undefined || member.name === this.#node ? undefined : `on ${member.name}`;
+  }
+
+  #known(namespace: string | undefined): string | undefined {
+    return this.#parts.metadata()?.namespaces.find(({ name }) => name === namespace)?.name;
+  }
+
+  #setting(): AuditSetting | undefined {
+    return this.#parts.metadata()?.security?.audit;
+  }
+
+  #add({ writer }: Series, fact: AuditFact): void {
+    const { clock, metadata } = this.#parts;
+    writer.add({ atMs: clock.wallMs(), epoch: metadata()?.epoch ?? 0, fact });
+  }
+}
+
+function outcomeOf(error: KvError | undefined): string {
+  if (error === undefined) return 'ok';
+  if (error.code === 'KV_FORBIDDEN') return 'refused';
+  return error.outcome === 'not_applied' ? 'failed' : 'unknown';
+}
+
+/** Lists the keys to record. A condition counts as a read. */
+function keysOf(
+  request: ClientRequest,
+  { data }: AuditSetting,
+): readonly { readonly kind: string; readonly key: Uint8Array }[] {
+  if (request.kind !== 'transact') return [request];
+  // A transaction above the limits is rejected, and must not fill the queue.
+  const read = data === 'all' ? request.conditions.slice(0, CONDITIONS_MAX) : [];
+  return [
+    ...read.map(({ key }) => ({ kind: 'check', key })),
+    ...request.writes.slice(0, WRITES_MAX),
+  ];
+}

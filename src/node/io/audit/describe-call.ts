@@ -1,0 +1,111 @@
+import type { Action } from '../../../core/access/rights.js';
+import { AdminService, type ChangeTopologyRequest } from '../../../generated/kv/v1/admin.js';
+import type { ObservedCall } from '../grpc/call-observer.js';
+import { methodName } from '../grpc/forwarded-call.js';
+
+/** What a request does. Describers pick single fields, so new fields never reach the log. */
+interface Deed {
+  readonly verb: string;
+  readonly target: readonly (string | undefined)[];
+}
+
+interface Describer {
+  /** The part of the action before the dot. */
+  readonly subject: string;
+  /** Returns undefined if the request changes nothing. */
+  readonly deedOf: (request: unknown) => Deed | undefined;
+}
+
+function describer<Request>(
+  { path }: { readonly path: string; readonly requestDeserialize: (bytes: Buffer) => Request },
+  subject: string,
+  deedOf: (request: Request) => Deed | undefined,
+): readonly [string, Describer] {
+  // A describer is only given requests that its own method has decoded.
+  return [methodName(path), { subject, deedOf: deedOf as Describer['deedOf'] }];
+}
+
+function deed(verb: string, ...target: Deed['target']): Deed {
+  return { verb, target };
+}
+
+/** Formats an option, unless it has protobuf's value for "not given". */
+function option(name: string, value: string | number | undefined): string | undefined {
+  return value === undefined || value === '' ? undefined : `${name}=${value}`;
+}
+
+function replicas(replication: Readonly<Record<string, number>>): string | undefined {
+  const parts = Object.entries(replication).map(([dc, count]) => `${dc}:${count}`);
+  return option('replication', parts.join());
+}
+
+function topologyDeed(order: ChangeTopologyRequest): Deed | undefined {
+  if (order.dryRun) return undefined;
+  return deed(
+    order.action,
+    order.node,
+    order.namespace,
+    option('with', order.by),
+    replicas(order.replication),
+    order.plan === 0 ? undefined : `p-${order.plan}`,
+    option('bytes-per-second', order.bytesPerSecond),
+    order.checks === 'skip' ? 'checks=skip' : undefined,
+  );
+}
+
+const NO_CHANGE = (): undefined => undefined;
+
+const DESCRIBERS: ReadonlyMap<string, Describer> = new Map([
+  describer(AdminService.changeTopology, 'cluster', topologyDeed),
+  describer(AdminService.changeNamespace, 'namespace', (change) =>
+    deed(
+      change.action,
+      change.name,
+      replicas(change.replication),
+      option('ttl-ms', change.defaultTtlMs),
+      option('level', change.defaultLevel),
+    ),
+  ),
+  describer(AdminService.drain, 'node', ({ drained }) => deed(drained ? 'drain' : 'resume')),
+  describer(AdminService.hints, 'hints', ({ action, target }) => deed(action, target)),
+  describer(AdminService.repair, 'repair', ({ action, job, node, namespace }) =>
+    deed(action, job, node, option('namespace', namespace)),
+  ),
+  describer(AdminService.storageJob, 'storage', ({ kind, action }) => deed(action, kind)),
+  describer(AdminService.audit, 'audit', NO_CHANGE),
+  describer(AdminService.changeAudit, 'audit', ({ data, keys }) =>
+    deed('set', option('data', data), option('keys', keys)),
+  ),
+]);
+
+/** A new kind of right does not compile until it is listed here. */
+const MAY_CHANGE: Readonly<Record<Action, boolean>> = {
+  describe: false,
+  'view-cluster': false,
+  read: false,
+  write: true,
+  'change-cluster': true,
+  administer: true,
+  'change-security': true,
+};
+
+/** Names a call without looking at its request: `namespace`, `data.put`, `call.Status`. */
+export function callName({ action, method }: Pick<ObservedCall, 'action' | 'method'>): string {
+  if (action === 'login') return action;
+  if (action === 'read' || action === 'write') return `data.${method.toLowerCase()}`;
+  return DESCRIBERS.get(method)?.subject ?? `call.${method}`;
+}
+
+/**
+ * Describes a permitted call, or returns undefined if it changes nothing. The call's access rule
+ * decides, so a new method is recorded under its own name even before it has a describer.
+ */
+export function describeChange(
+  call: Pick<ObservedCall, 'action' | 'method' | 'request'>,
+): { readonly action: string; readonly target: Deed['target'] } | undefined {
+  if (call.action === 'login' || !MAY_CHANGE[call.action]) return undefined;
+  const found = DESCRIBERS.get(call.method);
+  if (found === undefined) return { action: callName(call), target: [] };
+  const done = found.deedOf(call.request);
+  return done && { action: `${found.subject}.${done.verb}`, target: done.target };
+}
