@@ -1,3 +1,4 @@
+import type { RestoreCalls } from './restore/restore-calls.js';
 import type { AuditChange, AuditPage, AuditQuery, AuditSettingView } from './views/audit-views.js';
 import type { DescribeView } from './views/describe-views.js';
 import type { EventView, WatchTick } from './views/event-views.js';
@@ -18,6 +19,8 @@ import type { TopologyOrder, TopologyView } from './views/topology-views.js';
 
 /** The admin API, which any node serves for the whole cluster. */
 export interface AdminCalls {
+  /** Absent if the transport cannot restore backups. These calls cannot be forwarded. */
+  readonly restore?: RestoreCalls;
   describe(timeoutMs: number): Promise<DescribeView>;
   status(timeoutMs: number): Promise<StatusView>;
   ring(options: { readonly all: boolean }, timeoutMs: number): Promise<RingView>;

@@ -6,6 +6,7 @@ import { HintService, type HintServiceParts } from './hints/hint-service.js';
 import type { NodeFoundation } from './node-foundation.js';
 import type { Recovery } from './repair/recovery.js';
 import { Replica } from './replica/replica-service.js';
+import { RestoreService } from './restore/restore-service.js';
 import type { HintKeeper } from './services.js';
 import { wireSerial, type SerialParts, type SerialServices } from './serial/wire-serial.js';
 
@@ -26,6 +27,7 @@ export interface DataServices {
   readonly coordinator: Coordinator;
   readonly hints: HintService;
   readonly serial: SerialServices;
+  readonly restore: RestoreService;
   /** Replaces a corrupt local record with the one held by a quorum of the other owners. */
   readonly heal: (copy: DataKey) => void;
 }
@@ -72,7 +74,8 @@ export function wireData(
     context: coordinator.context,
     execute: coordinator.execute.bind(coordinator),
   });
-  return { replica, coordinator, hints, serial, heal };
+  const restore = new RestoreService({ ...parts, coordinator });
+  return { replica, coordinator, restore, hints, serial, heal };
 }
 
 /** Binds the hint service lazily, because it and the coordinator depend on each other. */

@@ -133,6 +133,11 @@ export class KvNode {
     return this.#services.membership;
   }
 
+  /** Writes the records of a backup. */
+  get restore(): NodeServices['restore'] {
+    return this.#services.restore;
+  }
+
   /** The hints that this node stores for its peers. */
   get hints(): HintService {
     return this.#services.hints;

@@ -8,6 +8,7 @@ import {
   type ClientRequest,
   type ClientResult,
 } from '../core/operations.js';
+import type { RestoreCalls } from '../core/restore/restore-calls.js';
 import type { ScanRequest, ScanResult } from '../core/scan/scan-messages.js';
 import type { DescribeView } from '../core/views/describe-views.js';
 import type { EventView, WatchTick } from '../core/views/event-views.js';
@@ -66,6 +67,10 @@ interface Exchange<T> {
 /** A client's connection over the simulated network: function calls with latency and loss. */
 export class SimConnection implements ClientConnection, Connection {
   readonly endpoint: Endpoint;
+  readonly restore: RestoreCalls = {
+    mark: (mark, ms) => this.#ask(ms, (_, node) => node.restore.mark(mark, ms)),
+    load: (batch, ms) => this.#ask(ms, (_, node) => node.restore.load(batch, ms)),
+  };
   readonly #parts: SimConnectionParts;
   /** Pending requests and their target processes. */
   readonly #open = new Map<(why: string) => void, SimProcess>();

@@ -1,10 +1,12 @@
 import type { AdminCalls } from '../../core/admin-calls.js';
 import type { KvError } from '../../core/errors.js';
 import type { ClientRequest, ClientResult } from '../../core/operations.js';
+import type { RestoreCalls } from '../../core/restore/restore-calls.js';
 import type { ScanRequest, ScanResult } from '../../core/scan/scan-messages.js';
 import { Connection } from '../../rpc/connection.js';
 import type { DialSecurity } from '../../rpc/dial-credentials.js';
 import { directCaller, GrpcAdminCalls } from '../../rpc/grpc-admin-calls.js';
+import { grpcRestoreCalls } from '../../rpc/grpc-restore-calls.js';
 import type { AdmitsCluster, ClientConnection, Endpoint } from '../transport.js';
 import { ForwardingCaller } from './forwarding-caller.js';
 import { scanPage } from './scan-call.js';
@@ -18,6 +20,7 @@ import type { SystemEnv } from './system-env.js';
 export class GrpcClientConnection extends GrpcAdminCalls implements ClientConnection {
   readonly endpoint: Endpoint;
   readonly endsSilence = true;
+  readonly restore: RestoreCalls;
   readonly #env: SystemEnv;
   readonly #connection: Connection;
   readonly #session: SessionStream;
@@ -38,6 +41,7 @@ export class GrpcClientConnection extends GrpcAdminCalls implements ClientConnec
     const connection = new Connection(endpoint, env.clock, { dialMs, security: () => security });
     super(directCaller(connection));
     this.endpoint = endpoint;
+    this.restore = grpcRestoreCalls(connection);
     this.#env = env;
     this.#connection = connection;
     this.#session = new SessionStream(this.#connection, env, admits);

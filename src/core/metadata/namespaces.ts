@@ -53,16 +53,21 @@ function firstOf(names: readonly string[]): string {
   return more > 0 ? `${first} and ${more} more` : first;
 }
 
+/** @throws KvError KV_USAGE */
+export function checkNamespaceName(name: string): void {
+  if (!isName(name) || !/^[A-Za-z0-9_]/.test(name) || name === '__proto__')
+    throw new KvError(
+      'KV_USAGE',
+      `namespace ${JSON.stringify(name)} is not a valid name: use ${NAME_RULE}, starting with a letter or digit`,
+    );
+}
+
 /**
  * Adds a namespace.
  * @throws KvError KV_NAMESPACE_EXISTS, KV_USAGE, KV_LEVEL_UNKNOWN, KV_LEVEL_NOT_HERE
  */
 export function createNamespace(state: ClusterMetadata, spec: NamespaceSpec): ClusterMetadata {
-  if (!isName(spec.name) || !/^[A-Za-z0-9_]/.test(spec.name) || spec.name === '__proto__')
-    throw new KvError(
-      'KV_USAGE',
-      `namespace ${JSON.stringify(spec.name)} is not a valid name: use ${NAME_RULE}, starting with a letter or digit`,
-    );
+  checkNamespaceName(spec.name);
   if (state.namespaces.some(({ name }) => name === spec.name))
     throw new KvError('KV_NAMESPACE_EXISTS', `namespace ${spec.name} already exists`);
   if (state.namespaces.length >= LIMITS.namespaces)

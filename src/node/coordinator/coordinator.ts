@@ -1,9 +1,10 @@
 import { KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import type { DataReply, DataRequest } from '../../core/messages.js';
-import type { NodeId } from '../../core/metadata/cluster-metadata.js';
+import type { Namespace, NodeId } from '../../core/metadata/cluster-metadata.js';
 import { isWrite, type ClientRequest, type ClientResult } from '../../core/operations.js';
 import { tokenOf } from '../../core/ring/token.js';
+import type { StoredRecord } from '../../core/version/record.js';
 import type { OperationView } from '../../core/views/node-views.js';
 import type { Buggify } from '../../env/buggify.js';
 import type { Clock } from '../../env/clock.js';
@@ -66,6 +67,14 @@ export interface CoordinatorParts {
 }
 
 type Done = (result: ClientResult | KvError) => void;
+
+/** A value from a backup, and its record. */
+interface Restored {
+  readonly namespace: Namespace;
+  readonly key: Uint8Array;
+  readonly value: Uint8Array;
+  readonly record: StoredRecord;
+}
 
 interface Running {
   readonly request: ClientRequest;
@@ -147,6 +156,46 @@ export class Coordinator {
       this.#end(running, result);
     };
     this.#dispatch(running, release);
+  }
+
+  /**
+   * Writes a record from a backup to a quorum in each data centre, which every later quorum or
+   * serial read meets. Calls `done` exactly once.
+   */
+  restore(
+    { namespace, key, value, record }: Restored,
+    remainingMs: number,
+    done: (error: KvError | undefined) => void,
+  ): void {
+    const { clock, budget } = this.#parts;
+    const put = {
+      kind: 'put',
+      namespace: namespace.name,
+      key,
+      value,
+      ttlMs: undefined,
+      version: undefined,
+      trace: false,
+    } as const;
+    const request = { level: 'each-quorum', ...put };
+    // Serial namespaces refuse that level to clients.
+    const refusal = this.#admission.refusalOf({ level: '', ...put }, remainingMs);
+    const sizeBytes = sizeOfRequest(request);
+    if (refusal !== undefined || !budget.admit(sizeBytes)) {
+      done(refusal ?? budget.overloaded('this node'));
+      return;
+    }
+    new WriteOperation(this.#context, this.#missed, {
+      request,
+      deadlineMs: clock.monotonicMs() + remainingMs,
+      trace: undefined,
+      assigned: record,
+      restoresInto: namespace.id,
+      done: (result) => {
+        budget.release(sizeBytes);
+        done(result instanceof KvError ? result : undefined);
+      },
+    }).start();
   }
 
   /** Rates and latencies of client reads and writes over the last 5 seconds. */

@@ -38,8 +38,10 @@ export interface WriteResult {
 }
 
 export interface WriteTask {
-  /** `siblings` only: the set to replicate, which an owner has already stored. */
+  /** The record to replicate: a sibling set that an owner has stored, or a restored record. */
   readonly assigned?: StoredRecord | undefined;
+  /** Set if `assigned` comes from a backup: the id of its namespace, which may have any mode. */
+  readonly restoresInto?: number | undefined;
   readonly request: WriteClientRequest;
   /** Monotonic time. */
   readonly deadlineMs: number;
@@ -82,7 +84,7 @@ export class WriteOperation implements Timed, AttemptOwner {
     this.trace = task.trace;
     this.#token = tokenOf(task.request.key);
     this.#version = task.assigned?.version ?? task.request.version;
-    this.#earlierMayApply = task.assigned !== undefined;
+    this.#earlierMayApply = task.assigned !== undefined && task.restoresInto === undefined;
   }
 
   start(): void {
@@ -114,7 +116,7 @@ export class WriteOperation implements Timed, AttemptOwner {
       this.#refuse(route);
       return;
     }
-    if (route.namespace.mode !== (this.#task.assigned === undefined ? 'lww' : 'siblings')) {
+    if (!isMeantFor(this.#task, route.namespace)) {
       this.#refuse(
         new KvError('KV_EPOCH_CHANGED', 'the namespace was recreated during the write; retry'),
       );
@@ -133,7 +135,8 @@ export class WriteOperation implements Timed, AttemptOwner {
     }
     this.#version = version;
     const { request, assigned } = this.#task;
-    this.#send(beginWriteAttempt(route, { request, assigned, token: this.#token, version }));
+    const attempt = beginWriteAttempt(route, { request, assigned, token: this.#token, version });
+    this.#send(this.#task.restoresInto === undefined ? attempt : asRestore(attempt));
   }
 
   #planAfter(metadata: Promise<unknown>): void {
@@ -334,6 +337,18 @@ export class WriteOperation implements Timed, AttemptOwner {
   remainingMs(): number {
     return this.#task.deadlineMs - this.context.clock.monotonicMs();
   }
+}
+
+function isMeantFor({ assigned, restoresInto }: WriteTask, { id, mode }: Namespace): boolean {
+  if (restoresInto !== undefined) return id === restoresInto;
+  return mode === (assigned === undefined ? 'lww' : 'siblings');
+}
+
+/** A restored record waits for clients' writes, and succeeds if a replica has a newer one. */
+function asRestore(attempt: WriteAttempt): WriteAttempt {
+  const { kind, epoch, namespace, key, record: encoded } = attempt.request;
+  const request = { kind, epoch, namespace, key, record: encoded, repair: true, background: true };
+  return Object.assign(attempt, { request });
 }
 
 /** Issues a version, or returns the reason why the clock cannot. */

@@ -59,6 +59,10 @@ function adminCalls(running: () => KvNode, clock: Clock): ServedAdminCalls {
       await running().admin.namespaces.change(change, ms, by),
     topology: async () => await running().admin.topology.view(),
     changeTopology: async (order, ms, by) => await running().admin.topology.change(order, ms, by),
+    restore: {
+      mark: async (mark, ms) => await running().restore.mark(mark, ms),
+      load: async (batch, ms) => await running().restore.load(batch, ms),
+    },
     drain: async (drained) => running().admin.drain(drained),
     watch: (options, signal) => ticks({ node: running, clock, signal }, options.intervalMs),
   };

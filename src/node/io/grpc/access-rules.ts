@@ -3,6 +3,7 @@ import type { Action } from '../../../core/access/rights.js';
 import { DEFAULT_NAMESPACE } from '../../../core/metadata/namespaces.js';
 import { AdminService } from '../../../generated/kv/v1/admin.js';
 import { KvService } from '../../../generated/kv/v1/kv.js';
+import { RestoreService } from '../../../generated/kv/v1/restore.js';
 import { SecurityService } from '../../../generated/kv/v1/security.js';
 
 /**
@@ -82,6 +83,8 @@ export const ACCESS_RULES: ReadonlyMap<string, Rule> = new Map<string, Rule>([
     forward: 'forwarded',
   }),
   ...rulesOf(SecurityService, { setStage: 'change-security', revokeNode: 'change-security' }),
+  // Loaded records bypass conditions and Paxos, so the right to write is not enough.
+  ...rulesOf(RestoreService, { markRestore: 'administer', loadRecords: 'administer' }),
   // Load balancers and probes have no certificate.
   ['/grpc.health.v1.Health/Check', 'public'],
   ['/grpc.health.v1.Health/List', 'public'],

@@ -17,6 +17,7 @@ import type { ClientServiceEnv } from './client-env.js';
 import type { ClientFacade } from './client-facade.js';
 import { GrpcListener, type ListenAddress, type ListenerEnv } from './grpc-listener.js';
 import { addKvService, type Sessions } from './kv-service.js';
+import { addRestoreService } from './restore-service.js';
 import { addSecurityService } from './security-service.js';
 
 /** Polling interval while draining. */
@@ -61,6 +62,7 @@ export class GrpcClientServer {
       return await answer(call.request, remainingMs, gate.admitForwarded(call));
     };
     if (facade.security !== undefined) addSecurityService(services, facade.security);
+    addRestoreService(services);
     this.setServing = addHealth(listener);
     addReflection(listener);
     env.metrics.gaugeFrom(
@@ -121,15 +123,18 @@ export class GrpcClientServer {
 }
 
 const PROTO_DIRECTORY = fileURLToPath(new URL('../../../../proto', import.meta.url));
-const SERVICES = ['kv.v1.Kv', 'kv.v1.Admin', 'kv.v1.Security'];
+const SERVICES = ['kv.v1.Kv', 'kv.v1.Admin', 'kv.v1.Restore', 'kv.v1.Security'];
 
 /** Adds server reflection for the client services, using the bundled `.proto` files. */
 function addReflection(listener: GrpcListener): void {
   assert(existsSync(PROTO_DIRECTORY), 'the program is shipped with its proto directory');
-  const definition = loadSync(['kv/v1/kv.proto', 'kv/v1/admin.proto', 'kv/v1/security.proto'], {
-    includeDirs: [PROTO_DIRECTORY],
-    keepCase: true,
-  });
+  const definition = loadSync(
+    ['kv/v1/kv.proto', 'kv/v1/admin.proto', 'kv/v1/restore.proto', 'kv/v1/security.proto'],
+    {
+      includeDirs: [PROTO_DIRECTORY],
+      keepCase: true,
+    },
+  );
   new ReflectionService(definition, { services: SERVICES }).addToServer(listener.server);
 }
 

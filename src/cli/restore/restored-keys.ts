@@ -1,0 +1,107 @@
+import type { KvClient, ReadOptions } from '../../client/client.js';
+import { SIBLING_BITS } from '../../core/restore/restore-calls.js';
+import type { NamespaceSnapshot, SnapshotKey } from '../../core/restore/snapshot.js';
+import { tokenOf } from '../../core/ring/token.js';
+import { compareStamps, type Version } from '../../core/version/version.js';
+import type { NamespaceView } from '../../core/views/namespace-views.js';
+import { compareBytes, utf8Encode } from '../../stdx/bytes.js';
+import { hash64 } from '../../stdx/hash64.js';
+
+export type Writer = Pick<Version, 'writerHi' | 'writerLo'>;
+
+const WRITER_HASH_KEY = { hi: 0x72657374, lo: 0x6f726564 };
+/** A restore writes in scan order, so its keys are among the first. */
+const PROBED_KEYS = 5_000;
+
+/**
+ * Derives the writer id of a restore from what it restores. The keys themselves then show which
+ * restore wrote them and when it began, so it can resume from any machine without a state file.
+ */
+export function writerOf(identity: readonly (string | number)[]): Writer {
+  const { hi, lo } = hash64(utf8Encode(JSON.stringify(identity)), WRITER_HASH_KEY);
+  return { writerHi: hi >>> 0, writerLo: (lo >>> SIBLING_BITS) * 2 ** SIBLING_BITS };
+}
+
+function isBy(writer: Writer, { writerHi, writerLo }: Version): boolean {
+  return (
+    writerHi === writer.writerHi && writerLo >>> SIBLING_BITS === writer.writerLo >>> SIBLING_BITS
+  );
+}
+
+/** A namespace in the cluster that is being restored. */
+export interface Target {
+  readonly client: KvClient;
+  readonly namespace: NamespaceView;
+  readonly signal: AbortSignal;
+}
+
+function readOptions({ namespace: { name, mode }, signal }: Target): ReadOptions {
+  return { namespace: name, level: mode === 'serial' ? 'serial' : 'quorum', signal };
+}
+
+/** Returns the version that an earlier run of this restore used, or what the namespace holds. */
+export async function probe(
+  target: Target,
+  writer: Writer,
+): Promise<Version | 'empty' | 'occupied'> {
+  let found: 'empty' | 'occupied' = 'empty';
+  for await (const { version } of target.client.scan({
+    keysOnly: true,
+    limit: PROBED_KEYS,
+    ...readOptions(target),
+  })) {
+    if (isBy(writer, version)) return { ms: version.ms, logical: version.logical, ...writer };
+    found = 'occupied';
+  }
+  return found;
+}
+
+/** How the keys of a backup appear in the cluster, up to the first one that is missing. */
+export interface Comparison {
+  /** Keys that hold the restored value. */
+  verified: number;
+  /** Keys that were written, were deleted or expired after the restore began. */
+  changed: number;
+  /** The position after the last verified key. */
+  reached: number;
+  missing: Uint8Array | undefined;
+}
+
+interface Expectation {
+  readonly snapshot: NamespaceSnapshot;
+  readonly version: Version;
+  readonly onKey: () => void;
+}
+
+/** Walks the backup and a scan of the cluster side by side. */
+export async function compareKeys(
+  target: Target,
+  { snapshot, version, onKey }: Expectation,
+): Promise<Comparison> {
+  const result: Comparison = { verified: 0, changed: 0, reached: 0, missing: undefined };
+  const entries = target.client
+    .scan({ keysOnly: true, ...readOptions(target) })
+    [Symbol.asyncIterator]();
+  let next = await entries.next();
+  for await (const expected of snapshot.read()) {
+    while (next.done !== true && orderOf(next.value.key, expected) < 0) next = await entries.next();
+    // A key that has expired or was deleted still has its version.
+    const isListed = next.done !== true && orderOf(next.value.key, expected) === 0;
+    const { version: held } =
+      isListed && next.done !== true
+        ? next.value
+        : await target.client.exists(expected.key, readOptions(target));
+    if (held === undefined || (!isListed && compareStamps(held, version) < 0))
+      return { ...result, missing: expected.key };
+    if (isListed && isBy(version, held)) {
+      result.verified += 1;
+      result.reached = result.verified + result.changed;
+    } else result.changed += 1;
+    onKey();
+  }
+  return result;
+}
+
+function orderOf(key: Uint8Array, expected: SnapshotKey): number {
+  return tokenOf(key) - expected.token || compareBytes(key, expected.key);
+}

@@ -1,0 +1,147 @@
+import { isBackupId } from '../../core/backup/manifest.js';
+import { KvError } from '../../core/errors.js';
+import type { ClusterMetadata, Namespace } from '../../core/metadata/cluster-metadata.js';
+import {
+  LOAD_RECORDS_MAX,
+  SIBLING_BITS,
+  type LoadBatch,
+  type LoadedRecord,
+  type RestoreCalls,
+  type RestoreMark,
+} from '../../core/restore/restore-calls.js';
+import { tokenOf } from '../../core/ring/token.js';
+import { recordOfSet } from '../../core/siblings/set-codec.js';
+import { encodeDataKey } from '../../core/version/data-key.js';
+import { makeRecord } from '../../core/version/record-codec.js';
+import type { StoredRecord } from '../../core/version/record.js';
+import { formatVersion, type Stamp, type Version } from '../../core/version/version.js';
+import type { Counter, Metrics } from '../../env/metrics.js';
+import { hex32, utf8Encode } from '../../stdx/bytes.js';
+import { formatDuration } from '../../stdx/duration.js';
+import { hash64 } from '../../stdx/hash64.js';
+import { countOf } from '../../stdx/wording.js';
+import type { Coordinator } from '../coordinator/coordinator.js';
+import { forgottenAgeMs } from '../repair/forgotten-age.js';
+import type { EventSink, HlcService, MetadataService, Readiness } from '../services.js';
+
+interface RestoreParts {
+  readonly coordinator: Pick<Coordinator, 'restore'>;
+  readonly metadata: MetadataService;
+  readonly hlc: HlcService;
+  readonly readiness: Readiness;
+  readonly events: EventSink;
+  readonly metrics: Metrics;
+}
+
+const STEPS = new Map([
+  ['begin', 'began'],
+  ['resume', 'resumed'],
+  ['finish', 'finished'],
+]);
+/** A restore stops at this share of the age at which a purge watermark could pass its version. */
+const AGE_SHARE = 0.9;
+const EXPIRY_END_MS = 2 ** 48;
+const REQUEST_HASH_KEY = { hi: 0x6b762d72, lo: 0x73746f72 };
+
+/** The node's side of a restore: it encodes records for their new namespace and replicates them. */
+export class RestoreService implements RestoreCalls {
+  readonly #parts: RestoreParts;
+  readonly #loaded: Counter;
+
+  constructor(parts: RestoreParts) {
+    this.#parts = parts;
+    this.#loaded = parts.metrics.counter({
+      name: 'kv_restore_records_total',
+      help: 'Records from a backup that this node wrote to their replicas.',
+    });
+  }
+
+  async mark({ step, backup, namespaces }: RestoreMark, remainingMs: number): Promise<Stamp> {
+    const { metadata, hlc, events } = this.#parts;
+    const verb = STEPS.get(step);
+    if (verb === undefined || !isBackupId(backup))
+      throw new KvError(
+        'KV_USAGE',
+        'a restore needs a backup id and a step: begin, resume or finish',
+      );
+    if (!this.#metadata().opened) await metadata.open(remainingMs);
+    const { ms, logical } = hlc.issue();
+    const message = `the restore of ${countOf(namespaces.length, 'namespace')} from backup ${backup} ${verb}`;
+    events.emit({ kind: 'store', severity: 'info', message });
+    return { ms, logical };
+  }
+
+  async load(batch: LoadBatch, remainingMs: number): Promise<void> {
+    const { coordinator, metadata } = this.#parts;
+    const { clusterId, namespaceId, version, records } = batch;
+    if (clusterId !== this.#metadata().clusterId)
+      throw new KvError('KV_CLUSTER_MISMATCH', 'the endpoints belong to different clusters');
+    checkRecords(records);
+    this.#checkAge(version);
+    // A namespace's id is the epoch that created it.
+    if (namespaceId > this.#metadata().epoch) await metadata.catchUp(namespaceId, remainingMs);
+    const namespace = this.#metadata().namespaces.find(({ id }) => id === namespaceId);
+    if (namespace === undefined)
+      throw new KvError('KV_NAMESPACE_UNKNOWN', 'the namespace was dropped during the restore');
+    const write = (loaded: LoadedRecord): Promise<KvError | undefined> =>
+      new Promise((done) => {
+        const record = recordOf(namespace, loaded, version);
+        coordinator.restore(
+          { namespace, key: loaded.key, value: loaded.value, record },
+          remainingMs,
+          done,
+        );
+      });
+    const failure = (await Promise.all(records.map(write))).find((error) => error !== undefined);
+    if (failure !== undefined) throw failure;
+    this.#loaded.inc(records.length);
+  }
+
+  #checkAge({ ms }: Version): void {
+    const { settings } = this.#metadata();
+    const ageMs = this.#parts.hlc.ownMs() - ms;
+    if (-ageMs > settings.clockSkewMaxMs)
+      throw new KvError(
+        'KV_CLOCK_SKEW',
+        `the restore's version is ${formatDuration(-ageMs)} ahead of this node's clock; check the nodes' clocks`,
+      );
+    if (ageMs > AGE_SHARE * forgottenAgeMs(settings))
+      throw new KvError(
+        'KV_PLAN_REFUSED',
+        `the restore began ${formatDuration(ageMs)} ago, so continuing could undo later deletes: restore into an empty namespace instead`,
+      );
+  }
+
+  #metadata(): ClusterMetadata {
+    const refusal = this.#parts.readiness.refusesClients();
+    const metadata = this.#parts.metadata.current()?.metadata;
+    if (refusal === undefined && metadata !== undefined) return metadata;
+    throw refusal ?? new KvError('KV_NOT_READY', 'the node has not joined its cluster yet');
+  }
+}
+
+function checkRecords(records: readonly LoadedRecord[]): void {
+  if (records.length > LOAD_RECORDS_MAX)
+    throw new KvError(
+      'KV_USAGE',
+      `a batch has ${records.length} records, the limit is ${LOAD_RECORDS_MAX}`,
+    );
+  for (const { sibling, expiresAtMs = 1 } of records)
+    if (sibling >= 2 ** SIBLING_BITS || expiresAtMs < 1 || expiresAtMs >= EXPIRY_END_MS)
+      throw new KvError('KV_USAGE', "a record's expiry or sibling index is out of range");
+}
+
+/** Each sibling becomes a set with its own writer, so the sets merge in any order and only once. */
+function recordOf({ id, mode }: Namespace, loaded: LoadedRecord, version: Version): StoredRecord {
+  const { key, value, expiresAtMs, sibling } = loaded;
+  const dataKey = encodeDataKey({ namespace: id, token: tokenOf(key), key });
+  if (mode !== 'siblings')
+    return makeRecord(dataKey, { version, tombstone: false, expiresAtMs, value });
+  const dot = {
+    ...version,
+    writerLo: (version.writerLo >>> SIBLING_BITS) * 2 ** SIBLING_BITS + sibling,
+  };
+  const { hi, lo } = hash64(utf8Encode(formatVersion(dot)), REQUEST_HASH_KEY);
+  const values = [{ dot, request: hex32(hi) + hex32(lo), expiresAtMs, value }];
+  return recordOfSet(dataKey, { clock: [dot], values, receipts: [] });
+}

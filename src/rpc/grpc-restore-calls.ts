@@ -1,0 +1,22 @@
+import { explainMissingMethod } from '../core/features.js';
+import type { RestoreCalls } from '../core/restore/restore-calls.js';
+import { addressOf, type Connection } from './connection.js';
+import { versionToBytes } from './wire/version-bytes.js';
+
+/** Implements RestoreCalls over kv.v1.Restore, whose codecs are loaded at the first call. */
+export function grpcRestoreCalls(caller: Pick<Connection, 'target' | 'unary'>): RestoreCalls {
+  const explain = (error: unknown): never => {
+    throw explainMissingMethod(error, addressOf(caller.target), 'backup');
+  };
+  return {
+    mark: async (mark, timeoutMs) => {
+      const { RestoreService } = await import('../generated/kv/v1/restore.js');
+      return await caller.unary(RestoreService.markRestore, mark, timeoutMs).catch(explain);
+    },
+    load: async (batch, timeoutMs) => {
+      const { RestoreService } = await import('../generated/kv/v1/restore.js');
+      const request = { ...batch, version: versionToBytes(batch.version) };
+      await caller.unary(RestoreService.loadRecords, request, timeoutMs).catch(explain);
+    },
+  };
+}
