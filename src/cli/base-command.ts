@@ -1,5 +1,6 @@
 import { Command, Errors, type Interfaces } from '@oclif/core';
 import { KvError } from '../core/errors.js';
+import { inertJson } from '../stdx/inert-text.js';
 import { readVariable, isSwitchedOn } from '../stdx/variables.js';
 import { advised, adviseWith, type Advise, type GivenFlags } from './advice.js';
 import {
@@ -247,7 +248,7 @@ export abstract class BaseCommand extends Command {
 
   async #printJson(document: object): Promise<void> {
     const indent = this.#choice.format === 'ndjson' ? 0 : 2;
-    await this.output.data(`${JSON.stringify(document, shortNumbers, indent)}\n`);
+    await this.output.data(`${inertJson(JSON.stringify(document, shortNumbers, indent))}\n`);
   }
 
   #paint(stream: NodeJS.WriteStream): Paint {

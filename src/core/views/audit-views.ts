@@ -28,6 +28,9 @@ export interface AuditRecord {
   readonly epoch: number;
 }
 
+/** What happened, before the log adds when and where. */
+export type AuditFact = Omit<AuditRecord, 'time' | 'node' | 'epoch'>;
+
 /** Selects audit records. All given fields must match. */
 export interface AuditFilter {
   /** Reads the log of data operations instead of the log of changes and refusals. */

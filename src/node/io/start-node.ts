@@ -208,7 +208,7 @@ async function openListeners(
   const metadata: MetadataSource = () => node()?.metadata.current()?.metadata;
   const { dataDir, diskReserveBytes: reserveBytes } = config;
   const audit = new AuditLog({ ...base, dataDir, reserveBytes, metadata });
-  const tls = await loadTls(config, base);
+  const tls = await loadTls(config, { ...base, audit });
   const client = new GrpcClientServer({
     ...base,
     ...tls.listener('client'),
@@ -253,7 +253,7 @@ async function openListeners(
 /** @throws KvError KV_CONFIG_INVALID unless the certificate files are absent or this node's */
 async function loadTls(
   config: NodeConfig,
-  env: Pick<NodeEnv, 'clock' | 'log' | 'metrics'>,
+  env: Pick<NodeEnv, 'clock' | 'log' | 'metrics' | 'audit'>,
 ): Promise<PortSecurity> {
   const known = await readIdentity(new LevelDisk(config.dataDir));
   const settings = {

@@ -1,11 +1,8 @@
 import { createHmac } from 'node:crypto';
 import type { AuditSetting } from '../../../core/metadata/security-state.js';
-import type { AuditRecord } from '../../../core/views/audit-views.js';
+import type { AuditFact, AuditRecord } from '../../../core/views/audit-views.js';
 import { toHex, utf8DecodeStrict } from '../../../stdx/bytes.js';
 import { inertJson } from '../../../stdx/inert-text.js';
-
-/** What happened, before the log adds when and where. */
-export type AuditFact = Omit<AuditRecord, 'time' | 'node' | 'epoch'>;
 
 /** A record that waits to be written. */
 export interface DatedFact {

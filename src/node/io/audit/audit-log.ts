@@ -5,13 +5,18 @@ import type { MetadataEntry } from '../../../core/metadata/cluster-metadata.js';
 import type { AuditSetting } from '../../../core/metadata/security-state.js';
 import { isWrite, type ClientRequest, type ClientResult } from '../../../core/operations.js';
 import { CONDITIONS_MAX, WRITES_MAX } from '../../../core/transaction.js';
-import { ENTRY_ACTION, type AuditPage, type AuditQuery } from '../../../core/views/audit-views.js';
+import {
+  ENTRY_ACTION,
+  type AuditFact,
+  type AuditPage,
+  type AuditQuery,
+} from '../../../core/views/audit-views.js';
 import type { AuditSink } from '../../../env/audit.js';
 import type { NodeEnv } from '../../../env/env.js';
 import { asError } from '../../../stdx/as-error.js';
 import type { CallObserver, ObservedCall } from '../grpc/call-observer.js';
 import { AuditFiles } from './audit-files.js';
-import { clipped, keyLabel, type AuditFact } from './audit-line.js';
+import { clipped, keyLabel } from './audit-line.js';
 import { AuditWriter } from './audit-writer.js';
 import { callName, describeChange } from './describe-call.js';
 import { readPage } from './read-page.js';
@@ -70,14 +75,16 @@ export class AuditLog implements CallObserver, AuditSink {
     return this.#changes.writer.problem() ?? this.#data.writer.problem();
   }
 
-  /** Records an event, and resolves once it is on disk. Repeated failures are merged. */
-  record(fact: AuditFact): Promise<void> | undefined {
-    if (fact.outcome === 'refused' || fact.outcome === 'failed') {
-      this.#failures.add(fact);
-      return undefined;
-    }
-    this.#add(this.#changes, fact);
-    return this.#changes.writer.flush();
+  record(given: AuditFact): void {
+    const { user, action, target = '' } = given;
+    const fact = {
+      ...given,
+      user: user && clipped(user),
+      action: clipped(action),
+      target: target === '' ? undefined : clipped(target),
+    };
+    if (changedNothing(fact)) this.#failures.add(fact);
+    else this.#add(this.#changes, fact);
   }
 
   applied({ epoch, change, by }: MetadataEntry, description: string): void {
@@ -90,19 +97,13 @@ export class AuditLog implements CallObserver, AuditSink {
     this.#changes.writer.add({ atMs: this.#parts.clock.wallMs(), epoch, fact });
   }
 
+  /** Holds back the response to a change until its record is on disk. */
   call(call: ObservedCall): Promise<void> | undefined {
-    const { error } = call;
-    if (error?.code === 'KV_FORBIDDEN') return this.record(this.#withoutRequest(call));
-    if (call.action === 'read' && this.#setting()?.data === 'all')
+    const fact = this.#changeOrRefusal(call);
+    if (fact !== undefined) this.record(fact);
+    else if (call.action === 'read' && this.#setting()?.data === 'all')
       this.#add(this.#data, this.#withoutRequest(call));
-    const change = describeChange(call);
-    if (change === undefined) return undefined;
-    const fact = this.#withoutRequest(call);
-    // An invalid request may hold anything, such as a password in the place of a name.
-    if (error?.code === 'KV_USAGE') return this.record(fact);
-    const words = [...change.target, this.#placeOf(call)];
-    const target = clipped(words.filter((word) => word !== undefined && word !== '').join(' '));
-    return this.record({ ...fact, action: clipped(change.action), target: target || undefined });
+    return fact === undefined || changedNothing(fact) ? undefined : this.#changes.writer.flush();
   }
 
   watchesData(): boolean {
@@ -143,11 +144,24 @@ export class AuditLog implements CallObserver, AuditSink {
     }
   }
 
+  #changeOrRefusal(call: ObservedCall): AuditFact | undefined {
+    const code = call.error?.code;
+    if (code === 'KV_FORBIDDEN') return this.#withoutRequest(call);
+    const change = describeChange(call);
+    if (change === undefined) return undefined;
+    const fact = this.#withoutRequest(call);
+    // An invalid request may hold anything, such as a password in the place of a name. A starting
+    // node has checked neither the request nor the caller.
+    if (code === 'KV_USAGE' || this.#parts.metadata() === undefined) return fact;
+    const words = [...change.target, this.#placeOf(call)].filter((word = '') => word !== '');
+    return { ...fact, action: change.action, target: words.join(' ') };
+  }
+
   /** Describes a call without any text that the client chose. */
   #withoutRequest(call: ObservedCall): AuditFact {
     const { caller, error } = call;
     return {
-      user: caller.user && clipped(caller.user),
+      user: caller.user,
       address: caller.address,
       action: callName(call),
       target: call.action === 'login' ? undefined : this.#known(call.namespace),
@@ -175,6 +189,10 @@ export class AuditLog implements CallObserver, AuditSink {
     const { clock, metadata } = this.#parts;
     writer.add({ atMs: clock.wallMs(), epoch: metadata()?.epoch ?? 0, fact });
   }
+}
+
+function changedNothing({ outcome }: AuditFact): boolean {
+  return outcome === 'refused' || outcome === 'failed';
 }
 
 function outcomeOf(error: KvError | undefined): string {

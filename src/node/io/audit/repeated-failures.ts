@@ -1,5 +1,5 @@
+import type { AuditFact } from '../../../core/views/audit-views.js';
 import type { Clock, Timer } from '../../../env/clock.js';
-import type { AuditFact } from './audit-line.js';
 
 const WINDOW_MS = 60_000;
 /** Distinct failures per window. Any more are counted by outcome alone. */
@@ -24,7 +24,7 @@ export class RepeatedFailures {
     this.#timer ??= this.#clock.after(WINDOW_MS, () => this.endWindow());
     const { user, action, target, outcome, code } = fact;
     // Every reconnection has another port.
-    const host = fact.address?.replace(/:\d+$/, '');
+    const host = fact.address && hostOf(fact.address);
     const kind = JSON.stringify([user, host, action, target, outcome, code]);
     const seen = this.#seen.get(kind) ?? this.#seen.get(outcome);
     if (seen !== undefined) {
@@ -45,4 +45,8 @@ export class RepeatedFailures {
       if (repeats > 0) this.#record({ ...fact, count: repeats });
     this.#seen.clear();
   }
+}
+
+function hostOf(address: string): string {
+  return address.replace(/^([^:]+|\[.+\]):\d+$/, '$1');
 }

@@ -32,7 +32,7 @@ export interface Ports {
   readonly bound: readonly HostPort[];
 }
 
-type SecurityEnv = Pick<NodeEnv, 'clock' | 'log' | 'metrics'>;
+type SecurityEnv = Pick<NodeEnv, 'clock' | 'log' | 'metrics' | 'audit'>;
 
 const RELOAD_MS = 10_000;
 /** Bounds the size of a report. */

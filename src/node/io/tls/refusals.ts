@@ -1,5 +1,6 @@
 import type { Clock } from '../../../env/clock.js';
-import type { Counter, Metrics } from '../../../env/metrics.js';
+import type { NodeEnv } from '../../../env/env.js';
+import type { Counter } from '../../../env/metrics.js';
 import type { EventSink } from '../../services.js';
 
 type Listener = 'client' | 'peer' | 'http';
@@ -13,12 +14,14 @@ const MOST_REPORTED = 64;
 export class Refusals {
   readonly #clock: Clock;
   readonly #events: EventSink;
+  readonly #audit: NodeEnv['audit'];
   readonly #counters: Readonly<Record<Listener, Counter>>;
   readonly #lastMs = new Map<string, number>();
 
-  constructor(env: { readonly clock: Clock; readonly metrics: Metrics }, events: EventSink) {
+  constructor(env: Pick<NodeEnv, 'clock' | 'metrics' | 'audit'>, events: EventSink) {
     this.#clock = env.clock;
     this.#events = events;
+    this.#audit = env.audit;
     const counter = (listener: Listener): Counter =>
       env.metrics.counter({
         name: 'kv_tls_refused_total',
@@ -31,6 +34,12 @@ export class Refusals {
   /** Records that this node refused a connection. */
   add(listener: Listener, host: string, why: string): void {
     this.#counters[listener].inc();
+    this.#audit?.record({
+      address: host,
+      action: `connect.${listener}`,
+      target: why,
+      outcome: 'refused',
+    });
     this.report(`refused ${host} on the ${listener} port: ${why}`);
   }
 
