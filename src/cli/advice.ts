@@ -35,6 +35,8 @@ const HARMFUL: ReadonlySet<string> = new Set([
   'node remove',
   'node replace',
   'repair cancel',
+  'security revoke',
+  'security stage',
   'siblings resolve',
 ]);
 

@@ -8,6 +8,7 @@ import type { NamespaceChange, NamespaceChanged, NamespacesView } from './views/
 import type { DrainView, NodeDetailView } from './views/node-views.js';
 import type { RepairAnswer, RepairCall } from './views/repair-views.js';
 import type { OwnersQuery, OwnersView, RingView } from './views/ring-views.js';
+import type { SecurityCalls } from './views/security-views.js';
 import type { StatusView } from './views/status-views.js';
 import type {
   StorageJobRequest,
@@ -52,6 +53,8 @@ export interface AdminCalls {
   audit?(query: AuditQuery, timeoutMs: number): Promise<AuditPage>;
   /** Sets which data operations the cluster audits, and returns the setting. */
   changeAudit?(change: AuditChange, timeoutMs: number): Promise<AuditSettingView>;
+  /** Only on a direct gRPC connection. */
+  readonly security?: SecurityCalls;
   /** Yields ticks until `signal` aborts. Throws if the stream breaks. */
   watch(options: { readonly intervalMs: number }, signal: AbortSignal): AsyncIterable<WatchTick>;
 }

@@ -14,6 +14,7 @@ import { wrapText } from '../text-width.js';
 import { adviceLines, document, flow } from './lines.js';
 import { countStates, nodeMark, nodeRole, nodeStateText } from './node-state.js';
 import { planChangeCommands, planChangeLines } from './plan-change.js';
+import { securityLines } from './security.js';
 
 /** Renders cluster health, a row per node, alerts and next steps. */
 export function renderStatus(view: StatusView, look: Look): string {
@@ -69,6 +70,7 @@ function verdictLines(view: StatusView, look: Look): readonly string[] {
       width,
     ),
     ...flow(repairTexts(view, paint), width),
+    ...securityLines(view, look),
     ...planChangeLines(view, look),
   ];
 }

@@ -3,10 +3,12 @@ import type { KvError } from '../../core/errors.js';
 import type { ClientRequest, ClientResult } from '../../core/operations.js';
 import type { RestoreCalls } from '../../core/restore/restore-calls.js';
 import type { ScanRequest, ScanResult } from '../../core/scan/scan-messages.js';
+import type { SecurityCalls } from '../../core/views/security-views.js';
 import { Connection } from '../../rpc/connection.js';
 import type { DialSecurity } from '../../rpc/dial-credentials.js';
 import { directCaller, GrpcAdminCalls } from '../../rpc/grpc-admin-calls.js';
 import { grpcRestoreCalls } from '../../rpc/grpc-restore-calls.js';
+import { securityCalls } from '../../rpc/security-calls.js';
 import type { AdmitsCluster, ClientConnection, Endpoint } from '../transport.js';
 import { ForwardingCaller } from './forwarding-caller.js';
 import { scanPage } from './scan-call.js';
@@ -21,6 +23,7 @@ export class GrpcClientConnection extends GrpcAdminCalls implements ClientConnec
   readonly endpoint: Endpoint;
   readonly endsSilence = true;
   readonly restore: RestoreCalls;
+  readonly security: SecurityCalls;
   readonly #env: SystemEnv;
   readonly #connection: Connection;
   readonly #session: SessionStream;
@@ -42,6 +45,7 @@ export class GrpcClientConnection extends GrpcAdminCalls implements ClientConnec
     super(directCaller(connection));
     this.endpoint = endpoint;
     this.restore = grpcRestoreCalls(connection);
+    this.security = securityCalls(connection);
     this.#env = env;
     this.#connection = connection;
     this.#session = new SessionStream(this.#connection, env, admits);

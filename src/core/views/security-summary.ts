@@ -2,6 +2,14 @@ import { compareNames } from '../../stdx/compare-names.js';
 import type { NodeView } from './node-views.js';
 import type { AnonymousClient, AuthorityReport, SecurityReport } from './security-views.js';
 
+/** At severity `warn`, these alerts give notice while every connection still works. */
+export const SECURITY_ALERTS: readonly string[] = [
+  'KV_OPEN_ACCESS',
+  'KV_CERT_EXPIRING',
+  'KV_CERT_NOT_LOADED',
+  'KV_CERT_UNTRUSTED',
+];
+
 /** An authority and its use across the nodes that responded. */
 export interface AuthorityUse extends AuthorityReport {
   readonly trustedBy: readonly string[];
@@ -18,9 +26,28 @@ export function securityReports(nodes: readonly NodeView[]): NamedSecurity[] {
   );
 }
 
-/** Returns the stage on the viewing node. An older release reports none, and has no TLS. */
-export function viewedStage(nodes: readonly NodeView[]): string {
-  return nodes.find(({ viewing }) => viewing)?.report?.security?.stage ?? 'off';
+/** The security of a cluster, as far as its nodes responded. */
+export interface SecuritySummary {
+  /** The stage on the viewing node. */
+  readonly stage: string;
+  readonly authorities: readonly AuthorityUse[];
+  readonly anonymousConnections: number;
+  readonly anonymousClients: readonly AnonymousClient[];
+}
+
+export function securitySummary(nodes: readonly NodeView[]): SecuritySummary {
+  const reports = securityReports(nodes);
+  return {
+    // An older release reports no stage, and has no TLS.
+    stage: nodes.find(({ viewing }) => viewing)?.report?.security?.stage ?? 'off',
+    authorities: authorityUses(reports),
+    anonymousConnections: reports.reduce((sum, report) => sum + report.anonymousConnections, 0),
+    anonymousClients: mergeClients(reports.flatMap((report) => report.anonymousClients)),
+  };
+}
+
+export function anonymousHosts({ anonymousClients }: SecuritySummary): string {
+  return someOf([...new Set(anonymousClients.map(({ host }) => host))]);
 }
 
 /** Lists the trusted authorities, the first to expire first. */
@@ -69,5 +96,5 @@ export function openNotice(
   const certified = reports.filter(({ certificate }) => certificate !== undefined).length;
   const first = certified === 0 ? `kv cert init --name ${cluster}` : 'kv cert node NAME HOST';
   const steps = `${certified === reports.length ? '' : `${first}, then `}kv security stage required`;
-  return `anyone who can reach ${someOf([...new Set(open)])} can read and change everything. To close it: ${steps}`;
+  return `anyone can read and change everything at ${someOf([...new Set(open)])}. To close it: ${steps}`;
 }

@@ -56,6 +56,13 @@ export interface StageChanged {
   readonly skipped: readonly string[];
 }
 
+/** The calls that change how a cluster uses TLS. */
+export interface SecurityCalls {
+  setStage(order: StageOrder, timeoutMs: number): Promise<StageChanged>;
+  /** Refuses all certificates issued so far for a node name. */
+  revokeNode(name: string, timeoutMs: number): Promise<{ readonly epoch: number }>;
+}
+
 /** The outcome of one node's test of its peer connections. */
 export interface TlsCheck {
   /** One sentence for each peer that the node could not reach over TLS. */

@@ -2,6 +2,7 @@ import type { ClusterMetadata, Member } from '../../core/metadata/cluster-metada
 import { DEFAULT_NAMESPACE, namespaceNamed } from '../../core/metadata/namespaces.js';
 import { copiesByCentre, type CentreCopies } from '../../core/metadata/replication.js';
 import type { NodeReport, NodeView, OperationView } from '../../core/views/node-views.js';
+import { SECURITY_ALERTS } from '../../core/views/security-summary.js';
 import type { AlertView, Health, RangesView, StatusView } from '../../core/views/status-views.js';
 import { plannedViews } from '../rebalance/planned-views.js';
 import { alertsOf } from './alerts.js';
@@ -47,15 +48,12 @@ const REMARKS = ['KV_FEWER_COPIES', 'KV_NODE_DRAINED', 'KV_NODE_MAINTENANCE', 'K
 /** At severity `warn`, these alerts report disk damage that left all data readable. */
 const DISK_REMARKS = ['KV_ROTTEN_COPIES', 'KV_SEGMENTS_STUCK'];
 
-/** At severity `warn`, these alerts give notice while every connection still works. */
-const SECURITY_REMARKS = ['KV_OPEN_ACCESS', 'KV_CERT_EXPIRING', 'KV_CERT_NOT_LOADED'];
-
 /**
  * Whether an alert is informational and does not degrade health. Any unavailable replicas are
  * counted separately.
  */
 function isRemark({ code, severity }: AlertView): boolean {
-  if (SECURITY_REMARKS.includes(code)) return severity === 'warn';
+  if (SECURITY_ALERTS.includes(code)) return severity === 'warn';
   return REMARKS.includes(code) || (DISK_REMARKS.includes(code) && severity === 'warn');
 }
 

@@ -66,7 +66,7 @@ function sorted(state: State, theme?: Theme): readonly NodeView[] {
 /** The node table has priority, and events get the remaining rows. */
 function heights(state: State, area: Area): Heights {
   const facts = shownFacts(state);
-  const alerts = facts.tick?.status.alerts.length ?? 0;
+  const alerts = facts.tick?.status.alerts.flatMap(sentencesOf).length ?? 0;
   const most = area.height < 14 ? 1 : area.height < 25 ? 3 : 6;
   const alertRows = alerts === 0 ? 0 : 1 + Math.min(alerts, most);
   const trends = area.tall;
@@ -124,13 +124,23 @@ interface Section {
 function alertLines(alerts: readonly AlertView[], state: State, section: Section): readonly Line[] {
   if (section.rows === 0) return [];
   const shown = alerts.slice(0, section.rows - 1);
+  const hasRoom = shown.flatMap(sentencesOf).length < section.rows;
   const more = alerts.length - shown.length;
   const title: Line = [span(`alerts ${alerts.length}`, 'bold')];
   const note: Line | undefined = more > 0 ? [span(`${more} more`, 'warn')] : undefined;
   return [
     rule(section.width, section.theme.glyphs, { title, note }),
-    ...shown.map((alert) => alertLine(alert, state, section.width)),
+    ...shown.flatMap((alert): Line[] => {
+      const [message = '', ...steps] = hasRoom ? sentencesOf(alert) : [alert.message];
+      const first = alertLine({ ...alert, message }, state, section.width);
+      return [first, ...steps.map((step) => [span(`   ${clean(step)}`)])];
+    }),
   ];
+}
+
+/** The commands that close an open cluster get their own row, so that they are not cut off. */
+function sentencesOf({ code, message }: AlertView): readonly string[] {
+  return code === 'KV_OPEN_ACCESS' ? message.split('. ') : [message];
 }
 
 /** Renders an alert, with a suggested command if it fits in full. */

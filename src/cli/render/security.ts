@@ -1,0 +1,152 @@
+import type { NodeView } from '../../core/views/node-views.js';
+import {
+  anonymousHosts,
+  securityReports,
+  securitySummary,
+  someOf,
+  type AuthorityUse,
+} from '../../core/views/security-summary.js';
+import type { AnonymousClient, SecurityReport } from '../../core/views/security-views.js';
+import type { StatusView } from '../../core/views/status-views.js';
+import { UNKNOWN } from '../../stdx/figures.js';
+import { countOf } from '../../stdx/wording.js';
+import type { Look } from '../look.js';
+import { cleanText } from '../show-key.js';
+import { renderTable, type Column } from '../table.js';
+import { wrapText } from '../text-width.js';
+import { document, flow } from './lines.js';
+import { nodeRole } from './node-state.js';
+
+const MEANINGS: ReadonlyMap<string, string> = new Map([
+  ['off', 'nodes talk in plain, and clients need no login'],
+  ['optional', 'nodes use TLS, but plain connections are accepted'],
+  ['required', 'every connection needs TLS, and every client a login'],
+]);
+
+/** Renders the stage, each node's certificate, the authorities and the anonymous clients. */
+export function renderSecurity(view: StatusView, look: Look): string {
+  const { stage, authorities, anonymousClients } = securitySummary(view.nodes);
+  const title = `${cleanText(view.cluster)}  stage ${stageText(stage, look)}`;
+  const sections = [
+    flow([title, MEANINGS.get(stage) ?? ''], look.width, ': '),
+    renderTable(NODE_COLUMNS, view.nodes, look),
+    authorities.length === 0 ? [] : renderTable(AUTHORITY_COLUMNS, authorities, look),
+    anonymousLines(anonymousClients, look),
+    stage === 'required' ? [] : nextSteps(view).map(cleanText),
+  ];
+  return sections
+    .filter((lines) => lines.length > 0)
+    .map(document)
+    .join('\n');
+}
+
+/** The security lines of `kv status`. A cluster without certificates has none. */
+export function securityLines({ nodes }: StatusView, look: Look): readonly string[] {
+  const summary = securitySummary(nodes);
+  const { stage, authorities, anonymousConnections: count } = summary;
+  if (authorities.length === 0) return [];
+  const anonymous =
+    count === 0 ? '' : `${countOf(count, 'anonymous connection')} from ${anonymousHosts(summary)}`;
+  const uses = authorities.map(
+    (use) =>
+      `authority ${use.name}: ${countOf(use.nodes.length, 'node')}, ${countOf(use.connections, 'connection')}`,
+  );
+  const parts = [anonymous, ...(uses.length > 1 ? uses : [])].map(cleanText);
+  return flow([`security: ${stageText(stage, look)}`, ...parts], look.width);
+}
+
+export function anonymousLines(clients: readonly AnonymousClient[], look: Look): readonly string[] {
+  return clients.length === 0 ? [] : renderTable(CLIENT_COLUMNS, clients, look);
+}
+
+export function renderStageChange(
+  {
+    from,
+    stage,
+    dryRun,
+  }: { readonly from: string; readonly stage: string; readonly dryRun: boolean },
+  look: Look,
+): string {
+  if (from === stage) return `The stage is already ${stage}.\n`;
+  if (dryRun) return `The cluster is ready for stage ${stage}. Nothing was changed.\n`;
+  const lines = [`The stage is now ${stage}: ${MEANINGS.get(stage) ?? ''}.`];
+  if (stage === 'required')
+    lines.push("/metrics needs a user's certificate, unless --metrics-access is open.");
+  else if (from === 'off') lines.push('Once all clients log in, run: kv security stage required');
+  return document(lines.flatMap((line) => wrapText(line, look.width)));
+}
+
+export function renderRevoked(
+  { node, member }: { readonly node: string; readonly member: boolean },
+  look: Look,
+): string {
+  const next = member
+    ? `Issue and install a new one: kv cert node ${node} HOST...`
+    : 'No member has that name.';
+  return document(flow([`Revoked the certificates of ${node}.`, next], look.width, ' '));
+}
+
+function stageText(stage: string, { paint }: Look): string {
+  return paint(stage === 'required' ? 'ok' : 'warn', cleanText(stage));
+}
+
+function nextSteps({ cluster, nodes }: StatusView): string[] {
+  const reports = securityReports(nodes);
+  if (reports.length < nodes.filter(({ report }) => report !== undefined).length)
+    return ['Some nodes are too old for TLS. Upgrade them first: kv cluster upgrade'];
+  const lacking = reports.filter(({ certificate }) => certificate === undefined);
+  return [
+    'To require TLS and a login:',
+    ...(lacking.length === reports.length ? [`  kv cert init --name ${cluster}`] : []),
+    ...lacking.map(
+      ({ name, directory }) => `  kv cert node ${name} HOST...   # copy the files to ${directory}`,
+    ),
+    '  kv security stage required',
+  ];
+}
+
+function dayOf(atMs: number): string {
+  return new Date(atMs).toISOString().slice(0, 10);
+}
+
+function reported(title: string, cell: (report: SecurityReport) => string): Column<NodeView> {
+  return {
+    title,
+    cell: ({ report }) => (report?.security === undefined ? UNKNOWN : cell(report.security)),
+  };
+}
+
+function issuerOf({ certificate, authorities }: SecurityReport): string {
+  return (
+    authorities.find(({ fingerprint }) => fingerprint === certificate?.authority)?.name ?? UNKNOWN
+  );
+}
+
+const NODE_COLUMNS: readonly Column<NodeView>[] = [
+  { title: 'NODE', cell: ({ name }) => name },
+  { title: 'STATE', cell: ({ state }) => state, role: nodeRole },
+  reported('STAGE', ({ stage }) => stage),
+  reported('CERTIFICATE', ({ certificate }) =>
+    certificate === undefined ? 'none' : `until ${dayOf(certificate.expiresAtMs)}`,
+  ),
+  { ...reported('CLIENTS', (report) => String(report.clientConnections)), align: 'right', drop: 1 },
+  { ...reported('ANONYMOUS', (report) => String(report.anonymousConnections)), align: 'right' },
+  reported('PLAIN PEERS', ({ plainPeers }) => someOf(plainPeers) || 'none'),
+  { ...reported('AUTHORITY', issuerOf), wide: true },
+  { ...reported('DIRECTORY', ({ directory }) => directory), wide: true },
+];
+
+const AUTHORITY_COLUMNS: readonly Column<AuthorityUse>[] = [
+  { title: 'AUTHORITY', cell: ({ name }) => name },
+  { title: 'EXPIRES', cell: ({ expiresAtMs }) => dayOf(expiresAtMs), drop: 1 },
+  { title: 'TRUSTED BY', cell: ({ trustedBy }) => countOf(trustedBy.length, 'node') },
+  { title: 'NODES', cell: ({ nodes }) => String(nodes.length), align: 'right' },
+  { title: 'CONNECTIONS', cell: ({ connections }) => String(connections), align: 'right' },
+  { title: 'SHA-256', cell: ({ fingerprint }) => fingerprint, wide: true },
+];
+
+const CLIENT_COLUMNS: readonly Column<AnonymousClient>[] = [
+  { title: 'ANONYMOUS CLIENT', cell: ({ host }) => host },
+  { title: 'TLS', cell: ({ tls }) => (tls ? 'yes' : 'no') },
+  { title: 'CONNECTIONS', cell: ({ connections }) => String(connections), align: 'right' },
+];

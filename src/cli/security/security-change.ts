@@ -1,0 +1,35 @@
+import { setTimeout } from 'node:timers/promises';
+import type { KvClient } from '../../client/client.js';
+import type { SecurityCalls } from '../../core/views/security-views.js';
+import { assert } from '../../stdx/assert.js';
+import type { Warning } from '../envelope.js';
+
+const LOOK_MS = 200;
+const SPREAD_MS = 3_000;
+
+/** Sends a security change to one node. An unanswered change is not repeated on another. */
+export async function askSecurity<T>(
+  client: KvClient,
+  ask: (calls: SecurityCalls, timeoutMs: number) => Promise<T>,
+): Promise<T> {
+  return await client.askAny(({ security }, timeoutMs) => {
+    assert(security !== undefined, 'commands connect over gRPC');
+    return ask(security, timeoutMs);
+  });
+}
+
+/** Waits briefly for the reachable nodes to apply an epoch, and warns of all that have not. */
+export async function unconfirmed(client: KvClient, epoch: number): Promise<Warning[]> {
+  const endMs = performance.now() + SPREAD_MS;
+  for (;;) {
+    const { nodes } = await client.status();
+    const behind = nodes.filter(({ report }) => (report?.epoch ?? 0) < epoch);
+    if (behind.length === 0) return [];
+    if (behind.every(({ liveness }) => liveness === 'down') || performance.now() > endMs) {
+      const names = behind.map(({ name }) => name).join(' ');
+      const message = `the change is not confirmed by ${names}, where the old stage applies until then`;
+      return [{ code: 'KV_NODES_BEHIND', message }];
+    }
+    await setTimeout(LOOK_MS);
+  }
+}

@@ -1,0 +1,37 @@
+import { ClientCommand } from '../../cli/client-command.js';
+import { renderSecurity } from '../../cli/render/security.js';
+import { statusFacts } from '../../cli/results.js';
+import { SECURITY_ALERTS, securitySummary } from '../../core/views/security-summary.js';
+
+/** Shows the security stage, the certificates and the remaining anonymous clients. */
+export default class SecurityStatus extends ClientCommand {
+  static override readonly summary = 'show the stage, certificates and anonymous clients';
+
+  static override readonly description = `CLIENTS and ANONYMOUS count open connections, including this command's. Stage required refuses the anonymous ones. Remove an old authority from ca.crt once it has no nodes and no connections.`;
+
+  static override readonly examples = [
+    '<%= config.bin %> <%= command.id %>',
+    '<%= config.bin %> <%= command.id %> -o wide',
+    '<%= config.bin %> <%= command.id %> --json',
+  ];
+
+  async run(): Promise<void> {
+    const { flags } = await this.parse(SecurityStatus);
+    const status = await this.withClient(flags, (client) => client.status());
+    const view = {
+      ...status,
+      alerts: status.alerts.filter(({ code }) => SECURITY_ALERTS.includes(code)),
+    };
+    const nodes = view.nodes.map(({ name, state, report, error }) => ({
+      name,
+      state,
+      error,
+      ...report?.security,
+    }));
+    await this.print({
+      ...statusFacts(view),
+      result: { ...securitySummary(view.nodes), nodes },
+      text: (look) => renderSecurity(view, look),
+    });
+  }
+}

@@ -1,0 +1,16 @@
+import { explainMissingMethod } from '../core/features.js';
+import type { SecurityCalls } from '../core/views/security-views.js';
+import { SecurityService } from '../generated/kv/v1/security.js';
+import { addressOf, type Connection } from './connection.js';
+
+/** Implements SecurityCalls over kv.v1.Security. */
+export function securityCalls(connection: Connection): SecurityCalls {
+  const explained = (error: unknown): never => {
+    throw explainMissingMethod(error, addressOf(connection.target), 'security');
+  };
+  return {
+    setStage: (order, ms) => connection.order(SecurityService.setStage, order, ms).catch(explained),
+    revokeNode: (name, ms) =>
+      connection.order(SecurityService.revokeNode, { name }, ms).catch(explained),
+  };
+}
