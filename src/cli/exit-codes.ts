@@ -16,6 +16,8 @@ export const EXIT = {
   belowHealth: 5,
   /** `storage verify`: data is inconsistent with the records, or unreadable. */
   unsound: 5,
+  /** `import` and `--batch`: some rows were rejected, and the others were processed. */
+  rejected: 65,
   /** `storage verify`: some of the requested data was not checked. */
   unverified: 75,
   /** `status --until`: the wait timed out. */

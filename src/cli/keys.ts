@@ -73,9 +73,12 @@ function toBase64(bytes: Uint8Array): string {
 /**
  * Decodes base64 strictly. Buffer skips invalid characters, which would silently change the key.
  */
-function fromBase64(text: string): Uint8Array | undefined {
+export function fromBase64(text: string): Uint8Array | undefined {
   const bytes = Buffer.from(text, 'base64');
   const unpadded = (one: string): string =>
-    one.replaceAll('-', '+').replaceAll('_', '/').replace(/=+$/, '');
+    one
+      .replaceAll('-', '+')
+      .replaceAll('_', '/')
+      .replace(/(?<!=)=+$/, '');
   return unpadded(bytes.toString('base64')) === unpadded(text) ? new Uint8Array(bytes) : undefined;
 }

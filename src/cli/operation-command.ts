@@ -2,12 +2,13 @@ import { randomUUID } from 'node:crypto';
 import type { ReadOptions, ReadResult, WriteResult } from '../client/client.js';
 import { KvError } from '../core/errors.js';
 import type { TraceView } from '../core/views/trace-views.js';
-import { ClientCommand } from './client-command.js';
+import { ClientCommand, type ConnectionFlags } from './client-command.js';
+import type { BatchEnd, BatchJob } from './data/batch.js';
 import { eachKey, type Settled } from './each-key.js';
-import { Interrupted } from './exit-codes.js';
+import { EXIT, Interrupted } from './exit-codes.js';
 import { givenFlags, type Token } from './given-flags.js';
 import { DONE, operationError, type Operation } from './operation-error.js';
-import { showKey } from './show-key.js';
+import { cleanText, showKey } from './show-key.js';
 
 /** A key and its result. */
 export interface Finished<T> {
@@ -88,6 +89,38 @@ export abstract class OperationCommand extends ClientCommand {
     if (done.length === settled.length) return done;
     const { kind, given, operands } = this;
     throw settledError(settled, { kind, level, given, operands, id: this.#id });
+  }
+
+  /** Runs `--batch` on the file in `files`, or on standard input. */
+  protected async runBatch(
+    flags: ConnectionFlags,
+    files: readonly (string | undefined)[],
+    job: BatchJob,
+  ): Promise<void> {
+    if (files[1] !== undefined)
+      throw new KvError('KV_USAGE', '--batch takes one file, or none to read standard input');
+    if (this.writes) this.unreadExit = EXIT.unread;
+    const [{ Batch }, { Input }, { settleFirst }] = await Promise.all([
+      import('./data/batch.js'),
+      import('./data/input.js'),
+      import('./data/settle-first.js'),
+    ]);
+    const input = await Input.open(files[0] ?? '-', undefined);
+    const write = (text: string): Promise<void> => this.output.data(text);
+    // A closed pipe ends the process before the writes in flight have settled.
+    process.exitCode = this.unreadExit;
+    const { exit, note } = await settleFirst<BatchEnd>(
+      (use) => this.withClient(flags, use),
+      (client, signal) => new Batch(job, { client, signal, write, nowMs: Date.now }).run(input),
+    ).finally(() => input.close());
+    process.exitCode = exit;
+    if (note !== undefined) await this.note(cleanText(note));
+  }
+
+  /** Returns the KEY argument, which only `--batch` can omit. @throws KvError KV_USAGE */
+  protected requireKey<T>(given: T | undefined): T {
+    if (given === undefined) throw new KvError('KV_USAGE', 'missing KEY');
+    return given;
   }
 
   async #showId(result: WriteResult): Promise<void> {

@@ -1,4 +1,5 @@
-import { Args } from '@oclif/core';
+import { Args, Flags } from '@oclif/core';
+import { deleteKey } from '../cli/delete-key.js';
 import { KEY_FLAGS, LEVEL_FLAGS } from '../cli/flags.js';
 import { parseKey } from '../cli/keys.js';
 import { CONDITION_FLAGS, conditionOptions, CONTEXT_FLAG } from '../cli/mode-flags.js';
@@ -6,30 +7,29 @@ import { NAMESPACE_FLAG } from '../cli/namespace-flags.js';
 import { OperationCommand } from '../cli/operation-command.js';
 import { renderWritten } from '../cli/render/written.js';
 import { writeWarnings, writtenItem } from '../cli/results.js';
-import type { KvClient, WriteResult } from '../client/client.js';
-import type { DeleteOptions, ReadOptions } from '../client/options.js';
 import { KvError } from '../core/errors.js';
 
 /** Deletes keys. A missing key is not an error. */
 export default class Delete extends OperationCommand {
   static override readonly summary = 'delete one or more keys; a missing key is not an error';
 
-  static override readonly description =
-    'In a serial namespace, a condition that does not hold exits with 4. In a siblings namespace, the command reads the key and deletes the siblings that it finds.';
+  static override readonly description = `In a serial namespace, a condition that does not hold exits with 4. In a siblings namespace, the command reads the key and deletes the siblings that it finds.
+
+With --batch, each input line is a key, or JSON such as {"key":"a"}. The output is one line of JSON for each, in order.`;
 
   static override readonly usage = '<%= command.id %> KEY..';
 
   static override readonly examples = [
     '<%= config.bin %> <%= command.id %> cart:9',
     '<%= config.bin %> <%= command.id %> cart:9 cart:10 -c all',
+    '<%= config.bin %> scan cart: --keys --json | <%= config.bin %> <%= command.id %> --batch',
   ];
 
   static override readonly args = {
     key: Args.string({
-      description: 'keys to delete',
+      description: 'keys to delete; with --batch, the file that lists them',
       ignoreStdin: true,
       multiple: true,
-      required: true,
     }),
   };
 
@@ -39,6 +39,10 @@ export default class Delete extends OperationCommand {
     ...KEY_FLAGS,
     ...CONDITION_FLAGS,
     ...CONTEXT_FLAG,
+    batch: Flags.boolean({
+      summary: 'read keys from a file or standard input, and print JSON Lines',
+      exclusive: ['if-version', 'id', 'causal-context'],
+    }),
   };
 
   protected readonly kind = 'delete';
@@ -47,8 +51,13 @@ export default class Delete extends OperationCommand {
   async run(): Promise<void> {
     const { flags, args, raw } = await this.parse(Delete);
     const encoding = flags['key-encoding'];
-    const keys = args.key.map((text) => parseKey(text, encoding));
     const conditions = conditionOptions(flags);
+    if (flags.batch) {
+      const options = { ...this.optionsFrom(flags, raw), ...conditions };
+      await this.runBatch(flags, args.key ?? [], { kind: 'delete', encoding, options });
+      return;
+    }
+    const keys = this.requireKey(args.key).map((text) => parseKey(text, encoding));
     if (keys.length > 1 && (conditions ?? flags['causal-context']) !== undefined)
       throw new KvError('KV_USAGE', 'a condition, id or context applies to one key: give only one');
     const options = {
@@ -73,21 +82,4 @@ export default class Delete extends OperationCommand {
       text: (look) => (flags.quiet ? '' : renderWritten('deleted', items, look)),
     });
   }
-}
-
-/** Deletes a key. Reads a context only if the node asks for one, so other modes need one request. */
-async function deleteKey(
-  client: KvClient,
-  key: Uint8Array,
-  options: DeleteOptions,
-): Promise<WriteResult> {
-  try {
-    return await client.delete(key, options);
-  } catch (error) {
-    const needsContext = error instanceof KvError && error.code === 'KV_CONTEXT_INVALID';
-    if (!needsContext || options.context !== undefined) throw error;
-  }
-  const read: ReadOptions = { namespace: options.namespace, level: options.level };
-  const { context } = await client.exists(key, read);
-  return await client.delete(key, { ...options, context });
 }

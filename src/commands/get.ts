@@ -22,6 +22,8 @@ export default class Get extends OperationCommand {
 
 With several keys, each result is the key, a tab, the length in bytes, a newline, the value and another newline.
 
+With --batch, each input line is a key, or JSON such as {"key":"a"}. The output is one line of JSON for each, in order.
+
 Exits with 3 if any key is not found. Exits with 4 if a key has several siblings, and prints them all.`;
 
   static override readonly usage = '<%= command.id %> KEY..';
@@ -31,14 +33,14 @@ Exits with 3 if any key is not found. Exits with 4 if a key has several siblings
     '<%= config.bin %> <%= command.id %> user:1042 -c quorum --trace',
     '<%= config.bin %> <%= command.id %> photo:7 --out photo.jpg',
     '<%= config.bin %> <%= command.id %> user:1042 user:1043 --json',
+    '<%= config.bin %> <%= command.id %> --batch keys.txt',
   ];
 
   static override readonly args = {
     key: Args.string({
-      description: 'keys to read',
+      description: 'keys to read; with --batch, the file that lists them',
       ignoreStdin: true,
       multiple: true,
-      required: true,
     }),
   };
 
@@ -46,6 +48,10 @@ Exits with 3 if any key is not found. Exits with 4 if a key has several siblings
     ...LEVEL_FLAGS,
     ...NAMESPACE_FLAG,
     ...KEY_FLAGS,
+    batch: Flags.boolean({
+      summary: 'read keys from a file or standard input, and print JSON Lines',
+      exclusive: ['out', 'raw', 'hex'],
+    }),
     out: pathFlag({ summary: 'write the value to this file' }),
     raw: Flags.boolean({
       summary: 'print the exact bytes, even on a terminal',
@@ -62,10 +68,14 @@ Exits with 3 if any key is not found. Exits with 4 if a key has several siblings
   async run(): Promise<void> {
     const { flags, args, raw } = await this.parse(Get);
     const encoding = flags['key-encoding'];
-    const keys = args.key.map((text) => parseKey(text, encoding));
+    const options = this.optionsFrom(flags, raw);
+    if (flags.batch) {
+      await this.runBatch(flags, args.key ?? [], { kind: 'get', encoding, options });
+      return;
+    }
+    const keys = this.requireKey(args.key).map((text) => parseKey(text, encoding));
     if (flags.out !== undefined && (keys.length > 1 || this.wantsJson))
       throw new KvError('KV_USAGE', '--out takes one key and cannot be used with JSON output');
-    const options = this.optionsFrom(flags, raw);
     const items = await this.withClient(flags, (client) =>
       this.runAll(keys, flags.consistency, (key) => client.get(key, options)),
     );

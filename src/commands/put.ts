@@ -25,7 +25,11 @@ If you give no value, the command reads a pipe or file on standard input. It rej
 
 In scripts, use --value="$v". It stores the variable literally, even if it is empty, is - or starts with -.
 
-In a serial namespace, a condition that does not hold exits with 4. In a siblings namespace, a put without --causal-context adds a sibling.`;
+In a serial namespace, a condition that does not hold exits with 4. In a siblings namespace, a put without --causal-context adds a sibling.
+
+With --batch, each input line is JSON such as {"key":"a","value":"b","ttl":"1h"}. The output is one line of JSON for each, in order.`;
+
+  static override readonly usage = '<%= command.id %> KEY [VALUE]';
 
   static override readonly examples = [
     `<%= config.bin %> <%= command.id %> cart:9 '{"n":1}'`,
@@ -34,10 +38,14 @@ In a serial namespace, a condition that does not hold exits with 4. In a sibling
     '<%= config.bin %> <%= command.id %> session:5 secret --ttl 1h',
     '<%= config.bin %> <%= command.id %> dash --value=-',
     '<%= config.bin %> <%= command.id %> owner:7 ada --if-absent -n accounts',
+    '<%= config.bin %> <%= command.id %> --batch changes.jsonl',
   ];
 
   static override readonly args = {
-    key: Args.string({ description: 'key to write', ignoreStdin: true, required: true }),
+    key: Args.string({
+      description: 'key to write; with --batch, the file to read',
+      ignoreStdin: true,
+    }),
     value: Args.string({
       description: 'value to write; - reads standard input',
       ignoreStdin: true,
@@ -51,6 +59,10 @@ In a serial namespace, a condition that does not hold exits with 4. In a sibling
     ...IF_ABSENT_FLAG,
     ...CONDITION_FLAGS,
     ...CONTEXT_FLAG,
+    batch: Flags.boolean({
+      summary: 'read JSON Lines from a file or standard input, and print JSON Lines',
+      exclusive: ['value', 'file', 'if-version', 'id', 'causal-context'],
+    }),
     value: Flags.string({
       helpValue: 'TEXT',
       summary: 'literal value, even if it is - or empty',
@@ -67,12 +79,17 @@ In a serial namespace, a condition that does not hold exits with 4. In a sibling
   async run(): Promise<void> {
     const { flags, args, raw } = await this.parse(Put);
     const encoding = flags['key-encoding'];
-    const key = parseKey(args.key, encoding);
     const conditions = conditionOptions(flags);
     const ttlMs = flags.ttl;
     // Validate first, because reading the value may block on standard input.
     const refusal = ttlMs === undefined ? undefined : ttlRefusal(ttlMs, Date.now());
     if (refusal !== undefined) throw refusal;
+    if (flags.batch) {
+      const options = { ...this.optionsFrom(flags, raw), ...conditions, ttlMs };
+      await this.runBatch(flags, [args.key, args.value], { kind: 'put', encoding, options });
+      return;
+    }
+    const key = parseKey(this.requireKey(args.key), encoding);
     const value = await readValue(
       { argument: args.value, literal: flags.value, file: flags.file },
       { fd: 0, open: () => process.stdin },

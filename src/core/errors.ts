@@ -142,6 +142,11 @@ export const ERRORS = {
     'The command needs confirmation and did not get it.',
     'Answer the prompt, or pass --yes or --confirm NAME, whichever the command takes; nothing was done.',
   ),
+  KV_INPUT_INVALID: row(
+    [65, 'INVALID_ARGUMENT', false],
+    'A file or pipe given as input is malformed, or is not in a supported format.',
+    'Correct the input as the message says, then run the command again.',
+  ),
   KV_UNREACHABLE: row(
     [69, 'UNAVAILABLE', true],
     'No endpoint responded.',

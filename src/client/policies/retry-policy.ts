@@ -72,6 +72,7 @@ export function decideRetry(error: KvError, attempts: number): RetryDecision {
     case 'KV_TOO_MANY_SIBLINGS':
     case 'KV_NO_TERMINAL':
     case 'KV_IO_FAILED':
+    case 'KV_INPUT_INVALID':
     case 'KV_BACKUP_DAMAGED':
     case 'KV_JOIN_REFUSED':
     case 'KV_PLAN_REFUSED':

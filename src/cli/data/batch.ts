@@ -1,0 +1,193 @@
+import type { KvClient } from '../../client/client.js';
+import type { PutOptions } from '../../client/options.js';
+import { KvError } from '../../core/errors.js';
+import { parseVersion } from '../../core/version/version.js';
+import { fromHex } from '../../stdx/bytes.js';
+import { countOf } from '../../stdx/wording.js';
+import { deleteKey } from '../delete-key.js';
+import { EXIT, failureOf, Interrupted } from '../exit-codes.js';
+import { encodeKey, type KeyEncoding } from '../keys.js';
+import { getItem, writeWarnings, writtenItem } from '../results.js';
+import { invalidInput, quoted, RowError } from './file-errors.js';
+import type { Input } from './input.js';
+import { JsonFields, jsonFormatOf, jsonSplitter } from './json-rows.js';
+import { Pipeline, type Settled, type Task } from './pipeline.js';
+import { decodeBytes, jsonLine, recordKey, recordValue, requiredText } from './records.js';
+import { lineSplitter, splitRows, type Fields, type Row } from './rows.js';
+import { fingerprintOf } from './seen-keys.js';
+
+/** Fewer reads run at once, because each may return a large value. */
+const AT_ONCE = { get: 128, put: 1024, delete: 1024 };
+const OPTION_FIELDS = ['ifAbsent', 'ifVersion', 'ifValue', 'ttl'];
+
+/** An operation to run for every line of the input. */
+export interface BatchJob {
+  readonly kind: 'get' | 'put' | 'delete';
+  readonly encoding: KeyEncoding;
+  /** The options from the flags. A line's own fields override them. */
+  readonly options: PutOptions;
+}
+
+interface BatchEnv {
+  readonly client: KvClient;
+  readonly signal: AbortSignal;
+  readonly nowMs: () => number;
+  readonly write: (text: string) => Promise<void>;
+}
+
+/** The exit code of a finished batch, and a note if any line failed. */
+export interface BatchEnd {
+  readonly exit: number;
+  readonly note: string | undefined;
+}
+
+interface Answer {
+  readonly item: object;
+  readonly exit: number;
+}
+
+/** Runs `--batch`: one operation per input line, and one line of JSON for each, in order. */
+export class Batch {
+  readonly #job: BatchJob;
+  readonly #env: BatchEnv;
+  /** The keys of rows in flight, for their error lines. */
+  readonly #keys = new Map<Row, Uint8Array>();
+  #lines = 0;
+  #failed = 0;
+  #firstFailure: string | undefined;
+  #failureExit: number | undefined;
+  #answerExit: number = EXIT.done;
+  #mayHaveWritten = false;
+
+  constructor(job: BatchJob, env: BatchEnv) {
+    this.#job = job;
+    this.#env = env;
+  }
+
+  /** @throws KvError or Interrupted if it stops early. Lines without a result were not sent. */
+  async run(input: Input): Promise<BatchEnd> {
+    const pipeline = new Pipeline<Answer>({
+      atOnce: AT_ONCE[this.#job.kind],
+      prepare: (row) => this.#prepare(row),
+      report: (settled) => this.#env.write(settled.map((one) => this.#lineOf(one)).join('')),
+    });
+    const reason = await pipeline.run(this.#rows(input), this.#env.signal);
+    if (reason !== undefined) throw this.#stopped(reason);
+    const failed = `${this.#failed} of ${countOf(this.#lines, 'line')} failed`;
+    return {
+      exit: this.#failureExit ?? this.#answerExit,
+      note: this.#firstFailure && `${failed}; ${this.#firstFailure}`,
+    };
+  }
+
+  /** The first line decides between JSON and plain keys, so a damaged line never becomes a key. */
+  async *#rows(input: Input): AsyncGenerator<readonly Row[]> {
+    const isEnough = (text: string): boolean =>
+      /^\s*[[{][ \t]*[\r\n]/.test(text) ? /\}/.test(text) : /[\r\n]/.test(text.trimStart());
+    const head = (await input.peek(isEnough)).toString();
+    const format = jsonFormatOf(head);
+    if (format !== undefined) {
+      yield* splitRows(input, jsonSplitter(format, head));
+    } else if (this.#job.kind === 'put' && head.trim() !== '') {
+      const message = `${input.name} is not JSON Lines: write lines like {"key":"a","value":"b"}`;
+      throw new KvError('KV_INPUT_INVALID', message, { hints: ['kv help import'] });
+    } else {
+      for await (const rows of splitRows(input, lineSplitter(/^\s*$/)))
+        yield rows.map(({ line, text }) => ({ line, text: JSON.stringify({ key: text }) }));
+    }
+  }
+
+  #prepare(row: Row): Task<Answer> {
+    const fields = new JsonFields(row.text);
+    const key = recordKey(fields, this.#job.encoding);
+    this.#keys.set(row, key);
+    return {
+      lane: fingerprintOf(key),
+      run: () => (this.#job.kind === 'get' ? this.#get(key) : this.#change(key, fields)),
+    };
+  }
+
+  async #get(key: Uint8Array): Promise<Answer> {
+    const result = await this.#env.client.get(key, this.#job.options);
+    const exit =
+      result.values.length > 1 ? EXIT.siblings : result.found ? EXIT.done : EXIT.notFound;
+    return { item: getItem(key, this.#job.encoding, result), exit };
+  }
+
+  async #change(key: Uint8Array, fields: Fields): Promise<Answer> {
+    const options = lineOptions(fields, this.#job.options);
+    const result = await (this.#job.kind === 'put'
+      ? this.#put(key, fields, options)
+      : deleteKey(this.#env.client, key, options));
+    this.#mayHaveWritten = true;
+    const item = writtenItem(key, this.#job.encoding, result);
+    const warnings = writeWarnings([result]);
+    return { item: warnings.length === 0 ? item : { ...item, warnings }, exit: EXIT.done };
+  }
+
+  #put(key: Uint8Array, fields: Fields, options: PutOptions): ReturnType<KvClient['put']> {
+    const { value, expiresAtMs, ttlMs: ownMs = options.ttlMs } = recordValue(fields);
+    const ttlMs = expiresAtMs === undefined ? ownMs : expiresAtMs - this.#env.nowMs();
+    if (ttlMs !== undefined && ttlMs <= 0) throw new RowError('expiresAt is in the past');
+    return this.#env.client.put(key, value, { ...options, ttlMs });
+  }
+
+  #lineOf(settled: Settled<Answer>): string {
+    const { row } = settled;
+    const key = this.#keys.get(row);
+    this.#keys.delete(row);
+    this.#lines += 1;
+    if (settled.kind === 'done') {
+      this.#answerExit = Math.max(this.#answerExit, settled.result.exit);
+      return jsonLine(settled.result.item);
+    }
+    const thrown = settled.error;
+    const { error, exit } = failureOf(
+      thrown instanceof RowError ? invalidInput(thrown.message) : thrown,
+    );
+    const { code, message, outcome } = error;
+    this.#failed += 1;
+    // Exit code 2 promises that nothing was done, but other lines may have been applied.
+    this.#failureExit ??= exit === 2 ? EXIT.rejected : exit;
+    this.#firstFailure ??= `line ${row.line}: ${message}`;
+    this.#mayHaveWritten ||= outcome !== 'not_applied';
+    const named = key && encodeKey(key, this.#job.encoding);
+    const item = { key: named?.text, encoding: named?.encoding, line: row.line };
+    return jsonLine({ ...item, error: { code, message, outcome } });
+  }
+
+  #stopped(reason: Error): Error {
+    const state = `${countOf(this.#lines - this.#failed, 'line')} succeeded and ${this.#failed} failed; any others were not sent`;
+    if (reason instanceof Interrupted) return new Interrupted(state);
+    if (!(reason instanceof KvError) || this.#lines === 0) return reason;
+    const { code, message, replicas, hints } = reason;
+    const outcome = this.#mayHaveWritten ? 'unknown' : 'not_applied';
+    return new KvError(code, `${message}\n${state}`, { outcome, replicas, hints, cause: reason });
+  }
+}
+
+/** Reads a line's conditions, id and context. @throws RowError */
+function lineOptions(fields: Fields, defaults: PutOptions): PutOptions {
+  // Ignoring a misspelt or null condition would make the write unconditional.
+  for (const name of fields.names) {
+    if (/^(?:if|ttl)/i.test(name) && !OPTION_FIELDS.includes(name))
+      throw new RowError(`the field ${quoted(name)} is unknown: use ${OPTION_FIELDS.join(', ')}`);
+    if (name.startsWith('if')) requiredText(fields, name);
+  }
+  const parsed = <T>(name: string, parse: (text: string) => T | undefined): T | undefined => {
+    const text = fields.text(name);
+    const value = text === undefined ? undefined : parse(text);
+    if (text === undefined || value !== undefined) return value;
+    throw new RowError(`${quoted(text)} is not valid for ${name}`);
+  };
+  const flag = (text: string): boolean | undefined =>
+    text === 'true' || (text === 'false' ? false : undefined);
+  return {
+    ...defaults,
+    ifAbsent: parsed('ifAbsent', flag) ?? defaults.ifAbsent,
+    ifVersion: parsed('ifVersion', parseVersion),
+    ifValue: parsed('ifValue', (text) => decodeBytes('value', text)) ?? defaults.ifValue,
+    context: parsed('context', fromHex),
+    id: fields.text('id'),
+  };
+}

@@ -1,0 +1,37 @@
+import { KvError } from '../../core/errors.js';
+import { asError } from '../../stdx/as-error.js';
+import { shortened } from '../../stdx/nearest.js';
+
+/** Thrown for a problem with one row. The other rows are still processed. */
+export class RowError extends Error {
+  override readonly name = 'RowError';
+}
+
+/** Builds the error for input that cannot be read any further. */
+export function invalidInput(message: string): KvError {
+  return new KvError('KV_INPUT_INVALID', message);
+}
+
+/** Builds an error such as `cannot write a.csv: no space left on device`. */
+export function fileError(action: string, cause: unknown, advice?: string): KvError {
+  const { message } = asError(cause);
+  const reason = /^E[A-Z]+: ([^,]+)/.exec(message)?.[1] ?? message;
+  const tail = advice === undefined ? '' : `; ${advice}`;
+  return new KvError('KV_IO_FAILED', `cannot ${action}: ${reason}${tail}`, { cause });
+}
+
+/** Resolves to undefined if the operation fails because its file does not exist. */
+export async function unlessMissing<T>(operation: Promise<T>): Promise<T | undefined> {
+  try {
+    return await operation;
+  } catch (error) {
+    const { code } = error as NodeJS.ErrnoException;
+    if (code === 'ENOENT' || code === 'ENOTDIR') return undefined;
+    throw error;
+  }
+}
+
+/** Quotes text from the input for a one-line message. */
+export function quoted(text: string): string {
+  return JSON.stringify(shortened(text));
+}

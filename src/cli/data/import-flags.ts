@@ -1,0 +1,104 @@
+import { Flags, type Interfaces } from '@oclif/core';
+import { KvError } from '../../core/errors.js';
+import { quoted } from './file-errors.js';
+import type { SourceOptions } from './import-source.js';
+import { encodingNamed } from './transcoder.js';
+
+const CSV = 'CSV AND TSV';
+const QUOTES = { double: '"', single: "'", none: '' };
+
+const columnsFlag = (summary: string) =>
+  Flags.string({
+    helpGroup: CSV,
+    helpValue: 'NAME,..',
+    summary,
+    multiple: true,
+    multipleNonGreedy: true,
+    delimiter: ',',
+  });
+
+/** The flags that say how to read a file. */
+export const SOURCE_FLAGS = {
+  key: Flags.string({
+    helpValue: 'COLUMN|TEMPLATE',
+    summary: "column that holds the key, or a template such as 'product:{sku}'",
+  }),
+  value: Flags.string({
+    helpValue: 'COLUMN',
+    summary: 'column that holds the value [default: the whole row as JSON]',
+    dependsOn: ['key'],
+  }),
+  format: Flags.option({
+    summary: 'format of the input [default: detected]',
+    options: ['csv', 'tsv', 'json', 'jsonl'] as const,
+  })(),
+  encoding: Flags.string({
+    helpValue: 'NAME',
+    summary:
+      'text encoding, such as windows-1251 [default: UTF-8, UTF-16 or Windows-1252, detected]',
+    parse: async (label) => encodingNamed(label),
+  }),
+  separator: Flags.string({
+    helpGroup: CSV,
+    helpValue: 'CHAR',
+    summary: 'field separator: one character, or tab [default: detected]',
+    parse: async (text) => {
+      if (text === 'tab' || text === '\\t') return '\t';
+      if (/^[^"'\r\n\w]$/u.test(text)) return text;
+      throw new KvError(
+        'KV_USAGE',
+        `--separator: ${quoted(text)} is not usable: give one character such as ';', or tab`,
+      );
+    },
+  }),
+  quote: Flags.option({
+    helpGroup: CSV,
+    summary: 'quotes around fields [default: detected]',
+    options: ['double', 'single', 'none'] as const,
+  })(),
+  'header-line': Flags.integer({
+    helpGroup: CSV,
+    helpValue: 'N',
+    summary: 'line that holds the column names [default: detected]',
+    min: 1,
+    exclusive: ['columns'],
+  }),
+  columns: columnsFlag('column names for a file that has no header'),
+  number: columnsFlag('columns to store as JSON numbers instead of text'),
+  decimal: Flags.option({
+    helpGroup: CSV,
+    summary: 'decimal mark in the --number columns [default: detected]',
+    options: ['point', 'comma'] as const,
+    dependsOn: ['number'],
+  })(),
+  date: columnsFlag('columns of dates to store as YYYY-MM-DD'),
+  'date-order': Flags.option({
+    helpGroup: CSV,
+    summary: 'whether the day or the month comes first in the --date columns [default: detected]',
+    options: ['dmy', 'mdy'] as const,
+    dependsOn: ['date'],
+  })(),
+  'keep-totals': Flags.boolean({
+    helpGroup: CSV,
+    summary: 'import the last row even if it is labelled as a total',
+  }),
+};
+
+export function sourceOptions(
+  flags: Omit<Interfaces.InferredFlags<typeof SOURCE_FLAGS>, 'json'>,
+): SourceOptions {
+  return {
+    key: flags.key,
+    value: flags.value,
+    format: flags.format,
+    separator: flags.separator,
+    quote: flags.quote && QUOTES[flags.quote],
+    headerLine: flags['header-line'],
+    columns: flags.columns,
+    numbers: flags.number,
+    decimal: flags.decimal,
+    dates: flags.date,
+    dateOrder: flags['date-order'],
+    keepTotals: flags['keep-totals'],
+  };
+}

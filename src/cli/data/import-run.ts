@@ -1,0 +1,298 @@
+import { stat } from 'node:fs/promises';
+import { basename, dirname, join } from 'node:path';
+import type { KvClient } from '../../client/client.js';
+import { KvError } from '../../core/errors.js';
+import { namespaceNamed } from '../../core/metadata/namespaces.js';
+import { DEFAULT_SETTINGS } from '../../core/settings.js';
+import { countOf } from '../../stdx/wording.js';
+import { Interrupted } from '../exit-codes.js';
+import { fileError, RowError, unlessMissing } from './file-errors.js';
+import { ImportJournal, noCounts, type ImportCounts } from './import-journal.js';
+import type { ImportSource } from './import-source.js';
+import { Pipeline, type Settled, type Task } from './pipeline.js';
+import type { KeyRecord, RecordValue } from './records.js';
+import type { Row } from './rows.js';
+import { fingerprintOf, SeenKeys } from './seen-keys.js';
+
+/** As many as `putMany` keeps in flight. */
+const AT_ONCE = 2048;
+const CHECKPOINT_MS = 500;
+/** The number of rows in a preview, and of problems in a report. */
+const SHOWN = 3;
+
+/** Where and how to write. */
+export interface ImportOptions {
+  readonly namespace: string;
+  readonly level?: string | undefined;
+  /** Applies to rows without an expiry of their own. */
+  readonly ttlMs?: number | undefined;
+  readonly rejectedPath?: string | undefined;
+  /** Ignore saved progress. */
+  readonly restart?: boolean | undefined;
+  readonly signal: AbortSignal;
+  readonly nowMs: () => number;
+  readonly note: (text: string) => Promise<void>;
+  /** `share` runs from 0 to 1, and is undefined for a pipe. */
+  readonly progress: (rows: number, share: number | undefined) => Promise<void>;
+}
+
+/** The result of an import. The counts include earlier runs that it resumed. */
+export interface ImportReport extends Readonly<ImportCounts> {
+  readonly emptyRows: number;
+  readonly resumedAfterRows: number;
+  /** The first few rejections of this run. */
+  readonly problems: readonly { readonly line: number; readonly reason: string }[];
+  readonly rejectedFile?: string | undefined;
+  /** For a dry run, the first records. */
+  readonly preview?: readonly KeyRecord[];
+}
+
+type Fate = 'new' | 'duplicate' | 'expired';
+
+/** Reads the whole source and reports what an import would do. It needs no cluster. */
+export async function previewImport(source: ImportSource, nowMs: number): Promise<ImportReport> {
+  const counts = noCounts();
+  const seen = new SeenKeys();
+  const preview: KeyRecord[] = [];
+  const problems: ImportReport['problems'][number][] = [];
+  for await (const rows of source.table.rows)
+    for (const row of rows) {
+      try {
+        const record = sizeChecked(source.recordOf(row), DEFAULT_SETTINGS.valueBytesMax);
+        const fate = fateOf(record, seen.repeats(fingerprintOf(record.key)), nowMs);
+        if (fate !== 'expired' && preview.length < SHOWN) preview.push(record);
+        count(counts, fate);
+      } catch (error) {
+        if (!(error instanceof RowError)) throw error;
+        if (problems.length < SHOWN) problems.push({ line: row.line, reason: error.message });
+        count(counts, 'rejected');
+      }
+    }
+  return { ...counts, emptyRows: source.table.emptyRows(), resumedAfterRows: 0, problems, preview };
+}
+
+/**
+ * Writes every row of the source, resuming an earlier run if there is one.
+ * @throws KvError or Interrupted, saying how far it got
+ */
+export async function runImport(
+  client: KvClient,
+  source: ImportSource,
+  options: ImportOptions,
+): Promise<ImportReport> {
+  const { survey, name } = source.input;
+  const rejectedPath = options.rejectedPath ?? `${survey === undefined ? 'stdin' : name}.rejected`;
+  const earlier = await unlessMissing(stat(rejectedPath)).catch((cause: unknown) => {
+    throw fileError(`write ${rejectedPath}`, cause, 'choose another place with --rejected');
+  });
+  if (
+    earlier !== undefined &&
+    earlier.ino === survey?.stats.ino &&
+    earlier.dev === survey.stats.dev
+  )
+    throw new KvError('KV_USAGE', '--rejected names the file to import: choose another');
+  const [{ clusterId, valueBytesMax }, { namespaces }] = await Promise.all([
+    client.describe(),
+    client.namespaces(),
+  ]);
+  const { id, mode } = namespaceNamed(namespaces, options.namespace);
+  // A device such as /dev/null has no directory worth writing to.
+  const beside = earlier?.isFile() === false ? name : rejectedPath;
+  const flags = JSON.stringify([source.options, survey?.encoding, options.ttlMs]);
+  const journal = new ImportJournal({
+    rejectedPath,
+    rejectedHeader: source.table.rejectedHeader,
+    progressPath: survey && join(dirname(beside), `${basename(name)}.progress`),
+    identity: { file: survey?.sha256 ?? '', flags, cluster: clusterId, namespace: id },
+    mode: ((survey?.stats.mode ?? 0) & 0o666) | 0o600,
+    warn: (text) => options.note(`warning: ${text}`),
+  });
+  try {
+    const target = { client, journal, valueBytesMax, hasSiblings: mode === 'siblings' };
+    const report = await new ImportRun(source, target, options).run();
+    if (report.rejected > 0) return { ...report, rejectedFile: rejectedPath };
+    if (earlier?.isFile() === true) await options.note(`${rejectedPath} is from an earlier import`);
+    return report;
+  } finally {
+    await journal.close();
+  }
+}
+
+interface Target {
+  readonly client: KvClient;
+  readonly journal: ImportJournal;
+  readonly valueBytesMax: number;
+  readonly hasSiblings: boolean;
+}
+
+/**
+ * The last row of a key wins. Rows with one key are written in turn, and a checkpoint covers only
+ * an unbroken run of finished rows. A resumed import repeats all later rows, in order.
+ */
+class ImportRun {
+  readonly #source: ImportSource;
+  readonly #target: Target;
+  readonly #options: ImportOptions;
+  readonly #seen = new SeenKeys();
+  readonly #problems: ImportReport['problems'][number][] = [];
+  readonly #pipeline = new Pipeline<Fate>({
+    atOnce: AT_ONCE,
+    prepare: (row) => this.#prepare(row),
+    report: (settled) => this.#report(settled),
+  });
+  #counts = noCounts();
+  #readRows = 0;
+  #savedMs = Number.NEGATIVE_INFINITY;
+  /** A row has failed, so no later row counts as finished. */
+  #hasGap = false;
+  /** The number of rows that were, or may have been, written. */
+  #touched = 0;
+
+  constructor(source: ImportSource, target: Target, options: ImportOptions) {
+    this.#source = source;
+    this.#target = target;
+    this.#options = options;
+  }
+
+  async run(): Promise<ImportReport> {
+    const { journal } = this.#target;
+    const { restart, note, signal } = this.#options;
+    if (restart !== true) this.#counts = await journal.load();
+    const resumedAfterRows = this.#counts.rows;
+    this.#touched = this.#counts.written;
+    // Rewriting early rows invalidates a checkpoint that lies beyond their later duplicates.
+    if (resumedAfterRows === 0) await journal.forget();
+    else await note(`resuming after row ${resumedAfterRows}; --restart starts from the first row`);
+    const reason = await this.#pipeline.run(this.#rowsAfter(resumedAfterRows), signal);
+    if (reason !== undefined) throw await this.#stopped(reason);
+    await journal.forget();
+    const emptyRows = this.#source.table.emptyRows();
+    return { ...this.#counts, emptyRows, resumedAfterRows, problems: this.#problems };
+  }
+
+  /** Finished rows are still read, so that their later duplicates are counted. */
+  async *#rowsAfter(finished: number): AsyncGenerator<readonly Row[]> {
+    for await (const rows of this.#source.table.rows) {
+      const skipped = rows.slice(0, Math.max(0, finished - this.#readRows));
+      this.#readRows += rows.length;
+      for (const row of skipped) {
+        try {
+          this.#prepare(row);
+        } catch (error) {
+          // The earlier run has already listed this row as rejected.
+          if (!(error instanceof RowError)) throw error;
+        }
+      }
+      yield rows.slice(skipped.length);
+    }
+  }
+
+  #prepare(row: Row): Task<Fate> {
+    const record = sizeChecked(this.#source.recordOf(row), this.#target.valueBytesMax);
+    if (record.values.length > 1 && !this.#target.hasSiblings)
+      throw new RowError(`${record.values.length} siblings need a namespace in siblings mode`);
+    const lane = fingerprintOf(record.key);
+    const repeats = this.#seen.repeats(lane);
+    return { lane, run: () => this.#writeRow(record, repeats) };
+  }
+
+  /** Tries twice: when a node dies, so many writes fail at once that the client's retries run out. */
+  async #writeRow(record: KeyRecord, repeats: boolean): Promise<Fate> {
+    const fate = fateOf(record, repeats, this.#options.nowMs());
+    if (fate === 'expired') return fate;
+    let isTouched = false;
+    try {
+      for (let attempt = 1; ; attempt++) {
+        try {
+          await this.#write(record);
+          isTouched = true;
+          return fate;
+        } catch (error) {
+          if (!(error instanceof KvError)) throw error;
+          isTouched ||= error.outcome !== 'not_applied' || record.values.length > 1;
+          const mayPass = error.row.retryable || error.code === 'KV_SUPERSEDED';
+          if (!mayPass || attempt === 2 || this.#pipeline.isStopped) throw error;
+        }
+      }
+    } finally {
+      if (isTouched) this.#touched += 1;
+    }
+  }
+
+  /** Writes that share a context replace the key's siblings, but not each other. */
+  async #write({ key, values }: KeyRecord): Promise<void> {
+    const { client, hasSiblings } = this.#target;
+    const { namespace, level, nowMs } = this.#options;
+    const read = hasSiblings ? await client.exists(key, { namespace, level }) : undefined;
+    for (const { value, expiresAtMs, ttlMs: ownMs = this.#options.ttlMs } of values) {
+      const ttlMs = expiresAtMs === undefined ? ownMs : expiresAtMs - nowMs();
+      if (ttlMs === undefined || ttlMs > 0)
+        await client.put(key, value, { namespace, level, ttlMs, context: read?.context });
+    }
+  }
+
+  async #report(settled: readonly Settled<Fate>[]): Promise<void> {
+    const { journal } = this.#target;
+    const { table, input } = this.#source;
+    const counts = { ...this.#counts };
+    let rejected = '';
+    for (const one of settled) {
+      this.#hasGap ||= one.kind === 'failed';
+      if (this.#hasGap) break;
+      count(counts, one.kind === 'done' ? one.result : 'rejected');
+      if (one.kind === 'done') continue;
+      const reason = one.error.message.replaceAll('\n', ' ');
+      rejected += table.rejectedText(one.row, reason);
+      if (this.#problems.length < SHOWN) this.#problems.push({ line: one.row.line, reason });
+    }
+    if (rejected !== '') await journal.reject(rejected);
+    this.#counts = counts;
+    if (this.#hasGap) return;
+    const nowMs = this.#options.nowMs();
+    if (Math.abs(nowMs - this.#savedMs) >= CHECKPOINT_MS) {
+      this.#savedMs = nowMs;
+      await journal.save(counts);
+    }
+    const share = input.share && (input.share * counts.rows) / this.#readRows;
+    await this.#options.progress(counts.rows, share);
+  }
+
+  /** Saves the progress, and adds it to the reason. */
+  async #stopped(reason: Error): Promise<Error> {
+    const { journal } = this.#target;
+    const { rows, written, rejected } = this.#counts;
+    const isUnreadable = reason instanceof KvError && reason.code === 'KV_INPUT_INVALID';
+    if (isUnreadable) await journal.forget();
+    else if (rows > 0) await journal.save(this.#counts);
+    const more = this.#touched > written ? `, and up to ${this.#touched - written} more` : '';
+    const done = `${countOf(written, 'row')} written${more}${rejected > 0 ? `, ${rejected} rejected` : ''}`;
+    const next =
+      journal.canResume && !isUnreadable
+        ? 'run the same command to resume'
+        : 'another run starts from the first row';
+    const state = this.#touched === 0 ? 'nothing was written' : `${done}; ${next}`;
+    if (reason instanceof Interrupted) return new Interrupted(state);
+    if (!(reason instanceof KvError)) return reason;
+    const { code, message, replicas, hints } = reason;
+    const outcome = this.#touched === 0 ? 'not_applied' : 'unknown';
+    return new KvError(code, `${message}\n${state}`, { outcome, replicas, hints, cause: reason });
+  }
+}
+
+function sizeChecked(record: KeyRecord, limitBytes: number): KeyRecord {
+  for (const { value } of record.values)
+    if (value.length > limitBytes)
+      throw new RowError(`the value has ${value.length} bytes: the limit is ${limitBytes}`);
+  return record;
+}
+
+function fateOf({ values }: KeyRecord, repeats: boolean, nowMs: number): Fate {
+  const isOver = ({ expiresAtMs = Infinity }: RecordValue): boolean => expiresAtMs <= nowMs;
+  return values.every(isOver) ? 'expired' : repeats ? 'duplicate' : 'new';
+}
+
+function count(counts: ImportCounts, fate: Fate | 'rejected'): void {
+  counts.rows += 1;
+  if (fate === 'duplicate') counts.duplicates += 1;
+  counts[fate === 'new' || fate === 'duplicate' ? 'written' : fate] += 1;
+}

@@ -1,0 +1,147 @@
+import { KvError, type ErrorCode } from '../../core/errors.js';
+import { asError } from '../../stdx/as-error.js';
+import { onAbort } from '../../stdx/on-abort.js';
+import { RowError } from './file-errors.js';
+import type { Row } from './rows.js';
+
+/** Rows are started and reported in groups. These limits bound the rows in memory. */
+const GROUPS_MAX = 8;
+const CHARACTERS_MAX = 8 * 1024 * 1024;
+
+/** Errors that concern one key. Any other would fail the next row too, so it stops the run. */
+const ROW_CODES: ReadonlySet<ErrorCode> = new Set([
+  'KV_USAGE',
+  'KV_KEY_INVALID',
+  'KV_VALUE_TOO_LARGE',
+  'KV_CONDITION_FAILED',
+  'KV_ID_REUSED',
+  'KV_CONTEXT_INVALID',
+  'KV_TOO_MANY_SIBLINGS',
+  'KV_CORRUPT',
+]);
+
+/** The work for one row. */
+export interface Task<T> {
+  /** Tasks in the same lane run one after another, in input order. */
+  readonly lane: number;
+  run(): Promise<T>;
+}
+
+/** What became of a row. A `rejected` row is at fault itself; a `failed` one stops the run. */
+export type Settled<T> =
+  | { readonly kind: 'done'; readonly row: Row; readonly result: T }
+  | { readonly kind: 'rejected' | 'failed'; readonly row: Row; readonly error: Error };
+
+interface Stages<T> {
+  /** The maximum number of rows in flight. */
+  readonly atOnce: number;
+  /** Called in input order. @throws RowError */
+  prepare(row: Row): Task<T>;
+  /** Receives the outcome of every prepared row, in input order. */
+  report(settled: readonly Settled<T>[]): Promise<void>;
+}
+
+/** Runs a task for each row concurrently, while reading ahead by a bounded amount. */
+export class Pipeline<T> {
+  readonly #stages: Stages<T>;
+  readonly #lanes = new Map<number, Promise<Settled<T>>>();
+  #groups = 0;
+  #characters = 0;
+  #reported = Promise.resolve();
+  #stop: Error | undefined;
+  #canReport = true;
+  /** Ends the reader's current wait for room. */
+  #wake: (() => void) | undefined;
+  /** Ends the wait for the reader, which may be blocked on an idle pipe. */
+  #abandon: (() => void) | undefined;
+
+  constructor(stages: Stages<T>) {
+    this.#stages = stages;
+  }
+
+  get isStopped(): boolean {
+    return this.#stop !== undefined;
+  }
+
+  /** Resolves when every started row is reported. Returns the reason if the run ended early. */
+  async run(rows: AsyncIterable<readonly Row[]>, signal: AbortSignal): Promise<Error | undefined> {
+    if (signal.aborted) return asError(signal.reason);
+    const unsubscribe = onAbort(signal, () => this.#halt(asError(signal.reason)));
+    const unreadable = await new Promise<Error | undefined>((resolve) => {
+      this.#abandon = () => resolve(undefined);
+      this.#read(rows).then(this.#abandon, (error: unknown) => resolve(asError(error)));
+    });
+    await this.#reported;
+    unsubscribe();
+    return this.#stop ?? unreadable;
+  }
+
+  async #read(source: AsyncIterable<readonly Row[]>): Promise<void> {
+    const groupRows = Math.ceil(this.#stages.atOnce / GROUPS_MAX);
+    for await (const rows of source) {
+      for (let from = 0; from < rows.length; from += groupRows) {
+        while (this.#groups >= GROUPS_MAX || this.#characters >= CHARACTERS_MAX)
+          await new Promise<void>((resolve) => (this.#wake = resolve));
+        if (this.isStopped) return;
+        this.#startGroup(rows.slice(from, from + groupRows));
+      }
+    }
+  }
+
+  #startGroup(rows: readonly Row[]): void {
+    const characters = rows.reduce((sum, { text }) => sum + text.length, 0);
+    this.#groups += 1;
+    this.#characters += characters;
+    const group = Promise.all(rows.map((row) => this.#start(row)));
+    this.#reported = this.#reported.then(async () => {
+      const settled = await group;
+      try {
+        if (this.#canReport) await this.#stages.report(settled);
+      } catch (error) {
+        this.#canReport = false;
+        this.#halt(asError(error));
+      }
+      this.#groups -= 1;
+      this.#characters -= characters;
+      this.#wake?.();
+    });
+  }
+
+  #start(row: Row): Promise<Settled<T>> {
+    let task: Task<T>;
+    try {
+      task = this.#stages.prepare(row);
+    } catch (error) {
+      return Promise.resolve(this.#failure(row, error));
+    }
+    const { lane } = task;
+    const leave = (outcome: Settled<T>): Settled<T> => {
+      if (this.#lanes.get(lane) === settled) this.#lanes.delete(lane);
+      return outcome;
+    };
+    const running =
+      this.#lanes.get(lane)?.then(() => {
+        if (!this.isStopped) return task.run();
+        throw new KvError('KV_CANCELLED', 'not sent, because the run had stopped');
+      }) ?? task.run();
+    const settled: Promise<Settled<T>> = running.then(
+      (result) => leave({ kind: 'done', row, result }),
+      (error: unknown) => leave(this.#failure(row, error)),
+    );
+    this.#lanes.set(lane, settled);
+    return settled;
+  }
+
+  #failure(row: Row, thrown: unknown): Settled<T> {
+    const error = asError(thrown);
+    if (error instanceof RowError || (error instanceof KvError && ROW_CODES.has(error.code)))
+      return { kind: 'rejected', row, error };
+    this.#halt(error);
+    return { kind: 'failed', row, error };
+  }
+
+  #halt(reason: Error): void {
+    this.#stop ??= reason;
+    this.#abandon?.();
+  }
+}

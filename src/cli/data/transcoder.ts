@@ -1,0 +1,149 @@
+import { isAscii, isUtf8 } from 'node:buffer';
+import { TextDecoder } from 'node:util';
+import { KvError } from '../../core/errors.js';
+import { invalidInput, quoted } from './file-errors.js';
+
+const NOTHING = Buffer.alloc(0);
+
+/** Signatures of files that are mistaken for text. They match bytes read as Latin-1. */
+const NOT_TEXT = [
+  [/^PK\x03\x04/, 'a spreadsheet or ZIP archive: save the sheet as CSV, or unpack the archive'],
+  [/^\xd0\xcf\x11\xe0/, 'an Excel workbook: save the sheet as CSV'],
+  [/^\x1f\x8b/, 'compressed with gzip: unpack it, or pipe it in with gunzip -c'],
+  [/^(?:\x28\xb5\x2f\xfd|\xfd7zXZ|BZh\d1AY)/, 'compressed: unpack it first'],
+  [/^(?:PAR1\x15|SQLite format 3\0|%PDF-)/, 'not a text file: export its data as CSV or JSON'],
+  [/^(?:\xff\xfe\0\0|\0\0\xfe\xff)/, 'in UTF-32: save it as UTF-8'],
+] as const;
+
+const MARKS = [
+  ['\xef\xbb\xbf', 'utf-8'],
+  ['\xff\xfe', 'utf-16le'],
+  ['\xfe\xff', 'utf-16be'],
+] as const;
+
+/** Bytes 0x80 to 0x9f of Windows-1252. Some Node.js releases decode them as Latin-1 controls. */
+const WINDOWS_1252 = '€\x81‚ƒ„…†‡ˆ‰Š‹Œ\x8dŽ\x8f\x90‘’“”•–—˜™š›œ\x9džŸ';
+/** Unassigned bytes, whole words of another script, or a UTF-8 sequence. */
+const NOT_WESTERN =
+  /[\x81\x8d\x8f\x90\x9d]|[\x81-\x9f\xa1-\xff]{4}|[\xc2-\xc5][\x80-\xbf]|\xe2[\x80-\x84][\x80-\xbf]/;
+
+/** Returns the standard name of an encoding. @throws KvError KV_USAGE */
+export function encodingNamed(label: string): string {
+  try {
+    return new TextDecoder(label.replace(/^utf16/i, 'utf-16')).encoding;
+  } catch (cause) {
+    const message = `--encoding: ${quoted(label)} is unknown: use a name such as utf-8, utf-16le, windows-1252 or shift_jis`;
+    throw new KvError('KV_USAGE', message, { cause });
+  }
+}
+
+/**
+ * Converts a stream of text to UTF-8, and never substitutes a character. ASCII fits both UTF-8 and
+ * Windows-1252, so the choice between them waits for the first other byte, however late it comes.
+ */
+export class Transcoder {
+  readonly #name: string;
+  #encoding: string | undefined;
+  #isGuess = false;
+  #isStarted = false;
+  #decoder: TextDecoder | undefined;
+  /** The end of the last chunk, if it may be an incomplete character. */
+  #held: Buffer = NOTHING;
+  #line = 1;
+
+  /** A byte order mark overrides `encoding`. */
+  constructor(name: string, encoding: string | undefined) {
+    this.#name = name;
+    this.#encoding = encoding;
+  }
+
+  get encoding(): string {
+    return this.#encoding ?? 'utf-8';
+  }
+
+  /** Converts the next chunk, or the remainder if there is none. @throws KvError */
+  convert(chunk?: Buffer): Buffer {
+    const isLast = chunk === undefined;
+    let bytes: Buffer = Buffer.concat([this.#held, chunk ?? NOTHING]);
+    this.#held = NOTHING;
+    if (!this.#isStarted) {
+      if (!isLast && bytes.length < 4 && !bytes.includes(0x0a)) {
+        this.#held = bytes;
+        return NOTHING;
+      }
+      bytes = this.#start(bytes);
+    }
+    if (!isLast && this.encoding === 'utf-8') {
+      const end = completeLength(bytes);
+      this.#held = bytes.subarray(end);
+      bytes = bytes.subarray(0, end);
+    }
+    if (this.#encoding === undefined && !isAscii(bytes)) {
+      this.#encoding = isUtf8(bytes) ? 'utf-8' : 'windows-1252';
+      this.#isGuess = true;
+    }
+    const text = this.#decode(bytes, isLast);
+    for (let at = text.indexOf(0x0a); at !== -1; at = text.indexOf(0x0a, at + 1)) this.#line += 1;
+    return text;
+  }
+
+  #start(bytes: Buffer): Buffer {
+    this.#isStarted = true;
+    const head = bytes.toString('latin1', 0, 1024);
+    const kind = NOT_TEXT.find(([signature]) => signature.test(head))?.[1];
+    if (kind !== undefined) throw invalidInput(`${this.#name} is ${kind}`);
+    const [mark = '', marked] = MARKS.find(([one]) => head.startsWith(one)) ?? [];
+    this.#encoding = marked ?? this.#encoding ?? unmarkedUtf16(head);
+    return bytes.subarray(mark.length);
+  }
+
+  #decode(bytes: Buffer, isLast: boolean): Buffer {
+    if (this.encoding === 'utf-8') {
+      if (isUtf8(bytes)) return bytes;
+      throw this.#notUtf8(bytes);
+    }
+    if (this.encoding === 'windows-1252') {
+      const text = bytes.toString('latin1');
+      if (this.#isGuess && NOT_WESTERN.test(text)) throw this.#notUtf8(bytes);
+      return Buffer.from(
+        text.replaceAll(/[\x80-\x9f]/g, (one) => WINDOWS_1252[one.charCodeAt(0) - 0x80]!),
+      );
+    }
+    this.#decoder ??= new TextDecoder(this.encoding, { fatal: true, ignoreBOM: true });
+    try {
+      return Buffer.from(this.#decoder.decode(bytes, { stream: !isLast }));
+    } catch {
+      // A fatal decoder can only report invalid input by throwing.
+      throw invalidInput(
+        `${this.#name} is not valid ${this.encoding} at or after line ${this.#line}: save it as UTF-8`,
+      );
+    }
+  }
+
+  #notUtf8(bytes: Buffer): KvError {
+    const lines = bytes.toString('latin1').split('\n');
+    const at = lines.findIndex((line) => !isUtf8(Buffer.from(line, 'latin1')));
+    const problem = this.#isGuess
+      ? 'the encoding is mixed or unknown: save the file as UTF-8, or name its encoding with --encoding'
+      : 'the text is not valid UTF-8: save the file as UTF-8';
+    return invalidInput(`${this.#name}, line ${this.#line + Math.max(0, at)}: ${problem}`);
+  }
+}
+
+/** Returns the length of `bytes` without a UTF-8 sequence that may continue in the next chunk. */
+function completeLength(bytes: Buffer): number {
+  for (let at = bytes.length - 1; at >= Math.max(0, bytes.length - 3); at--) {
+    if (bytes[at]! < 0x80) break;
+    if (bytes[at]! >= 0xc0) return at;
+  }
+  return bytes.length;
+}
+
+/** In any script, the separators and line ends of UTF-16 have a zero byte, always on one side. */
+function unmarkedUtf16(head: string): string | undefined {
+  const zeros = [...head.matchAll(/\0/g)];
+  const odd = zeros.filter(({ index }) => index % 2 === 1).length;
+  const lead = 2 * odd - zeros.length;
+  if (Math.abs(lead) < Math.max(2, head.length / 32, zeros.length / 2)) return undefined;
+  return lead > 0 ? 'utf-16le' : 'utf-16be';
+}

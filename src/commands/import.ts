@@ -1,0 +1,119 @@
+import { Args, Flags, type Interfaces } from '@oclif/core';
+import { ClientCommand } from '../cli/client-command.js';
+import { SOURCE_FLAGS, sourceOptions } from '../cli/data/import-flags.js';
+import { previewImport, runImport, type ImportReport } from '../cli/data/import-run.js';
+import { openSource, type ImportSource } from '../cli/data/import-source.js';
+import { Input } from '../cli/data/input.js';
+import { ProgressLine } from '../cli/data/progress-line.js';
+import { recordItem } from '../cli/data/records.js';
+import { settleFirst } from '../cli/data/settle-first.js';
+import { EXIT } from '../cli/exit-codes.js';
+import { durationFlag, LEVEL_FLAGS, pathFlag } from '../cli/flags.js';
+import { LiveText } from '../cli/live-text.js';
+import { NAMESPACE_FLAG } from '../cli/namespace-flags.js';
+import { renderImport, renderLayout } from '../cli/render/import.js';
+import { cleanText } from '../cli/show-key.js';
+import { ttlRefusal } from '../core/version/time-to-live.js';
+
+type ImportFlags = Interfaces.InferredFlags<typeof Import.flags & typeof Import.baseFlags>;
+
+/** Loads the rows of a file as keys and values. */
+export default class Import extends ClientCommand {
+  static override readonly summary = 'load keys and values from a CSV, TSV or JSON file';
+
+  static override readonly description = `Detects the format, encoding, separator and header, and shows them before the first write. Each row replaces the value of its key; if a key repeats, the last row wins. A file from \`kv export\` needs no flags.
+
+Rows that cannot be stored go to FILE.rejected with the reason, and the command exits with 65. Correct that file and import it with the same flags.
+
+After Ctrl-C, a crash or an outage, run the same command to resume.`;
+
+  static override readonly examples = [
+    "<%= config.bin %> <%= command.id %> products.csv --key 'product:{sku}' --dry-run",
+    '<%= config.bin %> <%= command.id %> products.csv --key sku --number price,stock -n shop',
+    '<%= config.bin %> <%= command.id %> sessions.jsonl --key id --value token --ttl 12h',
+    'gunzip -c shop.jsonl.gz | <%= config.bin %> <%= command.id %> -',
+  ];
+
+  static override readonly args = {
+    file: Args.string({
+      description: 'file to read; - reads standard input',
+      ignoreStdin: true,
+      required: true,
+    }),
+  };
+
+  static override readonly flags = {
+    ...SOURCE_FLAGS,
+    ...NAMESPACE_FLAG,
+    consistency: LEVEL_FLAGS.consistency,
+    ttl: durationFlag({
+      summary: "time to live of rows without their own expiry [default: the namespace's setting]",
+    }),
+    'dry-run': Flags.boolean({
+      summary: 'check every row and show the first three, without contacting the cluster',
+      default: false,
+    }),
+    rejected: pathFlag({
+      summary: 'where to write rejected rows; progress is saved beside it [default: FILE.rejected]',
+    }),
+    restart: Flags.boolean({ summary: 'start from the first row instead of resuming' }),
+  };
+
+  protected override readonly writes = true;
+  protected override unreadExit = EXIT.unread;
+
+  async run(): Promise<void> {
+    const { flags, args } = await this.parse(Import);
+    const refusal = flags.ttl === undefined ? undefined : ttlRefusal(flags.ttl, Date.now());
+    if (refusal !== undefined) throw refusal;
+    const beganMs = performance.now();
+    const input = await Input.open(args.file, flags.encoding);
+    try {
+      const source = await openSource(input, sourceOptions(flags));
+      if (!this.wantsJson) await this.note(renderLayout(source));
+      const dryRun = flags['dry-run'];
+      const report = {
+        namespace: flags.namespace ?? 'default',
+        ...(dryRun ? await previewImport(source, Date.now()) : await this.#write(source, flags)),
+        tookMs: Math.round(performance.now() - beganMs),
+      };
+      const layout = {
+        ...source.table.layout,
+        encoding: input.encoding,
+        lineEnds: source.lineEnds,
+      };
+      const preview = report.preview?.map((record) => recordItem(record));
+      const isSilent = flags.quiet && !dryRun && report.rejected === 0;
+      await this.print({
+        result: { file: args.file, dryRun, layout, ...report, preview },
+        text: (look) => (isSilent ? '' : renderImport(report, look)),
+        exit: report.rejected > 0 ? EXIT.rejected : undefined,
+      });
+    } finally {
+      input.close();
+    }
+  }
+
+  async #write(source: ImportSource, flags: ImportFlags): Promise<ImportReport> {
+    const live = new LiveText(this.quiet ? {} : process.stderr, (text) => this.output.note(text));
+    const line = new ProgressLine(live, 'row', this.noteLook.width);
+    return await settleFirst<ImportReport>(
+      (use) => this.withClient(flags, use),
+      (client, signal) =>
+        runImport(client, source, {
+          namespace: flags.namespace ?? 'default',
+          level: flags.consistency,
+          ttlMs: flags.ttl,
+          rejectedPath: flags.rejected,
+          restart: flags.restart,
+          signal,
+          nowMs: Date.now,
+          note: async (text) => {
+            await line.end();
+            await this.note(cleanText(text));
+          },
+          progress: (rows, share) => line.update(rows, share, performance.now()),
+        }),
+    ).finally(() => line.end());
+  }
+}
