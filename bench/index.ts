@@ -29,6 +29,7 @@ const ALL = [
   'peers',
   'hot-key',
   'serial',
+  'tls',
 ];
 /** The default set. The others take minutes. */
 const USUAL = ['cluster', 'store', 'allocation', 'start'];

@@ -4,6 +4,9 @@ import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
+import { prepareCertificates, tlsFlags } from '../src/cli/dev/dev-certificates.js';
+import { devLogin } from '../src/cli/dev/dev-dir.js';
+import { loadTls } from '../src/cli/security/load-login.js';
 import { KvClient } from '../src/client/client.js';
 import { GrpcClientTransport } from '../src/client/grpc/grpc-client-transport.js';
 import { systemEnv } from '../src/client/grpc/system-env.js';
@@ -31,13 +34,19 @@ export interface RealCluster {
 }
 
 /** Starts `count` nodes from a build and waits until they agree on the ring. */
-export async function startRealCluster(count: number, launcher = LAUNCHER): Promise<RealCluster> {
+export async function startRealCluster(
+  count: number,
+  launcher = LAUNCHER,
+  { secure = false } = {},
+): Promise<RealCluster> {
   const dir = mkdtempSync(join(tmpdir(), 'kv-bench-'));
   const nodes = new Map<string, StartedNode>();
   const start = async (name: string, flags: readonly string[]): Promise<void> => {
     const listen = ['--listen', `127.0.0.1:${nodes.get(name)?.endpoint.port ?? 0}`];
     const ports = ['--peer-listen', '127.0.0.1:0', '--http-listen', '127.0.0.1:0'];
-    nodes.set(name, await startNode(launcher, join(dir, name), [...listen, ...ports, ...flags]));
+    if (secure) await prepareCertificates(dir, [name]);
+    const all = [...listen, ...ports, ...tlsFlags(dir, name), ...flags];
+    nodes.set(name, await startNode(launcher, join(dir, name), all));
   };
   const add = (name: string): Promise<void> =>
     start(name, ['--join', `127.0.0.1:${nodes.get('n1')?.endpoint.port}`]);
@@ -50,7 +59,8 @@ export async function startRealCluster(count: number, launcher = LAUNCHER): Prom
   const endpoints = [...nodes.values()].map(({ endpoint }) => endpoint);
   const client = (): KvClient => {
     const env = systemEnv();
-    return new KvClient({ ...env, endpoints, transport: new GrpcClientTransport(env) });
+    const transport = new GrpcClientTransport(env, { tls: loadTls(devLogin(dir)) });
+    return new KvClient({ ...env, endpoints, transport });
   };
   await agreed(client(), count);
   return {
