@@ -118,7 +118,8 @@ const PLAN_ROWS: readonly Row[] = [
 ];
 
 /** Commands that contact no cluster or run their own, and the dashboard, which has its own test. */
-const ELSEWHERE = /^(dev(:.*)?|sim:.*|node:(start|config)|version|explain|dashboard)$/;
+const ELSEWHERE =
+  /^(dev(:.*)?|(cert|context|sim):.*|node:(start|config)|version|explain|dashboard)$/;
 
 /** Concurrent commands compete for the CPU with each other and with the rest of the machine. */
 const TIMEOUT_MS = 240_000;
