@@ -38,6 +38,10 @@ const HARMFUL: ReadonlySet<string> = new Set([
   'security revoke',
   'security stage',
   'siblings resolve',
+  'user delete',
+  'user disable',
+  'user revoke',
+  'user revoke-certs',
 ]);
 
 /** Flags that discard data or skip a confirmation. */

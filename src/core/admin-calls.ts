@@ -17,9 +17,12 @@ import type {
   TombstonesView,
 } from './views/storage-views.js';
 import type { TopologyOrder, TopologyView } from './views/topology-views.js';
+import type { UserCalls } from './views/user-views.js';
 
 /** The admin API, which any node serves for the whole cluster. */
 export interface AdminCalls {
+  /** Absent if the calls are forwarded, or if the transport has no logins. */
+  readonly users?: UserCalls;
   /** Absent if the transport cannot restore backups. These calls cannot be forwarded. */
   readonly restore?: RestoreCalls;
   describe(timeoutMs: number): Promise<DescribeView>;

@@ -108,8 +108,12 @@ export const ALERTS = {
     means: 'Audit records are delayed or missing; the node keeps serving.',
     next: 'Free space in its data directory, or audit fewer data operations.',
   },
+  KV_USER_RECOVERED: {
+    means: 'A password was reset through the data directory of a node within the last day.',
+    next: 'If nobody on your team did it, change the password and secure that machine.',
+  },
   KV_NODES_BEHIND: {
-    means: 'Some nodes have not confirmed a namespace change yet.',
+    means: 'Some nodes have not confirmed a namespace or user change yet.',
     next: 'Bring back any nodes that are down; they catch up automatically.',
   },
   KV_OPEN_ACCESS: {

@@ -41,6 +41,14 @@ export function authorizeNeed(caller: Caller, need: Need): KvError | undefined {
   return authorize(caller, isOwner ? 'view-cluster' : need.action, need.namespace);
 }
 
+/** Changing a user takes an admin, except that users may change their own password. */
+export function userChangeNeed({
+  action,
+  name,
+}: Readonly<Record<'action' | 'name', string>>): Need {
+  return { action: 'change-security', owner: action === 'set-password' ? name : undefined };
+}
+
 function missingRole({ user }: Caller, action: Action, namespace: string | undefined): KvError {
   if (user === undefined)
     return new KvError(

@@ -64,7 +64,10 @@ export function revokeRemoved(
 }
 
 /** @throws KvError KV_USAGE if there is no such user */
-export function userNamed({ users }: SecurityState, name: string): User {
+export function userNamed<U extends Pick<User, 'name'>>(
+  { users }: { readonly users: readonly U[] },
+  name: string,
+): U {
   checkUserName(name);
   const user = users.find((one) => one.name === name);
   if (user !== undefined) return user;

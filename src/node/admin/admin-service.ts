@@ -37,6 +37,7 @@ import { ownersView } from './owners-view.js';
 import { ringView } from './ring-view.js';
 import { nodeNamed, statusView } from './status-view.js';
 import type { StorageAdmin } from './storage-admin.js';
+import { UserAdmin } from './user-admin.js';
 
 export interface AdminServiceParts {
   readonly clock: Clock;
@@ -74,11 +75,13 @@ export class AdminService {
   readonly #parts: AdminServiceParts;
   readonly #survey: ClusterReports;
   readonly namespaces: NamespaceAdmin;
+  readonly users: UserAdmin;
 
   constructor(parts: AdminServiceParts) {
     this.#parts = parts;
     const { clock, metadata, peers, report, name } = parts;
     this.#survey = new ClusterReports({ clock, peers, own: report });
+    this.users = new UserAdmin({ clock, metadata, survey: this.#survey, name });
     this.namespaces = new NamespaceAdmin({
       clock,
       metadata,

@@ -19,6 +19,7 @@ import type { OtherNode } from '../identity/other-clusters.js';
 import { plannedViews } from '../rebalance/planned-views.js';
 import { securityAlerts } from '../tls/security-alerts.js';
 import { agreement, nameOf, type ViewContext } from './context.js';
+import { recoveredUserAlerts } from './user-admin.js';
 
 /** Returns the active alerts, most severe first. */
 export function alertsOf(context: ViewContext, nodes: readonly NodeView[]): readonly AlertView[] {
@@ -26,6 +27,7 @@ export function alertsOf(context: ViewContext, nodes: readonly NodeView[]): read
     ...nodes.flatMap((node) => nodeAlerts(context, node)),
     ...hintAlerts(reportsOf(context), nodes),
     ...clusterAlerts(context, nodes),
+    ...recoveredUserAlerts(context),
     ...securityAlerts(context.view.metadata.clusterName, securityReports(nodes), context.atMs),
   ];
   return [

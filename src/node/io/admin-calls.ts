@@ -18,7 +18,10 @@ export function adminFacade({
   node,
   starting,
   clock,
-}: AdminFacadeParts): Pick<ClientFacade, 'admin' | 'tick' | 'forward' | 'security' | 'scan'> {
+}: AdminFacadeParts): Pick<
+  ClientFacade,
+  'admin' | 'users' | 'tick' | 'forward' | 'security' | 'scan'
+> {
   const running = (): KvNode => {
     const found = node();
     if (found === undefined) throw starting();
@@ -26,6 +29,7 @@ export function adminFacade({
   };
   return {
     admin: adminCalls(running, clock),
+    users: () => running().admin.users,
     tick: async (afterEvent) => {
       const { admin, events } = running();
       const lastEvent = events.sequence();

@@ -11,6 +11,7 @@ import { readIdentity, type Identity } from '../identity/identity-file.js';
 import { KvNode } from '../node.js';
 import type { NodeIntent } from '../open-directory.js';
 import { LogDisk } from '../store/log/log-disk.js';
+import { serveRecoveries } from './access/user-recovery.js';
 import { adminFacade } from './admin-calls.js';
 import { auditCalls } from './audit/audit-calls.js';
 import { AuditLog } from './audit/audit-log.js';
@@ -176,6 +177,7 @@ function serve(parts: {
   });
   if (config.readyFile !== undefined) writeReadyFile(config.readyFile, ready);
   const draining = new AbortController();
+  serveRecoveries({ dataDir: config.dataDir, users: node.admin.users, log }, draining.signal);
   const filled = ballast.fill(draining.signal);
   return {
     facts: ready,

@@ -1,10 +1,11 @@
-import type { Need } from '../../../core/access/authorize.js';
+import { userChangeNeed, type Need } from '../../../core/access/authorize.js';
 import type { Action } from '../../../core/access/rights.js';
 import { DEFAULT_NAMESPACE } from '../../../core/metadata/namespaces.js';
 import { AdminService } from '../../../generated/kv/v1/admin.js';
 import { KvService } from '../../../generated/kv/v1/kv.js';
 import { RestoreService } from '../../../generated/kv/v1/restore.js';
 import { SecurityService } from '../../../generated/kv/v1/security.js';
+import { UsersService } from '../../../generated/kv/v1/users.js';
 
 /**
  * Who may call a method: callers who may perform an action, which can depend on the request, or
@@ -85,6 +86,11 @@ export const ACCESS_RULES: ReadonlyMap<string, Rule> = new Map<string, Rule>([
   ...rulesOf(SecurityService, { setStage: 'change-security', revokeNode: 'change-security' }),
   // Loaded records bypass conditions and Paxos, so the right to write is not enough.
   ...rulesOf(RestoreService, { markRestore: 'administer', loadRecords: 'administer' }),
+  ...rulesOf(UsersService, {
+    whoAmI: 'view-cluster',
+    listUsers: 'administer',
+    changeUser: userChangeNeed,
+  }),
   // Load balancers and probes have no certificate.
   ['/grpc.health.v1.Health/Check', 'public'],
   ['/grpc.health.v1.Health/List', 'public'],

@@ -9,6 +9,7 @@ import type { WatchTick } from '../../../core/views/event-views.js';
 import type { NamespaceChange, NamespaceChanged } from '../../../core/views/namespace-views.js';
 import type { TopologyOrder, TopologyView } from '../../../core/views/topology-views.js';
 import type { Forwarded } from '../../admin/admin-forwarder.js';
+import type { UserAdmin } from '../../admin/user-admin.js';
 import type { SecurityAdmin } from '../../tls/security-admin.js';
 import type { AuditCalls } from '../audit/audit-calls.js';
 
@@ -42,6 +43,8 @@ export interface ClientFacade {
   readonly clusterId: () => string;
   /** The server side of the client library's admin calls. */
   readonly admin: ServedAdminCalls;
+  /** @throws KvError until the node has started */
+  readonly users?: () => UserAdmin;
   /**
    * Returns a snapshot with the events after `afterEvent`, or with no past events if it is
    * undefined.

@@ -19,6 +19,7 @@ import { GrpcListener, type ListenAddress, type ListenerEnv } from './grpc-liste
 import { addKvService, type Sessions } from './kv-service.js';
 import { addRestoreService } from './restore-service.js';
 import { addSecurityService } from './security-service.js';
+import { addUsersService } from './users-service.js';
 
 /** Polling interval while draining. */
 const DRAIN_STEP_MS = 10;
@@ -63,6 +64,7 @@ export class GrpcClientServer {
     };
     if (facade.security !== undefined) addSecurityService(services, facade.security);
     addRestoreService(services);
+    addUsersService(services, passwords);
     this.setServing = addHealth(listener);
     addReflection(listener);
     env.metrics.gaugeFrom(
@@ -123,13 +125,19 @@ export class GrpcClientServer {
 }
 
 const PROTO_DIRECTORY = fileURLToPath(new URL('../../../../proto', import.meta.url));
-const SERVICES = ['kv.v1.Kv', 'kv.v1.Admin', 'kv.v1.Restore', 'kv.v1.Security'];
+const SERVICES = ['kv.v1.Kv', 'kv.v1.Admin', 'kv.v1.Restore', 'kv.v1.Security', 'kv.v1.Users'];
 
 /** Adds server reflection for the client services, using the bundled `.proto` files. */
 function addReflection(listener: GrpcListener): void {
   assert(existsSync(PROTO_DIRECTORY), 'the program is shipped with its proto directory');
   const definition = loadSync(
-    ['kv/v1/kv.proto', 'kv/v1/admin.proto', 'kv/v1/restore.proto', 'kv/v1/security.proto'],
+    [
+      'kv/v1/kv.proto',
+      'kv/v1/admin.proto',
+      'kv/v1/restore.proto',
+      'kv/v1/security.proto',
+      'kv/v1/users.proto',
+    ],
     {
       includeDirs: [PROTO_DIRECTORY],
       keepCase: true,

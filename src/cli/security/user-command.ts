@@ -1,0 +1,105 @@
+import { explainMissingMethod } from '../../core/features.js';
+import { userNamed } from '../../core/metadata/security-changes.js';
+import type {
+  UserCalls,
+  UserChange,
+  UserChanged,
+  UserViewSource,
+} from '../../core/views/user-views.js';
+import { assert } from '../../stdx/assert.js';
+import { ClientCommand, type ConnectionFlags } from '../client-command.js';
+import { confirmByName, hasUser } from '../confirm.js';
+import type { Warning } from '../envelope.js';
+import { document } from '../render/lines.js';
+import { renderUser } from '../render/users.js';
+
+interface ConfirmFlags extends ConnectionFlags {
+  readonly confirm: string | undefined;
+  readonly 'no-input': boolean;
+}
+
+/** Longer than for other calls, because a new password may queue behind logins. */
+const CALL_MS = 15_000;
+
+const DONE: Readonly<Record<UserChange['action'], string>> = {
+  create: 'created',
+  grant: 'changed the roles of',
+  revoke: 'changed the roles of',
+  'set-password': 'set the password of',
+  'remove-password': 'removed the password of',
+  disable: 'disabled',
+  enable: 'enabled',
+  'revoke-certs': 'revoked the certificates of',
+  delete: 'deleted',
+};
+
+/** A command that shows or changes users. */
+export abstract class UserCommand extends ClientCommand {
+  /**
+   * Asks the first node that responds. Does not fail over, because an unanswered change may have
+   * been applied.
+   */
+  protected async askUsers<T>(
+    flags: ConnectionFlags,
+    question: (users: UserCalls, timeoutMs: number) => Promise<T>,
+  ): Promise<T> {
+    return await this.withClient(flags, async (client) => {
+      const { name, users } = await client.askAny(async (node, ms) => ({
+        name: (await node.describe(ms)).name,
+        users: node.users,
+      }));
+      assert(users !== undefined, 'a gRPC connection has the user calls');
+      try {
+        return await question(users, flags.timeout ?? CALL_MS);
+      } catch (error) {
+        throw explainMissingMethod(error, name, 'security');
+      }
+    });
+  }
+
+  /** Makes a change and prints the result. */
+  protected async changeUser(flags: ConnectionFlags, change: UserChange): Promise<void> {
+    const changed = await this.askUsers(flags, (users, ms) => users.change(change, ms));
+    await this.printChanged(change, changed);
+  }
+
+  /** Checks that the user exists, then asks for the name to be typed. */
+  protected async confirmUser(flags: ConfirmFlags, name: string, what: string): Promise<void> {
+    userNamed(await this.askUsers(flags, (users, ms) => users.list(ms)), name);
+    const interactive = hasUser() && !flags['no-input'] && !this.wantsJson;
+    await confirmByName({ name, what, given: flags.confirm, interactive });
+  }
+
+  /** `more` follows the user, in the JSON and in the text. */
+  protected async printChanged(
+    { action, name }: UserChange,
+    changed: UserChanged,
+    more?: { readonly result: object; readonly text: string },
+  ): Promise<void> {
+    const { cluster, viewedFrom, epoch, user, behind } = changed;
+    const head = document([`${DONE[action]} user ${name}, epoch ${epoch}`]);
+    await this.print({
+      cluster,
+      viewedFrom,
+      result: { action, name, epoch, user, behind, ...more?.result },
+      warnings: [...behindWarnings(behind), ...stageWarnings(changed)],
+      text: (look) =>
+        this.quiet
+          ? ''
+          : [head, user && renderUser(user, look), more?.text].filter(Boolean).join('\n'),
+    });
+  }
+}
+
+/** Warns that roles restrict nobody who can also connect without a login. */
+export function stageWarnings({ stage }: UserViewSource): readonly Warning[] {
+  if (stage === 'required') return [];
+  const message = `security is ${stage}, so clients without a login can still read and change all data`;
+  return [{ code: 'KV_OPEN_ACCESS', message }];
+}
+
+function behindWarnings(behind: readonly string[]): readonly Warning[] {
+  if (behind.length === 0) return [];
+  const message = `${behind.join(' ')} ${behind.length === 1 ? 'has' : 'have'} not confirmed the change yet, and may apply the old rights until then`;
+  return [{ code: 'KV_NODES_BEHIND', message }];
+}

@@ -1,0 +1,115 @@
+import { Flags } from '@oclif/core';
+import type { GivenFlags } from '../../cli/advice.js';
+import { pathFlag } from '../../cli/flags.js';
+import { issuedLines } from '../../cli/render/certificates.js';
+import { document } from '../../cli/render/lines.js';
+import { Authority, issueTime, type Issued } from '../../cli/security/authority.js';
+import { findAuthority, ISSUE_FLAGS } from '../../cli/security/find-authority.js';
+import { UserCommand } from '../../cli/security/user-command.js';
+import {
+  NEW_PASSWORD_FLAGS,
+  newPassword,
+  roleFlag,
+  SCOPE_FLAG,
+  USER_ARGS,
+} from '../../cli/security/user-flags.js';
+import { userExists } from '../../core/access/user-entry.js';
+import { KvError } from '../../core/errors.js';
+import { checkUserName } from '../../core/metadata/security-changes.js';
+
+/** Creates a user with a password or a certificate. */
+export default class UserCreate extends UserCommand {
+  static override readonly summary = 'create a user with a password or a certificate';
+
+  static override readonly description = `Asks for a password, unless you pass --cert or --no-password. A user without a role can only view the cluster; \`kv user grant --help\` describes the roles.`;
+
+  static override readonly examples = [
+    '<%= config.bin %> <%= command.id %> app --role writer --namespace orders',
+    '<%= config.bin %> <%= command.id %> alice --role operator --cert',
+    '<%= config.bin %> <%= command.id %> reports --role reader --new-password-file reports.password',
+  ];
+
+  static override readonly args = USER_ARGS;
+
+  static override readonly flags = {
+    role: roleFlag(),
+    ...SCOPE_FLAG,
+    cert: Flags.boolean({
+      summary: "issue a certificate with the authority's key; --cert FILE is your own login",
+    }),
+    'login-cert': pathFlag({ hidden: true }),
+    authority: { ...ISSUE_FLAGS.authority, dependsOn: ['cert'] },
+    out: { ...ISSUE_FLAGS.out, dependsOn: ['cert'] },
+    lifetime: { ...ISSUE_FLAGS.lifetime, dependsOn: ['cert'] },
+    'no-password': Flags.boolean({
+      summary: 'set no password, for a certificate that is issued separately',
+      exclusive: ['new-password-file'],
+    }),
+    ...NEW_PASSWORD_FLAGS,
+  };
+
+  async run(): Promise<void> {
+    const { flags, args } = await this.parse(UserCreate, separateLoginCert(this.argv));
+    const { name } = args;
+    checkUserName(name);
+    // Report what would fail before asking for a password or creating the user.
+    const { cluster, users } = await this.askUsers(flags, (calls, ms) => calls.list(ms));
+    if (users.some((user) => user.name === name)) throw userExists(name);
+    const authority = flags.cert ? authorityOf(cluster, flags.authority) : undefined;
+    const hasPassword =
+      flags['new-password-file'] !== undefined || !(flags.cert || flags['no-password']);
+    const password = hasPassword ? await newPassword(name, flags) : undefined;
+    const { role: roles, namespace: namespaces } = flags;
+    const change = { action: 'create', name, roles, namespaces, password } as const;
+    const changed = await this.askUsers(flags, (calls, ms) => calls.change(change, ms));
+    const certsSinceMs = changed.user?.certsSinceMs ?? 0;
+    const certificate = authority && (await issue(authority, { name, certsSinceMs }, flags));
+    const more = certificate && {
+      result: { certificate },
+      text: document(issuedLines(certificate)),
+    };
+    await this.printChanged(change, changed, more);
+  }
+
+  protected override async prepareConnection(typed: GivenFlags): Promise<GivenFlags> {
+    return await super.prepareConnection({ ...typed, cert: typed['login-cert'] });
+  }
+}
+
+/** `--cert FILE` is the caller's own login, as in every other command. */
+function separateLoginCert(argv: readonly string[]): string[] {
+  return argv.map((word, at) => {
+    const hasFile = word === '--cert' && /^(?!-).*(\/|\.(crt|cer|pem)$)/.test(argv[at + 1] ?? '');
+    return hasFile || word.startsWith('--cert=') ? word.replace('cert', 'login-cert') : word;
+  });
+}
+
+/** @throws KvError if this machine does not have the key of the cluster's authority */
+function authorityOf(cluster: string, dir: string | undefined): Authority {
+  const authority = new Authority(findAuthority({ cluster, authority: dir }));
+  if (authority.view.cluster === cluster) return authority;
+  throw new KvError(
+    'KV_USAGE',
+    `${authority.dir} is not the authority of cluster ${cluster}: check --authority`,
+  );
+}
+
+async function issue(
+  authority: Authority,
+  { name, certsSinceMs }: { readonly name: string; readonly certsSinceMs: number },
+  { out, lifetime }: { readonly out: string | undefined; readonly lifetime: number | undefined },
+): Promise<Issued> {
+  try {
+    // A user with this name may just have been deleted, by a clock that is ahead of this one.
+    const nowMs =
+      certsSinceMs === 0 ? Date.now() : Math.max(await issueTime(), certsSinceMs + 1000);
+    return await authority.issue({ kind: 'user', name, lifetimeMs: lifetime, nowMs }, out);
+  } catch (cause) {
+    if (!(cause instanceof KvError)) throw cause;
+    throw new KvError(
+      cause.code,
+      `user ${name} was created, but issuing the certificate failed: ${cause.message}`,
+      { cause, outcome: 'applied', hints: ['kv help cert user'] },
+    );
+  }
+}

@@ -1,0 +1,18 @@
+import { UserCommand } from '../../cli/security/user-command.js';
+import { USER_ARGS } from '../../cli/security/user-flags.js';
+
+/** Locks a user out. */
+export default class UserDisable extends UserCommand {
+  static override readonly summary = "refuse a user's logins and close their connections";
+
+  static override readonly description = `The user keeps their roles, password and certificates for \`kv user enable\`. A node that is cut off from the others accepts the user until it catches up.`;
+
+  static override readonly examples = ['<%= config.bin %> <%= command.id %> app'];
+
+  static override readonly args = USER_ARGS;
+
+  async run(): Promise<void> {
+    const { flags, args } = await this.parse(UserDisable);
+    await this.changeUser(flags, { action: 'disable', name: args.name });
+  }
+}

@@ -1,0 +1,18 @@
+import { UserCommand } from '../../cli/security/user-command.js';
+import { USER_ARGS } from '../../cli/security/user-flags.js';
+
+/** Lets a disabled user log in again. */
+export default class UserEnable extends UserCommand {
+  static override readonly summary = 'let a disabled user log in again';
+
+  static override readonly description = `The password and certificates work again. If they may have leaked, first run \`kv user passwd\` and \`kv user revoke-certs\`.`;
+
+  static override readonly examples = ['<%= config.bin %> <%= command.id %> app'];
+
+  static override readonly args = USER_ARGS;
+
+  async run(): Promise<void> {
+    const { flags, args } = await this.parse(UserEnable);
+    await this.changeUser(flags, { action: 'enable', name: args.name });
+  }
+}

@@ -1,0 +1,27 @@
+import { renderUsers } from '../../cli/render/users.js';
+import { stageWarnings, UserCommand } from '../../cli/security/user-command.js';
+
+/** Lists the cluster's users. */
+export default class UserList extends UserCommand {
+  static override readonly summary = 'list users and their roles';
+
+  static override readonly description = `The user admin is built in. Every enabled user can log in with a certificate from the cluster's authority.`;
+
+  static override readonly examples = [
+    '<%= config.bin %> <%= command.id %>',
+    '<%= config.bin %> <%= command.id %> --json',
+  ];
+
+  async run(): Promise<void> {
+    const { flags } = await this.parse(UserList);
+    const view = await this.askUsers(flags, (calls, ms) => calls.list(ms));
+    const { cluster, viewedFrom, epoch, stage, users } = view;
+    await this.print({
+      cluster,
+      viewedFrom,
+      result: { epoch, stage, users },
+      warnings: stageWarnings(view),
+      text: (look) => renderUsers(users, look),
+    });
+  }
+}

@@ -1,0 +1,28 @@
+import { renderUser } from '../../cli/render/users.js';
+import { UserCommand } from '../../cli/security/user-command.js';
+import { USER_ARGS } from '../../cli/security/user-flags.js';
+import { userNamed } from '../../core/metadata/security-changes.js';
+
+/** Shows one user. */
+export default class UserShow extends UserCommand {
+  static override readonly summary = "show a user's roles and logins";
+
+  static override readonly description = `Needs the role admin. Other users see their own roles with \`kv whoami\`.`;
+
+  static override readonly examples = ['<%= config.bin %> <%= command.id %> app'];
+
+  static override readonly args = USER_ARGS;
+
+  async run(): Promise<void> {
+    const { flags, args } = await this.parse(UserShow);
+    const view = await this.askUsers(flags, (users, ms) => users.list(ms));
+    const { cluster, viewedFrom, epoch } = view;
+    const user = userNamed(view, args.name);
+    await this.print({
+      cluster,
+      viewedFrom,
+      result: { epoch, user },
+      text: (look) => renderUser(user, look),
+    });
+  }
+}

@@ -1,0 +1,26 @@
+import { renderCaller } from '../cli/render/users.js';
+import { UserCommand } from '../cli/security/user-command.js';
+
+/** Shows the identity and roles of the caller. */
+export default class Whoami extends UserCommand {
+  static override readonly summary = 'show your user and roles';
+
+  static override readonly description = `Shows how the node sees this connection, with the current context, variables and flags.`;
+
+  static override readonly examples = [
+    '<%= config.bin %> <%= command.id %>',
+    '<%= config.bin %> <%= command.id %> --user app',
+  ];
+
+  async run(): Promise<void> {
+    const { flags } = await this.parse(Whoami);
+    const view = await this.askUsers(flags, (users, ms) => users.whoAmI(ms));
+    const { cluster, viewedFrom, user = null, auth, address, stage } = view;
+    await this.print({
+      cluster,
+      viewedFrom,
+      result: { user, auth, address, stage },
+      text: (look) => renderCaller(view, look),
+    });
+  }
+}

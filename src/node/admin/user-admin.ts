@@ -1,0 +1,123 @@
+import { authorizeNeed, userChangeNeed } from '../../core/access/authorize.js';
+import { authorOf, type Caller } from '../../core/access/caller.js';
+import { findUser } from '../../core/access/rights.js';
+import { liveGrants, userEntry, type UserOrder } from '../../core/access/user-entry.js';
+import { KvError } from '../../core/errors.js';
+import { LIMITS } from '../../core/limits.js';
+import type { ClusterMetadata, MetadataChange } from '../../core/metadata/cluster-metadata.js';
+import {
+  certsSinceOf,
+  securityOf,
+  stageOf,
+  type User,
+} from '../../core/metadata/security-state.js';
+import type { AlertView } from '../../core/views/status-views.js';
+import type {
+  CallerView,
+  UserChanged,
+  UsersView,
+  UserView,
+  UserViewSource,
+} from '../../core/views/user-views.js';
+import { compareNames } from '../../stdx/compare-names.js';
+import { formatDuration } from '../../stdx/duration.js';
+import type { ClusterView } from '../services.js';
+import type { ViewContext } from './context.js';
+import { membersBehind } from './members-behind.js';
+import type { NamespaceAdminParts } from './namespace-admin.js';
+
+/** Long enough for every shift of operators to see the alert. */
+const RECOVERY_ALERT_MS = 24 * 3_600_000;
+
+/** Lists users and changes them through the metadata log. */
+export class UserAdmin {
+  readonly #parts: NamespaceAdminParts;
+
+  constructor(parts: NamespaceAdminParts) {
+    this.#parts = parts;
+  }
+
+  whoAmI({ user, auth, address }: Caller): CallerView {
+    const state = this.#current();
+    return { ...this.#source(state), user: viewNamed(state, user), auth, address };
+  }
+
+  list(): UsersView {
+    const state = this.#current();
+    const users = securityOf(state)
+      .users.map((user) => viewOf(state, user))
+      .sort((a, b) => compareNames(a.name, b.name));
+    return { ...this.#source(state), epoch: state.epoch, users };
+  }
+
+  /**
+   * Commits a change, then waits briefly for all reachable nodes to apply it.
+   * @throws KvError KV_USAGE, KV_NAMESPACE_UNKNOWN, KV_FORBIDDEN, KV_NO_VOTER_MAJORITY
+   */
+  async change(order: UserOrder, remainingMs: number, caller?: Caller): Promise<UserChanged> {
+    const { clock, metadata, name } = this.#parts;
+    const endMs = clock.monotonicMs() + remainingMs;
+    const decide = (latest: ClusterView): MetadataChange => {
+      // A node that was behind may have admitted a disabled admin, who must not enable themselves.
+      const refusal = caller && authorizeNeed(caller, userChangeNeed(order));
+      if (refusal !== undefined) throw refusal;
+      return userEntry(latest.metadata, order, { node: name, atMs: clock.wallMs() });
+    };
+    const view = await metadata.change(decide, remainingMs, caller && authorOf(caller));
+    const spreadMs = Math.min(LIMITS.namespaceSpreadMs, endMs - clock.monotonicMs());
+    return {
+      ...this.#source(view.metadata),
+      epoch: view.metadata.epoch,
+      user: viewNamed(view.metadata, order.name),
+      behind: await membersBehind(this.#parts, view, spreadMs),
+    };
+  }
+
+  #source(state: ClusterMetadata): UserViewSource {
+    return { viewedFrom: this.#parts.name, cluster: state.clusterName, stage: stageOf(state) };
+  }
+
+  #current(): ClusterMetadata {
+    const view = this.#parts.metadata.current();
+    if (view !== undefined) return view.metadata;
+    throw new KvError('KV_NOT_READY', 'the node has not joined its cluster yet');
+  }
+}
+
+/** Reports the passwords that were recently reset without a login. */
+export function recoveredUserAlerts({ view, atMs }: ViewContext): readonly AlertView[] {
+  return securityOf(view.metadata).users.flatMap(({ name, recovered }): AlertView | [] => {
+    if (recovered === undefined || atMs - recovered.atMs >= RECOVERY_ALERT_MS) return [];
+    const ago = formatDuration(Math.max(0, atMs - recovered.atMs));
+    return {
+      severity: 'warn',
+      code: 'KV_USER_RECOVERED',
+      node: recovered.node,
+      message: `the password of user ${name} was reset through its data directory ${ago} ago`,
+      hints: [`kv user show ${name}`],
+    };
+  });
+}
+
+function viewNamed(state: ClusterMetadata, name: string | undefined): UserView | undefined {
+  const user = name === undefined ? undefined : findUser(state, name);
+  return user && viewOf(state, user);
+}
+
+function viewOf(state: ClusterMetadata, user: User): UserView {
+  return {
+    name: user.name,
+    grants: liveGrants(state, user).map(({ role, namespaces }) => {
+      const ids = new Set(namespaces);
+      const names = state.namespaces.filter(({ id }) => ids.has(id)).map(({ name }) => name);
+      return {
+        role,
+        allNamespaces: namespaces === undefined,
+        namespaces: names.sort(compareNames),
+      };
+    }),
+    hasPassword: user.password !== undefined,
+    disabled: user.disabled,
+    certsSinceMs: certsSinceOf(state, 'user', user.name) || undefined,
+  };
+}

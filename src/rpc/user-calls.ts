@@ -1,0 +1,13 @@
+import type { UserCalls } from '../core/views/user-views.js';
+import { UsersService } from '../generated/kv/v1/users.js';
+import type { Connection } from './connection.js';
+
+/** Implements UserCalls over kv.v1.Users. */
+export function userCalls(connection: Connection): UserCalls {
+  return {
+    whoAmI: (timeoutMs) => connection.unary(UsersService.whoAmI, {}, timeoutMs),
+    list: (timeoutMs) => connection.unary(UsersService.listUsers, {}, timeoutMs),
+    change: ({ roles = [], namespaces = [], ...rest }, timeoutMs) =>
+      connection.order(UsersService.changeUser, { roles, namespaces, ...rest }, timeoutMs),
+  };
+}
