@@ -53,7 +53,7 @@ export default class Events extends ClientCommand {
     '<%= config.bin %> <%= command.id %> -f -o ndjson',
     '<%= config.bin %> <%= command.id %> --audit --by ana --since 24h',
     '<%= config.bin %> <%= command.id %> --audit --outcome refused -f',
-    '<%= config.bin %> <%= command.id %> --audit --key cart:9',
+    '<%= config.bin %> <%= command.id %> --audit --for-key cart:9',
   ];
 
   static override readonly flags = {

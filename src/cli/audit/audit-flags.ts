@@ -16,14 +16,14 @@ export const AUDIT_FLAGS = {
     summary: 'only this action or group, such as login, user or namespace.drop',
   }),
   outcome: Flags.option({ helpGroup, summary: 'only this outcome', options: AUDIT_OUTCOMES })(),
-  key: Flags.string({
+  'for-key': Flags.string({
     helpGroup,
     helpValue: 'KEY',
     summary: 'only operations on this key, even if it was hashed; implies --data',
   }),
   'key-encoding': Flags.option({
     helpGroup,
-    summary: 'encoding of --key',
+    summary: 'encoding of --for-key',
     default: 'utf8',
     options: KEY_ENCODINGS,
   })(),
@@ -36,9 +36,11 @@ type GivenFlags = Interfaces.InferredFlags<typeof AUDIT_FLAGS> & {
 
 /** Returns undefined without --audit. @throws KvError KV_USAGE for filters of the other log */
 export function auditFilter(flags: GivenFlags, sinceMs: number): AuditFilter | undefined {
-  const { by: user, action, outcome } = flags;
+  const { by: user, action, outcome, 'for-key': typed } = flags;
   if (!flags.audit) {
-    const stray = (['data', 'by', 'action', 'outcome', 'key'] as const).find((name) => flags[name]);
+    const stray = (['data', 'by', 'action', 'outcome', 'for-key'] as const).find(
+      (name) => flags[name],
+    );
     if (stray === undefined) return undefined;
     throw new KvError('KV_USAGE', `--${stray} filters the audit log: add --audit`);
   }
@@ -47,7 +49,7 @@ export function auditFilter(flags: GivenFlags, sinceMs: number): AuditFilter | u
       'KV_USAGE',
       'audit records have no kind or severity: use --action or --outcome',
     );
-  const key = flags.key === undefined ? undefined : parseKey(flags.key, flags['key-encoding']);
+  const key = typed === undefined ? undefined : parseKey(typed, flags['key-encoding']);
   const data = flags.data || key !== undefined;
   return { data, sinceMs: Math.max(0, Math.floor(sinceMs)), user, action, outcome, key };
 }

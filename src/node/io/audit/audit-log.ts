@@ -18,9 +18,9 @@ import type { CallObserver, ObservedCall } from '../grpc/call-observer.js';
 import { AuditFiles } from './audit-files.js';
 import { clipped, keyLabel } from './audit-line.js';
 import { AuditWriter } from './audit-writer.js';
-import { callName, describeChange } from './describe-call.js';
+import { callName, describeChange, RESTORE_BATCH } from './describe-call.js';
 import { readPage } from './read-page.js';
-import { RepeatedFailures } from './repeated-failures.js';
+import { Repeats } from './repeats.js';
 
 const ROTATION = { fileBytes: 64 * 1024 * 1024, filesKept: 10 } as const;
 
@@ -44,7 +44,7 @@ export class AuditLog implements CallObserver, AuditSink {
   readonly #parts: AuditLogParts;
   readonly #changes: Series;
   readonly #data: Series;
-  readonly #failures: RepeatedFailures;
+  readonly #repeats: Repeats;
   #node: string | undefined;
 
   constructor(parts: AuditLogParts) {
@@ -56,7 +56,7 @@ export class AuditLog implements CallObserver, AuditSink {
     };
     this.#changes = series('changes', true, 0);
     this.#data = series('data', false, parts.reserveBytes);
-    this.#failures = new RepeatedFailures(parts.clock, (fact) => this.#add(this.#changes, fact));
+    this.#repeats = new Repeats(parts.clock, (fact) => this.#add(this.#changes, fact));
   }
 
   /** Begins to write. Until the node holds the lock on its directory, records wait in memory. */
@@ -67,7 +67,7 @@ export class AuditLog implements CallObserver, AuditSink {
   }
 
   async close(): Promise<void> {
-    this.#failures.endWindow();
+    this.#repeats.endWindow();
     await Promise.all([this.#changes.writer.close(), this.#data.writer.close()]);
   }
 
@@ -75,7 +75,7 @@ export class AuditLog implements CallObserver, AuditSink {
     return this.#changes.writer.problem() ?? this.#data.writer.problem();
   }
 
-  record(given: AuditFact): void {
+  record(given: AuditFact, host = given.address): void {
     const { user, action, target = '' } = given;
     const fact = {
       ...given,
@@ -83,7 +83,7 @@ export class AuditLog implements CallObserver, AuditSink {
       action: clipped(action),
       target: target === '' ? undefined : clipped(target),
     };
-    if (changedNothing(fact)) this.#failures.add(fact);
+    if (isMerged(fact)) this.#repeats.add(fact, host);
     else this.#add(this.#changes, fact);
   }
 
@@ -100,10 +100,10 @@ export class AuditLog implements CallObserver, AuditSink {
   /** Holds back the response to a change until its record is on disk. */
   call(call: ObservedCall): Promise<void> | undefined {
     const fact = this.#changeOrRefusal(call);
-    if (fact !== undefined) this.record(fact);
+    if (fact !== undefined) this.record(fact, call.caller.address.replace(/:\d+$/, ''));
     else if (call.action === 'read' && this.#setting()?.data === 'all')
       this.#add(this.#data, this.#withoutRequest(call));
-    return fact === undefined || changedNothing(fact) ? undefined : this.#changes.writer.flush();
+    return fact === undefined || isMerged(fact) ? undefined : this.#changes.writer.flush();
   }
 
   watchesData(): boolean {
@@ -191,8 +191,8 @@ export class AuditLog implements CallObserver, AuditSink {
   }
 }
 
-function changedNothing({ outcome }: AuditFact): boolean {
-  return outcome === 'refused' || outcome === 'failed';
+function isMerged({ action, outcome }: AuditFact): boolean {
+  return outcome === 'refused' || outcome === 'failed' || action === RESTORE_BATCH;
 }
 
 function outcomeOf(error: KvError | undefined): string {

@@ -1,5 +1,8 @@
 import type { Action } from '../../../core/access/rights.js';
 import { AdminService, type ChangeTopologyRequest } from '../../../generated/kv/v1/admin.js';
+import { RestoreService } from '../../../generated/kv/v1/restore.js';
+import { SecurityService } from '../../../generated/kv/v1/security.js';
+import { UsersService } from '../../../generated/kv/v1/users.js';
 import type { ObservedCall } from '../grpc/call-observer.js';
 import { methodName } from '../grpc/forwarded-call.js';
 
@@ -53,6 +56,9 @@ function topologyDeed(order: ChangeTopologyRequest): Deed | undefined {
   );
 }
 
+/** A restore sends thousands of these, so they are counted per minute. */
+export const RESTORE_BATCH = 'restore.load';
+
 const NO_CHANGE = (): undefined => undefined;
 
 const DESCRIBERS: ReadonlyMap<string, Describer> = new Map([
@@ -75,6 +81,20 @@ const DESCRIBERS: ReadonlyMap<string, Describer> = new Map([
   describer(AdminService.audit, 'audit', NO_CHANGE),
   describer(AdminService.changeAudit, 'audit', ({ data, keys }) =>
     deed('set', option('data', data), option('keys', keys)),
+  ),
+  describer(UsersService.listUsers, 'user', NO_CHANGE),
+  describer(UsersService.changeUser, 'user', ({ action, name, roles, namespaces }) =>
+    deed(action, name, option('roles', roles.join()), option('namespaces', namespaces.join())),
+  ),
+  describer(SecurityService.setStage, 'security', ({ stage, skipDown, dryRun }) =>
+    dryRun ? undefined : deed('stage', stage, skipDown ? 'skip-down' : undefined),
+  ),
+  describer(SecurityService.revokeNode, 'security', ({ name }) => deed('revoke', name)),
+  describer(RestoreService.markRestore, 'restore', ({ step, backup, namespaces }) =>
+    deed(step, backup, option('namespaces', namespaces.join())),
+  ),
+  describer(RestoreService.loadRecords, 'restore', ({ namespaceId }) =>
+    deed('load', option('namespace-id', namespaceId)),
   ),
 ]);
 

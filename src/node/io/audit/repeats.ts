@@ -2,14 +2,14 @@ import type { AuditFact } from '../../../core/views/audit-views.js';
 import type { Clock, Timer } from '../../../env/clock.js';
 
 const WINDOW_MS = 60_000;
-/** Distinct failures per window. Any more are counted by outcome alone. */
+/** Distinct records per window. Any more are counted by outcome alone. */
 export const DISTINCT_MAX = 100;
 
 /**
- * Merges repeated failures, so that strangers cannot push the history out of the log. The first of
+ * Merges repeated records, so that failures cannot push the history out of the log. The first of
  * a kind is recorded at once, and its repeats as one record at the end of the minute.
  */
-export class RepeatedFailures {
+export class Repeats {
   readonly #clock: Clock;
   readonly #record: (fact: AuditFact) => void;
   readonly #seen = new Map<string, { readonly fact: AuditFact; repeats: number }>();
@@ -20,11 +20,10 @@ export class RepeatedFailures {
     this.#record = record;
   }
 
-  add(fact: AuditFact): void {
+  /** @param host the address without its port, which changes at every reconnection */
+  add(fact: AuditFact, host: string | undefined): void {
     this.#timer ??= this.#clock.after(WINDOW_MS, () => this.endWindow());
     const { user, action, target, outcome, code } = fact;
-    // Every reconnection has another port.
-    const host = fact.address && hostOf(fact.address);
     const kind = JSON.stringify([user, host, action, target, outcome, code]);
     const seen = this.#seen.get(kind) ?? this.#seen.get(outcome);
     if (seen !== undefined) {
@@ -45,8 +44,4 @@ export class RepeatedFailures {
       if (repeats > 0) this.#record({ ...fact, count: repeats });
     this.#seen.clear();
   }
-}
-
-function hostOf(address: string): string {
-  return address.replace(/^([^:]+|\[.+\]):\d+$/, '$1');
 }

@@ -1,0 +1,52 @@
+import { describe, expect, it } from 'vitest';
+import { PLAIN_LOOK } from '../../../src/cli/look.js';
+import { renderUpgrade } from '../../../src/cli/render/upgrade.js';
+import {
+  upgradeView,
+  type NodeFormats,
+  type UpgradeView,
+} from '../../../src/cli/upgrade/upgrade-view.js';
+import { METADATA_FORMAT } from '../../../src/core/metadata/cluster-metadata.js';
+import { STATUS } from '../../integration/example-views.js';
+
+const NEW = { metadata: METADATA_FORMAT, data: 2, metadataInUse: 4 };
+const DOWN = undefined;
+
+function viewOf(...nodes: readonly (Omit<NodeFormats, 'nodeId'> | undefined)[]): UpgradeView {
+  return upgradeView(
+    nodes.map((_, i) => ({ ...STATUS.nodes[0]!, nodeId: `${i}`, name: `n${i + 1}` })),
+    nodes.flatMap((formats, i) => (formats === undefined ? [] : { nodeId: `${i}`, ...formats })),
+  );
+}
+
+describe('the progress of an upgrade', () => {
+  it('lets each feature wait only for the nodes that lack it', () => {
+    const { features } = viewOf(NEW, { metadata: 5, data: 2 }, { metadata: 4, data: 1 });
+    expect(features.map(({ waitsFor }) => waitsFor.join())).toEqual([
+      'n3',
+      'n2,n3',
+      'n2,n3',
+      'n2,n3',
+    ]);
+  });
+
+  it('rules out going back once any node has a newer metadata entry', () => {
+    const view = viewOf(NEW, { ...NEW, metadataInUse: 6 }, DOWN);
+    expect(view.downgrades.map(({ possible }) => possible)).toEqual(['no', 'no']);
+    expect(view.features.flatMap(({ unconfirmed }) => unconfirmed)).toEqual([]);
+  });
+
+  it('promises nothing while a node is silent', () => {
+    const view = viewOf(NEW, DOWN);
+    expect(view).toMatchObject({
+      complete: false,
+      downgrades: [{ possible: 'unknown' }, { possible: 'no' }],
+    });
+    expect(renderUpgrade(view, STATUS, PLAIN_LOOK)).toContain('Stop no other node');
+  });
+
+  it('aims at the newest node if the command itself is older', () => {
+    const { nodes } = viewOf(NEW, { ...NEW, metadata: METADATA_FORMAT + 1 });
+    expect(nodes.map(({ upgrade }) => upgrade)).toEqual(['needed', 'done']);
+  });
+});
