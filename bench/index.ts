@@ -29,6 +29,7 @@ const ALL = [
   'peers',
   'hot-key',
   'serial',
+  'scan',
   'tls',
 ];
 /** The default set. The others take minutes. */

@@ -129,7 +129,7 @@ const OTHER_ARGUMENTS: ReadonlySet<string> = new Set([
 ]);
 
 /** Commands that list keys in other tools. */
-const LISTS: ReadonlySet<string> = new Set(['ls', 'list', 'keys', 'scan', 'range']);
+const LISTS: ReadonlySet<string> = new Set(['ls', 'list', 'keys', 'range']);
 
 const FLAGS: Readonly<Record<string, string>> = {
   '--cl': 'consistency',

@@ -71,7 +71,8 @@ export function unknownCommand(line: TypedLine, commands: Commands): KvError {
   }
   const known = commands.filter(({ hidden }) => !hidden);
   if (listsKeys(first))
-    return usage(`kv ${first} is not a command: kv lists namespaces and nodes, but not keys`, [
+    return usage(`kv ${first} is not a command; kv scan lists keys`, [
+      'kv scan --keys',
       'kv namespace list',
       'kv node list',
     ]);

@@ -20,6 +20,7 @@ const SIDE_BY_SIDE: readonly (readonly Row[])[] = [
     ['put k v -c all', 0, /^k written by n\d n\d n\d /],
     ['get k -c all', 0, /^v$/],
     ['exists k', 0, /^yes$/m],
+    ['scan k --keys', 0, /^k$/m],
   ],
   [
     ['repair --key k --dry-run', 0, /range/],

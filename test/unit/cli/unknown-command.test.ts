@@ -68,10 +68,10 @@ describe('an unknown command', () => {
     expect(suggested(line)).toEqual([command]);
   });
 
-  it.each(['ls', 'ls user:', 'keys *', 'scan 0'])(
+  it.each(['ls', 'ls user:', 'keys *', 'range a z'])(
     '%s suggests the available list commands',
     (line) => {
-      expect(suggested(line)).toEqual(['kv namespace list', 'kv node list']);
+      expect(suggested(line)).toEqual(['kv scan --keys', 'kv namespace list', 'kv node list']);
     },
   );
 

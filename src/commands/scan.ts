@@ -1,0 +1,174 @@
+import { fstatSync } from 'node:fs';
+import { Args, Flags, type Interfaces } from '@oclif/core';
+import { ClientCommand } from '../cli/client-command.js';
+import { Interrupted } from '../cli/exit-codes.js';
+import { durationFlag, KEY_FLAGS, LEVEL_FLAGS } from '../cli/flags.js';
+import { parseKey } from '../cli/keys.js';
+import { LiveText } from '../cli/live-text.js';
+import { NAMESPACE_FLAG } from '../cli/namespace-flags.js';
+import { ReaderGone } from '../cli/output.js';
+import { ScanPrinter } from '../cli/scan-printer.js';
+import { cleanText } from '../cli/show-key.js';
+import type { ScanOptions } from '../client/scan.js';
+import { KvError } from '../core/errors.js';
+import { hashTagOf } from '../core/ring/token.js';
+import { shellQuote } from '../stdx/shell-words.js';
+import { countOf } from '../stdx/wording.js';
+
+type ScanFlags = Interfaces.InferredFlags<typeof Scan.flags>;
+
+/** Lists or counts the keys of a namespace. */
+export default class Scan extends ClientCommand {
+  static override readonly summary = 'list or count keys';
+
+  static override readonly description = `Keys come in token order, which looks random. Keys with the same {hash tag} come in key order, and --from and --to select a range of them. A scan without a hash tag examines the whole namespace, even with a prefix.
+
+A terminal gets a table with shortened values. A pipe gets one line per value: the key, a tab and the value. Binary is shown as 0x and hex, and a value with control characters as a JSON string. -o wide adds sizes and times. For exact bytes, use -o ndjson.
+
+A scan that stops early prints a cursor from which to continue. --timeout applies to each page.`;
+
+  static override readonly usage = '<%= command.id %> [PREFIX]';
+
+  static override readonly examples = [
+    '<%= config.bin %> <%= command.id %> user: --limit 20',
+    '<%= config.bin %> <%= command.id %> -n orders --count',
+    '<%= config.bin %> <%= command.id %> session: --older-than 30d --keys',
+    "<%= config.bin %> <%= command.id %> --from '{user:7}:2026-01' --to '{user:7}:2026-04'",
+    '<%= config.bin %> <%= command.id %> --tag user:7 -o ndjson',
+  ];
+
+  static override readonly args = {
+    prefix: Args.string({ description: 'only keys that start with this', ignoreStdin: true }),
+  };
+
+  static override readonly flags = {
+    consistency: LEVEL_FLAGS.consistency,
+    ...NAMESPACE_FLAG,
+    ...KEY_FLAGS,
+    tag: Flags.string({ helpValue: 'TAG', summary: 'only keys that contain {TAG}, in key order' }),
+    from: Flags.string({ helpValue: 'KEY', summary: 'start at this key; needs a hash tag' }),
+    to: Flags.string({ helpValue: 'KEY', summary: 'stop before this key; needs a hash tag' }),
+    'newer-than': durationFlag({ summary: 'only keys last written less than this long ago' }),
+    'older-than': durationFlag({ summary: 'only keys last written at least this long ago' }),
+    keys: Flags.boolean({
+      summary: 'print keys without fetching their values',
+      aliases: ['keys-only'],
+    }),
+    count: Flags.boolean({ summary: 'print only the number of matching keys' }),
+    limit: Flags.integer({ helpValue: 'N', summary: 'stop after this many keys', min: 1 }),
+    cursor: Flags.string({
+      helpValue: 'CURSOR',
+      summary: 'continue an earlier scan with the same filters',
+    }),
+  };
+
+  protected override readonly follows = true;
+
+  async run(): Promise<void> {
+    const { flags, args } = await this.parse(Scan);
+    const options = optionsOf(args.prefix, flags);
+    const printer = this.#printerFor(flags);
+    if (flags.tag !== undefined && [options.from, options.to].some(lacksTag))
+      await this.note('note: --from and --to are compared with whole keys, including their {tag}');
+    try {
+      await this.withClient(flags, async (client, signal) => {
+        for await (const page of client.scan({ signal, ...options }).pages())
+          await printer.add(page);
+      });
+    } catch (thrown) {
+      if (thrown instanceof ReaderGone || printer.cursor === undefined) throw thrown;
+      await this.#endEarly(printer, thrown);
+      return;
+    }
+    await printer.end();
+    if (this.wantsJson) return;
+    if (flags.count) await this.output.data(`${printer.count}\n`);
+    if (printer.cursor !== undefined) await this.#offerCursor(printer);
+    else if (printer.count === 0) await this.note(emptyText(args.prefix, flags));
+    else if (this.look.bounded && !flags.count) await this.note(countOf(printer.count, 'key'));
+  }
+
+  #printerFor(flags: ScanFlags): ScanPrinter {
+    const { output, format, look } = this;
+    // The reader of a pipe may be writing to the same terminal.
+    const hasRoom =
+      flags.count || fstatSync(process.stdout.fd).isFile() || (look.bounded && !this.wantsJson);
+    return new ScanPrinter({
+      output,
+      format,
+      look,
+      encoding: flags['key-encoding'],
+      keysOnly: flags.keys,
+      countsOnly: flags.count,
+      progress:
+        hasRoom && !this.quiet
+          ? new LiveText(process.stderr, (text) => output.note(text))
+          : undefined,
+    });
+  }
+
+  /** Ends a scan that has begun. JSON output stays one document, with the error in it. */
+  async #endEarly(printer: ScanPrinter, thrown: unknown): Promise<void> {
+    // The cursor is already past the keys that could not be written.
+    if (thrown instanceof KvError && thrown.code === 'KV_IO_FAILED') throw thrown;
+    const failure = thrown instanceof Interrupted ? undefined : this.failureOf(thrown);
+    await printer.end(failure);
+    if (!this.wantsJson) await this.#offerCursor(printer);
+    if (!this.wantsJson || failure === undefined) throw thrown;
+    await this.output.note(`Error: ${cleanText(failure.error.message)}\n`);
+    process.exitCode = failure.exit;
+  }
+
+  async #offerCursor({ count, cursor = '' }: ScanPrinter): Promise<void> {
+    const kept = this.argv.filter(
+      (word, at) => !/^--cursor(=|$)/.test(word) && this.argv[at - 1] !== '--cursor',
+    );
+    const words = kept.toSpliced(
+      kept.includes('--') ? kept.indexOf('--') : kept.length,
+      0,
+      '--cursor',
+      cursor,
+    );
+    await this.note(
+      `stopped after ${countOf(count, 'key')}\ncontinue: kv scan ${cleanText(words.map(shellQuote).join(' '))}`,
+    );
+  }
+}
+
+function optionsOf(prefix: string | undefined, flags: ScanFlags): ScanOptions {
+  const bytes = (text: string | undefined): Uint8Array | '' | undefined =>
+    text === undefined || text === '' ? text : parseKey(text, flags['key-encoding']);
+  return {
+    namespace: flags.namespace,
+    level: flags.consistency,
+    prefix: bytes(prefix),
+    tag: bytes(flags.tag),
+    from: bytes(flags.from),
+    to: bytes(flags.to),
+    newerThanMs: flags['newer-than'],
+    olderThanMs: flags['older-than'],
+    keysOnly: flags.keys || flags.count,
+    limit: flags.limit,
+    cursor: flags.cursor,
+  };
+}
+
+function lacksTag(bound: ScanOptions['from']): boolean {
+  return bound instanceof Uint8Array && hashTagOf(bound) === undefined;
+}
+
+function emptyText(prefix: string | undefined, flags: ScanFlags): string {
+  if (flags.cursor !== undefined) return 'no more keys';
+  const filters = [
+    prefix,
+    flags.tag,
+    flags.from,
+    flags.to,
+    flags['newer-than'],
+    flags['older-than'],
+  ];
+  const which = filters.every((one) => one === undefined) ? 'no keys' : 'no matching keys';
+  const advice =
+    prefix?.includes('*') === true ? '; a prefix is not a pattern, so leave out the *' : '';
+  return `${which} in namespace ${cleanText(flags.namespace ?? 'default')}${advice}`;
+}
