@@ -27,6 +27,8 @@ export interface NodeOptions {
   readonly diskReserveBytes?: number | undefined;
   /** Size of the record cache. 0 or undefined disables it. */
   readonly cacheBytes?: number | undefined;
+  /** Counts the keys of each namespace, which takes one slow walk of the index after the start. */
+  readonly countsKeys?: boolean | undefined;
   /** Returns the number of open client sessions. */
   readonly clientStreams?: (() => number) | undefined;
   /** Handles admin calls forwarded by other nodes. If absent, such calls are refused. */

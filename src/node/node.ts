@@ -47,6 +47,7 @@ export class KvNode {
   #left: Promise<void> | undefined;
   #stopped: Promise<void> | undefined;
   #ended = false;
+  #counting: Promise<void> | undefined;
   readonly #stopping = new AbortController();
 
   private constructor(given: NodeOptions, opened: OpenedNode) {
@@ -256,6 +257,9 @@ export class KvNode {
     this.#services.storage.clearing.start();
     this.#services.storage.scrubber.start();
     this.#services.storage.tables.start();
+    const { store } = this.#opened;
+    if (this.#options.countsKeys === true)
+      this.#counting = store.counts.count(store, env, this.#stopping.signal);
     this.readiness.ready();
     metadata.resume();
   }
@@ -339,6 +343,7 @@ export class KvNode {
     await storage.scrubber.stop();
     await storage.tables.stop();
     await storage.jobs.stop();
+    await this.#counting;
     // The ceiling cannot be lowered after a failed write. The only effect is that the clock starts
     // slightly ahead on the next boot.
     if (this.readiness.failure() === undefined) await this.#opened.hlc.close();

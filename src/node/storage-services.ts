@@ -4,6 +4,7 @@ import { decodeDataKey } from '../core/version/data-key.js';
 import type { DamageReport } from '../core/views/damage-views.js';
 import type { NodeEnv } from '../env/env.js';
 import { StorageAdmin } from './admin/storage-admin.js';
+import { localUsage, usageMetrics } from './admin/usage-view.js';
 import type { RepairServices } from './repair/wire-repair.js';
 import type { EventSink, LivenessService, MetadataService, PeerDirectory } from './services.js';
 import {
@@ -53,6 +54,7 @@ export function wireStorage(parts: StorageServiceParts): StorageServices {
   const { env, name: node, store, metadata, repair } = parts;
   const namespaces = (): readonly number[] =>
     metadata.current()?.metadata.namespaces.map(({ id }) => id) ?? [];
+  usageMetrics(env.metrics, () => localUsage(metadata.current(), store.counts));
   const scrubber = new Scrubber({
     ...parts,
     env: { ...env, log: env.log.child('scrub') },

@@ -79,7 +79,13 @@ export class SimCluster {
   startOptions: Partial<
     Pick<
       NodeOptions,
-      'acceptLoss' | 'answerAdmin' | 'cacheBytes' | 'repairCycleMs' | 'scrubCycleMs' | 'vnodes'
+      | 'acceptLoss'
+      | 'answerAdmin'
+      | 'cacheBytes'
+      | 'countsKeys'
+      | 'repairCycleMs'
+      | 'scrubCycleMs'
+      | 'vnodes'
     >
   > = {};
 

@@ -279,7 +279,7 @@ describe('commands against three nodes', () => {
       ],
       [
         'namespace list',
-        /^NAME +REPLICATION +REPLICAS +TTL +CONSISTENCY +MODE +ID\ndefault +cluster default +dc1=3 +none +quorum +lww +1\n$/,
+        /^NAME +REPLICATION +REPLICAS +TTL +CONSISTENCY +MODE +ID +KEYS +SIZE\ndefault +cluster default +dc1=3 +none +quorum +lww +1 +\S+ +\S+\n$/,
         { namespaces: [{ id: 1, name: 'default', copies: { dc1: 3 } }] },
       ],
       [

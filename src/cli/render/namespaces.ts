@@ -1,21 +1,23 @@
 import type {
   ModeView,
   NamespaceChanged,
-  NamespacesView,
   NamespaceView,
 } from '../../core/views/namespace-views.js';
 import { formatDuration } from '../../stdx/duration.js';
+import { formatCount, UNKNOWN } from '../../stdx/figures.js';
+import { formatSize } from '../../stdx/size.js';
 import type { Look } from '../look.js';
+import type { SizedNamespace, SizedNamespaces } from '../namespace-sizes.js';
 import { cleanText } from '../show-key.js';
 import { renderTable, type Column } from '../table.js';
 import { document } from './lines.js';
 
 /** Renders one row per namespace. */
-export function renderNamespaces({ namespaces }: NamespacesView, look: Look): string {
+export function renderNamespaces({ namespaces }: SizedNamespaces, look: Look): string {
   return document(renderTable(COLUMNS, namespaces, look));
 }
 
-const COLUMNS: readonly Column<NamespaceView>[] = [
+const COLUMNS: readonly Column<SizedNamespace>[] = [
   { title: 'NAME', cell: ({ name }) => name },
   { title: 'REPLICATION', cell: replicationText },
   { title: 'REPLICAS', cell: ({ copies }) => countsText(copies) },
@@ -23,10 +25,12 @@ const COLUMNS: readonly Column<NamespaceView>[] = [
   { title: 'CONSISTENCY', cell: ({ defaultLevel }) => defaultLevel },
   { title: 'MODE', cell: modeText, drop: 1 },
   { title: 'ID', align: 'right', cell: ({ id }) => String(id), drop: 2 },
+  { title: 'KEYS', align: 'right', cell: keysText },
+  { title: 'SIZE', align: 'right', cell: sizeText },
 ];
 
 /** Renders a namespace's properties, one per line. */
-export function renderNamespace(namespace: NamespaceView, look: Look): string {
+export function renderNamespace(namespace: SizedNamespace, look: Look): string {
   const { name, copies, defaultLevel, id } = namespace;
   return document([
     look.paint('bold', cleanText(name)),
@@ -36,6 +40,9 @@ export function renderNamespace(namespace: NamespaceView, look: Look): string {
     `  consistency  ${defaultLevel}`,
     `  mode         ${modeText(namespace)}`,
     `  id           ${id}`,
+    ...(namespace.keys === undefined
+      ? []
+      : [`  keys         ${keysText(namespace)}`, `  size         ${sizeText(namespace)}`]),
   ]);
 }
 
@@ -67,4 +74,13 @@ export function countsText(counts: Readonly<Record<string, number>>): string {
 
 function lifeText({ defaultTtlMs }: NamespaceView): string {
   return defaultTtlMs === undefined ? 'none' : formatDuration(defaultTtlMs);
+}
+
+function keysText({ keys }: SizedNamespace): string {
+  if (keys === undefined) return UNKNOWN;
+  return keys === 0 ? '0' : `~${formatCount(keys)}`;
+}
+
+function sizeText({ bytes }: SizedNamespace): string {
+  return bytes === undefined ? UNKNOWN : formatSize(bytes);
 }

@@ -3,6 +3,7 @@ import { hintsByTarget, type TargetHints } from '../../core/views/hint-backlog.j
 import type { NodeView, OperationView } from '../../core/views/node-views.js';
 import { refusedWritesText } from '../../core/views/refused-writes.js';
 import type { AlertView, StatusView } from '../../core/views/status-views.js';
+import { usageTexts } from '../../core/views/usage-views.js';
 import { formatDuration } from '../../stdx/duration.js';
 import { formatRate, formatShare, UNKNOWN } from '../../stdx/figures.js';
 import { formatSize } from '../../stdx/size.js';
@@ -69,10 +70,20 @@ function verdictLines(view: StatusView, look: Look): readonly string[] {
       ],
       width,
     ),
+    ...flow(dataTexts(view, look), width),
     ...flow(repairTexts(view, paint), width),
     ...securityLines(view, look),
     ...planChangeLines(view, look),
   ];
+}
+
+/** Number of namespaces to list, unless the output is wide. */
+const NAMESPACES_TOLD = 5;
+
+function dataTexts({ usage }: StatusView, { wide }: Look): readonly string[] {
+  const all = usageTexts(usage).map((text, at) => cleanText(at === 0 ? `data: ${text}` : text));
+  const more = wide ? 0 : all.length - NAMESPACES_TOLD;
+  return more > 0 ? [...all.slice(0, NAMESPACES_TOLD), `and ${more} more`] : all;
 }
 
 function repairTexts({ nodes }: StatusView, paint: Look['paint']): readonly string[] {

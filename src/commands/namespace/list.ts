@@ -1,11 +1,14 @@
 import { ClientCommand } from '../../cli/client-command.js';
+import { sizedNamespaces } from '../../cli/namespace-sizes.js';
 import { renderNamespaces } from '../../cli/render/namespaces.js';
 
 /** Lists the cluster's namespaces. */
 export default class NamespaceList extends ClientCommand {
   static override readonly summary = 'list namespaces';
 
-  static override readonly description = `REPLICATION is the requested replica count per data centre, and REPLICAS is the count that the current nodes allow. TTL and CONSISTENCY are the defaults for requests that do not set them.`;
+  static override readonly description = `REPLICATION is the requested replica count per data centre, and REPLICAS is the count that the current nodes allow. TTL and CONSISTENCY are the defaults for requests that do not set them.
+
+KEYS and SIZE estimate one copy of the live keys and values; - means that no node has counted them yet. kv scan --count is exact.`;
 
   static override readonly examples = [
     '<%= config.bin %> <%= command.id %>',
@@ -14,7 +17,7 @@ export default class NamespaceList extends ClientCommand {
 
   async run(): Promise<void> {
     const { flags } = await this.parse(NamespaceList);
-    const view = await this.withClient(flags, (client) => client.namespaces());
+    const view = await this.withClient(flags, sizedNamespaces);
     const { cluster, viewedFrom, epoch, namespaces } = view;
     await this.print({
       cluster,

@@ -1,5 +1,6 @@
 import { Args } from '@oclif/core';
 import { ClientCommand } from '../../cli/client-command.js';
+import { sizedNamespaces } from '../../cli/namespace-sizes.js';
 import { renderNamespace } from '../../cli/render/namespaces.js';
 import { unknownNamespace } from '../../core/metadata/namespaces.js';
 
@@ -15,8 +16,9 @@ export default class NamespaceShow extends ClientCommand {
 
   async run(): Promise<void> {
     const { flags, args } = await this.parse(NamespaceShow);
-    const { cluster, viewedFrom, epoch, namespaces } = await this.withClient(flags, (client) =>
-      client.namespaces(),
+    const { cluster, viewedFrom, epoch, namespaces } = await this.withClient(
+      flags,
+      sizedNamespaces,
     );
     const namespace = namespaces.find(({ name }) => name === args.name);
     if (namespace === undefined)

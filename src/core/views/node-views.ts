@@ -5,6 +5,7 @@ import type { LogFigures } from './log-views.js';
 import type { PlanReport } from './plan-views.js';
 import type { RepairReport } from './repair-views.js';
 import type { SecurityReport } from './security-views.js';
+import type { UsageView } from './usage-views.js';
 
 /**
  * Views of a cluster, shared by tables, JSON output and the dashboard. Fractions are 0..1, sizes
@@ -100,6 +101,8 @@ export interface NodeReport extends RepairReport {
   readonly repairMarkedSlots: number;
   /** Keys on this node with more than one value; absent unless a namespace is in siblings mode. */
   readonly keysWithSiblings?: number | undefined;
+  /** What this node stores of each namespace. Absent from older nodes. */
+  readonly usage?: UsageView | undefined;
   /** Certificates and connections; absent from older nodes. */
   readonly security?: SecurityReport | undefined;
   /** Why audit records are late or lost. */

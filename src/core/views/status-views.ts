@@ -1,5 +1,6 @@
 import type { NodeView, OperationView } from './node-views.js';
 import type { PlannedChangeView, PlanView } from './topology-views.js';
+import type { UsageView } from './usage-views.js';
 
 export type Health = 'HEALTHY' | 'DEGRADED' | 'CRITICAL' | 'UNKNOWN';
 
@@ -52,6 +53,8 @@ export interface StatusView {
   readonly reads: OperationView;
   readonly writes: OperationView;
   readonly loadBytes: number;
+  /** The approximate size of one copy of each namespace. */
+  readonly usage?: UsageView | undefined;
   readonly nodes: readonly NodeView[];
   readonly alerts: readonly AlertView[];
   /** Staged topology changes. */

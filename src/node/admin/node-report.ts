@@ -10,6 +10,7 @@ import type { ProcessFacts } from '../../env/process-facts.js';
 import type { LivenessService, MetadataService } from '../services.js';
 import type { Store, StoreEngine } from '../store/store.js';
 import type { NodeReadiness } from './node-readiness.js';
+import { localUsage } from './usage-view.js';
 
 export interface ReportParts {
   readonly nodeId: string;
@@ -20,7 +21,10 @@ export interface ReportParts {
   readonly metadata: MetadataService;
   readonly liveness: LivenessService;
   readonly readiness: Pick<NodeReadiness, 'notReady' | 'isDrained'>;
-  readonly store: Pick<Store, 'recordBytes' | 'diskBytes' | 'sequence' | 'keysWithSiblings'> & {
+  readonly store: Pick<
+    Store,
+    'recordBytes' | 'diskBytes' | 'sequence' | 'keysWithSiblings' | 'counts'
+  > & {
     readonly engine: Pick<StoreEngine, 'logFigures'>;
   };
   readonly stats: () => { readonly reads: OperationView; readonly writes: OperationView };
@@ -68,6 +72,7 @@ export function reporter(parts: ReportParts): () => NodeReport {
       writesRefused: parts.disk.fullness()?.message ?? '',
       loadBytes: store.recordBytes(),
       diskBytes: store.diskBytes(),
+      usage: localUsage(view, store.counts),
       ...parts.stats(),
       sequence: store.sequence(),
       release: facts.release,

@@ -9,6 +9,7 @@ import { alertsOf } from './alerts.js';
 import { agreement, nameOf, presentMembers, shownState, type ViewContext } from './context.js';
 import { rangesView } from './ranges-view.js';
 import { sharesOf, type Shares } from './shares.js';
+import { clusterUsage } from './usage-view.js';
 
 /** Returns cluster health, cluster-wide statistics and one row per node. */
 export function statusView(context: ViewContext): StatusView {
@@ -33,6 +34,7 @@ export function statusView(context: ViewContext): StatusView {
     reads: sumOf(reports, (report) => report.reads),
     writes: sumOf(reports, (report) => report.writes),
     loadBytes: reports.reduce((sum, report) => sum + report.loadBytes, 0),
+    usage: clusterUsage(context.view, reports),
     nodes,
     alerts,
     ...plannedViews(metadata, {

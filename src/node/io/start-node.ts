@@ -118,6 +118,7 @@ export async function startNode(config: NodeConfig, context: StartContext): Prom
       vnodes: config.vnodes,
       diskReserveBytes: config.diskReserveBytes,
       cacheBytes: config.cacheBytes,
+      countsKeys: true,
       gossipIntervalMs: config.gossipIntervalMs,
       acceptLoss: context.acceptLoss,
       intent: await intentOf(config, {

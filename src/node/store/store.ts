@@ -20,6 +20,7 @@ import { writePatiently } from './background-store.js';
 import { CorruptRecords } from './corrupt-records.js';
 import type { SlotState } from './hash-tree/slot-check.js';
 import { RECORD_INDEXES } from './indexes/record-indexes.js';
+import { KeyCounts } from './key-counts.js';
 import { advised, openShard, type ShardParts } from './loss/open-shard.js';
 import { noteRun } from './loss/run-note.js';
 import type {
@@ -96,6 +97,7 @@ export class Store {
   /** Records recently found corrupt. */
   readonly rotten: CorruptRecords;
   readonly siblings: ShardSiblings;
+  readonly counts: KeyCounts;
   readonly #parts: StoreParts;
   readonly #storage: Storage;
   readonly #recovered: RecoveredShard;
@@ -118,6 +120,7 @@ export class Store {
     this.#options = parts.options ?? STORE_OPTIONS;
     this.watermarks = watermarks;
     this.#size = size;
+    this.counts = new KeyCounts(storage);
     this.rotten = new CorruptRecords(clock);
     this.siblings = new ShardSiblings(parts.env.random, recovered.siblings);
     const metrics = storeMetrics(parts.env.metrics, {
@@ -155,7 +158,7 @@ export class Store {
       buggify,
       metrics,
       rules,
-      derivations: [RECORD_INDEXES, this.rotten, size, this.siblings, ...derivations],
+      derivations: [RECORD_INDEXES, this.rotten, size, this.siblings, this.counts, ...derivations],
       markers: new SequenceMarkers(
         recovered.markers,
         // A record log finds gaps by its frame numbers, and needs only the last marker.

@@ -16,6 +16,7 @@ import { nodeMark } from './node-state.js';
 import { nodeColumns } from './overview-columns.js';
 import { trendLines, TREND_ROWS } from './overview-trends.js';
 import { planLine } from './plan-line.js';
+import { usageLines } from './usage-line.js';
 import { verdictLines } from './verdict.js';
 import {
   ordered,
@@ -73,7 +74,8 @@ function heights(state: State, area: Area): Heights {
   const eventRows = area.height < 14 ? 0 : 1 + EVENTS;
   const status = facts.tick?.status;
   const changes = status !== undefined && isChanging(status) ? 1 : 0;
-  const fixed = VERDICT_ROWS + changes + 1 + alertRows + (trends ? TREND_ROWS : 0);
+  const usage = usageLines(status?.usage, area.width).length;
+  const fixed = VERDICT_ROWS + usage + changes + 1 + alertRows + (trends ? TREND_ROWS : 0);
   const room = Math.max(1, area.height - fixed - eventRows);
   const table = Math.min(room, Math.max(1, overviewRows(state).length));
   const events = eventRows === 0 ? 0 : eventRows + room - table;
@@ -106,6 +108,7 @@ function draw(state: State, theme: Theme): Drawn {
   );
   const lines = [
     ...verdictLines(status, area.width, theme),
+    ...usageLines(status.usage, area.width),
     ...(change === undefined ? [] : [change]),
     ...table,
     ...alertLines(status.alerts, state, { rows: size.alerts, width: area.width, theme }),

@@ -158,6 +158,8 @@ export interface StatusResponse {
     | undefined;
   /** Streaming rate limit for each node that gains ranges. */
   readonly streamBytesPerSecond: number;
+  /** The approximate size of one copy of each namespace. */
+  readonly usage?: Usage | undefined;
 }
 
 /** How many of the queried nodes have the same ring as the responding node. */
@@ -321,7 +323,11 @@ export interface NodeReport {
     | SecurityReport
     | undefined;
   /** Why audit records are late or lost. */
-  readonly auditProblem?: string | undefined;
+  readonly auditProblem?:
+    | string
+    | undefined;
+  /** What this node stores of each namespace. Absent from older nodes. */
+  readonly usage?: Usage | undefined;
 }
 
 /** A node's certificates and inbound connections. Each list has at most 32 entries. */
@@ -1231,6 +1237,18 @@ export interface WatchTick {
     | undefined;
   /** Events since the previous tick. */
   readonly events: readonly Event[];
+}
+
+/** Omits the namespaces that are still being counted after a restart. */
+export interface Usage {
+  readonly namespaces: readonly NamespaceUsage[];
+}
+
+export interface NamespaceUsage {
+  readonly name: string;
+  /** Live keys, and the bytes of those keys and their values. */
+  readonly keys: number;
+  readonly bytes: number;
 }
 
 function createBaseTickRequest(): TickRequest {
@@ -2183,6 +2201,7 @@ function createBaseStatusResponse(): StatusResponse {
     staged: [],
     plan: undefined,
     streamBytesPerSecond: 0,
+    usage: undefined,
   };
 }
 
@@ -2244,6 +2263,9 @@ export const StatusResponse: MessageFns<StatusResponse> = {
     }
     if (message.streamBytesPerSecond !== 0) {
       writer.uint32(152).uint64(message.streamBytesPerSecond);
+    }
+    if (message.usage !== undefined) {
+      Usage.encode(message.usage, writer.uint32(162).fork()).join();
     }
     return writer;
   },
@@ -2411,6 +2433,14 @@ export const StatusResponse: MessageFns<StatusResponse> = {
             }
 
             message.streamBytesPerSecond = longToNumber(reader.uint64());
+            continue;
+          }
+          case 20: {
+            if (tag !== 162) {
+              break;
+            }
+
+            message.usage = Usage.decode(reader, reader.uint32());
             continue;
           }
         }
@@ -3143,6 +3173,7 @@ function createBaseNodeReport(): NodeReport {
     keysWithSiblings: undefined,
     security: undefined,
     auditProblem: undefined,
+    usage: undefined,
   };
 }
 
@@ -3270,6 +3301,9 @@ export const NodeReport: MessageFns<NodeReport> = {
     }
     if (message.auditProblem !== undefined) {
       writer.uint32(330).string(message.auditProblem);
+    }
+    if (message.usage !== undefined) {
+      Usage.encode(message.usage, writer.uint32(338).fork()).join();
     }
     return writer;
   },
@@ -3613,6 +3647,14 @@ export const NodeReport: MessageFns<NodeReport> = {
             }
 
             message.auditProblem = reader.string();
+            continue;
+          }
+          case 42: {
+            if (tag !== 338) {
+              break;
+            }
+
+            message.usage = Usage.decode(reader, reader.uint32());
             continue;
           }
         }
@@ -11313,6 +11355,120 @@ export const WatchTick: MessageFns<WatchTick> = {
             }
 
             message.events.push(Event.decode(reader, reader.uint32()));
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseUsage(): Usage {
+  return { namespaces: [] };
+}
+
+export const Usage: MessageFns<Usage> = {
+  encode(message: Usage, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.namespaces) {
+      NamespaceUsage.encode(v!, writer.uint32(10).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): Usage {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseUsage() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.namespaces.push(NamespaceUsage.decode(reader, reader.uint32()));
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseNamespaceUsage(): NamespaceUsage {
+  return { name: "", keys: 0, bytes: 0 };
+}
+
+export const NamespaceUsage: MessageFns<NamespaceUsage> = {
+  encode(message: NamespaceUsage, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.name !== "") {
+      writer.uint32(10).string(message.name);
+    }
+    if (message.keys !== 0) {
+      writer.uint32(16).uint64(message.keys);
+    }
+    if (message.bytes !== 0) {
+      writer.uint32(24).uint64(message.bytes);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): NamespaceUsage {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseNamespaceUsage() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.name = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.keys = longToNumber(reader.uint64());
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.bytes = longToNumber(reader.uint64());
             continue;
           }
         }

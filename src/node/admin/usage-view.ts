@@ -1,0 +1,76 @@
+import type { NodeId } from '../../core/metadata/cluster-metadata.js';
+import { distanceBetween, RING_SIZE } from '../../core/ring/token.js';
+import { ownedRanges } from '../../core/topology/owner-ranges.js';
+import { perView } from '../../core/topology/per-view.js';
+import type { NodeReport } from '../../core/views/node-views.js';
+import type { UsageView } from '../../core/views/usage-views.js';
+import type { Metrics } from '../../env/metrics.js';
+import type { ClusterView } from '../services.js';
+import type { KeyCounts } from '../store/key-counts.js';
+
+/** Returns what this node stores of each namespace, or undefined if it has counted none. */
+export function localUsage(
+  view: ClusterView | undefined,
+  counts: Pick<KeyCounts, 'of'>,
+): UsageView | undefined {
+  const namespaces = (view?.metadata.namespaces ?? []).flatMap(({ id, name }) => {
+    const tally = counts.of(id);
+    return tally === undefined ? [] : [{ name, ...tally }];
+  });
+  return namespaces.length === 0 ? undefined : { namespaces };
+}
+
+/** Registers the gauges of `localUsage`. */
+export function usageMetrics(metrics: Metrics, usage: () => UsageView | undefined): void {
+  const gauges = [
+    ['keys', 'kv_namespace_keys', 'Live keys that this node stores.'],
+    ['bytes', 'kv_namespace_bytes', 'Bytes of the live keys and values that this node stores.'],
+  ] as const;
+  for (const [field, name, help] of gauges)
+    metrics.gaugesFrom(
+      { name, help, label: 'namespace' },
+      () => new Map(usage()?.namespaces.map((one) => [one.name, one[field]])),
+    );
+}
+
+/**
+ * Estimates one copy of each namespace: what the reporting nodes store, divided by how many times
+ * they cover the ring. The figure therefore holds while nodes are down.
+ */
+export function clusterUsage(
+  view: ClusterView,
+  reports: readonly NodeReport[],
+): UsageView | undefined {
+  const sums = new Map(
+    view.metadata.namespaces.map((namespace) => [
+      namespace.name,
+      { namespace, keys: 0, bytes: 0, rings: 0 },
+    ]),
+  );
+  for (const { nodeId, usage } of reports)
+    for (const { name, keys, bytes } of usage?.namespaces ?? []) {
+      const sum = sums.get(name);
+      const share = sum && readShares(view, sum.namespace).get(nodeId);
+      if (sum === undefined || share === undefined) continue;
+      sum.keys += keys;
+      sum.bytes += bytes;
+      sum.rings += share;
+    }
+  const namespaces = [...sums]
+    .filter(([, { rings }]) => rings > 0)
+    .map(([name, { keys, bytes, rings }]) => ({
+      name,
+      keys: Math.round(keys / rings),
+      bytes: Math.round(bytes / rings),
+    }));
+  return namespaces.length === 0 ? undefined : { namespaces };
+}
+
+/** The share of the ring for which each node has all data. */
+const readShares = perView((view: ClusterView, namespace): ReadonlyMap<NodeId, number> => {
+  const shares = new Map<NodeId, number>();
+  for (const { start, end, owners } of ownedRanges(view, namespace))
+    for (const nodeId of owners.read)
+      shares.set(nodeId, (shares.get(nodeId) ?? 0) + distanceBetween(start, end) / RING_SIZE);
+  return shares;
+});

@@ -1,0 +1,51 @@
+import { expect, it } from 'vitest';
+import type { NamespaceUsage } from '../../../src/core/views/usage-views.js';
+import { keysOf, ScanCluster } from './scan-cluster.js';
+
+const counting = (size: number): Promise<ScanCluster> =>
+  ScanCluster.of(size, 1, (one) => (one.startOptions = { ...one.startOptions, countsKeys: true }));
+
+async function usageOf(cluster: ScanCluster): Promise<readonly NamespaceUsage[] | undefined> {
+  return (await cluster.run(cluster.via('n1').status())).usage?.namespaces;
+}
+
+it('the status estimates one copy of each namespace, also with a node down', async () => {
+  const cluster = await counting(4);
+  const other = await cluster.addNamespace({
+    mode: 'lww',
+    defaultLevel: 'all',
+    replication: { dc1: 2 },
+  });
+  const keys = keysOf(310);
+  await cluster.fill(keys);
+  await cluster.run(cluster.via('n1').deleteMany(keys.slice(300), { level: 'all' }));
+  for (const value of ['long value', 'abc'])
+    await cluster.run(cluster.via('n1').put('k', value, other));
+  expect(await usageOf(cluster)).toEqual([
+    { name: 'default', keys: 300, bytes: keys.slice(0, 300).join('').length + 300 },
+    { name: other.namespace, keys: 1, bytes: 4 },
+  ]);
+  await cluster.lose('n4');
+  expect(Math.abs(((await usageOf(cluster))?.[0]?.keys ?? 0) - 300)).toBeLessThan(20);
+});
+
+it('a restarted node counts exactly, although keys change while it counts', async () => {
+  const cluster = await counting(1);
+  const keys = keysOf(800);
+  await cluster.fill(keys);
+  cluster.kill('n1');
+  cluster.diskDelayMs = (_machine, step) => (step === 'read' ? 3 : 1);
+  await cluster.start('n1');
+  expect(await usageOf(cluster)).toBeUndefined();
+  const kv = cluster.via('n1');
+  const deletes: Promise<unknown>[] = [];
+  for (let i = 0; i < 300; i++) {
+    deletes.push(kv.delete(`k${i}`));
+    await cluster.scheduler.advance(0.5);
+  }
+  await cluster.run(Promise.all(deletes));
+  await cluster.scheduler.advance(2_000);
+  const { metrics } = cluster.at('n1');
+  expect(metrics.value('kv_namespace_keys', { namespace: 'default' })).toBe(500);
+  expect(metrics.value('kv_namespace_bytes', { namespace: 'default' })).toBe(2_500);
+});
