@@ -101,7 +101,7 @@ function nextSteps({ cluster, nodes }: StatusView): string[] {
     ...lacking.map(
       ({ name, directory }) => `  kv cert node ${name} HOST...   # copy the files to ${directory}`,
     ),
-    '  kv security stage required',
+    `  kv security stage required --context ${cluster}`,
   ];
 }
 

@@ -2,6 +2,7 @@ import { isLate, oldestRepair } from '../../core/repair/oldest-repair.js';
 import { hintsByTarget, type TargetHints } from '../../core/views/hint-backlog.js';
 import type { NodeView, OperationView } from '../../core/views/node-views.js';
 import { refusedWritesText } from '../../core/views/refused-writes.js';
+import { sentencesOf } from '../../core/views/security-summary.js';
 import type { AlertView, StatusView } from '../../core/views/status-views.js';
 import { usageTexts } from '../../core/views/usage-views.js';
 import { formatDuration } from '../../stdx/duration.js';
@@ -209,7 +210,7 @@ function alertLines(alerts: readonly AlertView[], look: Look): readonly string[]
 function oneAlert(alert: AlertView, { width, paint }: Look): readonly string[] {
   const bad = alert.severity === 'bad';
   const subject = alert.node === undefined ? '' : `${alert.node} `;
-  const text = wrapText(cleanText(`${subject}${alert.message}`), width - 2);
+  const text = sentencesOf(alert).flatMap((one) => wrapText(cleanText(subject + one), width - 2));
   const [first, ...rest] = text;
   return [
     `${paint(bad ? 'bad' : 'warn', bad ? 'x' : '!')} ${first ?? ''}`,

@@ -1,6 +1,7 @@
 import { compareNames } from '../../stdx/compare-names.js';
 import type { NodeView } from './node-views.js';
 import type { AnonymousClient, AuthorityReport, SecurityReport } from './security-views.js';
+import type { AlertView } from './status-views.js';
 
 /** At severity `warn`, these alerts give notice while every connection still works. */
 export const SECURITY_ALERTS: readonly string[] = [
@@ -97,4 +98,9 @@ export function openNotice(
   const first = certified === 0 ? `kv cert init --name ${cluster}` : 'kv cert node NAME HOST';
   const steps = `${certified === reports.length ? '' : `${first}, then `}kv security stage required`;
   return `anyone can read and change everything at ${someOf([...new Set(open)])}. To close it: ${steps}`;
+}
+
+/** Gives the commands that close an open cluster their own line, so that they stay whole. */
+export function sentencesOf({ code, message }: AlertView): readonly string[] {
+  return code === 'KV_OPEN_ACCESS' ? message.split('. ') : [message];
 }

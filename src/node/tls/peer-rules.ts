@@ -22,11 +22,14 @@ export function peerRules(
     allows,
     cluster: () => metadata()?.clusterName,
     refuse: (sender, certificate) => {
-      if (certificate === undefined)
-        return allows(undefined) ? undefined : forbidden(TLS_REQUIRED_MESSAGE);
-      const { name } = certificate;
       const state = metadata();
       const member = state && memberOf(state, sender.nodeId);
+      if (certificate === undefined) {
+        // At `optional` the members dial with TLS, so they could never reach a plain newcomer.
+        const isAccepted = stage() === 'off' || (allows(undefined) && member !== undefined);
+        return isAccepted ? undefined : forbidden(TLS_REQUIRED_MESSAGE);
+      }
+      const { name } = certificate;
       if (sender.name !== name || (member !== undefined && member.name !== name))
         return forbidden(`the certificate of ${name} was presented for another node`);
       if (allows(certificate)) return undefined;

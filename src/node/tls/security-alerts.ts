@@ -55,7 +55,7 @@ function authorityAlerts(
   const alerts: AlertView[] = [];
   const leftMs = expiresAtMs - atMs;
   if (leftMs <= AUTHORITY_NOTICE_MS) {
-    const message = `the authority ${name} ${expiryText(leftMs)}: move to a new one, then remove it from ca.crt`;
+    const message = `the authority ${name} ${expiryText(leftMs)}: replace it with kv cert rotate`;
     alerts.push(expiring(undefined, message, leftMs));
   }
   const lacking = reports

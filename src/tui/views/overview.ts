@@ -1,5 +1,6 @@
 import { hintsByTarget } from '../../core/views/hint-backlog.js';
 import type { NodeView } from '../../core/views/node-views.js';
+import { sentencesOf } from '../../core/views/security-summary.js';
 import type { AlertView } from '../../core/views/status-views.js';
 import { pasted } from '../advice-line.js';
 import { trendOf } from '../history.js';
@@ -139,11 +140,6 @@ function alertLines(alerts: readonly AlertView[], state: State, section: Section
       return [first, ...steps.map((step) => [span(`   ${clean(step)}`)])];
     }),
   ];
-}
-
-/** The commands that close an open cluster get their own row, so that they are not cut off. */
-function sentencesOf({ code, message }: AlertView): readonly string[] {
-  return code === 'KV_OPEN_ACCESS' ? message.split('. ') : [message];
 }
 
 /** Renders an alert, with a suggested command if it fits in full. */

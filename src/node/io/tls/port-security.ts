@@ -8,6 +8,7 @@ import type { PeerAddress } from '../../../env/transport.js';
 import { assert } from '../../../stdx/assert.js';
 import type { EventSink } from '../../services.js';
 import { formatAddress, type HostPort } from '../config/host-port.js';
+import type { TlsFiles, TlsSource } from './acceptor.js';
 import type { Inbound } from './inbound.js';
 import { PeerGate } from './peer-gate.js';
 import { Refusals } from './refusals.js';
@@ -78,11 +79,11 @@ export class PortSecurity implements NodeTls {
 
   /** Returns what a listener needs to accept TLS. */
   listener(name: Parameters<Refusals['add']>[0]): {
-    readonly tls: TlsDirectory;
+    readonly tls: TlsSource;
     readonly handshakeFailed: (host: string, why: string) => void;
   } {
     return {
-      tls: this.directory,
+      tls: name === 'client' ? { current: () => this.#filesForClient() } : this.directory,
       handshakeFailed: (host, why) => this.refusals.add(name, host, `no TLS 1.3 handshake: ${why}`),
     };
   }
@@ -148,6 +149,12 @@ export class PortSecurity implements NodeTls {
       anonymousClients: hosts.slice(0, MOST_LISTED),
       plainPeers: this.gate.plainPeers(peers.connections()).slice(0, MOST_LISTED),
     };
+  }
+
+  /** An operator who has just installed the first certificate need not wait for the next reload. */
+  #filesForClient(): TlsFiles | undefined {
+    if (this.generation() === 0 && this.directory.loadError() === '') this.directory.reload();
+    return this.directory.current();
   }
 
   #started(): Ports {
