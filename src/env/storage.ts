@@ -1,3 +1,4 @@
+import type { BackupSegment } from '../core/backup/manifest.js';
 import type { LogFigures } from '../core/views/log-views.js';
 
 /** One operation in a batch. */
@@ -84,6 +85,13 @@ export interface Storage {
   close(): Promise<void>;
 }
 
+/** A whole record log at one moment. Its files never change, and stay until it is released. */
+export interface SealedLog {
+  readonly segments: readonly BackupSegment[];
+  /** Deletes the segments that were collected meanwhile. Idempotent. */
+  release(): Promise<void>;
+}
+
 /** Maintenance operations on a record log. */
 export interface LogUpkeep {
   /**
@@ -91,6 +99,11 @@ export interface LogUpkeep {
    * @throws KvError KV_STORE_FAILED
    */
   reclaim(signal: AbortSignal): Promise<void>;
+  /**
+   * Starts a new segment and returns all earlier ones, which hold every write that has resolved.
+   * @throws KvError KV_STORE_FAILED; KV_UNAVAILABLE if the log is not rebuildable
+   */
+  seal(): Promise<SealedLog>;
   /** Whether the index can be rebuilt from the log without loss. */
   isRebuildable(): boolean;
   /** Sets the listener for corrupt records that keep garbage collection from deleting a segment. */

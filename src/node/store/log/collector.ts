@@ -12,13 +12,14 @@ import type { Place } from './index-entry.js';
 import type { KeyFiles } from './key-files.js';
 import type { LogLimits } from './log-limits.js';
 import { GAP_KEY } from './own-keys.js';
+import type { SegmentHolds } from './segment-holds.js';
 import type { Segment, SegmentTable } from './segment-table.js';
-import { segmentName } from './segment.js';
 
 export interface CollectorParts {
   readonly env: Pick<NodeEnv, 'clock' | 'log' | 'disk'>;
   readonly files: LogFolder;
   readonly keyFiles: KeyFiles;
+  readonly holds: Pick<SegmentHolds, 'remove'>;
   readonly index: Storage;
   readonly table: SegmentTable;
   readonly limits: LogLimits;
@@ -246,7 +247,7 @@ export class Collector {
   }
 
   async #drop({ number, bytes }: Segment, hasGap: boolean): Promise<void> {
-    const { env, files, keyFiles, write, gapBefore } = this.#parts;
+    const { env, holds, keyFiles, write, gapBefore } = this.#parts;
     const operations: FrameOperation[] = [{ kind: 'drop', segment: number }];
     if (hasGap && number > gapBefore()) {
       operations.push({ kind: 'put-raw', key: GAP_KEY, value: sealU48(GAP_KEY, number) });
@@ -257,7 +258,7 @@ export class Collector {
     await write({ moves: [], operations });
     this.#stuck.delete(number);
     await keyFiles.remove(number);
-    await files.remove(segmentName(number));
+    await holds.remove(number);
     this.#figures.freedSegments += 1;
     this.#figures.freedBytes += bytes;
   }

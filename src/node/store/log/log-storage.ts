@@ -1,3 +1,4 @@
+import { KvError } from '../../../core/errors.js';
 import { DATA_KEYS } from '../../../core/version/data-key.js';
 import type { LogFigures } from '../../../core/views/log-views.js';
 import type { NodeEnv } from '../../../env/env.js';
@@ -7,6 +8,7 @@ import type {
   KeyRange,
   LogFolder,
   LogUpkeep,
+  SealedLog,
   Storage,
   StorageEntry,
   StorageFigures,
@@ -40,6 +42,7 @@ import {
 import { PlaceCache, type KnownPlace, type Located } from './place-cache.js';
 import { isDataKey, isRecordKey, isWholeValue } from './record-keys.js';
 import type { RecordLog } from './record-log.js';
+import { SegmentHolds } from './segment-holds.js';
 import type { SegmentTable } from './segment-table.js';
 import { headOf, headsIn, isWholeInLog, lengthOf, ValueReader } from './value-reader.js';
 
@@ -100,6 +103,9 @@ export class LogStorage implements Storage, LogUpkeep {
   #checkpointed = { last: 0, previous: 0 };
   readonly #indexDamage = new Deferred<string>();
   #onCorrupt: ((dataKey: Uint8Array) => void) | undefined;
+  readonly #holds: SegmentHolds;
+  /** Called just before the next segment begins. */
+  readonly #atTurn: (() => void)[] = [];
   readonly #collector: Collector;
   readonly #migration: Migration;
 
@@ -110,8 +116,10 @@ export class LogStorage implements Storage, LogUpkeep {
     this.#since.ms = parts.env.clock.monotonicMs();
     const write = (background: BackgroundWrite): Promise<void> => this.#enqueue(background);
     const onIndexDamage = this.reportIndexDamage.bind(this);
+    this.#holds = new SegmentHolds(files);
     this.#collector = new Collector({
       ...parts,
+      holds: this.#holds,
       write,
       checkpointed: () => this.#checkpointed.previous,
       checkpoint: () => this.checkpoint(),
@@ -255,6 +263,20 @@ export class LogStorage implements Storage, LogUpkeep {
       await this.#enqueue({ moves: [], operations: [] });
     }
     await this.#collector.reclaim(log.end.segment, signal);
+  }
+
+  async seal(): Promise<SealedLog> {
+    const { log, table } = this.#parts;
+    let sealed: SealedLog | undefined;
+    // Any later, the collector could drop a segment whose records it moved into the new one.
+    this.#atTurn.push(() => {
+      if (this.isRebuildable()) sealed = this.#holds.hold(table.all());
+    });
+    await log.sealEarly();
+    // Once the new segment has a durable frame, recovery never writes to the sealed ones.
+    await this.#enqueue({ moves: [], operations: [] });
+    if (sealed !== undefined) return sealed;
+    throw log.failure ?? new KvError('KV_UNAVAILABLE', 'the record log does not hold all data yet');
   }
 
   isRebuildable(): boolean {
@@ -498,6 +520,7 @@ export class LogStorage implements Storage, LogUpkeep {
    * older segments.
    */
   async #beginSegment(): Promise<void> {
+    for (const listener of this.#atTurn.splice(0)) listener();
     this.#parts.log.turn();
     await this.#writeFirstFrame();
   }

@@ -86,6 +86,11 @@ export class RecordLog {
     return this.#writtenBytes;
   }
 
+  /** Why the next segment could not be created. */
+  get failure(): Error | undefined {
+    return this.#failed;
+  }
+
   /** Whether the next frame starts a new segment. */
   get isTurning(): boolean {
     if (this.#next === undefined) return false;
