@@ -16,6 +16,8 @@ export type Advise = (command: string) => string | undefined;
  * Commands that delete or stop something. Users paste advice, so it may only point to their help.
  */
 const HARMFUL: ReadonlySet<string> = new Set([
+  'backup cancel',
+  'backup delete',
   'cluster discard',
   'cluster recover',
   'compact stop',

@@ -25,6 +25,8 @@ const COMMANDS: Partial<Record<ErrorCode | AlertCode, readonly string[]>> = {
   KV_REPAIR_FAILED: ['kv status', 'kv repair'],
   KV_REPAIR_INTERRUPTED: ['kv repair'],
   KV_REPAIR_ENDED: ['kv repair list'],
+  KV_BACKUP_FAILED: ['kv backup status'],
+  KV_BACKUP_OVERDUE: ['kv backup status'],
   KV_HINTS_PAUSED: ['kv hints list', 'kv help hints resume'],
   KV_HINTS_HELD: ['kv hints list', 'kv help hints resume'],
 };

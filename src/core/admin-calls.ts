@@ -1,5 +1,6 @@
 import type { RestoreCalls } from './restore/restore-calls.js';
 import type { AuditChange, AuditPage, AuditQuery, AuditSettingView } from './views/audit-views.js';
+import type { BackupAnswer, BackupCall } from './views/backup-views.js';
 import type { DescribeView } from './views/describe-views.js';
 import type { EventView, WatchTick } from './views/event-views.js';
 import type { GossipView } from './views/gossip-views.js';
@@ -52,6 +53,8 @@ export interface AdminCalls {
   changeTopology(order: TopologyOrder, timeoutMs: number): Promise<TopologyView>;
   /** Makes the receiving node redirect clients, or accept them again. */
   drain(drained: boolean, timeoutMs: number): Promise<DrainView>;
+  /** Starts, shows or cancels a backup that the receiving node drives, or sets the schedule. */
+  backup?(call: BackupCall, timeoutMs: number): Promise<BackupAnswer>;
   /** Reads one page of the receiving node's audit log. */
   audit?(query: AuditQuery, timeoutMs: number): Promise<AuditPage>;
   /** Sets which data operations the cluster audits, and returns the setting. */

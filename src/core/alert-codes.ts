@@ -92,6 +92,19 @@ export const ALERTS = {
     means: 'The repair ended before it could be cancelled.',
     next: 'No action is needed; the repair list shows the result.',
   },
+  KV_BACKUP_FAILED: {
+    means: 'The latest scheduled backup failed; older backups are kept.',
+    next: 'Fix the cause in the message; the backup is retried automatically.',
+  },
+  KV_BACKUP_OVERDUE: {
+    means: 'A scheduled backup is still missing half an interval after it was due.',
+    next: 'Check why it fails or is slow; a scheduled backup also needs a majority of the voters.',
+  },
+  KV_BACKUP_NODES_ABSENT: {
+    means:
+      'A backup leaves out some nodes: it has all quorum writes, but may lack writes at lower levels.',
+    next: 'If you write at lower levels, back up again when all nodes are up.',
+  },
   KV_HINTS_PAUSED: {
     means: 'Hint delivery to a node is paused; the hints are dropped when they expire.',
     next: 'Resume delivery when the node can handle the load.',

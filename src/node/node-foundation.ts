@@ -1,5 +1,6 @@
 import type { KvError } from '../core/errors.js';
 import type { SecurityReport } from '../core/views/security-views.js';
+import type { BackupFiles } from '../env/backup-files.js';
 import type { NodeEnv } from '../env/env.js';
 import type { EventLog } from './admin/event-log.js';
 import type { NodeReadiness } from './admin/node-readiness.js';
@@ -13,6 +14,8 @@ import type { Store } from './store/store.js';
 /** The resources that are opened before the node services are created. */
 export interface NodeFoundation {
   readonly env: NodeEnv;
+  /** Without it, the node makes no backups. */
+  readonly backupFiles?: BackupFiles | undefined;
   readonly directory: OpenedDirectory;
   readonly store: Store;
   readonly hashTree: HashTree;

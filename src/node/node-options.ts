@@ -1,4 +1,5 @@
 import type { NodeAddresses, NodeDescriptor } from '../core/metadata/cluster-metadata.js';
+import type { BackupFiles } from '../env/backup-files.js';
 import type { NodeEnv } from '../env/env.js';
 import type { StorageOptions } from '../env/storage.js';
 import type { NodeIntent } from './open-directory.js';
@@ -7,6 +8,8 @@ import type { AnswerAdminCall } from './services.js';
 /** The configuration and environment of a node. */
 export interface NodeOptions {
   readonly env: NodeEnv;
+  /** Without it, the node makes no backups. */
+  readonly backupFiles?: BackupFiles | undefined;
   /** Defaults to the name stored in the data directory. Required for a new directory. */
   readonly name: string | undefined;
   readonly location: Pick<NodeDescriptor, 'host' | 'rack' | 'dc'>;

@@ -7,6 +7,8 @@ import { reporter } from './admin/node-report.js';
 import { AdmittedReplica } from './admission/admitted-replica.js';
 import { ByteBudget } from './admission/byte-budget.js';
 import { ClientLoadMonitor } from './admission/client-load-monitor.js';
+import type { BackupService } from './backup/backup-service.js';
+import { wireBackup } from './backup/wire-backup.js';
 import { wireCluster, type ClusterServices } from './cluster-services.js';
 import { wireData, type DataServices } from './data-services.js';
 import { Dispatch } from './dispatch.js';
@@ -28,6 +30,7 @@ export interface NodeServices extends ClusterServices, DataServices {
   readonly topology: TopologyServices;
   readonly admin: AdminService;
   readonly forwarder: AdminForwarder;
+  readonly backups: BackupService | undefined;
   readonly dispatch: Dispatch;
 }
 
@@ -89,6 +92,7 @@ export function wireServices(foundation: NodeFoundation): NodeServices {
       coordinator.inspect(key, { namespace, remainingMs: LIMITS.requestMs }),
     storage: () => propertiesOf(store),
   });
+  const forwarder = new AdminForwarder(reading);
   const dispatch = new Dispatch({
     ...parts,
     ...foundation,
@@ -108,7 +112,8 @@ export function wireServices(foundation: NodeFoundation): NodeServices {
     storage: keeping,
     topology,
     admin,
-    forwarder: new AdminForwarder({ ...parts, ...foundation }),
+    forwarder,
+    backups: wireBackup(foundation, { ...reading, forwarder }),
     dispatch,
   };
 }

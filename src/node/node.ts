@@ -9,6 +9,8 @@ import type { AdminForwarder } from './admin/admin-forwarder.js';
 import type { AdminService } from './admin/admin-service.js';
 import type { EventLog } from './admin/event-log.js';
 import type { NodeReadiness } from './admin/node-readiness.js';
+import type { BackupService } from './backup/backup-service.js';
+import { PART_METHOD } from './backup/part-messages.js';
 import { enterCluster } from './enter-cluster.js';
 import type { HintService } from './hints/hint-service.js';
 import { formatAddresses } from './membership/address-fact.js';
@@ -71,7 +73,11 @@ export class KvNode {
       clusterId: () => this.#clusterId,
       clientStreams: options.clientStreams ?? ((): number => 0),
       securityReport: () => this.#peerSecurity.report(),
-      answerAdmin: options.answerAdmin ?? refuseAdminCall,
+      answerAdmin: async (call, remainingMs) =>
+        call.method === PART_METHOD
+          ? await this.backups.answerPart(call.request)
+          : await (options.answerAdmin ?? refuseAdminCall)(call, remainingMs),
+      backupFiles: options.backupFiles,
       stopping: this.#stopping.signal,
       repairCycleMs: options.repairCycleMs,
       scrubCycleMs: options.scrubCycleMs,
@@ -122,6 +128,13 @@ export class KvNode {
   /** Changes the security stage and revokes node certificates. */
   get security(): NodeServices['security'] {
     return this.#services.security;
+  }
+
+  /** @throws KvError KV_USAGE on a node without access to backup directories */
+  get backups(): BackupService {
+    const { backups } = this.#services;
+    if (backups === undefined) throw new KvError('KV_USAGE', 'this node makes no backups');
+    return backups;
   }
 
   /** Forwards admin calls to their target node. */
@@ -260,6 +273,7 @@ export class KvNode {
     const { store } = this.#opened;
     if (this.#options.countsKeys === true)
       this.#counting = store.counts.count(store, env, this.#stopping.signal);
+    this.#services.backups?.start();
     this.readiness.ready();
     metadata.resume();
   }
@@ -326,6 +340,8 @@ export class KvNode {
     services.clients.stop();
     this.#opened.disk.stop();
     this.#stopping.abort();
+    // Before the transport closes, so that the peers hear of an abandoned backup.
+    if (services.backups !== undefined) await services.backups.stop();
     hints.stop();
     membership.stop();
     metadata.stop();

@@ -7,6 +7,7 @@ import type {
   AuditQuery,
   AuditSettingView,
 } from '../core/views/audit-views.js';
+import type { BackupAnswer, BackupCall } from '../core/views/backup-views.js';
 import type { DescribeView } from '../core/views/describe-views.js';
 import type { EventView, WatchTick } from '../core/views/event-views.js';
 import type { GossipView } from '../core/views/gossip-views.js';
@@ -31,6 +32,7 @@ import type { Clock } from '../env/clock.js';
 import { AdminService } from '../generated/kv/v1/admin.js';
 import { addressOf, Connection, type ConnectionBounds, type Target } from './connection.js';
 import { watchTicks } from './watch-ticks.js';
+import { backupAnswerFromMessage } from './wire/backup-message.js';
 import { BadFrame } from './wire/bad-frame.js';
 import { gossipFromMessage } from './wire/gossip-message.js';
 import {
@@ -184,6 +186,14 @@ export class GrpcAdminCalls implements AdminCalls {
     return (change.data ?? change.keys) === undefined
       ? this.#caller.unary(AdminService.changeAudit, change, timeoutMs)
       : this.#caller.order(AdminService.changeAudit, change, timeoutMs);
+  }
+
+  backup(call: BackupCall, timeoutMs: number): Promise<BackupAnswer> {
+    const answer =
+      call.action === 'status'
+        ? this.#caller.unary(AdminService.backup, call, timeoutMs)
+        : this.#caller.order(AdminService.backup, call, timeoutMs);
+    return this.#read(answer, backupAnswerFromMessage);
   }
 
   topology(timeoutMs: number): Promise<TopologyView> {

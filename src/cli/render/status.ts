@@ -1,4 +1,5 @@
 import { isLate, oldestRepair } from '../../core/repair/oldest-repair.js';
+import { scheduleStateText } from '../../core/views/backup-views.js';
 import { hintsByTarget, type TargetHints } from '../../core/views/hint-backlog.js';
 import type { NodeView, OperationView } from '../../core/views/node-views.js';
 import { refusedWritesText } from '../../core/views/refused-writes.js';
@@ -74,6 +75,7 @@ function verdictLines(view: StatusView, look: Look): readonly string[] {
     ...flow(dataTexts(view, look), width),
     ...flow(repairTexts(view, paint), width),
     ...securityLines(view, look),
+    ...backupLines(view, paint),
     ...planChangeLines(view, look),
   ];
 }
@@ -85,6 +87,12 @@ function dataTexts({ usage }: StatusView, { wide }: Look): readonly string[] {
   const all = usageTexts(usage).map((text, at) => cleanText(at === 0 ? `data: ${text}` : text));
   const more = wide ? 0 : all.length - NAMESPACES_TOLD;
   return more > 0 ? [...all.slice(0, NAMESPACES_TOLD), `and ${more} more`] : all;
+}
+
+function backupLines({ backup, atMs }: StatusView, paint: Look['paint']): readonly string[] {
+  if (backup === undefined) return [];
+  const text = cleanText(scheduleStateText(backup, atMs));
+  return [`backup: ${backup.overdue ? paint('warn', text) : text}`];
 }
 
 function repairTexts({ nodes }: StatusView, paint: Look['paint']): readonly string[] {

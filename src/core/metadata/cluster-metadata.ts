@@ -1,3 +1,4 @@
+import type { BackupChange, ScheduleState } from '../backup/schedule.js';
 import type { ClusterSettings } from '../settings.js';
 import type { PlannedChange, PlanStep, TopologyPlan } from '../topology/topology-plan.js';
 import type { Author, SecurityChange, SecurityStage, SecurityState } from './security-state.js';
@@ -8,7 +9,7 @@ export type NodeId = string;
 /**
  * The newest supported metadata format. Format 2 adds namespace changes, 3 adds plans, 4 adds
  * plan extensions, maintenance and recoveries, 5 adds the modes `serial` and `siblings`, and 6
- * adds security and the author and time of each entry.
+ * adds security, scheduled backups, and the author and time of each entry.
  */
 export const METADATA_FORMAT = 6;
 
@@ -99,6 +100,8 @@ export interface ClusterMetadata {
   readonly ended?: readonly EndedPlan[] | undefined;
   /** Absent until an entry changes it; read it with `securityOf`. */
   readonly security?: SecurityState | undefined;
+  /** Absent unless backups are scheduled. */
+  readonly backup?: ScheduleState | undefined;
 }
 
 /** An epoch decided by the surviving nodes instead of the previous epoch's voters. */
@@ -124,6 +127,7 @@ export interface EndedPlan {
  */
 export type MetadataChange =
   | SecurityChange
+  | BackupChange
   | {
       readonly kind: 'init';
       /** Absent for a cluster that starts without certificates. */

@@ -1,5 +1,11 @@
 import { utf8Encode } from '../../stdx/bytes.js';
 import { unreachable } from '../../stdx/unreachable.js';
+import {
+  BACKUP_KINDS,
+  isBackupKind,
+  readBackupChange,
+  readScheduleState,
+} from '../backup/schedule-json.js';
 import { KvError } from '../errors.js';
 import type { AcceptorState } from '../paxos/acceptor.js';
 import type { Ballot } from '../paxos/ballot.js';
@@ -129,12 +135,14 @@ const KINDS = [
   'drop-namespace',
   ...PLAN_KINDS,
   ...SECURITY_KINDS,
+  ...BACKUP_KINDS,
 ] as const;
 
 function readChange(reader: JsonReader): MetadataChange {
   const kind = reader.field('kind').oneOf(KINDS);
   if (isPlanKind(kind)) return readPlanEntry(kind, reader);
   if (isSecurityKind(kind)) return readSecurityChange(kind, reader);
+  if (isBackupKind(kind)) return readBackupChange(kind, reader);
   switch (kind) {
     case 'init':
       return readInit(reader);
@@ -278,6 +286,7 @@ function readState(reader: JsonReader): ClusterMetadata {
     'maintenance',
     'recoveries',
     'security',
+    'backup',
   ]);
   const staged = fields.staged.optional((item) => item.list(readPlannedChange));
   const plan = fields.plan.optional(readPlan);
@@ -302,6 +311,7 @@ function readState(reader: JsonReader): ClusterMetadata {
     ...(recoveries === undefined ? {} : { recoveries }),
     ...(maintenance === undefined ? {} : { maintenance }),
     ...(streamBytesPerSecond === undefined ? {} : { streamBytesPerSecond }),
+    ...fields.backup.optional((item) => ({ backup: readScheduleState(item) })),
     ...fields.security.optional((item) => ({ security: readSecurity(item) })),
   };
 }

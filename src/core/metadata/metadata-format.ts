@@ -26,6 +26,10 @@ const FORMATS: Readonly<Record<MetadataChange['kind'], number>> = {
   'put-user': 6,
   'delete-user': 6,
   'revoke-certs': 6,
+  'schedule-backups': 6,
+  'begin-backup': 6,
+  'finish-backup': 6,
+  'fail-backup': 6,
 };
 
 /**

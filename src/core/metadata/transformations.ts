@@ -1,4 +1,6 @@
 import { unreachable } from '../../stdx/unreachable.js';
+import { BACKUP_KINDS } from '../backup/schedule-json.js';
+import { changeSchedule } from '../backup/schedule.js';
 import { KvError } from '../errors.js';
 import {
   beginPlan,
@@ -57,6 +59,7 @@ const KINDS: ReadonlySet<string> = new Set([
   'maintain',
   'recover',
   ...SECURITY_KINDS,
+  ...BACKUP_KINDS,
 ] satisfies MetadataChange['kind'][]);
 
 /**
@@ -134,6 +137,11 @@ function applyChange(
       return maintainMember(state, change);
     case 'limit-streams':
       return limitStreams(state, change);
+    case 'schedule-backups':
+    case 'begin-backup':
+    case 'finish-backup':
+    case 'fail-backup':
+      return { ...state, backup: changeSchedule(state.backup, change) };
     case 'set-stage':
     case 'set-audit':
     case 'put-user':

@@ -1,3 +1,4 @@
+import type { ScheduleView } from './backup-views.js';
 import type { NodeView, OperationView } from './node-views.js';
 import type { PlannedChangeView, PlanView } from './topology-views.js';
 import type { UsageView } from './usage-views.js';
@@ -63,4 +64,6 @@ export interface StatusView {
   readonly plan: PlanView | undefined;
   /** Rate limit for streaming to a node that gains ranges. */
   readonly streamBytesPerSecond: number;
+  /** Absent if no backups are scheduled. */
+  readonly backup?: ScheduleView | undefined;
 }

@@ -15,6 +15,7 @@ import { securityReports } from '../../core/views/security-summary.js';
 import type { AlertView } from '../../core/views/status-views.js';
 import type { PeerAddress } from '../../env/transport.js';
 import { formatDuration } from '../../stdx/duration.js';
+import { backupAlerts } from '../backup/schedule-status.js';
 import type { OtherNode } from '../identity/other-clusters.js';
 import { plannedViews } from '../rebalance/planned-views.js';
 import { securityAlerts } from '../tls/security-alerts.js';
@@ -27,6 +28,7 @@ export function alertsOf(context: ViewContext, nodes: readonly NodeView[]): read
     ...nodes.flatMap((node) => nodeAlerts(context, node)),
     ...hintAlerts(reportsOf(context), nodes),
     ...clusterAlerts(context, nodes),
+    ...backupAlerts(context.view.metadata, context.atMs),
     ...recoveredUserAlerts(context),
     ...securityAlerts(context.view.metadata.clusterName, securityReports(nodes), context.atMs),
   ];

@@ -4,6 +4,7 @@ import { copiesByCentre, type CentreCopies } from '../../core/metadata/replicati
 import type { NodeReport, NodeView, OperationView } from '../../core/views/node-views.js';
 import { SECURITY_ALERTS } from '../../core/views/security-summary.js';
 import type { AlertView, Health, RangesView, StatusView } from '../../core/views/status-views.js';
+import { scheduleView } from '../backup/schedule-status.js';
 import { plannedViews } from '../rebalance/planned-views.js';
 import { alertsOf } from './alerts.js';
 import { agreement, nameOf, presentMembers, shownState, type ViewContext } from './context.js';
@@ -37,6 +38,7 @@ export function statusView(context: ViewContext): StatusView {
     usage: clusterUsage(context.view, reports),
     nodes,
     alerts,
+    backup: scheduleView(metadata, context.atMs),
     ...plannedViews(metadata, {
       stateOf: context.stateOf,
       reportOf: (nodeId) => context.answers.get(nodeId)?.report,
@@ -56,6 +58,8 @@ const DISK_REMARKS = ['KV_ROTTEN_COPIES', 'KV_SEGMENTS_STUCK'];
  */
 function isRemark({ code, severity }: AlertView): boolean {
   if (SECURITY_ALERTS.includes(code)) return severity === 'warn';
+  // A failed backup is retried, and degrades health only once it is overdue.
+  if (code === 'KV_BACKUP_FAILED') return true;
   return REMARKS.includes(code) || (DISK_REMARKS.includes(code) && severity === 'warn');
 }
 

@@ -1,7 +1,8 @@
-import type { KvError } from '../../core/errors.js';
+import { KvError } from '../../core/errors.js';
 import type { WatchTick } from '../../core/views/event-views.js';
 import type { Clock } from '../../env/clock.js';
 import { pause } from '../../env/pause.js';
+import { PART_METHOD } from '../backup/part-messages.js';
 import type { KvNode } from '../node.js';
 import type { ClientFacade, ServedAdminCalls } from './grpc/client-facade.js';
 
@@ -40,7 +41,11 @@ export function adminFacade({
     },
     scan: async (request, ms) => await running().scan(request, ms),
     security: () => running().security,
-    forward: async (name, call, ms) => await running().forwarder.forward(name, call, ms),
+    forward: async (name, call, ms) => {
+      if (call.method === PART_METHOD)
+        throw new KvError('KV_FORBIDDEN', 'only a node may send the steps of a backup');
+      return await running().forwarder.forward(name, call, ms);
+    },
   };
 }
 
@@ -67,6 +72,7 @@ function adminCalls(running: () => KvNode, clock: Clock): ServedAdminCalls {
       mark: async (mark, ms) => await running().restore.mark(mark, ms),
       load: async (batch, ms) => await running().restore.load(batch, ms),
     },
+    backup: async (call, ms, by) => await running().backups.call(call, ms, by),
     drain: async (drained) => running().admin.drain(drained),
     watch: (options, signal) => ticks({ node: running, clock, signal }, options.intervalMs),
   };

@@ -15,6 +15,7 @@ import { serveRecoveries } from './access/user-recovery.js';
 import { adminFacade } from './admin-calls.js';
 import { auditCalls } from './audit/audit-calls.js';
 import { AuditLog } from './audit/audit-log.js';
+import { DiskBackupFiles } from './backup/disk-backup-files.js';
 import { formatAddress, type HostPort } from './config/host-port.js';
 import { tlsDirOf, type NodeConfig } from './config/node-config.js';
 import { Ballast } from './files/ballast.js';
@@ -129,6 +130,7 @@ export async function startNode(config: NodeConfig, context: StartContext): Prom
         },
       }),
       clientStreams: () => listeners.client.streams(),
+      backupFiles: new DiskBackupFiles({ ...config, ...env }),
       answerAdmin: listeners.client.answerAdmin,
     });
   } catch (error) {

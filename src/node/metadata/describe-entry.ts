@@ -1,3 +1,4 @@
+import { describeBackupChange } from '../../core/backup/schedule.js';
 import { LIMITS } from '../../core/limits.js';
 import type {
   ClusterMetadata,
@@ -71,6 +72,11 @@ export function describeChange(state: ClusterMetadata, { change, epoch }: Metada
       return `${nameOf(change.nodeId)} ${change.on ? 'enters' : 'leaves'} maintenance`;
     case 'limit-streams':
       return `streaming is limited to ${formatSize(change.bytesPerSecond ?? LIMITS.planBytesPerSecond)}/s`;
+    case 'schedule-backups':
+    case 'begin-backup':
+    case 'finish-backup':
+    case 'fail-backup':
+      return describeBackupChange(change, nameOf);
     case 'set-stage':
     case 'set-audit':
     case 'put-user':

@@ -2,6 +2,7 @@ import type { EventView } from '../../core/views/event-views.js';
 import type { NodeDetailView } from '../../core/views/node-views.js';
 import type { StatusView } from '../../core/views/status-views.js';
 import type { Event, NodeResponse, StatusResponse } from '../../generated/kv/v1/admin.js';
+import { scheduleFromMessage } from './backup-message.js';
 import { livenessOf, nodeFromMessage, operationsFromMessage } from './report-message.js';
 import { required } from './required.js';
 import { plannedFromMessage } from './topology-message.js';
@@ -37,6 +38,7 @@ export function statusFromMessage(message: StatusResponse): StatusView {
       severity: alertSeverityOf(alert.severity),
       node: alert.node,
     })),
+    backup: message.backup && scheduleFromMessage(message.backup),
     ...plannedFromMessage(message),
   };
 }

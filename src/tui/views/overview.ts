@@ -1,7 +1,8 @@
+import { scheduleStateText } from '../../core/views/backup-views.js';
 import { hintsByTarget } from '../../core/views/hint-backlog.js';
 import type { NodeView } from '../../core/views/node-views.js';
 import { sentencesOf } from '../../core/views/security-summary.js';
-import type { AlertView } from '../../core/views/status-views.js';
+import type { AlertView, StatusView } from '../../core/views/status-views.js';
 import { pasted } from '../advice-line.js';
 import { trendOf } from '../history.js';
 import { bodyArea, ROOMY_COLUMNS, type Area } from '../layout.js';
@@ -76,7 +77,14 @@ function heights(state: State, area: Area): Heights {
   const status = facts.tick?.status;
   const changes = status !== undefined && isChanging(status) ? 1 : 0;
   const usage = usageLines(status?.usage, area.width).length;
-  const fixed = VERDICT_ROWS + usage + changes + 1 + alertRows + (trends ? TREND_ROWS : 0);
+  const fixed =
+    VERDICT_ROWS +
+    usage +
+    backupLines(status).length +
+    changes +
+    1 +
+    alertRows +
+    (trends ? TREND_ROWS : 0);
   const room = Math.max(1, area.height - fixed - eventRows);
   const table = Math.min(room, Math.max(1, overviewRows(state).length));
   const events = eventRows === 0 ? 0 : eventRows + room - table;
@@ -110,6 +118,7 @@ function draw(state: State, theme: Theme): Drawn {
   const lines = [
     ...verdictLines(status, area.width, theme),
     ...usageLines(status.usage, area.width),
+    ...backupLines(status),
     ...(change === undefined ? [] : [change]),
     ...table,
     ...alertLines(status.alerts, state, { rows: size.alerts, width: area.width, theme }),
@@ -117,6 +126,12 @@ function draw(state: State, theme: Theme): Drawn {
     ...eventLines(state, { rows: size.events, width: area.width, theme }),
   ];
   return { lines, window };
+}
+
+function backupLines(status: StatusView | undefined): readonly Line[] {
+  if (status?.backup === undefined) return [];
+  const text = clean(scheduleStateText(status.backup, status.atMs));
+  return [[span(' backup: '), span(text, status.backup.overdue ? 'warn' : undefined)]];
 }
 
 interface Section {

@@ -21,6 +21,7 @@ import {
   type UntypedServiceImplementation,
 } from "@grpc/grpc-js";
 import { AuditRequest, AuditResponse, ChangeAuditRequest, ChangeAuditResponse } from "./audit.js";
+import { BackupRequest, BackupResponse, ScheduledBackups } from "./backup.js";
 import { Error } from "./kv.js";
 
 export const protobufPackage = "kv.v1";
@@ -159,7 +160,11 @@ export interface StatusResponse {
   /** Streaming rate limit for each node that gains ranges. */
   readonly streamBytesPerSecond: number;
   /** The approximate size of one copy of each namespace. */
-  readonly usage?: Usage | undefined;
+  readonly usage?:
+    | Usage
+    | undefined;
+  /** Absent if no backups are scheduled. */
+  readonly backup?: ScheduledBackups | undefined;
 }
 
 /** How many of the queried nodes have the same ring as the responding node. */
@@ -2202,6 +2207,7 @@ function createBaseStatusResponse(): StatusResponse {
     plan: undefined,
     streamBytesPerSecond: 0,
     usage: undefined,
+    backup: undefined,
   };
 }
 
@@ -2266,6 +2272,9 @@ export const StatusResponse: MessageFns<StatusResponse> = {
     }
     if (message.usage !== undefined) {
       Usage.encode(message.usage, writer.uint32(162).fork()).join();
+    }
+    if (message.backup !== undefined) {
+      ScheduledBackups.encode(message.backup, writer.uint32(170).fork()).join();
     }
     return writer;
   },
@@ -2441,6 +2450,14 @@ export const StatusResponse: MessageFns<StatusResponse> = {
             }
 
             message.usage = Usage.decode(reader, reader.uint32());
+            continue;
+          }
+          case 21: {
+            if (tag !== 170) {
+              break;
+            }
+
+            message.backup = ScheduledBackups.decode(reader, reader.uint32());
             continue;
           }
         }
@@ -11656,6 +11673,16 @@ export const AdminService = {
     responseSerialize: (value: DrainResponse): Buffer => Buffer.from(DrainResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): DrainResponse => DrainResponse.decode(value),
   },
+  /** Starts, shows or cancels a backup that the receiving node drives, or sets the schedule. */
+  backup: {
+    path: "/kv.v1.Admin/Backup" as const,
+    requestStream: false as const,
+    responseStream: false as const,
+    requestSerialize: (value: BackupRequest): Buffer => Buffer.from(BackupRequest.encode(value).finish()),
+    requestDeserialize: (value: Buffer): BackupRequest => BackupRequest.decode(value),
+    responseSerialize: (value: BackupResponse): Buffer => Buffer.from(BackupResponse.encode(value).finish()),
+    responseDeserialize: (value: Buffer): BackupResponse => BackupResponse.decode(value),
+  },
   /** Returns one page of this node's audit log. */
   audit: {
     path: "/kv.v1.Admin/Audit" as const,
@@ -11746,6 +11773,8 @@ export interface AdminServer extends UntypedServiceImplementation {
   changeTopology: handleUnaryCall<ChangeTopologyRequest, TopologyResponse>;
   /** Redirects this node's clients to other nodes, or accepts clients again. */
   drain: handleUnaryCall<DrainRequest, DrainResponse>;
+  /** Starts, shows or cancels a backup that the receiving node drives, or sets the schedule. */
+  backup: handleUnaryCall<BackupRequest, BackupResponse>;
   /** Returns one page of this node's audit log. */
   audit: handleUnaryCall<AuditRequest, AuditResponse>;
   /** Sets which data operations the cluster audits, and returns the setting. */
@@ -12027,6 +12056,22 @@ export interface AdminClient extends Client {
     metadata: Metadata,
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: DrainResponse) => void,
+  ): ClientUnaryCall;
+  /** Starts, shows or cancels a backup that the receiving node drives, or sets the schedule. */
+  backup(
+    request: BackupRequest,
+    callback: (error: ServiceError | null, response: BackupResponse) => void,
+  ): ClientUnaryCall;
+  backup(
+    request: BackupRequest,
+    metadata: Metadata,
+    callback: (error: ServiceError | null, response: BackupResponse) => void,
+  ): ClientUnaryCall;
+  backup(
+    request: BackupRequest,
+    metadata: Metadata,
+    options: Partial<CallOptions>,
+    callback: (error: ServiceError | null, response: BackupResponse) => void,
   ): ClientUnaryCall;
   /** Returns one page of this node's audit log. */
   audit(

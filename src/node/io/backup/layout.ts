@@ -1,6 +1,11 @@
 import { join } from 'node:path';
 import { isBackupId, type BackupSegment } from '../../../core/backup/manifest.js';
 
+export const PRIVATE_FOLDER = 0o700;
+export const PRIVATE_FILE = 0o600;
+/** Ends the name of a segment while it is being copied. */
+export const COPY_SUFFIX = '.copying';
+
 /** A manifest's file extension: finished, still being written, or being deleted. */
 const STAGES = ['manifest', 'pending', 'deleting'] as const;
 export type ManifestStage = (typeof STAGES)[number];
@@ -33,4 +38,10 @@ export function segmentsFolder(folder: string): string {
 export function segmentPath(folder: string, { number, seed, bytes }: BackupSegment): string {
   const name = `${number}-${seed.toString(16).padStart(8, '0')}-${bytes}.seg`;
   return join(segmentsFolder(folder), name);
+}
+
+/** Returns the name of the segment that a file is or will be, or undefined for any other file. */
+export function segmentFileOf(name: string): string | undefined {
+  const final = name.endsWith(COPY_SUFFIX) ? name.slice(0, -COPY_SUFFIX.length) : name;
+  return /^\d+-[0-9a-f]{8}-\d+\.seg$/.test(final) ? final : undefined;
 }

@@ -11,11 +11,14 @@ export async function makeDirectory(path: string): Promise<void> {
   try {
     await mkdir(path);
   } catch (error) {
-    const code = error instanceof Error && 'code' in error ? error.code : undefined;
+    const code = codeOf(error);
     if (code === 'EEXIST' && (await stat(path)).isDirectory()) return;
     if (code !== 'ENOENT' || parent === path) throw error;
     await makeDirectory(parent);
-    await mkdir(path);
+    await mkdir(path).catch((again: unknown) => {
+      // Nodes that share a backup directory create it at the same time.
+      if (codeOf(again) !== 'EEXIST') throw again;
+    });
   }
   await syncDirectory(parent);
 }
@@ -28,4 +31,8 @@ export async function syncDirectory(path: string): Promise<void> {
   } finally {
     await directory.close();
   }
+}
+
+function codeOf(error: unknown): unknown {
+  return error instanceof Error && 'code' in error ? error.code : undefined;
 }

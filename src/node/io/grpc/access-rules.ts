@@ -81,6 +81,8 @@ export const ACCESS_RULES: ReadonlyMap<string, Rule> = new Map<string, Rule>([
     audit: 'administer',
     changeAudit: ({ data, keys }) =>
       (data ?? keys) === undefined ? VIEW : { action: 'change-security' },
+    // A backup writes all values to a path that the caller chooses.
+    backup: ({ action }) => (action === 'status' ? VIEW : { action: 'administer' }),
     forward: 'forwarded',
   }),
   ...rulesOf(SecurityService, { setStage: 'change-security', revokeNode: 'change-security' }),

@@ -23,6 +23,7 @@ import {
   type StorageJobRequest as Message,
   type TombstonesResponse,
 } from '../../../generated/kv/v1/admin.js';
+import { backupCallFromMessage } from '../../../rpc/wire/backup-message.js';
 import { gossipToMessage, tickToMessage } from '../../../rpc/wire/gossip-message.js';
 import { changeFromMessage } from '../../../rpc/wire/namespace-message.js';
 import {
@@ -100,6 +101,10 @@ export function adminMethods({ admin, audit, tick }: ClientFacade): AdminMethods
     changeAudit: method(AdminService.changeAudit, async (change, ms, caller) =>
       served(audit).change(change, ms, authorOf(caller)),
     ),
+    backup: method(AdminService.backup, async (request, ms, caller) => {
+      if (admin.backup === undefined) throw new KvError('KV_USAGE', 'this node makes no backups');
+      return await admin.backup(backupCallFromMessage(request), ms, authorOf(caller));
+    }),
     drain: method(AdminService.drain, ({ drained }, ms) => admin.drain(drained, ms)),
   };
 }

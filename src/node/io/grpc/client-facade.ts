@@ -5,6 +5,7 @@ import type { AdminCall } from '../../../core/messages.js';
 import type { Author } from '../../../core/metadata/security-state.js';
 import type { ClientRequest, ClientResult } from '../../../core/operations.js';
 import type { ScanRequest, ScanResult } from '../../../core/scan/scan-messages.js';
+import type { BackupAnswer, BackupCall } from '../../../core/views/backup-views.js';
 import type { WatchTick } from '../../../core/views/event-views.js';
 import type { NamespaceChange, NamespaceChanged } from '../../../core/views/namespace-views.js';
 import type { TopologyOrder, TopologyView } from '../../../core/views/topology-views.js';
@@ -27,6 +28,7 @@ export interface ServedAdminCalls extends AdminCalls {
     by?: Author,
   ): Promise<NamespaceChanged>;
   changeTopology(order: TopologyOrder, timeoutMs: number, by?: Author): Promise<TopologyView>;
+  backup?(call: BackupCall, timeoutMs: number, by?: Author): Promise<BackupAnswer>;
 }
 
 /** The node's interface to its client port: the coordinator and the admin API. */

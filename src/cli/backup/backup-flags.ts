@@ -1,0 +1,79 @@
+import { resolve } from 'node:path';
+import { Args, Flags, type Interfaces } from '@oclif/core';
+import { BACKUP_LIMITS, checkOrder, type BackupOrder } from '../../core/backup/backup-order.js';
+import { KvError } from '../../core/errors.js';
+import { parsePath } from '../../node/io/config/paths.js';
+import { formatSize, parseSize } from '../../stdx/size.js';
+import { pathFlag } from '../flags.js';
+
+/** A backup directory, as an absolute path. */
+export const dirArg = Args.custom({
+  ignoreStdin: true,
+  parse: async (text) => {
+    const path = parsePath(text);
+    if (typeof path === 'string') return localPath(path);
+    throw new KvError('KV_USAGE', `DIR: ${JSON.stringify(text)}: ${path.wanted}`);
+  },
+});
+
+/** The flags that manual and scheduled backups share. */
+export const ORDER_FLAGS = {
+  to: pathFlag({
+    helpValue: 'DIR',
+    summary: 'also copy the backup to this directory on each node',
+  }),
+  // KV_NAMESPACE is ignored, because it would silently leave data out.
+  namespace: Flags.string({
+    char: 'n',
+    helpValue: 'NAME',
+    summary: 'cover only this namespace; repeat for several [default: all]',
+    multiple: true,
+    multipleNonGreedy: true,
+  }),
+  rate: Flags.custom<number>({
+    helpValue: 'SIZE',
+    summary: `bytes per second that each node may copy [default: ${formatSize(BACKUP_LIMITS.bytesPerSecond.usual)}]`,
+    parse: async (text) => {
+      const bytes = parseSize(text.replace(/\/s$/, ''));
+      if (bytes !== undefined) return bytes;
+      throw new KvError('KV_USAGE', `--rate: ${JSON.stringify(text)} is not a size, such as 20MiB`);
+    },
+  })(),
+};
+
+/** @throws KvError KV_USAGE */
+export function orderOf(
+  dir: string,
+  flags: Pick<Interfaces.InferredFlags<typeof ORDER_FLAGS>, keyof typeof ORDER_FLAGS>,
+): BackupOrder {
+  const order = {
+    dir,
+    to: flags.to === undefined ? undefined : localPath(flags.to),
+    namespaces: [...new Set(flags.namespace)],
+    bytesPerSecond: flags.rate ?? BACKUP_LIMITS.bytesPerSecond.usual,
+  };
+  checkOrder(order);
+  return order;
+}
+
+/** Refuses `s3://bucket` and `host:/path`, which would otherwise become local folders. */
+function localPath(path: string): string {
+  if (!/^[^/]+:\//.test(path)) return resolve(path);
+  throw new KvError(
+    'KV_USAGE',
+    `${JSON.stringify(path)} is not a directory: mount the remote storage and use its path`,
+  );
+}
+
+/** Parses `HH:MM` to milliseconds after midnight. */
+export const timeOfDayFlag = Flags.custom<number>({
+  helpValue: 'HH:MM',
+  parse: async (text, _context, { name }) => {
+    const found = /^([01]?\d|2[0-3]):([0-5]\d)$/.exec(text);
+    if (found !== null) return (Number(found[1]) * 60 + Number(found[2])) * 60_000;
+    throw new KvError(
+      'KV_USAGE',
+      `--${name}: ${JSON.stringify(text)} is not a time of day, such as 02:30`,
+    );
+  },
+});

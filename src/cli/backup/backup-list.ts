@@ -1,0 +1,86 @@
+import { segmentPath } from '../../node/io/backup/layout.js';
+import type { StoredBackup } from '../../node/io/backup/read-backups.js';
+import { UNKNOWN } from '../../stdx/figures.js';
+import { formatSize } from '../../stdx/size.js';
+import type { Look } from '../look.js';
+import { renderTable, type Column } from '../table.js';
+import { timeText } from './render-backup.js';
+
+/** One backup in `kv backup list`. Sizes count the parts in the directory. */
+export interface BackupRow {
+  readonly id: string;
+  readonly state: StoredBackup['state'];
+  readonly cluster: string | undefined;
+  readonly upTo: string | undefined;
+  readonly scheduled: boolean;
+  readonly namespaces: readonly string[];
+  readonly allNamespaces: boolean;
+  /** The nodes whose parts are here, and the number of members at the time. */
+  readonly nodes: readonly string[];
+  readonly members: number;
+  readonly bytes: number;
+  /** The bytes that no older backup in the directory has. */
+  readonly addedBytes: number;
+  readonly problem: string | undefined;
+}
+
+/** Expects the oldest backup first. */
+export function backupRows(backups: readonly StoredBackup[]): readonly BackupRow[] {
+  const seen = new Set<string>();
+  return backups.map(({ id, state, summary, parts, problem }) => {
+    let addedBytes = 0;
+    for (const { folder, segments } of parts)
+      for (const segment of segments) {
+        const path = segmentPath(folder, segment);
+        if (!seen.has(path)) addedBytes += segment.bytes;
+        seen.add(path);
+      }
+    return {
+      id,
+      state,
+      cluster: summary?.metadata.clusterName,
+      upTo: summary && new Date(summary.upToMs).toISOString(),
+      scheduled: summary?.isScheduled === true,
+      namespaces: summary?.namespaces ?? [],
+      allNamespaces: summary?.namespaces.length === summary?.metadata.namespaces.length,
+      nodes: parts.map(({ node }) => node.name),
+      members: summary === undefined ? 0 : summary.parts.length + summary.absent.length,
+      bytes: parts.reduce((sum, { node }) => sum + node.bytes, 0),
+      addedBytes,
+      problem: problem?.message,
+    };
+  });
+}
+
+export function backupTable(rows: readonly BackupRow[], look: Look): readonly string[] {
+  const clusters = new Set(rows.flatMap(({ cluster }) => cluster ?? []));
+  const columns: readonly Column<BackupRow>[] = [
+    { title: 'ID', cell: ({ id }) => id },
+    {
+      title: 'STATE',
+      cell: ({ state }) => state,
+      role: ({ state }) => (state === 'complete' ? 'ok' : 'warn'),
+    },
+    {
+      title: 'UP TO',
+      cell: ({ upTo }) => (upTo === undefined ? UNKNOWN : timeText(Date.parse(upTo))),
+      drop: 2,
+    },
+    { title: 'NODES', align: 'right', cell: ({ nodes, members }) => `${nodes.length}/${members}` },
+    { title: 'SIZE', align: 'right', cell: ({ bytes }) => formatSize(bytes) },
+    { title: 'ADDED', align: 'right', cell: ({ addedBytes }) => formatSize(addedBytes), drop: 3 },
+    {
+      title: 'KIND',
+      cell: ({ scheduled }) => (scheduled ? 'scheduled' : 'manual'),
+      drop: 1,
+      wide: !rows.some(({ scheduled }) => scheduled),
+    },
+    { title: 'CLUSTER', cell: ({ cluster }) => cluster ?? UNKNOWN, wide: clusters.size < 2 },
+    {
+      title: 'NAMESPACES',
+      cell: (row) => (row.allNamespaces ? '(all)' : row.namespaces.join(',')),
+      wide: rows.every(({ allNamespaces }) => allNamespaces),
+    },
+  ];
+  return renderTable(columns, rows, look);
+}

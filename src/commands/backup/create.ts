@@ -1,0 +1,83 @@
+import { Flags } from '@oclif/core';
+import { askViewer, followBackup, throwIfFailed } from '../../cli/backup/backup-calls.js';
+import { dirArg, ORDER_FLAGS, orderOf } from '../../cli/backup/backup-flags.js';
+import { absenceWarnings, jobLines, progressText } from '../../cli/backup/render-backup.js';
+import { ClientCommand } from '../../cli/client-command.js';
+import { Interrupted } from '../../cli/exit-codes.js';
+import { adviceLines, document } from '../../cli/render/lines.js';
+import { Progress } from '../../cli/sim/progress.js';
+import type { BackupJobView } from '../../core/views/backup-views.js';
+import { assert } from '../../stdx/assert.js';
+
+/** Backs up the cluster. */
+export default class BackupCreate extends ClientCommand {
+  static override readonly summary = 'back up the cluster while it serves';
+
+  static override readonly description = `Every node seals its log and hard-links the segments into its own folder in DIR, on its own host. If DIR is on another file system, it copies them. The backup holds the writes acknowledged before the command began.
+
+Links share a disk with the data, so use --to for a copy that survives the disk. Segments that an earlier backup put there are not copied again.
+
+Ctrl-C detaches; the backup continues.`;
+
+  static override readonly examples = [
+    '<%= config.bin %> <%= command.id %> /var/backups/kv',
+    '<%= config.bin %> <%= command.id %> /var/backups/kv --to /mnt/nfs/kv',
+    '<%= config.bin %> <%= command.id %> /mnt/nfs/kv --rate 20MiB --detach',
+  ];
+
+  static override readonly args = {
+    dir: dirArg({ description: 'backup directory on each node', required: true }),
+  };
+
+  static override readonly flags = {
+    ...ORDER_FLAGS,
+    detach: Flags.boolean({ summary: 'start the backup and do not wait' }),
+  };
+
+  async run(): Promise<void> {
+    const { args, flags } = await this.parse(BackupCreate);
+    const order = orderOf(args.dir, flags);
+    const progress = new Progress(
+      process.stderr,
+      () => performance.now(),
+      (text) => (this.wantsJson || this.quiet ? Promise.resolve() : this.output.note(text)),
+    );
+    const seen = (running: BackupJobView): Promise<void> =>
+      progress.say(() => progressText(running));
+    let outcome = 'nothing was done';
+    const { cluster, job } = await this.withClient(flags, async (client, signal) => {
+      const status = await client.status();
+      const ask = await askViewer(client, status);
+      signal.throwIfAborted();
+      outcome = ['the backup continues', ...adviceLines(['kv backup status'], this.noteLook)].join(
+        '\n',
+      );
+      const { job: started } = await ask({ action: 'create', order });
+      assert(started !== undefined, 'a node returns the backup that it starts');
+      const ended = flags.detach ? started : await followBackup(ask, started, { signal, seen });
+      return { cluster: status.cluster, job: ended };
+    })
+      .catch((error: unknown) => {
+        throw error instanceof Interrupted ? new Interrupted(outcome) : error;
+      })
+      .finally(() => progress.end());
+    throwIfFailed(job);
+    await this.print({
+      cluster,
+      viewedFrom: job.driver,
+      result: job,
+      warnings: absenceWarnings(job.absent),
+      text: (look) =>
+        document(
+          flags.detach
+            ? [`backup ${job.id} started`, ...adviceLines(['kv backup status'], look)]
+            : jobLines(job, look),
+        ),
+    });
+    if (order.namespaces.length > 0)
+      await this.note('Segments mix namespaces, so the files also hold the data of all others.');
+    const isOnDataDisk = order.to === undefined && job.parts.some((part) => part.linkedBytes > 0);
+    if (isOnDataDisk && !this.wantsJson)
+      await this.note('Links share a disk with the data: add --to DIR to keep a copy on another.');
+  }
+}

@@ -1,0 +1,65 @@
+import { Args, Flags } from '@oclif/core';
+import { dirArg } from '../../cli/backup/backup-flags.js';
+import { BaseCommand } from '../../cli/base-command.js';
+import { confirmYes, hasUser } from '../../cli/confirm.js';
+import type { Warning } from '../../cli/envelope.js';
+import { deleteParts } from '../../node/io/backup/delete-parts.js';
+import { backupCalled, readBackups } from '../../node/io/backup/read-backups.js';
+import { formatSize } from '../../stdx/size.js';
+import { countOf } from '../../stdx/wording.js';
+
+/** Deletes one backup from a directory. */
+export default class BackupDelete extends BaseCommand {
+  static override readonly summary = 'delete a backup from a directory';
+
+  static override readonly description = `Keeps the segments that other backups need, and any file that kv did not write. Needs no cluster. Copies in other directories or on other hosts stay.`;
+
+  static override readonly examples = [
+    '<%= config.bin %> <%= command.id %> /mnt/nfs/kv 20260301-023000-9f3a',
+  ];
+
+  static override readonly args = {
+    dir: dirArg({ description: 'backup directory on this machine', required: true }),
+    id: Args.string({
+      description: 'backup id, from `kv backup list`',
+      required: true,
+      ignoreStdin: true,
+    }),
+  };
+
+  static override readonly flags = {
+    yes: Flags.boolean({ char: 'y', summary: 'do not ask for confirmation' }),
+  };
+
+  async run(): Promise<void> {
+    const { args, flags } = await this.parse(BackupDelete);
+    const { dir, id } = args;
+    const all = await readBackups(dir);
+    const { files, state, problem } = backupCalled(all, id, dir);
+    if (problem?.code === 'KV_FORMAT_UNKNOWN') throw problem;
+    const isLast = state === 'complete' && all.filter((one) => one.state === state).length === 1;
+    await confirmYes({
+      what: `Delete backup ${id}${isLast ? ', the only complete one here' : ''}`,
+      given: flags.yes,
+      interactive: hasUser() && !this.wantsJson,
+    });
+    const folders = [...new Set(files.map(({ folder }) => folder))];
+    const warnings: Warning[] = [];
+    let freedBytes = 0;
+    for (const folder of folders) {
+      const { blockedBy, freedBytes: freed } = await deleteParts(folder, [id]);
+      freedBytes += freed;
+      if (blockedBy !== undefined)
+        warnings.push({
+          code: blockedBy.code,
+          message: `${blockedBy.message}, so all segments in its folder were kept`,
+        });
+    }
+    await this.print({
+      result: { dir, id, folders, freedBytes },
+      warnings,
+      text: () =>
+        `deleted backup ${id} from ${countOf(folders.length, 'node folder')}; freed ${formatSize(freedBytes)}\n`,
+    });
+  }
+}

@@ -1,0 +1,42 @@
+import { dirArg } from '../../cli/backup/backup-flags.js';
+import { backupRows, backupTable } from '../../cli/backup/backup-list.js';
+import { BaseCommand } from '../../cli/base-command.js';
+import { adviceLines, document } from '../../cli/render/lines.js';
+import { cleanText } from '../../cli/show-key.js';
+import { readBackups } from '../../node/io/backup/read-backups.js';
+
+/** Lists the backups in a directory. */
+export default class BackupList extends BaseCommand {
+  static override readonly summary = 'list the backups in a directory';
+
+  static override readonly description = `Reads only the manifests, and needs no cluster. A backup is complete, partial (some nodes' folders are elsewhere), unfinished or unreadable. ADDED is the data that no older backup holds.`;
+
+  static override readonly examples = [
+    '<%= config.bin %> <%= command.id %> /mnt/nfs/kv',
+    '<%= config.bin %> <%= command.id %> /mnt/nfs/kv --json',
+  ];
+
+  static override readonly args = {
+    dir: dirArg({ description: 'backup directory on this machine', required: true }),
+  };
+
+  async run(): Promise<void> {
+    const { dir } = (await this.parse(BackupList)).args;
+    const backups = await readBackups(dir);
+    const rows = backupRows(backups);
+    // On one of several hosts every backup is partial, so each state is explained once.
+    const problems = new Map(backups.map(({ state, problem }) => [state, problem]));
+    await this.print({
+      result: { dir, backups: rows },
+      warnings: [...problems.values()].flatMap((one) =>
+        one === undefined ? [] : { code: one.code, message: one.message },
+      ),
+      text: (look) =>
+        document(
+          rows.length > 0
+            ? backupTable(rows, look)
+            : [`no backups in ${cleanText(dir)}`, ...adviceLines(['kv help backup create'], look)],
+        ),
+    });
+  }
+}

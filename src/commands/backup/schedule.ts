@@ -1,0 +1,89 @@
+import { basename } from 'node:path';
+import { Flags, type Interfaces } from '@oclif/core';
+import { askViewer } from '../../cli/backup/backup-calls.js';
+import { dirArg, ORDER_FLAGS, orderOf, timeOfDayFlag } from '../../cli/backup/backup-flags.js';
+import { scheduleLines } from '../../cli/backup/render-backup.js';
+import { ClientCommand } from '../../cli/client-command.js';
+import { durationFlag } from '../../cli/flags.js';
+import { adviceLines, document } from '../../cli/render/lines.js';
+import { BACKUP_LIMITS } from '../../core/backup/backup-order.js';
+import { checkSchedule } from '../../core/backup/schedule.js';
+import { KvError } from '../../core/errors.js';
+import type { BackupCall } from '../../core/views/backup-views.js';
+
+const FLAGS = {
+  every: durationFlag({ summary: 'time between backups, such as 6h or 1d' }),
+  at: timeOfDayFlag({
+    summary: 'time of day, in UTC, that the backups align with [default: 00:00]',
+  }),
+  keep: Flags.integer({
+    helpValue: 'COUNT',
+    summary: `scheduled backups to keep [default: ${BACKUP_LIMITS.keep.usual}]`,
+  }),
+  ...ORDER_FLAGS,
+  off: Flags.boolean({ summary: 'stop scheduled backups, and keep the existing ones' }),
+};
+
+/** Shows or sets the backup schedule. */
+export default class BackupSchedule extends ClientCommand {
+  static override readonly summary = 'show or set the backup schedule and its retention';
+
+  static override readonly description = `The schedule is a cluster setting, and each run is like \`kv backup create\`. Setting it replaces the whole schedule and starts a backup at once. Older scheduled backups are deleted only after a new one succeeds; manual backups are never deleted.
+
+Without arguments, prints the schedule.`;
+
+  static override readonly examples = [
+    '<%= config.bin %> <%= command.id %> /mnt/nfs/kv --every 1d --at 02:30 --keep 14',
+    '<%= config.bin %> <%= command.id %>',
+    '<%= config.bin %> <%= command.id %> --off',
+  ];
+
+  static override readonly args = { dir: dirArg({ description: 'backup directory on each node' }) };
+
+  static override readonly flags = FLAGS;
+
+  async run(): Promise<void> {
+    const { args, flags } = await this.parse(BackupSchedule);
+    const call = callOf(args.dir, flags);
+    const { cluster, viewedFrom, scheduled } = await this.withClient(flags, async (client) => {
+      const status = await client.status();
+      const ask = await askViewer(client, status);
+      return { ...status, ...(await ask(call)) };
+    });
+    const advice = call.action === 'schedule' ? ['kv backup status'] : [];
+    if (call.action === 'status' && scheduled === undefined) advice.push('kv help backup schedule');
+    await this.print({
+      cluster,
+      viewedFrom,
+      result: { scheduled },
+      text: (look) =>
+        document([...scheduleLines(scheduled, Date.now(), look), ...adviceLines(advice, look)]),
+    });
+  }
+}
+
+/** @throws KvError KV_USAGE */
+function callOf(
+  dir: string | undefined,
+  flags: Interfaces.InferredFlags<typeof FLAGS>,
+): BackupCall {
+  const { every: everyMs, at, keep, off, to, namespace, rate } = flags;
+  if ([dir, everyMs, at, keep, to, namespace, rate].every((value) => value === undefined))
+    return { action: off ? 'unschedule' : 'status' };
+  if (off) throw new KvError('KV_USAGE', '--off takes no directory or other settings');
+  if (dir === undefined || everyMs === undefined) {
+    const stop = basename(dir ?? '') === 'off' ? '; to stop it, use --off' : '';
+    throw new KvError(
+      'KV_USAGE',
+      `a schedule needs a directory and --every, such as --every 1d${stop}`,
+    );
+  }
+  const schedule = {
+    order: orderOf(dir, flags),
+    everyMs,
+    offsetMs: (at ?? 0) % everyMs,
+    keep: keep ?? BACKUP_LIMITS.keep.usual,
+  };
+  checkSchedule(schedule);
+  return { action: 'schedule', schedule };
+}

@@ -1,0 +1,80 @@
+import { Args, Flags } from '@oclif/core';
+import { dirArg } from '../../cli/backup/backup-flags.js';
+import { verifiedLines, verifyBackups } from '../../cli/backup/verify-backups.js';
+import { BaseCommand } from '../../cli/base-command.js';
+import { document } from '../../cli/render/lines.js';
+import { Progress } from '../../cli/sim/progress.js';
+import { KvError } from '../../core/errors.js';
+import { backupCalled, readBackups } from '../../node/io/backup/read-backups.js';
+import { shellQuote } from '../../stdx/shell-words.js';
+import { formatSize } from '../../stdx/size.js';
+
+/** Checks the backups in a directory. */
+export default class BackupVerify extends BaseCommand {
+  static override readonly summary = 'check every byte of the backups in a directory';
+
+  static override readonly description = `Checks that all nodes' parts are there, and verifies the checksum of every frame and record. Needs no cluster. Exits with 74 if a backup is damaged or incomplete.`;
+
+  static override readonly examples = [
+    '<%= config.bin %> <%= command.id %> /mnt/nfs/kv',
+    '<%= config.bin %> <%= command.id %> /mnt/nfs/kv 20260301-023000-9f3a',
+    '<%= config.bin %> <%= command.id %> /var/backups/kv --partial',
+  ];
+
+  static override readonly args = {
+    dir: dirArg({ description: 'backup directory on this machine', required: true }),
+    id: Args.string({
+      description: 'one backup; default: all finished backups',
+      ignoreStdin: true,
+    }),
+  };
+
+  static override readonly flags = {
+    partial: Flags.boolean({ summary: "check only the nodes' folders that are here" }),
+  };
+
+  async run(): Promise<void> {
+    const { args, flags } = await this.parse(BackupVerify);
+    const { dir, id } = args;
+    const all = await readBackups(dir);
+    const chosen =
+      id === undefined
+        ? all.filter(({ state }) => state !== 'unfinished')
+        : [backupCalled(all, id, dir)];
+    if (chosen.length === 0)
+      throw new KvError('KV_BACKUP_DAMAGED', `${dir} has no finished backup`, {
+        hints: [`kv backup list ${shellQuote(dir)}`],
+      });
+    const progress = new Progress(
+      process.stderr,
+      () => performance.now(),
+      (text) => (this.wantsJson || this.quiet ? Promise.resolve() : this.output.note(text)),
+    );
+    const verified = await verifyBackups(chosen, {
+      allowsPartial: flags.partial,
+      progress: (done, total) =>
+        progress.say(() => `verified ${formatSize(done)} of ${formatSize(total)}`),
+    }).finally(() => progress.end());
+    const backups = verified.map(({ problems, ...rest }) => ({
+      ...rest,
+      intact: problems.length === 0,
+      problems: problems.map(({ code, message }) => ({ code, message })),
+    }));
+    const skipped = id === undefined ? all.filter(({ state }) => state === 'unfinished') : [];
+    await this.print({
+      result: { dir, backups },
+      warnings: skipped.map((one) => ({
+        code: 'KV_BACKUP_DAMAGED',
+        message: `skipped the unfinished backup ${one.id}`,
+      })),
+      exit: verified.flatMap(({ problems }) => problems)[0]?.row.exit,
+      text: (look) => document(verified.flatMap((one) => verifiedLines(one, look))),
+    });
+    if (
+      verified.some(({ problems }) => problems.some(({ message }) => message.includes('.seg has ')))
+    )
+      await this.note(
+        'New backups would reuse a damaged segment: move it away, then back up again.',
+      );
+  }
+}

@@ -1,0 +1,59 @@
+import { formatSize } from '../../stdx/size.js';
+import { KvError } from '../errors.js';
+import type { JsonReader } from '../metadata/json-reader.js';
+import { isName } from '../metadata/member-rules.js';
+
+export const BACKUP_LIMITS = {
+  pathLength: 800,
+  /** The copy rate of one node. */
+  bytesPerSecond: { usual: 64 * 1024 ** 2, least: 64 * 1024, most: 16 * 1024 ** 3 },
+  everyMs: { least: 60_000, most: 366 * 86_400_000 },
+  keep: { usual: 7, most: 1000 },
+} as const;
+
+/** What to back up, and where. Each node resolves the paths on its own host. */
+export interface BackupOrder {
+  /** Receives hard links, or copies where linking is impossible. */
+  readonly dir: string;
+  /** Receives copies as well. */
+  readonly to?: string | undefined;
+  /** Empty for all namespaces. */
+  readonly namespaces: readonly string[];
+  readonly bytesPerSecond: number;
+}
+
+/** @throws KvError KV_USAGE */
+export function checkOrder({ dir, to, namespaces, bytesPerSecond }: BackupOrder): void {
+  checkPath(dir);
+  if (to !== undefined) checkPath(to);
+  if (to === dir) throw new KvError('KV_USAGE', `--to must name another directory than ${dir}`);
+  if (!namespaces.every((name) => isName(name)) || new Set(namespaces).size < namespaces.length)
+    throw new KvError('KV_USAGE', '--namespace takes one name; repeat it for each namespace');
+  const { least, most } = BACKUP_LIMITS.bytesPerSecond;
+  if (!Number.isInteger(bytesPerSecond) || bytesPerSecond < least || bytesPerSecond > most)
+    throw new KvError(
+      'KV_USAGE',
+      `--rate must be ${formatSize(least)} to ${formatSize(most)} per second`,
+    );
+}
+
+function checkPath(path: string): void {
+  const { pathLength } = BACKUP_LIMITS;
+  if (path.length > pathLength)
+    throw new KvError('KV_USAGE', `a backup path has at most ${pathLength} characters`);
+  if (/\p{Cc}/u.test(path))
+    throw new KvError('KV_USAGE', 'a backup path cannot contain control characters');
+  if (!path.startsWith('/'))
+    throw new KvError('KV_USAGE', `${JSON.stringify(path)} is not an absolute path`);
+}
+
+/** @throws KvError KV_FORMAT_UNKNOWN */
+export function readOrder(reader: JsonReader): BackupOrder {
+  const fields = reader.object(['dir', 'to', 'namespaces', 'bytesPerSecond']);
+  return {
+    dir: fields.dir.text(),
+    to: fields.to.optional((item) => item.text()),
+    namespaces: fields.namespaces.list((item) => item.text()),
+    bytesPerSecond: fields.bytesPerSecond.count(),
+  };
+}

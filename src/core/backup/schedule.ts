@@ -1,0 +1,132 @@
+import { formatDuration } from '../../stdx/duration.js';
+import { KvError } from '../errors.js';
+import { BACKUP_LIMITS, checkOrder, type BackupOrder } from './backup-order.js';
+
+const RETRY_MS = { first: 60_000, most: 3_600_000 };
+const LEAST_GRACE_MS = 120_000;
+
+export interface BackupSchedule {
+  readonly order: BackupOrder;
+  /** Backups are due at `offsetMs` plus the multiples of `everyMs`, in Unix time. */
+  readonly everyMs: number;
+  readonly offsetMs: number;
+  /** The number of scheduled backups to keep. */
+  readonly keep: number;
+}
+
+/** The backup schedule and its runs, as the metadata holds them. */
+export interface ScheduleState {
+  readonly schedule: BackupSchedule;
+  /** Stays in the past until a backup succeeds. */
+  readonly dueMs: number;
+  readonly running?: { readonly id: string; readonly nodeId: string } | undefined;
+  readonly last?: LastBackup | undefined;
+  /** The latest of the failures since the last success. */
+  readonly failure?:
+    { readonly atMs: number; readonly count: number; readonly problem: string } | undefined;
+  /** The newest `keep` backups that finished on all their nodes, oldest first. */
+  readonly kept: readonly string[];
+}
+
+export interface LastBackup {
+  readonly id: string;
+  readonly upToMs: number;
+  readonly bytes: number;
+}
+
+export type BackupChange =
+  /** Without a schedule, turns scheduled backups off. */
+  | {
+      readonly kind: 'schedule-backups';
+      readonly schedule: BackupSchedule | undefined;
+      readonly dueMs: number;
+    }
+  /** Claims the due run for one node. */
+  | { readonly kind: 'begin-backup'; readonly id: string; readonly nodeId: string }
+  | { readonly kind: 'finish-backup'; readonly last: LastBackup; readonly dueMs: number }
+  | {
+      readonly kind: 'fail-backup';
+      readonly id: string;
+      readonly atMs: number;
+      readonly problem: string;
+    };
+
+/** Returns the state after a change. @throws KvError if the change does not fit the state */
+export function changeSchedule(
+  state: ScheduleState | undefined,
+  change: BackupChange,
+): ScheduleState | undefined {
+  if (change.kind === 'schedule-backups') {
+    const { schedule, dueMs } = change;
+    if (schedule === undefined) return undefined;
+    checkSchedule(schedule);
+    // A run under the old schedule says nothing about the new directories, so it loses its claim.
+    return { schedule, dueMs, last: state?.last, kept: state?.kept ?? [] };
+  }
+  if (state === undefined) throw new KvError('KV_EPOCH_CHANGED', 'no backups are scheduled');
+  const { running, failure, ...idle } = state;
+  if (change.kind === 'begin-backup') {
+    if (running !== undefined)
+      throw new KvError('KV_EPOCH_CHANGED', `backup ${running.id} is running`);
+    return { ...state, running: { id: change.id, nodeId: change.nodeId } };
+  }
+  const { id } = change.kind === 'finish-backup' ? change.last : change;
+  if (running?.id !== id) throw new KvError('KV_EPOCH_CHANGED', `backup ${id} is not running`);
+  if (change.kind === 'fail-backup') {
+    const { atMs, problem } = change;
+    return { ...idle, failure: { atMs, problem, count: (failure?.count ?? 0) + 1 } };
+  }
+  const kept = [...state.kept, id].slice(-state.schedule.keep);
+  return { ...idle, dueMs: change.dueMs, last: change.last, kept };
+}
+
+/** @throws KvError KV_USAGE */
+export function checkSchedule({ order, everyMs, offsetMs, keep }: BackupSchedule): void {
+  checkOrder(order);
+  const { least, most } = BACKUP_LIMITS.everyMs;
+  if (!Number.isInteger(everyMs) || everyMs < least || everyMs > most)
+    throw new KvError(
+      'KV_USAGE',
+      `--every must be ${formatDuration(least)} to ${formatDuration(most)}`,
+    );
+  if (offsetMs >= everyMs)
+    throw new KvError('KV_USAGE', 'the offset must be shorter than the interval');
+  if (keep < 1 || keep > BACKUP_LIMITS.keep.most)
+    throw new KvError('KV_USAGE', `--keep must be 1 to ${BACKUP_LIMITS.keep.most}`);
+}
+
+/** Returns the first scheduled time after `nowMs`. Missed runs are not made up. */
+export function dueAfter({ everyMs, offsetMs }: BackupSchedule, nowMs: number): number {
+  return (Math.floor((nowMs - offsetMs) / everyMs) + 1) * everyMs + offsetMs;
+}
+
+/** Returns when the next attempt starts. The wait doubles with each failure. */
+export function nextAttemptMs({ schedule, dueMs, failure }: ScheduleState): number {
+  if (failure === undefined) return dueMs;
+  const waitMs = RETRY_MS.first * 2 ** (failure.count - 1);
+  return failure.atMs + Math.min(waitMs, RETRY_MS.most, schedule.everyMs);
+}
+
+/** Whether the due backup is still missing after half an interval. */
+export function isOverdue({ schedule, dueMs }: ScheduleState, nowMs: number): boolean {
+  return nowMs - dueMs > Math.max(schedule.everyMs / 2, LEAST_GRACE_MS);
+}
+
+/** Describes a change for the event log. */
+export function describeBackupChange(
+  change: BackupChange,
+  nameOf: (nodeId: string) => string,
+): string {
+  switch (change.kind) {
+    case 'schedule-backups':
+      return change.schedule === undefined
+        ? 'scheduled backups are off'
+        : `backups are scheduled every ${formatDuration(change.schedule.everyMs)}, keeping ${change.schedule.keep}`;
+    case 'begin-backup':
+      return `${nameOf(change.nodeId)} starts the scheduled backup ${change.id}`;
+    case 'finish-backup':
+      return `the scheduled backup ${change.last.id} is complete`;
+    case 'fail-backup':
+      return `the scheduled backup ${change.id} failed: ${change.problem}`;
+  }
+}

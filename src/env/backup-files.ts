@@ -1,0 +1,41 @@
+import type { Manifest } from '../core/backup/manifest.js';
+import type { PartProgress } from '../core/views/backup-views.js';
+
+/** One node's place in a backup directory. */
+export interface BackupPlace {
+  readonly dir: string;
+  readonly nodeId: string;
+  readonly name: string;
+}
+
+/** How to put segments into a directory. */
+export interface Transfer {
+  /** Whether a hard link will do instead of a copy. */
+  readonly mayLink: boolean;
+  readonly signal: AbortSignal;
+  /** Runs one read or write and then rests. */
+  readonly paced: (sizeBytes: number, step: () => Promise<void>) => Promise<void>;
+  readonly count: (how: keyof PartProgress, bytes: number) => void;
+}
+
+/** Which scheduled backups stay: those named, and the newest `keep` in the directory. */
+export interface Retention {
+  readonly keep: number;
+  readonly kept: readonly string[];
+}
+
+/** A node's access to backup directories. Failures are `KvError`s that name the path. */
+export interface BackupFiles {
+  /** Returns a new backup id that starts with this time. */
+  newId(wallMs: number): string;
+  /** Creates the node's folder and checks that it is writable. */
+  prepare(place: BackupPlace): Promise<void>;
+  /** Durably stores the manifest and its segments, as an unfinished backup. */
+  store(place: BackupPlace, manifest: Manifest, transfer: Transfer): Promise<void>;
+  /** Marks a stored backup as finished. */
+  commit(place: BackupPlace, manifest: Manifest): Promise<void>;
+  /** Removes whatever exists of a backup. */
+  discard(place: BackupPlace, id: string): Promise<void>;
+  /** Removes the scheduled backups that the retention does not keep. */
+  prune(place: BackupPlace, retention: Retention): Promise<void>;
+}

@@ -1,0 +1,158 @@
+import type { BackupOrder } from '../../core/backup/backup-order.js';
+import {
+  dueAfter,
+  nextAttemptMs,
+  type BackupChange,
+  type ScheduleState,
+} from '../../core/backup/schedule.js';
+import type { ClusterMetadata, NodeId } from '../../core/metadata/cluster-metadata.js';
+import type { BackupFiles } from '../../env/backup-files.js';
+import type { Clock } from '../../env/clock.js';
+import type { Logger } from '../../env/log.js';
+import { pause } from '../../env/pause.js';
+import { asError } from '../../stdx/as-error.js';
+import type { LivenessService, MetadataService, Readiness } from '../services.js';
+import type { BackupJob } from './backup-job.js';
+
+const LOOK_MS = 1000;
+/** Each live voter waits this much longer than the one before it, so claims rarely compete. */
+const TURN_MS = 3000;
+const DECIDE_MS = 10_000;
+const AFTER_ERROR_MS = 30_000;
+/** Keeps the text within the limit on strings in metadata. */
+const PROBLEM_LENGTH = 1000;
+
+export interface SchedulerEnv {
+  readonly ownId: NodeId;
+  readonly clock: Clock;
+  readonly log: Logger;
+  readonly files: Pick<BackupFiles, 'newId'>;
+  readonly metadata: Pick<MetadataService, 'current' | 'change' | 'subscribe'>;
+  readonly liveness: Pick<LivenessService, 'stateOf'>;
+  readonly readiness: Pick<Readiness, 'notReady'>;
+  readonly stopping: AbortSignal;
+  /** Whether this node drives or takes part in a backup. */
+  readonly isBusy: () => boolean;
+  readonly begin: (id: string, order: BackupOrder) => BackupJob;
+}
+
+/**
+ * Runs scheduled backups. Every voter watches the time, and the one whose claim enters the metadata
+ * log drives the run. It sets no timer in a cluster without a schedule.
+ */
+export class BackupScheduler {
+  readonly #env: SchedulerEnv;
+  #watching: Promise<void> | undefined;
+
+  constructor(env: SchedulerEnv) {
+    this.#env = env;
+  }
+
+  start(): void {
+    const follow = (): void => {
+      if (this.#isWanted()) this.#watching ??= this.#watch();
+    };
+    this.#env.metadata.subscribe(follow);
+    follow();
+  }
+
+  async idle(): Promise<void> {
+    await this.#watching;
+  }
+
+  #isWanted(): boolean {
+    const { metadata, stopping } = this.#env;
+    return !stopping.aborted && metadata.current()?.metadata.backup !== undefined;
+  }
+
+  async #watch(): Promise<void> {
+    const { clock, log, stopping } = this.#env;
+    await pause(clock, 0, stopping);
+    while (this.#isWanted()) {
+      try {
+        await this.#look();
+        await pause(clock, LOOK_MS, stopping);
+      } catch (error) {
+        if (!stopping.aborted)
+          log.warn('could not record a scheduled backup; will retry', { error });
+        await pause(clock, AFTER_ERROR_MS, stopping);
+      }
+    }
+    this.#watching = undefined;
+  }
+
+  async #look(): Promise<void> {
+    const { ownId, readiness, isBusy } = this.#env;
+    const metadata = this.#env.metadata.current()?.metadata;
+    if (metadata?.backup === undefined || readiness.notReady() !== undefined) return;
+    const { running } = metadata.backup;
+    if (running === undefined) {
+      if (this.#isOwnTurn(metadata) && !isBusy()) await this.#claim();
+      return;
+    }
+    const driver = metadata.members.find(({ nodeId }) => nodeId === running.nodeId);
+    const isGone = driver?.state === 'removed' || !this.#isAlive(running.nodeId);
+    // This loop waits for its own runs, so a claim of this node is left from a crash or an error.
+    if (running.nodeId === ownId || (isGone && metadata.voters.includes(ownId)))
+      await this.#fail(running.id, `${driver?.name ?? running.nodeId} did not finish it`);
+  }
+
+  #isOwnTurn({ backup, voters }: ClusterMetadata): boolean {
+    const { clock, ownId } = this.#env;
+    const turn = voters.filter((nodeId) => this.#isAlive(nodeId)).indexOf(ownId);
+    if (backup === undefined || backup.running !== undefined || turn < 0) return false;
+    const waitMs = nextAttemptMs(backup) + turn * TURN_MS - clock.wallMs();
+    // So long a wait was computed on a clock that has since been set back.
+    return waitMs <= 0 || waitMs > 2 * backup.schedule.everyMs;
+  }
+
+  #isAlive(nodeId: NodeId): boolean {
+    return nodeId === this.#env.ownId || this.#env.liveness.stateOf(nodeId) !== 'down';
+  }
+
+  async #claim(): Promise<void> {
+    const { metadata, files, clock, ownId: nodeId } = this.#env;
+    const id = files.newId(clock.wallMs());
+    const claimed = await metadata.change(
+      (view) => (this.#isOwnTurn(view.metadata) ? { kind: 'begin-backup', id, nodeId } : undefined),
+      DECIDE_MS,
+    );
+    const { backup } = claimed.metadata;
+    if (backup?.running?.id === id) await this.#run(id, backup);
+  }
+
+  async #run(id: string, { schedule }: ScheduleState): Promise<void> {
+    const { begin, clock } = this.#env;
+    let job: BackupJob;
+    try {
+      job = begin(id, schedule.order);
+    } catch (error) {
+      await this.#fail(id, asError(error).message);
+      return;
+    }
+    await job.ended;
+    const { error, upToMs, parts } = job.view();
+    if (error !== undefined) {
+      await this.#fail(id, error.message);
+      return;
+    }
+    const last = { id, upToMs, bytes: parts.reduce((sum, { bytes }) => sum + bytes, 0) };
+    const dueMs = dueAfter(schedule, clock.wallMs());
+    const state = await this.#end(id, { kind: 'finish-backup', last, dueMs });
+    if (state?.last?.id === id) await job.prune({ keep: state.schedule.keep, kept: state.kept });
+  }
+
+  async #fail(id: string, why: string): Promise<void> {
+    const problem = why.slice(0, PROBLEM_LENGTH);
+    await this.#end(id, { kind: 'fail-backup', id, atMs: this.#env.clock.wallMs(), problem });
+  }
+
+  /** Records a run's end, unless the run has lost its claim. */
+  async #end(id: string, change: BackupChange): Promise<ScheduleState | undefined> {
+    const view = await this.#env.metadata.change(
+      ({ metadata }) => (metadata.backup?.running?.id === id ? change : undefined),
+      DECIDE_MS,
+    );
+    return view.metadata.backup;
+  }
+}

@@ -1,0 +1,71 @@
+import { isOverdue, nextAttemptMs, type ScheduleState } from '../../core/backup/schedule.js';
+import type { ClusterMetadata } from '../../core/metadata/cluster-metadata.js';
+import type { ScheduleView } from '../../core/views/backup-views.js';
+import type { AlertView } from '../../core/views/status-views.js';
+import type { NodeEnv } from '../../env/env.js';
+import { formatLasting } from '../../stdx/figures.js';
+
+/** Returns undefined if no backups are scheduled. */
+export function scheduleView(
+  { backup, members }: ClusterMetadata,
+  nowMs: number,
+): ScheduleView | undefined {
+  if (backup === undefined) return undefined;
+  return {
+    schedule: backup.schedule,
+    nextAtMs: nextAttemptMs(backup),
+    overdue: isOverdue(backup, nowMs),
+    runningOn: members.find(({ nodeId }) => nodeId === backup.running?.nodeId)?.name,
+    last: backup.last,
+    problem: backup.failure?.problem,
+  };
+}
+
+/** Alerts on a scheduled backup that is overdue or has failed. */
+export function backupAlerts({ backup }: ClusterMetadata, nowMs: number): readonly AlertView[] {
+  if (backup === undefined) return [];
+  const alert = { severity: 'warn', node: undefined, hints: ['kv backup status'] } as const;
+  const why = backup.failure === undefined ? '' : `: ${backup.failure.problem}`;
+  if (isOverdue(backup, nowMs)) {
+    const message = `the scheduled backup is ${formatLasting(nowMs - backup.dueMs)} overdue${why}`;
+    return [{ code: 'KV_BACKUP_OVERDUE', message, ...alert }];
+  }
+  if (backup.failure === undefined) return [];
+  return [{ code: 'KV_BACKUP_FAILED', message: `the scheduled backup failed${why}`, ...alert }];
+}
+
+/** Registers the schedule's gauges, which are 0 without a schedule. */
+export function registerScheduleMetrics(
+  { metrics, clock }: Pick<NodeEnv, 'metrics' | 'clock'>,
+  current: () => ScheduleState | undefined,
+): void {
+  const gauge = (name: string, help: string, read: (state: ScheduleState) => number): void => {
+    metrics.gaugeFrom({ name, help }, () => {
+      const state = current();
+      return state === undefined ? 0 : read(state);
+    });
+  };
+  gauge(
+    'kv_backup_interval_seconds',
+    'Time between scheduled backups.',
+    ({ schedule }) => schedule.everyMs / 1000,
+  );
+  gauge(
+    'kv_backup_last_success_timestamp_seconds',
+    'Unix time up to which the last scheduled backup is complete.',
+    ({ last }) => (last?.upToMs ?? 0) / 1000,
+  );
+  gauge(
+    'kv_backup_last_size_bytes',
+    'Size of the last scheduled backup.',
+    ({ last }) => last?.bytes ?? 0,
+  );
+  gauge(
+    'kv_backup_failures',
+    'Failed scheduled backups since the last success.',
+    ({ failure }) => failure?.count ?? 0,
+  );
+  gauge('kv_backup_overdue', '1 while the scheduled backup is overdue.', (state) =>
+    Number(isOverdue(state, clock.wallMs())),
+  );
+}

@@ -1,0 +1,71 @@
+import type { Namespace, NodeId } from '../../core/metadata/cluster-metadata.js';
+import { SLOT_COUNT } from '../../core/ring/token.js';
+import { pause } from '../../env/pause.js';
+import { assert } from '../../stdx/assert.js';
+import type { NodeFoundation } from '../node-foundation.js';
+import type { Recovery } from '../repair/recovery.js';
+import type { SerialServices } from '../serial/wire-serial.js';
+import { BackupService, type BackupEnv } from './backup-service.js';
+import { registerScheduleMetrics } from './schedule-status.js';
+
+interface BackupParts extends Pick<
+  BackupEnv,
+  'metadata' | 'liveness' | 'peers' | 'forwarder' | 'clients'
+> {
+  readonly recovery: () => Pick<Recovery, 'isOver'>;
+  readonly serial: Pick<SerialServices, 'handover'>;
+}
+
+/** Builds the backup service. Returns undefined on a node without access to backup directories. */
+export function wireBackup(
+  foundation: NodeFoundation,
+  parts: BackupParts,
+): BackupService | undefined {
+  const { env, directory, store, backupFiles: files } = foundation;
+  if (files === undefined) return undefined;
+  const upkeep = store.engine.logUpkeep();
+  assert(upkeep !== undefined, 'a node that makes backups has a record log');
+  registerScheduleMetrics(env, () => parts.metadata.current()?.metadata.backup);
+  return new BackupService({
+    ...parts,
+    ...foundation,
+    files,
+    ownId: directory.nodeId,
+    name: directory.name,
+    clock: env.clock,
+    log: env.log.child('backup'),
+    seal: () => upkeep.seal(),
+    unfit: () => {
+      if (foundation.readiness.notReady() !== undefined) return 'is not ready';
+      if (!parts.recovery().isOver()) return 'is recovering from data loss';
+      if (upkeep.isRebuildable()) return undefined;
+      return store.engine.logFigures()?.migration === undefined
+        ? 'is rewriting a damaged log'
+        : 'is still moving its data into the record log';
+    },
+    settle: settler(foundation, parts),
+  });
+}
+
+/** Settles as a repair does before a purge: without fencing ballots or copying state. */
+function settler(
+  { env, stopping }: NodeFoundation,
+  { serial, metadata }: BackupParts,
+): BackupEnv['settle'] {
+  return (namespace: Namespace, partners: readonly NodeId[]) =>
+    serial
+      .handover({
+        epoch: metadata.current()?.metadata.epoch ?? 0,
+        namespace: namespace.id,
+        runs: [{ from: 0, to: SLOT_COUNT }],
+        partners,
+        isWhole: false,
+        isTransfer: false,
+        isPurge: true,
+        isEnough: undefined,
+        checkpoint: () => stopping.throwIfAborted(),
+        pause: (delayMs) => pause(env.clock, delayMs, stopping),
+        pace: () => Promise.resolve(),
+      })
+      .finishOpen([]);
+}

@@ -1,0 +1,52 @@
+import { BACKUP_LIMITS, type BackupOrder } from '../../core/backup/backup-order.js';
+import { KvError } from '../../core/errors.js';
+import {
+  BACKUP_STATES,
+  type BackupAnswer,
+  type BackupCall,
+  type BackupJobView,
+  type ScheduleView,
+} from '../../core/views/backup-views.js';
+import type {
+  BackupJob,
+  BackupRequest,
+  BackupResponse,
+  ScheduledBackups,
+} from '../../generated/kv/v1/backup.js';
+import { required } from './required.js';
+
+/** @throws KvError KV_USAGE */
+export function backupCallFromMessage({ action, order, id, schedule }: BackupRequest): BackupCall {
+  if (action === 'status' || action === 'cancel') return { action, id };
+  if (action === 'unschedule') return { action };
+  if (action === 'create' && order !== undefined) return { action, order: withRate(order) };
+  if (action === 'schedule' && schedule?.order !== undefined)
+    return { action, schedule: { ...schedule, order: withRate(schedule.order) } };
+  throw new KvError(
+    'KV_USAGE',
+    'a backup request needs one of these actions: create with an order, schedule with a schedule, status, cancel, unschedule',
+  );
+}
+
+function withRate(order: BackupOrder): BackupOrder {
+  return { ...order, bytesPerSecond: order.bytesPerSecond || BACKUP_LIMITS.bytesPerSecond.usual };
+}
+
+/** @throws BadFrame */
+export function backupAnswerFromMessage({ job, scheduled }: BackupResponse): BackupAnswer {
+  return {
+    job: job && jobFromMessage(job),
+    scheduled: scheduled && scheduleFromMessage(scheduled),
+  };
+}
+
+function jobFromMessage(job: BackupJob): BackupJobView {
+  const state = required(BACKUP_STATES.find((word) => word === job.state));
+  return { ...job, state, order: required(job.order) };
+}
+
+/** @throws BadFrame */
+export function scheduleFromMessage(message: ScheduledBackups): ScheduleView {
+  const schedule = required(message.schedule);
+  return { ...message, schedule: { ...schedule, order: required(schedule.order) } };
+}
