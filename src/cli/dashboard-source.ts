@@ -11,6 +11,7 @@ import type { OwnersView } from '../core/views/ring-views.js';
 import type { TopologyView } from '../core/views/topology-views.js';
 import { parseAddress } from '../node/io/config/host-port.js';
 import type { PlanChange, SourceNode, TickOptions, TickSource } from '../tui/source.js';
+import { askOwners } from './ring/ask-owners.js';
 
 /**
  * Feeds the dashboard over gRPC. A request for a specific node may be forwarded, but only that node
@@ -70,9 +71,10 @@ export class DashboardSource implements TickSource {
   }
 
   async owners(key: Uint8Array, node: SourceNode | undefined): Promise<OwnersView> {
-    return await this.#ask(node, (one, ms) =>
-      one.owners(key, { offline: false, namespace: this.#namespace }, ms),
+    const { view } = await askOwners((offline) =>
+      this.#ask(node, (one, ms) => one.owners(key, { offline, namespace: this.#namespace }, ms)),
     );
+    return view;
   }
 
   async events(limit: number, node: SourceNode | undefined): Promise<readonly EventView[]> {

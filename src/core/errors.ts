@@ -249,8 +249,8 @@ export const ERRORS = {
   ),
   KV_FORBIDDEN: row(
     [77, 'PERMISSION_DENIED', false],
-    'The caller lacks permission for this operation.',
-    'Use a caller with the required role; nothing was done.',
+    'The node does not accept the login, or the user lacks a role for this operation.',
+    'Check your login, or ask an admin for access.',
   ),
   KV_TLS_FAILED: row(
     [77, 'FAILED_PRECONDITION', false],

@@ -55,7 +55,7 @@ export interface OpenedDirectory {
 
 type DirectoryEnv = Pick<NodeEnv, 'disk' | 'random' | 'log' | 'clock'>;
 
-const META_FOLDER = 'meta';
+export const META_FOLDER = 'meta';
 /** The metadata log is small and rarely accessed. */
 const META_OPTIONS: StorageOptions = {
   cacheBytes: 1024 * 1024,

@@ -5,6 +5,8 @@ import { parseKey } from '../../cli/keys.js';
 import { NAMESPACE_FLAG } from '../../cli/namespace-flags.js';
 import { renderOwners } from '../../cli/render/owners.js';
 import { ownersFacts } from '../../cli/results.js';
+import { askOwners } from '../../cli/ring/ask-owners.js';
+import { cleanText } from '../../cli/show-key.js';
 
 /** Shows a key's replicas and the record on each. */
 export default class RingOwners extends ClientCommand {
@@ -30,12 +32,14 @@ export default class RingOwners extends ClientCommand {
     const { flags, args } = await this.parse(RingOwners);
     const key = parseKey(args.key, flags['key-encoding']);
     const { offline, namespace } = flags;
-    const view = await this.withClient(flags, (client) =>
-      client.owners(key, { offline, namespace }),
+    const { view, refusal } = await this.withClient(flags, (client) =>
+      askOwners((ringOnly) => client.owners(key, { offline: ringOnly, namespace }), offline),
     );
+    if (refusal !== undefined)
+      await this.note(`the copies are not shown: ${cleanText(refusal.message)}`);
     await this.print({
       ...ownersFacts(view, flags['key-encoding']),
-      text: (look) => renderOwners(view, { offline }, look),
+      text: (look) => renderOwners(view, { offline: offline || refusal !== undefined }, look),
     });
   }
 }

@@ -107,7 +107,9 @@ function ofCertificate(subject: Subject, metadata: ClusterMetadata): Rights {
       ['kv context list'],
     );
   if (isRevoked(issuedMs, certsSinceOf(metadata, kind, name)))
-    return refused(`the certificate of ${kind} ${name} is revoked: ask an admin for a new one`);
+    return refused(`the certificate of ${kind} ${name} is revoked: a new one must be issued`, [
+      `kv help cert ${kind}`,
+    ]);
   if (kind === 'user') return ofUser(name, metadata);
   const message = "a node's certificate is not a login: use a user's certificate or password";
   return only(ACTION_BITS.describe, new KvError('KV_FORBIDDEN', message));

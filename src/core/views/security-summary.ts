@@ -9,6 +9,7 @@ export const SECURITY_ALERTS: readonly string[] = [
   'KV_CERT_EXPIRING',
   'KV_CERT_NOT_LOADED',
   'KV_CERT_UNTRUSTED',
+  'KV_USER_RECOVERED',
 ];
 
 /** An authority and its use across the nodes that responded. */

@@ -93,7 +93,7 @@ export function recoveredUserAlerts({ view, atMs }: ViewContext): readonly Alert
       severity: 'warn',
       code: 'KV_USER_RECOVERED',
       node: recovered.node,
-      message: `the password of user ${name} was reset through its data directory ${ago} ago`,
+      message: `reset the password of user ${name} ${ago} ago, on a request in its data directory`,
       hints: [`kv user show ${name}`],
     };
   });

@@ -11,6 +11,7 @@ import { readIdentity, type Identity } from '../identity/identity-file.js';
 import { KvNode } from '../node.js';
 import type { NodeIntent } from '../open-directory.js';
 import { LogDisk } from '../store/log/log-disk.js';
+import { keepMetadataPrivate } from './access/private-metadata.js';
 import { serveRecoveries } from './access/user-recovery.js';
 import { adminFacade } from './admin-calls.js';
 import { auditCalls } from './audit/audit-calls.js';
@@ -180,6 +181,7 @@ function serve(parts: {
   });
   if (config.readyFile !== undefined) writeReadyFile(config.readyFile, ready);
   const draining = new AbortController();
+  keepMetadataPrivate(node.metadata, config.dataDir, log);
   serveRecoveries({ dataDir: config.dataDir, users: node.admin.users, log }, draining.signal);
   const filled = ballast.fill(draining.signal);
   return {
@@ -219,6 +221,7 @@ async function openListeners(
     ...tls.listener('client'),
     metadata,
     observer: audit,
+    notStarted: () => (node() === undefined ? starting() : undefined),
     facade: {
       execute: (request, { remainingMs }, done) => {
         const running = node();

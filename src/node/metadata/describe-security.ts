@@ -6,7 +6,7 @@ const EDITS: Readonly<Record<ChangeOf<'put-user'>['edit'], string>> = {
   create: 'is created',
   grant: 'gains a role',
   revoke: 'loses a role',
-  password: 'has a password change',
+  password: 'has their password changed',
   disable: 'is disabled',
   enable: 'is enabled',
   recover: 'is recovered through a data directory',

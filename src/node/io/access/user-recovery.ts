@@ -137,6 +137,7 @@ async function withdraw(dataDir: string): Promise<KvError> {
   return new KvError(
     'KV_UNREACHABLE',
     `no node took the request in ${dataDir}: start the node with this version of kv, then try again`,
+    { hints: ['kv help node start'] },
   );
 }
 

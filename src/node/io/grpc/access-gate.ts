@@ -23,6 +23,7 @@ interface GateParts {
   readonly clock: Clock;
   readonly metrics: Metrics;
   readonly metadata: MetadataSource;
+  readonly notStarted?: (() => KvError | undefined) | undefined;
   readonly passwords: Passwords;
   readonly observer: CallObserver | undefined;
 }
@@ -93,7 +94,7 @@ export class AccessGate {
   admitForwarded(call: AdminCall): Caller {
     const { user, address = 'a peer' } = call.by ?? {};
     const caller = new Caller({ kind: 'peer', user }, address, this.#parts.metadata);
-    const refusal = authorizeNeed(caller, askedIn(call).need);
+    const refusal = this.#parts.notStarted?.() ?? authorizeNeed(caller, askedIn(call).need);
     if (refusal !== undefined) throw refusal;
     return caller;
   }
@@ -112,11 +113,14 @@ export class AccessGate {
     assert(rule !== undefined, `${path} needs an access rule`);
     if (rule === 'public') return handler;
     const method = methodName(path);
+    // Sessions and reflection may open early: neither reaches anything before the node has started.
+    const needsNode = rule !== 'per-operation' && path.startsWith('/kv.');
     return (call, respond) => {
       const arrival = { method, rule, handler, call, respond };
       const connection = this.#parts.listener.connectionOf(call);
-      if (connection === undefined) {
-        fail(arrival, new KvError('KV_UNREACHABLE', 'the connection has closed'));
+      const early = needsNode ? this.#parts.notStarted?.() : undefined;
+      if (early !== undefined || connection === undefined) {
+        fail(arrival, early ?? new KvError('KV_UNREACHABLE', 'the connection has closed'));
         return;
       }
       const [header] = call.metadata.get('authorization');

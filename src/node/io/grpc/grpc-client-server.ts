@@ -4,6 +4,7 @@ import { loadSync } from '@grpc/proto-loader';
 import { ReflectionService } from '@grpc/reflection';
 import { HealthImplementation } from 'grpc-health-check';
 import type { MetadataSource } from '../../../core/access/caller.js';
+import type { KvError } from '../../../core/errors.js';
 import type { Clock } from '../../../env/clock.js';
 import { assert } from '../../../stdx/assert.js';
 import type { AnswerAdminCall } from '../../services.js';
@@ -28,8 +29,10 @@ const DRAIN_STEP_MS = 10;
 export interface ClientServerEnv extends ListenerEnv {
   readonly clock: Clock;
   readonly facade: ClientFacade;
-  /** Holds the users and the security stage. Without it, the port behaves as on a starting node. */
+  /** Holds the users and the security stage. Without it, every caller has the rights of stage `off`. */
   readonly metadata?: MetadataSource | undefined;
+  /** Returns the error that calls get until the node has loaded its users. */
+  readonly notStarted?: (() => KvError | undefined) | undefined;
   readonly observer?: CallObserver | undefined;
 }
 
@@ -47,9 +50,9 @@ export class GrpcClientServer {
 
   constructor(env: ClientServerEnv) {
     const listener = new GrpcListener('client', env);
-    const { clock, metrics, facade, observer, metadata = () => undefined } = env;
+    const { clock, facade, observer, metadata = () => undefined } = env;
     const passwords = new Passwords(env);
-    const gate = new AccessGate({ listener, clock, metrics, metadata, passwords, observer });
+    const gate = new AccessGate({ ...env, listener, metadata, passwords, observer });
     const identify: ClientServiceEnv['identify'] = (call) => gate.callerOf(call);
     const services: ClientServiceEnv = { listener, clock, facade, gate, observer, identify };
     this.#gate = gate;
