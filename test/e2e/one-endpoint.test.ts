@@ -65,6 +65,9 @@ const SIDE_BY_SIDE: readonly (readonly Row[])[] = [
   ],
   [['delete gone', 0, /^gone deleted by /]],
   [['status', 0, /\n. n3 +up /]],
+  [['whoami', 0, /anonymous/]],
+  [['user list', 0, /admin +enabled/]],
+  [['user show admin', 0, /roles +admin/]],
   [['node list', 0, /\n. n3 +up /]],
   [['node show n3', 0, /^n3 /]],
   [['gossip', 0, /n3/]],
@@ -118,9 +121,12 @@ const PLAN_ROWS: readonly Row[] = [
   ['job show JOB', 0, /^JOB cancelled: n4 joins/],
 ];
 
-/** Commands that contact no cluster or run their own, and the dashboard, which has its own test. */
+/**
+ * Commands that contact no cluster or run their own. The dashboard has its own test, and so have
+ * user changes, which need TLS and are never forwarded.
+ */
 const ELSEWHERE =
-  /^(dev(:.*)?|(cert|context|sim):.*|node:(start|config)|version|explain|dashboard)$/;
+  /^(user:(?!list|show).*|dev(:.*)?|(cert|context|sim):.*|node:(start|config)|version|explain|dashboard)$/;
 
 /** Concurrent commands compete for the CPU with each other and with the rest of the machine. */
 const TIMEOUT_MS = 240_000;

@@ -123,7 +123,7 @@ export interface ClientPortOptions {
   readonly clusterId?: string;
   readonly tick?: ClientFacade['tick'];
   readonly forward?: ClientFacade['forward'];
-  readonly access?: Pick<ClientServerEnv, 'tls' | 'metadata' | 'observer'>;
+  readonly access?: Partial<Omit<ClientServerEnv, 'facade'>>;
   /** If set, the port replies to peer data streams with these bytes instead. */
   readonly peerNoise?: Buffer;
 }
@@ -161,6 +161,9 @@ export async function openClientPort(options: ClientPortOptions = {}): Promise<C
       admin: (options.admin ?? {}) as AdminCalls,
       tick: options.tick ?? unasked,
       forward: options.forward ?? unasked,
+      security: () => {
+        throw new Error('unexpected call');
+      },
     },
   });
   const noise = options.peerNoise === undefined ? undefined : await openNoise(options.peerNoise);
