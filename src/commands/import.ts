@@ -70,7 +70,7 @@ After Ctrl-C, a crash or an outage, run the same command to resume.`;
     const input = await Input.open(args.file, flags.encoding);
     try {
       const source = await openSource(input, sourceOptions(flags));
-      if (!this.wantsJson) await this.note(renderLayout(source));
+      if (!this.wantsJson) await this.note(renderLayout(source, flags.ttl));
       const dryRun = flags['dry-run'];
       const report = {
         namespace: flags.namespace ?? 'default',

@@ -182,11 +182,14 @@ function lineOptions(fields: Fields, defaults: PutOptions): PutOptions {
   };
   const flag = (text: string): boolean | undefined =>
     text === 'true' || (text === 'false' ? false : undefined);
+  const ifVersion = parsed('ifVersion', parseVersion);
+  const ifValue = parsed('ifValue', (text) => decodeBytes('value', text));
   return {
     ...defaults,
     ifAbsent: parsed('ifAbsent', flag) ?? defaults.ifAbsent,
-    ifVersion: parsed('ifVersion', parseVersion),
-    ifValue: parsed('ifValue', (text) => decodeBytes('value', text)) ?? defaults.ifValue,
+    // The client refuses a condition that is present but undefined.
+    ...(ifVersion && { ifVersion }),
+    ...(ifValue && { ifValue }),
     context: parsed('context', fromHex),
     id: fields.text('id'),
   };

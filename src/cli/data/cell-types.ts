@@ -32,7 +32,9 @@ export const NUMBER: CellType<DecimalMark> = {
   styles: ['point', 'comma'],
   read(text, mark) {
     const [, sign, whole = '', fraction, exponent = ''] =
-      NUMBERS[mark].exec(text.replace('−', '-')) ?? [];
+      NUMBERS[mark].exec(
+        text.replace('−', '-').replaceAll(/[＋-９]/g, (wide) => wide.normalize('NFKC')),
+      ) ?? [];
     if (whole === '' && fraction === undefined) return undefined;
     const digits = whole.replaceAll(/\D/g, '').replace(/^0+/, '') || '0';
     return `${sign === '-' ? '-' : ''}${digits}${fraction === undefined ? '' : `.${fraction}`}${exponent}`;

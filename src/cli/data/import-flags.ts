@@ -2,6 +2,7 @@ import { Flags, type Interfaces } from '@oclif/core';
 import { KvError } from '../../core/errors.js';
 import { quoted } from './file-errors.js';
 import type { SourceOptions } from './import-source.js';
+import { FILE_FORMATS } from './table.js';
 import { encodingNamed } from './transcoder.js';
 
 const CSV = 'CSV AND TSV';
@@ -30,7 +31,7 @@ export const SOURCE_FLAGS = {
   }),
   format: Flags.option({
     summary: 'format of the input [default: detected]',
-    options: ['csv', 'tsv', 'json', 'jsonl'] as const,
+    options: FILE_FORMATS,
   })(),
   encoding: Flags.string({
     helpValue: 'NAME',

@@ -54,6 +54,10 @@ export class ImportJournal {
     this.#progressPath = options.progressPath;
   }
 
+  get rejectedPath(): string {
+    return this.#options.rejectedPath;
+  }
+
   get canResume(): boolean {
     return this.#progressPath !== undefined;
   }

@@ -6,6 +6,7 @@ import { namespaceNamed } from '../../core/metadata/namespaces.js';
 import { DEFAULT_SETTINGS } from '../../core/settings.js';
 import { countOf } from '../../stdx/wording.js';
 import { Interrupted } from '../exit-codes.js';
+import { cleanText } from '../show-key.js';
 import { fileError, RowError, unlessMissing } from './file-errors.js';
 import { ImportJournal, noCounts, type ImportCounts } from './import-journal.js';
 import type { ImportSource } from './import-source.js';
@@ -265,13 +266,14 @@ class ImportRun {
     if (isUnreadable) await journal.forget();
     else if (rows > 0) await journal.save(this.#counts);
     const more = this.#touched > written ? `, and up to ${this.#touched - written} more` : '';
-    const done = `${countOf(written, 'row')} written${more}${rejected > 0 ? `, ${rejected} rejected` : ''}`;
+    const listed = rejected > 0 ? `, ${rejected} rejected to ${journal.rejectedPath}` : '';
+    const done = `${countOf(written, 'row')} written${more}${listed}`;
     const next =
       journal.canResume && !isUnreadable
         ? 'run the same command to resume'
         : 'another run starts from the first row';
     const state = this.#touched === 0 ? 'nothing was written' : `${done}; ${next}`;
-    if (reason instanceof Interrupted) return new Interrupted(state);
+    if (reason instanceof Interrupted) return new Interrupted(cleanText(state));
     if (!(reason instanceof KvError)) return reason;
     const { code, message, replicas, hints } = reason;
     const outcome = this.#touched === 0 ? 'not_applied' : 'unknown';

@@ -15,11 +15,11 @@ import {
   type KeyRecord,
 } from './records.js';
 import { splitRows, type Fields, type Row } from './rows.js';
-import { readSample, type Layout, type Table } from './table.js';
+import { readSample, type FileFormat, type Layout, type Table } from './table.js';
 
 /** How to read a file and turn its rows into keys and values. */
 export interface SourceOptions extends CsvTableOptions {
-  readonly format?: Layout['format'] | undefined;
+  readonly format?: FileFormat | undefined;
   /** A column or a template. Without it, the rows must be records as `kv export` writes them. */
   readonly key?: string | undefined;
   /** The column that holds the value. By default, the value is the whole row. */
@@ -60,7 +60,7 @@ export async function openSource(input: Input, options: SourceOptions): Promise<
 }
 
 /** The content decides first, because extensions are often wrong. */
-function detectFormat(name: string, head: string): Layout['format'] {
+function detectFormat(name: string, head: string): FileFormat {
   const extension = extname(name).toLowerCase();
   const isLines = extension === '.jsonl' || extension === '.ndjson' || head.trim() === '';
   return jsonFormatOf(head) ?? (isLines ? 'jsonl' : extension === '.json' ? 'json' : 'csv');

@@ -43,7 +43,7 @@ export class Input {
    * so that a late byte cannot stop the work halfway. @throws KvError
    */
   static async open(path: string, encoding: string | undefined): Promise<Input> {
-    if (path === '-') {
+    if (path === '-' || path === '/dev/stdin') {
       if (!process.stdin.isTTY) return new Input('standard input', process.stdin, { encoding });
       throw new KvError('KV_USAGE', 'standard input is a terminal: name a file, or pipe data in');
     }

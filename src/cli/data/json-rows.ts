@@ -48,8 +48,7 @@ class ValueSplitter implements Splitter {
       else throw new RowError('the JSON ends before its brackets are closed');
       return undefined;
     } catch (error) {
-      const reason = midSentence(asError(error).message.replace(/ at (?:chunk )?position[^]*/, ''));
-      const problem = error instanceof RowError ? reason : `invalid JSON: ${reason}`;
+      const problem = error instanceof RowError ? error.message : syntaxProblem(error);
       return `at or after line ${this.pending.line}: ${problem}`;
     }
   }
@@ -143,9 +142,25 @@ export function parseJson(text: string): unknown {
   try {
     return JSON.parse(text);
   } catch (cause) {
-    const reason = asError(cause).message.replace(/, (?:\.\.\.)?"[^]*| in JSON/, '');
-    throw new RowError(`invalid JSON: ${midSentence(reason).replaceAll(/\s/g, ' ')}`, { cause });
+    throw new RowError(syntaxProblem(cause), { cause });
   }
+}
+
+/** Explains the characters with which common mistakes begin. */
+const MISTAKES: Readonly<Record<string, string>> = {
+  '/': 'comments are not allowed',
+  N: 'write null for NaN or None',
+  I: 'write null for Infinity',
+  "'": 'strings need double quotes',
+};
+
+/** Shortens the error of either parser to one line, without the text that it quotes. */
+function syntaxProblem(error: unknown): string {
+  const reason = asError(error)
+    .message.replace(/, (?:\.\.\.)?"[^]*| at (?:chunk )?position "[^]*| in JSON/, '')
+    .replaceAll(/\s/g, ' ');
+  const advice = MISTAKES[/^Unexpected (?:token )?["'](.)["']$/.exec(reason)?.[1] ?? ''];
+  return `invalid JSON: ${midSentence(reason)}${advice === undefined ? '' : `; ${advice}`}`;
 }
 
 /** Returns the source text of each member of a valid, compact JSON object. */

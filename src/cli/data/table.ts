@@ -1,8 +1,11 @@
 import type { Fields, Row } from './rows.js';
 
+export const FILE_FORMATS = ['csv', 'tsv', 'json', 'jsonl'] as const;
+export type FileFormat = (typeof FILE_FORMATS)[number];
+
 /** How a file is written, as detected or given. */
 export interface Layout {
-  readonly format: 'csv' | 'tsv' | 'json' | 'jsonl';
+  readonly format: FileFormat;
   readonly separator?: string;
   readonly quote?: string;
   /** Undefined if the table has no header. */

@@ -16,7 +16,10 @@ const VALUE_SHOWN = 1000;
 const NOTES_SHOWN = 5;
 
 /** Describes how a file is read. */
-export function renderLayout({ input, table, options, lineEnds }: ImportSource): string {
+export function renderLayout(
+  { input, table, options, lineEnds }: ImportSource,
+  ttlMs: number | undefined,
+): string {
   const { format, separator, quote, headerLine = 1, columns, notes } = table.layout;
   const quotes = quote === '' ? 'no quotes' : quote === '"' ? 'double quotes' : 'single quotes';
   const dialect =
@@ -31,6 +34,7 @@ export function renderLayout({ input, table, options, lineEnds }: ImportSource):
     ['columns', listColumns(columns)],
     ['key', shortened(options.key ?? '')],
     ['value', options.key === undefined ? '' : value],
+    ['ttl', ttlMs === undefined ? '' : formatDuration(ttlMs)],
     ...notes.slice(0, NOTES_SHOWN).map((note) => ['note', note] as const),
   ] as const;
   const lines = facts.flatMap(([label, text]) => (text === '' ? [] : label.padEnd(9) + text));

@@ -1,0 +1,107 @@
+import { Flags } from '@oclif/core';
+import { ClientCommand } from '../cli/client-command.js';
+import { writeAtomically } from '../cli/data/atomic-file.js';
+import { exportPages, exportWriter, formatOfName, type Exported } from '../cli/data/export.js';
+import { ProgressLine } from '../cli/data/progress-line.js';
+import { FILE_FORMATS } from '../cli/data/table.js';
+import { Interrupted } from '../cli/exit-codes.js';
+import { LEVEL_FLAGS, pathFlag } from '../cli/flags.js';
+import { KEY_ENCODINGS, parseKey } from '../cli/keys.js';
+import { LiveText } from '../cli/live-text.js';
+import { NAMESPACE_FLAG } from '../cli/namespace-flags.js';
+import { cleanText } from '../cli/show-key.js';
+import { KvError } from '../core/errors.js';
+import { formatDuration } from '../stdx/duration.js';
+import { formatSize } from '../stdx/size.js';
+import { countOf } from '../stdx/wording.js';
+
+/** Writes a namespace in a form that `kv import` reads back. */
+export default class Export extends ClientCommand {
+  static override readonly summary = 'write keys and values to a CSV, TSV or JSON file';
+
+  static override readonly description = `\`kv import\` reads the result back byte for byte, with expiry times and siblings. Binary data is written as base64. In CSV and TSV, text that a spreadsheet would run as a formula gets a leading apostrophe, which the import removes.
+
+The file appears only when it is complete. An export is not a snapshot: it may or may not include writes made while it runs.`;
+
+  static override readonly examples = [
+    '<%= config.bin %> <%= command.id %> -n shop -o shop.jsonl',
+    '<%= config.bin %> <%= command.id %> --prefix product: -o products.csv',
+    '<%= config.bin %> <%= command.id %> -n shop | <%= config.bin %> import - -n staging',
+  ];
+
+  static override readonly flags = {
+    ...NAMESPACE_FLAG,
+    consistency: LEVEL_FLAGS.consistency,
+    prefix: Flags.string({ helpValue: 'TEXT', summary: 'only keys that start with this' }),
+    'key-encoding': Flags.option({
+      summary: 'encoding of --prefix',
+      default: 'utf8',
+      options: KEY_ENCODINGS,
+    })(),
+    output: pathFlag({
+      char: 'o',
+      default: '-',
+      summary: 'file to create or replace; - writes to standard output',
+    }),
+    format: Flags.option({
+      summary: "format of the data [default: the file's extension; jsonl on standard output]",
+      options: FILE_FORMATS,
+    })(),
+    json: Flags.boolean({
+      helpGroup: 'OUTPUT',
+      summary: 'with -o FILE, print the summary as JSON',
+    }),
+  };
+
+  async run(): Promise<void> {
+    const { flags } = await this.parse(Export);
+    const file = ['-', '/dev/stdout'].includes(flags.output) ? undefined : flags.output;
+    const format = flags.format ?? (file === undefined ? 'jsonl' : formatOfName(file));
+    const writer = exportWriter(format, !flags['no-header']);
+    const { namespace = 'default', consistency: level } = flags;
+    const prefix = flags.prefix ? parseKey(flags.prefix, flags['key-encoding']) : undefined;
+    // The data, or the next command in a pipe, may be drawing on the same terminal.
+    const screen = this.quiet || file === undefined ? {} : process.stderr;
+    const live = new LiveText(screen, (text) => this.output.note(text));
+    const line = new ProgressLine(live, 'key', this.noteLook.width);
+    const beganMs = performance.now();
+    let keysDone = 0;
+    const progress = (count: number, share: number): Promise<void> => {
+      keysDone = count;
+      return line.update(count, share, performance.now());
+    };
+    const fill = (write: (text: string) => Promise<void>): Promise<Exported> =>
+      this.withClient(flags, (client, signal) => {
+        const pages = client.scan({ namespace, level, prefix, signal }).pages();
+        return exportPages(pages, writer, { write, progress });
+      });
+    const running =
+      file === undefined ? fill((text) => this.output.data(text)) : writeAtomically(file, fill);
+    const { keys, bytes } = await running
+      .catch((error: unknown) => {
+        throw unfinished(error, file, keysDone);
+      })
+      .finally(() => line.end());
+    const tookMs = Math.round(performance.now() - beganMs);
+    const what = `exported ${countOf(keys, 'key')} from namespace ${namespace}`;
+    const cost = `(${formatSize(bytes)}) in ${formatDuration(tookMs)}`;
+    if (file === undefined) await this.note(`${what} ${cost}`);
+    else
+      await this.print({
+        result: { file, format, namespace, keys, bytes, tookMs },
+        text: () => (flags.quiet ? '' : cleanText(`${what} to ${file} ${cost}\n`)),
+      });
+  }
+}
+
+/** Adds the state of the output to an error. */
+function unfinished(error: unknown, file: string | undefined, keys: number): unknown {
+  const state =
+    file === undefined
+      ? `the output is incomplete: it ends after ${countOf(keys, 'key')}`
+      : `the export was not saved to ${file}`;
+  if (error instanceof Interrupted) return new Interrupted(cleanText(state));
+  if (!(error instanceof KvError) || keys === 0) return error;
+  const { code, message, replicas, hints } = error;
+  return new KvError(code, `${message}\n${state}`, { replicas, hints, cause: error });
+}

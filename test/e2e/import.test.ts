@@ -1,0 +1,256 @@
+import { existsSync } from 'node:fs';
+import { mkdtemp, readdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { writeAtomically } from '../../src/cli/data/atomic-file.js';
+import { Batch, type BatchJob } from '../../src/cli/data/batch.js';
+import { exportPages, exportWriter } from '../../src/cli/data/export.js';
+import { runImport, type ImportOptions, type ImportReport } from '../../src/cli/data/import-run.js';
+import { openSource, type SourceOptions } from '../../src/cli/data/import-source.js';
+import { Input } from '../../src/cli/data/input.js';
+import { Interrupted } from '../../src/cli/exit-codes.js';
+import type { KvClient } from '../../src/client/client.js';
+import { piped } from '../unit/cli/data/piped.js';
+import { RealCluster } from './real-cluster.js';
+import { Stage } from './stage.js';
+
+const stage = new Stage();
+const { signal } = new AbortController();
+const ignore = (): Promise<void> => Promise.resolve();
+const COLUMNS = { key: 'k', value: 'v' };
+let client: KvClient;
+let dir: string;
+
+beforeAll(async () => {
+  dir = await mkdtemp(join(tmpdir(), 'kv-import-'));
+  client = (await RealCluster.start(stage, 1)).client();
+  for (const mode of ['lww', 'serial', 'siblings'] as const) {
+    const defaultLevel = mode === 'serial' ? 'serial' : 'quorum';
+    const namespace = {
+      name: mode,
+      mode,
+      defaultLevel,
+      replication: undefined,
+      defaultTtlMs: undefined,
+    };
+    await client.askAny((node, ms) => node.changeNamespace({ action: 'create', namespace }, ms));
+  }
+});
+
+afterAll(async () => {
+  await client.close();
+  await stage.clear();
+  await rm(dir, { recursive: true });
+});
+
+async function file(name: string, text: string): Promise<string> {
+  await writeFile(join(dir, name), text, { mode: 0o600 });
+  return join(dir, name);
+}
+
+async function load(
+  path: string,
+  options: Partial<ImportOptions> = {},
+  how: SourceOptions = COLUMNS,
+): Promise<ImportReport> {
+  const input = await Input.open(path, undefined);
+  const usual = { namespace: 'default', signal, nowMs: Date.now, note: ignore, progress: ignore };
+  return await runImport(client, await openSource(input, how), { ...usual, ...options }).finally(
+    () => input.close(),
+  );
+}
+
+async function interrupt(path: string): Promise<void> {
+  const stop = new AbortController();
+  const progress = async (): Promise<void> => stop.abort(new Interrupted());
+  await expect(load(path, { signal: stop.signal, progress })).rejects.toThrow(Interrupted);
+}
+
+const texts = async (key: string, namespace = 'default'): Promise<string[]> =>
+  (await client.get(key, { namespace })).values.map((value) => value.text());
+
+describe('import', () => {
+  it.each(['lww', 'serial', 'siblings'])(
+    'leaves the last row of a key in %s mode',
+    async (namespace) => {
+      const path = await file('modes.csv', 'k,v\na,1\nb,2\na,3\na,4\n');
+      expect(await load(path, { namespace, ttlMs: 600_000 })).toMatchObject({
+        written: 4,
+        duplicates: 2,
+      });
+      expect(await texts('a', namespace)).toEqual(['4']);
+      expect((await client.get('a', { namespace })).expiresAtMs).toBeDefined();
+    },
+  );
+
+  it('resumes with the totals of an unbroken run', async () => {
+    const rows = Array.from({ length: 2500 }, (_, i) => `r${i % 2000},${i}\n`);
+    const path = await file('resume.csv', `k,v\n,first\n${rows.join('')},last\n`);
+    await interrupt(path);
+    // A crash can leave rejected rows that the checkpoint does not cover.
+    await writeFile(`${path}.rejected`, 'torn,,last\n', { flag: 'a' });
+    const report = await load(path);
+
+    expect(report.resumedAfterRows).toBeGreaterThan(0);
+    expect(report).toMatchObject({ rows: 2502, written: 2500, duplicates: 500, rejected: 2 });
+    expect(await texts('r499')).toEqual(['2499']);
+    expect((await readFile(`${path}.rejected`, 'utf8')).match(/first|last/g)).toEqual([
+      'first',
+      'last',
+    ]);
+    expect(existsSync(`${path}.progress`)).toBe(false);
+  });
+
+  it('resumes only the same import', async () => {
+    const path = await file('same.csv', 'k,v\na,1\n');
+    const edit = (name: string, from: string, to: string) => async () =>
+      await writeFile(name, (await readFile(name, 'utf8')).replace(from, to));
+    const cases = [
+      [{}, ignore, 'resuming after row 1'],
+      [{ restart: true }, ignore, /^$/],
+      [{ namespace: 'lww' }, ignore, 'the namespace changed'],
+      [{ ttlMs: 600_000 }, ignore, 'the flags changed'],
+      [{}, edit(path, '1', '2'), 'the file changed'],
+      [{}, edit(`${path}.progress`, '"cluster":"', '"cluster":"0'), 'the cluster changed'],
+      [{}, edit(`${path}.progress`, 'rows', 'x'), 'it is damaged'],
+    ] as const;
+    for (const [i, [options, change, note]] of cases.entries()) {
+      await interrupt(path);
+      await change();
+      const notes: string[] = [];
+      const report = await load(path, { ...options, note: async (text) => void notes.push(text) });
+      expect(notes.join()).toMatch(note);
+      expect(report.resumedAfterRows).toBe(i === 0 ? 1 : 0);
+    }
+  });
+
+  it.each([
+    ['titled.csv', 'Title\nk;v\na;1\nfix;x;BAD\n', { headerLine: 2 }],
+    ['bare.csv', 'a,1\nfix,BAD,x\n', { columns: ['k', 'v'] }],
+    ['array.json', '[{"k":"a","v":1},{"k":"fix",\n"vBAD":"x"}]', {}],
+  ])('imports the corrected rejects of %s with the same options', async (name, text, how) => {
+    await client.delete('fix');
+    const { rejectedFile = '' } = await load(await file(name, text), {}, { ...COLUMNS, ...how });
+    expect((await stat(rejectedFile)).mode & 0o777).toBe(0o600);
+    await writeFile(rejectedFile, (await readFile(rejectedFile, 'utf8')).replace(/[,;]?BAD/, ''));
+
+    expect(await load(rejectedFile, {}, { ...COLUMNS, ...how })).toMatchObject({
+      rows: 1,
+      written: 1,
+    });
+    expect(await texts('fix')).toEqual(['x']);
+  });
+
+  it('needs a writable directory only for rejected rows, and never overwrites its input', async () => {
+    const good = await file('good.csv', 'k,v\na,1\n');
+    const rejectedPath = join(good, 'rejected');
+    expect(await load(good, { rejectedPath })).toMatchObject({ written: 1 });
+    await expect(load(await file('bad.csv', 'k,v\n,1\n'), { rejectedPath })).rejects.toThrow(
+      'with --rejected',
+    );
+    await expect(load(good, { rejectedPath: good })).rejects.toThrow('names the file to import');
+  });
+
+  it('says how far it got when the file breaks off', async () => {
+    const rows = Array.from({ length: 300 }, (_, i) => `q${i},1\n`).join('');
+    await expect(load(await file('quote.csv', `k,v\n${rows}x,"open\n`))).rejects.toThrow(
+      /line 302: .*\n300 rows written/,
+    );
+  });
+});
+
+describe('export', () => {
+  it('carries siblings and expiry times into an import', async () => {
+    const namespace = 'siblings';
+    await client.put('cart', '=milk', { namespace, ttlMs: 600_000 });
+    await client.put('cart', '', { namespace });
+    const expiry = async (): Promise<number> =>
+      (await client.get('cart', { namespace })).values[0]?.expiresAtMs ?? 0;
+    const before = await expiry();
+    const path = join(dir, 'carts.csv');
+    const pages = client.scan({ namespace, prefix: 'cart' }).pages();
+    await writeAtomically(path, (write) =>
+      exportPages(pages, exportWriter('csv'), { write, progress: ignore }),
+    );
+    await client.put('cart', 'later', { namespace });
+    const beganMs = Date.now();
+    await load(path, { namespace }, {});
+
+    expect(await texts('cart', namespace)).toEqual(['=milk', '']);
+    expect(Math.abs((await expiry()) - before)).toBeLessThanOrEqual(Date.now() - beganMs + 5);
+    expect(await load(path, {}, {})).toMatchObject({ written: 0, rejected: 1 });
+    const old = await file('old.csv', `key,value,expiresAt\na,b,${new Date(1).toISOString()}`);
+    expect(await load(old, {}, {})).toMatchObject({ written: 0, expired: 1 });
+  });
+
+  it('keeps the old file when it fails, and its permissions when it succeeds', async () => {
+    const path = await file('kept.csv', 'old');
+    const failing = writeAtomically(path, (write) =>
+      write('half').then(() => Promise.reject(new Interrupted())),
+    );
+    await expect(failing).rejects.toThrow(Interrupted);
+    expect(await readFile(path, 'utf8')).toBe('old');
+    expect((await readdir(dir)).filter((name) => name.startsWith('kept'))).toEqual(['kept.csv']);
+    await writeAtomically(path, (write) => write('new'));
+    expect((await stat(path)).mode & 0o777).toBe(0o600);
+  });
+});
+
+describe('--batch', () => {
+  async function batch(kind: BatchJob['kind'], lines: readonly string[], namespace = 'default') {
+    let output = '';
+    const write = async (text: string): Promise<void> => void (output += text);
+    const job = { kind, encoding: 'utf8', options: { namespace } } as const;
+    const { exit } = await new Batch(job, { client, signal, write, nowMs: Date.now }).run(
+      piped(lines.join('\r\n'), 5),
+    );
+    return {
+      exit,
+      items: output
+        .split('\n')
+        .slice(0, -1)
+        .map((line): unknown => JSON.parse(line)),
+    };
+  }
+
+  it('answers every line in order and continues after a bad one', async () => {
+    const puts = ['{"key":"{u}:1","value":"x"}', '{oops', '{"key":"{u}:1","value":{"n":1.0}}'];
+    expect(await batch('put', puts)).toMatchObject({
+      exit: 65,
+      items: [{ key: '{u}:1' }, { line: 2, error: { code: 'KV_INPUT_INVALID' } }, { key: '{u}:1' }],
+    });
+    expect(await batch('get', ['{u}:1', 'none'])).toMatchObject({
+      exit: 3,
+      items: [{ value: '{"n":1.0}' }, { found: false }],
+    });
+    expect(await batch('put', [])).toEqual({ exit: 0, items: [] });
+  });
+
+  it('applies conditions, and refuses a misspelt or null one', async () => {
+    const conditions = [
+      '"ifAbsent":true',
+      '"ifValue":"0"',
+      '"ifValue":"0"',
+      '"ifvalue":"1"',
+      '"ifVersion":null',
+    ];
+    const lines = conditions.map((one, i) => `{"key":"c","value":"${i}",${one}}`);
+    expect(await batch('put', lines, 'serial')).toMatchObject({ exit: 4 });
+    expect(await texts('c', 'serial')).toEqual(['1']);
+  });
+
+  it("reads another command's JSON output, and notices its failure", async () => {
+    await client.put('gone', 'x', { namespace: 'siblings' });
+    const envelope = (rest: object): string[] => [
+      JSON.stringify({ schemaVersion: 1, command: 'scan', ...rest }, undefined, 2),
+    ];
+    await batch(
+      'delete',
+      envelope({ result: { items: [{ key: 'gone' }] }, warnings: [] }),
+      'siblings',
+    );
+    expect(await texts('gone', 'siblings')).toEqual([]);
+    await expect(batch('delete', envelope({ error: {} }))).rejects.toThrow('this input failed');
+  });
+});
