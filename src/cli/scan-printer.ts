@@ -1,5 +1,6 @@
 import type { ScanEntry } from '../client/scan-entry.js';
 import type { ScanPage } from '../client/scan.js';
+import { inertJson } from '../stdx/inert-text.js';
 import { countOf } from '../stdx/wording.js';
 import { errorEnvelope, successEnvelope } from './envelope.js';
 import type { Failure } from './exit-codes.js';
@@ -72,8 +73,12 @@ export class ScanPrinter {
       ...envelopeOf(result),
       ...(failure && errorEnvelope('scan', failure, Date.now())),
     };
-    if (this.#isDocumentOpen) await output.data(`\n    ${aroundItems(document).after}\n`);
-    else await output.data(`${JSON.stringify(document, undefined, format === 'json' ? 2 : 0)}\n`);
+    if (this.#isDocumentOpen)
+      await output.data(`\n    ${inertJson(aroundItems(document).after)}\n`);
+    else
+      await output.data(
+        `${inertJson(JSON.stringify(document, undefined, format === 'json' ? 2 : 0))}\n`,
+      );
   }
 
   async #flush(): Promise<void> {
@@ -90,10 +95,12 @@ export class ScanPrinter {
     if (format !== 'json' && format !== 'ndjson') return this.#table.render(entries);
     const items = entries.map((entry) => scanItem(entry, this.#parts));
     if (format === 'ndjson')
-      return items.map((item) => `${JSON.stringify(envelopeOf({ items: [item] }))}\n`).join('');
+      return items
+        .map((item) => `${inertJson(JSON.stringify(envelopeOf({ items: [item] })))}\n`)
+        .join('');
     const before = this.#isDocumentOpen ? ',' : aroundItems(envelopeOf({ items: [] })).before;
     this.#isDocumentOpen = true;
-    return before + items.map((item) => `\n      ${JSON.stringify(item)}`).join(',');
+    return before + items.map((item) => `\n      ${inertJson(JSON.stringify(item))}`).join(',');
   }
 }
 

@@ -91,6 +91,15 @@ async function routesFor(
   if (isLocal(level) || options.routing !== 'any') ring.keepFresh();
   if (isLocal(level) && ring.map === undefined) await ring.known(leftMs);
   const routes = allRoutes({ key: tag, namespace, level }, sources);
+  // The ranges of different tags spread over their replicas, as reads do.
+  const [best] = routes;
+  if (
+    tag.length > 0 &&
+    best !== undefined &&
+    sources.connections.isReady(best) &&
+    !order.isSilent(best)
+  )
+    return routes;
   // Stay with the node that replied last: the advertised addresses may be out of reach.
   return order.of(routes).filter((node) => routes.includes(node));
 }

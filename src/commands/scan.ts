@@ -55,7 +55,11 @@ A scan that stops early prints a cursor from which to continue. --timeout applie
       aliases: ['keys-only'],
     }),
     count: Flags.boolean({ summary: 'print only the number of matching keys' }),
-    limit: Flags.integer({ helpValue: 'N', summary: 'stop after this many keys', min: 1 }),
+    limit: Flags.custom<number>({
+      helpValue: 'N',
+      summary: 'stop after this many keys',
+      parse: async (text) => parseLimit(text),
+    })(),
     cursor: Flags.string({
       helpValue: 'CURSOR',
       summary: 'continue an earlier scan with the same filters',
@@ -151,6 +155,14 @@ function optionsOf(prefix: string | undefined, flags: ScanFlags): ScanOptions {
     limit: flags.limit,
     cursor: flags.cursor,
   };
+}
+
+function parseLimit(text: string): number {
+  if (/^[1-9]\d*$/.test(text)) return Number(text);
+  throw new KvError(
+    'KV_USAGE',
+    `--limit: ${JSON.stringify(text)} is not a whole number above 0; leave it out to list all keys`,
+  );
 }
 
 function lacksTag(bound: ScanOptions['from']): boolean {

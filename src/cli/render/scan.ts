@@ -2,6 +2,7 @@ import type { ScanEntry } from '../../client/scan-entry.js';
 import type { Sibling } from '../../core/operations.js';
 import { formatVersion } from '../../core/version/version.js';
 import { toHex, utf8DecodeStrict } from '../../stdx/bytes.js';
+import { inertJson } from '../../stdx/inert-text.js';
 import { formatSize } from '../../stdx/size.js';
 import { encodeKey, encodeValue, type KeyEncoding } from '../keys.js';
 import type { Look } from '../look.js';
@@ -115,8 +116,5 @@ function valueText(value: Uint8Array): string {
   const text = utf8DecodeStrict(value);
   if (text === undefined) return `0x${toHex(value)}`;
   if (text === '' || isPrintable(text)) return text;
-  // JSON escapes only the first 32 control characters.
-  return JSON.stringify(text).replaceAll(/[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/gu, (hidden) =>
-    hidden.replaceAll(/[^]/g, (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`),
-  );
+  return inertJson(JSON.stringify(text));
 }

@@ -14,7 +14,7 @@ export interface UsageView {
   readonly namespaces: readonly NamespaceUsage[];
 }
 
-/** Describes each namespace that has keys, largest first: `orders ~20.0k keys 3.1MiB`. */
+/** Describes each namespace that has keys, largest first: `orders ~20.0k keys 3.1 MiB`. */
 export function usageTexts(usage: UsageView | undefined): readonly string[] {
   return (usage?.namespaces ?? [])
     .filter(({ keys }) => keys > 0)

@@ -211,9 +211,12 @@ function questionOf({
   range,
   keysOnly,
   limit,
+  isFirst,
 }: Admitted): Omit<PageQuestion, 'runs'> {
   const spanSlots = Math.min(Math.max(1, cursor.spanSlots), SCAN_LIMITS.spanSlots);
   const endSlot = Math.min(SLOT_COUNT, slotOf(tokenOfData(range.gte)) + spanSlots);
+  // Otherwise a small limit would cross expired or stale records at one per page.
+  const wanted = isFirst ? limit : Math.max(limit, SCAN_LIMITS.leastRecords);
   const hasAges = (filter.newerThanMs ?? filter.olderThanMs) !== undefined;
   return {
     kind: 'page',
@@ -223,7 +226,7 @@ function questionOf({
     tag: filter.tag,
     content: keysOnly ? 'heads' : 'values',
     // Only the merged record shows a key's age, so a replica cannot tell which records count.
-    limit: hasAges ? SCAN_LIMITS.pageEntries : limit,
+    limit: hasAges ? SCAN_LIMITS.pageEntries : wanted,
   };
 }
 

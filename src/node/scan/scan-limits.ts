@@ -4,6 +4,8 @@ export const SCAN_LIMITS = {
   /** A page ends with the entry that reaches either limit. */
   pageEntries: 1_000,
   pageBytes: 1024 * 1024,
+  /** The fewest live records that a page after the first asks of a replica. */
+  leastRecords: 64,
   /** Maximum slots and nodes that a page covers, and separate runs that it asks of one node. */
   spanSlots: SLOT_COUNT / 8,
   nodes: 8,

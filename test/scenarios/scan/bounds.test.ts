@@ -75,3 +75,19 @@ it('a local level reads only in the data centre of the client', async () => {
     expect(new Set(cluster.sent.map(({ by }) => by))).toEqual(new Set(asked));
   }
 });
+
+it('a scan rests between pages only while the node has other clients', async () => {
+  const cluster = await ScanCluster.of(1);
+  await cluster.fill(keysOf(100));
+  await cluster.keys('n1');
+  cluster.diskDelayMs = () => 2;
+  const timed = async (): Promise<number> => {
+    await cluster.scheduler.advance(1_000);
+    const startMs = cluster.scheduler.nowMs();
+    await cluster.keys('n1');
+    return cluster.scheduler.nowMs() - startMs;
+  };
+  await cluster.fill(keysOf(100));
+  const [busyMs, idleMs] = [await timed(), await timed()];
+  expect(busyMs).toBeGreaterThan(3 * idleMs);
+});

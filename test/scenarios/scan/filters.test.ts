@@ -101,3 +101,12 @@ it('ages count from the first page, however late a scan is resumed', async () =>
     keysOf(5).slice(2),
   );
 });
+
+it('a page ends with the shortest reply, beyond which a tombstone may be unsent', async () => {
+  const cluster = await ScanCluster.of(3);
+  await cluster.fill(['{t}z']);
+  cluster.deaf = 'n3';
+  await cluster.run(cluster.via('n1').deleteMany(['{t}z']));
+  await cluster.run(cluster.via('n1').putMany(['{t}a', '{t}b'].map((key) => [key, 'v'])));
+  expect(await cluster.keys('n3', { tag: 't', pageSize: 1 })).toEqual(['{t}a', '{t}b']);
+});
