@@ -47,7 +47,13 @@ export function statusView(context: ViewContext): StatusView {
 }
 
 /** Alerts for states that an operator requested, or that are normal in a new or trial cluster. */
-const REMARKS = ['KV_FEWER_COPIES', 'KV_NODE_DRAINED', 'KV_NODE_MAINTENANCE', 'KV_PLAN_PAUSED'];
+const REMARKS = [
+  'KV_FEWER_COPIES',
+  'KV_NODE_DRAINED',
+  'KV_NODE_MAINTENANCE',
+  'KV_PLAN_PAUSED',
+  'KV_MIXED_RELEASES',
+];
 
 /** At severity `warn`, these alerts report disk damage that left all data readable. */
 const DISK_REMARKS = ['KV_ROTTEN_COPIES', 'KV_SEGMENTS_STUCK'];
