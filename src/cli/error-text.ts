@@ -120,7 +120,9 @@ function label(name: string, text: string): string {
 }
 
 function stackLines(error: Error): readonly string[] {
-  const lines = (error.stack ?? '').split('\n').map((line) => `${INDENT}${line}`);
+  const lines = cleanText(error.stack ?? '')
+    .split('\n')
+    .map((line) => `${INDENT}${line}`);
   if (!(error.cause instanceof Error)) return lines;
   return [...lines, `${INDENT}caused by`, ...stackLines(error.cause)];
 }

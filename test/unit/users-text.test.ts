@@ -57,7 +57,7 @@ describe("users' text stays text", () => {
     expect(lines).toHaveLength(3);
     expect(lines.join('\n')).not.toMatch(TOOK_EFFECT);
     const error = new KvError('KV_USAGE', TEXT);
-    expect(errorText(error, { ...PIPE, writes: false, debug: false })).not.toMatch(TOOK_EFFECT);
+    expect(errorText(error, { ...PIPE, writes: false, debug: true })).not.toMatch(TOOK_EFFECT);
   });
 
   it('in a Prometheus label, where it can neither end the label nor add a sample', async () => {
