@@ -1,6 +1,8 @@
+import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { UpgradeView } from '../../../src/cli/upgrade/upgrade-view.js';
 import type { KvClient } from '../../../src/client/client.js';
+import { testAuthority, writeTlsDir } from '../../fixtures/certificates.js';
 import { QuorumLoad } from '../quorum-load.js';
 import { RealCluster } from '../real-cluster.js';
 import { Stage, type CommandEnd } from '../stage.js';
@@ -27,6 +29,10 @@ beforeAll(async () => {
     ['n2', 'n3'].map((name) => cluster.startNode(name, ['--join', at('n1')], first)),
   );
   await cluster.settled();
+  const authority = await testAuthority();
+  writeTlsDir(stage.dir, await authority.user('admin'), 'admin');
+  for (const name of ['n1', 'n2', 'n3'])
+    writeTlsDir(join(stage.dir, name, 'tls'), await authority.node(name));
   client = cluster.client();
   await writeOnce('old');
   load = new QuorumLoad(client, 2);
@@ -84,9 +90,20 @@ async function oldCommand(args: readonly string[]): Promise<CommandEnd> {
   return { ...(await run.ended), stdout: run.stdout, stderr: run.stderr };
 }
 
+/** Runs a command line through a node: with TLS as admin through n1, the first to be upgraded. */
+function kv(line: string, through: string): Promise<CommandEnd> {
+  const login = through === 'n1' ? ['--ca', 'ca.crt', '--cert', 'admin.crt'] : [];
+  return stage.command([...line.split(' '), '-e', at(through), ...login], { cwd: stage.dir });
+}
+
 const WAITING = [
-  ['namespace', 'create', 'locks', '--mode', 'serial'],
-  ['namespace', 'create', 'carts', '--mode', 'siblings'],
+  'namespace create locks --mode serial',
+  'namespace create carts --mode siblings',
+  'scan --count',
+  `backup create ${join(stage.dir, 'backups')}`,
+  'user create ana --no-password',
+  'security audit --data writes',
+  'security stage optional',
 ];
 
 describe('a rolling upgrade from the first release under load', () => {
@@ -108,19 +125,23 @@ describe('a rolling upgrade from the first release under load', () => {
     }
   });
 
-  it.each(WAITING.map((args) => [args.join(' '), args] as const))(
+  it.each(WAITING.map((line) => [line.replace(stage.dir, 'DIR'), line]))(
     'refuses kv %s through either, and names an old node',
-    async (_, args) => {
-      const runs = ['n1', 'n2'].map((name) =>
-        stage.command([...args, '-e', at(name)], { cwd: stage.dir }),
-      );
-      for (const { code, stderr } of await Promise.all(runs)) {
+    async (_, line) => {
+      for (const { code, stderr } of await Promise.all([kv(line, 'n1'), kv(line, 'n2')])) {
         expect(stderr).toMatch(/(n2|n3|:\d+) runs? an older version of kv/);
         expect(stderr).toContain('kv cluster upgrade');
         expect(code).toBe(6);
       }
     },
   );
+
+  it('reads the audit log of a new node through an old one', async () => {
+    await kv('node resume n1', 'n1');
+    const { stdout, stderr } = await kv('events --audit', 'n2');
+    expect(stdout).toContain('node.resume (by admin');
+    expect(stderr).toContain('n3: its older version of kv has no audit log');
+  });
 
   it('lets the old command line use a new node', async () => {
     const status = await oldCommand(['status', '-e', at('n1')]);
@@ -158,11 +179,14 @@ describe('a rolling upgrade from the first release under load', () => {
     expect(await progress('n3')).toMatchObject({ complete: true, code: 0 });
   });
 
-  it('then offers every feature', async () => {
-    for (const args of WAITING)
-      expect(await stage.command([...args, '-e', at('n2')], { cwd: stage.dir })).toMatchObject({
-        code: 0,
-      });
+  it('then offers every feature, which closes the way back', async () => {
+    for (const line of WAITING) {
+      const { code, stderr } = await kv(line, 'n1');
+      expect(code, stderr).toBe(0);
+    }
+    const live = [...expected.values()].filter((value) => value !== undefined);
+    expect(await client.scan().count()).toBe(live.length + load.keys().length);
+    expect((await progress('n2')).downgrades.map(({ possible }) => possible)).toEqual(['no', 'no']);
     for (const command of ['status', 'events'])
       expect(await oldCommand([command, '-e', at('n1')])).toMatchObject({ code: 0 });
   });
