@@ -38,7 +38,6 @@ const HARMFUL: ReadonlySet<string> = new Set([
   'node replace',
   'repair cancel',
   'security revoke',
-  'security stage',
   'siblings resolve',
   'user delete',
   'user disable',
@@ -65,6 +64,8 @@ export function isHarmless(command: string): boolean {
   if (words.includes('--dry-run')) return true;
   if (words.some((word) => HARMFUL_FLAGS.includes(word))) return false;
   const id = `${words[0]} ${words[1]}`;
+  // It asks before it cuts a client off. The other stages can remove protection.
+  if (id === 'security stage') return words[2] === 'required';
   if (id === 'node maintenance') return words.at(-1) === 'off';
   return !HARMFUL.has(id) && !HARMFUL.has(words[0] ?? '');
 }

@@ -126,7 +126,7 @@ export const ALERTS = {
     next: 'If nobody on your team did it, change the password and secure that machine.',
   },
   KV_NODES_BEHIND: {
-    means: 'Some nodes have not confirmed a namespace or user change yet.',
+    means: 'Some nodes have not confirmed a metadata change yet.',
     next: 'Bring back any nodes that are down; they catch up automatically.',
   },
   KV_OPEN_ACCESS: {

@@ -87,7 +87,9 @@ async function askPeerPort(
       PeerService.meta.requestSerialize({ ...common, body: metaRequestBody({ kind: 'report' }) }),
     );
   else if (method === 'repair')
-    call.end(PeerService.repair.requestSerialize({ ...common, epoch: 1, namespace: 0, body: undefined }));
+    call.end(
+      PeerService.repair.requestSerialize({ ...common, epoch: 1, namespace: 0, body: undefined }),
+    );
   else call.end(encodeHello(sent));
   const bytes = await new Promise<Buffer | undefined>((resolve) => {
     call.on('data', resolve).on('error', () => resolve(undefined));

@@ -9,12 +9,13 @@ import {
 import type { AnonymousClient, SecurityReport } from '../../core/views/security-views.js';
 import type { StatusView } from '../../core/views/status-views.js';
 import { UNKNOWN } from '../../stdx/figures.js';
+import { shellQuote } from '../../stdx/shell-words.js';
 import { countOf } from '../../stdx/wording.js';
 import type { Look } from '../look.js';
 import { cleanText } from '../show-key.js';
 import { renderTable, type Column } from '../table.js';
 import { wrapText } from '../text-width.js';
-import { document, flow } from './lines.js';
+import { adviceLines, document, flow } from './lines.js';
 import { nodeRole } from './node-state.js';
 
 const MEANINGS: ReadonlyMap<string, string> = new Map([
@@ -32,7 +33,7 @@ export function renderSecurity(view: StatusView, look: Look): string {
     renderTable(NODE_COLUMNS, view.nodes, look),
     authorities.length === 0 ? [] : renderTable(AUTHORITY_COLUMNS, authorities, look),
     anonymousLines(anonymousClients, look),
-    stage === 'required' ? [] : nextSteps(view).map(cleanText),
+    stage === 'required' ? [] : nextSteps(view, look),
   ];
   return sections
     .filter((lines) => lines.length > 0)
@@ -72,37 +73,46 @@ export function renderStageChange(
   const lines = [`The stage is now ${stage}: ${MEANINGS.get(stage) ?? ''}.`];
   if (stage === 'required')
     lines.push("/metrics needs a user's certificate, unless --metrics-access is open.");
-  else if (from === 'off') lines.push('Once all clients log in, run: kv security stage required');
-  return document(lines.flatMap((line) => wrapText(line, look.width)));
+  const next = stage === 'optional' ? ['kv security status'] : [];
+  return document([
+    ...lines.flatMap((line) => wrapText(line, look.width)),
+    ...adviceLines(next, look),
+  ]);
 }
 
 export function renderRevoked(
   { node, member }: { readonly node: string; readonly member: boolean },
   look: Look,
 ): string {
-  const next = member
-    ? `Issue and install a new one: kv cert node ${node} HOST...`
-    : 'No member has that name.';
-  return document(flow([`Revoked the certificates of ${node}.`, next], look.width, ' '));
+  const next = member ? 'Issue and install a new one.' : 'No member has that name.';
+  return document([
+    ...flow([`Revoked the certificates of ${node}.`, next], look.width, ' '),
+    ...adviceLines(member ? [`kv cert node ${node}`] : [], look),
+  ]);
 }
 
 function stageText(stage: string, { paint }: Look): string {
   return paint(stage === 'required' ? 'ok' : 'warn', cleanText(stage));
 }
 
-function nextSteps({ cluster, nodes }: StatusView): string[] {
-  const reports = securityReports(nodes);
-  if (reports.length < nodes.filter(({ report }) => report !== undefined).length)
-    return ['Some nodes are too old for TLS. Upgrade them first: kv cluster upgrade'];
-  const lacking = reports.filter(({ certificate }) => certificate === undefined);
-  return [
-    'To require TLS and a login:',
-    ...(lacking.length === reports.length ? [`  kv cert init --name ${cluster}`] : []),
-    ...lacking.map(
-      ({ name, directory }) => `  kv cert node ${name} HOST...   # copy the files to ${directory}`,
-    ),
-    `  kv security stage required --context ${cluster}`,
+function nextSteps({ cluster, nodes }: StatusView, look: Look): readonly string[] {
+  const answered = nodes.filter(({ report }) => report !== undefined);
+  if (answered.some(({ report }) => report?.security === undefined))
+    return ['Some nodes are too old for TLS.', ...adviceLines(['kv cluster upgrade'], look)];
+  const lacking = answered.filter(({ report }) => report?.security?.certificate === undefined);
+  const commands = [
+    ...(lacking.length === answered.length ? [`kv cert init --name ${cluster}`] : []),
+    ...lacking.map(({ name, address }) => `kv cert node ${name} ${shellQuote(hostOf(address))}`),
+    'kv security stage required',
   ];
+  const places = securityReports(lacking).map(({ name, directory }) =>
+    cleanText(`${name} needs a certificate in ${directory}`),
+  );
+  return [...places, ...adviceLines(commands, look)];
+}
+
+function hostOf(address: string): string {
+  return address.replaceAll(/^\[|\]?:\d+$/g, '');
 }
 
 function dayOf(atMs: number): string {

@@ -3,7 +3,7 @@ import { scheduleStateText } from '../../core/views/backup-views.js';
 import { hintsByTarget, type TargetHints } from '../../core/views/hint-backlog.js';
 import type { NodeView, OperationView } from '../../core/views/node-views.js';
 import { refusedWritesText } from '../../core/views/refused-writes.js';
-import { sentencesOf } from '../../core/views/security-summary.js';
+import { hasSteps } from '../../core/views/security-summary.js';
 import type { AlertView, StatusView } from '../../core/views/status-views.js';
 import { usageTexts } from '../../core/views/usage-views.js';
 import { formatDuration } from '../../stdx/duration.js';
@@ -218,7 +218,7 @@ function alertLines(alerts: readonly AlertView[], look: Look): readonly string[]
 function oneAlert(alert: AlertView, { width, paint }: Look): readonly string[] {
   const bad = alert.severity === 'bad';
   const subject = alert.node === undefined ? '' : `${alert.node} `;
-  const text = sentencesOf(alert).flatMap((one) => wrapText(cleanText(subject + one), width - 2));
+  const text = wrapText(cleanText(`${subject}${alert.message}`), width - 2);
   const [first, ...rest] = text;
   return [
     `${paint(bad ? 'bad' : 'warn', bad ? 'x' : '!')} ${first ?? ''}`,
@@ -236,8 +236,8 @@ function alertCommands(
   alerts: readonly AlertView[],
   { advise }: Pick<Look, 'advise'>,
 ): readonly string[] {
-  const firsts = alerts.flatMap(
-    ({ hints }) => hints.find((hint) => advise(hint) !== undefined) ?? [],
+  const firsts = alerts.flatMap((alert) =>
+    hasSteps(alert) ? alert.hints : (alert.hints.find((hint) => advise(hint) !== undefined) ?? []),
   );
   return [...new Set(firsts)].slice(0, COMMANDS);
 }

@@ -1,7 +1,6 @@
 import { Args, Flags } from '@oclif/core';
 import { ClientCommand } from '../../cli/client-command.js';
 import { confirmYes, hasUser } from '../../cli/confirm.js';
-import { document } from '../../cli/render/lines.js';
 import { anonymousLines, renderStageChange } from '../../cli/render/security.js';
 import { askSecurity, unconfirmed } from '../../cli/security/security-change.js';
 import { SECURITY_STAGES, type SecurityStage } from '../../core/metadata/security-state.js';
@@ -63,8 +62,8 @@ Connect over TLS as an admin. Before each step forward, every node dials every o
       // Check first, so that nobody confirms a change that is then refused.
       let changed = await step({ stage: first, dryRun: true });
       const anonymousClients = stage === 'required' ? before.anonymousClients : [];
-      if (!this.wantsJson && !this.quiet)
-        await this.note(document(anonymousLines(anonymousClients, this.noteLook)));
+      if (anonymousClients.length > 0 && !this.wantsJson)
+        await this.note(anonymousLines(anonymousClients, this.noteLook).join('\n'));
       const what = questionOf(before, stage);
       if (!dryRun && what !== undefined)
         await confirmYes({

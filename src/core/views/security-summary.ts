@@ -92,16 +92,25 @@ export function someOf(names: readonly string[]): string {
 export function openNotice(
   cluster: string,
   reports: readonly SecurityReport[],
-): string | undefined {
+): AlertView | undefined {
   const open = reports.flatMap(({ stage, exposed }) => (stage === 'required' ? [] : exposed));
   if (open.length === 0) return undefined;
   const certified = reports.filter(({ certificate }) => certificate !== undefined).length;
-  const first = certified === 0 ? `kv cert init --name ${cluster}` : 'kv cert node NAME HOST';
-  const steps = `${certified === reports.length ? '' : `${first}, then `}kv security stage required`;
-  return `anyone can read and change everything at ${someOf([...new Set(open)])}. To close it: ${steps}`;
+  const first = certified === 0 ? `kv cert init --name ${cluster}` : 'kv help cert node';
+  return {
+    severity: 'warn',
+    code: 'KV_OPEN_ACCESS',
+    node: undefined,
+    message: `anyone can read and change everything at ${someOf([...new Set(open)])}`,
+    hints: [...(certified === reports.length ? [] : [first]), 'kv security stage required'],
+  };
 }
 
-/** Gives the commands that close an open cluster their own line, so that they stay whole. */
-export function sentencesOf({ code, message }: AlertView): readonly string[] {
-  return code === 'KV_OPEN_ACCESS' ? message.split('. ') : [message];
+/** Whether an alert's hints are steps that are all needed. Other alerts list alternatives. */
+export function hasSteps({ code }: AlertView): boolean {
+  return code === 'KV_OPEN_ACCESS';
+}
+
+export function stepsText({ hints }: AlertView): string {
+  return `to close it: ${hints.join(', then ')}`;
 }

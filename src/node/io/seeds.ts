@@ -148,7 +148,8 @@ function foundIn(view: DescribeView): FoundCluster {
 function needsCertificate(address: string): KvError {
   return new KvError(
     'KV_FORBIDDEN',
-    `${address} requires TLS. Issue this node a certificate (kv cert node NAME HOST...) and pass --tls-dir`,
+    `${address} requires TLS: issue this node a certificate and pass --tls-dir`,
+    { hints: ['kv help cert node'] },
   );
 }
 
@@ -159,6 +160,6 @@ function noSeed(join: readonly HostPort[], failures: readonly KvError[]): KvErro
   return new KvError(
     first instanceof HandshakeError ? 'KV_TLS_FAILED' : (first?.code ?? 'KV_UNREACHABLE'),
     `cannot join through ${addresses}: ${reasons}`,
-    { cause: first },
+    { cause: first, hints: first?.code === 'KV_FORBIDDEN' ? first.hints : [] },
   );
 }

@@ -4,7 +4,7 @@ import { KvError } from '../../core/errors.js';
 import type { NodeAddresses } from '../../core/metadata/cluster-metadata.js';
 import { stageOf } from '../../core/metadata/security-state.js';
 import { DEFAULT_SETTINGS } from '../../core/settings.js';
-import { openNotice } from '../../core/views/security-summary.js';
+import { openNotice, stepsText } from '../../core/views/security-summary.js';
 import type { NodeEnv } from '../../env/env.js';
 import { StoreDamage } from '../../env/store-damage.js';
 import { readIdentity, type Identity } from '../identity/identity-file.js';
@@ -342,7 +342,7 @@ function warnOfOpenPorts(node: KvNode, tls: PortSecurity, log: PinoLogger): void
   const metadata = node.metadata.current()?.metadata;
   const report = { stage: stageOf(metadata), ...tls.report() };
   const notice = openNotice(metadata?.clusterName ?? '', [report]);
-  if (notice !== undefined) log.warn(notice);
+  if (notice !== undefined) log.warn(`${notice.message}; ${stepsText(notice)}`);
 }
 
 /**

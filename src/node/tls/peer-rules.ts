@@ -41,9 +41,9 @@ export function peerRules(
 }
 
 export function revokedText(name: string): string {
-  return `the certificate of ${name} was revoked. Issue a new one: kv cert node ${name} HOST...`;
+  return `the certificate of ${name} was revoked: issue and install a new one`;
 }
 
 function forbidden(message: string): KvError {
-  return new KvError('KV_FORBIDDEN', message);
+  return new KvError('KV_FORBIDDEN', message, { hints: ['kv help cert node'] });
 }

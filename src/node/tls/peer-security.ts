@@ -83,7 +83,8 @@ export class PeerSecurity {
     if (this.#stage() !== 'off' && tls.generation() === 0)
       throw new KvError(
         'KV_CONFIG_INVALID',
-        `the cluster uses TLS, but ${tls.report().directory} holds no certificate. Pass --tls-dir, or issue one: kv cert node NAME HOST...`,
+        `the cluster uses TLS, but ${tls.report().directory} holds no certificate: install one, or pass --tls-dir`,
+        { hints: ['kv help cert node'] },
       );
     tls.attach({
       rules: peerRules(metadata, () => this.#stage()),

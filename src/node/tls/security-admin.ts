@@ -54,7 +54,9 @@ export class SecurityAdmin {
     const from = stageOf(before);
     if (from === stage) return { epoch: before.epoch, skipped: [] };
     if (from !== 'optional' && stage !== 'optional')
-      throw new KvError('KV_STAGE_REFUSED', `the stage is ${from}: change it to optional first`);
+      throw new KvError('KV_STAGE_REFUSED', `the stage is ${from}: change it to optional first`, {
+        hints: ['kv help security stage'],
+      });
     const isForward = from === 'off' || stage === 'required';
     const skipped = isForward ? await this.#checkCluster(before, order, remainingMs) : [];
     if (order.dryRun) return { epoch: before.epoch, skipped };
@@ -87,8 +89,7 @@ export class SecurityAdmin {
     tls.reload();
     const { directory, loadError, plainPeers } = tls.report();
     if (loadError !== '') return { failures: [loadError], plainPeers };
-    if (tls.generation() === 0)
-      return { failures: [`has no certificate in ${directory}`], plainPeers };
+    if (tls.generation() === 0) return { failures: [`no certificate in ${directory}`], plainPeers };
     const others = [...new Set(nodeIds)].filter((nodeId) => nodeId !== ownId);
     const failures = await Promise.all(others.map((nodeId) => this.#testDial(tls, nodeId)));
     return { failures: failures.flat(), plainPeers };
@@ -125,7 +126,7 @@ export class SecurityAdmin {
       nodeId !== ownId && liveness.stateOf(nodeId) === 'down';
     const up = membersOf(state).filter((member) => !isDown(member));
     const down = membersOf(state).flatMap((member) => (isDown(member) ? [member.name] : []));
-    const detail = 'is down: start it, or pass --skip-down';
+    const detail = 'it is down; start it, or pass --skip-down';
     if (!skipDown)
       refuseIfAny(
         stage,
@@ -208,7 +209,7 @@ function refuseIfAny(stage: SecurityStage, problems: readonly Problem[]): void {
       ? ` (${listed.length} of ${problems.length} problems shown)`
       : '';
   throw new KvError('KV_STAGE_REFUSED', `the cluster is not ready for stage ${stage}${more}`, {
-    replicas: listed.map((problem) => ({ state: 'failed', ...problem })),
+    replicas: listed.map((problem) => ({ state: 'failed:', ...problem })),
     hints: ['kv security status'],
   });
 }

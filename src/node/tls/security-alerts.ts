@@ -25,10 +25,8 @@ export function securityAlerts(
     ...reports.flatMap((report) => nodeAlerts(report, atMs)),
     ...authorityUses(reports).flatMap((use) => authorityAlerts(use, reports, atMs)),
   ];
-  const message = openNotice(cluster, reports);
-  if (message !== undefined)
-    alerts.push({ severity: 'warn', code: 'KV_OPEN_ACCESS', node: undefined, message, hints });
-  return alerts;
+  const open = openNotice(cluster, reports);
+  return open === undefined ? alerts : [...alerts, open];
 }
 
 function nodeAlerts({ name, certificate, loadError }: NamedSecurity, atMs: number): AlertView[] {
@@ -41,7 +39,7 @@ function nodeAlerts({ name, certificate, loadError }: NamedSecurity, atMs: numbe
   }
   const leftMs = (certificate?.expiresAtMs ?? Infinity) - atMs;
   if (leftMs <= CERTIFICATE_NOTICE_MS) {
-    const message = `has a certificate that ${expiryText(leftMs)}. Renew it: kv cert node ${name} HOST...`;
+    const message = `has a certificate that ${expiryText(leftMs)}: renew it`;
     alerts.push(expiring(name, message, leftMs));
   }
   return alerts;
@@ -55,7 +53,7 @@ function authorityAlerts(
   const alerts: AlertView[] = [];
   const leftMs = expiresAtMs - atMs;
   if (leftMs <= AUTHORITY_NOTICE_MS) {
-    const message = `the authority ${name} ${expiryText(leftMs)}: replace it with kv cert rotate`;
+    const message = `the authority ${name} ${expiryText(leftMs)}: rotate it`;
     alerts.push(expiring(undefined, message, leftMs));
   }
   const lacking = reports
@@ -70,7 +68,8 @@ function authorityAlerts(
 
 function expiring(node: string | undefined, message: string, leftMs: number): AlertView {
   const severity = leftMs <= URGENT_MS ? 'bad' : 'warn';
-  return { severity, code: 'KV_CERT_EXPIRING', node, message, hints };
+  const hint = node === undefined ? 'kv help cert rotate' : `kv cert node ${node}`;
+  return { severity, code: 'KV_CERT_EXPIRING', node, message, hints: [hint] };
 }
 
 function expiryText(leftMs: number): string {

@@ -1,7 +1,7 @@
 import { scheduleStateText } from '../../core/views/backup-views.js';
 import { hintsByTarget } from '../../core/views/hint-backlog.js';
 import type { NodeView } from '../../core/views/node-views.js';
-import { sentencesOf } from '../../core/views/security-summary.js';
+import { hasSteps, stepsText } from '../../core/views/security-summary.js';
 import type { AlertView, StatusView } from '../../core/views/status-views.js';
 import { pasted } from '../advice-line.js';
 import { trendOf } from '../history.js';
@@ -69,7 +69,7 @@ function sorted(state: State, theme?: Theme): readonly NodeView[] {
 /** The node table has priority, and events get the remaining rows. */
 function heights(state: State, area: Area): Heights {
   const facts = shownFacts(state);
-  const alerts = facts.tick?.status.alerts.flatMap(sentencesOf).length ?? 0;
+  const alerts = rowsFor(facts.tick?.status.alerts ?? []);
   const most = area.height < 14 ? 1 : area.height < 25 ? 3 : 6;
   const alertRows = alerts === 0 ? 0 : 1 + Math.min(alerts, most);
   const trends = area.tall;
@@ -143,18 +143,23 @@ interface Section {
 function alertLines(alerts: readonly AlertView[], state: State, section: Section): readonly Line[] {
   if (section.rows === 0) return [];
   const shown = alerts.slice(0, section.rows - 1);
-  const hasRoom = shown.flatMap(sentencesOf).length < section.rows;
+  const hasRoom = rowsFor(shown) < section.rows;
   const more = alerts.length - shown.length;
   const title: Line = [span(`alerts ${alerts.length}`, 'bold')];
   const note: Line | undefined = more > 0 ? [span(`${more} more`, 'warn')] : undefined;
   return [
     rule(section.width, section.theme.glyphs, { title, note }),
     ...shown.flatMap((alert): Line[] => {
-      const [message = '', ...steps] = hasRoom ? sentencesOf(alert) : [alert.message];
-      const first = alertLine({ ...alert, message }, state, section.width);
-      return [first, ...steps.map((step) => [span(`   ${clean(step)}`)])];
+      if (!hasRoom || !hasSteps(alert)) return [alertLine(alert, state, section.width)];
+      const first = alertLine({ ...alert, hints: [] }, state, section.width);
+      return [first, [span(`   ${clean(stepsText(alert))}`)]];
     }),
   ];
+}
+
+/** Steps get their own row, so that they are not cut off. */
+function rowsFor(alerts: readonly AlertView[]): number {
+  return alerts.length + alerts.filter(hasSteps).length;
 }
 
 /** Renders an alert, with a suggested command if it fits in full. */

@@ -58,7 +58,9 @@ export class TlsCluster extends ChangingCluster {
     };
     if (certified) for (let i = 1; i <= size; i++) cluster.install(`n${i}`);
     await cluster.boot(size);
-    await cluster.until(() => cluster.view('n1').metadata.voters.length === 3 && cluster.isSettled(size));
+    await cluster.until(
+      () => cluster.view('n1').metadata.voters.length === 3 && cluster.isSettled(size),
+    );
     return cluster;
   }
 

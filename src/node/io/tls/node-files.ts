@@ -1,11 +1,16 @@
-import { createPrivateKey, X509Certificate } from 'node:crypto';
+import type { KeyObject, X509Certificate } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { createSecureContext } from 'node:tls';
 import { KvError } from '../../../core/errors.js';
 import type { AuthorityReport } from '../../../core/views/security-views.js';
 import { asError } from '../../../stdx/as-error.js';
-import { readSecretFile, readTextFile } from '../files/secret-file.js';
+import {
+  certificatesPem,
+  keyPem,
+  readCertificates,
+  readPrivateKey,
+} from '../certificates/pem-files.js';
 import type { TlsFiles } from './acceptor.js';
 import {
   certificateError,
@@ -14,8 +19,16 @@ import {
   type VerifiedCertificate,
 } from './certificate.js';
 
+/** A node's certificate files, as text and parsed. */
+export interface ReadFiles extends TlsFiles {
+  readonly trusted: readonly X509Certificate[];
+  /** The node's certificate, then any intermediate authorities. */
+  readonly chain: ReturnType<typeof readCertificates>;
+  readonly privateKey: KeyObject;
+}
+
 /** A node's certificate files, which have been checked against each other. */
-export interface NodeFiles extends TlsFiles {
+export interface NodeFiles extends ReadFiles {
   readonly own: VerifiedCertificate;
   readonly authorities: readonly Omit<AuthorityReport, 'connections'>[];
 }
@@ -36,24 +49,25 @@ const NODE_USAGES = ['1.3.6.1.5.5.7.3.1', '1.3.6.1.5.5.7.3.2'];
 const LONGEST_CHAIN = 8;
 
 /** Returns undefined if none of the files exists. @throws KvError KV_CONFIG_INVALID */
-export function readNodeFiles(directory: string): TlsFiles | undefined {
+export function readNodeFiles(directory: string): ReadFiles | undefined {
   if (![CA, CERT, KEY].some((name) => existsSync(join(directory, name)))) return undefined;
-  return {
-    ca: readTextFile(join(directory, CA)),
-    cert: readTextFile(join(directory, CERT)),
-    key: readSecretFile(join(directory, KEY)),
+  const trusted = readCertificates(join(directory, CA));
+  const chain = readCertificates(join(directory, CERT));
+  const privateKey = readPrivateKey(join(directory, KEY));
+  const text = {
+    ca: certificatesPem(trusted),
+    cert: certificatesPem(chain),
+    key: keyPem(privateKey),
   };
+  return { trusted, chain, privateKey, ...text };
 }
 
 /** Checks that the files belong together and to this node. @throws KvError KV_CONFIG_INVALID */
-export function checkNodeFiles(files: TlsFiles, expected: Expected): NodeFiles {
+export function checkNodeFiles(files: ReadFiles, expected: Expected): NodeFiles {
   const path = (name: string): string => join(expected.directory, name);
-  const trusted = certificatesIn(files.ca, path(CA));
-  const [leaf, ...intermediates] = certificatesIn(files.cert, path(CERT));
-  const key = parsed(`${path(KEY)} is not an unencrypted PEM key`, () =>
-    createPrivateKey({ key: files.key, passphrase: '' }),
-  );
-  if (!leaf.checkPrivateKey(key))
+  const { trusted, chain, privateKey } = files;
+  const [leaf, ...intermediates] = chain;
+  if (!leaf.checkPrivateKey(privateKey))
     throw invalid(`${path(KEY)} is not the key of ${CERT}: install both files of one pair`);
   const holder = checkHolder(leaf, expected);
   const roots = new Map(
@@ -66,7 +80,7 @@ export function checkNodeFiles(files: TlsFiles, expected: Expected): NodeFiles {
     throw invalid(`${path(CERT)} is from an authority that is not in ${CA}: add that authority`);
   if (Date.parse(root.validTo) <= expected.nowMs)
     throw invalid(`the authority of ${path(CERT)} has expired: issue it from a new authority`);
-  parsed(`TLS cannot use the files in ${expected.directory}`, () => createSecureContext(files));
+  checkUsable(files, expected.directory);
   const authorities = [...roots].map(([fingerprint, { subject, validTo }]) => ({
     name: /^CN=(.*)$/m.exec(subject)?.[1] ?? fingerprint,
     fingerprint,
@@ -78,15 +92,14 @@ export function checkNodeFiles(files: TlsFiles, expected: Expected): NodeFiles {
 function checkHolder(leaf: X509Certificate, { directory, name, cluster, nowMs }: Expected): Holder {
   const path = join(directory, CERT);
   const fields = leaf.toLegacyObject();
-  const wrong = (what: string): KvError =>
-    invalid(`${path}: ${what}. Issue a new one: kv cert node ${name} HOST...`);
+  const wrong = (what: string): KvError => invalid(`${path}: ${what}; issue a new one`);
   const holder = holderOf(fields);
   if (holder === undefined) throw wrong(certificateError('BAD_SUBJECT', fields).message);
   if (holder.kind !== 'node' || holder.name !== name)
     throw wrong(`the certificate is for ${holder.kind} ${holder.name}, but this is node ${name}`);
   if (cluster !== undefined && holder.cluster !== cluster)
     throw invalid(
-      `${path} is for cluster ${holder.cluster}, not ${cluster}. Issue it from this cluster's authority: kv cert init --name ${cluster}`,
+      `${path} is for cluster ${holder.cluster}, not ${cluster}: issue it from an authority with that name`,
     );
   if (NODE_USAGES.some((usage) => fields.ext_key_usage?.includes(usage) === false))
     throw wrong('the certificate must allow both server and client authentication');
@@ -108,29 +121,15 @@ function chainOf(leaf: X509Certificate, issuers: readonly X509Certificate[]): X5
   return chain;
 }
 
-function certificatesIn(text: string, path: string): [X509Certificate, ...X509Certificate[]] {
-  const begin = '-----BEGIN CERTIFICATE-----';
-  // A block without its end is an error, because the file may be half written.
-  const [first, ...rest] = text
-    .split(begin)
-    .slice(1)
-    .map((block) =>
-      parsed(`${path} holds a damaged certificate`, () => new X509Certificate(begin + block)),
-    );
-  if (first === undefined) throw invalid(`${path} holds no PEM certificate`);
-  return [first, ...rest];
-}
-
-function parsed<T>(problem: string, parse: () => T): T {
+/** OpenSSL has rules of its own, such as a minimum key size. */
+function checkUsable({ ca, cert, key }: TlsFiles, directory: string): void {
   try {
-    return parse();
-  } catch (cause) {
-    // OpenSSL's messages end with the reason.
-    const reason = asError(cause).message.split(':').at(-1) ?? '';
-    throw new KvError('KV_CONFIG_INVALID', `${problem} (${reason})`, { cause });
+    createSecureContext({ ca, cert, key });
+  } catch (error) {
+    throw invalid(`TLS cannot use the files in ${directory}: ${asError(error).message}`);
   }
 }
 
 function invalid(message: string): KvError {
-  return new KvError('KV_CONFIG_INVALID', message);
+  return new KvError('KV_CONFIG_INVALID', message, { hints: ['kv help cert node'] });
 }

@@ -84,7 +84,8 @@ export class TlsDirectory implements TlsSource {
       if (old === undefined && !this.#parts.isExplicit) return undefined;
       throw new KvError(
         'KV_CONFIG_INVALID',
-        `cannot find ca.crt, node.crt and node.key in ${this.path}. Issue them: kv cert node ${this.#parts.name} HOST...`,
+        `cannot find ca.crt, node.crt and node.key in ${this.path}: copy them there`,
+        { hints: ['kv help cert node'] },
       );
     }
     if (read.ca === old?.ca && read.cert === old.cert && read.key === old.key) return undefined;

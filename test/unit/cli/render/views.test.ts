@@ -116,7 +116,11 @@ const views: Readonly<Record<string, (look: Look) => string>> = {
   'trace-summary': (look) => summariseTrace(exampleTrace, key, look),
   explain: (look) => renderErrorRow('KV_UNAVAILABLE', ERRORS.KV_UNAVAILABLE, look),
   'explain-alert': (look) => renderAlertRow('KV_RECOVERING', ALERTS.KV_RECOVERING, look),
-  'explain-all': (look) => renderCodes(allCodes().slice(-3), look),
+  'explain-all': (look) =>
+    renderCodes(
+      allCodes().filter(({ code }) => /HINTS_HELD|HINTED_ONLY|NODES_BEHIND/.test(code)),
+      look,
+    ),
 };
 
 const names = Object.keys(views);
