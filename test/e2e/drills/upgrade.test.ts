@@ -184,6 +184,9 @@ describe('a rolling upgrade from the first release under load', () => {
       const { code, stderr } = await kv(line, 'n1');
       expect(code, stderr).toBe(0);
     }
+    expect((await kv('events --audit --by admin --outcome ok', 'n1')).stdout).toMatch(
+      /backup.create \S+backups [^]* security.stage optional/,
+    );
     const live = [...expected.values()].filter((value) => value !== undefined);
     expect(await client.scan().count()).toBe(live.length + load.keys().length);
     expect((await progress('n2')).downgrades.map(({ possible }) => possible)).toEqual(['no', 'no']);

@@ -1,5 +1,6 @@
 import type { Action } from '../../../core/access/rights.js';
 import { AdminService, type ChangeTopologyRequest } from '../../../generated/kv/v1/admin.js';
+import type { BackupRequest } from '../../../generated/kv/v1/backup.js';
 import { RestoreService } from '../../../generated/kv/v1/restore.js';
 import { SecurityService } from '../../../generated/kv/v1/security.js';
 import { UsersService } from '../../../generated/kv/v1/users.js';
@@ -56,6 +57,18 @@ function topologyDeed(order: ChangeTopologyRequest): Deed | undefined {
   );
 }
 
+function backupDeed({ action, id, schedule, order = schedule?.order }: BackupRequest): Deed {
+  return deed(
+    action,
+    id,
+    order?.dir,
+    option('to', order?.to),
+    option('namespaces', order?.namespaces.join()),
+    option('every-ms', schedule?.everyMs),
+    option('keep', schedule?.keep),
+  );
+}
+
 /** A restore sends thousands of these, so they are counted per minute. */
 export const RESTORE_BATCH = 'restore.load';
 
@@ -78,6 +91,7 @@ const DESCRIBERS: ReadonlyMap<string, Describer> = new Map([
     deed(action, job, node, option('namespace', namespace)),
   ),
   describer(AdminService.storageJob, 'storage', ({ kind, action }) => deed(action, kind)),
+  describer(AdminService.backup, 'backup', backupDeed),
   describer(AdminService.audit, 'audit', NO_CHANGE),
   describer(AdminService.changeAudit, 'audit', ({ data, keys }) =>
     deed('set', option('data', data), option('keys', keys)),
