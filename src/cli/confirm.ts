@@ -83,6 +83,7 @@ export async function askOnTerminal(
   { input, output }: Terminal = { input: process.stdin, output: process.stderr },
 ): Promise<string | undefined> {
   const terminal = createInterface({ input, output });
+  let ended = (): void => undefined;
   try {
     return await new Promise<string | undefined>((resolve, reject) => {
       // Start any further output on a new line.
@@ -90,7 +91,7 @@ export async function askOnTerminal(
         output.write('\n');
         reject(new Interrupted('nothing was done'));
       });
-      const ended = (): void => {
+      ended = (): void => {
         output.write('\n');
         resolve(undefined);
       };
@@ -101,7 +102,8 @@ export async function askOnTerminal(
       });
     });
   } finally {
-    terminal.removeAllListeners('close');
+    // Keep readline's own listener, or this prompt would go on echoing keys, even a password's.
+    terminal.removeListener('close', ended);
     terminal.close();
   }
 }
