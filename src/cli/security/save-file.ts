@@ -1,7 +1,9 @@
-import { link, open, rename, rm } from 'node:fs/promises';
+import { statSync } from 'node:fs';
+import { link, open, rename, rm, type FileHandle } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { KvError } from '../../core/errors.js';
 import { makeDirectory, syncDirectory } from '../../node/io/files/directories.js';
+import { isPrivate } from '../../node/io/files/secret-file.js';
 import { asError } from '../../stdx/as-error.js';
 
 /**
@@ -20,6 +22,7 @@ export async function saveFile(
     const file = await open(temporary, 'wx', path.endsWith('.crt') ? 0o644 : 0o600);
     try {
       await file.writeFile(text);
+      await keepOwner(file, path);
       await file.sync();
       await (how === 'create' ? link : rename)(temporary, path);
     } finally {
@@ -30,4 +33,12 @@ export async function saveFile(
   } catch (cause) {
     throw new KvError('KV_IO_FAILED', `cannot write ${path}: ${asError(cause).message}`, { cause });
   }
+}
+
+/** When root renews a node's files in place, the node's own user must still be able to read them. */
+async function keepOwner(file: FileHandle, path: string): Promise<void> {
+  const old = process.getuid?.() === 0 ? statSync(path, { throwIfNoEntry: false }) : undefined;
+  if (old === undefined) return;
+  await file.chown(old.uid, old.gid);
+  if (isPrivate(old, [old.gid])) await file.chmod(old.mode & 0o777);
 }
