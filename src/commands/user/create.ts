@@ -1,6 +1,9 @@
 import { Flags } from '@oclif/core';
 import type { GivenFlags } from '../../cli/advice.js';
+import type { ConnectionFlags } from '../../cli/client-command.js';
+import { askOnTerminal, hasUser } from '../../cli/confirm.js';
 import { pathFlag } from '../../cli/flags.js';
+import { describedEndpoint } from '../../cli/member-asker.js';
 import { issuedLines } from '../../cli/render/certificates.js';
 import { document } from '../../cli/render/lines.js';
 import { Authority, issueTime, type Issued } from '../../cli/security/authority.js';
@@ -13,15 +16,18 @@ import {
   SCOPE_FLAG,
   USER_ARGS,
 } from '../../cli/security/user-flags.js';
+import { cleanText } from '../../cli/show-key.js';
 import { userExists } from '../../core/access/user-entry.js';
 import { KvError } from '../../core/errors.js';
+import { unknownNamespace } from '../../core/metadata/namespaces.js';
 import { checkUserName } from '../../core/metadata/security-changes.js';
+import { defaultLevelOf } from '../../core/mode-rules.js';
 
 /** Creates a user with a password or a certificate. */
 export default class UserCreate extends UserCommand {
   static override readonly summary = 'create a user with a password or a certificate';
 
-  static override readonly description = `Asks for a password, unless you pass --cert or --no-password. A user without a role can only view the cluster; \`kv user grant --help\` describes the roles.`;
+  static override readonly description = `Asks for a password, unless you pass --cert or --no-password. A user without a role can only view the cluster; \`kv user grant --help\` describes the roles. On a terminal, it offers to create a namespace that does not exist yet.`;
 
   static override readonly examples = [
     '<%= config.bin %> <%= command.id %> app --role writer --namespace orders',
@@ -56,9 +62,11 @@ export default class UserCreate extends UserCommand {
     const { cluster, users } = await this.askUsers(flags, (calls, ms) => calls.list(ms));
     if (users.some((user) => user.name === name)) throw userExists(name);
     const authority = flags.cert ? authorityOf(cluster, flags.authority) : undefined;
+    const missing = await this.#agreeOnMissing(flags, flags.role && flags.namespace);
     const hasPassword =
       flags['new-password-file'] !== undefined || !(flags.cert || flags['no-password']);
     const password = hasPassword ? await newPassword(name, flags) : undefined;
+    for (const namespace of missing) await this.#createNamespace(flags, namespace);
     const { role: roles, namespace: namespaces } = flags;
     const change = { action: 'create', name, roles, namespaces, password } as const;
     const changed = await this.askUsers(flags, (calls, ms) => calls.change(change, ms));
@@ -69,6 +77,39 @@ export default class UserCreate extends UserCommand {
       text: document(issuedLines(certificate)),
     };
     await this.printChanged(change, changed, more);
+  }
+
+  /** A role needs an existing namespace. Returns the missing ones, if the user wants them created. */
+  async #agreeOnMissing(
+    flags: ConnectionFlags & { readonly 'no-input': boolean },
+    wanted: readonly string[] = [],
+  ): Promise<readonly string[]> {
+    if (wanted.length === 0) return [];
+    const { namespaces } = await this.withClient(flags, (client) => client.namespaces());
+    const names = namespaces.map(({ name }) => name);
+    const missing = [...new Set(wanted)].filter((name) => !names.includes(name));
+    const interactive = hasUser() && !flags['no-input'] && !this.wantsJson;
+    for (const name of missing) {
+      const error = unknownNamespace(names, name);
+      if (!interactive) throw error;
+      await this.note(cleanText(error.message));
+      const typed = await askOnTerminal(
+        `Create ${cleanText(name)} with the default settings? [y/N] `,
+      );
+      if (!/^y(es)?$/i.test(typed?.trim() ?? '')) throw error;
+    }
+    return missing;
+  }
+
+  async #createNamespace(flags: ConnectionFlags, name: string): Promise<void> {
+    const defaults = { mode: 'lww', replication: undefined, defaultTtlMs: undefined } as const;
+    const namespace = { name, defaultLevel: defaultLevelOf(defaults.mode), ...defaults };
+    await this.withClient(flags, async (client) =>
+      client.askNode(describedEndpoint(await client.describe()), (node, ms) =>
+        node.changeNamespace({ action: 'create', namespace }, ms),
+      ),
+    );
+    await this.note(`created namespace ${name}`);
   }
 
   protected override async prepareConnection(typed: GivenFlags): Promise<GivenFlags> {
