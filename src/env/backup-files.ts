@@ -36,6 +36,6 @@ export interface BackupFiles {
   commit(place: BackupPlace, manifest: Manifest): Promise<void>;
   /** Removes whatever exists of a backup. */
   discard(place: BackupPlace, id: string): Promise<void>;
-  /** Removes the scheduled backups that the retention does not keep. */
-  prune(place: BackupPlace, retention: Retention): Promise<void>;
+  /** Removes the scheduled backups that the retention does not keep, and returns their ids. */
+  prune(place: BackupPlace, retention: Retention): Promise<readonly string[]>;
 }

@@ -81,6 +81,7 @@ export class SimCluster {
       NodeOptions,
       | 'acceptLoss'
       | 'answerAdmin'
+      | 'backupFiles'
       | 'cacheBytes'
       | 'countsKeys'
       | 'repairCycleMs'

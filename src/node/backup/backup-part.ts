@@ -5,6 +5,7 @@ import type { NodeId } from '../../core/metadata/cluster-metadata.js';
 import type { ClientLoad } from '../../core/repair/repair-messages.js';
 import type { BackupFiles, BackupPlace, Retention, Transfer } from '../../env/backup-files.js';
 import type { Clock } from '../../env/clock.js';
+import type { NodeEnv } from '../../env/env.js';
 import type { Logger } from '../../env/log.js';
 import type { SealedLog } from '../../env/storage.js';
 import { asError } from '../../stdx/as-error.js';
@@ -18,6 +19,7 @@ export interface PartEnv {
   readonly name: string;
   readonly clock: Clock;
   readonly log: Logger;
+  readonly audit: NodeEnv['audit'];
   readonly files: BackupFiles;
   readonly metadata: Pick<MetadataService, 'current'>;
   readonly seal: () => Promise<SealedLog>;
@@ -112,7 +114,13 @@ export class BackupPart {
   prune(retention: Retention): Promise<void> {
     return this.#step(async () => {
       if (!this.#isCommitted) throw new KvError('KV_USAGE', 'the backup is not finished');
-      for (const place of this.#places) await this.#env.files.prune(place, retention);
+      for (const place of this.#places)
+        for (const id of await this.#env.files.prune(place, retention))
+          this.#env.audit?.record({
+            action: 'backup.delete',
+            target: `${id} in ${place.dir}`,
+            outcome: 'ok',
+          });
     });
   }
 

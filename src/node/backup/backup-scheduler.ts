@@ -5,13 +5,15 @@ import {
   type BackupChange,
   type ScheduleState,
 } from '../../core/backup/schedule.js';
+import type { KvError } from '../../core/errors.js';
 import type { ClusterMetadata, NodeId } from '../../core/metadata/cluster-metadata.js';
 import type { BackupFiles } from '../../env/backup-files.js';
 import type { Clock } from '../../env/clock.js';
+import type { NodeEnv } from '../../env/env.js';
 import type { Logger } from '../../env/log.js';
 import { pause } from '../../env/pause.js';
 import { asError } from '../../stdx/as-error.js';
-import type { LivenessService, MetadataService, Readiness } from '../services.js';
+import type { LivenessService, MetadataService } from '../services.js';
 import type { BackupJob } from './backup-job.js';
 
 const LOOK_MS = 1000;
@@ -19,6 +21,8 @@ const LOOK_MS = 1000;
 const TURN_MS = 3000;
 const DECIDE_MS = 10_000;
 const AFTER_ERROR_MS = 30_000;
+/** After a step of the wall clock, gossip needs time to tell whether the clock is right. */
+const CLOCK_STEP = { leastMs: 5000, waitMs: 30_000 };
 /** Keeps the text within the limit on strings in metadata. */
 const PROBLEM_LENGTH = 1000;
 
@@ -26,10 +30,12 @@ export interface SchedulerEnv {
   readonly ownId: NodeId;
   readonly clock: Clock;
   readonly log: Logger;
+  readonly audit: NodeEnv['audit'];
   readonly files: Pick<BackupFiles, 'newId'>;
   readonly metadata: Pick<MetadataService, 'current' | 'change' | 'subscribe'>;
   readonly liveness: Pick<LivenessService, 'stateOf'>;
-  readonly readiness: Pick<Readiness, 'notReady'>;
+  /** Why this node cannot drive a backup. */
+  readonly refusal: () => KvError | undefined;
   readonly stopping: AbortSignal;
   /** Whether this node drives or takes part in a backup. */
   readonly isBusy: () => boolean;
@@ -68,9 +74,13 @@ export class BackupScheduler {
   async #watch(): Promise<void> {
     const { clock, log, stopping } = this.#env;
     await pause(clock, 0, stopping);
+    let originMs = clock.wallMs() - clock.monotonicMs();
     while (this.#isWanted()) {
       try {
-        await this.#look();
+        const stepMs = clock.wallMs() - clock.monotonicMs() - originMs;
+        originMs += stepMs;
+        if (Math.abs(stepMs) < CLOCK_STEP.leastMs) await this.#look();
+        else await pause(clock, CLOCK_STEP.waitMs, stopping);
         await pause(clock, LOOK_MS, stopping);
       } catch (error) {
         if (!stopping.aborted)
@@ -82,9 +92,9 @@ export class BackupScheduler {
   }
 
   async #look(): Promise<void> {
-    const { ownId, readiness, isBusy } = this.#env;
+    const { ownId, refusal, isBusy } = this.#env;
     const metadata = this.#env.metadata.current()?.metadata;
-    if (metadata?.backup === undefined || readiness.notReady() !== undefined) return;
+    if (metadata?.backup === undefined || refusal() !== undefined) return;
     const { running } = metadata.backup;
     if (running === undefined) {
       if (this.#isOwnTurn(metadata) && !isBusy()) await this.#claim();
@@ -132,6 +142,8 @@ export class BackupScheduler {
     }
     await job.ended;
     const { error, upToMs, parts } = job.view();
+    const outcome = error === undefined ? 'ok' : 'failed';
+    this.#env.audit?.record({ action: 'backup.create', target: id, outcome, code: error?.code });
     if (error !== undefined) {
       await this.#fail(id, error.message);
       return;

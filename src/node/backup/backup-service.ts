@@ -122,7 +122,7 @@ export class BackupService {
   }
 
   #begin(spec: Omit<JobSpec, 'view'>): BackupJob {
-    const refusal = this.#env.readiness.notReady();
+    const refusal = this.#env.refusal();
     if (refusal !== undefined) throw refusal;
     const last = this.#jobs.at(-1);
     if (last?.isRunning === true) throw stillRunning(last.id);

@@ -1,3 +1,4 @@
+import { KvError } from '../../core/errors.js';
 import type { Namespace, NodeId } from '../../core/metadata/cluster-metadata.js';
 import { SLOT_COUNT } from '../../core/ring/token.js';
 import { pause } from '../../env/pause.js';
@@ -5,13 +6,12 @@ import { assert } from '../../stdx/assert.js';
 import type { NodeFoundation } from '../node-foundation.js';
 import type { Recovery } from '../repair/recovery.js';
 import type { SerialServices } from '../serial/wire-serial.js';
+import type { LivenessService } from '../services.js';
 import { BackupService, type BackupEnv } from './backup-service.js';
 import { registerScheduleMetrics } from './schedule-status.js';
 
-interface BackupParts extends Pick<
-  BackupEnv,
-  'metadata' | 'liveness' | 'peers' | 'forwarder' | 'clients'
-> {
+interface BackupParts extends Pick<BackupEnv, 'metadata' | 'peers' | 'forwarder' | 'clients'> {
+  readonly liveness: Pick<LivenessService, 'stateOf' | 'clockOffsetMs'>;
   readonly recovery: () => Pick<Recovery, 'isOver'>;
   readonly serial: Pick<SerialServices, 'handover'>;
 }
@@ -34,6 +34,8 @@ export function wireBackup(
     name: directory.name,
     clock: env.clock,
     log: env.log.child('backup'),
+    audit: env.audit,
+    refusal: () => foundation.readiness.notReady() ?? skewOf(directory.name, parts),
     seal: () => upkeep.seal(),
     unfit: () => {
       if (foundation.readiness.notReady() !== undefined) return 'is not ready';
@@ -45,6 +47,16 @@ export function wireBackup(
     },
     settle: settler(foundation, parts),
   });
+}
+
+/** A wrong clock would misdate a backup, and start extra runs that expire good backups. */
+function skewOf(name: string, { liveness, metadata }: BackupParts): KvError | undefined {
+  const mostMs = metadata.current()?.metadata.settings.clockSkewMaxMs ?? Infinity;
+  if (Math.abs(liveness.clockOffsetMs() ?? 0) < mostMs) return undefined;
+  return new KvError(
+    'KV_CLOCK_SKEW',
+    `the clock of ${name} is wrong, so it cannot date a backup: correct it, or use another node`,
+  );
 }
 
 /** Settles as a repair does before a purge: without fencing ballots or copying state. */

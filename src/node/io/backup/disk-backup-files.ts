@@ -118,7 +118,7 @@ export class DiskBackupFiles implements BackupFiles {
     await deleteParts(nodeFolder(place.dir, place), [id]);
   }
 
-  async prune(place: BackupPlace, { keep, kept }: Retention): Promise<void> {
+  async prune(place: BackupPlace, { keep, kept }: Retention): Promise<readonly string[]> {
     const folder = nodeFolder(place.dir, place);
     const expired = (await readManifests(folder))
       .flatMap(({ stage, content }) =>
@@ -129,9 +129,10 @@ export class DiskBackupFiles implements BackupFiles {
       .slice(keep)
       .map(({ id }) => id)
       .filter((id) => !kept.includes(id));
-    if (expired.length === 0) return;
+    if (expired.length === 0) return [];
     const { blockedBy } = await deleteParts(folder, expired);
     if (blockedBy !== undefined) throw blockedBy;
+    return expired;
   }
 
   /**
