@@ -63,6 +63,12 @@ const SIDE_BY_SIDE: readonly (readonly Row[])[] = [
     ['siblings show k -n carts', 0, /milk[^]*eggs/],
     ['siblings resolve k --keep 1 -n carts', 0, /\bk\b/],
   ],
+  [
+['backup create BACKUPS -n default', 0, /is complete[^]*n3/],
+['backup status', 0, /is complete/],
+['backup cancel', 0, /^no backup is running/],
+['backup schedule', 0, /^no backups are scheduled/],
+],
   [['delete gone', 0, /^gone deleted by /]],
   [['status', 0, /\n. n3 +up /]],
   [['whoami', 0, /anonymous/]],
@@ -128,7 +134,7 @@ const PLAN_ROWS: readonly Row[] = [
  * user changes, which need TLS and are never forwarded.
  */
 const ELSEWHERE =
-  /^(user:(?!list|show).*|dev(:.*)?|(cert|context|sim):.*|node:(start|config)|version|explain|dashboard)$/;
+  /^(user:(?!list|show).*|dev(:.*)?|(cert|context|sim):.*|backup:(list|verify|delete)|node:(start|config)|version|explain|dashboard)$/;
 
 /** Concurrent commands compete for the CPU with each other and with the rest of the machine. */
 const TIMEOUT_MS = 240_000;
@@ -159,7 +165,7 @@ describe('a cluster with only one reachable address', { timeout: TIMEOUT_MS }, (
   };
 
   const fill = (text: string): string =>
-    text.replaceAll('JOB', named.JOB).replaceAll('REPAIR', named.REPAIR);
+    text.replaceAll('BACKUPS', `${stage.dir}/backups`).replaceAll('JOB', named.JOB).replaceAll('REPAIR', named.REPAIR);
 
   /** Runs the command of a row and checks that it dials no advertised address. */
   async function check([command, code, says]: Row): Promise<void> {

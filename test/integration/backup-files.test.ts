@@ -1,0 +1,267 @@
+import {
+  cpSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  truncateSync,
+  writeFileSync,
+} from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterEach, assert, beforeAll, beforeEach, expect, it } from 'vitest';
+import { verifyBackups } from '../../src/cli/backup/verify-backups.js';
+import type { BackupSegment, Manifest } from '../../src/core/backup/manifest.js';
+import type { ClusterMetadata } from '../../src/core/metadata/cluster-metadata.js';
+import type { BackupPlace, Transfer } from '../../src/env/backup-files.js';
+import { deleteParts } from '../../src/node/io/backup/delete-parts.js';
+import { DiskBackupFiles } from '../../src/node/io/backup/disk-backup-files.js';
+import {
+  manifestPath,
+  nodeFolder,
+  segmentPath,
+  segmentsFolder,
+} from '../../src/node/io/backup/layout.js';
+import { readBackups } from '../../src/node/io/backup/read-backups.js';
+import { verifySegment } from '../../src/node/io/backup/verify-segment.js';
+import { SystemClock } from '../../src/node/io/system-clock.js';
+import { MemoryDisk } from '../../src/sim/memory-disk.js';
+import { SeededRandom } from '../../src/sim/seeded-random.js';
+import { BootedCluster } from '../scenarios/cluster/booted-cluster.js';
+import { openLog, put } from '../unit/node/store/log/log-harness.js';
+
+const NODE = { name: 'n1', nodeId: '00000000000000a1' };
+const contents = new Map<string, Uint8Array>();
+let segments: readonly BackupSegment[] = [];
+let metadata: ClusterMetadata;
+let root: string;
+let place: BackupPlace;
+let folder: string;
+let files: DiskBackupFiles;
+
+beforeAll(async () => {
+  ({ metadata } = (await BootedCluster.of(1)).view('n1'));
+  const disk = new MemoryDisk();
+  const storage = await openLog(disk, { isStarted: false });
+  for (const key of ['dsmall', 'da', 'db']) {
+    await put(storage, key, 1);
+    ({ segments } = await storage.seal());
+  }
+  await storage.close();
+  const log = await disk.openLog('log');
+  for (const { name, bytes } of await log.list())
+    contents.set(name, await log.read(name, 0, bytes));
+});
+
+beforeEach(() => {
+  root = mkdtempSync(join(tmpdir(), 'kv-backup-'));
+  mkdirSync(join(root, 'log-0'));
+  for (const [name, content] of contents) writeFileSync(join(root, 'log-0', name), content);
+  place = { dir: join(root, 'backups'), ...NODE };
+  folder = nodeFolder(place.dir, NODE);
+  files = filesWith({});
+});
+
+afterEach(() => {
+  rmSync(root, { recursive: true });
+});
+
+function filesWith(
+  parts: Partial<ConstructorParameters<typeof DiskBackupFiles>[0]>,
+): DiskBackupFiles {
+  return new DiskBackupFiles({
+    clock: new SystemClock(),
+    random: new SeededRandom(1),
+    dataDir: root,
+    diskReserveBytes: 0,
+    ...parts,
+  });
+}
+
+const idOf = (second: number): string => `20260101-00000${second}-abcd`;
+const pathOf = (number: number): string => segmentPath(folder, segments[number - 1]!);
+
+function manifestOf(
+  second: number,
+  numbers: readonly number[],
+  { isScheduled = true, nodes = [NODE] } = {},
+): Manifest {
+  const parts = nodes.map((node) => ({
+    sealedAtMs: 0,
+    segments: numbers.length,
+    bytes: 0,
+    ...node,
+  }));
+  return {
+    summary: {
+      id: idOf(second),
+      upToMs: second,
+      isScheduled,
+      namespaces: [],
+      parts,
+      absent: [],
+      metadata,
+    },
+    nodeId: NODE.nodeId,
+    segments: numbers.map((number) => segments[number - 1]!),
+  };
+}
+
+/** Stores a backup without committing it, and returns what happened to each segment. */
+async function store(manifest: Manifest, transfer: Partial<Transfer> = {}): Promise<string> {
+  const hows: string[] = [];
+  await files.prepare(place);
+  await files.store(place, manifest, {
+    mayLink: false,
+    signal: new AbortController().signal,
+    paced: (_bytes, step) => step(),
+    count: (how) => hows.push(how.replace('Bytes', '')),
+    ...transfer,
+  });
+  return hows.join(' ');
+}
+
+async function backUp(manifest: Manifest, transfer?: Partial<Transfer>): Promise<string> {
+  const hows = await store(manifest, transfer);
+  await files.commit(place, manifest);
+  return hows;
+}
+
+/** Returns each backup's first problem, or its id if it is intact. */
+async function verdicts(allowsPartial = false): Promise<readonly string[]> {
+  const verified = await verifyBackups(await readBackups(place.dir), {
+    allowsPartial,
+    progress: () => Promise.resolve(),
+  });
+  return verified.map(({ id, problems }) => problems[0]?.message ?? id);
+}
+
+it('links segments into a private folder, and replaces a link when a copy is wanted', async () => {
+  expect(await backUp(manifestOf(1, [1]), { mayLink: true })).toBe('linked');
+  expect(statSync(pathOf(1)).nlink).toBe(2);
+  expect(statSync(folder).mode & 0o777).toBe(0o700);
+  expect(await backUp(manifestOf(2, [1]))).toBe('copied');
+  expect(statSync(pathOf(1)).nlink).toBe(1);
+});
+
+it('copies only the segments that are new or truncated', async () => {
+  await backUp(manifestOf(1, [1, 2]));
+  truncateSync(pathOf(2), 100);
+  expect((await verdicts())[0]).toContain('has 100 of its');
+  expect(await backUp(manifestOf(2, [1, 2, 3]), { mayLink: true })).toBe('reused copied linked');
+  expect(await verdicts()).toEqual([idOf(1), idOf(2)]);
+});
+
+it('does not mistake a segment with another salt for one that it has', async () => {
+  await backUp(manifestOf(1, [1]));
+  expect(await store({ ...manifestOf(2, []), segments: [{ ...segments[0]!, seed: 7 }] })).toBe(
+    'copied',
+  );
+});
+
+it('rejects a copy that reads back differently', async () => {
+  const paced: Transfer['paced'] = async (bytes, step) => {
+    await step();
+    if (bytes > 0) writeFileSync(`${pathOf(1)}.copying`, 'x', { flag: 'r+' });
+  };
+  await expect(store(manifestOf(1, [1]), { paced })).rejects.toThrow('differs from its original');
+  expect(existsSync(pathOf(1))).toBe(false);
+  await files.discard(place, idOf(1));
+  expect(readdirSync(folder, { recursive: true })).toEqual(['segments']);
+});
+
+it('keeps the reserve of the data disk, and stays out of the store', async () => {
+  files = filesWith({ diskReserveBytes: Number.MAX_SAFE_INTEGER });
+  await expect(store(manifestOf(1, [1]))).rejects.toThrow('is on the data disk');
+  await expect(files.prepare({ ...place, dir: join(root, 'shard-0/b') })).rejects.toThrow(
+    "inside the node's store",
+  );
+});
+
+it('shows a crashed backup as unfinished, and the next one reuses and removes it', async () => {
+  await store(manifestOf(1, [1, 2]));
+  expect(await readBackups(place.dir)).toMatchObject([{ state: 'unfinished' }]);
+  expect(await backUp(manifestOf(2, [2, 3]))).toBe('reused copied');
+  expect(await verdicts()).toEqual([idOf(2)]);
+  expect(existsSync(pathOf(1))).toBe(false);
+});
+
+it('deletes neither foreign files nor segments of finished or running backups', async () => {
+  await backUp(manifestOf(1, [1, 2, 3]));
+  await backUp(manifestOf(2, [2]));
+  await store(manifestOf(3, [3]));
+  const foreign = [join(folder, 'notes.manifest'), join(segmentsFolder(folder), '1.seg')];
+  for (const path of foreign) writeFileSync(path, 'mine');
+  expect((await deleteParts(folder, [idOf(1)])).freedBytes).toBe(segments[0]!.bytes);
+  await files.commit(place, manifestOf(3, [3]));
+  expect(await verdicts()).toEqual([idOf(2), idOf(3)]);
+  expect(foreign.filter((path) => existsSync(path))).toEqual(foreign);
+});
+
+it('waits for a running deletion before it relies on a segment', async () => {
+  await backUp(manifestOf(1, [1]));
+  const marker = manifestPath(folder, idOf(0), 'deleting');
+  writeFileSync(marker, '');
+  const clock = new SystemClock();
+  const after = clock.after.bind(clock);
+  clock.after = (_delayMs, run) => {
+    for (const path of [pathOf(1), marker]) rmSync(path);
+    return after(0, run);
+  };
+  files = filesWith({ clock });
+  expect(await backUp(manifestOf(2, [1]))).toBe('copied');
+});
+
+it('does not commit a backup that has lost a segment', async () => {
+  await store(manifestOf(1, [1]));
+  rmSync(pathOf(1));
+  await expect(files.commit(place, manifestOf(1, [1]))).rejects.toThrow('was deleted');
+});
+
+it('retains manual backups, the newest ones, and those that the cluster knows to be good', async () => {
+  for (const second of [1, 2, 3, 4])
+    await backUp(manifestOf(second, [1], { isScheduled: second > 1 }));
+  expect(await files.prune(place, { keep: 1, kept: [idOf(2)] })).toEqual([idOf(3)]);
+  expect(await verdicts()).toEqual([1, 2, 4].map(idOf));
+});
+
+it.each([
+  ['"kvBackup":1', '"kvBackup":2', 'has backup format 2'],
+  ['"upToMs":1', '"upToMs":7', 'fails its checksum'],
+  ['{', '', 'does not start like a manifest'],
+])('keeps the segments of a manifest in which %s became %j', async (from, to, problem) => {
+  await backUp(manifestOf(1, [1]));
+  await backUp(manifestOf(2, [1]));
+  const path = manifestPath(folder, idOf(1), 'manifest');
+  writeFileSync(path, readFileSync(path, 'utf8').replace(from, to));
+  expect(await verdicts()).toEqual([expect.stringContaining(problem), idOf(2)]);
+  expect((await deleteParts(folder, [idOf(2)])).blockedBy?.message).toContain(problem);
+  expect(existsSync(pathOf(1))).toBe(true);
+});
+
+it('is partial until the folders of all hosts are gathered', async () => {
+  const other = { name: 'n2', nodeId: '00000000000000a2' };
+  const manifest = manifestOf(1, [1], { nodes: [NODE, other] });
+  await backUp(manifest);
+  expect((await verdicts())[0]).toContain('lacks the data of n2');
+  expect(await verdicts(true)).toEqual([idOf(1)]);
+  const first = place.dir;
+  place = { dir: join(root, 'other-host'), ...other };
+  await backUp({ ...manifest, nodeId: other.nodeId });
+  cpSync(first, place.dir, { recursive: true });
+  expect(await verdicts()).toEqual([idOf(1)]);
+});
+
+it('finds a flipped bit in any byte of a segment', async () => {
+  const content = contents.get('1.seg');
+  assert(content !== undefined);
+  const path = join(root, 'log-0/1.seg');
+  expect(await verifySegment(path, segments[0]!)).toBeUndefined();
+  for (const [at, byte] of content.entries()) {
+    writeFileSync(path, content.with(at, byte ^ (1 << (at % 8))), { flag: 'r+' });
+    expect(await verifySegment(path, segments[0]!), `byte ${at}`).toBeDefined();
+  }
+});

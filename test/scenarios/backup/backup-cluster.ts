@@ -1,0 +1,104 @@
+import type { BackupOrder } from '../../../src/core/backup/backup-order.js';
+import type { Manifest } from '../../../src/core/backup/manifest.js';
+import { KvError } from '../../../src/core/errors.js';
+import type {
+  BackupAnswer,
+  BackupCall,
+  BackupJobView,
+} from '../../../src/core/views/backup-views.js';
+import type {
+  BackupFiles,
+  BackupPlace,
+  Retention,
+  Transfer,
+} from '../../../src/env/backup-files.js';
+import { eachTurn } from '../../../src/node/io/turn.js';
+import { Scheduler } from '../../../src/sim/scheduler.js';
+import { assert } from '../../../src/stdx/assert.js';
+import type { BootedCluster } from '../cluster/booted-cluster.js';
+import { ChangingCluster } from '../cluster/changing-cluster.js';
+
+export const ORDER: BackupOrder = { dir: '/backups', namespaces: [], bytesPerSecond: 1 << 20 };
+
+/** A shared mount in memory, which holds manifests but no segments. */
+export class MemoryMount implements BackupFiles {
+  /** Manifests by `id node`. */
+  readonly pending = new Map<string, Manifest>();
+  readonly finished = new Map<string, Manifest>();
+  readonly retentions: Retention[] = [];
+  /** The node whose disk is full. */
+  full: string | undefined;
+  /** The node whose copy goes on until this is unset. */
+  slow: string | undefined;
+  #ids = 0;
+
+  newId(): string {
+    return `20260101-000000-${String(this.#ids++).padStart(4, '0')}`;
+  }
+
+  prepare(): Promise<void> {
+    return Promise.resolve();
+  }
+
+  async store({ name }: BackupPlace, manifest: Manifest, { paced }: Transfer): Promise<void> {
+    this.pending.set(`${manifest.summary.id} ${name}`, manifest);
+    while (this.slow === name) await paced(ORDER.bytesPerSecond, () => Promise.resolve());
+    if (this.full === name) throw new KvError('KV_IO_FAILED', 'the disk is full');
+  }
+
+  async commit({ name }: BackupPlace, manifest: Manifest): Promise<void> {
+    this.pending.delete(`${manifest.summary.id} ${name}`);
+    this.finished.set(`${manifest.summary.id} ${name}`, manifest);
+  }
+
+  async discard({ name }: BackupPlace, id: string): Promise<void> {
+    this.pending.delete(`${id} ${name}`);
+    this.finished.delete(`${id} ${name}`);
+  }
+
+  async prune(_place: BackupPlace, retention: Retention): Promise<readonly string[]> {
+    this.retentions.push(retention);
+    return [];
+  }
+
+  ids(): readonly string[] {
+    return [...new Set([...this.finished.values()].map(({ summary }) => summary.id))];
+  }
+}
+
+export class BackupCluster extends ChangingCluster {
+  readonly mount = new MemoryMount();
+
+  static override async of(size: number): Promise<BackupCluster> {
+    const cluster = new BackupCluster(new Scheduler(eachTurn), 1);
+    cluster.hasRecordLog = true;
+    cluster.startOptions = { vnodes: 4, repairCycleMs: 86_400_000, backupFiles: cluster.mount };
+    await cluster.boot(size);
+    await cluster.put('n1', 'k', 'v');
+    return cluster;
+  }
+
+  call(name: string, call: BackupCall): Promise<BackupAnswer> {
+    return this.run(this.at(name).node.backups.call(call, 5_000));
+  }
+}
+
+/** Makes a backup through a node, and returns it once it has ended. */
+export async function backUp(
+  cluster: BootedCluster,
+  name: string,
+  order = ORDER,
+): Promise<BackupJobView> {
+  await cluster.run(cluster.at(name).node.backups.call({ action: 'create', order }, 5_000));
+  return await endOfBackup(cluster, name);
+}
+
+export async function endOfBackup(cluster: BootedCluster, name: string): Promise<BackupJobView> {
+  for (let waitMs = 10; waitMs < 1_000_000; waitMs *= 1.2) {
+    const { job } = await cluster.at(name).node.backups.call({ action: 'status' }, 5_000);
+    assert(job !== undefined, 'the node has started a backup');
+    if (job.state !== 'running') return job;
+    await cluster.scheduler.advance(waitMs);
+  }
+  throw new Error('the backup did not end');
+}

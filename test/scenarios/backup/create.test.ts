@@ -1,0 +1,177 @@
+import { describe, beforeEach, expect, it } from 'vitest';
+import { DATA_KEYS } from '../../../src/core/version/data-key.js';
+import { SHARD_FOLDER } from '../../../src/node/store/store.js';
+import { createNamespace, NAMESPACE } from '../../../src/sim/serial/serial-calls.js';
+import { clientAddressOf } from '../../../src/sim/sim-machine.js';
+import { Deferred } from '../../../src/stdx/deferred.js';
+import { olderNodes } from '../cluster/older-node.js';
+import { A, B, Stage, via, X, Y } from '../serial/stage.js';
+import { backUp, BackupCluster, endOfBackup, MemoryMount, ORDER } from './backup-cluster.js';
+
+describe('a backup of three nodes', () => {
+  let cluster: BackupCluster;
+  let mount: MemoryMount;
+
+  beforeEach(async () => {
+    cluster = await BackupCluster.of(3);
+    ({ mount } = cluster);
+  });
+
+  /** Starts a backup through n1 in which n3 keeps copying. */
+  async function startSlowly(): Promise<void> {
+    mount.slow = 'n3';
+    await cluster.call('n1', { action: 'create', order: ORDER });
+    await cluster.scheduler.advance(2_000);
+    expect([mount.pending.size, mount.finished.size]).toEqual([3, 0]);
+  }
+
+  it('is finished only when the slowest node has stored its part, however long that takes', async () => {
+    const { minFormat } = cluster.view('n1').metadata;
+    await startSlowly();
+    await cluster.scheduler.advance(70_000);
+    mount.slow = undefined;
+    expect(await endOfBackup(cluster, 'n1')).toMatchObject({ state: 'done', absent: [] });
+    expect(mount.finished.size).toBe(3);
+    expect(cluster.view('n1').metadata.minFormat, 'a downgrade stays possible').toBe(minFormat);
+  });
+
+  it('holds no secret of the metadata', async () => {
+    const audit = { data: 'writes', keys: 'hashed', secret: 'ab'.repeat(32) } as const;
+    await cluster.run(
+      cluster
+        .at('n1')
+        .node.metadata.change(
+          ({ metadata }) =>
+            metadata.security === undefined ? { kind: 'set-audit', audit } : undefined,
+          5_000,
+        ),
+    );
+    expect((await backUp(cluster, 'n1')).state).toBe('done');
+    expect(JSON.stringify([...mount.finished])).not.toContain(audit.secret);
+  });
+
+  it('goes on without one node, but not without a quorum', async () => {
+    await cluster.lose('n3');
+    expect(await backUp(cluster, 'n1')).toMatchObject({
+      state: 'done',
+      absent: [{ reason: 'n3 is down' }],
+    });
+    cluster.kill('n2');
+    expect((await backUp(cluster, 'n1')).error).toEqual({
+      code: 'KV_UNAVAILABLE',
+      message: 'n2 does not respond, n3 is down, so quorum writes to default could be missing',
+    });
+  });
+
+  it('judges each namespace by its own replication', async () => {
+    await createNamespace(cluster, { replication: { dc1: 1 } });
+    await cluster.lose('n3');
+    expect((await backUp(cluster, 'n1')).error?.message).toContain(`writes to ${NAMESPACE} could`);
+    await backUp(cluster, 'n1', { ...ORDER, namespaces: ['default'] });
+    expect([...mount.finished.values()][0]?.summary.namespaces).toEqual(['default']);
+  });
+
+  it('does not count a node that is recovering from data loss', async () => {
+    cluster.kill('n3');
+    cluster.kill('n2');
+    for (const folder of [SHARD_FOLDER, 'log-0']) cluster.machine('n2').disk.loseFolder(folder);
+    cluster.startOptions = { ...cluster.startOptions, acceptLoss: true };
+    await cluster.start('n2');
+    await cluster.until(() => cluster.sees('n1', 'n2') === 'up');
+    expect((await backUp(cluster, 'n2')).error?.message).toMatch(
+      /^n2 is recovering from data loss, n3 /,
+    );
+  });
+
+  it('leaves nothing when one disk is full', async () => {
+    mount.full = 'n2';
+    expect((await backUp(cluster, 'n1')).error).toEqual({
+      code: 'KV_IO_FAILED',
+      message: 'n2: the disk is full',
+    });
+    expect([...mount.pending, ...mount.finished]).toEqual([]);
+  });
+
+  it('refuses a second backup without harming the first, which can be cancelled', async () => {
+    await startSlowly();
+    expect((await backUp(cluster, 'n2')).error?.message).toContain('is still running');
+    await expect(backUp(cluster, 'n1')).rejects.toThrow('is still running');
+    expect(mount.pending.size).toBe(3);
+    await cluster.call('n1', { action: 'cancel' });
+    expect((await endOfBackup(cluster, 'n1')).state).toBe('cancelled');
+    expect([...mount.pending, ...mount.finished]).toEqual([]);
+  });
+
+  it('fails when a node dies while it copies', async () => {
+    await startSlowly();
+    cluster.kill('n3');
+    expect((await endOfBackup(cluster, 'n1')).error?.message).toBe('n3 stopped responding');
+    expect([mount.pending.size, mount.finished.size]).toEqual([1, 0]);
+  });
+
+  it('fails when a copy makes no progress', async () => {
+    await startSlowly();
+    expect((await endOfBackup(cluster, 'n1')).error?.message).toContain('n3 has written nothing');
+  });
+
+  it('is abandoned by the others when its driver dies', async () => {
+    await startSlowly();
+    cluster.kill('n1');
+    await cluster.until(() => mount.pending.size === 1, 70_000);
+    expect(mount.finished.size).toBe(0);
+  });
+
+  it('fails if ownership changes before the seal, and works on the new ring', async () => {
+    await cluster.join('n4');
+    const { placementEpoch } = cluster.view('n1').metadata;
+    const ready = new Deferred<void>();
+    mount.prepare = () => ready.promise;
+    await cluster.call('n1', { action: 'create', order: ORDER });
+    await cluster.order('n1', { action: 'commit' });
+    await cluster.until(() => cluster.view('n2').metadata.placementEpoch > placementEpoch);
+    ready.resolve();
+    expect((await endOfBackup(cluster, 'n1')).error?.code).toBe('KV_EPOCH_CHANGED');
+    await cluster.planEnds();
+    expect((await backUp(cluster, 'n1')).parts).toHaveLength(4);
+    expect(mount.finished.size).toBe(4);
+  });
+
+  it('waits for the last node to be upgraded', async () => {
+    cluster.kill('n3');
+    cluster.observer = olderNodes(new Map([['n3', { wireMin: 1, wireMax: 4, format: 5 }]]));
+    await cluster.start('n3');
+    await cluster.scheduler.advance(3_000);
+    await expect(backUp(cluster, 'n1')).rejects.toThrow(
+      'n3 runs an older version of kv that does not support backups',
+    );
+  });
+
+  it.each(['backups', '/a\u001b[2J', `/${'a'.repeat(800)}`])(
+    'refuses the bad path %#',
+    async (dir) => {
+      await expect(backUp(cluster, 'n1', { ...ORDER, dir })).rejects.toMatchObject({
+        code: 'KV_USAGE',
+      });
+    },
+  );
+});
+
+it('a backup commits a serial write that was acknowledged but exists only as votes', async () => {
+  const stage = await Stage.open();
+  stage.startOptions = { ...stage.startOptions, backupFiles: new MemoryMount() };
+  for (const { machine } of stage.running()) {
+    await stage.run(stage.drain(machine.name));
+    await stage.start(machine.name);
+  }
+  await stage.scheduler.advance(15_000);
+  const { client } = stage.client('writer', { endpoints: [clientAddressOf(X)], routing: 'any' });
+  const records = (): number => stage.machine(B).disk.keys(SHARD_FOLDER, DATA_KEYS).length;
+  stage.muteOwners();
+  stage.steer(X, via(A, B));
+  await stage.run(client.put(`{${stage.partition}}k`, 'v', { namespace: NAMESPACE }));
+  stage.kill(X);
+  stage.kill(A);
+  expect(records()).toBe(0);
+  expect((await backUp(stage, Y)).error).toBeUndefined();
+  expect(records()).toBe(1);
+});
