@@ -64,11 +64,11 @@ const SIDE_BY_SIDE: readonly (readonly Row[])[] = [
     ['siblings resolve k --keep 1 -n carts', 0, /\bk\b/],
   ],
   [
-['backup create BACKUPS -n default', 0, /is complete[^]*n3/],
-['backup status', 0, /is complete/],
-['backup cancel', 0, /^no backup is running/],
-['backup schedule', 0, /^no backups are scheduled/],
-],
+    ['backup create BACKUPS -n default', 0, /is complete[^]*n3/],
+    ['backup status', 0, /is complete/],
+    ['backup cancel', 0, /^no backup is running/],
+    ['backup schedule', 0, /^no backups are scheduled/],
+  ],
   [['delete gone', 0, /^gone deleted by /]],
   [['status', 0, /\n. n3 +up /]],
   [['whoami', 0, /anonymous/]],
@@ -165,7 +165,10 @@ describe('a cluster with only one reachable address', { timeout: TIMEOUT_MS }, (
   };
 
   const fill = (text: string): string =>
-    text.replaceAll('BACKUPS', `${stage.dir}/backups`).replaceAll('JOB', named.JOB).replaceAll('REPAIR', named.REPAIR);
+    text
+      .replaceAll('BACKUPS', `${stage.dir}/backups`)
+      .replaceAll('JOB', named.JOB)
+      .replaceAll('REPAIR', named.REPAIR);
 
   /** Runs the command of a row and checks that it dials no advertised address. */
   async function check([command, code, says]: Row): Promise<void> {
