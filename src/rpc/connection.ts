@@ -85,6 +85,11 @@ export class Connection {
     return call;
   }
 
+  /** Whether the server has been reached with a password, which it may take seconds to check. */
+  hasSentPassword(): boolean {
+    return this.#login !== undefined && this.#client !== undefined && isReady(this.#client);
+  }
+
   /** Converts the status that ended one of this connection's streams to a coded error. */
   errorOf(call: object, status: StatusObject): KvError {
     return this.#handshakeError(call, status) ?? connectionError(this.target, status);

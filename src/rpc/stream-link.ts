@@ -29,6 +29,9 @@ export interface StreamOwner {
   badFrame(error: BadFrame): void;
 }
 
+/** The time that a node needs for a full queue of password checks, as after a restart. */
+const LOGIN_MS = 15_000;
+
 /** A clock, and randomness for jitter. */
 export interface StreamEnv {
   readonly clock: Clock;
@@ -121,7 +124,8 @@ export class StreamLink {
     this.#call = call;
     const { dialMs } = this.#connection;
     this.#timer = this.#clock.after(dialMs, () => {
-      this.fail(this.#unreachable(`no response in ${dialMs} ms`));
+      if (this.#connection.hasSentPassword()) this.#awaitLogin();
+      else this.fail(this.#unreachable(`no response in ${dialMs} ms`));
     });
     // `status` reports every ending, but an unhandled `error` would crash the process.
     call.on('error', () => undefined);
@@ -135,6 +139,12 @@ export class StreamLink {
       if (call === this.#call) this.#receive(bytes);
     });
     this.#owner.opened(call);
+  }
+
+  #awaitLogin(): void {
+    this.#timer = this.#clock.after(LOGIN_MS, () => {
+      this.fail(this.#unreachable(`no response to the login in ${LOGIN_MS} ms`));
+    });
   }
 
   #ended(call: FrameCall, status: StatusObject): void {

@@ -10,6 +10,7 @@ import type { User } from '../../src/core/metadata/security-state.js';
 import { AdminService } from '../../src/generated/kv/v1/admin.js';
 import { KvService } from '../../src/generated/kv/v1/kv.js';
 import { UsersService } from '../../src/generated/kv/v1/users.js';
+import { hashPassword } from '../../src/node/io/access/scrypt.js';
 import { SystemClock } from '../../src/node/io/system-clock.js';
 import { Deferred } from '../../src/stdx/deferred.js';
 import { EXPIRED, NOT_YET_VALID, testAuthority } from '../fixtures/certificates.js';
@@ -70,8 +71,8 @@ afterEach(() => {
   port.close();
 });
 
-function connect(login: SecurityOptions): ClientConnection {
-  const transport = new GrpcClientTransport(realEnv(), { dialMs: 30_000, ...login });
+function connect(login: SecurityOptions, dialMs = 30_000): ClientConnection {
+  const transport = new GrpcClientTransport(realEnv(), { dialMs, ...login });
   const connection = transport.connect({ host: '127.0.0.1', port: port.port });
   connections.push(connection);
   return connection;
@@ -119,6 +120,14 @@ describe('a certificate', () => {
 });
 
 describe('a password', () => {
+  it('may take longer to check than the dial timeout', async () => {
+    const password = 'hashed at full cost';
+    const session = connect({ tls: { ca: port.authority.ca }, user: 'app', password }, 20);
+    await expect.poll(() => session.status(30_000).catch(String), PATIENT).toContain('wrong user');
+    port.apply(app({ password: await hashPassword(password) }));
+    expect(await operate(session, 'get')).toBe('OK');
+  });
+
   it('outranks a certificate, but only in the calls that carry it', async () => {
     const client = port.dial(await port.authority.user('admin'));
     expect(await rawCall(client, { ...GET, basic: `app:${PASSWORD}` })).toBe('OK');

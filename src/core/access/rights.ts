@@ -108,7 +108,7 @@ function ofCertificate(subject: Subject, metadata: ClusterMetadata): Rights {
     );
   if (isRevoked(issuedMs, certsSinceOf(metadata, kind, name)))
     return refused(`the certificate of ${kind} ${name} is revoked: a new one must be issued`, [
-      `kv help cert ${kind}`,
+      kind === 'user' ? 'kv help cert user' : 'kv help cert node',
     ]);
   if (kind === 'user') return ofUser(name, metadata);
   const message = "a node's certificate is not a login: use a user's certificate or password";
