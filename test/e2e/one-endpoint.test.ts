@@ -70,6 +70,10 @@ const SIDE_BY_SIDE: readonly (readonly Row[])[] = [
     ['backup schedule', 0, /^no backups are scheduled/],
   ],
   [['delete gone', 0, /^gone deleted by /]],
+  [
+    ['import examples/products.csv --key product:{sku}', 0, /^imported 5 rows/m],
+    ['export --prefix product:', 0, /product:00417/],
+  ],
   [['status', 0, /\n. n3 +up /]],
   [['whoami', 0, /anonymous/]],
   [['user list', 0, /admin +enabled/]],
