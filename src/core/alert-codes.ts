@@ -105,6 +105,14 @@ export const ALERTS = {
       'A backup leaves out some nodes: it has all quorum writes, but may lack writes at lower levels.',
     next: 'If you write at lower levels, back up again when all nodes are up.',
   },
+  KV_RESTORE_PARTIAL: {
+    means: 'A restore lacks the data of some nodes or namespaces, or uses an older backup.',
+    next: 'If that is not what you want, choose another backup with --backup.',
+  },
+  KV_RESTORE_SETTINGS: {
+    means: 'A restored namespace has other settings than it had in the backup.',
+    next: 'Alter the namespace if the difference matters.',
+  },
   KV_HINTS_PAUSED: {
     means: 'Hint delivery to a node is paused; the hints are dropped when they expire.',
     next: 'Resume delivery when the node can handle the load.',

@@ -137,6 +137,11 @@ export const ERRORS = {
     'The cluster is not ready for this security stage.',
     'Correct the problems listed and try again; the stage has not changed.',
   ),
+  KV_RESTORE_REFUSED: row(
+    [6, 'FAILED_PRECONDITION', false],
+    'The target of a restore holds other data, or the restore is too old to resume.',
+    'Restore into an empty cluster, or under a new name with --as.',
+  ),
   KV_NOT_CONFIRMED: row(
     [7, 'FAILED_PRECONDITION', false],
     'The command needs confirmation and did not get it.',

@@ -104,7 +104,7 @@ export class RestoreRun {
       if (
         !(cause instanceof KvError) ||
         unfinished === undefined ||
-        cause.code === 'KV_PLAN_REFUSED'
+        cause.code === 'KV_RESTORE_REFUSED'
       )
         throw cause;
       const { code, message, replicas, hints } = cause;
@@ -137,9 +137,9 @@ export class RestoreRun {
       written: this.#writtenKeys,
       namespaces,
       warnings: [
-        ...source.warnings.map(coded('KV_BACKUP_INCOMPLETE')),
+        ...source.warnings.map(coded('KV_RESTORE_PARTIAL')),
         ...damage.map(coded('KV_BACKUP_DAMAGED')),
-        ...jobs.flatMap(({ plan }) => plan.warnings).map(coded('KV_SETTINGS_DIFFER')),
+        ...jobs.flatMap(({ plan }) => plan.warnings).map(coded('KV_RESTORE_SETTINGS')),
       ],
     };
   }
@@ -169,7 +169,7 @@ export class RestoreRun {
     const [name] = occupied;
     if (name !== undefined)
       throw new KvError(
-        'KV_NAMESPACE_EXISTS',
+        'KV_RESTORE_REFUSED',
         `namespace ${as ?? name} already holds keys, and a restore never overwrites data: use an empty cluster, or another name with -n ${name} --as NAME`,
       );
     if (cluster.namespaces.length + missing.size > LIMITS.namespaces)

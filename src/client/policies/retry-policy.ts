@@ -76,6 +76,7 @@ export function decideRetry(error: KvError, attempts: number): RetryDecision {
     case 'KV_BACKUP_DAMAGED':
     case 'KV_JOIN_REFUSED':
     case 'KV_PLAN_REFUSED':
+    case 'KV_RESTORE_REFUSED':
     case 'KV_STAGE_REFUSED':
     case 'KV_NOT_CONFIRMED':
     case 'KV_NOT_A_KV_NODE':

@@ -1,6 +1,7 @@
 import type { Namespace, NodeId } from '../../core/metadata/cluster-metadata.js';
 import { distanceBetween, RING_SIZE } from '../../core/ring/token.js';
-import { cutsOf } from '../../core/topology/owner-ranges.js';
+import { ownerQuorums } from '../../core/topology/owner-quorums.js';
+import { ownedRanges } from '../../core/topology/owner-ranges.js';
 import { clusterViewOf } from '../metadata/cluster-view.js';
 import type { ClusterView } from '../services.js';
 import type { BackupLogs } from './backup-log.js';
@@ -41,10 +42,14 @@ export class BackupOwners {
   /** Returns the share of the ring in which the logs may lack writes that a quorum acknowledged. */
   uncoveredShare(namespace: Namespace): number {
     let tokens = 0;
-    for (const [start, end] of cutsOf(this.#view)) {
-      const { voters, needed } = this.of(namespace, start);
-      if (voters.filter((source) => source !== undefined).length < needed)
-        tokens += distanceBetween(start, end) || RING_SIZE;
+    const quorumsOf = ownerQuorums(this.#view.metadata);
+    for (const { start, end, owners } of ownedRanges(this.#view, namespace)) {
+      const isUncovered = quorumsOf(namespace, owners)
+        .filter((quorum) => quorum.owners === owners.read)
+        .some(
+          ({ nodeIds, needed }) => nodeIds.filter((id) => !this.#sources.has(id)).length >= needed,
+        );
+      if (isUncovered) tokens += distanceBetween(start, end) || RING_SIZE;
     }
     return tokens / RING_SIZE;
   }

@@ -2,7 +2,7 @@ import { compareBytes } from '../../stdx/bytes.js';
 import { Heap } from '../../stdx/heap.js';
 import { ITEM_HEADER, itemAt, ItemBuffer, Spool, type Item, type Scratch } from './spool.js';
 
-export interface SortLimits {
+interface SortLimits {
   /** Bytes that are sorted in memory. */
   readonly runBytes: number;
   /** Runs of one size that are merged into a longer one. Each holds one block in memory. */

@@ -20,7 +20,7 @@ import { equalBytes } from '../../stdx/bytes.js';
 import { forgottenAgeMs } from '../repair/forgotten-age.js';
 import { damagedPart, framesOf, type BackupLogs, type BackupSegment } from './backup-log.js';
 import { BackupOwners } from './backup-owners.js';
-import { ExternalSort, type SortLimits } from './external-sort.js';
+import { ExternalSort } from './external-sort.js';
 import { KeyMerge } from './key-merge.js';
 import {
   decodeKeyEvent,
@@ -43,7 +43,6 @@ export interface MergeOrder {
   readonly nowMs: number;
   readonly scratch: Scratch;
   readonly onProgress: OnProgress;
-  readonly sortLimits?: SortLimits | undefined;
 }
 
 const UNREADABLE_KEYS_KEPT = 100;
@@ -54,7 +53,7 @@ const UNREADABLE_KEYS_KEPT = 100;
  * @throws KvError KV_BACKUP_DAMAGED, KV_FORMAT_UNKNOWN, KV_IO_FAILED
  */
 export async function mergeLogs(order: MergeOrder): Promise<Snapshot> {
-  const sort = new ExternalSort(order.scratch, order.sortLimits);
+  const sort = new ExternalSort(order.scratch);
   const readers = await readLogs(order, sort);
   const merge = new LogMerge(order, readers, new Spool(await order.scratch()));
   return {

@@ -107,7 +107,7 @@ export class RestoreService implements RestoreCalls {
       );
     if (ageMs > AGE_SHARE * forgottenAgeMs(settings))
       throw new KvError(
-        'KV_PLAN_REFUSED',
+        'KV_RESTORE_REFUSED',
         `the restore began ${formatDuration(ageMs)} ago, so continuing could undo later deletes: restore into an empty namespace instead`,
       );
   }

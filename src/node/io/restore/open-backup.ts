@@ -113,13 +113,21 @@ async function covering(
   { dir, atMs }: { readonly dir: string; readonly atMs: number },
 ): Promise<BackupLogs> {
   const history = new BackupHistory(backups);
-  const covered = await history.cover(backups[index]!);
-  if (covered.fromMs <= atMs && atMs <= covered.upToMs) return covered;
-  const windows: (readonly [fromMs: number, toMs: number])[] = [];
+  const covered = backups[index]!;
+  const found = (await history.windowsOf(covered)).find(
+    ({ fromMs, toMs }) => fromMs <= atMs && atMs <= toMs,
+  );
+  if (found !== undefined) return { ...covered, logs: found.logs };
+  const spans: (readonly [fromMs: number, toMs: number])[] = [];
   for (const backup of backups.slice(Math.max(0, index - NEARBY_BACKUPS), index + NEARBY_BACKUPS)) {
-    const { fromMs, upToMs } = await history.cover(backup);
-    const overlaps = fromMs <= (windows.at(-1)?.[1] ?? -Infinity);
-    windows.push([overlaps ? (windows.pop()?.[0] ?? fromMs) : fromMs, upToMs]);
+    for (const { fromMs, toMs } of await history.windowsOf(backup)) spans.push([fromMs, toMs]);
+    spans.push([backup.upToMs, backup.upToMs]);
+  }
+  const windows: [fromMs: number, toMs: number][] = [];
+  for (const [fromMs, toMs] of spans.sort((a, b) => a[0] - b[0])) {
+    const last = windows.at(-1);
+    if (last !== undefined && fromMs <= last[1]) last[1] = Math.max(last[1], toMs);
+    else windows.push([fromMs, toMs]);
   }
   const text = (ms: number): string => new Date(ms).toISOString();
   const listed = windows.map((window) => [...new Set(window)].map(text).join(' to ')).join(', ');

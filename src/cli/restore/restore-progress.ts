@@ -1,0 +1,58 @@
+import type { RestoreStep } from '../../core/restore/snapshot.js';
+import { asError } from '../../stdx/as-error.js';
+import { ProgressLine } from '../data/progress-line.js';
+import type { LiveText } from '../live-text.js';
+
+interface ProgressOutput {
+  readonly live: LiveText;
+  readonly width: number;
+  readonly note: (text: string) => Promise<void>;
+}
+
+const STEPS: Readonly<Record<RestoreStep, readonly [title: string, noun: string, unit: number]>> = {
+  reading: ['reading the backup', 'megabyte', 1e6],
+  merging: ['merging the replicas', 'record', 1],
+  resuming: ['finding where the earlier run stopped', 'key', 1],
+  writing: ['writing', 'key', 1],
+  verifying: ['checking every key', 'key', 1],
+};
+const UPDATE_MS = 100;
+
+/** Names each step of a restore, and draws its bar on a terminal. */
+export class RestoreProgress {
+  readonly #output: ProgressOutput;
+  #current: { readonly step: RestoreStep; readonly line: ProgressLine } | undefined;
+  #updatedMs = 0;
+  #drawn = Promise.resolve();
+  #failure: Error | undefined;
+
+  constructor(output: ProgressOutput) {
+    this.#output = output;
+  }
+
+  /** @throws the error of an earlier write to standard error */
+  update(step: RestoreStep, done: number, total: number): void {
+    if (this.#failure !== undefined) throw this.#failure;
+    const { live, width, note } = this.#output;
+    const [title, noun, unit] = STEPS[step];
+    const nowMs = performance.now();
+    if (step !== this.#current?.step) {
+      this.#current = { step, line: new ProgressLine(live, noun, width) };
+      this.#draw(() => live.end().then(() => note(title)));
+    } else if (!live.paints || nowMs - this.#updatedMs < UPDATE_MS) return;
+    const { line } = this.#current;
+    this.#updatedMs = nowMs;
+    this.#draw(() => line.update(Math.floor(done / unit), done / total, nowMs));
+  }
+
+  async end(): Promise<void> {
+    await this.#drawn;
+    await this.#output.live.end();
+  }
+
+  #draw(write: () => Promise<void>): void {
+    this.#drawn = this.#drawn.then(write).catch((error: unknown) => {
+      this.#failure = asError(error);
+    });
+  }
+}

@@ -1,0 +1,159 @@
+import { tmpdir } from 'node:os';
+import { Flags } from '@oclif/core';
+import { dirArg } from '../cli/backup/backup-flags.js';
+import type { KvClient } from '../client/client.js';
+import { ClientCommand, untilInterrupted } from '../cli/client-command.js';
+import { Interrupted } from '../cli/exit-codes.js';
+import { pathFlag } from '../cli/flags.js';
+import { LiveText } from '../cli/live-text.js';
+import { replicationFlag } from '../cli/namespace-flags.js';
+import { renderRestore, type RestoreResult } from '../cli/render/restore.js';
+import { parseMoment } from '../cli/restore/moment.js';
+import { RestoreProgress } from '../cli/restore/restore-progress.js';
+import { RestoreRun, type RestoreOrder } from '../cli/restore/restore-run.js';
+import { systemEnv } from '../client/grpc/system-env.js';
+import { KvError } from '../core/errors.js';
+
+/** Batches are spread over this many of the endpoints. */
+const COORDINATORS = 6;
+const LIST = { multiple: true, multipleNonGreedy: true, delimiter: ',' } as const;
+
+/** Restores a backup into a running cluster. */
+export default class Restore extends ClientCommand {
+  static override readonly summary = 'restore a backup into an empty cluster or a new namespace';
+
+  static override readonly description = `Reads DIR on this machine, verifies the whole backup, writes its keys to the cluster and checks that each one arrived. The cluster can have any size and replication. A restore never overwrites data: each target namespace must be missing or empty.
+
+To resume an interrupted restore, run the same command again. Writes and deletes made in the meantime are kept.
+
+Values, expiry times, siblings and namespace settings are restored. Keys get new versions. Users, cluster settings and the backup schedule are not restored.`;
+
+  static override readonly examples = [
+    '<%= config.bin %> <%= command.id %> /mnt/backups --dry-run',
+    '<%= config.bin %> <%= command.id %> /mnt/backups',
+    '<%= config.bin %> <%= command.id %> /mnt/backups -n orders --as orders-before',
+    '<%= config.bin %> <%= command.id %> /mnt/backups -n orders --as orders-before --at 2026-03-01T14:05:00Z',
+  ];
+
+  static override readonly args = {
+    dir: dirArg({
+      description: "backup directory, with every node's folder",
+      required: true,
+    }),
+  };
+
+  static override readonly flags = {
+    backup: Flags.string({ helpValue: 'ID', summary: 'backup to restore [default: the newest]' }),
+    at: Flags.string({
+      helpValue: 'TIME',
+      summary: 'restore an earlier moment, such as 2026-03-01T14:05:00Z',
+    }),
+    namespace: Flags.string({
+      char: 'n',
+      helpValue: 'NAME',
+      summary: 'namespaces to restore [default: all]',
+      ...LIST,
+    }),
+    as: Flags.string({ helpValue: 'NAME', summary: 'restore the namespace under this name' }),
+    replication: replicationFlag({
+      summary: 'replicas of the namespaces that are created [default: as in the backup]',
+    }),
+    'dry-run': Flags.boolean({
+      summary: 'check the backup and the cluster, and count the keys; write nothing',
+    }),
+    without: Flags.string({
+      helpValue: 'NODE',
+      summary: "ignore a node's damaged or missing data, and use the other replicas",
+      ...LIST,
+    }),
+    'accept-loss': Flags.boolean({
+      summary: 'restore what is readable, even if acknowledged writes are missing',
+    }),
+    'temp-dir': pathFlag({
+      helpValue: 'DIR',
+      summary: "where to sort the keys [default: the system's temporary directory]",
+    }),
+  };
+
+  async run(): Promise<void> {
+    const { flags, args } = await this.parse(Restore);
+    const { as, replication, namespace: namespaces = [], without = [] } = flags;
+    const [dryRun, acceptsLoss] = [Boolean(flags['dry-run']), Boolean(flags['accept-loss'])];
+    if (as !== undefined && namespaces.length !== 1)
+      throw new KvError('KV_USAGE', '--as renames one namespace: choose it with -n NAME');
+    const atMs = flags.at === undefined ? undefined : parseMoment(flags.at);
+    const tempDir = flags['temp-dir'] ?? tmpdir();
+    const request = {
+      dir: args.dir,
+      id: flags.backup,
+      atMs,
+      namespaces,
+      without,
+      acceptsLoss,
+      tempDir,
+    };
+    const endpoints = this.endpoints();
+    const { withBackup } = await import('../node/io/restore/open-backup.js');
+    await withBackup(request, async (source) => {
+      const clients: KvClient[] = [];
+      try {
+        // The default endpoints are guesses, which may belong to different clusters.
+        const count = flags.endpoint === undefined ? 1 : Math.min(COORDINATORS, endpoints.length);
+        for (let at = 0; at < count; at++)
+          clients.push(
+            await this.connect(flags, [...endpoints.slice(at), ...endpoints.slice(0, at)]),
+          );
+        await this.#restore(clients, { source, as, replication, dryRun, acceptsLoss });
+      } finally {
+        for (const client of clients) client.close();
+      }
+    });
+  }
+
+  async #restore(
+    clients: readonly KvClient[],
+    order: Omit<RestoreOrder, 'onProgress'>,
+  ): Promise<void> {
+    const { source, dryRun } = order;
+    const at = new Date(source.atMs).toISOString();
+    const startMs = performance.now();
+    const live = new LiveText(this.quiet ? {} : process.stderr, (text) => this.output.note(text));
+    const progress = new RestoreProgress({
+      live,
+      width: this.noteLook.width,
+      note: (text) => this.note(text),
+    });
+    let run: RestoreRun | undefined;
+    const { cluster, warnings, ...report } = await untilInterrupted((signal) => {
+      run = new RestoreRun(
+        { ...systemEnv(), clients, signal },
+        {
+          ...order,
+          onProgress: (step, done, total) => {
+            signal.throwIfAborted();
+            progress.update(step, done, total);
+          },
+        },
+      );
+      return run.run();
+    })
+      .catch((error: unknown) => {
+        throw error instanceof Interrupted
+          ? new Interrupted(run?.unfinished ?? 'nothing was written')
+          : error;
+      })
+      .finally(() => progress.end());
+    const result: RestoreResult = {
+      backup: { id: source.id, cluster: source.cluster, at, ...source.files },
+      dryRun,
+      ...report,
+      tookMs: Math.round(performance.now() - startMs),
+    };
+    await this.print({
+      cluster,
+      result,
+      warnings,
+      text: (look) => (this.quiet ? '' : renderRestore(result, look)),
+    });
+  }
+}

@@ -1,0 +1,225 @@
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { onTestFinished } from 'vitest';
+import { encodeManifest, type BackupSegment } from '../../../src/core/backup/manifest.js';
+import type { NamespaceSpec } from '../../../src/core/metadata/cluster-metadata.js';
+import { defaultLevelOf } from '../../../src/core/mode-rules.js';
+import type {
+  NamespaceSnapshot,
+  RestoreSource,
+  SnapshotKey,
+} from '../../../src/core/restore/snapshot.js';
+import type { LogUpkeep } from '../../../src/env/storage.js';
+import {
+  manifestPath,
+  nodeFolder,
+  segmentPath,
+  segmentsFolder,
+} from '../../../src/node/io/backup/layout.js';
+import { withBackup, type BackupRequest } from '../../../src/node/io/restore/open-backup.js';
+import { eachTurn } from '../../../src/node/io/turn.js';
+import { LOG_FOLDER } from '../../../src/node/store/log/log-disk.js';
+import { decodeSegmentHeader, SEGMENT_HEADER } from '../../../src/node/store/log/segment.js';
+import type { NodeRun } from '../../../src/sim/node-run.js';
+import { replacing } from '../../../src/sim/run/replacing.js';
+import { Scheduler } from '../../../src/sim/scheduler.js';
+import type { ClusterObserver } from '../../../src/sim/sim-cluster.js';
+import { assert } from '../../../src/stdx/assert.js';
+import { utf8Decode } from '../../../src/stdx/bytes.js';
+import type { BootedCluster } from '../cluster/booted-cluster.js';
+import { ChangingCluster } from '../cluster/changing-cluster.js';
+
+const upkeeps = new WeakMap<NodeRun, LogUpkeep>();
+
+const LOG_FINDER: ClusterObserver = {
+  launched: (run, env) => ({
+    ...env,
+    disk: replacing(env.disk, {
+      openStorage: async (folder, options) => {
+        const storage = await env.disk.openStorage(folder, options);
+        const log = storage.logUpkeep();
+        if (log !== undefined) upkeeps.set(run, log);
+        return storage;
+      },
+    }),
+  }),
+  up: () => undefined,
+  failed: () => undefined,
+};
+
+/** Boots an empty cluster with record logs. With `graceMs`, it purges tombstones that soon. */
+export async function loggedCluster(
+  size: number,
+  { seed = 1, graceMs = 0, dc = 'dc1' } = {},
+): Promise<ChangingCluster> {
+  const cluster = new ChangingCluster(new Scheduler(eachTurn), seed);
+  cluster.hasRecordLog = true;
+  cluster.observer = LOG_FINDER;
+  cluster.startOptions = { vnodes: 2, repairCycleMs: graceMs || 3_600_000 };
+  cluster.locationOf = (host) => ({ host, rack: 'rack1', dc });
+  if (graceMs > 0) cluster.settings = { ...cluster.settings, graceMs, hintWindowMs: graceMs };
+  await cluster.boot(size);
+  await cluster.until(() => size < 3 || cluster.view('n1').metadata.voters.length >= 3);
+  return cluster;
+}
+
+export async function addNamespace(
+  cluster: BootedCluster,
+  name: string,
+  { mode = 'lww', ...spec }: Partial<NamespaceSpec> = {},
+): Promise<void> {
+  const defaults = {
+    replication: undefined,
+    defaultTtlMs: undefined,
+    defaultLevel: defaultLevelOf(mode),
+  };
+  const namespace = { name, mode, ...defaults, ...spec };
+  await cluster.run(
+    cluster.at('n1').node.admin.namespaces.change({ action: 'create', namespace }, 5_000),
+  );
+}
+
+export function nowOf(cluster: BootedCluster): number {
+  return cluster.machine('n1').clock.wallMs();
+}
+
+/** Values by `namespace/key`, without their padding. Siblings are joined by commas. */
+export type Content = Record<string, string>;
+
+/** A real backup directory, filled from the disks of an in-memory cluster. */
+export class BackupDir {
+  readonly dir = mkdtempSync(join(tmpdir(), 'kv-restore-test-'));
+  readonly #cluster: BootedCluster;
+  readonly #early = new Map<string, readonly BackupSegment[]>();
+  #latest = new Map<string, readonly string[]>();
+  #count = 0;
+
+  constructor(cluster: BootedCluster) {
+    this.#cluster = cluster;
+    onTestFinished(() => rmSync(this.dir, { recursive: true }));
+  }
+
+  /** Makes the next backup hold these nodes' logs as they are now. */
+  sealEarly(...names: readonly string[]): void {
+    for (const name of names) this.#early.set(name, this.#copyLog(name));
+  }
+
+  /** Like `take`, but the nodes seal their logs, so later backups can continue this one. */
+  async sealAndTake(): Promise<string> {
+    for (const run of this.#cluster.running()) {
+      const upkeep = upkeeps.get(run);
+      assert(upkeep !== undefined, 'the cluster comes from loggedCluster');
+      const sealed = await this.#cluster.run(upkeep.seal());
+      this.#copyLog(run.machine.name);
+      this.#early.set(run.machine.name, sealed.segments);
+      await this.#cluster.run(sealed.release());
+    }
+    return this.take();
+  }
+
+  /** Backs up every member's disk, even if its node is down. Returns the backup's id. */
+  take(): string {
+    const { metadata } = this.#cluster.view('n1');
+    const id = `20260101-${String(++this.#count).padStart(6, '0')}-abcd`;
+    const upToMs = nowOf(this.#cluster);
+    const logs = metadata.members
+      .filter(({ state }) => state !== 'removed')
+      .map(({ nodeId, name }) => ({
+        nodeId,
+        name,
+        segments: this.#early.get(name) ?? this.#copyLog(name),
+      }));
+    const parts = logs.map(({ segments, ...node }) => {
+      const bytes = segments.reduce((sum, one) => sum + one.bytes, 0);
+      return { ...node, sealedAtMs: upToMs, segments: segments.length, bytes };
+    });
+    const namespaces = metadata.namespaces.map(({ name }) => name);
+    const summary = { id, upToMs, isScheduled: false, namespaces, parts, absent: [], metadata };
+    for (const { nodeId, name, segments } of logs)
+      writeFileSync(
+        manifestPath(this.folderOf(name), id, 'manifest'),
+        encodeManifest({ summary, nodeId, segments }),
+      );
+    this.#latest = new Map(
+      logs.map(({ name, segments }) => [
+        name,
+        segments.map((one) => segmentPath(this.folderOf(name), one)),
+      ]),
+    );
+    this.#early.clear();
+    return id;
+  }
+
+  folderOf(name: string): string {
+    const member = this.#cluster.view('n1').metadata.members.find((one) => one.name === name);
+    assert(member !== undefined, `${name} is a member`);
+    return nodeFolder(this.dir, member);
+  }
+
+  /** The segment files of a node in the latest backup. */
+  filesOf(name: string): readonly string[] {
+    return this.#latest.get(name) ?? [];
+  }
+
+  /** Flips a bit where the text first occurs in each of a node's segments. */
+  damage(name: string, text: string): void {
+    for (const path of this.filesOf(name)) {
+      const bytes = readFileSync(path);
+      if (bytes.includes(text)) bytes[bytes.indexOf(text)]! ^= 1;
+      writeFileSync(path, bytes);
+    }
+  }
+
+  /** Reads a backup into memory, because virtual time does not wait for real files. */
+  async open(request: Partial<BackupRequest> = {}): Promise<RestoreSource> {
+    const { dir } = this;
+    const defaults = { dir, tempDir: dir, namespaces: [], without: [], acceptsLoss: false };
+    return await withBackup({ ...defaults, ...request }, async (source) => {
+      const merged = await source.read(nowOf(this.#cluster), () => undefined);
+      const namespaces = await Promise.all(merged.namespaces.map(inMemory));
+      return { ...source, read: async () => ({ ...merged, namespaces }) };
+    });
+  }
+
+  async content(request: Partial<BackupRequest> = {}): Promise<Content> {
+    const { namespaces } = await (await this.open(request)).read(0, () => undefined);
+    const content: Content = {};
+    for (const { namespace, read } of namespaces)
+      for await (const { key, values } of read())
+        content[`${namespace.name}/${utf8Decode(key)}`] = (await values())
+          .map(({ value }) => utf8Decode(value).trim())
+          .join();
+    return content;
+  }
+
+  #copyLog(node: string): readonly BackupSegment[] {
+    const files = this.#cluster.machine(node).disk.logFiles(LOG_FOLDER);
+    const folder = this.folderOf(node);
+    mkdirSync(segmentsFolder(folder), { recursive: true });
+    return files.list().flatMap(({ name, bytes }) => {
+      if (!name.endsWith('.seg') || bytes <= SEGMENT_HEADER) return [];
+      const content = files.read({ name, position: 0, length: bytes });
+      assert(content instanceof Uint8Array, 'the segment is readable');
+      const id = decodeSegmentHeader(Number.parseInt(name), content);
+      assert(id !== undefined, 'the segment has a header');
+      const path = segmentPath(folder, { ...id, bytes });
+      if (!existsSync(path)) writeFileSync(path, content);
+      return [{ ...id, bytes }];
+    });
+  }
+}
+
+async function inMemory(snapshot: NamespaceSnapshot): Promise<NamespaceSnapshot> {
+  const keys: SnapshotKey[] = [];
+  for await (const key of snapshot.read()) {
+    const values = await key.values();
+    keys.push({ ...key, values: async () => values });
+  }
+  return {
+    ...snapshot,
+    async *read() {
+      yield* keys;
+    },
+  };
+}
