@@ -66,7 +66,7 @@ export abstract class ClientCommand extends BaseCommand {
     flags: ConnectionFlags,
     use: (client: KvClient, signal: AbortSignal) => Promise<T>,
   ): Promise<T> {
-    const client = await this.connect(flags, this.endpoints(flags));
+    const client = await this.connect(flags, this.endpoints());
     try {
       const run = this.follows ? whileRead : untilInterrupted;
       return await run((signal) => use(client, signal));
@@ -76,7 +76,7 @@ export abstract class ClientCommand extends BaseCommand {
   }
 
   /** Returns the initial endpoints. @throws KvError KV_USAGE */
-  protected endpoints(_flags?: ConnectionFlags): readonly Endpoint[] {
+  protected endpoints(): readonly Endpoint[] {
     const choice = chooseEndpoints(this.#destination.endpoint, process.env);
     this.#endpointsNamed = choice.named;
     return choice.endpoints;

@@ -38,7 +38,7 @@ export default class Dashboard extends ClientCommand {
     const { connect } = await import('../cli/connect.js');
     const security = await this.security();
     const source = new DashboardSource(
-      this.endpoints(flags),
+      this.endpoints(),
       (endpoints) =>
         connect({
           endpoints,

@@ -99,7 +99,7 @@ export default class Events extends ClientCommand {
         hints: ['-o ndjson'],
       });
     const audited = auditFilter(flags, filter.sinceMs);
-    const client = new RoamingClient(this.endpoints(flags), (endpoints) =>
+    const client = new RoamingClient(this.endpoints(), (endpoints) =>
       this.connect(flags, endpoints),
     );
     try {

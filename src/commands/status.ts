@@ -93,7 +93,7 @@ With --until, --timeout sets how long to wait (default: 10m). The command exits 
       ...flags,
       timeout: until === undefined ? flags.timeout : Math.min(timeoutMs, LIMITS.clientTotalMs),
     };
-    const client = new RoamingClient(this.endpoints(flags), (endpoints) =>
+    const client = new RoamingClient(this.endpoints(), (endpoints) =>
       this.connect(connection, endpoints),
     );
     if (until !== undefined) this.unreadExit = EXIT.unread;
