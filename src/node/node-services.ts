@@ -58,11 +58,10 @@ export function wireServices(foundation: NodeFoundation): NodeServices {
   const watch = new ClientLoadMonitor({ ...env, served: () => replica.served() });
   const clients = (): ClientLoad => watch.load();
   const repairing = { marks: (): HintService['marks'] => hints.marks, handover: serial.handover };
-  const reading = { ...parts, ...foundation, serial, recovery, heal, clients };
-  const repair = wireRepair({ ...reading, ...repairing, ...boot, scans: new ScanReplica(reading) });
+  const common = { ...parts, ...foundation, serial, recovery, heal, clients };
+  const repair = wireRepair({ ...common, ...repairing, ...boot, scans: new ScanReplica(common) });
   const report = reporter({
-    ...parts,
-    ...foundation,
+    ...common,
     nodeId,
     boot: boot.boot,
     hints,
@@ -72,10 +71,9 @@ export function wireServices(foundation: NodeFoundation): NodeServices {
     stats: () => coordinator.stats(),
     queuedBytes: () => budget.usedBytes,
   });
-  const keeping = wireStorage({ ...parts, ...foundation, heal, repair, clients });
+  const keeping = wireStorage({ ...common, repair });
   const topology = wireTopology({
-    ...parts,
-    ...foundation,
+    ...common,
     repairs: repair.groups,
     recover: (order, remainingMs) => metadata.recover(order, remainingMs),
     clear: (namespace, runs, signal) => keeping.clearing.clear(namespace, runs, signal),
@@ -92,10 +90,9 @@ export function wireServices(foundation: NodeFoundation): NodeServices {
       coordinator.inspect(key, { namespace, remainingMs: LIMITS.requestMs }),
     storage: () => propertiesOf(store),
   });
-  const forwarder = new AdminForwarder(reading);
+  const forwarder = new AdminForwarder(common);
   const dispatch = new Dispatch({
-    ...parts,
-    ...foundation,
+    ...common,
     ...cluster,
     report,
     replica: new AdmittedReplica(replica, budget),
@@ -108,12 +105,12 @@ export function wireServices(foundation: NodeFoundation): NodeServices {
     budget,
     clients: watch,
     repair,
-    scans: new ScanCoordinator({ ...reading, context: coordinator.context, local: repair.replica }),
+    scans: new ScanCoordinator({ ...common, context: coordinator.context, local: repair.replica }),
     storage: keeping,
     topology,
     admin,
     forwarder,
-    backups: wireBackup(foundation, { ...reading, forwarder }),
+    backups: wireBackup(foundation, { ...common, forwarder }),
     dispatch,
   };
 }

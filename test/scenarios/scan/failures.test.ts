@@ -42,7 +42,7 @@ describe('a running scan', () => {
       const seen: string[] = [];
       const read = async (): Promise<void> => {
         for await (const entry of scan) {
-          if (seen.push(entry.keyText()) !== 5) continue;
+          if (seen.push(entry.keyText()) !== 1) continue;
           if (code === 'KV_UNAVAILABLE') cluster.kill('n2');
           else if (code === 'KV_CANCELLED') stop.abort();
           else await client.close();

@@ -41,7 +41,7 @@ it('a restarted node counts exactly, although keys change while it counts', asyn
   const deletes: Promise<unknown>[] = [];
   for (let i = 0; i < 300; i++) {
     deletes.push(kv.delete(`k${i}`));
-    await cluster.scheduler.advance(0.5);
+    await cluster.scheduler.advance(2);
   }
   await cluster.run(Promise.all(deletes));
   await cluster.scheduler.advance(2_000);
