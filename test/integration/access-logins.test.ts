@@ -57,7 +57,7 @@ beforeEach(async () => {
       return { kind: 'failed', error: new KvError('KV_PLAN_REFUSED', 'refused by the target') };
     },
     admin: {
-      watch: async function* (_, signal) {
+      async *watch(_, signal) {
         await new Promise((resolve) => signal.addEventListener('abort', resolve));
         yield* [];
       },
