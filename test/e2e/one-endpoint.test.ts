@@ -65,6 +65,7 @@ const SIDE_BY_SIDE: readonly (readonly Row[])[] = [
   ],
   [
     ['backup create BACKUPS -n default', 0, /is complete[^]*n3/],
+    ['restore BACKUPS -n default --as copy --dry-run', 0, /would restore/],
     ['backup status', 0, /is complete/],
     ['backup cancel', 0, /^no backup is running/],
     ['backup schedule', 0, /^no backups are scheduled/],

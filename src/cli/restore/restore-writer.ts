@@ -26,7 +26,9 @@ export interface BatchLimits {
 
 const BATCH_LIMITS: BatchLimits = { records: 256, bytes: 512 * 1024, atOnce: 6 };
 /** Long enough for the cluster to mark a dead node as down. */
-const RETRY_MS = 20_000;
+const RETRY_MS = 30_000;
+/** A batch takes longer than an ordinary request, and waits for clients' writes. */
+const LOAD_MS = 20_000;
 
 interface WriteOrder extends Omit<LoadBatch, 'records'> {
   readonly keys: AsyncIterable<SnapshotKey>;
@@ -81,7 +83,7 @@ export class RestoreWriter {
     );
     // The siblings of one key can exceed a batch.
     for await (const records of this.#batches(all, ({ key, value }) => key.length + value.length))
-      await this.#call((calls, ms) => calls.load({ records, ...header }, ms));
+      await this.#call((calls) => calls.load({ records, ...header }, LOAD_MS));
   }
 
   async *#batches<T>(

@@ -12,6 +12,8 @@ export type Writer = Pick<Version, 'writerHi' | 'writerLo'>;
 const WRITER_HASH_KEY = { hi: 0x72657374, lo: 0x6f726564 };
 /** A restore writes in scan order, so its keys are among the first. */
 const PROBED_KEYS = 5_000;
+/** Generous, because a restore that fails must read the whole backup again. */
+const READ_MS = 30_000;
 
 /**
  * Derives the writer id of a restore from what it restores. The keys themselves then show which
@@ -36,7 +38,12 @@ export interface Target {
 }
 
 function readOptions({ namespace: { name, mode }, signal }: Target): ReadOptions {
-  return { namespace: name, level: mode === 'serial' ? 'serial' : 'quorum', signal };
+  return {
+    namespace: name,
+    level: mode === 'serial' ? 'serial' : 'quorum',
+    timeoutMs: READ_MS,
+    signal,
+  };
 }
 
 /** Returns the version that an earlier run of this restore used, or what the namespace holds. */

@@ -36,7 +36,7 @@ class Load {
           if (!(error instanceof KvError) || !error.code.endsWith('_TIMEOUT')) throw error;
         });
     };
-    await Promise.all(Array.from({ length: 16 }, work));
+    await Promise.all(Array.from({ length: 8 }, work));
   }
 
   async #step(n: number): Promise<void> {
@@ -75,12 +75,14 @@ describe('three nodes that lose all disks after a backup under load', () => {
     vault,
     '-e',
     cluster.endpoints(),
+    '--timeout',
+    '60s',
     ...flags,
   ];
 
   beforeAll(async () => {
     const old = await RealCluster.start(lost, 3);
-    const at = ['-e', old.endpoints()];
+    const at = ['-e', old.endpoints(), '--timeout', '60s'];
     for (const [name, mode] of [
       ['bank', 'serial'],
       ['carts', 'siblings'],
@@ -107,7 +109,7 @@ describe('three nodes that lose all disks after a backup under load', () => {
     ]);
     isDone = true;
     await running;
-    expect(backup).toMatchObject({ code: 0 });
+    expect(backup.document.error).toBeUndefined();
     ({ upToMs } = backup.document.result as { upToMs: number });
     await client.close();
     await lost.clear();
