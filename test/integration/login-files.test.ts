@@ -54,12 +54,10 @@ describe('the files of a login', () => {
     [0o640, 0, 6, false],
     [0o660, 0, 5, false],
     [0o604, 0, 5, false],
-  ])(
-    'with mode %i, owner %i and group %i are private to group 5: %s',
-    (mode, uid, gid, expected) => {
-      expect(isPrivate({ mode, uid, gid }, [5])).toBe(expected);
-    },
-  );
+  ])('with mode %i, owner %i and group %i are private to group 5: %s', (...row) => {
+    const [mode, uid, gid, expected] = row;
+    expect(isPrivate({ mode, uid, gid }, [5])).toBe(expected);
+  });
 
   it('are named when they are the wrong ones', () => {
     const [ca, cert] = [fileOf(app.ca), fileOf(app.cert)];

@@ -9,7 +9,7 @@ import { saveFile } from './save-file.js';
 
 /** Everyone trusts the new authority before it signs, and the old one until nobody uses it. */
 export const ROTATION_STEPS = ['start', 'switch', 'finish'] as const;
-export type RotationStep = (typeof ROTATION_STEPS)[number];
+type RotationStep = (typeof ROTATION_STEPS)[number];
 
 const NEXT_KEY = 'ca-next.key';
 
