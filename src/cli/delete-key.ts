@@ -14,7 +14,11 @@ export async function deleteKey(
     const needsContext = error instanceof KvError && error.code === 'KV_CONTEXT_INVALID';
     if (!needsContext || options.context !== undefined) throw error;
   }
-  const read: ReadOptions = { namespace: options.namespace, level: options.level };
+  const read: ReadOptions = {
+    namespace: options.namespace,
+    level: options.level,
+    signal: options.signal,
+  };
   const { context } = await client.exists(key, read);
   return await client.delete(key, { ...options, context });
 }

@@ -224,6 +224,7 @@ describe('--batch', () => {
       exit: 3,
       items: [{ value: '{"n":1.0}' }, { found: false }],
     });
+    expect(await batch('delete', ['key\tvalue'])).toMatchObject({ exit: 65 });
     expect(await batch('put', [])).toEqual({ exit: 0, items: [] });
   });
 

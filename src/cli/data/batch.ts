@@ -92,30 +92,35 @@ export class Batch {
       const message = `${input.name} is not JSON Lines: write lines like {"key":"a","value":"b"}`;
       throw new KvError('KV_INPUT_INVALID', message, { hints: ['kv help import'] });
     } else {
-      for await (const rows of splitRows(input, lineSplitter(/^\s*$/)))
-        yield rows.map(({ line, text }) => ({ line, text: JSON.stringify({ key: text }) }));
+      for await (const rows of splitRows(input, lineSplitter(/^\s*$/))) yield rows.map(keyRow);
     }
   }
 
   #prepare(row: Row): Task<Answer> {
+    if (row.problem !== undefined) throw new RowError(row.problem);
     const fields = new JsonFields(row.text);
     const key = recordKey(fields, this.#job.encoding);
     this.#keys.set(row, key);
     return {
       lane: fingerprintOf(key),
-      run: () => (this.#job.kind === 'get' ? this.#get(key) : this.#change(key, fields)),
+      run: (signal) => {
+        const options = { signal, ...this.#job.options };
+        return this.#job.kind === 'get'
+          ? this.#get(key, options)
+          : this.#change(key, fields, options);
+      },
     };
   }
 
-  async #get(key: Uint8Array): Promise<Answer> {
-    const result = await this.#env.client.get(key, this.#job.options);
+  async #get(key: Uint8Array, options: PutOptions): Promise<Answer> {
+    const result = await this.#env.client.get(key, options);
     const exit =
       result.values.length > 1 ? EXIT.siblings : result.found ? EXIT.done : EXIT.notFound;
     return { item: getItem(key, this.#job.encoding, result), exit };
   }
 
-  async #change(key: Uint8Array, fields: Fields): Promise<Answer> {
-    const options = lineOptions(fields, this.#job.options);
+  async #change(key: Uint8Array, fields: Fields, defaults: PutOptions): Promise<Answer> {
+    const options = lineOptions(fields, defaults);
     const result = await (this.#job.kind === 'put'
       ? this.#put(key, fields, options)
       : deleteKey(this.#env.client, key, options));
@@ -164,6 +169,12 @@ export class Batch {
     const outcome = this.#mayHaveWritten ? 'unknown' : 'not_applied';
     return new KvError(code, `${message}\n${state}`, { outcome, replicas, hints, cause: reason });
   }
+}
+
+/** Turns a plain key into a record. A tab suggests a listing of keys with their values. */
+function keyRow({ line, text }: Row): Row {
+  if (!text.includes('\t')) return { line, text: JSON.stringify({ key: text }) };
+  return { line, text, problem: 'the line has a tab: list only keys, or use JSON' };
 }
 
 /** Reads a line's conditions, id and context. @throws RowError */

@@ -194,42 +194,30 @@ class ImportRun {
       throw new RowError(`${record.values.length} siblings need a namespace in siblings mode`);
     const lane = fingerprintOf(record.key);
     const repeats = this.#seen.repeats(lane);
-    return { lane, run: () => this.#writeRow(record, repeats) };
-  }
-
-  /** Tries twice: when a node dies, so many writes fail at once that the client's retries run out. */
-  async #writeRow(record: KeyRecord, repeats: boolean): Promise<Fate> {
-    const fate = fateOf(record, repeats, this.#options.nowMs());
-    if (fate === 'expired') return fate;
-    let isTouched = false;
-    try {
-      for (let attempt = 1; ; attempt++) {
-        try {
-          await this.#write(record);
-          isTouched = true;
-          return fate;
-        } catch (error) {
-          if (!(error instanceof KvError)) throw error;
-          isTouched ||= error.outcome !== 'not_applied' || record.values.length > 1;
-          const mayPass = error.row.retryable || error.code === 'KV_SUPERSEDED';
-          if (!mayPass || attempt === 2 || this.#pipeline.isStopped) throw error;
-        }
-      }
-    } finally {
-      if (isTouched) this.#touched += 1;
-    }
+    return { lane, run: (signal) => this.#write(record, repeats, signal) };
   }
 
   /** Writes that share a context replace the key's siblings, but not each other. */
-  async #write({ key, values }: KeyRecord): Promise<void> {
+  async #write(record: KeyRecord, repeats: boolean, signal: AbortSignal): Promise<Fate> {
     const { client, hasSiblings } = this.#target;
     const { namespace, level, nowMs } = this.#options;
-    const read = hasSiblings ? await client.exists(key, { namespace, level }) : undefined;
-    for (const { value, expiresAtMs, ttlMs: ownMs = this.#options.ttlMs } of values) {
-      const ttlMs = expiresAtMs === undefined ? ownMs : expiresAtMs - nowMs();
-      if (ttlMs === undefined || ttlMs > 0)
-        await client.put(key, value, { namespace, level, ttlMs, context: read?.context });
+    const { key, values } = record;
+    const fate = fateOf(record, repeats, nowMs());
+    if (fate === 'expired') return fate;
+    const read = hasSiblings ? await client.exists(key, { namespace, level, signal }) : undefined;
+    try {
+      for (const { value, expiresAtMs, ttlMs: ownMs = this.#options.ttlMs } of values) {
+        const ttlMs = expiresAtMs === undefined ? ownMs : expiresAtMs - nowMs();
+        if (ttlMs === undefined || ttlMs > 0)
+          await client.put(key, value, { namespace, level, signal, ttlMs, context: read?.context });
+      }
+    } catch (error) {
+      const isRefused = error instanceof KvError && error.outcome === 'not_applied';
+      if (!isRefused || values.length > 1) this.#touched += 1;
+      throw error;
     }
+    this.#touched += 1;
+    return fate;
   }
 
   async #report(settled: readonly Settled<Fate>[]): Promise<void> {

@@ -24,7 +24,8 @@ const ROW_CODES: ReadonlySet<ErrorCode> = new Set([
 export interface Task<T> {
   /** Tasks in the same lane run one after another, in input order. */
   readonly lane: number;
-  run(): Promise<T>;
+  /** `signal` aborts when a row fails, so that queued requests do not each wait for a timeout. */
+  run(signal: AbortSignal): Promise<T>;
 }
 
 /** What became of a row. A `rejected` row is at fault itself; a `failed` one stops the run. */
@@ -45,6 +46,7 @@ interface Stages<T> {
 export class Pipeline<T> {
   readonly #stages: Stages<T>;
   readonly #lanes = new Map<number, Promise<Settled<T>>>();
+  readonly #cancel = new AbortController();
   #groups = 0;
   #characters = 0;
   #reported = Promise.resolve();
@@ -57,10 +59,6 @@ export class Pipeline<T> {
 
   constructor(stages: Stages<T>) {
     this.#stages = stages;
-  }
-
-  get isStopped(): boolean {
-    return this.#stop !== undefined;
   }
 
   /** Resolves when every started row is reported. Returns the reason if the run ended early. */
@@ -79,10 +77,11 @@ export class Pipeline<T> {
   async #read(source: AsyncIterable<readonly Row[]>): Promise<void> {
     const groupRows = Math.ceil(this.#stages.atOnce / GROUPS_MAX);
     for await (const rows of source) {
+      if (rows.length === 0 && this.#stop !== undefined) return;
       for (let from = 0; from < rows.length; from += groupRows) {
         while (this.#groups >= GROUPS_MAX || this.#characters >= CHARACTERS_MAX)
           await new Promise<void>((resolve) => (this.#wake = resolve));
-        if (this.isStopped) return;
+        if (this.#stop !== undefined) return;
         this.#startGroup(rows.slice(from, from + groupRows));
       }
     }
@@ -119,11 +118,8 @@ export class Pipeline<T> {
       if (this.#lanes.get(lane) === settled) this.#lanes.delete(lane);
       return outcome;
     };
-    const running =
-      this.#lanes.get(lane)?.then(() => {
-        if (!this.isStopped) return task.run();
-        throw new KvError('KV_CANCELLED', 'not sent, because the run had stopped');
-      }) ?? task.run();
+    const { signal } = this.#cancel;
+    const running = this.#lanes.get(lane)?.then(() => task.run(signal)) ?? task.run(signal);
     const settled: Promise<Settled<T>> = running.then(
       (result) => leave({ kind: 'done', row, result }),
       (error: unknown) => leave(this.#failure(row, error)),
@@ -137,6 +133,7 @@ export class Pipeline<T> {
     if (error instanceof RowError || (error instanceof KvError && ROW_CODES.has(error.code)))
       return { kind: 'rejected', row, error };
     this.#halt(error);
+    this.#cancel.abort();
     return { kind: 'failed', row, error };
   }
 

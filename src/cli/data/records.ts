@@ -1,6 +1,7 @@
 import { LIMITS } from '../../core/limits.js';
 import { fromHex } from '../../stdx/bytes.js';
 import { parseDuration } from '../../stdx/duration.js';
+import { inertJson } from '../../stdx/inert-text.js';
 import { encodeKey, fromBase64 } from '../keys.js';
 import { quoted, RowError } from './file-errors.js';
 import { JsonFields, parseJson } from './json-rows.js';
@@ -22,7 +23,7 @@ export interface KeyRecord {
 /** The fields that `export`, `scan` and `get` write for a key, and `ttl`. */
 export const RECORD_FIELDS: ReadonlySet<string> = new Set([
   ...['key', 'encoding', 'value', 'valueEncoding', 'expiresAt', 'ttl', 'siblings'],
-  ...['found', 'version', 'context', 'bytes', 'sizeBytes', 'coordinator', 'tookMs', 'trace'],
+  ...['found', 'version', 'context', 'writtenAt', 'sizeBytes', 'coordinator', 'tookMs', 'trace'],
 ]);
 
 /** Converts text to the bytes that it stands for. @throws RowError */
@@ -94,8 +95,7 @@ export function recordValue(fields: Fields): RecordValue {
 
 /** Formats one line of JSON Lines. Also escapes what a terminal or line reader would act on. */
 export function jsonLine(item: object): string {
-  const escape = (one: string): string => `\\u${one.charCodeAt(0).toString(16).padStart(4, '0')}`;
-  return `${JSON.stringify(item).replaceAll(/[\x7f-\x9f\u2028\u2029]/g, escape)}\n`;
+  return `${inertJson(JSON.stringify(item))}\n`;
 }
 
 /** A value as text. */

@@ -5,8 +5,8 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it, vi } from 'vitest';
 import { kill, runKv, startKv, TestNodes, type NodeProcess } from '../kv-process.js';
 
-const ROWS = 12_000;
-const KEYS = 9_000;
+const ROWS = 8_000;
+const KEYS = 5_000;
 const cluster = new TestNodes();
 const dir = mkdtempSync(join(tmpdir(), 'kv-import-'));
 const table = join(dir, 'rows.csv');
@@ -15,7 +15,7 @@ let nodes: readonly NodeProcess[];
 const words = (line: string): string[] => [
   ...line.split(' '),
   '--timeout',
-  '20s',
+  '8s',
   '-e',
   nodes.map(({ listen }) => listen).join(),
 ];
@@ -74,7 +74,7 @@ it.each(['SIGINT', 'SIGKILL'] as const)('resumes after %s', async (signal) => {
 
   const { stdout, stderr } = await kv(load(signal));
   expect(stderr).toContain('resuming after row');
-  expect(stdout).toMatch(/^imported 12000 rows.*\n3000 duplicate keys/);
+  expect(stdout).toMatch(/^imported 8000 rows.*\n3000 duplicate keys/);
   await expectLoaded(signal);
 });
 

@@ -1,3 +1,4 @@
+import { once } from 'node:events';
 import { setImmediate as turn } from 'node:timers/promises';
 import { expect, it } from 'vitest';
 import { Pipeline } from '../../../../src/cli/data/pipeline.js';
@@ -35,14 +36,17 @@ it('holds back later rows of a slow key, bounds the rest, and reports in order',
   expect(reported).toEqual([...Array(20).keys()]);
 });
 
-it('stops on an outage even while the input is idle', async () => {
+it('cancels waiting rows on an outage, even while the input is idle', async () => {
   const outage = new KvError('KV_UNAVAILABLE', 'too few replicas');
   const pipeline = new Pipeline({
     atOnce: 8,
-    prepare: () => ({ lane: 0, run: () => Promise.reject(outage) }),
+    prepare: ({ line }) => ({
+      lane: line,
+      run: (cancel) => (line === 0 ? once(cancel, 'abort') : Promise.reject(outage)),
+    }),
     report: () => Promise.resolve(),
   });
-  expect(await pipeline.run(rows(1, new Deferred<void>().promise), signal)).toBe(outage);
+  expect(await pipeline.run(rows(2, new Deferred<void>().promise), signal)).toBe(outage);
 });
 
 it('shows the rate and time left of the current run', async () => {
