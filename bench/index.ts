@@ -29,6 +29,7 @@ const ALL = [
   'peers',
   'hot-key',
   'serial',
+  'import',
   'backup',
   'authorize',
   'scan',
