@@ -1,5 +1,6 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
+import { isDeepStrictEqual } from 'node:util';
 import { format, resolveConfig } from 'prettier';
 
 /**
@@ -38,19 +39,21 @@ export async function renderCliDocs(manifest) {
   return format(blocks.filter(Boolean).join('\n\n'), options);
 }
 
-/** Finds the flags of a help group that are identical in every command that uses the group. */
+/** Finds the flags of a help group that are shared by its commands. A few may redefine one. */
 function commonGroup(group, commands) {
   const inGroup = ({ helpGroup }) => helpGroup === group;
   const users = commands.filter((command) => flagsOf(command).some(inGroup));
   const isShared = (flag) =>
-    users.every((user) => JSON.stringify(user.flags[flag.name]) === JSON.stringify(flag));
+    users.every((user) => flag.name in user.flags) &&
+    2 * users.filter((user) => isDeepStrictEqual(user.flags[flag.name], flag)).length >
+      users.length;
   const flags = flagsOf(users[0]).filter(inGroup).filter(isShared);
   return { title: `${group.toLowerCase()} flags`, users, flags };
 }
 
 function commandBlocks(command, groups) {
   const used = groups.filter(({ users }) => users.includes(command));
-  const common = new Set(used.flatMap(({ flags }) => flags.map(({ name }) => name)));
+  const common = used.flatMap(({ flags }) => flags);
   const args = Object.values(command.args);
   const examples = (command.examples ?? []).map((example) =>
     example
@@ -65,7 +68,9 @@ function commandBlocks(command, groups) {
       ['Argument', 'Description'],
       args.map((arg) => [`\`${arg.name.toUpperCase()}\``, describe(arg)]),
     ),
-    flagTable(flagsOf(command).filter(({ name }) => !common.has(name))),
+    flagTable(
+      flagsOf(command).filter((flag) => !common.some((one) => isDeepStrictEqual(one, flag))),
+    ),
     used.length > 0 && `Accepts the ${used.map(({ title }) => link(title)).join(' and ')}.`,
     examples.length > 0 && ['```sh', ...examples, '```'].join('\n'),
   ];

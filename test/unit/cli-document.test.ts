@@ -12,9 +12,12 @@ describe('docs/cli.md', () => {
     expect(page, 'the page is stale; run `npm run gen:docs`').toBe(rendered);
   });
 
-  it.each(['-e, --endpoint', '-o, --output'])('lists the common flag %s once', (flag) => {
-    expect(page.split('\n').filter((line) => line.startsWith(`| \`${flag} `))).toHaveLength(1);
-  });
+  it.each(['nodes to try, in order', 'output format;'])(
+    'lists the common flag "%s" once',
+    (summary) => {
+      expect(page.split('\n').filter((line) => line.includes(`| ${summary}`))).toHaveLength(1);
+    },
+  );
 
   it('contains no hidden commands or unexpanded templates', () => {
     expect(page).not.toMatch(/kv dev supervise|<%/);
