@@ -50,6 +50,7 @@ function options(login: Login): { readonly cwd: string; readonly env: Login } {
       KV_CA: 'ca.crt',
       KV_DEBUG: '1',
       KV_TIMEOUT: '30s',
+      KV_DIAL_TIMEOUT: '30s',
       ...login,
     },
   };
