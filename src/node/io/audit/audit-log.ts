@@ -14,11 +14,11 @@ import {
 import type { AuditSink } from '../../../env/audit.js';
 import type { NodeEnv } from '../../../env/env.js';
 import { asError } from '../../../stdx/as-error.js';
+import { callName, describeChange, RESTORE_BATCH } from '../grpc/audited-calls.js';
 import type { CallObserver, ObservedCall } from '../grpc/call-observer.js';
 import { AuditFiles } from './audit-files.js';
 import { clipped, keyLabel } from './audit-line.js';
 import { AuditWriter } from './audit-writer.js';
-import { callName, describeChange, RESTORE_BATCH } from './describe-call.js';
 import { readPage } from './read-page.js';
 import { Repeats } from './repeats.js';
 

@@ -1,7 +1,7 @@
 import { readdirSync } from 'node:fs';
 import type { ServiceDefinition } from '@grpc/grpc-js';
 import { expect, it } from 'vitest';
-import { describeChange } from '../../../../src/node/io/audit/describe-call.js';
+import { describeChange } from '../../../../src/node/io/grpc/audited-calls.js';
 import { ACCESS_RULES, needOf } from '../../../../src/node/io/grpc/access-rules.js';
 import { methodName } from '../../../../src/node/io/grpc/forwarded-call.js';
 

@@ -4,8 +4,8 @@ import type { BackupRequest } from '../../../generated/kv/v1/backup.js';
 import { RestoreService } from '../../../generated/kv/v1/restore.js';
 import { SecurityService } from '../../../generated/kv/v1/security.js';
 import { UsersService } from '../../../generated/kv/v1/users.js';
-import type { ObservedCall } from '../grpc/call-observer.js';
-import { methodName } from '../grpc/forwarded-call.js';
+import type { ObservedCall } from './call-observer.js';
+import { methodName } from './forwarded-call.js';
 
 /** What a request does. Describers pick single fields, so new fields never reach the log. */
 interface Deed {
