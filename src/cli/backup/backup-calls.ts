@@ -10,7 +10,7 @@ const POLL_MS = { first: 25, most: 400 };
 const LOST_POLLS = 10;
 
 /** Sends backup calls to one node. */
-export type AskBackup = (call: BackupCall) => Promise<BackupAnswer>;
+type AskBackup = (call: BackupCall) => Promise<BackupAnswer>;
 
 function askerOf(client: KvClient, { name, endpoint }: AskedNode): AskBackup {
   return async (call) => {

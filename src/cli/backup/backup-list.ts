@@ -7,7 +7,7 @@ import { renderTable, type Column } from '../table.js';
 import { timeText } from './render-backup.js';
 
 /** One backup in `kv backup list`. Sizes count the parts in the directory. */
-export interface BackupRow {
+interface BackupRow {
   readonly id: string;
   readonly state: StoredBackup['state'];
   readonly cluster: string | undefined;

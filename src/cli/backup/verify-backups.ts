@@ -8,7 +8,7 @@ import { countOf } from '../../stdx/wording.js';
 import type { Look } from '../look.js';
 import { cleanText } from '../show-key.js';
 
-export interface Verified {
+interface Verified {
   readonly id: string;
   readonly nodes: readonly string[];
   readonly segments: number;

@@ -16,7 +16,7 @@ import { isNodeFolderName, manifestPath, parseManifestName, type ManifestStage }
 const MANIFEST_BYTES = 64 * 1024 * 1024;
 
 /** A manifest file in a node's folder. */
-export interface ManifestFile {
+interface ManifestFile {
   readonly folder: string;
   readonly id: string;
   readonly stage: ManifestStage;
