@@ -107,9 +107,7 @@ export async function startNode(config: NodeConfig, context: StartContext): Prom
       tls: listeners.tls,
       audit: listeners.audit,
       buggify: () => false,
-      fatal: (error) => {
-        fail(asKvError(error));
-      },
+      fatal: (error) => fail(asKvError(error)),
     };
     const known = await readIdentity(disk);
     node = await KvNode.start({
