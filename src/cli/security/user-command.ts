@@ -45,7 +45,8 @@ export abstract class UserCommand extends ClientCommand {
   ): Promise<T> {
     return await this.withClient(flags, async (client) => {
       const { name, users } = await client.askAny(async (node, ms) => ({
-        name: (await node.describe(ms)).name,
+        // The first call includes the login, which may queue behind others.
+        name: (await node.describe(Math.max(ms, (flags.timeout ?? 0) / 2))).name,
         users: node.users,
       }));
       assert(users !== undefined, 'a gRPC connection has the user calls');

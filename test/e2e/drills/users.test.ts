@@ -15,7 +15,9 @@ describe('users on a secured cluster', { timeout: 240_000 }, () => {
 
   /** Runs a command as the admin, unless it names another login. Returns all its output. */
   async function kv(command: string, code = 0): Promise<string> {
-    const end = await stage.command(command.split(' '), { env: { KV_TIMEOUT: '60s' } });
+    const end = await stage.command(command.split(' '), {
+      env: { KV_TIMEOUT: '60s', KV_DIAL_TIMEOUT: '30s' },
+    });
     const output = end.stdout + end.stderr;
     expect(end.code, `${command}: ${output}`).toBe(code);
     expect(output).not.toContain(PASSWORD);
