@@ -134,7 +134,7 @@ A scan that stops early prints a cursor from which to continue. --timeout applie
       cursor,
     );
     await this.note(
-      `stopped after ${countOf(count, 'key')}\ncontinue: kv scan ${cleanText(words.map(shellQuote).join(' '))}`,
+      `stopped after ${countOf(count, 'key')}; to continue,\ntry: kv scan ${cleanText(words.map(shellQuote).join(' '))}`,
     );
   }
 }

@@ -69,9 +69,7 @@ it('prints one harmless line per key, and exact bytes as JSON', async () => {
 
 it('prints the command that continues a limited scan', async () => {
   const first = await kv('scan k --keys --limit 1000');
-  const second = await runKv(
-    shellWords(/^continue: kv (.+)$/m.exec(first.stderr)?.[1] ?? '') ?? [],
-  );
+  const second = await runKv(shellWords(/^try: kv (.+)$/m.exec(first.stderr)?.[1] ?? '') ?? []);
   expect(linesOf(first.stdout + second.stdout)).toEqual(KEYS);
   expect(second).toMatchObject({ code: 0, stderr: '' });
 });
