@@ -33,7 +33,7 @@ export default class ContextAdd extends BaseCommand {
       char: 'e',
       required: true,
       helpValue: 'HOST:PORT,..',
-      summary: 'nodes to try, in order',
+      summary: 'addresses to save; commands try them in order',
     }),
     ...loginFlags(() => ({})),
     use: Flags.boolean({ summary: 'also select the context' }),
