@@ -20,7 +20,7 @@ export interface CsvOptions {
 }
 
 /** One way to read the start of a table. */
-export interface CsvLayout {
+interface CsvLayout {
   readonly dialect: Dialect;
   /** The header, or the first row of a table without one. */
   readonly first: Row;

@@ -11,7 +11,7 @@ const COLUMNS = ['key', 'value', 'encoding', 'valueEncoding', 'expiresAt', 'sibl
 const CONTROLS = /[^\P{Cc}\t\n]/u;
 
 /** How one format writes records. */
-export interface ExportWriter {
+interface ExportWriter {
   readonly start: string;
   /** Formats at least one record. `isFirst` means that none came before. */
   records(records: readonly KeyRecord[], isFirst: boolean): string;

@@ -16,7 +16,7 @@ export function noCounts(): ImportCounts {
 }
 
 /** Progress applies only to an import that agrees in all of these. */
-export interface ImportIdentity {
+interface ImportIdentity {
   readonly file: string;
   readonly flags: string;
   readonly cluster: string;
