@@ -59,6 +59,7 @@ Values, expiry times, siblings and namespace settings are restored. Keys get new
       summary: 'replicas of the namespaces that are created [default: as in the backup]',
     }),
     'dry-run': Flags.boolean({
+      default: false,
       summary: 'check the backup and the cluster, and count the keys; write nothing',
     }),
     without: Flags.string({
@@ -78,7 +79,7 @@ Values, expiry times, siblings and namespace settings are restored. Keys get new
   async run(): Promise<void> {
     const { flags, args } = await this.parse(Restore);
     const { as, replication, namespace: namespaces = [], without = [] } = flags;
-    const [dryRun, acceptsLoss] = [Boolean(flags['dry-run']), Boolean(flags['accept-loss'])];
+    const { 'dry-run': dryRun, 'accept-loss': acceptsLoss } = flags;
     if (as !== undefined && namespaces.length !== 1)
       throw new KvError('KV_USAGE', '--as renames one namespace: choose it with -n NAME');
     const atMs = flags.at === undefined ? undefined : parseMoment(flags.at);

@@ -13,7 +13,7 @@ import { headOfEvent, type KeyEvent } from './log-events.js';
 import type { PartitionCut } from './partition-cut.js';
 
 /** A node that owned the key when the backup was taken, and whose log is in the backup. */
-export interface KeyOwner {
+interface KeyOwner {
   readonly source: number;
   readonly watermarkMs: number;
   /** False while the node is still receiving the range. */

@@ -34,7 +34,7 @@ import { LogReader } from './log-reader.js';
 import { PartitionCut } from './partition-cut.js';
 import { Spool, type Scratch } from './spool.js';
 
-export interface MergeOrder {
+interface MergeOrder {
   readonly backup: BackupLogs;
   readonly namespaces: readonly Namespace[];
   /** An earlier moment to restore. The logs must hold its history; see `BackupHistory`. */

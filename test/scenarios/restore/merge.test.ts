@@ -208,8 +208,9 @@ describe('an earlier moment', () => {
     const cluster = await loggedCluster(1);
     const backups = new BackupDir(cluster);
     await cluster.put('n1', 'key', 'first');
-    const atMs = await moment(cluster);
     await cluster.join('n2');
+    await cluster.scheduler.advance(5_000);
+    const atMs = await moment(cluster);
     await cluster.order('n1', { action: 'commit' }, { checks: 'skip' });
     await cluster.planEnds();
     backups.take();
