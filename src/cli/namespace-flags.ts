@@ -3,7 +3,7 @@ import { knownLevel } from '../core/consistency-level.js';
 import { KvError } from '../core/errors.js';
 import { LIMITS } from '../core/limits.js';
 import type { NamespaceSpec } from '../core/metadata/cluster-metadata.js';
-import { isName } from '../core/metadata/member-rules.js';
+import { isName } from '../core/metadata/names.js';
 import type { DescribeView } from '../core/views/describe-views.js';
 import { parseDuration } from '../stdx/duration.js';
 

@@ -1,6 +1,6 @@
 import type { PeerCertificate } from 'node:tls';
 import { hostsIn } from '../core/access/certificate-hosts.js';
-import { isName } from '../core/metadata/member-rules.js';
+import { isName } from '../core/metadata/names.js';
 
 /** What is known about a failed handshake. */
 export interface Handshake {

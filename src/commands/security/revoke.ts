@@ -4,7 +4,7 @@ import { confirmByName, hasUser } from '../../cli/confirm.js';
 import { renderRevoked } from '../../cli/render/security.js';
 import { askSecurity } from '../../cli/security/security-change.js';
 import { KvError } from '../../core/errors.js';
-import { isName } from '../../core/metadata/member-rules.js';
+import { isName } from '../../core/metadata/names.js';
 
 /** Revokes the certificates of a node name. */
 export default class SecurityRevoke extends ClientCommand {

@@ -1,5 +1,5 @@
 import { KvError } from '../errors.js';
-import { isName } from '../metadata/member-rules.js';
+import { isName } from '../metadata/names.js';
 import type { Role } from '../metadata/security-state.js';
 import type { Caller } from './caller.js';
 import { ACTION_BITS, type Action } from './rights.js';

@@ -1,7 +1,7 @@
 import { formatSize } from '../../stdx/size.js';
 import { KvError } from '../errors.js';
 import type { JsonReader } from '../metadata/json-reader.js';
-import { isName } from '../metadata/member-rules.js';
+import { isName } from '../metadata/names.js';
 
 export const BACKUP_LIMITS = {
   pathLength: 800,

@@ -3,8 +3,8 @@ import { LIMITS } from '../limits.js';
 import { RING_SIZE, SLOT_SIZE } from '../ring/token.js';
 import type { ClusterMetadata, Member, NodeDescriptor } from './cluster-metadata.js';
 import { MAX_ITEMS } from './json-reader.js';
+import { isName, NAME_RULE } from './names.js';
 
-const NAME = /^[A-Za-z0-9._-]+$/;
 const ID = /^[0-9a-f]{16}$/;
 
 /** Checks that a name is safe to display anywhere. @throws KvError KV_CONFIG_INVALID */
@@ -14,14 +14,6 @@ export function checkName(what: string, name: string): void {
     'KV_CONFIG_INVALID',
     `${what} ${JSON.stringify(name)} is not a valid name: use ${NAME_RULE}`,
   );
-}
-
-/** The naming rule, for error messages. */
-export const NAME_RULE = `1 to ${LIMITS.nodeNameLength} characters from A-Z a-z 0-9 . _ -`;
-
-/** Whether a name is safe to display anywhere. */
-export function isName(name: string): boolean {
-  return name.length <= LIMITS.nodeNameLength && NAME.test(name);
 }
 
 /** Whether an id is 16 hex digits. */

@@ -8,7 +8,7 @@ import type {
   NamespaceDefaults,
   NamespaceSpec,
 } from './cluster-metadata.js';
-import { isName, NAME_RULE } from './member-rules.js';
+import { isName, NAME_RULE } from './names.js';
 import { effectiveReplication, ringMembers } from './replication.js';
 
 /** The namespace for requests that specify none. It always exists. */

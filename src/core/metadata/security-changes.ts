@@ -2,7 +2,7 @@ import { unreachable } from '../../stdx/unreachable.js';
 import { KvError } from '../errors.js';
 import type { ChangeOf, ClusterMetadata } from './cluster-metadata.js';
 import { MAX_ITEMS } from './json-reader.js';
-import { isName, NAME_RULE } from './member-rules.js';
+import { isName, NAME_RULE } from './names.js';
 import {
   ADMIN_USER,
   certsSinceOf,

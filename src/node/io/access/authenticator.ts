@@ -2,7 +2,7 @@ import { Caller, type MetadataSource } from '../../../core/access/caller.js';
 import { findUser, type Proof } from '../../../core/access/rights.js';
 import { TLS_REQUIRED_MESSAGE } from '../../../core/access/tls-required.js';
 import { KvError } from '../../../core/errors.js';
-import { isName } from '../../../core/metadata/member-rules.js';
+import { isName } from '../../../core/metadata/names.js';
 import { stageOf } from '../../../core/metadata/security-state.js';
 import type { Clock } from '../../../env/clock.js';
 import { asKvError } from '../process/as-kv-error.js';

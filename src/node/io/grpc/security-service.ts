@@ -1,6 +1,6 @@
 import { authorOf } from '../../../core/access/caller.js';
 import { KvError } from '../../../core/errors.js';
-import { isName } from '../../../core/metadata/member-rules.js';
+import { isName } from '../../../core/metadata/names.js';
 import { SECURITY_STAGES } from '../../../core/metadata/security-state.js';
 import {
   SecurityService,

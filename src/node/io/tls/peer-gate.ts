@@ -2,7 +2,7 @@ import type { DetailedPeerCertificate } from 'node:tls';
 import { isTlsRequired } from '../../../core/access/tls-required.js';
 import { KvError } from '../../../core/errors.js';
 import type { Hello } from '../../../core/messages.js';
-import { isName } from '../../../core/metadata/member-rules.js';
+import { isName } from '../../../core/metadata/names.js';
 import type { PeerRules } from '../../../env/tls.js';
 import type { DialSecurity } from '../../../rpc/dial-credentials.js';
 import { revokedText } from '../../tls/peer-rules.js';
