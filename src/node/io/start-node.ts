@@ -115,11 +115,8 @@ export async function startNode(config: NodeConfig, context: StartContext): Prom
       name: config.name ?? (known === undefined ? config.defaultName : undefined),
       location: { host: config.host, rack: config.rack, dc: config.dc },
       addresses: listeners.addresses,
-      vnodes: config.vnodes,
-      diskReserveBytes: config.diskReserveBytes,
-      cacheBytes: config.cacheBytes,
+      ...tuningOf(config),
       countsKeys: true,
-      gossipIntervalMs: config.gossipIntervalMs,
       acceptLoss: context.acceptLoss,
       intent: await intentOf(config, {
         ...{ env, known, tls: listeners.tls },
@@ -147,6 +144,12 @@ export async function startNode(config: NodeConfig, context: StartContext): Prom
     await closeListeners(listeners);
     throw error;
   }
+}
+
+type Tuning = Pick<NodeConfig, 'vnodes' | 'diskReserveBytes' | 'cacheBytes' | 'gossipIntervalMs'>;
+
+function tuningOf({ vnodes, diskReserveBytes, cacheBytes, gossipIntervalMs }: Tuning): Tuning {
+  return { vnodes, diskReserveBytes, cacheBytes, gossipIntervalMs };
 }
 
 function serve(parts: {
