@@ -1,5 +1,5 @@
 import { existsSync } from 'node:fs';
-import { mkdtemp, readdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
+import { mkdtemp, open, readdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
@@ -50,11 +50,11 @@ async function file(name: string, text: string): Promise<string> {
 }
 
 async function load(
-  path: string,
+  from: string | Input,
   options: Partial<ImportOptions> = {},
   how: SourceOptions = COLUMNS,
 ): Promise<ImportReport> {
-  const input = await Input.open(path, undefined);
+  const input = from instanceof Input ? from : await Input.open(from, undefined);
   const usual = { namespace: 'default', signal, nowMs: Date.now, note: ignore, progress: ignore };
   return await runImport(client, await openSource(input, how), { ...usual, ...options }).finally(
     () => input.close(),
@@ -140,6 +140,13 @@ describe('import', () => {
       written: 1,
     });
     expect(await texts('fix')).toEqual(['x']);
+  });
+
+  it('never overwrites a file that is redirected to standard input', async () => {
+    const rejectedPath = await file('stdin.rejected', 'k,v\na,1\n,2\n');
+    const stream = (await open(rejectedPath)).createReadStream({ autoClose: false });
+    const input = new Input('standard input', stream);
+    await expect(load(input, { rejectedPath })).rejects.toThrow('names the file to import');
   });
 
   it('needs a writable directory only for rejected rows, and never overwrites its input', async () => {

@@ -4,7 +4,7 @@ import { converter, DATE, NUMBER, spellingNote, type TypeOptions } from './cell-
 import { detectLayout, REASON_COLUMN, type CsvOptions } from './csv-layout.js';
 import { csvSplitter, filledCells, type Dialect } from './csv-splitter.js';
 import { invalidInput, quoted, RowError } from './file-errors.js';
-import { unguardFormula } from './formula-guard.js';
+import { guardFormula, unguardFormula } from './formula-guard.js';
 import type { Input } from './input.js';
 import { requireColumn } from './key-template.js';
 import { splitRows, type Fields, type Row } from './rows.js';
@@ -34,7 +34,7 @@ export async function openCsv(
     );
   const { dialect, first, skipBytes } = found;
   const header = options.columns === undefined ? first : undefined;
-  const titles = options.columns ?? first.cells?.slice(skip) ?? [];
+  const titles = options.columns ?? (skip === 0 ? first : original(first)).cells ?? [];
   const columns = columnNames(titles, `${input.name}, line ${first.line}`);
   const isExport = columns.includes('key') && columns.includes('valueEncoding');
   const body = new Body(header, skip, isExport || options.keepTotals === true);
@@ -59,11 +59,18 @@ export async function openCsv(
   };
 }
 
-function csvLine(cells: readonly string[], { separator, quote }: Dialect): string {
+/** Returns a rejected row as it was in the input: without its reason and formula guards. */
+function original(row: Row): Row {
+  return { ...row, cells: (row.cells ?? []).slice(1).map(unguardFormula) };
+}
+
+/** Formats a rejected row for a spreadsheet, in which negative numbers should stay numbers. */
+function csvLine(texts: readonly string[], { separator, quote }: Dialect): string {
+  const cells = texts.map((text) => (/^-\d[\d.,]*$/.test(text) ? text : guardFormula(text)));
   if (quote === '')
     return `${cells.map((cell) => cell.replaceAll(separator, ' ')).join(separator)}\n`;
   // Single quotes are detected only if they surround the names in the header.
-  const style = { quote, escape: quote, quoted: quote === "'", quoted_match: /\r/ };
+  const style = { quote, escape: quote, quoted: quote === "'", quoted_match: /[\r,;\t]/ };
   return stringify([cells], { delimiter: separator, ...style });
 }
 
@@ -120,7 +127,7 @@ class Body {
 
   #checked(whole: Row): Row {
     const { cells = [] } = whole;
-    const row = this.#skip === 0 ? whole : { ...whole, cells: cells.slice(this.#skip) };
+    const row = this.#skip === 0 ? whole : original(whole);
     const repeats = this.#header?.cells?.every(
       (title, i) => i < this.#skip || title.trim() === cells[i]?.trim(),
     );

@@ -86,11 +86,7 @@ export async function runImport(
   const earlier = await unlessMissing(stat(rejectedPath)).catch((cause: unknown) => {
     throw fileError(`write ${rejectedPath}`, cause, 'choose another place with --rejected');
   });
-  if (
-    earlier !== undefined &&
-    earlier.ino === survey?.stats.ino &&
-    earlier.dev === survey.stats.dev
-  )
+  if (earlier !== undefined && source.input.reads(earlier))
     throw new KvError('KV_USAGE', '--rejected names the file to import: choose another');
   const [{ clusterId, valueBytesMax }, { namespaces }] = await Promise.all([
     client.describe(),

@@ -110,11 +110,20 @@ function mapping({ columns }: Layout, options: SourceOptions): (fields: Fields) 
   const keyOf = compileKey(options.key, columns);
   const column =
     options.value === undefined ? undefined : requireColumn('--value', options.value, columns);
+  if (column === 'value' && columns.includes('key') && columns.includes('valueEncoding'))
+    return options.key === 'key' ? readRecord : (fields) => renamedRecord(fields, keyOf(fields));
   return (fields) => {
     const key = decodeKey(keyOf(fields));
     const text = column === undefined ? fields.json() : requiredText(fields, column);
     return { key, values: [{ value: decodeBytes('value', text) }] };
   };
+}
+
+/** Reads an exported record under another key. @throws RowError */
+function renamedRecord(fields: Fields, key: string): KeyRecord {
+  if ((fields.text('encoding') || 'utf8') !== 'utf8')
+    throw new RowError('the key is encoded, so a template cannot use it: pass --key key');
+  return { key: decodeKey(key), values: recordValues(fields) };
 }
 
 function readRecord(fields: Fields): KeyRecord {

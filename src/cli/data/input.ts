@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import { createReadStream, type Stats } from 'node:fs';
+import { createReadStream, fstatSync, type Stats } from 'node:fs';
 import { stat } from 'node:fs/promises';
 import type { Readable } from 'node:stream';
 import { KvError } from '../../core/errors.js';
@@ -65,6 +65,14 @@ export class Input {
   /** The share that has been read, from 0 to 1. Undefined for a pipe. */
   get share(): number | undefined {
     return this.survey && Math.min(1, this.#readBytes / Math.max(1, this.survey.stats.size));
+  }
+
+  /** Whether this reads the given regular file, by name or through a redirection. */
+  reads(file: Stats): boolean {
+    if (!file.isFile()) return false;
+    const { fd } = this.#stream as { readonly fd?: unknown };
+    const own = this.survey?.stats ?? (typeof fd === 'number' ? fstatSync(fd) : undefined);
+    return file.ino === own?.ino && file.dev === own.dev;
   }
 
   /** Returns the start of the text without consuming it. */

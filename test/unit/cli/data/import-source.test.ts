@@ -143,6 +143,27 @@ describe('rows', () => {
     );
   });
 
+  it('guards formulas in rejected rows, and reads them back unchanged', async () => {
+    const content = `@id,a,b,c,d\n1,=1+1,'=2,-4.5,"x;=3"\n`;
+    const options = { key: '@id' };
+    const { table } = await openSource(piped(content), options);
+    let rejected = table.rejectedHeader;
+    for await (const rows of table.rows)
+      for (const row of rows) rejected += table.rejectedText(row, 'why');
+
+    expect(rejected).toBe(`\uFEFFkv_rejected,'@id,a,b,c,d\nline 2: why,1,'=1+1,''=2,-4.5,"x;=3"\n`);
+    expect(await read(rejected, options)).toEqual(await read(content, options));
+  });
+
+  it('decodes an export whose columns are named with flags', async () => {
+    const content = 'key,value,encoding,valueEncoding\na,eA==,utf8,base64\nYg==,y,base64,utf8\n';
+    expect(await read(content, { key: 'key', value: 'value' })).toEqual(['a x', 'b y']);
+    expect(await read(content, { key: 'old:{key}', value: 'value' })).toEqual([
+      'old:a x',
+      '3: the key is encoded, so a template cannot use it: pass --key key',
+    ]);
+  });
+
   it('converts numbers and dates on request, and never guesses', async () => {
     const types = { numbers: ['n'], dates: ['d'] };
     const doubtful = 'sku;n;d\na;1.234;01.02.2026\n';
