@@ -2,7 +2,7 @@ import { createServer, type IncomingMessage, type Server, type ServerResponse } 
 import type { AddressInfo, Socket } from 'node:net';
 import { KvError } from '../../../core/errors.js';
 import { Acceptor, type TlsSource } from '../tls/acceptor.js';
-import { inboundOf, type Inbound } from '../tls/inbound.js';
+import { remoteOf, type Inbound } from '../tls/inbound.js';
 
 /** The read-only data that the HTTP listener serves. */
 export interface HttpFacade {
@@ -40,7 +40,7 @@ export async function listenHttp(
   https: HttpTls,
 ): Promise<HttpListener> {
   const server = createServer((request, response) => {
-    answer(facade, request, response).catch((error: unknown) => {
+    answer({ facade, acceptor }, request, response).catch((error: unknown) => {
       reply(response, 500, `${String(error)}\n`);
     });
   });
@@ -109,7 +109,7 @@ function bindError(
 }
 
 async function answer(
-  facade: HttpFacade,
+  { facade, acceptor }: { readonly facade: HttpFacade; readonly acceptor: Acceptor },
   request: IncomingMessage,
   response: ServerResponse,
 ): Promise<void> {
@@ -127,7 +127,9 @@ async function answer(
       return;
     }
     case '/metrics': {
-      const refusal = facade.refuseMetrics(inboundOf(request.socket));
+      const inbound = acceptor.find(remoteOf(request.socket));
+      const refusal =
+        inbound === undefined ? 'the connection has closed' : facade.refuseMetrics(inbound);
       if (refusal !== undefined) {
         reply(response, 403, `forbidden: ${refusal}\n`);
         return;

@@ -103,14 +103,14 @@ export class Acceptor {
     else this.#serverFor(files).emit('connection', socket);
   }
 
-  #serve(socket: Socket): void {
+  #serve(socket: Socket, ca = ''): void {
     const accepted = this.#accepted.get(remoteOf(socket));
     if (accepted === undefined || socket.destroyed) {
       socket.destroy();
       return;
     }
     clearTimeout(accepted.deadline);
-    accepted.inbound = inboundOf(socket);
+    accepted.inbound = inboundOf(socket, ca);
     this.#parts.serve(socket, accepted.inbound);
   }
 
@@ -135,7 +135,7 @@ export class Acceptor {
     });
     server.on('secureConnection', (socket) => {
       socket.on('error', () => socket.destroy());
-      this.#serve(socket);
+      this.#serve(socket, files.ca);
     });
     server.on('tlsClientError', (error: Error & { reason?: string }, socket) => {
       // Without a reason from OpenSSL, the other end simply hung up.

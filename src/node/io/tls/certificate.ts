@@ -1,4 +1,4 @@
-import type { DetailedPeerCertificate, PeerCertificate } from 'node:tls';
+import type { PeerCertificate } from 'node:tls';
 
 /** Who holds a certificate, from its subject `O=cluster, OU=kind, CN=name`. */
 export interface Holder {
@@ -30,14 +30,6 @@ export function holderOf(certificate: PeerCertificate): Holder | undefined {
   if (kind !== 'node' && kind !== 'user') return undefined;
   const issuedMs = Date.parse(certificate.valid_from);
   return { cluster, kind, name, issuedMs, expiresMs: Date.parse(certificate.valid_to) };
-}
-
-/** Returns the fingerprint of the last certificate of a chain. */
-export function authorityOf(leaf: DetailedPeerCertificate): string {
-  let last: Partial<DetailedPeerCertificate> = leaf;
-  while (last.issuerCertificate !== undefined && last.issuerCertificate !== last)
-    last = last.issuerCertificate;
-  return last.fingerprint256 ?? '';
 }
 
 /** Explains a verification failure. Quotes no text of the certificate, which anyone can write. */

@@ -1,12 +1,12 @@
 import type { Socket } from 'node:net';
 import { TLSSocket } from 'node:tls';
 import {
-  authorityOf,
   certificateError,
   holderOf,
   type CertificateError,
   type VerifiedCertificate,
 } from './certificate.js';
+import { authorityOf } from './chain.js';
 
 /** An accepted connection. There is one such object for the life of a socket. */
 export interface Inbound {
@@ -29,10 +29,10 @@ export function remoteOf(socket: Socket): string {
   return `${socket.remoteAddress ?? '?'}:${socket.remotePort ?? 0}`;
 }
 
-/** Describes a plain socket, or a TLS socket after its handshake. */
-export function inboundOf(socket: Socket): Inbound {
+/** Describes a plain socket, or a TLS socket after a handshake that trusted `ca`. */
+export function inboundOf(socket: Socket, ca: string): Inbound {
   const tls = socket instanceof TLSSocket;
-  const proof = tls ? proofOf(socket) : {};
+  const proof = tls ? proofOf(socket, ca) : {};
   return {
     address: remoteOf(socket),
     host: socket.remoteAddress ?? '?',
@@ -45,7 +45,7 @@ export function inboundOf(socket: Socket): Inbound {
   };
 }
 
-function proofOf(socket: TLSSocket): Pick<Inbound, 'certificate' | 'certificateError'> {
+function proofOf(socket: TLSSocket, ca: string): Pick<Inbound, 'certificate' | 'certificateError'> {
   const sent = socket.getPeerCertificate(true);
   // `authorized` alone proves nothing: it is true for a resumed session without a certificate.
   if (Object.keys(sent).length === 0) return {};
@@ -53,5 +53,8 @@ function proofOf(socket: TLSSocket): Pick<Inbound, 'certificate' | 'certificateE
     return { certificateError: certificateError(String(socket.authorizationError), sent) };
   const holder = holderOf(sent);
   if (holder === undefined) return { certificateError: certificateError('BAD_SUBJECT', sent) };
-  return { certificate: { authority: authorityOf(sent), ...holder } };
+  const authority = authorityOf(sent, ca);
+  if (authority === undefined)
+    return { certificateError: certificateError('UNABLE_TO_GET_ISSUER_CERT', sent) };
+  return { certificate: { authority, ...holder } };
 }

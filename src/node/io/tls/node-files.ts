@@ -18,6 +18,7 @@ import {
   type Holder,
   type VerifiedCertificate,
 } from './certificate.js';
+import { rootOf } from './chain.js';
 
 /** A node's certificate files, as text and parsed. */
 export interface ReadFiles extends TlsFiles {
@@ -46,7 +47,6 @@ const CERT = 'node.crt';
 const KEY = 'node.key';
 /** The extended key usages serverAuth and clientAuth. */
 const NODE_USAGES = ['1.3.6.1.5.5.7.3.1', '1.3.6.1.5.5.7.3.2'];
-const LONGEST_CHAIN = 8;
 
 /** Returns undefined if none of the files exists. @throws KvError KV_CONFIG_INVALID */
 export function readNodeFiles(directory: string): ReadFiles | undefined {
@@ -66,16 +66,14 @@ export function readNodeFiles(directory: string): ReadFiles | undefined {
 export function checkNodeFiles(files: ReadFiles, expected: Expected): NodeFiles {
   const path = (name: string): string => join(expected.directory, name);
   const { trusted, chain, privateKey } = files;
-  const [leaf, ...intermediates] = chain;
+  const [leaf] = chain;
   if (!leaf.checkPrivateKey(privateKey))
     throw invalid(`${path(KEY)} is not the key of ${CERT}: install both files of one pair`);
   const holder = checkHolder(leaf, expected);
   const roots = new Map(
     trusted.filter((one) => one.checkIssued(one)).map((one) => [one.fingerprint256, one]),
   );
-  const root = chainOf(leaf, [...trusted, ...intermediates]).find((one) =>
-    roots.has(one.fingerprint256),
-  );
+  const root = rootOf(chain, trusted);
   if (root === undefined)
     throw invalid(`${path(CERT)} is from an authority that is not in ${CA}: add that authority`);
   if (Date.parse(root.validTo) <= expected.nowMs)
@@ -109,16 +107,6 @@ function checkHolder(leaf: X509Certificate, { directory, name, cluster, nowMs }:
       `${path}: ${certificateError('CERT_NOT_YET_VALID', fields).message}. Set the clock`,
     );
   return holder;
-}
-
-/** Returns the certificate, its issuer, that one's issuer, and so on. */
-function chainOf(leaf: X509Certificate, issuers: readonly X509Certificate[]): X509Certificate[] {
-  const chain = [leaf];
-  for (const last of chain) {
-    const issuer = issuers.find((one) => last.checkIssued(one) && last.verify(one.publicKey));
-    if (issuer !== undefined && issuer !== last && chain.length < LONGEST_CHAIN) chain.push(issuer);
-  }
-  return chain;
 }
 
 /** OpenSSL has rules of its own, such as a minimum key size. */

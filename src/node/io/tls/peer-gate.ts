@@ -6,7 +6,8 @@ import { isName } from '../../../core/metadata/names.js';
 import type { PeerRules } from '../../../env/tls.js';
 import type { DialSecurity } from '../../../rpc/dial-credentials.js';
 import { revokedText } from '../../tls/peer-rules.js';
-import { authorityOf, holderOf, type Holder, type VerifiedCertificate } from './certificate.js';
+import { holderOf, type Holder, type VerifiedCertificate } from './certificate.js';
+import { authorityOf } from './chain.js';
 import type { Inbound } from './inbound.js';
 import type { Refusals } from './refusals.js';
 import type { TlsDirectory } from './tls-directory.js';
@@ -79,9 +80,11 @@ export class PeerGate {
     const checkServer = (certificate: DetailedPeerCertificate): string | undefined => {
       const holder = holderOf(certificate);
       if (holder === undefined) return 'the certificate names no node';
+      const authority = authorityOf(certificate, this.#parts.directory.current()?.ca ?? '');
+      if (authority === undefined) return 'the certificate is from another authority';
       const isRevoked = this.#parts.rules()?.allows(holder) === false;
       const problem = this.#notPeer(holder) ?? (isRevoked ? revokedText(holder.name) : undefined);
-      if (problem === undefined) server = { authority: authorityOf(certificate), ...holder };
+      if (problem === undefined) server = { authority, ...holder };
       return problem;
     };
     return {

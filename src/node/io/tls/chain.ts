@@ -1,0 +1,41 @@
+import { X509Certificate } from 'node:crypto';
+import type { DetailedPeerCertificate } from 'node:tls';
+
+const LONGEST_CHAIN = 8;
+const BEGIN = '-----BEGIN CERTIFICATE-----';
+
+/** Follows the signatures from the first certificate of a chain to a trusted root, if there is one. */
+export function rootOf(
+  chain: readonly X509Certificate[],
+  trusted: readonly X509Certificate[],
+): X509Certificate | undefined {
+  const issuers = [...trusted, ...chain.slice(1)];
+  const path = chain.slice(0, 1);
+  for (const last of path) {
+    if (trusted.includes(last) && last.checkIssued(last)) return last;
+    const issuer = issuers.find((one) => last.checkIssued(one) && last.verify(one.publicKey));
+    if (issuer !== undefined && path.length < LONGEST_CHAIN) path.push(issuer);
+  }
+  return undefined;
+}
+
+/**
+ * Returns the fingerprint of the root in `ca` that a verified certificate descends from. Node.js
+ * reports the chain that the other end sent, which need not be the one that OpenSSL verified.
+ */
+export function authorityOf(leaf: DetailedPeerCertificate, ca: string): string | undefined {
+  const sent = new Set<Partial<DetailedPeerCertificate>>([leaf]);
+  for (const { issuerCertificate } of sent)
+    if (issuerCertificate !== undefined && sent.size < LONGEST_CHAIN) sent.add(issuerCertificate);
+  // Given DER, the parser would prefer any PEM text inside it.
+  const blocks = [...sent].map(
+    ({ raw }) => `\n${raw?.toString('base64') ?? ''}\n-----END CERTIFICATE-----\n`,
+  );
+  const parse = (block: string): X509Certificate => new X509Certificate(BEGIN + block);
+  try {
+    return rootOf(blocks.map(parse), ca.split(BEGIN).slice(1).map(parse))?.fingerprint256;
+  } catch {
+    // An unreadable chain leads to no root, so the caller refuses the certificate.
+    return undefined;
+  }
+}
