@@ -2,7 +2,7 @@ import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { onTestFinished } from 'vitest';
-import { encodeManifest, type BackupSegment } from '../../../src/core/backup/manifest.js';
+import { encodeManifest, type BackupSegment, type Manifest } from '../../../src/core/backup/manifest.js';
 import type { NamespaceSpec } from '../../../src/core/metadata/cluster-metadata.js';
 import { defaultLevelOf } from '../../../src/core/mode-rules.js';
 import type {
@@ -149,6 +149,13 @@ export class BackupDir {
     );
     this.#early.clear();
     return id;
+  }
+
+  /** Stores a part that a node's backup service has sealed and still holds. */
+  store(name: string, manifest: Manifest): void {
+    this.#copyLog(name);
+    const path = manifestPath(this.folderOf(name), manifest.summary.id, 'manifest');
+    writeFileSync(path, encodeManifest(manifest));
   }
 
   folderOf(name: string): string {

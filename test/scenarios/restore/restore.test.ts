@@ -1,9 +1,4 @@
 import { describe, expect, it } from 'vitest';
-import {
-  RestoreRun,
-  type RestoreOrder,
-  type RestoreReport,
-} from '../../../src/cli/restore/restore-run.js';
 import type { KvClient } from '../../../src/client/client.js';
 import {
   NAMESPACE_MODES,
@@ -14,24 +9,10 @@ import { tokenOf } from '../../../src/core/ring/token.js';
 import { utf8Decode, utf8Encode } from '../../../src/stdx/bytes.js';
 import type { ChangingCluster } from '../cluster/changing-cluster.js';
 import { addNamespace, BackupDir, loggedCluster, nowOf } from './backup-dir.js';
+import { restore, type Order } from './run-restore.js';
 
 const KEYS = Array.from({ length: 24 }, (_, i) => `k${i}`);
 const APP = { namespace: 'app' };
-
-type Order = Pick<RestoreOrder, 'source'> & Partial<RestoreOrder>;
-
-function restore(cluster: ChangingCluster, order: Order): Promise<RestoreReport> {
-  const { client, process: clock } = cluster.client('restorer');
-  const env = {
-    clients: [client],
-    clock,
-    random: cluster.random,
-    signal: new AbortController().signal,
-  };
-  const batchLimits = { records: 3, bytes: 1_000, atOnce: 2 };
-  const defaults = { dryRun: false, acceptsLoss: false, onProgress: () => undefined, batchLimits };
-  return cluster.run(new RestoreRun(env, { ...defaults, ...order }).run());
-}
 
 /** Backs up one node whose namespace `app` has had `first` and `second` put into every key. */
 async function backedUp(
