@@ -1,5 +1,5 @@
 import type { BackupOrder } from '../../core/backup/backup-order.js';
-import { decodeManifest, type Manifest } from '../../core/backup/manifest.js';
+import { decodeManifest, type BackupSummary, type Manifest } from '../../core/backup/manifest.js';
 import { KvError } from '../../core/errors.js';
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
 import type { ClientLoad } from '../../core/repair/repair-messages.js';
@@ -95,6 +95,7 @@ export class BackupPart {
       const { summary } = decodeManifest(utf8Encode(outline), 'the outline of the backup');
       if (this.#sealed === undefined || summary.id !== this.id)
         throw new KvError('KV_USAGE', 'the log was not sealed for this backup');
+      this.#checkNamespaces(summary);
       this.#manifest = { summary, nodeId, segments: this.#sealed.segments };
       for (const [at, place] of this.#places.entries())
         await files.store(place, this.#manifest, this.#transfer(at === 0));
@@ -141,6 +142,19 @@ export class BackupPart {
       for (const place of this.#places) await files.discard(place, this.id).catch(warn);
     });
     return this.#steps;
+  }
+
+  /** A drop leaves the placement as it is, but its records may have been removed before the seal. */
+  #checkNamespaces({ metadata, namespaces }: BackupSummary): void {
+    const now = this.#env.metadata.current()?.metadata;
+    if (now === undefined || now.epoch <= metadata.epoch) return;
+    const kept = new Set(now.namespaces.map(({ id }) => id));
+    for (const { id, name } of metadata.namespaces)
+      if (!kept.has(id) && namespaces.includes(name))
+        throw new KvError(
+          'KV_EPOCH_CHANGED',
+          `namespace ${name} was dropped as the backup began; try again`,
+        );
   }
 
   /** Queues a step. It never rejects; `reply` reports its failure. */

@@ -5,6 +5,7 @@ import { createNamespace, NAMESPACE } from '../../../src/sim/serial/serial-calls
 import { clientAddressOf } from '../../../src/sim/sim-machine.js';
 import { Deferred } from '../../../src/stdx/deferred.js';
 import { olderNodes } from '../cluster/older-node.js';
+import { addNamespace } from '../restore/backup-dir.js';
 import { A, B, Stage, via, X, Y } from '../serial/stage.js';
 import { backUp, BackupCluster, endOfBackup, MemoryMount, ORDER } from './backup-cluster.js';
 
@@ -135,6 +136,25 @@ describe('a backup of three nodes', () => {
     expect((await backUp(cluster, 'n1')).parts).toHaveLength(4);
     expect(mount.finished.size).toBe(4);
   });
+
+  it.each([
+    [[], `namespace ${NAMESPACE} was dropped as the backup began`, 0],
+    [['default'], 'done', 3],
+  ])(
+    'never lists a namespace that was dropped before the seal (%j)',
+    async (namespaces, end, parts) => {
+      await addNamespace(cluster, NAMESPACE);
+      const ready = new Deferred<void>();
+      mount.prepare = () => ready.promise;
+      await cluster.call('n1', { action: 'create', order: { ...ORDER, namespaces } });
+      const { admin } = cluster.at('n1').node;
+      await cluster.run(admin.namespaces.change({ action: 'drop', name: NAMESPACE }, 5_000));
+      ready.resolve();
+      const { error, state } = await endOfBackup(cluster, 'n1');
+      expect(error?.message ?? state).toContain(end);
+      expect(mount.finished.size).toBe(parts);
+    },
+  );
 
   it('waits for the last node to be upgraded', async () => {
     cluster.kill('n3');

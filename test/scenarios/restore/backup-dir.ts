@@ -2,7 +2,11 @@ import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { onTestFinished } from 'vitest';
-import { encodeManifest, type BackupSegment, type Manifest } from '../../../src/core/backup/manifest.js';
+import {
+  encodeManifest,
+  type BackupSegment,
+  type Manifest,
+} from '../../../src/core/backup/manifest.js';
 import type { NamespaceSpec } from '../../../src/core/metadata/cluster-metadata.js';
 import { defaultLevelOf } from '../../../src/core/mode-rules.js';
 import type {
