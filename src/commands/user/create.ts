@@ -44,9 +44,9 @@ export default class UserCreate extends UserCommand {
       summary: "issue a certificate with the authority's key; --cert FILE is your own login",
     }),
     'login-cert': pathFlag({ hidden: true }),
-    authority: { ...ISSUE_FLAGS.authority, dependsOn: ['cert'] },
-    out: { ...ISSUE_FLAGS.out, dependsOn: ['cert'] },
-    lifetime: { ...ISSUE_FLAGS.lifetime, dependsOn: ['cert'] },
+    authority: needingCert(ISSUE_FLAGS.authority),
+    out: needingCert(ISSUE_FLAGS.out),
+    lifetime: needingCert(ISSUE_FLAGS.lifetime),
     'no-password': Flags.boolean({
       summary: 'set no password, for a certificate that is issued separately',
       exclusive: ['new-password-file'],
@@ -153,4 +153,8 @@ async function issue(
       { cause, outcome: 'applied', hints: ['kv help cert user'] },
     );
   }
+}
+
+function needingCert<Flag>(flag: Flag): Flag {
+  return { ...flag, dependsOn: ['cert'] };
 }
