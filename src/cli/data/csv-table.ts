@@ -37,7 +37,11 @@ export async function openCsv(
   const titles = options.columns ?? (skip === 0 ? first : original(first)).cells ?? [];
   const columns = columnNames(titles, `${input.name}, line ${first.line}`);
   const isExport = columns.includes('key') && columns.includes('valueEncoding');
-  const body = new Body(header, skip, isExport || options.keepTotals === true);
+  const body = new Body(
+    { name: input.name, header },
+    skip,
+    isExport || options.keepTotals === true,
+  );
   const { sample, rows } = await readSample(
     body.of(splitRows(input, csvSplitter(dialect, first.line), skipBytes)),
   );
@@ -93,11 +97,15 @@ function columnNames(titles: readonly string[], where: string): readonly string[
 class Body {
   emptyRows = 0;
   readonly #header: Row | undefined;
+  readonly #name: string;
+  readonly #titles: readonly string[];
   readonly #skip: number;
   readonly #keepsTotals: boolean;
 
-  constructor(header: Row | undefined, skip: number, keepsTotals: boolean) {
-    this.#header = header;
+  constructor(file: { name: string; header: Row | undefined }, skip: number, keepsTotals: boolean) {
+    this.#name = file.name;
+    this.#header = file.header;
+    this.#titles = file.header?.cells?.slice(skip).map(asTitle) ?? [];
     this.#skip = skip;
     this.#keepsTotals = keepsTotals;
   }
@@ -125,15 +133,28 @@ class Body {
     if (held !== undefined) yield [{ problem, ...held }];
   }
 
+  /** @throws KvError at a different header, because the rows below it would get the wrong names */
   #checked(whole: Row): Row {
-    const { cells = [] } = whole;
     const row = this.#skip === 0 ? whole : original(whole);
-    const repeats = this.#header?.cells?.every(
-      (title, i) => i < this.#skip || title.trim() === cells[i]?.trim(),
+    const titles = this.#titles;
+    const first = titles.find((title) => title !== '');
+    if (first === undefined || !row.cells?.some((cell) => cell.includes(first))) return row;
+    if (filledCells(row) < 2) return row;
+    const cells = row.cells.map(asTitle);
+    if (titles.every((title, i) => title === (cells[i] ?? '')))
+      return { problem: 'the row repeats the header', ...row };
+    const names = new Set(cells);
+    const shared = titles.filter((title) => /\p{L}/u.test(title) && names.has(title)).length;
+    if (!names.has(first) || shared < 2 || 2 * shared <= titles.length) return row;
+    throw invalidInput(
+      `${this.#name}, line ${row.line}: a second header has other columns: split the file there`,
     );
-    if (repeats !== true || filledCells(row) < 2) return row;
-    return { problem: 'the row repeats the header', ...row };
   }
+}
+
+/** The byte order mark of an appended file hides the quotes of its first cell from the parser. */
+function asTitle(cell: string): string {
+  return cell.replace(/^\uFEFF"(.*)"$/, '$1').trim();
 }
 
 interface Shape {

@@ -12,6 +12,7 @@ import {
   recordKey,
   recordValues,
   requiredText,
+  STORED_FIELDS,
   type KeyRecord,
 } from './records.js';
 import { splitRows, type Fields, type Row } from './rows.js';
@@ -99,11 +100,14 @@ async function openJson(
   };
 }
 
-function mapping({ columns }: Layout, options: SourceOptions): (fields: Fields) => KeyRecord {
+function mapping(
+  { columns, format }: Layout,
+  options: SourceOptions,
+): (fields: Fields) => KeyRecord {
   if (columns.length === 0) return readRecord;
   if (options.key === undefined) {
-    if (columns.includes('key') && columns.every((name) => RECORD_FIELDS.has(name)))
-      return readRecord;
+    const known = format === 'csv' || format === 'tsv' ? STORED_FIELDS : RECORD_FIELDS;
+    if (columns.includes('key') && columns.every((name) => known.has(name))) return readRecord;
     const message = `name the key column with --key; the columns are ${listColumns(columns)}`;
     throw new KvError('KV_USAGE', message);
   }

@@ -20,9 +20,20 @@ export interface KeyRecord {
   readonly values: readonly RecordValue[];
 }
 
-/** The fields that `export`, `scan` and `get` write for a key, and `ttl`. */
+/** The fields of a record that decide what is stored. */
+export const STORED_FIELDS: ReadonlySet<string> = new Set([
+  'key',
+  'encoding',
+  'value',
+  'valueEncoding',
+  'expiresAt',
+  'ttl',
+  'siblings',
+]);
+
+/** Adds the fields that `scan` and `get` print only for information. */
 export const RECORD_FIELDS: ReadonlySet<string> = new Set([
-  ...['key', 'encoding', 'value', 'valueEncoding', 'expiresAt', 'ttl', 'siblings'],
+  ...STORED_FIELDS,
   ...['found', 'version', 'context', 'writtenAt', 'sizeBytes', 'coordinator', 'tookMs', 'trace'],
 ]);
 

@@ -64,6 +64,25 @@ describe('detection', () => {
     expect(await read(content)).toEqual(OBJECTS.map((one) => `${one.sku} ${JSON.stringify(one)}`));
   });
 
+  it.each(['name,sku,price', 'sku,cost,name'])('stops at a second header %s', async (header) => {
+    await expect(read(`sku,name,price\n1,pot,2\n${header}\ncup,2,3\n`)).rejects.toThrow(
+      'line 3: a second header has other columns',
+    );
+  });
+
+  it('does not mistake values that are also column names for a header', async () => {
+    expect(await read('sku,S,M,L\n1,L,S,M\n', { value: 'S' })).toEqual(['1 L']);
+  });
+
+  it('rejects the quoted header of an appended file with a byte order mark', async () => {
+    const rows = await read('\uFEFF"sku","name"\n"1","pot"\n'.repeat(2), { value: 'name' });
+    expect(rows).toEqual(['1 pot', '3: the row repeats the header', '1 pot']);
+  });
+
+  it('asks for --key instead of dropping a column named version', async () => {
+    await expect(read('key,value,version\na,b,3\n', { key: undefined })).rejects.toThrow('--key');
+  });
+
   it('recognises Windows-1252 from a late byte', async () => {
     const rows = await read(latin(`sku,name\n${FILLER}2,\x93caf\xe9\x94`), { value: 'name' });
     expect(rows.at(-1)).toBe('2 “café”');
