@@ -31,6 +31,7 @@ export class BackupPart {
   readonly id: string;
   readonly #env: PartEnv;
   readonly #places: readonly BackupPlace[];
+  readonly #coversAll: boolean;
   readonly #pace: Pace;
   readonly #aborted = new AbortController();
   readonly #reply = { ...NOTHING_YET };
@@ -40,10 +41,11 @@ export class BackupPart {
   #manifest: Manifest | undefined;
   #isCommitted = false;
 
-  constructor(env: PartEnv, id: string, { dir, to, bytesPerSecond }: BackupOrder) {
+  constructor(env: PartEnv, id: string, { dir, to, bytesPerSecond, namespaces }: BackupOrder) {
     const { ownId: nodeId, name, clock, clients } = env;
     this.id = id;
     this.#env = env;
+    this.#coversAll = namespaces.length === 0;
     this.#places = (to === undefined ? [dir] : [dir, to]).map((path) => ({
       dir: path,
       nodeId,
@@ -144,10 +146,19 @@ export class BackupPart {
     return this.#steps;
   }
 
-  /** A drop leaves the placement as it is, but its records may have been removed before the seal. */
+  /**
+   * Namespace changes leave the placement as it is. But a dropped one may have lost its records
+   * before the seal, and one that the driver has not heard of may hold acknowledged writes.
+   */
   #checkNamespaces({ metadata, namespaces }: BackupSummary): void {
     const now = this.#env.metadata.current()?.metadata;
     if (now === undefined || now.epoch <= metadata.epoch) return;
+    const added = now.namespaces.find(({ id }) => id > metadata.epoch);
+    if (this.#coversAll && added !== undefined)
+      throw new KvError(
+        'KV_EPOCH_CHANGED',
+        `namespace ${added.name} was created as the backup began; try again`,
+      );
     const kept = new Set(now.namespaces.map(({ id }) => id));
     for (const { id, name } of metadata.namespaces)
       if (!kept.has(id) && namespaces.includes(name))

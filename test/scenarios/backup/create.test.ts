@@ -156,6 +156,19 @@ describe('a backup of three nodes', () => {
     },
   );
 
+  it.each([
+    [[], `namespace ${NAMESPACE} was created as the backup began`],
+    [['default'], 'done'],
+  ])('never omits a namespace that the driver did not know (%j)', async (namespaces, end) => {
+    const ready = new Deferred<void>();
+    mount.prepare = () => ready.promise;
+    await cluster.call('n1', { action: 'create', order: { ...ORDER, namespaces } });
+    await addNamespace(cluster, NAMESPACE);
+    ready.resolve();
+    const { error, state } = await endOfBackup(cluster, 'n1');
+    expect(error?.message ?? state).toContain(end);
+  });
+
   it('waits for the last node to be upgraded', async () => {
     cluster.kill('n3');
     cluster.observer = olderNodes(new Map([['n3', { wireMin: 1, wireMax: 4, format: 5 }]]));
