@@ -279,7 +279,7 @@ describe('commands against three nodes', () => {
       ],
       [
         'namespace list',
-        /^NAME +REPLICATION +REPLICAS +TTL +CONSISTENCY +MODE +ID +KEYS +SIZE\ndefault +cluster default +dc1=3 +none +quorum +lww +1 +\S+ +\S+\n$/,
+        /^NAME +REPLICATION +REPLICAS +TTL +CONSISTENCY +MODE +ID +KEYS +SIZE\ndefault +cluster default +dc1=3 +none +quorum +lww +1 +\S+ +(?:-|\S+ \w*B)\n$/,
         { namespaces: [{ id: 1, name: 'default', copies: { dc1: 3 } }] },
       ],
       [
