@@ -35,7 +35,7 @@ export interface UpgradeFeature {
 }
 
 /** Whether the cluster can return to an earlier version. */
-export interface Downgrade {
+interface Downgrade {
   readonly metadataFormat: number;
   readonly dataFormat: number;
   readonly possible: 'yes' | 'no' | 'unknown';
