@@ -31,6 +31,6 @@ export const SCAN_LIMITS = {
  */
 export const PAGE_BUDGETS = {
   none: { records: 2_000, bytes: SCAN_LIMITS.pageBytes, restsPerWork: 0 },
-  served: { records: 200, bytes: 128 * 1024, restsPerWork: 8 },
-  late: { records: 200, bytes: 128 * 1024, restsPerWork: 16 },
+  served: { records: 100, bytes: 64 * 1024, restsPerWork: 16 },
+  late: { records: 100, bytes: 64 * 1024, restsPerWork: 32 },
 } as const;
