@@ -1,4 +1,4 @@
-import { expect, it } from 'vitest';
+import { assert, expect, it } from 'vitest';
 import { NAMESPACE_MODES } from '../../../src/core/metadata/cluster-metadata.js';
 import { backUp, BackupCluster } from '../backup/backup-cluster.js';
 import type { ChangingCluster } from '../cluster/changing-cluster.js';
@@ -54,7 +54,8 @@ it.each([1, 3])(
     await cluster.join('n4');
     await cluster.order('n1', { action: 'leave', node: 'n2' });
     await cluster.order('n1', { action: 'commit' });
-    const plan = cluster.view('n1').metadata.plan!.id;
+    const plan = cluster.view('n1').metadata.plan?.id;
+    assert(plan !== undefined);
 
     for (const [at, step] of STEPS.entries()) {
       await cluster.stepped('n1', step);
