@@ -5,12 +5,24 @@ const POLYNOMIAL = 0x82f63b78;
 const TABLE = buildTable();
 /** The minimum length at which reading whole words outweighs the cost of a DataView. */
 const WORDS_FROM = 256;
+/** The minimum length at which a native call is faster. */
+const NATIVE_FROM = 256;
+
+type NativeCrc32c = (bytes: Uint8Array, previous: number) => number;
+let native: NativeCrc32c | undefined;
+
+/** Installs or removes a faster implementation for long inputs. It must give the same results. */
+export function useNativeCrc32c(implementation: NativeCrc32c | undefined): void {
+  native = implementation;
+}
 
 /**
  * Computes the unsigned CRC-32C used by iSCSI and LevelDB. `previous` continues a checksum:
  * `crc32c(b, crc32c(a))` covers `a` followed by `b`. `length` limits it to a prefix of `bytes`.
  */
 export function crc32c(bytes: Uint8Array, previous = 0, length = bytes.length): number {
+  if (length >= NATIVE_FROM && native !== undefined)
+    return native(length === bytes.length ? bytes : bytes.subarray(0, length), previous >>> 0);
   const whole = length - (length % 8);
   const wordBytes = length < WORDS_FROM ? 0 : length - (length % 16);
   let crc = ~previous;
