@@ -1,5 +1,6 @@
-import { Counter, Gauge, Histogram, Registry } from 'prom-client';
+import { Counter, Gauge, Registry } from 'prom-client';
 import type { GaugesSpec, Labels, Metrics, MetricSpec } from '../../../env/metrics.js';
+import { BucketCounts, CountedHistogram } from './bucket-counts.js';
 
 /**
  * Request duration buckets in seconds: fine at local-store latencies, coarse up to the request
@@ -35,7 +36,7 @@ export class PrometheusMetrics implements Metrics {
   readonly #tallies = new Map<string, Map<string, Tally>>();
   readonly #gauges = new Map<string, GaugeFamily>();
   readonly #totals = new Map<string, () => number>();
-  readonly #histograms = new Map<string, Histogram>();
+  readonly #histograms = new Map<string, CountedHistogram>();
 
   /** Increments reach the library only at a scrape, because it hashes the labels on every call. */
   counter(spec: MetricSpec): Tally {
@@ -60,8 +61,13 @@ export class PrometheusMetrics implements Metrics {
     spec: MetricSpec,
     buckets: readonly number[] = DURATION_BUCKETS,
   ): { observe(value: number): void } {
-    const make = (): Histogram => new Histogram({ ...this.#base(spec), buckets: [...buckets] });
-    return memoize(this.#histograms, spec.name, make).labels(spec.labels ?? {});
+    const { series } = memoize(
+      this.#histograms,
+      spec.name,
+      () => new CountedHistogram(this.#base(spec)),
+    );
+    const { labels = {} } = spec;
+    return memoize(series, JSON.stringify(labels), () => new BucketCounts(labels, buckets));
   }
 
   gaugeFrom(spec: MetricSpec, read: () => number): void {
