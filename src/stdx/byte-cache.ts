@@ -1,12 +1,13 @@
 import { readU16be, readU32be, writeU16be, writeU32be } from './bytes.js';
 import { murmur3_x86_32 } from './murmur3.js';
+import { transientBytes } from './transient-bytes.js';
 
 /** Table entries that a key can occupy. */
-const WAYS = 4;
+const WAYS = 8;
 /** The cache is evicted in this many steps. */
 const CHUNKS = 32;
-/** `key length u16 | value length u32`, followed by the key and the value. */
-const HEADER = 6;
+/** `key length u16 | value length u32 | entry length u32`, followed by the key and the value. */
+const HEADER = 10;
 
 /** The hash that `ByteCache` and `ChangeMarks` expect for a key. */
 export function cacheHash(key: Uint8Array): number {
@@ -17,13 +18,16 @@ export function cacheHash(key: Uint8Array): number {
  * A cache of byte strings that lives outside the JavaScript heap, so its size does not lengthen
  * garbage collections.
  *
- * Entries are appended to chunks, and the oldest chunk is evicted whole. Chunks are never reused,
- * so a returned view stays valid. Any entry may be evicted at any time.
+ * Entries are appended to chunks, and the oldest chunk is evicted whole. Its memory is reused, because
+ * V8 runs a full collection for every 64 MiB of discarded buffers. Any entry may be evicted at any time.
  */
 export class ByteCache {
   readonly #chunkBytes: number;
   readonly #chunks: Uint8Array[] = [];
-  /** Pairs of a hash and a position. Positions count bytes since creation; 0 is an empty entry. */
+  /**
+   * Pairs of a hash and a position. Positions count bytes since creation; 0 is an empty entry. A
+   * deleted entry keeps its position, negated, so that the next value can use its space.
+   */
   readonly #table: Float64Array;
   readonly #buckets: number;
   /** Number of the chunk being filled. Chunk 0 does not exist. */
@@ -37,11 +41,11 @@ export class ByteCache {
     this.#table = new Float64Array(this.#buckets * WAYS * 2);
   }
 
-  /** Returns a view of the value, which the caller must not change. */
+  /** Returns a copy of the value, which may keep a slab of `transientBytes` alive. */
   get(key: Uint8Array, hash: number): Uint8Array | undefined {
     const entry = this.#entryFor(hash);
     const position = this.#table[entry + 1]!;
-    if (position === 0 || this.#table[entry] !== hash) return undefined;
+    if (position <= 0 || this.#table[entry] !== hash) return undefined;
     const number = Math.floor(position / this.#chunkBytes);
     if (number <= this.#last - CHUNKS) return undefined;
     const chunk = this.#chunks[number % CHUNKS]!;
@@ -49,7 +53,7 @@ export class ByteCache {
     if (readU16be(chunk, at) !== key.length) return undefined;
     for (let i = 0; i < key.length; i++) if (chunk[at + HEADER + i] !== key[i]) return undefined;
     const valueAt = at + HEADER + key.length;
-    return chunk.subarray(valueAt, valueAt + readU32be(chunk, at + 2));
+    return copyOf(chunk, valueAt, readU32be(chunk, at + 2));
   }
 
   /** Stores a copy of the value. A value larger than a chunk only removes the previous one. */
@@ -59,26 +63,46 @@ export class ByteCache {
       this.delete(hash);
       return;
     }
-    if (this.#usedBytes + sizeBytes > this.#chunkBytes) {
-      this.#last += 1;
-      this.#chunks[this.#last % CHUNKS] = new Uint8Array(this.#chunkBytes);
-      this.#usedBytes = 0;
-    }
-    const chunk = this.#chunks[this.#last % CHUNKS]!;
-    const at = this.#usedBytes;
+    const entry = this.#entryFor(hash);
+    const before = this.#table[entry] === hash ? Math.abs(this.#table[entry + 1]!) : 0;
+    const position = this.#roomAt(before) >= sizeBytes ? before : this.#append(sizeBytes);
+    const number = Math.floor(position / this.#chunkBytes);
+    const chunk = this.#chunks[number % CHUNKS]!;
+    const at = (position - number * this.#chunkBytes) | 0;
     writeU16be(chunk, at, key.length);
     writeU32be(chunk, at + 2, value.length);
     chunk.set(key, at + HEADER);
     chunk.set(value, at + HEADER + key.length);
-    this.#usedBytes += sizeBytes;
-    const entry = this.#entryFor(hash);
     this.#table[entry] = hash;
-    this.#table[entry + 1] = this.#last * this.#chunkBytes + at;
+    this.#table[entry + 1] = position;
   }
 
   delete(hash: number): void {
     const entry = this.#entryFor(hash);
-    if (this.#table[entry] === hash) this.#table[entry + 1] = 0;
+    if (this.#table[entry] === hash) this.#table[entry + 1] = -Math.abs(this.#table[entry + 1]!);
+  }
+
+  /** Returns the length of the entry at a position, or 0 if it is in the older half or evicted. */
+  #roomAt(position: number): number {
+    const number = Math.floor(position / this.#chunkBytes);
+    if (number === 0 || number <= this.#last - CHUNKS / 2) return 0;
+    return readU32be(
+      this.#chunks[number % CHUNKS]!,
+      (position - number * this.#chunkBytes + 6) | 0,
+    );
+  }
+
+  /** Reserves space for an entry and returns its position. */
+  #append(sizeBytes: number): number {
+    if (this.#usedBytes + sizeBytes > this.#chunkBytes) {
+      this.#last += 1;
+      this.#usedBytes = 0;
+    }
+    const chunk = (this.#chunks[this.#last % CHUNKS] ??= new Uint8Array(this.#chunkBytes));
+    const at = this.#usedBytes;
+    writeU32be(chunk, at + 6, sizeBytes);
+    this.#usedBytes += sizeBytes;
+    return this.#last * this.#chunkBytes + at;
   }
 
   /** Returns the table entry with this hash, or else the oldest one in its bucket. */
@@ -88,10 +112,17 @@ export class ByteCache {
     let oldest = first;
     for (let entry = first; entry < first + WAYS * 2; entry += 2) {
       if (table[entry] === hash) return entry;
-      if (table[entry + 1]! < table[oldest + 1]!) oldest = entry;
+      if (Math.abs(table[entry + 1]!) < Math.abs(table[oldest + 1]!)) oldest = entry;
     }
     return oldest;
   }
+}
+
+function copyOf(chunk: Uint8Array, at: number, length: number): Uint8Array {
+  const copy = transientBytes(length);
+  if (length > 64) copy.set(chunk.subarray(at, at + length));
+  else for (let i = 0; i < length; i++) copy[i] = chunk[at + i]!;
+  return copy;
 }
 
 const MARKS = 65_536;

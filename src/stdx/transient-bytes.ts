@@ -1,20 +1,36 @@
-const SLAB_BYTES = 64 * 1024;
-/** Larger arrays would waste too much of a slab. */
-const POOLED_BYTES = 4096;
+class Slabs {
+  #slab: ArrayBuffer;
+  readonly #slabBytes: number;
+  #usedBytes = 0;
 
-let slab = new ArrayBuffer(SLAB_BYTES);
-let usedBytes = 0;
+  constructor(slabBytes: number) {
+    this.#slab = new ArrayBuffer(slabBytes);
+    this.#slabBytes = slabBytes;
+  }
+
+  take(length: number): Uint8Array {
+    if (this.#usedBytes + length > this.#slabBytes) {
+      this.#slab = new ArrayBuffer(this.#slabBytes);
+      this.#usedBytes = 0;
+    }
+    this.#usedBytes += length;
+    return new Uint8Array(this.#slab, this.#usedBytes - length, length);
+  }
+}
+
+/** Small arrays have their own slabs, so that they do not keep the memory of large ones alive. */
+const SMALL_BYTES = 512;
+/** Larger arrays would waste too much of a slab. */
+const POOLED_BYTES = 16 * 1024;
+
+const small = new Slabs(8 * 1024);
+const large = new Slabs(64 * 1024);
 
 /**
  * Allocates zeroed bytes from a shared slab, which saves a native allocation per array. An array
  * keeps its whole slab alive, so use this only for bytes that are dropped soon.
  */
 export function transientBytes(length: number): Uint8Array {
-  if (length > POOLED_BYTES) return new Uint8Array(length);
-  if (usedBytes + length > SLAB_BYTES) {
-    slab = new ArrayBuffer(SLAB_BYTES);
-    usedBytes = 0;
-  }
-  usedBytes += length;
-  return new Uint8Array(slab, usedBytes - length, length);
+  if (length <= SMALL_BYTES) return small.take(length);
+  return length <= POOLED_BYTES ? large.take(length) : new Uint8Array(length);
 }

@@ -23,6 +23,17 @@ describe('a byte cache', () => {
     );
   });
 
+  it('does not evict other keys when one key is deleted and set repeatedly', () => {
+    const cache = new ByteCache(10_000, 16);
+    cache.set(Uint8Array.of(1), 1, Uint8Array.of(7));
+    for (let i = 0; i < 1_000; i++) {
+      cache.delete(2);
+      cache.set(Uint8Array.of(2), 2, new Uint8Array(i % 2 === 0 ? 100 : 10));
+    }
+
+    expect(cache.get(Uint8Array.of(1), 1)).toEqual(Uint8Array.of(7));
+  });
+
   it('keeps the newest entries within its capacity, and leaves returned views intact', () => {
     const cache = new ByteCache(100_000, 16);
     const keys = Array.from({ length: 5_000 }, (_, i) => utf8Encode(`key ${i}`));
