@@ -45,15 +45,26 @@ export type DecodedRecord = StoredRecord | 'corrupt' | 'unknown-format';
  * The checksum covers the data key and all preceding bytes, so a record under the wrong key is also
  * corrupt.
  */
-export function encodeRecord(dataKey: Uint8Array, content: RecordContent): Uint8Array {
+export function encodeRecord(
+  dataKey: Uint8Array,
+  content: RecordContent,
+  allocate = ownBytes,
+): Uint8Array {
   assert(!content.tombstone || content.value.length === 0, 'a tombstone has no value');
-  return withChecksum(dataKey, layOut(content));
+  return withChecksum(dataKey, layOut(content, allocate));
+}
+
+function ownBytes(length: number): Uint8Array {
+  return new Uint8Array(length);
 }
 
 /** Encodes everything but the checksum. */
-function layOut({ version, tombstone, expiresAtMs, value }: RecordContent): Uint8Array {
+function layOut(
+  { version, tombstone, expiresAtMs, value }: RecordContent,
+  allocate = ownBytes,
+): Uint8Array {
   const valueAt = HEADER + (expiresAtMs === undefined ? 0 : EXPIRY);
-  const bytes = new Uint8Array(valueAt + value.length + CHECKSUM);
+  const bytes = allocate(valueAt + value.length + CHECKSUM);
   bytes[0] = RECORD_FORMAT;
   bytes[1] = (tombstone ? FLAG_TOMBSTONE : 0) | (expiresAtMs === undefined ? 0 : FLAG_EXPIRY);
   writeU48be(bytes, 2, version.ms);

@@ -65,6 +65,8 @@ export class CoordinatorMetrics {
   }
 
   #outcomeCounter({ kind, level }: ClientRequest, outcome: string): Counter {
+    const known = this.#outcomes.get(kind)?.get(labelOf(level))?.get(outcome);
+    if (known !== undefined) return known;
     const byLevel = entry(this.#outcomes, kind, () => new Map<string, Map<string, Counter>>());
     const label = labelOf(level);
     const byOutcome = entry(byLevel, label, () => new Map<string, Counter>());

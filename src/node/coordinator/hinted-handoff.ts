@@ -1,5 +1,6 @@
 import { LIMITS } from '../../core/limits.js';
 import type { DataReply, WriteRequest } from '../../core/messages.js';
+import { LinkedList } from '../../stdx/linked-list.js';
 import type { HintKeeper } from '../services.js';
 import { OperationTimer, type OperationTimers, type Timed } from './operation-timers.js';
 import type { ReplicaPlan } from './replica-plan.js';
@@ -13,6 +14,8 @@ export interface SentWrite {
   readonly quorum: WriteQuorum;
   /** True once hints exist or are being stored, so the write may still apply through them. */
   hinted: boolean;
+  /** Set while `HintedHandoff` waits for the remaining replicas. */
+  awaited?: Awaited | undefined;
 }
 
 /**
@@ -24,7 +27,7 @@ export interface SentWrite {
 export class HintedHandoff {
   readonly #hints: HintKeeper;
   readonly #timers: OperationTimers;
-  readonly #awaited = new Map<SentWrite, Awaited>();
+  readonly #awaited = new LinkedList<Awaited>();
   #awaitedBytes = 0;
 
   constructor(hints: HintKeeper, timers: OperationTimers) {
@@ -46,14 +49,15 @@ export class HintedHandoff {
     const awaited = new Awaited(() => {
       this.#end(attempt, awaited);
     });
-    this.#awaited.set(attempt, awaited);
+    attempt.awaited = awaited;
+    this.#awaited.add(awaited);
     this.#awaitedBytes += attempt.request.record.length;
     this.#timers.set(awaited.timer, deadlineMs);
   }
 
   /** Handles a reply that arrives after the write has finished. */
   replied(attempt: SentWrite, replica: number, reply: DataReply): void {
-    const awaited = this.#awaited.get(attempt);
+    const { awaited } = attempt;
     if (awaited === undefined) return;
     attempt.quorum.settle(replica, settlementOf(reply));
     if (!attempt.quorum.states.includes('pending')) this.#end(attempt, awaited);
@@ -76,12 +80,13 @@ export class HintedHandoff {
 
   /** Stops waiting and stores hints for all unconfirmed writes. */
   close(): void {
-    for (const [attempt, awaited] of this.#awaited) this.#end(attempt, awaited);
+    while (this.#awaited.first !== undefined) this.#awaited.first.onTimer();
   }
 
-  #end(attempt: SentWrite, { timer }: Awaited): void {
-    this.#timers.cancel(timer);
-    this.#awaited.delete(attempt);
+  #end(attempt: SentWrite, awaited: Awaited): void {
+    this.#timers.cancel(awaited.timer);
+    this.#awaited.delete(awaited);
+    attempt.awaited = undefined;
     this.#awaitedBytes -= attempt.request.record.length;
     if (attempt.quorum.states.some(isMissed)) this.keep(attempt);
   }
@@ -91,6 +96,8 @@ export class HintedHandoff {
 class Awaited implements Timed {
   readonly timer = new OperationTimer(this);
   readonly onTimer: () => void;
+  previous: Awaited | undefined;
+  next: Awaited | undefined;
 
   constructor(onTimer: () => void) {
     this.onTimer = onTimer;

@@ -1,4 +1,5 @@
 import type { Clock, Timer } from '../../env/clock.js';
+import { LinkedList } from '../../stdx/linked-list.js';
 
 /** The target of a timer. An operation has one timer and resets it for each stage. */
 export interface Timed {
@@ -10,6 +11,8 @@ export class OperationTimer {
   readonly owner: Timed;
   /** The tick at which the timer is due; undefined while it is not set. */
   tick: number | undefined;
+  previous: OperationTimer | undefined;
+  next: OperationTimer | undefined;
 
   constructor(owner: Timed) {
     this.owner = owner;
@@ -28,8 +31,8 @@ const SLOTS = 512;
 export class OperationTimers {
   readonly #clock: Clock;
   readonly #stepMs: number;
-  // Sets preserve insertion order, so timers of the same tick fire in the order they were set.
-  readonly #slots: readonly Set<OperationTimer>[];
+  // Timers of the same tick fire in the order they were set.
+  readonly #slots: readonly LinkedList<OperationTimer>[];
   #size = 0;
   /** The last tick processed. */
   #cursor = 0;
@@ -38,7 +41,7 @@ export class OperationTimers {
   constructor(clock: Clock, stepMs: number) {
     this.#clock = clock;
     this.#stepMs = stepMs;
-    this.#slots = Array.from({ length: SLOTS }, () => new Set<OperationTimer>());
+    this.#slots = Array.from({ length: SLOTS }, () => new LinkedList<OperationTimer>());
   }
 
   /** Number of pending timers. */
@@ -70,7 +73,7 @@ export class OperationTimers {
 
   /** Cancels all timers. */
   close(): void {
-    for (const slot of this.#slots) for (const timer of slot) this.cancel(timer);
+    for (const slot of this.#slots) for (const timer of slot.toArray()) this.cancel(timer);
     this.#armed?.timer.cancel();
     this.#armed = undefined;
   }
@@ -98,7 +101,7 @@ export class OperationTimers {
   }
 
   #runSlot(tick: number, now: number): void {
-    for (const timer of this.#slotOf(tick)) {
+    for (const timer of this.#slotOf(tick).toArray()) {
       // Skip timers of a later revolution. A timer that a callback resets is also due after `now`.
       if (timer.tick === undefined || timer.tick > now) continue;
       this.cancel(timer);
@@ -112,7 +115,7 @@ export class OperationTimers {
    */
   #nextTick(): number {
     let tick = this.#cursor + 1;
-    while (this.#slotOf(tick).size === 0) tick += 1;
+    while (this.#slotOf(tick).first === undefined) tick += 1;
     return tick;
   }
 
@@ -120,7 +123,7 @@ export class OperationTimers {
     return Math.floor(atMs / this.#stepMs);
   }
 
-  #slotOf(tick: number): Set<OperationTimer> {
+  #slotOf(tick: number): LinkedList<OperationTimer> {
     return this.#slots[tick % SLOTS]!;
   }
 }

@@ -5,6 +5,7 @@ import { decodeRecord, digestOf } from '../../core/version/record-codec.js';
 import type { StoredRecord } from '../../core/version/record.js';
 import { formatVersion } from '../../core/version/version.js';
 import { assert } from '../../stdx/assert.js';
+import { filled } from '../../stdx/filled.js';
 import { unionOf, type SiblingView } from '../siblings/sibling-read.js';
 import type { AttemptProgress, Replied } from './operation-context.js';
 import { ReadQuorum, type ReadAnswer } from './read-quorum.js';
@@ -73,9 +74,9 @@ export function beginReadAttempt(
     key,
     dataKey: encodeDataKey({ namespace: namespace.id, token, key }),
     quorum: new ReadQuorum({ requirement, order, wantsRecord, merges }, replicas),
-    askedAtMs: new Array<undefined>(replicas).fill(undefined),
-    replies: new Array<undefined>(replicas).fill(undefined),
-    records: new Array<undefined>(replicas).fill(undefined),
+    askedAtMs: filled(replicas, undefined),
+    replies: filled(replicas, undefined),
+    records: filled(replicas, undefined),
   };
 }
 

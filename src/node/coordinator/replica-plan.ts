@@ -23,7 +23,7 @@ export interface PlannedMove {
 /**
  * The replicas of a key at one epoch.
  *
- * A plan is frozen, so it cannot change during a request. All keys with the same replicas share a
+ * A plan does not change during a request. All keys with the same replicas share a
  * plan. Quorum accounting identifies a replica by its position in `replicas`.
  */
 export interface ReplicaPlan {
@@ -37,12 +37,13 @@ export interface ReplicaPlan {
   readonly move?: PlannedMove | undefined;
 }
 
-/** Creates a frozen plan. Copies its inputs so that the caller cannot mutate it later. */
+/** Creates a plan. Copies its inputs so that the caller cannot mutate it later. */
 export function makeReplicaPlan({ epoch, namespace, replicas, move }: ReplicaPlan): ReplicaPlan {
   return Object.freeze({
     epoch,
     namespace,
-    replicas: Object.freeze(replicas.map((replica) => Object.freeze({ ...replica }))),
+    // V8 has no fast paths for frozen arrays, and every operation reads this one.
+    replicas: replicas.map((replica) => Object.freeze({ ...replica })),
     move: move && frozenMove(move),
   });
 }

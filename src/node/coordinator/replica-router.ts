@@ -63,7 +63,8 @@ export class ReplicaRouter {
     const order: number[] = [];
     const costs: number[] = [];
     const localDc = plan.replicas.find(({ nodeId }) => nodeId === this.ownId)?.dc;
-    for (const [replica, { nodeId, dc }] of plan.replicas.entries()) {
+    for (let replica = 0; replica < alive.length; replica++) {
+      const { nodeId, dc } = plan.replicas[replica]!;
       if (alive[replica] !== true) continue;
       const cost =
         this.#costOf(nodeId) +

@@ -32,6 +32,8 @@ const LOST_LIFE_MAX = 1 / 10;
 /** Validates client requests before anything is planned or sent. */
 export class RequestValidator {
   readonly #parts: RequestValidatorParts;
+  #namespaces:
+    { readonly all: readonly Namespace[]; readonly byName: Map<string, Namespace> } | undefined;
 
   constructor(parts: RequestValidatorParts) {
     this.#parts = parts;
@@ -44,8 +46,13 @@ export class RequestValidator {
     const metadata = this.#parts.metadata.current()?.metadata;
     if (metadata === undefined)
       return new KvError('KV_NOT_READY', 'the node has not joined its cluster yet');
-    const { settings } = metadata;
-    const namespace = metadata.namespaces.find(({ name }) => name === request.namespace);
+    const { settings, namespaces } = metadata;
+    if (this.#namespaces?.all !== namespaces)
+      this.#namespaces = {
+        all: namespaces,
+        byName: new Map(namespaces.map((one) => [one.name, one])),
+      };
+    const namespace = this.#namespaces.byName.get(request.namespace);
     return (
       this.ownClockRefusal(settings) ??
       expiredRefusal(request, remainingMs) ??

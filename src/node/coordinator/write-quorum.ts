@@ -1,5 +1,6 @@
 import type { DataReply } from '../../core/messages.js';
 import { assert } from '../../stdx/assert.js';
+import { filled } from '../../stdx/filled.js';
 import type { QuorumGroup, Requirement } from './requirement.js';
 
 /**
@@ -29,7 +30,7 @@ export class WriteQuorum {
 
   constructor(requirement: Requirement, replicas: number) {
     this.#requirement = requirement;
-    this.#states = new Array<ReplicaWriteState>(replicas).fill('unasked');
+    this.#states = filled<ReplicaWriteState>(replicas, 'unasked');
   }
 
   get states(): readonly ReplicaWriteState[] {
@@ -61,7 +62,7 @@ export class WriteQuorum {
     let worst: WriteVerdict = 'acknowledged';
     for (const group of this.#requirement.groups) {
       const verdict = this.#verdictOf(group, pending === 'hoped for' ? 1 : 0);
-      if (RANK[verdict] > RANK[worst]) worst = verdict;
+      if (worst === 'acknowledged' || RANK[verdict] > RANK[worst]) worst = verdict;
     }
     return worst;
   }

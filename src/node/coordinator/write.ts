@@ -8,6 +8,8 @@ import { encodeDataKey } from '../../core/version/data-key.js';
 import { encodeRecord } from '../../core/version/record-codec.js';
 import type { StoredRecord } from '../../core/version/record.js';
 import { compareVersions, formatVersion, type Version } from '../../core/version/version.js';
+import { filled } from '../../stdx/filled.js';
+import { transientBytes } from '../../stdx/transient-bytes.js';
 import type { HlcService } from '../services.js';
 import type { HintedHandoff, SentWrite } from './hinted-handoff.js';
 import {
@@ -380,9 +382,9 @@ function sendWrite(owner: AttemptOwner, attempt: WriteAttempt): void {
   const { plan, alive } = attempt;
   traceSkipped(context, trace, { plan, alive, what: 'write' });
   let own: number | undefined;
-  for (const [replica, { nodeId }] of plan.replicas.entries()) {
+  for (let replica = 0; replica < alive.length; replica++) {
     if (alive[replica] !== true) continue;
-    if (nodeId === context.router.ownId) own = replica;
+    if (plan.replicas[replica]!.nodeId === context.router.ownId) own = replica;
     else sendTo(owner, attempt, replica);
   }
   // Call the local replica last, so that its work does not delay the network sends.
@@ -451,7 +453,8 @@ interface Stamped extends Pick<WriteTask, 'assigned'> {
 function beginWriteAttempt(route: Route, stamped: Stamped): WriteAttempt {
   const { plan, requirement, alive, namespace } = route;
   const quorum = new WriteQuorum(requirement, plan.replicas.length);
-  for (const [replica, isAlive] of alive.entries()) if (isAlive) quorum.begin(replica, 'pending');
+  for (let replica = 0; replica < alive.length; replica++)
+    if (alive[replica] === true) quorum.begin(replica, 'pending');
   return {
     route,
     plan,
@@ -467,10 +470,11 @@ function beginWriteAttempt(route: Route, stamped: Stamped): WriteAttempt {
       record: stamped.assigned?.encoded ?? recordOf(namespace, stamped),
       repair: false,
     },
-    askedAtMs: new Array<undefined>(plan.replicas.length).fill(undefined),
-    replies: new Array<undefined>(plan.replicas.length).fill(undefined),
+    askedAtMs: filled(plan.replicas.length, undefined),
+    replies: filled(plan.replicas.length, undefined),
     steps: [],
     hinted: false,
+    awaited: undefined,
   };
 }
 
@@ -479,12 +483,13 @@ const NO_VALUE = new Uint8Array(0);
 function recordOf(namespace: Namespace, { request, token, version }: Stamped): Uint8Array {
   const dataKey = encodeDataKey({ namespace: namespace.id, token, key: request.key });
   const ttlMs = request.kind === 'put' ? (request.ttlMs ?? namespace.defaultTtlMs) : undefined;
-  return encodeRecord(dataKey, {
+  const content = {
     version,
     tombstone: request.kind === 'delete',
     expiresAtMs: ttlMs === undefined ? undefined : version.ms + ttlMs,
     value: request.kind === 'put' ? request.value : NO_VALUE,
-  });
+  };
+  return encodeRecord(dataKey, content, transientBytes);
 }
 
 /** Summarises a write reply for the trace. */
@@ -509,9 +514,11 @@ function confirmedBy(
   { router }: OperationContext,
   { plan, quorum }: WriteAttempt,
 ): readonly string[] {
-  return plan.replicas
-    .filter((_, replica) => quorum.states[replica] === 'confirmed')
-    .map(({ nodeId }) => router.nameOf(nodeId));
+  const names: string[] = [];
+  for (let replica = 0; replica < plan.replicas.length; replica++)
+    if (quorum.states[replica] === 'confirmed')
+      names.push(router.nameOf(plan.replicas[replica]!.nodeId));
+  return names;
 }
 
 /** Whether durable hints can acknowledge the write if no replica does. */

@@ -8,7 +8,7 @@ import type {
   WriteRequest,
   AssignRequest,
 } from '../../core/messages.js';
-import type { NodeId } from '../../core/metadata/cluster-metadata.js';
+import type { Namespace, NodeId } from '../../core/metadata/cluster-metadata.js';
 import { tokenOf } from '../../core/ring/token.js';
 import { highestOf } from '../../core/version/hlc.js';
 import {
@@ -73,6 +73,7 @@ interface Admitted {
 export class Replica implements ReplicaService {
   readonly #parts: ReplicaParts;
   #served = 0;
+  #namespaces: { readonly view: ClusterView; readonly byId: Map<number, Namespace> } | undefined;
 
   constructor(parts: ReplicaParts) {
     this.#parts = parts;
@@ -132,7 +133,12 @@ export class Replica implements ReplicaService {
 
   #owns(view: ClusterView, request: DataRequest, token: number): boolean {
     if (request.epoch < view.metadata.placementEpoch) return false;
-    const namespace = view.metadata.namespaces.find(({ id }) => id === request.namespace);
+    if (this.#namespaces?.view !== view)
+      this.#namespaces = {
+        view,
+        byId: new Map(view.metadata.namespaces.map((one) => [one.id, one])),
+      };
+    const namespace = this.#namespaces.byId.get(request.namespace);
     if (namespace === undefined) return false;
     // Any write owner may serve a moving token. The coordinator plans with the same placement, so
     // it knows which owners to read from.

@@ -217,10 +217,9 @@ describe('levels for a moving key', () => {
 });
 
 describe('a replica plan', () => {
-  it('is deeply frozen', () => {
+  it('is frozen, as are its replicas and its move', () => {
     const plan = planOver('a', 'b');
     expect(Object.isFrozen(plan)).toBe(true);
-    expect(Object.isFrozen(plan.replicas)).toBe(true);
     expect(plan.replicas.every((replica) => Object.isFrozen(replica))).toBe(true);
     const move = { old: [0], next: [1], reads: 'old' } as const;
     const moving = makeReplicaPlan({ ...plan, move }).move;
