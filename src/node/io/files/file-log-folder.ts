@@ -1,4 +1,4 @@
-import { fdatasync, read, write } from 'node:fs';
+import { fdatasync, read, readSync, write } from 'node:fs';
 import { open, readdir, stat, unlink, type FileHandle } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -8,6 +8,7 @@ import type { LogFile, LogFolder } from '../../../env/storage.js';
 import { StoreDamage } from '../../../env/store-damage.js';
 import { makeDirectory, syncDirectory } from './directories.js';
 import { fullDiskAdvice } from './full-disk.js';
+import { InlineReads } from './inline-reads.js';
 import { OpenFiles, WRITES_ARE_SYNCED } from './open-files.js';
 
 /**
@@ -16,6 +17,9 @@ import { OpenFiles, WRITES_ARE_SYNCED } from './open-files.js';
  */
 const READ_FILES = 1022;
 
+/** Longer reads are background work or large values, and always use the thread pool. */
+const INLINE_BYTES = 64 * 1024;
+
 const syncData = promisify(fdatasync);
 
 /** A log folder on the file system. */
@@ -23,6 +27,7 @@ export class FileLogFolder implements LogFolder {
   readonly #path: string;
   readonly #closed: () => void;
   readonly #files: OpenFiles;
+  readonly #inline = new InlineReads();
   readonly #removed = new SpaceRelease();
   /**
    * The first failure. After a failed sync the state on disk is unknown, so all later changes are
@@ -101,6 +106,7 @@ export class FileLogFolder implements LogFolder {
     // Unpooled, so that one value does not pin the memory of others. Also skips zero-filling.
     const content = new Uint8Array(Buffer.allocUnsafeSlow(length).buffer);
     try {
+      if (length <= INLINE_BYTES && this.#readInline(name, position, content)) return content;
       return await this.#files.use(name, 'read', async (descriptor) => {
         for (let found = 0; found < length;) {
           const some = await readSome(descriptor, content.subarray(found), position + found);
@@ -114,6 +120,16 @@ export class FileLogFolder implements LogFolder {
       throw isDamage(error)
         ? new StoreDamage(`${what}: ${textOf(error)}`, error)
         : failure(what, error);
+    }
+  }
+
+  #readInline(name: string, position: number, content: Uint8Array): boolean {
+    const descriptor = this.#files.peek(name);
+    if (descriptor === undefined || !this.#inline.begin()) return false;
+    try {
+      return readSync(descriptor, content, 0, content.length, position) === content.length;
+    } finally {
+      this.#inline.end();
     }
   }
 

@@ -25,6 +25,8 @@ const WRITTEN = 2;
 interface OpenFile {
   readonly name: string;
   readonly descriptor: Promise<number>;
+  /** Set once `descriptor` has resolved. */
+  opened: number | undefined;
   users: number;
   /** Set on eviction. Called after the last user has finished and the file is closed. */
   closed: (() => void) | undefined;
@@ -40,6 +42,8 @@ export class OpenFiles {
     write: new Map(),
   };
 
+  readonly #latest: Partial<Record<Use, OpenFile>> = {};
+
   /** At most `read` files are kept open for reading. */
   constructor(folder: string, read: number) {
     this.#folder = folder;
@@ -48,18 +52,23 @@ export class OpenFiles {
 
   /** Runs `work` with a descriptor that stays open until it finishes. */
   async use<T>(name: string, use: Use, work: (descriptor: number) => Promise<T>): Promise<T> {
-    const kept = this.#kept[use];
-    const file = kept.get(name) ?? this.#open(name, use);
-    kept.delete(name);
-    kept.set(name, file);
+    const file = this.#kept[use].get(name) ?? this.#open(name, use);
+    this.#touch(file, use);
     file.users += 1;
     try {
-      return await work(await file.descriptor);
+      return await work(file.opened ?? (await file.descriptor));
     } finally {
       file.users -= 1;
       if (file.closed !== undefined) closeUnused(file);
       else this.#trim(use);
     }
+  }
+
+  /** Returns the descriptor of a file that is open for reading. It is valid until the next await. */
+  peek(name: string): number | undefined {
+    const file = this.#kept.read.get(name);
+    if (file !== undefined) this.#touch(file, 'read');
+    return file?.opened;
   }
 
   /** Resolves once all current readers of the file have its descriptor. */
@@ -80,13 +89,25 @@ export class OpenFiles {
     await Promise.all(all);
   }
 
+  #touch(file: OpenFile, use: Use): void {
+    if (file === this.#latest[use]) return;
+    this.#kept[use].delete(file.name);
+    this.#kept[use].set(file.name, file);
+    this.#latest[use] = file;
+  }
+
   #open(name: string, use: Use): OpenFile {
     const descriptor = openFile(join(this.#folder, name), FLAGS[use]);
-    const file = { name, descriptor, users: 0, closed: undefined };
+    const file: OpenFile = { name, descriptor, opened: undefined, users: 0, closed: undefined };
     // Current users get the error. The next user retries the open.
-    descriptor.catch(() => {
-      if (this.#kept[use].get(name) === file) this.#kept[use].delete(name);
-    });
+    descriptor.then(
+      (opened) => {
+        file.opened = opened;
+      },
+      () => {
+        if (this.#kept[use].get(name) === file) this.#kept[use].delete(name);
+      },
+    );
     return file;
   }
 

@@ -14,7 +14,9 @@ import type {
 import { StoreDamage } from '../../../env/store-damage.js';
 import { wholeHead, wholeHeads } from '../../../env/whole-head.js';
 import { compareBytes } from '../../../stdx/bytes.js';
+import { eachOfPages } from '../../../stdx/each-of-pages.js';
 import { fullDiskAdvice } from '../files/full-disk.js';
+import { InlineReads } from '../files/inline-reads.js';
 import { flushLog } from './flush-log.js';
 import { offHeap, WriteBuffer, type Level } from './write-buffer.js';
 
@@ -25,6 +27,9 @@ const PAGE_ENTRIES = 1000;
 const PAGE_BYTES = 256 * 1024;
 /** Maximum open table files. This exceeds the table count at every tested data size. */
 const OPEN_FILES = 4096;
+
+/** Up to this many lookups cost less than a round trip through the thread pool. */
+const INLINE_KEYS = 4;
 
 const PROPERTIES = ['leveldb.stats', 'leveldb.approximate-memory-usage'];
 const LEVELS = 7;
@@ -54,6 +59,7 @@ export class LevelStorage implements Storage {
       await iterator.close();
     }
   });
+  readonly #inline = new InlineReads();
   readonly #writes: WriteBuffer;
 
   private constructor(path: string, level: Level) {
@@ -87,6 +93,7 @@ export class LevelStorage implements Storage {
   async getMany(keys: readonly Uint8Array[]): Promise<readonly (Uint8Array | undefined)[]> {
     if (this.#writes.isBehind(keys)) await this.#writes.submit();
     try {
+      if (keys.length <= INLINE_KEYS && this.#inline.begin()) return this.#getInline(keys);
       const few = await this.#sparse.find(keys);
       if (few !== undefined) return few.map(plain);
       const values = await this.#level.getMany(keys.map(offHeap));
@@ -94,6 +101,14 @@ export class LevelStorage implements Storage {
       return values;
     } catch (error) {
       throw failed('read keys', error);
+    }
+  }
+
+  #getInline(keys: readonly Uint8Array[]): (Uint8Array | undefined)[] {
+    try {
+      return keys.map((key) => plain(this.#level.getSync(offHeap(key))));
+    } finally {
+      this.#inline.end();
     }
   }
 
@@ -113,10 +128,10 @@ export class LevelStorage implements Storage {
         throw failed('iterate', error);
       }
     };
-    if (!this.#writes.isBehind()) return pages(snapshot());
+    if (!this.#writes.isBehind()) return eachOfPages(pages(snapshot()));
     // Later writes queue behind the snapshot, so it shows the state at this call.
     const submitted = this.#writes.submit();
-    return pages(this.#writes.inTurn(() => submitted.then(snapshot)));
+    return eachOfPages(pages(this.#writes.inTurn(() => submitted.then(snapshot))));
   }
 
   iterateHeads(range: KeyRange): AsyncIterable<HeadEntry> {
@@ -189,13 +204,13 @@ export class LevelStorage implements Storage {
 
 async function* pages(
   snapshot: LevelIterator | Promise<LevelIterator>,
-): AsyncGenerator<StorageEntry, void, undefined> {
+): AsyncGenerator<StorageEntry[], void, undefined> {
   const iterator = await snapshot;
   try {
     for (;;) {
       const page = await iterator.nextv(PAGE_ENTRIES);
       if (page.length === 0) return;
-      for (const [key, value] of page) yield { key: plain(key), value: plain(value) };
+      yield page.map((entry) => ({ key: plain(entry[0]), value: plain(entry[1]) }));
     }
   } catch (error) {
     throw failed('iterate', error);
@@ -238,9 +253,11 @@ function failed(what: string, cause: unknown): KvError {
 function isDamage(cause: unknown): boolean {
   const code = codeOf(cause);
   if (code === 'LEVEL_CORRUPTION' || code === 'LEVEL_NOT_FOUND') return true;
+  // `getSync` gives its I/O errors no code.
+  const isIoError = code === 'LEVEL_IO_ERROR' || textOf(cause).startsWith('IO error: ');
   // LevelDB reports a truncated table as an invalid argument.
   return (
-    code === 'LEVEL_IO_ERROR' &&
+    isIoError &&
     /: (?:No such file or directory|Invalid argument|Input\/output error)$/.test(textOf(cause))
   );
 }

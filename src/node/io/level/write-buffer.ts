@@ -114,7 +114,7 @@ export class WriteBuffer {
       for (const operation of operations) {
         const key = offHeap(operation.key);
         this.#marks.mark(cacheHash(key), this.#submitted + 1);
-        if (operation.type === 'put') buffered.batch.put(key, operation.value);
+        if (operation.type === 'put') buffered.batch.put(key, offHeap(operation.value));
         else buffered.batch.del(key);
         buffered.sizeBytes += key.length + (operation.type === 'put' ? operation.value.length : 0);
       }
@@ -129,9 +129,12 @@ export class WriteBuffer {
   }
 }
 
+const ON_HEAP_BYTES = 64;
+
 /** V8 keeps short arrays on its heap, and would allocate a buffer for each one passed to LevelDB. */
-export function offHeap(key: Uint8Array): Uint8Array {
-  const copy = transientBytes(key.length);
-  copy.set(key);
+export function offHeap(bytes: Uint8Array): Uint8Array {
+  if (bytes.length > ON_HEAP_BYTES || bytes.byteOffset > 0) return bytes;
+  const copy = transientBytes(bytes.length);
+  for (let i = 0; i < bytes.length; i++) copy[i] = bytes[i]!;
   return copy;
 }

@@ -1,0 +1,45 @@
+import { performance } from 'node:perf_hooks';
+
+/** A read that takes longer has probably waited for the disk. */
+const CACHED_MS = 0.15;
+/** After a slow read, the thread pool is used for this multiple of its duration. */
+const REST_TIMES = { least: 16, most: 4096 };
+const REST_MS_MAX = 60_000;
+/** The multiple doubles if fewer fast reads than this came between two slow ones. */
+const FAST_READS = 32;
+
+/**
+ * Decides whether small reads may block the event loop. A read from the page cache costs a tenth of
+ * a round trip through the thread pool, but a read from the disk would delay every other request.
+ * Node.js cannot tell them apart beforehand, so this goes by the duration of earlier reads.
+ */
+export class InlineReads {
+  readonly #nowMs: () => number;
+  #restsUntilMs = 0;
+  #restTimes = REST_TIMES.least;
+  #fastReads = FAST_READS;
+  #beganMs = 0;
+
+  constructor(nowMs = (): number => performance.now()) {
+    this.#nowMs = nowMs;
+  }
+
+  /** Returns whether to read inline. If so, call `end` after the read. */
+  begin(): boolean {
+    this.#beganMs = this.#nowMs();
+    return this.#beganMs >= this.#restsUntilMs;
+  }
+
+  end(): void {
+    const nowMs = this.#nowMs();
+    const tookMs = nowMs - this.#beganMs;
+    if (tookMs <= CACHED_MS) {
+      this.#fastReads += 1;
+      return;
+    }
+    const isCold = this.#fastReads < FAST_READS;
+    this.#restTimes = isCold ? Math.min(REST_TIMES.most, 2 * this.#restTimes) : REST_TIMES.least;
+    this.#restsUntilMs = nowMs + Math.min(REST_MS_MAX, tookMs * this.#restTimes);
+    this.#fastReads = 0;
+  }
+}
