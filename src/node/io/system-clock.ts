@@ -1,3 +1,4 @@
+import { performance } from 'node:perf_hooks';
 import type { Clock, Timer } from '../../env/clock.js';
 
 /** The real system clock. */

@@ -251,7 +251,11 @@ export class RepairReplica {
       new Promise((done) => {
         // Do not overwrite an unreadable record: too few owners may be taking part to rule out that
         // it is newer.
-        store.apply({ record, repair: false, priority: 'background', deadlineMs, ...parts }, done);
+        const { namespace, token, key } = parts;
+        store.apply(
+          { namespace, token, key, record, repair: false, priority: 'background', deadlineMs },
+          done,
+        );
       });
     let outcome = await apply();
     // Old sets are sent to complete replicas too, so only a refusal shows that something was lost.

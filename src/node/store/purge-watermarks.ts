@@ -1,6 +1,6 @@
 import { SlotMap, type SlotRun, type ValuedRun } from '../../core/repair/slot-map.js';
 import { slotOf } from '../../core/ring/token.js';
-import { decodeDataKey } from '../../core/version/data-key.js';
+import { namespaceOfData, tokenOfData } from '../../core/version/data-key.js';
 import type { BatchOperation, Storage } from '../../env/storage.js';
 import { sealRuns, unsealRuns } from './sealed-runs.js';
 import { FLOORS, watermarkKey, namespaceOfKey } from './system-keys.js';
@@ -51,8 +51,7 @@ export class PurgeWatermarks {
   /** Returns the watermark of a data key's slot. */
   ofKey(dataKey: Uint8Array): number {
     if (this.#watermarks.size === 0) return 0;
-    const { namespace, token } = decodeDataKey(dataKey);
-    return this.#watermarks.get(namespace)?.at(slotOf(token)) ?? 0;
+    return this.ofSlot(namespaceOfData(dataKey), slotOf(tokenOfData(dataKey)));
   }
 
   ofSlot(namespace: number, slot: number): number {

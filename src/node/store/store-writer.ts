@@ -207,7 +207,8 @@ export class StoreWriter {
     const operations = batch.operations();
     const sequence = markers.last + 1;
     if (changes.length > 0)
-      for (const one of derivations) operations.push(...one.derive(changes, sequence));
+      for (const one of derivations)
+        for (const derived of one.derive(changes, sequence)) operations.push(derived);
     // Piggybacked operations alone do not trigger a write, unless a caller requested a batch.
     const isWritten = operations.length + this.#ceilings.length > 0 || batch.isWanted;
     if (isWritten) for (const one of derivations) operations.push(...(one.ride?.(sequence) ?? []));

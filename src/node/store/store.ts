@@ -226,8 +226,10 @@ export class Store {
     } else {
       const sizeBytes = dataKey.length + record.encoded.length + QUEUE_OVERHEAD;
       const { repair, deadlineMs, priority } = mutation;
-      const pending = { dataKey, record, repair, deadlineMs, sizeBytes, done };
-      this.#writer.enqueue({ kind: 'merge', ...pending }, priority);
+      this.#writer.enqueue(
+        { kind: 'merge', dataKey, record, repair, deadlineMs, sizeBytes, done },
+        priority,
+      );
     }
   }
 

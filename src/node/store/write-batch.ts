@@ -51,8 +51,10 @@ export interface Slot {
    * intact one, and would never be healed.
    */
   needsValue: boolean;
-  readonly waiting: (PendingMerge | PendingSwap | PendingUpdate)[];
+  waiting: (PendingMerge | PendingSwap | PendingUpdate)[];
 }
+
+const NONE_WAITING: Slot['waiting'] = [];
 
 /**
  * The mutations of one atomic write. They are decided in order per key, as if written separately:
@@ -131,7 +133,14 @@ export class WriteBatch implements BatchLoad {
           ? (this.#rules.cache?.head(pending.dataKey) ?? 'unread')
           : earlier.held;
       const { dataKey } = pending;
-      slot = { dataKey, before: held, held, changed: false, needsValue: false, waiting: [] };
+      slot = {
+        dataKey,
+        before: held,
+        held,
+        changed: false,
+        needsValue: false,
+        waiting: NONE_WAITING,
+      };
       this.#slots.set(text, slot);
       if (held === 'unread') this.#unread.push(slot);
     }
@@ -142,8 +151,11 @@ export class WriteBatch implements BatchLoad {
         this.#unread.push(slot);
       }
     }
-    if (slot.waiting.length === 0) this.#undecided.push(slot);
-    slot.waiting.push(pending);
+    if (slot.waiting !== NONE_WAITING) slot.waiting.push(pending);
+    else {
+      slot.waiting = [pending];
+      this.#undecided.push(slot);
+    }
   }
 
   /** Changes to non-record keys are decided as soon as they are added. */
@@ -184,7 +196,7 @@ export class WriteBatch implements BatchLoad {
           pending,
           outcome: this.#decideOne(slot, pending),
         });
-      slot.waiting.length = 0;
+      slot.waiting = NONE_WAITING;
     }
     this.#undecided = [];
   }
@@ -227,7 +239,8 @@ export class WriteBatch implements BatchLoad {
     const operations = this.changes().map(({ dataKey: key, after }): BatchOperation =>
       after === undefined ? { type: 'del', key } : { type: 'put', key, value: after.encoded },
     );
-    return [...operations, ...this.#system];
+    for (const operation of this.#system) operations.push(operation);
+    return operations;
   }
 
   /**

@@ -1,5 +1,6 @@
-import { readU32be } from '../../../stdx/bytes.js';
+import { readU32be, writeU32be } from '../../../stdx/bytes.js';
 import type { Hash64 } from '../../../stdx/hash64.js';
+import { transientBytes } from '../../../stdx/transient-bytes.js';
 
 /** A batch's change to one leaf. */
 export interface LeafDelta {
@@ -60,8 +61,7 @@ export class TreeDelta {
  * by `count` times `leaf u32be | hash u64be`.
  */
 export function encodeDelta(deltas: readonly LeafDelta[]): Uint8Array {
-  const bytes = new Uint8Array(groupsIn(deltas) * GROUP_HEADER + deltas.length * LEAF_BYTES);
-  const view = new DataView(bytes.buffer);
+  const bytes = transientBytes(groupsIn(deltas) * GROUP_HEADER + deltas.length * LEAF_BYTES);
   let at = 0;
   let headerAt = 0;
   let namespace: number | undefined;
@@ -69,14 +69,14 @@ export function encodeDelta(deltas: readonly LeafDelta[]): Uint8Array {
     if (delta.namespace !== namespace) {
       namespace = delta.namespace;
       headerAt = at;
-      view.setUint32(at, namespace);
+      writeU32be(bytes, at, namespace);
       at += GROUP_HEADER;
     }
-    view.setUint32(at, delta.leaf);
-    view.setUint32(at + 4, delta.hash.hi);
-    view.setUint32(at + 8, delta.hash.lo);
+    writeU32be(bytes, at, delta.leaf);
+    writeU32be(bytes, at + 4, delta.hash.hi);
+    writeU32be(bytes, at + 8, delta.hash.lo);
     at += LEAF_BYTES;
-    view.setUint32(headerAt + 4, (at - headerAt - GROUP_HEADER) / LEAF_BYTES);
+    writeU32be(bytes, headerAt + 4, (at - headerAt - GROUP_HEADER) / LEAF_BYTES);
   }
   return bytes;
 }

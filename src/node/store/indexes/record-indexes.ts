@@ -13,7 +13,12 @@ import { expiryKey, stampValue, tombstoneKey } from './index-keys.js';
  * that scans this index must check the record before acting, and remove an entry that matches none.
  */
 export const RECORD_INDEXES: Derivation = {
-  derive: (changes) => changes.flatMap(entriesOfRecord),
+  derive: (changes) => {
+    const operations: BatchOperation[] = [];
+    for (const change of changes)
+      for (const entry of entriesOfRecord(change)) operations.push(entry);
+    return operations;
+  },
 };
 
 /** Returns the index operations for one record change. */

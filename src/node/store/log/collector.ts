@@ -12,6 +12,7 @@ import type { Place } from './index-entry.js';
 import type { KeyFiles } from './key-files.js';
 import type { LogLimits } from './log-limits.js';
 import { GAP_KEY } from './own-keys.js';
+import type { PlaceCache } from './place-cache.js';
 import type { SegmentHolds } from './segment-holds.js';
 import type { Segment, SegmentTable } from './segment-table.js';
 
@@ -21,6 +22,7 @@ export interface CollectorParts {
   readonly keyFiles: KeyFiles;
   readonly holds: Pick<SegmentHolds, 'remove'>;
   readonly index: Storage;
+  readonly places: Pick<PlaceCache, 'get'>;
   readonly table: SegmentTable;
   readonly limits: LogLimits;
   /** Recovery does not replay segments below this number. */

@@ -2,6 +2,7 @@ import type { LogFolder, Storage } from '../../../env/storage.js';
 import { frameEntries, logBytesOf, type FrameOperation, type Origin } from './frame.js';
 import { decodeIndexEntry, isSamePlace, type Place } from './index-entry.js';
 import type { LogLimits } from './log-limits.js';
+import type { PlaceCache } from './place-cache.js';
 import { keepsRemoval, isWholeValue, RECORD_RANGES } from './record-keys.js';
 import { SegmentReader } from './segment-reader.js';
 import type { Segment } from './segment-table.js';
@@ -34,6 +35,7 @@ export interface EvacuationParts {
   readonly files: LogFolder;
   readonly index: Storage;
   readonly limits: LogLimits;
+  readonly places: Pick<PlaceCache, 'get'>;
   readonly victim: Segment;
   readonly keyFileBytes: number;
   /** Number of the oldest segment of the log. */
@@ -72,6 +74,7 @@ export class Evacuation {
   /** Marks past the end of a truncated segment. */
   readonly #marksPastEnd = new Set<number>();
   #unmarkedBytes: number;
+  #hasRemovals = false;
   /** Live records in damaged frames. */
   readonly #strays: Candidate[] = [];
 
@@ -100,7 +103,9 @@ export class Evacuation {
 
   /** Marks the segment's records that the index points to. */
   async *markByFrames(): AsyncGenerator<EvacuationStep, void, undefined> {
-    for await (const { records, bytes } of this.#pages()) {
+    for await (const { records: all, removals, bytes } of this.#pages()) {
+      this.#hasRemovals ||= removals.length > 0;
+      const records = all.filter((record) => !this.#isKnownDead(record));
       const keys = records.map(({ key }) => key);
       const held = keys.length === 0 ? [] : await this.#parts.index.getMany(keys);
       for (const [at, { key, place }] of records.entries()) {
@@ -128,6 +133,11 @@ export class Evacuation {
 
   /** Reads the marked records and the removals to carry forward. */
   async *move(): AsyncGenerator<EvacuationStep, void, undefined> {
+    const { liveBytes, bytes } = this.#parts.victim;
+    if (liveBytes === 0 && !this.#hasRemovals) {
+      yield scanned(bytes);
+      return;
+    }
     // Use a second reader, because value reads trail the frame scan and would move its window back.
     const reader = this.#openReader();
     for await (const page of this.#pages()) {
@@ -136,6 +146,11 @@ export class Evacuation {
     }
     for (const stray of this.#strays)
       yield await this.#read(reader, { records: [stray], removals: [], bytes: stray.place.length });
+  }
+
+  #isKnownDead({ key, place }: Candidate): boolean {
+    const known = this.#parts.places.get(key);
+    return typeof known === 'object' && known.segment > place.segment;
   }
 
   #isMarked(place: Place): boolean {

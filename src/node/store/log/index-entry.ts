@@ -52,7 +52,7 @@ export function encodeIndexEntry(key: Uint8Array, value: Uint8Array, place: Plac
   writeU32be(entry, 5, place.position);
   writeU32be(entry, 9, place.length);
   entry.set(content, ENTRY);
-  writeU32be(entry, FIXED, checksumOf(key, entry));
+  writeU32be(entry, FIXED, checksumOf(key, entry, content));
   return entry;
 }
 
@@ -62,6 +62,11 @@ export function headOf(value: Uint8Array): Uint8Array {
   const skipped = value.length - HEAD_BYTES;
   for (let i = 0; i < HEAD_BYTES; i++) head[i] = value[i < RECORD_HEAD.start ? i : skipped + i]!;
   return head;
+}
+
+/** Whether an index entry holds its value. */
+export function isInline(entry: Uint8Array): boolean {
+  return entry[0] === INLINE;
 }
 
 /** Whether the stored bytes are a format 1 value rather than an index entry. */
@@ -74,24 +79,24 @@ export function isPlainValue(stored: Uint8Array): boolean {
  * checksum, which is not verified here.
  */
 export function decodeIndexEntry(key: Uint8Array, entry: Uint8Array): IndexEntry | undefined {
-  const isInline = entry[0] === INLINE;
-  if (entry.length < ENTRY || (!isInline && entry[0] !== HEAD)) return undefined;
-  if (readU32be(entry, FIXED) !== checksumOf(key, entry)) return undefined;
+  const hasValue = isInline(entry);
+  if (entry.length < ENTRY || (!hasValue && entry[0] !== HEAD)) return undefined;
   const content = entry.subarray(ENTRY);
+  if (readU32be(entry, FIXED) !== checksumOf(key, entry, content)) return undefined;
   const place = {
     segment: readU32be(entry, 1),
     position: readU32be(entry, 5),
     length: readU32be(entry, 9),
-    head: isInline ? undefined : content,
+    head: hasValue ? undefined : content,
   };
-  return { place, value: isInline ? content : undefined };
+  return { place, value: hasValue ? content : undefined };
 }
 
 /**
  * Checksums the location and, for a large value, the key and head. A small value's own checksum
  * covers its key.
  */
-function checksumOf(key: Uint8Array, entry: Uint8Array): number {
+function checksumOf(key: Uint8Array, entry: Uint8Array, content: Uint8Array): number {
   if (entry[0] === INLINE) return crc32c(entry, 0, FIXED);
-  return crc32c(entry.subarray(ENTRY), crc32c(entry, crc32c(key), FIXED));
+  return crc32c(content, crc32c(entry, crc32c(key), FIXED));
 }

@@ -18,6 +18,7 @@ import { StoreDamage } from '../../../env/store-damage.js';
 import { asError } from '../../../stdx/as-error.js';
 import { byteText } from '../../../stdx/byte-text.js';
 import { Deferred } from '../../../stdx/deferred.js';
+import { eachOfPages } from '../../../stdx/each-of-pages.js';
 import { sizeOf } from '../store-writer.js';
 import { seal, sealU48 } from '../system-keys.js';
 import { applyOperation } from './apply-operation.js';
@@ -119,6 +120,7 @@ export class LogStorage implements Storage, LogUpkeep {
     this.#holds = new SegmentHolds(files);
     this.#collector = new Collector({
       ...parts,
+      places: this.#places,
       holds: this.#holds,
       write,
       checkpointed: () => this.#checkpointed.previous,
@@ -198,16 +200,16 @@ export class LogStorage implements Storage, LogUpkeep {
     await (throttled === undefined ? written : Promise.all([written, throttled]));
   }
 
-  async #enqueue(write: Omit<Write, 'done'>): Promise<void> {
-    if (this.#failed !== undefined) throw this.#failed;
+  #enqueue({ moves, operations, atRest }: Omit<Write, 'done'>): Promise<void> {
+    if (this.#failed !== undefined) return Promise.reject(this.#failed);
     const done = new Deferred<void>();
-    this.#queue.push({ ...write, done });
+    this.#queue.push({ moves, operations, atRest, done });
     if (!this.#isWorking) void this.#work();
-    await done.promise;
+    return done.promise;
   }
 
   iterate(range: KeyRange): AsyncIterable<StorageEntry> {
-    return this.#pages(this.#parts.index.iterate(range));
+    return eachOfPages(this.#pages(this.#parts.index.iterate(range)));
   }
 
   iterateHeads(range: KeyRange): AsyncIterable<HeadEntry> {
@@ -429,7 +431,8 @@ export class LogStorage implements Storage, LogUpkeep {
   async #commit(writes: readonly Write[]): Promise<void> {
     const { index, log, table } = this.#parts;
     const located = new Map<string, Located>();
-    const operations = await this.#movesOf(writes, located);
+    const hasMoves = writes.some(({ moves }) => moves.length > 0);
+    const operations = hasMoves ? await this.#movesOf(writes, located) : [];
     for (const write of writes) for (const one of write.operations) operations.push(one);
     if (operations.length === 0) return;
     const records = await this.#locate(operations, located);
@@ -461,7 +464,6 @@ export class LogStorage implements Storage, LogUpkeep {
     located: Map<string, Located>,
   ): Promise<FrameOperation[]> {
     const moves = writes.flatMap((write) => write.moves);
-    if (moves.length === 0) return [];
     const puts = moves.map(({ key, value }): FrameOperation => ({ kind: 'put', key, value }));
     const records = await this.#locate(puts, located);
     return puts.filter((_, at) => {
@@ -544,7 +546,7 @@ export class LogStorage implements Storage, LogUpkeep {
 
   async *#pages(
     entries: AsyncIterable<StorageEntry>,
-  ): AsyncGenerator<StorageEntry, void, undefined> {
+  ): AsyncGenerator<StorageEntry[], void, undefined> {
     let page: StorageEntry[] = [];
     let bytes = 0;
     try {
@@ -552,7 +554,7 @@ export class LogStorage implements Storage, LogUpkeep {
         page.push(entry);
         bytes += lengthOf(entry);
         if (page.length < PAGE.entries && bytes < PAGE.bytes) continue;
-        yield* await this.#resolved(page);
+        yield await this.#values.entries(page);
         page = [];
         bytes = 0;
       }
@@ -560,20 +562,7 @@ export class LogStorage implements Storage, LogUpkeep {
       if (error instanceof StoreDamage && this.isRebuildable()) this.#fail(error, []);
       throw error;
     }
-    yield* await this.#resolved(page);
-  }
-
-  async #resolved(page: readonly StorageEntry[]): Promise<StorageEntry[]> {
-    const keys = page.map(({ key }) => key);
-    const values = await this.#values.values(
-      keys,
-      page.map(({ value }) => value),
-    );
-    const resolved: StorageEntry[] = [];
-    // Skip records that were removed, along with their segment, after the snapshot.
-    for (const [at, value] of values.entries())
-      if (value !== undefined) resolved.push({ key: keys[at]!, value });
-    return resolved;
+    yield await this.#values.entries(page);
   }
 }
 

@@ -1,6 +1,12 @@
 import type { HeadEntry, LogFolder, StorageEntry, ValueHead } from '../../../env/storage.js';
 import { StoreDamage } from '../../../env/store-damage.js';
-import { decodeIndexEntry, isPlainValue, type IndexEntry, type Place } from './index-entry.js';
+import {
+  decodeIndexEntry,
+  isInline,
+  isPlainValue,
+  type IndexEntry,
+  type Place,
+} from './index-entry.js';
 import { isRecordKey, isWholeValue } from './record-keys.js';
 import { segmentName } from './segment.js';
 
@@ -56,6 +62,20 @@ export class ValueReader {
     if (far.length === 1) values[far[0]!.index] = await this.#read(far[0]!);
     else if (far.length > 1) await this.#readAll(far, values);
     return values;
+  }
+
+  /** Resolves a page of index entries. */
+  async entries(page: readonly StorageEntry[]): Promise<StorageEntry[]> {
+    const keys = page.map(({ key }) => key);
+    const values = await this.values(
+      keys,
+      page.map(({ value }) => value),
+    );
+    const resolved: StorageEntry[] = [];
+    // Skip records that were removed, along with their segment, after the snapshot.
+    for (const [at, value] of values.entries())
+      if (value !== undefined) resolved.push({ key: keys[at]!, value });
+    return resolved;
   }
 
   async #readAll(far: readonly FarValue[], values: (Uint8Array | undefined)[]): Promise<void> {
@@ -129,8 +149,8 @@ export async function* headsIn(
   for await (const { key, value } of entries) yield { key, head: headOf(key, value) };
 }
 
-/** Returns the length of the value that an index entry describes. */
+/** Estimates the length of the value that an index entry describes. */
 export function lengthOf({ key, value }: StorageEntry): number {
-  if (!isRecordKey(key) || isPlainValue(value)) return value.length;
+  if (!isRecordKey(key) || isPlainValue(value) || isInline(value)) return value.length;
   return decodeIndexEntry(key, value)?.place.length ?? value.length;
 }
