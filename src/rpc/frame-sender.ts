@@ -9,6 +9,9 @@ import { ProtoWriter } from './wire/proto-writer.js';
  */
 const STREAM_BYTES = 1024 * 1024;
 
+/** A message with this many items or bytes gains little from waiting for more. */
+const ENOUGH = { items: 16, bytes: 64 * 1024 };
+
 /** How one kind of stream encodes items into frames. */
 export interface FrameFormat<T> {
   /** The frame's field number for a Chunk. */
@@ -17,12 +20,15 @@ export interface FrameFormat<T> {
   messageBytes(): number;
   /** Estimates the encoded size, which is never below the payload size. */
   bytesOf(item: T): number;
+  /** Returns how long a new message may wait for more items. Default: until the end of the turn. */
+  lingerMs?(): number;
   /** Appends the item, unless it has expired or failed. */
   write(writer: ProtoWriter, item: T): void;
 }
 
 /** The writing half of a stream. */
 export interface FrameStream {
+  readonly destroyed?: boolean;
   write(frame: Buffer, written: (error?: Error | null) => void): boolean;
 }
 
@@ -39,6 +45,7 @@ export class FrameSender<T> {
   readonly #chunks = new FifoQueue<Buffer>();
   #stream: FrameStream | undefined;
   #scheduled = false;
+  #lingering: NodeJS.Timeout | undefined;
   #waitingBytes = 0;
   #streamBytes = 0;
   #chunkedFrames = 0;
@@ -56,12 +63,22 @@ export class FrameSender<T> {
     return this.#waitingBytes + this.#streamBytes;
   }
 
+  /** Returns the number of items that are about to leave together. */
+  gathered(): number {
+    return this.#scheduled ? this.#queue.size : 0;
+  }
+
   push(item: T): void {
     this.#waitingBytes += this.#format.bytesOf(item);
     this.#queue.push(item);
-    if (this.#scheduled || this.#stream === undefined) return;
+    if (this.#stream === undefined) return;
+    const isEnough = this.#queue.size >= ENOUGH.items || this.#waitingBytes >= ENOUGH.bytes;
+    if (isEnough) this.#stopLingering();
+    if (this.#scheduled) return;
     this.#scheduled = true;
-    setImmediate(this.#flush);
+    const lingerMs = isEnough ? 0 : (this.#format.lingerMs?.() ?? 0);
+    if (lingerMs >= 1) this.#lingering = setTimeout(this.#flush, lingerMs);
+    else setImmediate(this.#flush);
   }
 
   /** Starts sending on `stream`, beginning with the items already queued. */
@@ -72,6 +89,7 @@ export class FrameSender<T> {
 
   /** Detaches the stream and drops all queued items. */
   reset(): void {
+    this.#stopLingering();
     this.#stream = undefined;
     this.#queue.clear();
     this.#chunks.clear();
@@ -79,7 +97,15 @@ export class FrameSender<T> {
     this.#streamBytes = 0;
   }
 
+  #stopLingering(): void {
+    if (this.#lingering === undefined) return;
+    clearTimeout(this.#lingering);
+    this.#lingering = undefined;
+    this.#scheduled = false;
+  }
+
   readonly #flush = (): void => {
+    this.#stopLingering();
     this.#scheduled = false;
     while (this.#stream !== undefined && this.#streamBytes < STREAM_BYTES) {
       const frame = this.#nextFrame();
@@ -94,8 +120,9 @@ export class FrameSender<T> {
     stream.write(frame, (error) => {
       // A failed write closes the stream, which resets this sender.
       if (error !== undefined && error !== null) return;
-      giveSlab(frame.buffer);
       if (stream !== this.#stream) return;
+      // A destroyed stream reports success, although its socket may still refer to the frame.
+      if (stream.destroyed !== true) giveSlab(frame.buffer);
       this.#streamBytes -= length;
       this.#onWritten();
       if (!this.#scheduled && this.queuedBytes() > this.#streamBytes) this.#flush();

@@ -1,10 +1,7 @@
 import type { Clock, Timer } from '../env/clock.js';
+import { filled } from '../stdx/filled.js';
 
-/**
- * Number of slots. An id is `generation * SLOTS + slot`, where the generation counts the slot's
- * reuses.
- */
-const SLOTS = 0x10_0000;
+const ENTRIES_MAX = 0x10_0000;
 /** Timer granularity. An entry expires at most this long after its deadline. */
 const STEP_MS = 5;
 /**
@@ -22,14 +19,15 @@ export interface Awaited {
 }
 
 /**
- * The pending requests of one stream, indexed by id and sharing one timer. An id does not repeat
- * within 2^33 uses of its slot, so a late reply cannot match a newer request.
+ * The pending requests of one stream, indexed by id and sharing one timer. Ids only increase, so a
+ * late reply cannot match a newer request.
  */
 export class PendingTable<T extends Awaited> {
   readonly #clock: Clock;
-  readonly #slots: (T | undefined)[] = [];
-  readonly #generations: number[] = [];
-  #free: number[] = [];
+  /** An entry is in slot `id % length`. At most half of the slots are in use. */
+  #slots = filled<T | undefined>(16, undefined);
+  #ids = new Float64Array(16);
+  #nextId = 0;
   #size = 0;
   #timer: Timer | undefined;
   #timerAtMs = Infinity;
@@ -48,22 +46,23 @@ export class PendingTable<T extends Awaited> {
    * (2^20 entries).
    */
   add(entry: T): number | undefined {
-    const slot = this.#free.pop() ?? this.#slots.length;
-    if (slot === SLOTS) return undefined;
-    if (slot === this.#slots.length) this.#generations.push(0);
-    this.#slots[slot] = entry;
+    if (this.#size === ENTRIES_MAX) return undefined;
+    if (2 * this.#size >= this.#slots.length) this.#grow();
+    while (this.#slots[this.#nextId % this.#slots.length] !== undefined) this.#nextId += 1;
+    const id = this.#nextId++;
+    this.#store(id, entry);
     this.#size += 1;
     if (entry.deadlineMs < this.#timerAtMs) this.#arm(entry.deadlineMs);
-    return this.#generations[slot]! * SLOTS + slot;
+    return id;
   }
 
   /**
    * Removes and returns the entry for `id`, or undefined if it was already taken or has expired.
    */
   take(id: number): T | undefined {
-    const slot = id % SLOTS;
+    const slot = id % this.#slots.length;
     const entry = this.#slots[slot];
-    if (entry === undefined || this.#generations[slot]! * SLOTS + slot !== id) return undefined;
+    if (entry === undefined || this.#ids[slot] !== id) return undefined;
     this.#release(slot);
     return entry;
   }
@@ -81,10 +80,23 @@ export class PendingTable<T extends Awaited> {
     return entries;
   }
 
+  #store(id: number, entry: T): void {
+    const slot = id % this.#slots.length;
+    this.#slots[slot] = entry;
+    this.#ids[slot] = id;
+  }
+
+  /** Ids that have different slots still do after the length doubles. */
+  #grow(): void {
+    const [slots, ids] = [this.#slots, this.#ids];
+    this.#slots = filled<T | undefined>(2 * slots.length, undefined);
+    this.#ids = new Float64Array(2 * slots.length);
+    for (const [slot, entry] of slots.entries())
+      if (entry !== undefined) this.#store(ids[slot]!, entry);
+  }
+
   #release(slot: number): void {
     this.#slots[slot] = undefined;
-    this.#generations[slot]! += 1;
-    this.#free.push(slot);
     this.#size -= 1;
   }
 

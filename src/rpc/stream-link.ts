@@ -5,6 +5,7 @@ import type { Random } from '../env/random.js';
 import { Backoff } from '../stdx/backoff.js';
 import { isConnectionLost } from './connection-error.js';
 import { addressOf, type Connection, type FrameCall } from './connection.js';
+import { FrameChannel } from './frame-channel.js';
 import { BadFrame } from './wire/bad-frame.js';
 
 /**
@@ -49,6 +50,7 @@ export class StreamLink {
   readonly #backoff: Backoff;
   #state: StreamState = 'idle';
   #call: FrameCall | undefined;
+  #channel: FrameChannel | undefined;
   #timer: Timer | undefined;
   #lastError: KvError;
   #closed = false;
@@ -82,15 +84,15 @@ export class StreamLink {
   }
 
   /**
-   * Marks the stream ready once the owner has verified the server, and returns the call to write
-   * to.
+   * Marks the stream ready once the owner has verified the server, and returns the channel to
+   * write to.
    */
-  accept(): FrameCall | undefined {
+  accept(): FrameChannel | undefined {
     this.#timer?.cancel();
     this.#timer = undefined;
     this.#state = 'ready';
     this.#backoff.reset();
-    return this.#call;
+    return this.#channel;
   }
 
   /**
@@ -132,12 +134,16 @@ export class StreamLink {
     call.on('status', (status: StatusObject) => {
       if (call === this.#call) this.#ended(call, status);
     });
-    call.on('metadata', (headers: Metadata) => {
-      if (call === this.#call) this.#owner.answered(headers);
-    });
-    call.on('data', (bytes: Buffer) => {
+    const channel = new FrameChannel(call, (bytes) => {
       if (call === this.#call) this.#receive(bytes);
     });
+    this.#channel = channel;
+    call.on('metadata', (headers: Metadata) => {
+      if (call !== this.#call) return;
+      channel.bypass();
+      this.#owner.answered(headers);
+    });
+    channel.start();
     this.#owner.opened(call);
   }
 
@@ -166,7 +172,7 @@ export class StreamLink {
 
   #drop(): void {
     const call = this.#call;
-    this.#call = undefined;
+    this.#call = this.#channel = undefined;
     this.#timer?.cancel();
     this.#timer = undefined;
     call?.cancel();

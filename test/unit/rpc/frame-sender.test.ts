@@ -173,3 +173,25 @@ describe('a frame sender', () => {
     expect(sender.queuedBytes()).toBe(0);
   });
 });
+
+describe('a frame sender that lingers', () => {
+  it('holds a message over several turns until it has 16 items', async () => {
+    const stream = new SlowStream();
+    const sender = new FrameSender({ lingerMs: () => 3_600_000, ...FORMAT });
+    sender.open(stream);
+    for (let i = 0; i < 16; i++) {
+      expect(sender.gathered()).toBe(i);
+      sender.push(item(1));
+      await nextTurn();
+    }
+    expect(stream.frames.map((frame) => itemsIn([frame]).length)).toEqual([16]);
+  });
+
+  it('sends a single item when the time is up', async () => {
+    const stream = new SlowStream();
+    const sender = new FrameSender({ lingerMs: () => 1, ...FORMAT });
+    sender.open(stream);
+    sender.push(item(1));
+    await expect.poll(() => stream.frames).toHaveLength(1);
+  });
+});

@@ -38,6 +38,18 @@ describe('the pending request table', () => {
     expect(table.take(12_345)).toBeUndefined();
   });
 
+  it('keeps old entries while the table grows and ids wrap around it', () => {
+    const kept = new Map<number, Awaited>();
+    for (let i = 0; i < 2_000; i++) {
+      const one = entry(`${i}`, 100);
+      const id = table.add(one) ?? -1;
+      if (i % 7 === 0) kept.set(id, one);
+      else table.take(id);
+    }
+    for (let id = 0; id < 5_000; id++) expect(table.take(id)).toBe(kept.get(id));
+    expect(table.size).toBe(0);
+  });
+
   it('never reuses an id, although it reuses slots', () => {
     const ids = new Set<number>();
     for (let i = 0; i < 1000; i++) {

@@ -1,3 +1,4 @@
+import { Metadata } from '@grpc/grpc-js';
 import { KvError } from '../../../core/errors.js';
 import { LIMITS } from '../../../core/limits.js';
 import type { Hello } from '../../../core/messages.js';
@@ -57,7 +58,7 @@ export class PeerServing<Q, R> implements StreamService<NumberedRequest<Q>, Numb
   readonly format: FrameFormat<NumberedReply<R>>;
   readonly limitBytes = LIMITS.peerQueueBytes;
   readonly #node: PeerNode;
-  readonly #call: Call;
+  readonly #call: FrameServerCall;
   readonly #protocol: PeerProtocol<Q, R>;
   readonly #stream: ServingStream<NumberedRequest<Q>, NumberedReply<R>>;
   readonly #chunks = new ChunkAssembly();
@@ -129,6 +130,7 @@ export class PeerServing<Q, R> implements StreamService<NumberedRequest<Q>, Numb
     if (hello === undefined) throw new BadFrame('a stream that does not begin with a hello');
     this.#helloTimer.cancel();
     const refusal = refuseHello(this.#node, this.#call, hello);
+    this.#call.sendMetadata(new Metadata());
     if (refusal === undefined) {
       this.#from = hello;
       this.#stream.greet(encodeHello(this.#node.hello()));

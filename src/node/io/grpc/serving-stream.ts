@@ -1,6 +1,7 @@
 import type { ServerDuplexStream } from '@grpc/grpc-js';
 import { LIMITS } from '../../../core/limits.js';
 import type { Clock } from '../../../env/clock.js';
+import { FrameChannel, http2StreamOf } from '../../../rpc/frame-channel.js';
 import { FrameSender, type FrameFormat } from '../../../rpc/frame-sender.js';
 import { BadFrame } from '../../../rpc/wire/bad-frame.js';
 import { FifoQueue } from '../../../stdx/fifo-queue.js';
@@ -53,6 +54,7 @@ const GUESS_DECAY = 1 / 64;
  */
 export class ServingStream<Request extends Served, Answer> {
   readonly #call: FrameServerCall;
+  readonly #channel: FrameChannel;
   readonly #service: StreamService<Request, Answer>;
   readonly #env: ServingEnv;
   readonly #sender: FrameSender<Answer>;
@@ -72,7 +74,10 @@ export class ServingStream<Request extends Served, Answer> {
     this.#sender = new FrameSender(service.format, () => {
       this.#relieve();
     });
-    this.#sender.open(call);
+    this.#channel = new FrameChannel(call, (bytes) => {
+      this.#receive(bytes);
+    });
+    this.#sender.open(this.#channel);
   }
 
   /** Returns the number of in-progress and queued requests. */
@@ -85,12 +90,11 @@ export class ServingStream<Request extends Served, Answer> {
     return this.working() > 0 || this.#sender.queuedBytes() > 0;
   }
 
-  /** Starts reading. */
+  /** Starts reading. Send the call's headers before the first frame. */
   start(): void {
     const call = this.#call;
-    call.on('data', (bytes: Buffer) => {
-      this.#receive(bytes);
-    });
+    this.#channel.bypass();
+    this.#channel.start();
     call.on('end', () => {
       this.#halfClosed = true;
       this.#relieve();
@@ -108,7 +112,7 @@ export class ServingStream<Request extends Served, Answer> {
 
   /** Sends a frame immediately, bypassing the queue. */
   greet(frame: Buffer): void {
-    if (!this.#ending) this.#call.write(frame);
+    if (!this.#ending) this.#channel.write(frame);
   }
 
   /** Closes the stream after the frames already written. Remaining replies are dropped. */
@@ -120,12 +124,12 @@ export class ServingStream<Request extends Served, Answer> {
   }
 
   #receive(bytes: Buffer): void {
-    if (this.#ended) return;
+    if (this.#ended || this.#ending) return;
     for (const request of this.#requestsIn(bytes)) {
       if (this.#waiting.size === 0 && this.#hasRoom()) this.#serve(request, request.remainingMs);
       else this.#waiting.push({ request, sinceMs: this.#env.clock.monotonicMs() });
     }
-    if (this.#waiting.size > 0) this.#call.pause();
+    if (this.#waiting.size > 0) this.#channel.pause();
   }
 
   #requestsIn(bytes: Buffer): readonly Request[] {
@@ -176,7 +180,7 @@ export class ServingStream<Request extends Served, Answer> {
       this.#relieving = true;
       this.#serveWaiting();
       this.#relieving = false;
-      if (this.#waiting.size === 0) this.#call.resume();
+      if (this.#waiting.size === 0) this.#channel.resume();
     }
     if (this.#halfClosed && !this.isBusy()) this.end();
   }
@@ -215,15 +219,6 @@ export class ServingStream<Request extends Served, Answer> {
 function endedByReceiver(call: { getDeadline(): Date | number }): boolean {
   // An expired deadline ends a call in the same way.
   if (call.getDeadline() !== Infinity) return false;
-  let holder: unknown = call;
-  for (let depth = 0; depth < 4 && isRecord(holder); depth++) {
-    const { stream } = holder;
-    if (isRecord(stream)) return stream['writableEnded'] === true && stream['rstCode'] === 0;
-    holder = holder['call'] ?? holder['nextCall'];
-  }
-  return false;
-}
-
-function isRecord(value: unknown): value is Readonly<Record<string, unknown>> {
-  return typeof value === 'object' && value !== null;
+  const stream = http2StreamOf(call);
+  return stream?.writableEnded === true && Reflect.get(stream, 'rstCode') === 0;
 }

@@ -17,6 +17,7 @@ import { remainingFrom } from './call-deadline.js';
 import type { ClientServiceEnv } from './client-env.js';
 import { executeAuthorized } from './execute-authorized.js';
 import { ServingStream, type FrameServerCall, type StreamService } from './serving-stream.js';
+import { SessionWindow } from './session-window.js';
 
 const EMPTY_FRAME = Buffer.alloc(0);
 
@@ -36,6 +37,7 @@ export class SessionServing implements StreamService<ClientOp, OpResult> {
   readonly #env: ClientServiceEnv;
   readonly #caller: Caller;
   readonly #stream: ServingStream<ClientOp, OpResult>;
+  readonly #window: SessionWindow;
   readonly #chunks = new ChunkAssembly();
   /** The cluster id sent to the client. */
   readonly #clusterId: string;
@@ -45,6 +47,7 @@ export class SessionServing implements StreamService<ClientOp, OpResult> {
     this.#env = env;
     this.ended = ended;
     this.#caller = env.identify(call);
+    this.#window = new SessionWindow(call, env.clock);
     this.#stream = new ServingStream(call, this, env);
     // Send the headers immediately, so the client knows that it has reached a node.
     const headers = new Metadata();
@@ -74,6 +77,7 @@ export class SessionServing implements StreamService<ClientOp, OpResult> {
   }
 
   requestsIn(bytes: Buffer): readonly ClientOp[] {
+    this.#window.received(bytes.length);
     const frame = decodeClientFrame(bytes);
     const whole = frame.chunk === undefined ? undefined : this.#chunks.add(frame.chunk);
     // Acknowledge each chunk, so that the client sees progress during a slow upload.

@@ -1,0 +1,148 @@
+import { Duplex, type Readable, type Writable } from 'node:stream';
+import type { FrameStream } from './frame-sender.js';
+
+/** A gRPC message starts with `compressed u8 | length u32be`. */
+const PREFIX = 5;
+/** Longer than any valid frame. gRPC applies its own limit to longer messages. */
+const DIRECT_BYTES = 1024 * 1024;
+/** Up to this size, copying a frame behind its prefix costs less than a second write. */
+const COPIED_BYTES = 2048;
+
+/**
+ * Carries the messages of a streaming gRPC call directly on its HTTP/2 stream, which saves two
+ * copies and several promises per message. The bytes on the wire are the same, and gRPC still
+ * handles headers, status, deadlines and cancellation.
+ *
+ * The stream is a private field of the call. Without it, and from the first compressed or oversized
+ * message on, messages pass through gRPC.
+ */
+export class FrameChannel implements FrameStream {
+  readonly #call: Readable & Writable;
+  readonly #receive: (frame: Buffer) => void;
+  #stream: Duplex | undefined;
+  /** The stream to pause for backpressure. */
+  #source: Readable;
+  #grpcListener: ((chunk: Buffer) => void) | undefined;
+  /** The start of a prefix, or of a message, that continues in the next chunk. */
+  #prefix: Buffer | undefined;
+  #parts: Buffer[] = [];
+  #missingBytes = 0;
+
+  constructor(call: Readable & Writable, receive: (frame: Buffer) => void) {
+    this.#call = this.#source = call;
+    this.#receive = receive;
+  }
+
+  get isDirect(): boolean {
+    return this.#source !== this.#call;
+  }
+
+  get destroyed(): boolean {
+    return (this.#stream ?? this.#call).destroyed;
+  }
+
+  /** Starts reading. */
+  start(): void {
+    this.#call.on('data', this.#receive);
+  }
+
+  /** Takes over the HTTP/2 stream, unless gRPC has read from it or still has messages to write. */
+  bypass(): void {
+    const stream = http2StreamOf(this.#call);
+    if (stream?.listenerCount('data') !== 1) return;
+    if (stream.readableDidRead || this.#call.writableLength > 0) return;
+    this.#stream = this.#source = stream;
+    this.#grpcListener = stream.listeners('data')[0] as (chunk: Buffer) => void;
+    stream.on('data', this.#read).off('data', this.#grpcListener);
+  }
+
+  pause(): void {
+    this.#source.pause();
+  }
+
+  resume(): void {
+    this.#source.resume();
+  }
+
+  /** A server must send its headers first. After the call has ended, this drops the frame. */
+  write(frame: Buffer, written?: (error?: Error | null) => void): boolean {
+    const stream = this.#stream;
+    if (stream === undefined) return this.#call.write(frame, written);
+    if (!stream.writable) return false;
+    const isCopied = frame.length <= COPIED_BYTES;
+    const first = Buffer.allocUnsafe(PREFIX + (isCopied ? frame.length : 0));
+    first[0] = 0;
+    first.writeUInt32BE(frame.length, 1);
+    if (isCopied) {
+      first.set(frame, PREFIX);
+      return stream.write(first, written);
+    }
+    stream.cork();
+    stream.write(first);
+    const hasRoom = stream.write(frame, written);
+    stream.uncork();
+    return hasRoom;
+  }
+
+  readonly #read = (chunk: Buffer): void => {
+    const bytes = this.#prefix === undefined ? chunk : Buffer.concat([this.#prefix, chunk]);
+    this.#prefix = undefined;
+    for (let at = 0; at < bytes.length;) {
+      if (this.#missingBytes === 0) {
+        if (at + PREFIX > bytes.length) {
+          this.#prefix = bytes.subarray(at);
+          return;
+        }
+        this.#missingBytes = bytes.readUInt32BE(at + 1);
+        if (bytes[at] !== 0 || this.#missingBytes > DIRECT_BYTES) {
+          this.#handBack(bytes.subarray(at));
+          return;
+        }
+        at += PREFIX;
+      }
+      const part = bytes.subarray(at, at + this.#missingBytes);
+      at += part.length;
+      this.#missingBytes -= part.length;
+      if (this.#missingBytes > 0) this.#parts.push(part);
+      else this.#complete(part);
+    }
+  };
+
+  #complete(last: Buffer): void {
+    const parts = this.#parts;
+    if (parts.length === 0) this.#receive(last);
+    else {
+      this.#parts = [];
+      parts.push(last);
+      this.#receive(Buffer.concat(parts));
+    }
+  }
+
+  /** Lets gRPC read everything from the message that starts `rest`. */
+  #handBack(rest: Buffer): void {
+    const [stream, listener] = [this.#source, this.#grpcListener];
+    if (listener === undefined) return;
+    if (stream.isPaused()) this.#call.pause();
+    this.#source = this.#call;
+    stream.on('data', listener).off('data', this.#read).resume();
+    listener(rest);
+  }
+}
+
+/** Finds the HTTP/2 stream below the layers of a client or server call. */
+export function http2StreamOf(call: object): Duplex | undefined {
+  let layer: unknown = call;
+  for (let depth = 0; depth < 10 && isRecord(layer); depth++) {
+    const stream = layer['stream'] ?? layer['http2Stream'];
+    if (stream instanceof Duplex) return stream;
+    const attempts = layer['underlyingCalls'];
+    layer = Array.isArray(attempts)
+      ? attempts.at(-1)
+      : (layer['call'] ?? layer['nextCall'] ?? layer['child']);
+  }
+  return undefined;
+}
+
+function isRecord(value: unknown): value is Readonly<Record<string, unknown>> {
+  return typeof value === 'object' && value !== null;
+}
