@@ -30,6 +30,8 @@ export interface ClientConnection extends AdminCalls {
    * connection gets the whole remaining timeout, so slower transfers can complete.
    */
   readonly endsSilence?: boolean;
+  /** Returns the number of operations that are about to leave in one message. */
+  gathered?(): number;
   /** `done` is called exactly once. */
   operate(
     request: ClientRequest,

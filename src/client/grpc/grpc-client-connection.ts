@@ -14,7 +14,7 @@ import { userCalls } from '../../rpc/user-calls.js';
 import type { AdmitsCluster, ClientConnection, Endpoint } from '../transport.js';
 import { ForwardingCaller } from './forwarding-caller.js';
 import { scanPage } from './scan-call.js';
-import { SessionStream } from './session-stream.js';
+import { SessionStream, type SessionGroup } from './session-stream.js';
 import type { SystemEnv } from './system-env.js';
 
 /**
@@ -37,10 +37,12 @@ export class GrpcClientConnection extends GrpcAdminCalls implements ClientConnec
     {
       dialMs,
       admits,
+      group,
       security,
     }: {
       readonly dialMs?: number | undefined;
       readonly admits?: AdmitsCluster | undefined;
+      readonly group?: SessionGroup | undefined;
       readonly security?: DialSecurity | undefined;
     },
   ) {
@@ -52,11 +54,15 @@ export class GrpcClientConnection extends GrpcAdminCalls implements ClientConnec
     this.users = userCalls(connection);
     this.#env = env;
     this.#connection = connection;
-    this.#session = new SessionStream(this.#connection, env, admits);
+    this.#session = new SessionStream(this.#connection, env, { admits, group });
   }
 
   state(): ReturnType<ClientConnection['state']> {
     return this.#session.state();
+  }
+
+  gathered(): number {
+    return this.#session.gathered();
   }
 
   connect(): void {

@@ -10,6 +10,7 @@ export class GrpcClientTransport implements ClientTransport {
   readonly #env: SystemEnv;
   readonly #dialMs: number | undefined;
   readonly #security: DialSecurity;
+  readonly #group = { pending: 0 };
 
   /** `dialMs` overrides the default dial timeout of 2 s. */
   constructor(
@@ -25,6 +26,7 @@ export class GrpcClientTransport implements ClientTransport {
     return new GrpcClientConnection(endpoint, this.#env, {
       dialMs: this.#dialMs,
       security: this.#security,
+      group: this.#group,
       admits,
     });
   }

@@ -13,12 +13,19 @@ import { clientOpBytes, SESSION_CHUNK_FIELD, writeClientOp } from '../../rpc/wir
 import type { ProtoWriter } from '../../rpc/wire/proto-writer.js';
 import { decodeServerFrame, type OpResult } from '../../rpc/wire/server-frame.js';
 import { QueueFull, type AdmitsCluster } from '../transport.js';
+import { Linger } from './linger.js';
 import type { SystemEnv } from './system-env.js';
 
 /** Throughput, in bytes per ms, at which the largest message takes half the request timeout. */
 const FAST = (2 * LIMITS.streamMessageBytes) / LIMITS.requestMs;
 
-/** An operation awaiting its reply. A class avoids allocating closures on this hot path. */
+/** State that the sessions of one client share. */
+export interface SessionGroup {
+  /** Operations that are queued or unanswered. */
+  pending: number;
+}
+
+/** An operation awaiting its reply. */
 class Operation implements Awaited {
   id = 0;
   /**
@@ -26,6 +33,7 @@ class Operation implements Awaited {
    * it.
    */
   carriedBytes = 0;
+  sentMs = 0;
   readonly request: ClientRequest;
   readonly bytes: number;
   readonly #stream: { readonly heardMs: number };
@@ -110,15 +118,29 @@ export class SessionStream {
   #answersAll = false;
   /** False for older nodes, which ignore a context and close the session on a transaction. */
   #knowsModes = false;
+  readonly #linger = new Linger();
+  readonly #group: SessionGroup;
   #chunks = new ChunkAssembly();
 
-  constructor(connection: Connection, env: SystemEnv, admits?: AdmitsCluster) {
+  constructor(
+    connection: Connection,
+    env: SystemEnv,
+    {
+      admits,
+      group = { pending: 0 },
+    }: {
+      readonly admits?: AdmitsCluster | undefined;
+      readonly group?: SessionGroup | undefined;
+    } = {},
+  ) {
+    this.#group = group;
     this.#clock = env.clock;
     this.#admits = admits;
     this.#pending = new PendingTable(env.clock);
     this.#sender = new FrameSender({
       chunkField: SESSION_CHUNK_FIELD,
       messageBytes: () => this.#messageBytes(),
+      lingerMs: () => this.#lingerMs(),
       bytesOf: (operation) => operation.bytes,
       write: (writer, operation) => {
         this.#write(writer, operation);
@@ -129,6 +151,10 @@ export class SessionStream {
 
   state(): StreamState {
     return this.#link.state();
+  }
+
+  gathered(): number {
+    return this.#sender.gathered();
   }
 
   /** The last sign of activity, if the node guarantees a reply to every accepted operation. */
@@ -147,7 +173,10 @@ export class SessionStream {
       return;
     }
     const time = { stream: this, beganMs: this.#clock.monotonicMs(), remainingMs };
-    const operation = new Operation(request, time, done);
+    const operation = new Operation(request, time, (result) => {
+      this.#group.pending -= 1;
+      done(result);
+    });
     const queued = this.#sender.queuedBytes();
     const full = queued > 0 && queued + operation.bytes > LIMITS.sessionQueueBytes;
     const id = full ? undefined : this.#pending.add(operation);
@@ -155,6 +184,8 @@ export class SessionStream {
       done(new QueueFull());
       return;
     }
+    this.#group.pending += 1;
+    if (this.#pending.size > 1) this.#linger.overlapped(time.beganMs);
     operation.id = id;
     operation.carriedBytes = queued + operation.bytes;
     this.#sender.push(operation);
@@ -176,6 +207,11 @@ export class SessionStream {
     return isFast ? LIMITS.streamMessageBytes : LIMITS.sessionMessageBytes;
   }
 
+  /** A caller with nothing else in flight may be waiting for this very operation. */
+  #lingerMs(): number {
+    return this.#group.pending > 1 ? this.#linger.delayMs(this.#clock.monotonicMs()) : 0;
+  }
+
   #write(writer: ProtoWriter, operation: Operation): void {
     if (operation.phase === 'over') return;
     if (!this.#knowsModes && needsModes(operation.request)) {
@@ -186,7 +222,8 @@ export class SessionStream {
       return;
     }
     operation.phase = 'sent';
-    const remainingMs = operation.remainingMs(this.#clock.monotonicMs());
+    operation.sentMs = this.#clock.monotonicMs();
+    const remainingMs = operation.remainingMs(operation.sentMs);
     const { id, request } = operation;
     writeClientOp(writer, { id, request, remainingMs });
   }
@@ -234,6 +271,8 @@ export class SessionStream {
     for (const { id, result } of results) {
       const operation = this.#pending.take(id);
       if (operation?.showsFastLine(this.#heardMs) === true) this.#fastMs = this.#heardMs;
+      if (operation !== undefined && !(result instanceof KvError))
+        this.#linger.answered(this.#heardMs - operation.sentMs - result.tookMs);
       operation?.done(result);
     }
   }

@@ -50,13 +50,37 @@ export function firstRoute(
 ): ClientConnection | undefined {
   const { map } = sources;
   if (map === undefined) return allRoutes(place, sources)[0];
+  const replicas = map.replicasOf(place.key, place.namespace);
   return (
-    serialRoute(place, sources, map) ??
-    nodeInTurn(map.replicasOf(place.key, place.namespace), sources, start) ??
+    (map.serialHomes.has(place.namespace)
+      ? serialRoute(place, sources, map)
+      : gatheringRoute(replicas, sources)) ??
+    nodeInTurn(replicas, sources, start) ??
     nodeInTurn(map.nodes, sources, start) ??
     givenInTurn(place, sources, start) ??
     allRoutes(place, sources)[0]
   );
+}
+
+/** Operations that follow the first one to its node. Further ones go to another replica. */
+const GATHERED_MAX = 128;
+
+/**
+ * Picks a replica that is about to be sent a message anyway. Operations that share a message also
+ * share their messages between replicas, and their sync.
+ */
+function gatheringRoute(
+  replicas: readonly RoutedNode[],
+  { connections, dc }: RouteSources,
+): ClientConnection | undefined {
+  for (const node of replicas) {
+    if (node.dc !== dc || !node.alive) continue;
+    const connection = connections.to(node.endpoint);
+    const gathered = connection.gathered?.() ?? 0;
+    if (gathered > 0 && gathered < GATHERED_MAX && connections.isReady(connection))
+      return connection;
+  }
+  return undefined;
 }
 
 /**
@@ -68,7 +92,6 @@ function serialRoute(
   { connections, dc }: RouteSources,
   map: TokenMap,
 ): ClientConnection | undefined {
-  if (!map.serialHomes.has(namespace)) return undefined;
   const home = isLocal(level) ? undefined : map.serialHomes.get(namespace);
   return nodeInTurn(map.replicasOf(key, namespace), { connections, dc: home ?? dc }, 0);
 }

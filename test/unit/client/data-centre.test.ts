@@ -140,3 +140,21 @@ describe('a client of a cluster in one data centre', () => {
     expect(put).toMatchObject({ coordinator: 'forwarded' });
   });
 });
+
+describe('a burst of operations', () => {
+  it('goes to one local replica in messages of up to 128', async () => {
+    const nodes = clientOf(acknowledged, { dc: 'west', gathers: true });
+    const burst = async (length: number): Promise<number[]> => {
+      nodes.asked.length = 0;
+      const put = (_: unknown, i: number): Promise<unknown> =>
+        nodes.client.put(`k${i}`, 'v', { namespace: 'western' });
+      await nodes.end(Promise.all(Array.from({ length }, put)));
+      const counts = WEST.map((name) => nodes.asked.filter((asked) => asked.node === name).length);
+      return counts.toSorted((a, b) => a - b);
+    };
+    // Load the ring and widen the window.
+    await burst(5_000);
+
+    expect(await burst(150)).toEqual([0, 22, 128]);
+  });
+});

@@ -34,6 +34,8 @@ export interface ScriptedOptions extends Partial<
    * ms, as errors always do.
    */
   readonly serveMs?: number;
+  /** If set, the requests sent to a node at one moment count as one message. */
+  readonly gathers?: boolean;
 }
 
 /** A client of scripted nodes (n1 and n2 by default) that runs in virtual time. */
@@ -47,11 +49,16 @@ export class ScriptedNodes {
   readonly #script: Script;
   readonly #serveMs: number | undefined;
   readonly #state: NonNullable<ScriptedOptions['state']>;
+  readonly #gathered: Map<string, number> | undefined;
   #servedMs = 0;
 
-  constructor(script: Script, { describe, serveMs, state, ...options }: ScriptedOptions = {}) {
+  constructor(
+    script: Script,
+    { describe, serveMs, state, gathers, ...options }: ScriptedOptions = {},
+  ) {
     this.#script = script;
     this.#serveMs = serveMs;
+    if (gathers === true) this.#gathered = new Map();
     this.#state = state ?? ((): 'ready' => 'ready');
     this.client = new KvClient({
       endpoints: ['n1', 'n2'].map((host) => ({ host, port: 1 })),
@@ -86,6 +93,7 @@ export class ScriptedNodes {
       connect: (endpoint): ClientConnection => ({
         endpoint,
         state: () => this.#state(endpoint.host),
+        gathered: () => this.#gathered?.get(`${endpoint.host} ${this.scheduler.nowMs()}`) ?? 0,
         close: () => undefined,
         operate: (request, remainingMs, done) => {
           this.#operate(endpoint, { request, remainingMs, done });
@@ -127,6 +135,8 @@ export class ScriptedNodes {
     const asked = { node: host, request: call.request };
     const answer = this.#script(asked, this.asked.length);
     this.asked.push(asked);
+    const message = `${host} ${this.scheduler.nowMs()}`;
+    this.#gathered?.set(message, (this.#gathered.get(message) ?? 0) + 1);
     const answerMs = answer instanceof KvError ? ANSWER_MS : this.#answerMs();
     if (answer !== undefined && answerMs <= call.remainingMs)
       this.process.after(answerMs, () => call.done(answer));

@@ -1,0 +1,39 @@
+/** Once the queueing delay reaches `fromMs`, a message waits for a multiple of it. */
+const LINGER = { fromMs: 0.4, times: 6, mostMs: 6 };
+/** Waiting is pointless unless operations for this node overlapped this recently. */
+const OVERLAP_MS = 200;
+/** Weight of a new sample in the average, and in the minimum, which must follow a slower route. */
+const AVERAGE_SHARE = 1 / 32;
+const MINIMUM_SHARE = 1 / 4096;
+
+/**
+ * Decides how long a message to one node waits for more operations.
+ *
+ * A message costs more CPU time than an operation in it, so a busy node answers sooner if it gets
+ * fewer messages. The signal is the round trip without the node's own time for the operation, above
+ * its minimum. Distance and slow disks do not raise it, and an idle node causes no waiting.
+ */
+export class Linger {
+  #leastMs = Infinity;
+  #queueingMs = 0;
+  #overlappedMs = -Infinity;
+
+  /** Records an operation that started while another was pending on the same node. */
+  overlapped(nowMs: number): void {
+    this.#overlappedMs = nowMs;
+  }
+
+  answered(transitMs: number): void {
+    this.#leastMs = Math.min(this.#leastMs, transitMs);
+    const queueingMs = transitMs - this.#leastMs;
+    this.#leastMs += queueingMs * MINIMUM_SHARE;
+    // One long pause must not cause waiting long after it.
+    this.#queueingMs +=
+      (Math.min(queueingMs, 2 * LINGER.mostMs) - this.#queueingMs) * AVERAGE_SHARE;
+  }
+
+  delayMs(nowMs: number): number {
+    if (nowMs - this.#overlappedMs > OVERLAP_MS || this.#queueingMs < LINGER.fromMs) return 0;
+    return Math.min(LINGER.mostMs, Math.floor(this.#queueingMs * LINGER.times));
+  }
+}
