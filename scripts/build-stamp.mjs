@@ -14,6 +14,7 @@ const INPUTS = [
   'scripts/build.mjs',
   'scripts/build-stamp.mjs',
   'scripts/build-tui.mjs',
+  'scripts/bundle-commands.mjs',
   'scripts/write-manifest.mjs',
   'package.json',
   'package-lock.json',

@@ -5,7 +5,7 @@ import { fileURLToPath } from 'node:url';
 import { digestInputs, listFiles, readStamp, writeStamp } from './build-stamp.mjs';
 
 /**
- * Builds dist/ from src/, along with the command manifest and the dashboard bundle.
+ * Builds dist/ from src/, along with the command manifest and the bundles.
  *
  * Compiles only changed files, and does nothing if there are none. `--clean` compiles everything.
  *
@@ -53,7 +53,8 @@ function makeDist(work, all) {
       ...['--incremental', '--tsBuildInfoFile', join(dist, '.tsbuildinfo')],
     ) ||
     step('scripts/build-tui.mjs', join(dist, 'tui')) ||
-    (dropOrphans(dist), step('scripts/write-manifest.mjs', work));
+    (dropOrphans(dist), step('scripts/bundle-commands.mjs', dist)) ||
+    step('scripts/write-manifest.mjs', work);
   if (failed === 0) writeStamp({ dist, inputs, manifest: join(work, MANIFEST) });
   return failed;
 }
