@@ -118,6 +118,6 @@ describe('the simulator catches lost or resurrected siblings when', () => {
           return record;
         },
     );
-    await expectCaught({ ...HUNT, plant, rule: 'read-went-back' });
+    await expectCaught({ ...HUNT, seeds: 8, plant, rule: 'read-went-back' });
   });
 });
