@@ -48,6 +48,8 @@ export async function watchStatus(watch: StatusWatch, signal: AbortSignal): Prom
     const startedMs = performance.now();
     const first = last === undefined;
     last = await askOnce(watch);
+    // Stopping closes the client, which fails a poll in flight. That is not an outage.
+    signal.throwIfAborted();
     if (last instanceof KvError) {
       if (!last.row.retryable || (first && until === undefined)) throw last;
       await watch.lost(last);

@@ -212,6 +212,8 @@ export default class Events extends ClientCommand {
           await poll();
           lost = '';
         } catch (error) {
+          // Stopping closes the client, which fails a poll in flight. That is not an outage.
+          signal.throwIfAborted();
           if (!(error instanceof KvError) || !error.row.retryable) throw error;
           if (lost !== error.message) await this.note(`${cleanText(error.message)}; retrying`);
           lost = error.message;

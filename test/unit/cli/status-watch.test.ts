@@ -66,6 +66,21 @@ describe('waiting for a healthy cluster', () => {
     await expect(watchStatus(watch, never)).resolves.toMatchObject({ kind: 'reached' });
   });
 
+  it.each([
+    ['fails because the client has closed', lost],
+    ['succeeds', 'DEGRADED'],
+  ] as const)('reports nothing if a poll %s after the watch has stopped', async (_how, late) => {
+    const { watch, said } = watchOf([late]);
+    const stop = new AbortController();
+    const ask = (): Promise<StatusView> => {
+      stop.abort(new Error('the reader has gone'));
+      return watch.ask();
+    };
+
+    await expect(watchStatus({ ...watch, ask }, stop.signal)).rejects.toThrow();
+    expect(said).toEqual([]);
+  });
+
   it('fails immediately on a permanent error', async () => {
     await expect(watchStatus(watchOf([foreign]).watch, never)).rejects.toBe(foreign);
   });
