@@ -25,6 +25,8 @@ export interface BulkCopyParts {
   readonly pace: (bytes: number) => Promise<void>;
   /** Maximum bytes to read per page. */
   readonly pageBytes: () => number;
+  /** The least that a record counts for, towards the pace and the size of a page. */
+  readonly leastRecordBytes?: (() => number) | undefined;
   readonly checkpoint: () => void;
   readonly add: (done: Partial<RangeRepairResult>) => void;
 }
@@ -39,6 +41,8 @@ export class BulkCopy {
   readonly #parts: BulkCopyParts;
   /** Undefined if every partner is a gainer or runs a release that does not support scans. */
   readonly #source: RepairPartner | undefined;
+  /** The average size of a record in the last page. */
+  #recordBytes = Infinity;
 
   constructor(parts: BulkCopyParts) {
     this.#parts = parts;
@@ -82,22 +86,34 @@ export class BulkCopy {
     runs: readonly LeafRun[],
     after: Uint8Array,
   ): Promise<Page> {
-    const pageBytes = this.#parts.pageBytes();
-    return await askFor(source, { kind: 'scan', runs, after, pageBytes }, 'scanned');
+    const pageBytes = Math.ceil(this.#parts.pageBytes() / this.#weight());
+    const page = await askFor(source, { kind: 'scan', runs, after, pageBytes }, 'scanned');
+    if (page.copies.length > 0) this.#recordBytes = bytesOf(page) / page.copies.length;
+    return page;
+  }
+
+  /** How many times its size a record counts for. */
+  #weight(): number {
+    return Math.max(1, (this.#parts.leastRecordBytes?.() ?? 0) / this.#recordBytes);
   }
 
   async #write({ copies }: Page, at: readonly number[]): Promise<void> {
     if (copies.length === 0) return;
-    const { partners, pace, add } = this.#parts;
-    const sentBytes = copies.reduce((sum, { record }) => sum + record.length, 0);
+    const { partners, pace, add, leastRecordBytes } = this.#parts;
+    const sentBytes = bytesOf({ copies });
+    const pacedBytes = Math.max(sentBytes, copies.length * (leastRecordBytes?.() ?? 0));
     const slots = new Set(copies.map(({ dataKey }) => slotOf(tokenOfData(dataKey))));
     const write = async (place: number): Promise<void> => {
       await askFor(partners[place]!, { kind: 'apply', copies, drops: [] }, 'applied');
       add({ sent: copies.length, sentBytes });
     };
-    await Promise.all([pace(sentBytes), ...at.map(write)]);
+    await Promise.all([pace(pacedBytes), ...at.map(write)]);
     add({ differing: slots.size });
   }
+}
+
+function bytesOf({ copies }: Pick<Page, 'copies'>): number {
+  return copies.reduce((sum, { record }) => sum + record.length, 0);
 }
 
 /**

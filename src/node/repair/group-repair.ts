@@ -56,7 +56,7 @@ export interface GroupRepairOrder {
  * Sizes bulk-copy pages relative to the rate limit, so that clients of a throttled node do not wait
  * behind a large page.
  */
-const PAGES_PER_SECOND = 16;
+const PAGES_PER_SECOND = 32;
 
 /**
  * The outcome of a group repair. `alone` means that only one of several owners is alive, or the
@@ -150,11 +150,7 @@ export class GroupRepairs {
     const { runs, isMoving = false } = group;
     const gainers = asked.flatMap((id, place) => (group.gainers?.includes(id) ? [place] : []));
     const floorMs = isWhole && !isMoving ? this.#floorMs(group, view.metadata.settings) : 0;
-    // Scale the maximum rate by the throttle of the slowest owner.
-    const rateOf = (bytesPerSecond: number): number => {
-      const slowest = this.pace.slowest(group.owners)?.bytesPerSecond ?? Infinity;
-      return bytesPerSecond * Math.min(1, slowest / REPAIR_LIMITS.bytesPerSecond);
-    };
+    const rateOf = (bytesPerSecond: number): number => bytesPerSecond * this.#shareOf(group);
     const bulkRate = (): number =>
       rateOf(isMoving ? order.bytesPerSecond : this.#refillRate(group.owners.length));
     const place = tries.done.push(NOTHING_DONE) - 1;
@@ -174,6 +170,7 @@ export class GroupRepairs {
         pause: wait,
         pace: (bytes) => wait((bytes * 1000) / rateOf(order.bytesPerSecond)),
         bulkPace,
+        leastRecordBytes: () => (this.#shareOf(group) < 1 ? REPAIR_LIMITS.throttledRecordBytes : 0),
         handover: this.#handoverOf(group, { ...steps, checkpoint, pause: wait, pace: bulkPace }),
         pageBytes: () =>
           Math.max(REPAIR_LIMITS.leastPageBytes, Math.ceil(bulkRate() / PAGES_PER_SECOND)),
@@ -181,6 +178,12 @@ export class GroupRepairs {
     );
     await repair.run();
     return { ...tries.done.reduce(sumOf), isWhole, refusals: tries.refusals };
+  }
+
+  /** The share of the maximum rate that the slowest owner allows. */
+  #shareOf({ owners }: RepairGroup): number {
+    const slowest = this.pace.slowest(owners)?.bytesPerSecond ?? Infinity;
+    return Math.min(1, slowest / REPAIR_LIMITS.bytesPerSecond);
   }
 
   #handoverOf(

@@ -1,17 +1,27 @@
-import { hashAt, isSameAt, NO_RECORDS, sameHash } from '../../core/hash-tree/leaf-hashes.js';
+import {
+  hashAt,
+  isSameAt,
+  NO_RECORDS,
+  sameHash,
+  type LeafHashes,
+} from '../../core/hash-tree/leaf-hashes.js';
 import { joinRuns, leavesIn, splitRuns, type LeafRun } from '../../core/hash-tree/leaf-runs.js';
 import { SlotMap } from '../../core/repair/slot-map.js';
-import { assert } from '../../stdx/assert.js';
-import { BulkCopy, type BulkCopyParts } from './bulk-copy.js';
+import { BulkCopy, type BulkCopyParts, type LackedPiece } from './bulk-copy.js';
 import { REPAIR_LIMITS } from './repair-limits.js';
 import { askFor } from './repair-partner.js';
 
 /** A piece whose hash differs between partners. */
 interface DifferingPiece {
   readonly place: number;
-  /** Indexes of the partners that lack most of its data. */
-  readonly lacking: readonly number[];
+  /** Indexes of the gainers that match no other partner. */
+  readonly behind: readonly number[];
+  /** Indexes of the gainers that have no record in it. */
+  readonly empty: readonly number[];
 }
+
+/** A sample takes the first slots of evenly spaced pieces. Fewer pieces are cheap to narrow down. */
+const SAMPLE = { leastPieces: 8, runs: 32, runSlots: 32 };
 
 /**
  * Finds differing slots by comparing hashes of progressively smaller pieces. Also bulk-copies
@@ -40,29 +50,56 @@ export class RangeDiff {
    * @throws KvError if a request to a partner fails
    */
   async differing(runs: readonly LeafRun[], pieces: number): Promise<readonly DifferingPiece[]> {
-    const { partners, gainers } = this.#parts;
-    const replies = await Promise.all(
-      partners.map((partner) => askFor(partner, { kind: 'hashes', runs, pieces }, 'hashes')),
-    );
-    const [first] = replies;
-    assert(first !== undefined, 'a repair has at least one partner');
-    const leaves = leavesIn(runs);
+    const { gainers } = this.#parts;
+    const replies = await this.#hashes(runs, pieces);
     const differing = [];
     for (let place = 0; place < pieces; place++) {
-      if (replies.every(({ hashes }) => isSameAt(hashes, first.hashes, place))) continue;
-      const hashes = replies.map((reply) => hashAt(reply.hashes, place));
-      const others = hashes.filter((_, replica) => !gainers.includes(replica));
-      const isSlot = pieces === leaves;
-      // For a single slot, a gainer holds either only the writes since the move started, or all
-      // data, in which case it matches another partner.
-      const lacking = gainers.filter((gainer) =>
-        isSlot
-          ? !others.some((hash) => sameHash(hash, hashes[gainer]!))
-          : sameHash(hashes[gainer]!, NO_RECORDS),
-      );
-      differing.push({ place, lacking });
+      if (replies.every((hashes) => isSameAt(hashes, replies[0]!, place))) continue;
+      const behind = gainers.filter((gainer) => this.#isBehind(replies, gainer, place));
+      const empty = gainers.filter((gainer) => isEmptyAt(replies[gainer]!, place));
+      differing.push({ place, behind, empty });
     }
     return differing;
+  }
+
+  /** Returns each partner's hashes of the pieces. */
+  async #hashes(runs: readonly LeafRun[], pieces: number): Promise<readonly LeafHashes[]> {
+    const replies = await Promise.all(
+      this.#parts.partners.map((one) => askFor(one, { kind: 'hashes', runs, pieces }, 'hashes')),
+    );
+    return replies.map(({ hashes }) => hashes);
+  }
+
+  /** Whether a gainer's piece matches that of no complete partner. */
+  #isBehind(replies: readonly LeafHashes[], gainer: number, place: number): boolean {
+    return replies.every(
+      (hashes, other) =>
+        this.#parts.gainers.includes(other) || !isSameAt(hashes, replies[gainer]!, place),
+    );
+  }
+
+  /**
+   * Returns the gainers that are behind in most of the occupied slots of these pieces, judging by a
+   * sample. Under load, live writes soon reach every piece of a gainer, so a piece that is not empty
+   * may still lack nearly everything. Copying such pieces whole sends about twice the differing
+   * slots at most, and saves a comparison and a scan for each slot.
+   */
+  async #farBehind(pieces: readonly (readonly LeafRun[])[]): Promise<readonly number[]> {
+    if (pieces.length < SAMPLE.leastPieces) return [];
+    const step = Math.ceil(pieces.length / SAMPLE.runs);
+    const runs = pieces
+      .filter((_, place) => place % step === 0)
+      .map((piece) => piece[0]!)
+      .map(({ from, to }) => ({ from, to: Math.min(to, from + SAMPLE.runSlots) }));
+    const slots = leavesIn(runs);
+    const replies = await this.#hashes(runs, slots);
+    const occupied = Array.from({ length: slots }, (_, place) => place).filter((place) =>
+      replies.some((hashes) => !isEmptyAt(hashes, place)),
+    );
+    return this.#parts.gainers.filter((gainer) => {
+      const behind = occupied.filter((place) => this.#isBehind(replies, gainer, place));
+      return 2 * behind.length > occupied.length;
+    });
   }
 
   /**
@@ -71,6 +108,29 @@ export class RangeDiff {
    */
   #isFilled(runs: readonly LeafRun[]): boolean {
     return runs.every((run) => this.#filled.lowest(run) > 0);
+  }
+
+  /** Returns the pieces to copy in bulk, with the gainers that lack most of each. */
+  async #lacked(
+    pieces: readonly (readonly LeafRun[])[],
+    found: readonly DifferingPiece[],
+    slots: number,
+  ): Promise<readonly LackedPiece[]> {
+    const open = found.filter(({ place }) => !this.#isFilled(pieces[place]!));
+    const unclear = open
+      .filter(({ behind, empty }) => behind.some((gainer) => !empty.includes(gainer)))
+      .map(({ place }) => pieces[place]!);
+    const far = slots === REPAIR_LIMITS.pieceSlots[0] ? await this.#farBehind(unclear) : [];
+    // In a single slot, a gainer holds either all data or only the writes since the move started.
+    const lacking = ({ behind, empty }: DifferingPiece): readonly number[] =>
+      slots === 1
+        ? behind
+        : this.#parts.gainers.filter(
+            (one) => empty.includes(one) || (behind.includes(one) && far.includes(one)),
+          );
+    return open
+      .map((piece) => ({ runs: pieces[piece.place]!, at: lacking(piece) }))
+      .filter(({ at }) => at.length > 0);
   }
 
   /** Splits larger pieces into pieces of `slots` slots and returns those that differ. */
@@ -83,9 +143,7 @@ export class RangeDiff {
       this.#parts.checkpoint();
       const pieces = splitRuns(runs, Math.ceil(leavesIn(runs) / slots));
       let found = await this.differing(runs, pieces.length);
-      const lacked = found
-        .map(({ place, lacking }) => ({ runs: pieces[place]!, at: lacking }))
-        .filter((piece) => piece.at.length > 0 && !this.#isFilled(piece.runs));
+      const lacked = await this.#lacked(pieces, found, slots);
       const isFilled = await this.#bulk.fill(lacked);
       for (const run of lacked.flatMap((piece) => piece.runs)) this.#filled.raise(run, 1);
       // Most pieces match after the copy, so compare again and narrow down only the rest.
@@ -94,6 +152,10 @@ export class RangeDiff {
     }
     return differing;
   }
+}
+
+function isEmptyAt(hashes: LeafHashes, place: number): boolean {
+  return sameHash(hashAt(hashes, place), NO_RECORDS);
 }
 
 function slotsOf(runs: readonly LeafRun[]): readonly number[] {

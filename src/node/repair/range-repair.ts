@@ -68,6 +68,8 @@ export interface RangeRepairParts {
   readonly bulkPace: (bytes: number) => Promise<void>;
   /** Page size for bulk copies. */
   readonly pageBytes: () => number;
+  /** The least that a record counts for in a bulk copy. */
+  readonly leastRecordBytes?: (() => number) | undefined;
   /** Set for a serial namespace. */
   readonly handover?: StateHandover | undefined;
   /** Throws if the repair is aborted. Called between slots. */

@@ -47,6 +47,11 @@ export const REPAIR_LIMITS = {
    */
   carefulBytesPerSecond: 512 * 1024,
   carefulStep: 8,
+  /**
+   * The least that a record counts for in a throttled bulk copy. Small records cost CPU time
+   * by their number, so a byte rate alone would not protect clients.
+   */
+  throttledRecordBytes: 256,
   /** Minimum page size for bulk copies. */
   leastPageBytes: 16 * 1024,
   /**

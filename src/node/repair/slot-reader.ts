@@ -25,6 +25,14 @@ import type { RepairStore } from './repair-store.js';
 
 type Question<K extends RepairQuestion['kind']> = Extract<RepairQuestion, { readonly kind: K }>;
 
+/** A page is assumed to hold records of at least this size, with their keys. */
+const SMALL_RECORD_BYTES = 128;
+/**
+ * How far the storage may read beyond a page. It omits records that are removed during the scan. If
+ * more are, the copy ends early and the repair supplies the rest.
+ */
+const SPARE_RECORDS = 16;
+
 export interface SlotReaderParts {
   readonly clock: Pick<Clock, 'monotonicMs'>;
   readonly store: Pick<RepairStore, 'scan' | 'watermarks' | 'checkSlot'>;
@@ -128,21 +136,22 @@ export class SlotReader {
     const mostBytes = Math.min(pageBytes, REPAIR_LIMITS.batchBytes);
     const copies: SentCopy[] = [];
     let bytes = 0;
+    let left = Math.min(REPAIR_LIMITS.listKeys, Math.ceil(mostBytes / SMALL_RECORD_BYTES));
     for (const run of runs) {
       const range = behind(runKeys(namespace, run), after);
       if (compareBytes(range.gte, range.lt) >= 0) continue;
-      for await (const { key, value } of store.scan(range)) {
+      for await (const { key, value } of store.scan({ limit: left + SPARE_RECORDS, ...range })) {
         bytes += key.length + value.length;
         const last = copies.at(-1)?.dataKey;
-        const isFull = bytes > mostBytes || copies.length === REPAIR_LIMITS.listKeys;
-        if (last !== undefined && isFull) return { copies, until: last };
+        if (last !== undefined && bytes > mostBytes) return { copies, until: last };
         const record = decodeRecord(key, value);
         if (typeof record !== 'object') await this.#meet(key, record);
         // Skip tombstones at or below the watermark, so that the result is the same whether or not
         // they were purged.
         else if (!record.tombstone || record.version.ms > store.watermarks.ofKey(key))
           copies.push({ dataKey: key, record: value });
-        if (clock.monotonicMs() >= untilMs) return { copies, until: key };
+        left -= 1;
+        if (left === 0 || clock.monotonicMs() >= untilMs) return { copies, until: key };
       }
     }
     return { copies, until: undefined };

@@ -20,6 +20,12 @@ function countOf(kind: string): number {
   return replicas.asked.filter((one) => one.endsWith(` ${kind}`)).length;
 }
 
+async function putMany(prefix: string, count: number, where: readonly number[]): Promise<void> {
+  await Promise.all(
+    Array.from({ length: count }, (_, i) => replicas.put(`${prefix}${i}`, { ms: 5 }, where)),
+  );
+}
+
 function expectEqual(): void {
   const [first] = replicas.contents();
   expect(replicas.contents()).toEqual([first, first, first]);
@@ -54,6 +60,29 @@ describe('a replica that gains a range', () => {
     expect(countOf('scan')).toBe(5);
   });
 
+  it('receives small records more slowly, and in smaller pages, while it is throttled', async () => {
+    await putMany('k', 300, OLD);
+    replicas.pageBytes = 5_000;
+    replicas.leastRecordBytes = 500;
+    await replicas.repair(MOVE);
+    expectEqual();
+    expect(replicas.paced).toBe(300 * 500);
+    expect(countOf('scan')).toBeGreaterThan(15);
+  });
+
+  it('continues after a page in which the source skips every record', async () => {
+    await Promise.all(
+      Array.from({ length: REPAIR_LIMITS.listKeys + 5 }, (_, i) =>
+        replicas.bury(`{t}a${i}`, 6, OLD),
+      ),
+    );
+    await replicas.put('{t}b', { ms: 5 }, OLD);
+    await replicas.raiseFloor(10, OLD);
+    await replicas.repair(MOVE);
+    expect(replicas.contents()[2]).toBe('{t}b=v5');
+    expect(countOf('fetch')).toBe(0);
+  });
+
   it('receives all of a range that wraps around the ring', async () => {
     const value = 'x'.repeat(REPAIR_LIMITS.batchBytes / 4);
     for (let i = 0; i < 20; i++) await replicas.put(`k${i}`, { ms: 5, value }, OLD);
@@ -76,6 +105,15 @@ describe('a replica that gains a range', () => {
     expectEqual();
     expect(replicas.contents()[2]).toContain('{t}7=v6 {t}8=v6');
     expect(countOf('fetch')).toBe(1);
+  });
+
+  it('receives it in one pass, although live writes have reached every piece', async () => {
+    await putMany('k', 3000, OLD);
+    await putMany('live', 3000, [0, 1, 2]);
+    await replicas.repair(MOVE);
+    expectEqual();
+    // Three partners: a comparison, a sample, and the comparison after the copy.
+    expect(countOf('hashes')).toBe(9);
   });
 
   it('gets the newest records even if the source is stale or incomplete', async () => {
@@ -158,6 +196,14 @@ describe('a replica that lost a range', () => {
     // The driver scans its own store.
     expect(replicas.asked).toContain('1 scan');
     expect(replicas.asked).not.toContain('2 scan');
+  });
+
+  it('receives only the differing slots if it still has most records', async () => {
+    await putMany('kept', 6000, [0, 1, 2]);
+    await putMany('lost', 300, OLD);
+    const { sent } = await replicas.repair();
+    expectEqual();
+    expect(sent).toBeLessThan(320);
   });
 
   it('does not keep a deleted record, although the source still has it', async () => {

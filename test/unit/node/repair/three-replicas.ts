@@ -41,6 +41,7 @@ export class ThreeReplicas {
   readonly asked: string[] = [];
   /** Page size for a moving range. */
   pageBytes: number = REPAIR_LIMITS.batchBytes;
+  leastRecordBytes = 0;
   /** Bytes that the repair charged to its throttle. Each charge awaits `onPace`. */
   paced = 0;
   onPace = async (): Promise<void> => undefined;
@@ -153,6 +154,7 @@ export class ThreeReplicas {
           await this.onPace();
         },
         pageBytes: () => this.pageBytes,
+        leastRecordBytes: () => this.leastRecordBytes,
         nowMs: () => clock.monotonicMs(),
         random: this.#random,
         onDone: (soFar) => this.told.push(soFar),
