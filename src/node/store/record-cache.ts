@@ -20,7 +20,7 @@ const MISSES = 65_536;
  * Caches verified, durable records of one shard. It is never stale: a key is removed before its
  * batch is written, and the result of a read that overlapped that batch is not cached.
  *
- * Heads are cached on every read and write. They answer digest reads and spare an overwrite its
+ * Heads are cached on every read and live write. They answer digest reads and spare an overwrite its
  * lookup. Once the cache has filled, a value is cached only if caching it at its previous miss would
  * have led to a hit, so a pass over cold keys does not evict hot ones.
  */
@@ -93,8 +93,8 @@ export class RecordCache {
   /** Call it when a batch is durable, before the next one is built. */
   written(changes: readonly RecordChange[]): void {
     this.#batches += 1;
-    for (const { dataKey, after } of changes)
-      if (after !== undefined) this.#setHead(dataKey, cacheHash(dataKey), after);
+    for (const { dataKey, after, isCold } of changes)
+      if (after !== undefined && isCold !== true) this.#setHead(dataKey, cacheHash(dataKey), after);
   }
 
   #setHead(

@@ -8,6 +8,8 @@ export interface RecordChange {
   /** The previous record. If it was unreadable, only its existence is known. */
   readonly before: DecodedHead | undefined;
   readonly after: StoredRecord | undefined;
+  /** Only background work wrote it, so caching it would evict what clients use. */
+  readonly isCold?: boolean | undefined;
 }
 
 /**

@@ -46,6 +46,8 @@ export interface Slot {
   before: Copy;
   held: Copy;
   changed: boolean;
+  /** Whether all its mutations are background work. */
+  isCold: boolean;
   /**
    * The decision needs the full value. A record with a corrupt value has the same head as the
    * intact one, and would never be healed.
@@ -117,12 +119,13 @@ export class WriteBatch implements BatchLoad {
     if (priority === 'live') this.#liveBytes += pending.sizeBytes;
     this.#mutations += 1;
     if (pending.kind === 'system') this.#addSystem(pending, before);
-    else this.#addToSlot(pending, before);
+    else this.#addToSlot(pending, before, priority === 'background');
   }
 
   #addToSlot(
     pending: PendingMerge | PendingSwap | PendingUpdate,
     before: WriteBatch | undefined,
+    isCold = false,
   ): void {
     const text = byteText(pending.dataKey);
     let slot = this.#slots.get(text);
@@ -138,12 +141,14 @@ export class WriteBatch implements BatchLoad {
         before: held,
         held,
         changed: false,
+        isCold,
         needsValue: false,
         waiting: NONE_WAITING,
       };
       this.#slots.set(text, slot);
       if (held === 'unread') this.#unread.push(slot);
     }
+    slot.isCold &&= isCold;
     if (!slot.needsValue && isDecidedByValue(pending)) {
       slot.needsValue = true;
       if (isHeadOnly(slot.held)) {
@@ -236,9 +241,7 @@ export class WriteBatch implements BatchLoad {
    * applied.
    */
   operations(): BatchOperation[] {
-    const operations = this.changes().map(({ dataKey: key, after }): BatchOperation =>
-      after === undefined ? { type: 'del', key } : { type: 'put', key, value: after.encoded },
-    );
+    const operations = this.changes().map(operationOf);
     for (const operation of this.#system) operations.push(operation);
     return operations;
   }
@@ -252,11 +255,11 @@ export class WriteBatch implements BatchLoad {
 
   #changesOf(): RecordChange[] {
     const changes: RecordChange[] = [];
-    for (const { changed, dataKey, before, held } of this.#slots.values()) {
+    for (const { changed, dataKey, before, held, isCold } of this.#slots.values()) {
       if (!changed || typeof held === 'string') continue;
       assert(before !== 'unread', 'a changed record has been read');
       assert(held === undefined || 'encoded' in held, 'a written record has its value');
-      changes.push({ dataKey, before, after: held });
+      changes.push({ dataKey, before, after: held, isCold });
     }
     return changes;
   }
@@ -272,6 +275,12 @@ export class WriteBatch implements BatchLoad {
     for (const { waiting } of this.#undecided)
       for (const pending of waiting) pending.done({ kind: 'failed', error });
   }
+}
+
+/** The log does not cache the location of a key marked as new, so only cold keys are marked. */
+function operationOf({ dataKey: key, before, after, isCold }: RecordChange): BatchOperation {
+  if (after === undefined) return { type: 'del', key };
+  return { type: 'put', key, value: after.encoded, isNew: isCold === true && before === undefined };
 }
 
 /** The system write that carries a decided record reports its size and outcome. */

@@ -319,7 +319,7 @@ type EntriesBetween = (
 const LEAST_KEYS = 64;
 /** Minimum ratio of requested keys to entries in their range for a scan to be used. */
 const KEYS_PER_ENTRY = 8;
-/** Number of lookups that skip the scan after one range proves dense. */
+/** The most lookups that skip the scan. The number doubles with each dense range in a row. */
 const PASSED_OVER = 64;
 
 /**
@@ -329,6 +329,7 @@ const PASSED_OVER = 64;
 export class SparseLookup {
   readonly #between: EntriesBetween;
   #passOver = 0;
+  #nextPassOver = 0;
 
   constructor(between: EntriesBetween) {
     this.#between = between;
@@ -348,9 +349,11 @@ export class SparseLookup {
     const most = Math.floor(keys.length / KEYS_PER_ENTRY);
     const entries = await this.#between(first, last, most + 1);
     if (entries.length > most) {
-      this.#passOver = PASSED_OVER;
+      this.#passOver = this.#nextPassOver;
+      this.#nextPassOver = Math.min(PASSED_OVER, 2 * this.#nextPassOver + 1);
       return undefined;
     }
+    this.#nextPassOver = 0;
     let next = 0;
     return keys.map((key) => {
       while (next < entries.length && compareBytes(entries[next]![0], key) < 0) next += 1;

@@ -65,7 +65,7 @@ export class PlaceCache {
 
 /** A key of the frame being built, and the location of its latest record. */
 export interface Located {
-  /** A key that is known to be new is written only once, and would just evict useful entries. */
+  /** A key marked as new is unlikely to be used soon, and would just evict useful entries. */
   readonly isNew?: boolean | undefined;
   readonly key: Uint8Array;
   place: KnownPlace;

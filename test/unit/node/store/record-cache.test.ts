@@ -45,6 +45,15 @@ describe('a store with a record cache', () => {
     expect(await under.textOf()).toBe('(missing)');
   });
 
+  it('does not cache what a repair or a stream writes', async () => {
+    const under = await withHotKey();
+    await under.apply({ ms: 2, priority: 'background' });
+    under.gate.steps.length = 0;
+
+    expect(await under.apply({ ms: 1 })).toMatchObject({ kind: 'superseded' });
+    expect(under.gate.steps).toContain('read');
+  });
+
   it('reads the disk for a scrub', async () => {
     const under = await withHotKey();
     await new Promise((done) => under.store.read({ ...coordinates('k'), skipsCache: true }, done));

@@ -13,14 +13,23 @@ it('uses one scan for many keys in a sparse range', async () => {
   expect(found?.flatMap((value, i) => (value === undefined ? [] : [i]))).toEqual([3]);
 });
 
-it('declines a dense range and the lookups that follow it', async () => {
+it('scans less and less often while the ranges are dense', async () => {
   let looks = 0;
   const lookup = new SparseLookup(async (_first, _last, limit) => {
     looks += 1;
     return KEYS.slice(0, limit).map((key) => [key, VALUE]);
   });
-  for (let i = 0; i < 20; i++) expect(await lookup.find(KEYS)).toBeUndefined();
-  expect(looks).toBe(1);
+  for (let i = 0; i < 100; i++) expect(await lookup.find(KEYS)).toBeUndefined();
+  expect(looks).toBe(7);
+});
+
+it('keeps scanning if only some ranges are dense', async () => {
+  let looks = 0;
+  const lookup = new SparseLookup(async (_first, _last, limit) =>
+    ++looks % 4 === 0 ? KEYS.slice(0, limit).map((key) => [key, VALUE]) : [],
+  );
+  for (let i = 0; i < 20; i++) await lookup.find(KEYS);
+  expect(looks).toBe(20);
 });
 
 it('declines unsorted keys and small batches', async () => {
