@@ -222,6 +222,19 @@ async function diskRows(cluster: RealCluster, client: KvClient): Promise<readonl
   }));
 }
 
+/** Prints each minute as it ends, because the report comes only after the last one. */
+function showProgress({ minutes }: Mission): NodeJS.Timeout {
+  let shown = 0;
+  const p99Of = ({ figures }: Shown): string => figures.latencies.snapshot().p99Ms.toFixed(1);
+  return setInterval(() => {
+    const minute = minutes[shown++];
+    if (minute !== undefined)
+      process.stderr.write(
+        `minute ${shown}: p99 ${p99Of(minute.write)} ms for writes, ${p99Of(minute.read)} ms for reads\n`,
+      );
+  }, MINUTE_MS);
+}
+
 async function measure(options: Options): Promise<void> {
   const cluster = await startRealCluster(3);
   const client = cluster.client();
@@ -234,7 +247,8 @@ async function measure(options: Options): Promise<void> {
     await mission.run(options.warmUpS * 1_000);
     process.stderr.write(`measuring for ${options.minutes} minutes\n`);
     const [nodesS, own] = [cpuSeconds(cluster.pids), process.cpuUsage()];
-    await mission.run(options.minutes * MINUTE_MS);
+    const progress = showProgress(mission);
+    await mission.run(options.minutes * MINUTE_MS).finally(() => clearInterval(progress));
     const seconds = options.minutes * 60;
     const { user, system } = process.cpuUsage(own);
     const cores = {
