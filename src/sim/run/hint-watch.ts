@@ -9,8 +9,9 @@ import type { BatchOperation, Storage } from '../../env/storage.js';
 import { encodeMarkKey } from '../../node/hints/dirty-slots.js';
 import { decodeHint, decodeHintKey, HINT_KEYS, type HintId } from '../../node/hints/hint.js';
 import { SHARD_FOLDER } from '../../node/store/store.js';
+import { byteText } from '../../stdx/byte-text.js';
 import { equalBytes, utf8Decode } from '../../stdx/bytes.js';
-import { ownersOfData } from '../newest-view.js';
+import { newestViewOf, ownersOfData } from '../newest-view.js';
 import type { NodeRun } from '../node-run.js';
 import type { SimCluster } from '../sim-cluster.js';
 import type { SimMachine } from '../sim-machine.js';
@@ -28,6 +29,8 @@ const END_MS = 60_000;
 export class HintWatch {
   readonly #cluster: SimCluster;
   readonly #findings: Findings;
+  /** The newest epoch at which each hint was stored, by its key. */
+  readonly #storedAt = new Map<string, number>();
 
   constructor(cluster: SimCluster, findings: Findings) {
     this.#cluster = cluster;
@@ -73,8 +76,11 @@ export class HintWatch {
       flush: () => storage.flush(),
       close: () => storage.close(),
       write: async (batch, options) => {
-        for (const { type, key } of batch)
-          if (type === 'del' && key[0] === HINT_KEYS.gte[0]) this.#lookAt(machine, key, batch);
+        for (const { type, key } of batch) {
+          if (key[0] !== HINT_KEYS.gte[0]) continue;
+          if (type === 'del') this.#lookAt(machine, key, batch);
+          else this.#storedAt.set(byteText(key), newestViewOf(this.#cluster)?.metadata.epoch ?? 0);
+        }
         await storage.write(batch, options);
       },
     };
@@ -99,8 +105,27 @@ export class HintWatch {
     const key = utf8Decode(hint.key);
     const missing = missingOn(target, { ...id, ...hint });
     if (missing === undefined || this.#isHandedOver(machine, { ...id, ...hint })) return;
+    if (this.#isLeftToMove(hintKey, { ...id, ...hint })) return;
     const message = `${machine.name} deletes a hint of ${key} for ${target.name}, which ${missing}`;
     this.#findings.add('hint-forgotten', message, { key });
+  }
+
+  /**
+   * Whether the hint went to all owners just before its target began to gain the range again. The
+   * move then delivers it. A hint stored during the move must still reach its target.
+   */
+  #isLeftToMove(hintKey: Uint8Array, hint: Brought): boolean {
+    const view = newestViewOf(this.#cluster);
+    const plan = view?.metadata.plan;
+    const namespace = view?.metadata.namespaces.find(({ id }) => id === hint.namespace);
+    if (view === undefined || namespace === undefined || plan?.step !== 'write-both') return false;
+    if ((this.#storedAt.get(byteText(hintKey)) ?? Infinity) >= plan.stepEpoch) return false;
+    const { old } = view.ownersOf(namespace, hint.token);
+    const owners = this.#cluster.running().filter(({ node }) => old.includes(node.nodeId));
+    return (
+      !old.includes(hint.target) &&
+      owners.every(({ machine }) => missingOn(machine, hint) === undefined)
+    );
   }
 
   /**
