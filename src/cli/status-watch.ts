@@ -1,6 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { KvError } from '../core/errors.js';
 import type { Health, StatusView } from '../core/views/status-views.js';
+import { pollOnce } from './poll.js';
 
 const RANK: Readonly<Record<Health, number>> = { UNKNOWN: 0, CRITICAL: 1, DEGRADED: 2, HEALTHY: 3 };
 
@@ -47,9 +48,7 @@ export async function watchStatus(watch: StatusWatch, signal: AbortSignal): Prom
   for (;;) {
     const startedMs = performance.now();
     const first = last === undefined;
-    last = await askOnce(watch);
-    // Stopping closes the client, which fails a poll in flight. That is not an outage.
-    signal.throwIfAborted();
+    last = await pollOnce(watch.ask, signal);
     if (last instanceof KvError) {
       if (!last.row.retryable || (first && until === undefined)) throw last;
       await watch.lost(last);
@@ -62,14 +61,5 @@ export async function watchStatus(watch: StatusWatch, signal: AbortSignal): Prom
     // Poll one last time at the deadline, regardless of the interval.
     const nextMs = Math.min(startedMs + intervalMs, deadlineMs);
     await sleep(Math.max(0, nextMs - performance.now()), undefined, { signal });
-  }
-}
-
-async function askOnce({ ask }: StatusWatch): Promise<StatusView | KvError> {
-  try {
-    return await ask();
-  } catch (error) {
-    if (error instanceof KvError) return error;
-    throw error;
   }
 }

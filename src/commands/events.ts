@@ -1,4 +1,3 @@
-import { setTimeout as sleep } from 'node:timers/promises';
 import { Flags } from '@oclif/core';
 import { AuditFeed, type AuditPoll } from '../cli/audit/audit-feed.js';
 import { AUDIT_FLAGS, auditFilter } from '../cli/audit/audit-flags.js';
@@ -13,6 +12,7 @@ import { missingWarnings } from '../cli/envelope.js';
 import { chosenEvents, EventFeed, type EventFilter } from '../cli/event-feed.js';
 import { durationFlag } from '../cli/flags.js';
 import { MissingNodes } from '../cli/missing-nodes.js';
+import { repeatPoll } from '../cli/poll.js';
 import { auditLine } from '../cli/render/audit.js';
 import { EventLines, type EventLine } from '../cli/render/events.js';
 import { adviceLines, document } from '../cli/render/lines.js';
@@ -204,22 +204,11 @@ export default class Events extends ClientCommand {
 
   /** Polls until the command is stopped, and reports each outage once. */
   async #repeat(intervalMs: number | undefined, poll: () => Promise<void>): Promise<void> {
-    await whileRead(async (signal) => {
-      let lost = '';
-      while (!signal.aborted) {
-        await sleep(intervalMs ?? INTERVAL_MS, undefined, { signal });
-        try {
-          await poll();
-          lost = '';
-        } catch (error) {
-          // Stopping closes the client, which fails a poll in flight. That is not an outage.
-          signal.throwIfAborted();
-          if (!(error instanceof KvError) || !error.row.retryable) throw error;
-          if (lost !== error.message) await this.note(`${cleanText(error.message)}; retrying`);
-          lost = error.message;
-        }
-      }
-    });
+    const lost = (error: KvError): Promise<void> =>
+      this.note(`${cleanText(error.message)}; retrying`);
+    await whileRead((signal) =>
+      repeatPoll({ intervalMs: intervalMs ?? INTERVAL_MS, poll, lost }, signal),
+    );
   }
 
   async #tell<T>(
