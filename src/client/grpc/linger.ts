@@ -1,5 +1,5 @@
 /** Once the queueing delay reaches `fromMs`, a message waits for a multiple of it. */
-const LINGER = { fromMs: 0.4, times: 6, mostMs: 6 };
+const LINGER = { fromMs: 0.4, times: 6, mostMs: 2 };
 /** Waiting is pointless unless operations for this node overlapped this recently. */
 const OVERLAP_MS = 200;
 /** Weight of a new sample in the average, and in the minimum, which must follow a slower route. */
