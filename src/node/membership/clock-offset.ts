@@ -1,4 +1,5 @@
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
+import type { Clock } from '../../env/clock.js';
 
 /** Age after which a sample can be replaced by one with a much longer round trip. */
 const SAMPLE_KEPT_MS = 30_000;
@@ -34,6 +35,8 @@ export class ClockOffsets {
   readonly #samples = new Map<NodeId, Sample>();
   /** All sample differences in ascending order, computed lazily. */
   #sorted: readonly number[] | undefined;
+  /** The last result of `currentOffset`, and the wall time for which it holds. */
+  #recent: { readonly wallMs: number; readonly offsetMs: number | undefined } | undefined;
 
   note(nodeId: NodeId, reading: ClockReading): void {
     const roundTripMs = reading.receivedMonoMs - reading.sentMonoMs;
@@ -45,12 +48,12 @@ export class ClockOffsets {
     // Assume that the peer read its clock halfway through the round trip.
     const differenceMs = reading.peerWallMs - (reading.sentMonoMs + roundTripMs / 2);
     this.#samples.set(nodeId, { differenceMs, roundTripMs, atMonoMs: reading.receivedMonoMs });
-    this.#sorted = undefined;
+    this.#sorted = this.#recent = undefined;
   }
 
   keepOnly(nodeIds: ReadonlySet<NodeId>): void {
     for (const id of [...this.#samples.keys()]) if (!nodeIds.has(id)) this.#samples.delete(id);
-    this.#sorted = undefined;
+    this.#sorted = this.#recent = undefined;
   }
 
   /** Whether the clock of a peer has been read. */
@@ -73,6 +76,14 @@ export class ClockOffsets {
     const ownMs = own.wallMs - own.monoMs;
     const [lowMs, highMs] = middlesWith(ownMs, this.#differences());
     return -((lowMs + highMs) / 2 - ownMs);
+  }
+
+  /** Like `ownOffset`, but computed once per millisecond, because each request needs it often. */
+  currentOffset(clock: Pick<Clock, 'wallMs' | 'monotonicMs'>): number | undefined {
+    const wallMs = clock.wallMs();
+    if (this.#recent?.wallMs !== wallMs)
+      this.#recent = { wallMs, offsetMs: this.ownOffset({ wallMs, monoMs: clock.monotonicMs() }) };
+    return this.#recent.offsetMs;
   }
 
   /**

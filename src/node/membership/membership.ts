@@ -251,7 +251,7 @@ export class Membership implements LivenessService, PeerDirectory {
   }
 
   clockOffsetMs(): number | undefined {
-    return this.#clocks.ownOffset(this.#ownClocks());
+    return this.#clocks.currentOffset(this.#options.env.clock);
   }
 
   /** Whether the cluster has other members. */

@@ -42,6 +42,19 @@ describe('clock offset tracking', () => {
     expect(clocks.ownOffset({ wallMs: WALL + 12_000, monoMs: 2000 })).toBe(10_000);
   });
 
+  it('reuses the current offset only until the wall clock or a reading changes', () => {
+    const clocks = new ClockOffsets();
+    let wallMs = WALL + 1000;
+    const clock = { wallMs: () => wallMs, monotonicMs: () => 1000 };
+    expect(clocks.currentOffset(clock)).toBeUndefined();
+    for (const id of ['a', 'b']) clocks.note(id, reading(1000, 5));
+    expect(clocks.currentOffset(clock)).toBe(-5);
+    wallMs += 10_000;
+    expect(clocks.currentOffset(clock)).toBe(9_995);
+    clocks.keepOnly(new Set());
+    expect(clocks.currentOffset(clock)).toBeUndefined();
+  });
+
   it('prefers a precise reading until it is old, then accepts a less precise one', () => {
     const clocks = new ClockOffsets();
     const own = { wallMs: WALL + 1000, monoMs: 1000 };
