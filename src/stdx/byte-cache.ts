@@ -43,6 +43,15 @@ export class ByteCache {
 
   /** Returns a copy of the value, which may keep a slab of `transientBytes` alive. */
   get(key: Uint8Array, hash: number): Uint8Array | undefined {
+    return this.read(key, hash, copyOf);
+  }
+
+  /** Decodes the value in place. `decode` must not keep a view of the chunk. */
+  read<T>(
+    key: Uint8Array,
+    hash: number,
+    decode: (chunk: Uint8Array, at: number, length: number) => T,
+  ): T | undefined {
     const entry = this.#entryFor(hash);
     const position = this.#table[entry + 1]!;
     if (position <= 0 || this.#table[entry] !== hash) return undefined;
@@ -53,7 +62,7 @@ export class ByteCache {
     if (readU16be(chunk, at) !== key.length) return undefined;
     for (let i = 0; i < key.length; i++) if (chunk[at + HEADER + i] !== key[i]) return undefined;
     const valueAt = at + HEADER + key.length;
-    return copyOf(chunk, valueAt, readU32be(chunk, at + 2));
+    return decode(chunk, valueAt, readU32be(chunk, at + 2));
   }
 
   /** Stores a copy of the value. A value larger than a chunk only removes the previous one. */

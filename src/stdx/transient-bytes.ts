@@ -34,3 +34,8 @@ export function transientBytes(length: number): Uint8Array {
   if (length <= SMALL_BYTES) return small.take(length);
   return length <= POOLED_BYTES ? large.take(length) : new Uint8Array(length);
 }
+
+/** Allocates zeroed bytes that share nothing, for arrays that may live long. */
+export function ownBytes(length: number): Uint8Array {
+  return new Uint8Array(length);
+}

@@ -17,6 +17,10 @@ export class FieldWriter {
   #bytes: Uint8Array = SCRATCH;
   #length = 0;
 
+  get length(): number {
+    return this.#length;
+  }
+
   /** The bytes written so far, valid until another writer is used. */
   view(): Uint8Array {
     return this.#bytes.subarray(0, this.#length);
@@ -24,6 +28,14 @@ export class FieldWriter {
 
   copy(): Uint8Array {
     return this.#bytes.slice(0, this.#length);
+  }
+
+  /** Copies the bytes to the start of `target`, and returns it. */
+  copyInto(target: Uint8Array): Uint8Array {
+    const bytes = this.#bytes;
+    if (this.#length > SMALL_BYTES) target.set(this.view());
+    else for (let i = 0; i < this.#length; i++) target[i] = bytes[i]!;
+    return target;
   }
 
   u8(value: number): this {
@@ -80,7 +92,9 @@ export class FieldWriter {
   }
 
   entries(entries: readonly KeyValue[]): this {
-    return this.list(entries, ({ key, value }) => this.bytes(key).bytes(value));
+    this.u16(entries.length);
+    for (const { key, value } of entries) this.bytes(key).bytes(value);
+    return this;
   }
 
   /** Writes a receipt without its id. */
@@ -89,11 +103,14 @@ export class FieldWriter {
   }
 
   receipts(receipts: readonly Receipt[]): this {
-    return this.list(receipts, (receipt) => this.bytes(receipt.id).receipt(receipt));
+    this.u16(receipts.length);
+    for (const receipt of receipts) this.bytes(receipt.id).receipt(receipt);
+    return this;
   }
 
   proposal({ version, after, receipts, records }: Proposal): this {
-    this.version(version).optional(after, (one) => this.version(one));
+    this.version(version).u8(after === undefined ? 0 : 1);
+    if (after !== undefined) this.version(after);
     return this.receipts(receipts).entries(records);
   }
 
@@ -160,8 +177,11 @@ export class FieldReader {
   }
 
   list<T>(read: () => T): T[] {
-    const items: T[] = [];
-    for (let left = this.u16(); left > 0; left--) items.push(read());
+    const count = this.u16();
+    if (count === 0) return [];
+    // Most lists have one item, and the first `push` would reserve room for 17.
+    const items = [read()];
+    while (items.length < count) items.push(read());
     return items;
   }
 

@@ -19,6 +19,17 @@ export const STATE_KEYS = {
 /** The second byte of a state key. */
 export const STATE_KIND = { head: 0, open: 1, receipt: 2 } as const;
 
+/** The store range of all open proposals. */
+export const OPEN_KEYS = {
+  gte: Uint8Array.of(STATE_PREFIX, STATE_KIND.open),
+  lt: Uint8Array.of(STATE_PREFIX, STATE_KIND.open + 1),
+} as const;
+
+/** Whether a store key holds an open proposal. */
+export function isOpenKey(key: Uint8Array): boolean {
+  return key[0] === STATE_PREFIX && key[1] === STATE_KIND.open;
+}
+
 const FORMAT = 1;
 const CHECKSUM = 4;
 const NO_ID = new Uint8Array(0);
@@ -42,7 +53,8 @@ export function stateKey(
   { namespace, token, partition }: PartitionAddress,
   id: Uint8Array = NO_ID,
 ): Uint8Array {
-  return keyStart(kind, namespace, token).u16(partition.length).raw(partition).raw(id).copy();
+  const fields = keyStart(kind, namespace, token).u16(partition.length).raw(partition).raw(id);
+  return fields.copyInto(transientBytes(fields.length));
 }
 
 /** The parts of a state key. `id` is empty except for a receipt. */
@@ -123,10 +135,8 @@ export function decodeReceipt(key: Uint8Array, value: Uint8Array): Receipt | und
 
 /** Appends a checksum over key and value, as the record log requires. */
 function sealed(key: Uint8Array, fields: FieldWriter): Uint8Array {
-  const body = fields.view();
-  const end = body.length;
-  const value = transientBytes(end + CHECKSUM);
-  value.set(body);
+  const end = fields.length;
+  const value = fields.copyInto(transientBytes(end + CHECKSUM));
   writeU32be(value, end, crc32c(value, crc32c(key), end));
   return value;
 }

@@ -1,5 +1,6 @@
 import { assert } from '../../stdx/assert.js';
 import { readU32be, writeU32be } from '../../stdx/bytes.js';
+import { ownBytes } from '../../stdx/transient-bytes.js';
 
 /** First byte of every data key: `d`. */
 export const DATA_PREFIX = 0x64;
@@ -23,8 +24,8 @@ export interface DataKey {
  * Encodes a record's storage key as `d | namespace u32be | token u32be | key`, so that a token
  * range is one scan.
  */
-export function encodeDataKey(parts: DataKey): Uint8Array {
-  const bytes = new Uint8Array(DATA_KEY_HEADER + parts.key.length);
+export function encodeDataKey(parts: DataKey, allocate = ownBytes): Uint8Array {
+  const bytes = allocate(DATA_KEY_HEADER + parts.key.length);
   bytes[0] = DATA_PREFIX;
   writeU32be(bytes, 1, parts.namespace);
   writeU32be(bytes, 5, parts.token);

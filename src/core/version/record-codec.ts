@@ -8,6 +8,7 @@ import {
   writeU48be,
 } from '../../stdx/bytes.js';
 import { crc32c } from '../../stdx/crc32c.js';
+import { ownBytes } from '../../stdx/transient-bytes.js';
 import type { RecordDigest } from '../messages.js';
 import type { RecordContent, RecordHead, StoredRecord } from './record.js';
 import type { Version } from './version.js';
@@ -54,10 +55,6 @@ export function encodeRecord(
   return withChecksum(dataKey, layOut(content, allocate));
 }
 
-function ownBytes(length: number): Uint8Array {
-  return new Uint8Array(length);
-}
-
 /** Encodes everything but the checksum. */
 function layOut(
   { version, tombstone, expiresAtMs, value }: RecordContent,
@@ -82,8 +79,12 @@ function withChecksum(dataKey: Uint8Array, bytes: Uint8Array): Uint8Array {
 }
 
 /** Builds the record that encoding and then decoding the content would give. */
-export function makeRecord(dataKey: Uint8Array, content: RecordContent): StoredRecord {
-  return recordOf(encodeRecord(dataKey, content), content);
+export function makeRecord(
+  dataKey: Uint8Array,
+  content: RecordContent,
+  allocate = ownBytes,
+): StoredRecord {
+  return recordOf(encodeRecord(dataKey, content, allocate), content);
 }
 
 /** Like `makeRecord`, for format 2. The value is an encoded sibling set, even in a tombstone. */

@@ -12,6 +12,7 @@ import type {
   StorageEntry,
   StorageOptions,
 } from '../../env/storage.js';
+import { transientBytes } from '../../stdx/transient-bytes.js';
 import type { Readiness } from '../services.js';
 import { SetMerge } from '../siblings/set-changes.js';
 import { ShardSiblings } from '../siblings/shard-siblings.js';
@@ -203,7 +204,7 @@ export class Store {
    * rejection.
    */
   apply(mutation: Mutation, done: (outcome: ApplyOutcome) => void): void {
-    const dataKey = encodeDataKey(mutation);
+    const dataKey = encodeDataKey(mutation, transientBytes);
     const record = decodeRecord(dataKey, mutation.record);
     const refusal = this.#refusal() ?? this.#parts.refuses?.();
     if (refusal !== undefined) done({ kind: 'failed', error: refusal });

@@ -6,13 +6,17 @@ import { asError } from '../../../stdx/as-error.js';
 import { Deferred } from '../../../stdx/deferred.js';
 import { onAbort } from '../../../stdx/on-abort.js';
 import { sealU48 } from '../system-keys.js';
-import { Evacuation, type BackgroundWrite, type EvacuationStep } from './evacuation.js';
+import {
+  Evacuation,
+  type BackgroundWrite,
+  type EvacuationParts,
+  type EvacuationStep,
+} from './evacuation.js';
 import type { FrameOperation } from './frame.js';
-import type { Place } from './index-entry.js';
 import type { KeyFiles } from './key-files.js';
 import type { LogLimits } from './log-limits.js';
 import { GAP_KEY } from './own-keys.js';
-import type { PlaceCache } from './place-cache.js';
+import type { KnownPlace } from './place-cache.js';
 import type { SegmentHolds } from './segment-holds.js';
 import type { Segment, SegmentTable } from './segment-table.js';
 
@@ -22,7 +26,7 @@ export interface CollectorParts {
   readonly keyFiles: KeyFiles;
   readonly holds: Pick<SegmentHolds, 'remove'>;
   readonly index: Storage;
-  readonly places: Pick<PlaceCache, 'get'>;
+  readonly knownPlace: EvacuationParts['knownPlace'];
   readonly table: SegmentTable;
   readonly limits: LogLimits;
   /** Recovery does not replay segments below this number. */
@@ -83,7 +87,6 @@ export class Collector {
   #sleeping: Deferred<void> | undefined;
   #wakeAt = { garbageBytes: 0, ms: 0 };
   #isCollecting = false;
-  /** Set during the mark phase. */
   #evacuation: Evacuation | undefined;
   /** Garbage scanned by the collector, minus bytes admitted, while the log is at its limit. */
   #creditBytes = 0;
@@ -110,9 +113,9 @@ export class Collector {
     await this.#running;
   }
 
-  /** Call for each record that a frame replaces or removes. */
-  replaced(key: Uint8Array, place: Place): void {
-    this.#evacuation?.mark(key, place);
+  /** Call for each record key that a frame changes, with its `cacheHash` and previous location. */
+  changed(key: Uint8Array, hash: number, before: KnownPlace): void {
+    this.#evacuation?.changed(key, hash, before);
   }
 
   /** Call after each frame. */
@@ -220,23 +223,31 @@ export class Collector {
 
   /** Moves records only when the index and the live count agree, and deletes the segment only when that count is zero. */
   async #collect(victim: Segment): Promise<void> {
-    const { table, keyFiles, checkpointed, checkpoint, write, gapBefore } = this.#parts;
+    const { table, keyFiles, checkpointed, checkpoint } = this.#parts;
     const { number } = victim;
     while (number >= checkpointed()) await checkpoint();
     const oldest = table.all()[0]!.number;
     const keyFileBytes = keyFiles.lengthOf(number);
     const evacuation = new Evacuation({ victim, oldest, keyFileBytes, ...this.#parts });
-    const credit =
-      CREDIT_PER_PASS * Math.max(1 - MOST_LIVE_SHARE, 1 - victim.liveBytes / victim.bytes);
     this.#evacuation = evacuation;
+    try {
+      await this.#evacuate(victim, evacuation);
+    } finally {
+      this.#evacuation = undefined;
+      evacuation.end();
+    }
+    if (!this.#isStopped()) await this.#finish(victim, evacuation);
+  }
+
+  async #evacuate({ number, bytes, liveBytes }: Segment, evacuation: Evacuation): Promise<void> {
+    const { write, gapBefore } = this.#parts;
+    const credit = CREDIT_PER_PASS * Math.max(1 - MOST_LIVE_SHARE, 1 - liveBytes / bytes);
     // The count already includes the frame in flight; wait until the index does.
     await write({ moves: [], operations: [] });
     await this.#write(evacuation.markByFrames(), credit);
     if (!evacuation.isBalanced && (evacuation.hasGap || number < gapBefore()))
       await this.#write(evacuation.markByIndex(), credit);
-    this.#evacuation = undefined;
     if (evacuation.isBalanced) await this.#write(evacuation.move(), credit);
-    if (!this.#isStopped()) await this.#finish(victim, evacuation);
   }
 
   async #finish(victim: Segment, { isBalanced, hasGap, corruptKeys }: Evacuation): Promise<void> {

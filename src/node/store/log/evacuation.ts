@@ -1,8 +1,9 @@
 import type { LogFolder, Storage } from '../../../env/storage.js';
+import { cacheHash } from '../../../stdx/byte-cache.js';
 import { frameEntries, logBytesOf, type FrameOperation, type Origin } from './frame.js';
 import { decodeIndexEntry, isSamePlace, type Place } from './index-entry.js';
 import type { LogLimits } from './log-limits.js';
-import type { PlaceCache } from './place-cache.js';
+import type { KnownPlace } from './place-cache.js';
 import { keepsRemoval, isWholeValue, RECORD_RANGES } from './record-keys.js';
 import { SegmentReader } from './segment-reader.js';
 import type { Segment } from './segment-table.js';
@@ -16,6 +17,8 @@ export interface Move {
    * stored in the index.
    */
   readonly from: Place | 'index';
+  /** Whether no frame has changed the key since the index showed `from`. That saves a lookup. */
+  readonly isUnchanged?: ((key: Uint8Array) => boolean) | undefined;
 }
 
 /** Changes that share a frame with the next batch, or get their own. */
@@ -35,7 +38,8 @@ export interface EvacuationParts {
   readonly files: LogFolder;
   readonly index: Storage;
   readonly limits: LogLimits;
-  readonly places: Pick<PlaceCache, 'get'>;
+  /** Returns a record's location if that needs no lookup. */
+  readonly knownPlace: (key: Uint8Array) => KnownPlace | undefined;
   readonly victim: Segment;
   readonly keyFileBytes: number;
   /** Number of the oldest segment of the log. */
@@ -51,10 +55,11 @@ interface Candidate {
 interface Page {
   readonly records: Candidate[];
   readonly removals: FrameOperation[];
+  entries: number;
   bytes: number;
 }
 
-/** Maximum records and removals per step. */
+/** Maximum directory entries per step. */
 const STEP_ENTRIES = 512;
 
 /**
@@ -73,6 +78,9 @@ export class Evacuation {
   readonly #marks: Uint8Array;
   /** Marks past the end of a truncated segment. */
   readonly #marksPastEnd = new Set<number>();
+  /** One bit per key hash, set for the keys that frames have changed. Undefined after `end`. */
+  #changed: Uint8Array | undefined;
+  #isMoving = false;
   #unmarkedBytes: number;
   #hasRemovals = false;
   /** Live records in damaged frames. */
@@ -81,6 +89,7 @@ export class Evacuation {
   constructor(parts: EvacuationParts) {
     this.#parts = parts;
     this.#marks = new Uint8Array((parts.victim.bytes >>> 5) + 1);
+    this.#changed = new Uint8Array(this.#marks.length);
     this.#unmarkedBytes = parts.victim.liveBytes;
   }
 
@@ -89,11 +98,28 @@ export class Evacuation {
     return this.#unmarkedBytes === 0;
   }
 
-  /**
-   * Marks a record as live when the evacuation started. The writer calls it for each record that it
-   * replaces during marking.
-   */
-  mark(key: Uint8Array, place: Place): void {
+  /** The writer calls it for each record key that it changes, until `end`. */
+  changed(key: Uint8Array, hash: number, before: KnownPlace): void {
+    const changed = this.#changed;
+    if (changed !== undefined) changed[(hash >>> 3) % changed.length]! |= 1 << (hash & 7);
+    if (!this.#isMoving && typeof before === 'object') this.#mark(key, before);
+  }
+
+  /** Call it when changes are no longer reported. Moves may still be waiting for the writer. */
+  end(): void {
+    this.#changed = undefined;
+  }
+
+  readonly #isUnchanged = (key: Uint8Array): boolean => {
+    const changed = this.#changed;
+    const hash = cacheHash(key);
+    return (
+      changed !== undefined && (changed[(hash >>> 3) % changed.length]! & (1 << (hash & 7))) === 0
+    );
+  };
+
+  /** Marks a record as live when the evacuation started. */
+  #mark(key: Uint8Array, place: Place): void {
     if (place.segment !== this.#parts.victim.number || this.#isMarked(place)) return;
     if (place.position >>> 5 < this.#marks.length)
       this.#marks[place.position >>> 5]! |= bitOf(place);
@@ -103,14 +129,14 @@ export class Evacuation {
 
   /** Marks the segment's records that the index points to. */
   async *markByFrames(): AsyncGenerator<EvacuationStep, void, undefined> {
-    for await (const { records: all, removals, bytes } of this.#pages()) {
+    const pages = this.#pages((key, place) => !this.#isKnownDead(key, place));
+    for await (const { records, removals, bytes } of pages) {
       this.#hasRemovals ||= removals.length > 0;
-      const records = all.filter((record) => !this.#isKnownDead(record));
       const keys = records.map(({ key }) => key);
       const held = keys.length === 0 ? [] : await this.#parts.index.getMany(keys);
       for (const [at, { key, place }] of records.entries()) {
         const entry = held[at] && decodeIndexEntry(key, held[at]);
-        if (entry !== undefined && isSamePlace(entry.place, place)) this.mark(key, place);
+        if (entry !== undefined && isSamePlace(entry.place, place)) this.#mark(key, place);
       }
       yield scanned(bytes);
     }
@@ -125,7 +151,7 @@ export class Evacuation {
         const place = decodeIndexEntry(key, value)?.place;
         if (place?.segment === victim.number && !this.#isMarked(place)) {
           this.#strays.push({ key, place });
-          this.mark(key, place);
+          this.#mark(key, place);
         }
         if (++seen % STEP_ENTRIES === 0) yield scanned(limits.moveBytes);
       }
@@ -134,23 +160,22 @@ export class Evacuation {
   /** Reads the marked records and the removals to carry forward. */
   async *move(): AsyncGenerator<EvacuationStep, void, undefined> {
     const { liveBytes, bytes } = this.#parts.victim;
+    this.#isMoving = true;
     if (liveBytes === 0 && !this.#hasRemovals) {
       yield scanned(bytes);
       return;
     }
     // Use a second reader, because value reads trail the frame scan and would move its window back.
     const reader = this.#openReader();
-    for await (const page of this.#pages()) {
-      const records = page.records.filter(({ place }) => this.#isMarked(place));
-      yield await this.#read(reader, { ...page, records });
-    }
+    for await (const page of this.#pages((_, place) => this.#isMarked(place)))
+      yield await this.#read(reader, page);
     for (const stray of this.#strays)
       yield await this.#read(reader, { records: [stray], removals: [], bytes: stray.place.length });
   }
 
-  #isKnownDead({ key, place }: Candidate): boolean {
-    const known = this.#parts.places.get(key);
-    return typeof known === 'object' && known.segment > place.segment;
+  #isKnownDead(key: Uint8Array, place: Place): boolean {
+    const known = this.#parts.knownPlace(key);
+    return known === 'none' || (typeof known === 'object' && known.segment > place.segment);
   }
 
   #isMarked(place: Place): boolean {
@@ -165,7 +190,9 @@ export class Evacuation {
     return new SegmentReader(files, victim, { bytes: victim.bytes, skipsBadBlocks: true });
   }
 
-  async *#pages(): AsyncGenerator<Page, void, undefined> {
+  async *#pages(
+    isWanted: (key: Uint8Array, place: Place) => boolean,
+  ): AsyncGenerator<Page, void, undefined> {
     const { keyFileBytes, limits, oldest } = this.#parts;
     let page = emptyPage();
     for await (const frame of this.#openReader().frames(keyFileBytes)) {
@@ -176,11 +203,10 @@ export class Evacuation {
       page.bytes += frame.directory.length;
       for (const { operation, place } of frameEntries(frame)) {
         if (operation.kind === 'put' && place !== undefined) {
-          page.records.push({ key: operation.key, place });
+          if (isWanted(operation.key, place)) page.records.push({ key: operation.key, place });
           page.bytes += place.length;
         } else page.removals.push(...carriedOf(operation, frame, oldest));
-        const entries = page.records.length + page.removals.length;
-        if (entries < STEP_ENTRIES && page.bytes < limits.moveBytes) continue;
+        if (++page.entries < STEP_ENTRIES && page.bytes < limits.moveBytes) continue;
         yield page;
         page = emptyPage();
       }
@@ -188,7 +214,10 @@ export class Evacuation {
     yield page;
   }
 
-  async #read(reader: SegmentReader, { records, removals, bytes }: Page): Promise<EvacuationStep> {
+  async #read(
+    reader: SegmentReader,
+    { records, removals, bytes }: Omit<Page, 'entries'>,
+  ): Promise<EvacuationStep> {
     const moves: Move[] = [];
     let movedBytes = 0;
     for (const { key, place } of records) {
@@ -196,7 +225,8 @@ export class Evacuation {
       const value = isWholeValue(key, logged, place.length)
         ? logged
         : await this.#inline(key, place);
-      if (value !== undefined) moves.push({ key, value, from: place });
+      if (value !== undefined)
+        moves.push({ key, value, from: place, isUnchanged: this.#isUnchanged });
       else if (this.corruptKeys.length < STEP_ENTRIES) this.corruptKeys.push(key.slice());
       movedBytes += value?.length ?? 0;
     }
@@ -216,7 +246,7 @@ function bitOf({ position }: Place): number {
 }
 
 function emptyPage(): Page {
-  return { records: [], removals: [], bytes: 0 };
+  return { records: [], removals: [], entries: 0, bytes: 0 };
 }
 
 function scanned(scannedBytes: number): EvacuationStep {

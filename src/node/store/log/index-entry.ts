@@ -58,7 +58,7 @@ export function encodeIndexEntry(key: Uint8Array, value: Uint8Array, place: Plac
 
 /** Returns the part of a large value that the index stores. */
 export function headOf(value: Uint8Array): Uint8Array {
-  const head = new Uint8Array(HEAD_BYTES);
+  const head = transientBytes(HEAD_BYTES);
   const skipped = value.length - HEAD_BYTES;
   for (let i = 0; i < HEAD_BYTES; i++) head[i] = value[i < RECORD_HEAD.start ? i : skipped + i]!;
   return head;

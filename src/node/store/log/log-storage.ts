@@ -1,4 +1,5 @@
 import { KvError } from '../../../core/errors.js';
+import { isOpenKey } from '../../../core/serial/state-format.js';
 import { DATA_KEYS } from '../../../core/version/data-key.js';
 import type { LogFigures } from '../../../core/views/log-views.js';
 import type { NodeEnv } from '../../../env/env.js';
@@ -16,7 +17,6 @@ import type {
 } from '../../../env/storage.js';
 import { StoreDamage } from '../../../env/store-damage.js';
 import { asError } from '../../../stdx/as-error.js';
-import { byteText } from '../../../stdx/byte-text.js';
 import { Deferred } from '../../../stdx/deferred.js';
 import { eachOfPages } from '../../../stdx/each-of-pages.js';
 import { sizeOf } from '../store-writer.js';
@@ -26,8 +26,9 @@ import type { CarriedKeys } from './carried-keys.js';
 import { Collector } from './collector.js';
 import type { BackgroundWrite } from './evacuation.js';
 import { logBytesOf, NOTHING_REPLACED, type FrameOperation, type Replaced } from './frame.js';
-import { decodeIndexEntry, isPlainValue, isSamePlace, type Place } from './index-entry.js';
+import { decodeIndexEntry, type Place } from './index-entry.js';
 import type { KeyFiles } from './key-files.js';
+import { Locator, knownPlace, placeOf, type Located, type LocatorParts } from './locator.js';
 import type { LogLimits } from './log-limits.js';
 import { Migration } from './migration.js';
 import {
@@ -40,7 +41,8 @@ import {
   WHOLE_KEY,
   type Checkpoint,
 } from './own-keys.js';
-import { PlaceCache, type KnownPlace, type Located } from './place-cache.js';
+import { PlaceCache } from './place-cache.js';
+import { ProposalEntries } from './proposal-entries.js';
 import { isDataKey, isRecordKey, isWholeValue } from './record-keys.js';
 import type { RecordLog } from './record-log.js';
 import { SegmentHolds } from './segment-holds.js';
@@ -88,6 +90,8 @@ interface Write extends BackgroundWrite {
 export class LogStorage implements Storage, LogUpkeep {
   readonly #parts: LogStorageParts;
   readonly #places = new PlaceCache();
+  readonly #proposals: ProposalEntries;
+  readonly #locating: LocatorParts;
   readonly #values: ValueReader;
   readonly #queue: Write[] = [];
   #keysSinceLarge = 0;
@@ -113,14 +117,20 @@ export class LogStorage implements Storage, LogUpkeep {
   constructor(parts: LogStorageParts) {
     this.#parts = parts;
     const { index, files } = parts;
-    this.#values = new ValueReader({ files, current: (key) => index.get(key) });
+    const proposals = (this.#proposals = new ProposalEntries(index));
+    const places = this.#places;
+    this.#locating = { index, places, proposals, isRebuildable: () => this.isRebuildable() };
+    this.#values = new ValueReader({
+      files,
+      current: async (key) => (await proposals.getMany([key]))[0],
+    });
     this.#since.ms = parts.env.clock.monotonicMs();
     const write = (background: BackgroundWrite): Promise<void> => this.#enqueue(background);
     const onIndexDamage = this.reportIndexDamage.bind(this);
     this.#holds = new SegmentHolds(files);
     this.#collector = new Collector({
       ...parts,
-      places: this.#places,
+      knownPlace: (key) => knownPlace(this.#locating, key),
       holds: this.#holds,
       write,
       checkpointed: () => this.#checkpointed.previous,
@@ -172,7 +182,7 @@ export class LogStorage implements Storage, LogUpkeep {
   async #lookUp(
     keys: readonly Uint8Array[],
   ): Promise<readonly (Uint8Array | LargeValue | undefined)[]> {
-    const { index } = this.#parts;
+    const index = this.#proposals;
     this.#keysSinceLarge += keys.length;
     // The cache cannot help when all values are small.
     if (this.#keysSinceLarge > KEYS_WITHOUT_LARGE) return await index.getMany(keys);
@@ -186,7 +196,7 @@ export class LogStorage implements Storage, LogUpkeep {
 
   /** Returns the cached location of a large value. */
   #largeAt(key: Uint8Array): LargeValue | undefined {
-    if (!isRecordKey(key)) return undefined;
+    if (!isRecordKey(key) || isOpenKey(key)) return undefined;
     const value = this.#places.get(key);
     if (typeof value !== 'object' || value.head === undefined) return undefined;
     this.#keysSinceLarge = 0;
@@ -209,11 +219,11 @@ export class LogStorage implements Storage, LogUpkeep {
   }
 
   iterate(range: KeyRange): AsyncIterable<StorageEntry> {
-    return eachOfPages(this.#pages(this.#parts.index.iterate(range)));
+    return eachOfPages(this.#pages(this.#proposals.iterate(range)));
   }
 
   iterateHeads(range: KeyRange): AsyncIterable<HeadEntry> {
-    return headsIn(this.#parts.index.iterate(range));
+    return headsIn(this.#proposals.iterate(range));
   }
 
   /**
@@ -401,6 +411,8 @@ export class LogStorage implements Storage, LogUpkeep {
         if (this.#parts.log.isTurning) await this.#beginSegment();
         writes = this.#queue.splice(0);
         await this.#commit(writes);
+        if (this.#proposals.isFull || writes.some(({ atRest }) => atRest !== undefined))
+          await this.#proposals.spill();
         for (const { done, atRest } of writes) {
           atRest?.();
           done.resolve();
@@ -429,91 +441,42 @@ export class LogStorage implements Storage, LogUpkeep {
   }
 
   async #commit(writes: readonly Write[]): Promise<void> {
-    const { index, log, table } = this.#parts;
-    const located = new Map<string, Located>();
+    const { index, log, table, carried } = this.#parts;
+    const locator = new Locator(this.#locating);
     const hasMoves = writes.some(({ moves }) => moves.length > 0);
-    const operations = hasMoves ? await this.#movesOf(writes, located) : [];
+    const operations = hasMoves ? await locator.putsOf(writes.flatMap(({ moves }) => moves)) : [];
     for (const write of writes) for (const one of write.operations) operations.push(one);
     if (operations.length === 0) return;
-    const records = await this.#locate(operations, located);
+    const records = await locator.locate(operations);
     const entries: BatchOperation[] = [];
+    const { segment } = log.end;
     let next = 0;
     await log.append(operations, (operation, place) => {
       const record = records[next++];
       const replaced = record === undefined ? NOTHING_REPLACED : this.#replace(record, place);
-      const entry = applyOperation(table, log.end.segment, { operation, replaced, place });
-      if (entry !== undefined) entries.push(entry);
-      this.#parts.carried.apply(operation);
+      const entry = applyOperation(table, segment, { operation, replaced, place });
+      if (record !== undefined) record.entry = entry;
+      else if (entry !== undefined) entries.push(entry);
+      carried.apply(operation);
       return replaced;
     });
+    locator.addEntries(entries);
     const value = sealU48(APPLIED_KEY, log.end.number);
     entries.push({ type: 'put', key: APPLIED_KEY, value });
     await index.write(entries, { sync: false });
     this.#indexedBytes += sizeOf(entries);
-    this.#places.written(located.values());
+    locator.finish();
     this.#since.operations += operations.length;
     this.#collector.wake();
   }
 
-  /**
-   * Converts moves to puts, skipping records whose location has changed. These puts go first in the
-   * frame, so another write to the same key in that frame wins.
-   */
-  async #movesOf(
-    writes: readonly Write[],
-    located: Map<string, Located>,
-  ): Promise<FrameOperation[]> {
-    const moves = writes.flatMap((write) => write.moves);
-    const puts = moves.map(({ key, value }): FrameOperation => ({ kind: 'put', key, value }));
-    const records = await this.#locate(puts, located);
-    return puts.filter((_, at) => {
-      const place = records[at]?.place;
-      const { from } = moves[at]!;
-      return typeof place === 'object' && typeof from === 'object'
-        ? isSamePlace(place, from)
-        : place === from;
-    });
-  }
-
-  /**
-   * Finds the record that each operation replaces. Operations on the same key share an entry of
-   * `located`. No write is in flight, so the index is current.
-   */
-  async #locate(
-    operations: readonly FrameOperation[],
-    located: Map<string, Located>,
-  ): Promise<readonly (Located | undefined)[]> {
-    const uncached: Located[] = [];
-    const records = operations.map((operation) => {
-      if (operation.kind !== 'put' && operation.kind !== 'remove') return undefined;
-      const { key } = operation;
-      const name = byteText(key);
-      const known = located.get(name);
-      if (known !== undefined) return known;
-      const isNew = operation.kind === 'put' && operation.isNew === true;
-      const place = isNew ? 'none' : this.#places.get(key);
-      const record: Located = { key, isNew, place: place ?? 'none' };
-      if (place === undefined) uncached.push(record);
-      located.set(name, record);
-      return record;
-    });
-    if (uncached.length === 0) return records;
-    const held = await this.#parts.index.getMany(uncached.map(({ key }) => key));
-    for (const [at, record] of uncached.entries()) {
-      record.place = placeOf(record.key, held[at]);
-      if (record.place === 'none' && held[at] !== undefined && this.isRebuildable())
-        throw new StoreDamage('An index entry is damaged');
-    }
-    return records;
-  }
-
   /** Notes a key's new location and returns the record that it replaces. */
   #replace(record: Located, place: Place | undefined): Replaced {
-    const { key, place: before } = record;
+    const { key, hash, place: before } = record;
     record.place = place ?? 'none';
-    this.#places.invalidate(key);
+    if (!record.isProposal) this.#places.invalidate(hash);
+    this.#collector.changed(key, hash, before);
     if (typeof before === 'string') return NOTHING_REPLACED;
-    this.#collector.replaced(key, before);
     return { segment: before.segment, bytes: logBytesOf(key, before) };
   }
 
@@ -573,11 +536,4 @@ function frameOperation(operation: BatchOperation): FrameOperation {
       ? { kind: 'put', key, value: operation.value, isNew: operation.isNew }
       : { kind: 'put-raw', key, value: operation.value };
   return { kind: isRecordKey(key) ? 'remove' : 'remove-raw', key };
-}
-
-/** Returns the location that an index entry points to. */
-function placeOf(key: Uint8Array, held: Uint8Array | undefined): KnownPlace {
-  if (held === undefined) return 'none';
-  if (isPlainValue(held)) return 'index';
-  return decodeIndexEntry(key, held)?.place ?? 'none';
 }

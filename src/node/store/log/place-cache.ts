@@ -36,18 +36,22 @@ export class PlaceCache {
     };
   }
 
+  /** Like `get`, but omits the head of a large value, which saves a copy. */
+  locate(key: Uint8Array, hash: number): KnownPlace | undefined {
+    return this.#cache.read(key, hash, decodeLocation);
+  }
+
   /** Removes a key that the next frame changes. */
-  invalidate(key: Uint8Array): void {
-    const hash = cacheHash(key);
+  invalidate(hash: number): void {
     this.#marks.mark(hash, this.#frames + 1);
     this.#cache.delete(hash);
   }
 
   /** Caches the locations of a frame's keys, once the frame is durable and in the index. */
-  written(located: Iterable<Located>): void {
+  written(changed: Iterable<ChangedPlace>): void {
     this.#frames += 1;
-    for (const { key, place, isNew } of located)
-      if (isNew !== true) this.#cache.set(key, cacheHash(key), encode(place));
+    for (const { key, hash, place, isCold } of changed)
+      if (!isCold) this.#cache.set(key, hash, encode(place));
   }
 
   /**
@@ -63,12 +67,22 @@ export class PlaceCache {
   }
 }
 
-/** A key of the frame being built, and the location of its latest record. */
-export interface Located {
-  /** A key marked as new is unlikely to be used soon, and would just evict useful entries. */
-  readonly isNew?: boolean | undefined;
+/** A key that a frame has changed, with its `cacheHash`. Cold keys are not cached. */
+export interface ChangedPlace {
   readonly key: Uint8Array;
-  place: KnownPlace;
+  readonly hash: number;
+  readonly place: KnownPlace;
+  readonly isCold: boolean;
+}
+
+function decodeLocation(bytes: Uint8Array, at: number, length: number): KnownPlace {
+  if (length < FIXED) return length === 0 ? 'none' : 'index';
+  return {
+    segment: readU32be(bytes, at),
+    position: readU32be(bytes, at + 4),
+    length: readU32be(bytes, at + 8),
+    head: undefined,
+  };
 }
 
 /** The result is valid until the next call. */

@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { PlaceCache } from '../../../../src/node/store/log/place-cache.js';
 import { RecordCache } from '../../../../src/node/store/record-cache.js';
+import { cacheHash } from '../../../../src/stdx/byte-cache.js';
 import { MetricsRecorder } from '../../../../src/sim/recorders.js';
 import { coordinates, copyOf, dataKeyOf, StoreUnderTest, turn } from './store-harness.js';
 
@@ -108,11 +109,12 @@ describe('a place cache', () => {
     const [cache, key] = [new PlaceCache(), dataKeyOf()];
     const place = { segment: 1, position: 2, length: 3, head: undefined };
     const note = cache.reading();
-    cache.invalidate(key);
+    const hash = cacheHash(key);
+    cache.invalidate(hash);
     note(key, 'none');
     expect(cache.get(key)).toBeUndefined();
 
-    cache.written([{ key, place }]);
+    cache.written([{ key, hash, place, isCold: false }]);
     note(key, 'none');
     expect(cache.get(key)).toEqual(place);
   });

@@ -1,13 +1,13 @@
-import { DATA_KEYS } from '../../../../../src/core/version/data-key.js';
+import { OPEN_KEYS } from '../../../../../src/core/serial/state-format.js';
 import type { Clock } from '../../../../../src/env/clock.js';
 import type { BatchOperation, Disk, Storage } from '../../../../../src/env/storage.js';
-import { HINT_KEYS } from '../../../../../src/node/hints/hint.js';
 import { logBytesOf } from '../../../../../src/node/store/log/frame.js';
 import { decodeIndexEntry, type Place } from '../../../../../src/node/store/log/index-entry.js';
 import type { LogLimits } from '../../../../../src/node/store/log/log-limits.js';
 import type { LogStorage } from '../../../../../src/node/store/log/log-storage.js';
 import { openLogStorage } from '../../../../../src/node/store/log/open-log-storage.js';
 import { CHECKPOINT_KEY, decodeCheckpoint } from '../../../../../src/node/store/log/own-keys.js';
+import { RECORD_RANGES } from '../../../../../src/node/store/log/record-keys.js';
 import { SegmentTable } from '../../../../../src/node/store/log/segment-table.js';
 import { segmentName } from '../../../../../src/node/store/log/segment.js';
 import { unseal, seal } from '../../../../../src/node/store/system-keys.js';
@@ -89,6 +89,10 @@ export async function openLog(
   return storage;
 }
 
+/** The start of the key of an open proposal. */
+export const PROPOSAL = utf8Decode(OPEN_KEYS.gte);
+const PREFIXES = ['d', 'd', 'd', PROPOSAL, 'h', 'm', 'x'];
+
 /** All keys except the log's internal ones. */
 const ALL = { gte: Uint8Array.of(0), lt: Uint8Array.of(0xff) };
 
@@ -135,9 +139,9 @@ export function drawBatch(
   const changes: [string, number | undefined][] = [];
   const count = 1 + random.int(6);
   for (let i = 0; i < count; i++) {
-    const name = `${'ddddhmx'[random.int(7)]!}${random.int(12)}`;
+    const name = `${PREFIXES[random.int(PREFIXES.length)]!}${random.int(12)}`;
     const key = keyOf(name);
-    const isLarge = /^[dh]/.test(name) && random.int(2) === 0;
+    const isLarge = /^[dhp]/.test(name) && random.int(2) === 0;
     if (random.int(4) === 0) {
       operations.push({ type: 'del', key });
       changes.push([name, undefined]);
@@ -170,7 +174,7 @@ export async function countsOf(disk: Disk): Promise<{
   assert(checkpoint !== undefined, 'a clean stop leaves a checkpoint');
   const table = SegmentTable.decode(checkpoint.table);
   const recounted = new Map(table.all().map(({ number }) => [number, 0]));
-  for (const range of [DATA_KEYS, HINT_KEYS])
+  for (const range of RECORD_RANGES)
     for await (const { key, value } of index.iterate(range)) {
       const place = decodeIndexEntry(key, value)?.place;
       assert(place !== undefined, 'the index entry decodes');
