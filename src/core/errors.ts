@@ -387,3 +387,9 @@ export class KvError extends Error {
     return next === undefined ? ERRORS[code] : { ...ERRORS[code], retryable: false, next };
   }
 }
+
+/** Returns a caught KvError. Any other error is a bug and is rethrown. */
+export function expected(error: unknown): KvError {
+  if (error instanceof KvError) return error;
+  throw error;
+}

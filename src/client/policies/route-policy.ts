@@ -71,7 +71,7 @@ const GATHERED_MAX = 128;
  */
 function gatheringRoute(
   replicas: readonly RoutedNode[],
-  { connections, dc }: RouteSources,
+  { connections, dc }: Pick<RouteSources, 'connections' | 'dc'>,
 ): ClientConnection | undefined {
   for (const node of replicas) {
     if (node.dc !== dc || !node.alive) continue;
@@ -84,8 +84,9 @@ function gatheringRoute(
 }
 
 /**
- * In a serial namespace, picks the first live replica in the home data centre, or else in the
- * client's. Operations on a partition then queue on one node instead of competing for ballots.
+ * In a serial namespace, picks a replica in the home data centre, or else in the client's. Unless
+ * the operation can share a message, that is the first live one, so that clients do not compete for
+ * ballots. A node that loses a ballot forwards to the same replica.
  */
 function serialRoute(
   { key, namespace, level }: RoutedKey,
@@ -93,7 +94,9 @@ function serialRoute(
   map: TokenMap,
 ): ClientConnection | undefined {
   const home = isLocal(level) ? undefined : map.serialHomes.get(namespace);
-  return nodeInTurn(map.replicasOf(key, namespace), { connections, dc: home ?? dc }, 0);
+  const replicas = map.replicasOf(key, namespace);
+  const near = { connections, dc: home ?? dc };
+  return gatheringRoute(replicas, near) ?? nodeInTurn(replicas, near, 0);
 }
 
 /**

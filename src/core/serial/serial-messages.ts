@@ -112,7 +112,7 @@ export type RangeQuestion =
 export type SerialQuestion =
   | PartitionQuestion
   | RangeQuestion
-  /** Asks a node in the home data centre to coordinate a client's request. */
+  /** Asks an owner to coordinate a client's request. */
   | { readonly kind: 'forward'; readonly request: ClientRequest };
 
 export type SerialAnswer =
@@ -166,13 +166,25 @@ export function proposalBytes(proposal: Proposal | undefined): number {
 
 /** Estimates the size of a question. It is an upper bound except for a forwarded request. */
 export function questionBytes(question: SerialQuestion): number {
-  let bytes = PART_BYTES;
-  if ('keys' in question) bytes += listBytes(question.keys);
-  if ('ids' in question) bytes += listBytes(question.ids);
-  if ('proposal' in question) bytes += proposalBytes(question.proposal);
-  if ('after' in question) bytes += question.after?.length ?? 0;
-  if (question.kind === 'list-open') bytes += 8 * question.runs.length;
-  return question.kind === 'adopt' ? bytes + entryBytes(question.entries) : bytes;
+  switch (question.kind) {
+    case 'inspect':
+      return PART_BYTES + listBytes(question.keys);
+    case 'prepare':
+      return PART_BYTES + listBytes(question.keys) + listBytes(question.ids);
+    case 'accept':
+    case 'commit':
+      return PART_BYTES + proposalBytes(question.proposal);
+    case 'list-open':
+      return PART_BYTES + (question.after?.length ?? 0) + 8 * question.runs.length;
+    case 'list-heads':
+    case 'list-receipts':
+      return PART_BYTES + (question.after?.length ?? 0);
+    case 'adopt':
+      return PART_BYTES + entryBytes(question.entries);
+    case 'fetch':
+    case 'forward':
+      return PART_BYTES;
+  }
 }
 
 /** Estimates the size of an answer. It is an upper bound except for a forwarded result. */

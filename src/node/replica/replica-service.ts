@@ -1,4 +1,4 @@
-import { KvError } from '../../core/errors.js';
+import { expected, KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import type {
   DataReply,
@@ -345,10 +345,4 @@ function overloaded(what: string): DataReply {
     code: 'KV_OVERLOADED',
     message: `too many ${what} are waiting for the store`,
   };
-}
-
-/** Returns an expected error for the reply. Any other error is a bug and is rethrown. */
-function expected(error: unknown): KvError {
-  if (error instanceof KvError) return error;
-  throw error;
 }

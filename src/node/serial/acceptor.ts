@@ -1,4 +1,4 @@
-import { KvError } from '../../core/errors.js';
+import { expected, KvError } from '../../core/errors.js';
 import {
   answerBytes,
   proposalBytes,
@@ -18,9 +18,9 @@ import {
   encodeHead,
   encodeOpen,
   encodeReceipt,
+  OPEN_KEYS,
   STATE_KEYS,
   STATE_KIND,
-  STATE_PREFIX,
   stateKey,
   type Head,
   type PartitionAddress,
@@ -34,7 +34,7 @@ import { hex32 } from '../../stdx/bytes.js';
 import { formatSize } from '../../stdx/size.js';
 import type { EventSink, HlcService } from '../services.js';
 import type { DiskReserve } from '../store/disk-reserve.js';
-import type { DecidedRecord } from '../store/mutation.js';
+import type { DecidedRecord, SystemWrite } from '../store/mutation.js';
 import type { Store } from '../store/store.js';
 import type { BallotGate } from './ballot-gate.js';
 import type { Lane, Lanes } from './lanes.js';
@@ -69,10 +69,21 @@ type Question<K extends PartitionQuestion['kind']> = Extract<PartitionQuestion, 
 
 const DONE: SerialAnswer = { kind: 'done' };
 const LACKS: SerialAnswer = { kind: 'lacks' };
-const OPEN_KEYS = {
-  gte: Uint8Array.of(STATE_PREFIX, STATE_KIND.open),
-  lt: Uint8Array.of(STATE_PREFIX, STATE_KIND.open + 1),
-};
+const NOTHING_READ: Read = { copies: [], receipts: [] };
+const NO_IDS: readonly Uint8Array[] = [];
+
+/** Receives the answer to a step, exactly once and possibly at once. */
+export type Answered = (answer: SerialAnswer | KvError) => void;
+
+/** What a reply to `inspect` or `prepare` needs from the store. */
+type Read = Pick<PartitionState, 'copies' | 'receipts'>;
+
+/** A decided change. Submit its write before any await, and call `applied` when it is durable. */
+interface Change {
+  readonly kind: 'change';
+  readonly write: SystemWrite;
+  readonly applied: () => SerialAnswer;
+}
 
 /** The acceptor and learner of every partition. Callers hold the lane's turn. Methods throw KvError. */
 export class Acceptor {
@@ -99,18 +110,21 @@ export class Acceptor {
     }
   }
 
-  answer(lane: Lane, question: PartitionQuestion): Promise<SerialAnswer> {
-    switch (question.kind) {
-      case 'inspect':
-      case 'prepare':
-        return this.#report(lane, question);
-      case 'accept':
-        return this.#accept(lane, question);
-      case 'commit':
-        return this.#commit(lane, question);
-      case 'fetch':
-        return this.#fetch(lane, question.version);
+  /** Calls `done` instead of throwing. A step that needs no read is decided without an await. */
+  answer(lane: Lane, question: PartitionQuestion, done: Answered): void {
+    const fail = (error: unknown): void => {
+      done(expected(error));
+    };
+    if (question.kind === 'fetch') {
+      void this.#fetch(lane, question.version).then(done, fail);
+      return;
     }
+    const reading = this.#read(lane, question);
+    if (reading === undefined) this.#carryOut(this.#decide(lane, question, NOTHING_READ), done);
+    else
+      void reading.then((read) => {
+        this.#carryOut(this.#decide(lane, question, read), done);
+      }, fail);
   }
 
   /** Reads a lane's head from the store. */
@@ -127,21 +141,23 @@ export class Acceptor {
   /** Takes over another owner's head, unless this replica lacks the records that it stands for. */
   async adopt(lane: Lane, head: Head): Promise<void> {
     const { ballot, version } = head;
-    const answer = await this.#commit(lane, {
+    if (!lane.isLoaded) await this.load(lane);
+    const commit = {
       kind: 'commit',
       ballot,
       version,
       proposal: undefined,
       isNeeded: false,
-    });
-    if (answer.kind === 'done') return;
+    } as const;
+    if ((await this.#stored(this.#commit(lane, commit))).kind === 'done') return;
     const copies = await Promise.all(
       head.written.map(({ key }) => this.#parts.state.copyOf(lane.address, key, false)),
     );
     const isHeld = copies.every(
       (copy, at) => !(copy instanceof Uint8Array) && !isAbove(head.written[at]!.version, copy),
     );
-    if (isHeld && isAbove(version, lane.damagedBelow)) await this.#learn(lane, head, []);
+    if (isHeld && isAbove(version, lane.damagedBelow))
+      await this.#stored(this.#learn(lane, head, []));
   }
 
   /** Removes a head at or below the purge watermark. */
@@ -175,27 +191,80 @@ export class Acceptor {
     }
   }
 
-  async #report(lane: Lane, question: Question<'inspect' | 'prepare'>): Promise<SerialAnswer> {
-    const { state, gate, filter } = this.#parts;
+  #decide(
+    lane: Lane,
+    question: Question<'inspect' | 'prepare' | 'accept' | 'commit'>,
+    read: Read,
+  ): SerialAnswer | Change | KvError {
+    try {
+      if (question.kind === 'accept') return this.#accept(lane, question);
+      if (question.kind === 'commit') return this.#commit(lane, question);
+      return this.#report(lane, question, read);
+    } catch (error) {
+      return expected(error);
+    }
+  }
+
+  #carryOut(decided: SerialAnswer | Change | KvError, done: Answered): void {
+    if (decided instanceof KvError || decided.kind !== 'change') done(decided);
+    else
+      this.#parts.state.submit(decided.write, (error) => {
+        done(error ?? decided.applied());
+      });
+  }
+
+  async #stored(decided: SerialAnswer | Change): Promise<SerialAnswer> {
+    if (decided.kind !== 'change') return decided;
+    await this.#parts.state.write(decided.write);
+    return decided.applied();
+  }
+
+  /** Loads the lane and reads what a step asks for. Returns undefined if there is nothing to read. */
+  #read(
+    lane: Lane,
+    question: Question<'inspect' | 'prepare' | 'accept' | 'commit'>,
+  ): Promise<Read> | undefined {
+    if (question.kind === 'accept' || question.kind === 'commit')
+      return lane.isLoaded ? undefined : this.load(lane).then(() => NOTHING_READ);
+    const { filter } = this.#parts;
+    const isPrepare = question.kind === 'prepare';
+    const ids = isPrepare ? question.ids.filter((id) => !filter.isAbsent(id)) : NO_IDS;
+    const { keys } = question;
+    if (lane.isLoaded && keys.length + ids.length === 0) return undefined;
+    return this.#readAll(lane, { keys, ids, wantsValues: isPrepare || question.wantsValues });
+  }
+
+  async #readAll(
+    lane: Lane,
+    {
+      keys,
+      ids,
+      wantsValues,
+    }: Omit<Question<'inspect'>, 'kind'> & Pick<Question<'prepare'>, 'ids'>,
+  ): Promise<Read> {
+    const { address } = lane;
+    const reads: Promise<unknown>[] = lane.isLoaded ? [] : [this.load(lane)];
+    const copies: PartitionState['copies'][number][] = [];
+    const receipts: Receipt[] = [];
+    if (keys.length > 0)
+      reads.push(this.#readCopies(address, keys, wantsValues).then((read) => copies.push(...read)));
+    for (const id of ids) reads.push(this.#findReceipt(address, id, receipts));
+    // Wait even after a failure: a load that outlived its turn could overwrite a newer head.
+    for (const read of await Promise.allSettled(reads))
+      if (read.status === 'rejected') throw read.reason;
+    return { copies, receipts };
+  }
+
+  #report(
+    lane: Lane,
+    question: Question<'inspect' | 'prepare'>,
+    { copies, receipts }: Read,
+  ): SerialAnswer {
+    const { state, gate } = this.#parts;
     const { address } = lane;
     const isPrepare = question.kind === 'prepare';
     // Otherwise one replica with room could accept a write, and the others would have to finish it.
     if (isPrepare && question.ids.length > 0) this.#requireSpace();
-    const wantsValues = isPrepare || question.wantsValues;
-    const reads: Promise<unknown>[] = lane.isLoaded ? [] : [this.load(lane)];
-    const copies: PartitionState['copies'][number][] = [];
-    const receipts: Receipt[] = [];
-    if (question.keys.length > 0)
-      reads.push(
-        this.#readCopies(address, question.keys, wantsValues).then((read) => copies.push(...read)),
-      );
-    if (isPrepare)
-      for (const id of question.ids)
-        if (!filter.isAbsent(id)) reads.push(this.#findReceipt(address, id, receipts));
-    // Wait even after a failure: a load that outlived its turn could overwrite a newer head.
-    if (reads.length > 0)
-      for (const read of await Promise.allSettled(reads))
-        if (read.status === 'rejected') throw read.reason;
     this.#refuseDamaged(lane, question);
     const { head, open } = lane;
     const answer: PartitionState = {
@@ -252,11 +321,10 @@ export class Acceptor {
     return isAbove(highest, ballot) ? { kind: 'rejected', ballot: highest } : undefined;
   }
 
-  async #accept(lane: Lane, open: Question<'accept'>): Promise<SerialAnswer> {
-    const { state, store, lanes, gate, clock } = this.#parts;
+  #accept(lane: Lane, open: Question<'accept'>): SerialAnswer | Change {
+    const { store, lanes, gate, clock } = this.#parts;
     const { address } = lane;
     const { ballot, proposal } = open;
-    if (!lane.isLoaded) await this.load(lane);
     this.#refuseDamaged(lane, open);
     gate.admit(ballot);
     const rejection = this.#rejectionOf(lane, ballot);
@@ -266,7 +334,7 @@ export class Acceptor {
     this.#refuseWhenFull(open);
     const before = predecessorOf(lane, proposal);
     if (before === 'lacks') return LACKS;
-    verified(address, proposal.records);
+    const openRecords = verified(address, proposal.records);
     let { head } = lane;
     let operations: BatchOperation[] = [];
     if (before !== undefined) {
@@ -275,13 +343,15 @@ export class Acceptor {
     }
     const key = stateKey(STATE_KIND.open, address);
     operations.push({ type: 'put', key, value: encodeOpen(key, open) });
-    await state.write({
-      operations,
-      priority: 'live',
-      records: before && verified(address, before.records),
-    });
-    lanes.update(lane, { head, open: { ballot, proposal } }, clock.monotonicMs());
-    return { kind: 'accepted', sequence: store.sequence() };
+    return {
+      kind: 'change',
+      write: { operations, priority: 'live', records: before && recordsOf(lane, before) },
+      applied: () => {
+        lanes.update(lane, { head, open: { ballot, proposal } }, clock.monotonicMs());
+        if (lane.open?.proposal === proposal) lane.openRecords = openRecords;
+        return { kind: 'accepted', sequence: store.sequence() };
+      },
+    };
   }
 
   /** Only new writes are refused. Reads depend on finishing proposals and on empty ones. */
@@ -297,8 +367,7 @@ export class Acceptor {
     if (refusal !== undefined) throw refusal;
   }
 
-  async #commit(lane: Lane, commit: Question<'commit'>): Promise<SerialAnswer> {
-    if (!lane.isLoaded) await this.load(lane);
+  #commit(lane: Lane, commit: Question<'commit'>): SerialAnswer | Change {
     const { version } = commit;
     if (afterCommit(lane, commit) !== undefined) {
       const proposal = isSame(lane.open?.proposal.version, version)
@@ -309,23 +378,23 @@ export class Acceptor {
       if (!isAbove(version, lane.damagedBelow) && commit.isUnanimous !== true) return LACKS;
       if (proposal !== lane.open?.proposal && !commit.isNeeded && proposal.records.length > 0)
         this.#requireSpace();
-      await this.#learn(lane, headOf(commit, proposal), verified(lane.address, proposal.records));
+      return this.#learn(lane, headOf(commit, proposal), recordsOf(lane, proposal));
     }
     // A replica that accepted the proposal has normally committed it with its successor.
     return commit.proposal === undefined || isSame(lane.head?.version, version) ? DONE : LACKS;
   }
 
-  async #learn(
+  #learn(
     lane: Lane,
     { ballot, version, receipts, written }: Head,
     records: readonly DecidedRecord[],
-  ): Promise<void> {
-    const { state, lanes, hlc, clock } = this.#parts;
+  ): SerialAnswer | Change {
+    const { lanes, hlc, clock } = this.#parts;
     const { address, damagedBelow } = lane;
     const next = afterCommit(lane, { ballot, version });
     // Only a decision that started after the damage makes the unreadable votes obsolete.
     const isHealed = damagedBelow !== undefined && isAbove(version, damagedBelow);
-    if (next === undefined) return;
+    if (next === undefined) return DONE;
     const operations = commitOperations(this.#parts.filter, address, {
       ballot: next.head.ballot,
       version,
@@ -334,10 +403,16 @@ export class Acceptor {
     });
     if (next.open === undefined && (lane.open !== undefined || isHealed))
       operations.push({ type: 'del', key: stateKey(STATE_KIND.open, address) });
-    await state.write({ operations, priority: 'live', records });
-    hlc.observe(ballot);
-    if (isHealed) lane.damagedBelow = undefined;
-    lanes.update(lane, next, clock.monotonicMs());
+    return {
+      kind: 'change',
+      write: { operations, priority: 'live', records },
+      applied: () => {
+        hlc.observe(ballot);
+        if (isHealed) lane.damagedBelow = undefined;
+        lanes.update(lane, next, clock.monotonicMs());
+        return DONE;
+      },
+    };
   }
 
   /** Rebuilds a committed decision. A record that repair has replaced is newer and also decided. */
@@ -379,6 +454,11 @@ function headOf({ ballot, version }: Vote, { receipts, records }: Proposal): Hea
     receipts,
     written: records.map(({ key, value }) => ({ key, version: versionOfRecord(value) })),
   };
+}
+
+function recordsOf(lane: Lane, proposal: Proposal): readonly DecidedRecord[] {
+  const known = proposal === lane.open?.proposal ? lane.openRecords : undefined;
+  return known ?? verified(lane.address, proposal.records);
 }
 
 function commitOperations(

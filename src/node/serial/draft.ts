@@ -16,6 +16,7 @@ import { byteText } from '../../stdx/byte-text.js';
 import { utf8Encode } from '../../stdx/bytes.js';
 import { formatDuration } from '../../stdx/duration.js';
 import type { Hash64 } from '../../stdx/hash64.js';
+import { transientBytes } from '../../stdx/transient-bytes.js';
 import { ballotAt, higherOf, isAbove, type Survey } from './paxos-rules.js';
 import { encodeResult, isUserId, resultOf } from './receipts.js';
 import { SERIAL_LIMITS } from './serial-limits.js';
@@ -224,7 +225,7 @@ export class Draft {
       contents.push({ version, tombstone: write.kind === 'delete', expiresAtMs, value });
     }
     for (const [at, { key }] of writes.entries()) {
-      const record = makeRecord(this.#dataKey(key), contents[at]!);
+      const record = makeRecord(this.#dataKey(key), contents[at]!, transientBytes);
       const name = byteText(key);
       this.#records.set(name, record);
       this.#written.set(name, { key, value: record.encoded });

@@ -8,11 +8,12 @@ import {
 import type { PartitionAddress } from '../../core/serial/state-format.js';
 import type { Version } from '../../core/version/version.js';
 import { byteText } from '../../stdx/byte-text.js';
+import type { DecidedRecord } from '../store/mutation.js';
 import { ballotAt, higherOf, isAbove } from './paxos-rules.js';
 import { SERIAL_LIMITS } from './serial-limits.js';
 
 /** Returns a partition's key in a map. */
-export function nameOf({ namespace, partition }: PartitionAddress): string {
+export function nameOf({ namespace, partition }: Omit<PartitionAddress, 'token'>): string {
   return `${namespace} ${byteText(partition)}`;
 }
 
@@ -26,7 +27,13 @@ export class Lane implements AcceptorState {
   isLoaded = false;
   /** Set while the stored state is unreadable. The unreadable ballots are below it. */
   damagedBelow: Version | undefined = undefined;
-  /** Undefined while the lane is free. */
+  /** The records of `open`, if they have been verified. */
+  openRecords: readonly DecidedRecord[] | undefined = undefined;
+  /** The last epoch in which this node was seen to own the partition. */
+  ownedEpoch = -1;
+  /** Set when the partition has moved away. */
+  isDropped = false;
+  #isBusy = false;
   #waiting: (() => void)[] | undefined;
 
   constructor(address: PartitionAddress, promised: Version) {
@@ -35,22 +42,46 @@ export class Lane implements AcceptorState {
   }
 
   get isBusy(): boolean {
-    return this.#waiting !== undefined;
+    return this.#isBusy;
   }
 
-  /** Runs `task` after all earlier ones, immediately if there are none. @throws KvError KV_OVERLOADED */
+  /** Takes the turn if the lane is free. The holder must call `leave`. */
+  enter(): boolean {
+    if (this.#isBusy) return false;
+    this.#isBusy = true;
+    return true;
+  }
+
+  /** Calls `entered` with the turn, after all earlier requests. Returns an error if too many wait. */
+  wait(entered: () => void): KvError | undefined {
+    const waiting = (this.#waiting ??= []);
+    if (waiting.length === SERIAL_LIMITS.laneWaiting)
+      return new KvError('KV_OVERLOADED', 'too many requests are waiting for one partition');
+    waiting.push(entered);
+    return undefined;
+  }
+
+  leave(): void {
+    const next = this.#waiting?.shift();
+    // A direct call would nest once for each waiting request that needs no I/O.
+    if (next !== undefined) queueMicrotask(next);
+    else {
+      this.#isBusy = false;
+      this.#waiting = undefined;
+    }
+  }
+
+  /** Runs `task` with the turn. @throws KvError KV_OVERLOADED */
   async inTurn<T>(task: () => Promise<T>): Promise<T> {
-    const waiting = this.#waiting;
-    if (waiting === undefined) this.#waiting = [];
-    else if (waiting.length < SERIAL_LIMITS.laneWaiting)
-      await new Promise<void>((resolve) => waiting.push(resolve));
-    else throw new KvError('KV_OVERLOADED', 'too many requests are waiting for one partition');
+    if (!this.enter())
+      await new Promise<void>((resolve, reject) => {
+        const refusal = this.wait(resolve);
+        if (refusal !== undefined) reject(refusal);
+      });
     try {
       return await task();
     } finally {
-      const next = this.#waiting?.shift();
-      if (next === undefined) this.#waiting = undefined;
-      else next();
+      this.leave();
     }
   }
 }
@@ -59,7 +90,6 @@ export class Lane implements AcceptorState {
 export class Lanes {
   readonly #lanes = new Map<string, Lane>();
   readonly #unsettled = new Map<Lane, number>();
-  readonly #dropped = new WeakSet<Lane>();
   /** The highest promise of any evicted lane. New lanes inherit it. */
   #evicted = ballotAt(0);
   #evictAt: number = SERIAL_LIMITS.lanes;
@@ -72,6 +102,10 @@ export class Lanes {
 
   get openBytes(): number {
     return this.#openBytes;
+  }
+
+  find(address: Omit<PartitionAddress, 'token'>): Lane | undefined {
+    return this.#lanes.get(nameOf(address));
   }
 
   /** Returns a partition's lane. Take a turn before the next await, or it may be evicted. */
@@ -89,10 +123,13 @@ export class Lanes {
 
   /** Records a lane's new durable state. */
   update(lane: Lane, { head, open }: AcceptorState, nowMs: number): void {
-    if (this.#dropped.has(lane)) return;
+    if (lane.isDropped) return;
     this.#openBytes += proposalBytes(open?.proposal) - proposalBytes(lane.open?.proposal);
+    if (open?.proposal !== lane.open?.proposal) lane.openRecords = undefined;
     lane.head = head;
     lane.open = open;
+    // Sharing the ballot leaves less for the garbage collector to keep.
+    if (head !== undefined && !isAbove(lane.promised, head.ballot)) lane.promised = head.ballot;
     if (open === undefined && lane.damagedBelow === undefined) this.#unsettled.delete(lane);
     else this.#unsettled.set(lane, nowMs);
   }
@@ -104,7 +141,7 @@ export class Lanes {
       this.#openBytes -= proposalBytes(lane.open?.proposal);
       this.#unsettled.delete(lane);
       this.#lanes.delete(name);
-      this.#dropped.add(lane);
+      lane.isDropped = true;
     }
   }
 

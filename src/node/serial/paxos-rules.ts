@@ -53,7 +53,9 @@ export function afterCommit(
   const left = open !== undefined && isAbove(open.ballot, ballot) ? open : undefined;
   const isKnown = isSame(head?.version, version);
   if (isKnown && left === open && !isAbove(ballot, open?.ballot ?? head?.ballot)) return undefined;
-  return { head: { ballot: higherOf(ballot, head?.ballot), version }, open: left };
+  const highest = higherOf(ballot, head?.ballot);
+  // Heads stay in memory, so equal ballots share one object.
+  return { head: { ballot: isSame(highest, version) ? version : highest, version }, open: left };
 }
 
 /** Whether the replicas that pass a test form a quorum. */

@@ -251,6 +251,7 @@ export class Proposer {
     if (nowMs >= deadlineMs) return;
     if (rival === undefined) throw failureOf(round);
     counters.contended.inc();
+    this.#parts.contended.add(this.#address);
     this.#losses += 1;
     const seniority = 1 + (nowMs - oldest.sinceMs) / SERIAL_LIMITS.seniorityMs;
     const waitMs =

@@ -18,6 +18,7 @@ import { findUnavailable, unavailable, type OperationKind } from '../coordinator
 import { observeReply, type OperationContext } from '../coordinator/operation-context.js';
 import type { TraceRecorder } from '../coordinator/trace-recorder.js';
 import type { HintKeeper } from '../services.js';
+import type { ContendedPartitions } from './contended-partitions.js';
 import type { Draft, DraftBasis } from './draft.js';
 import { isAbove, isSame, openWith, surveyOf } from './paxos-rules.js';
 import { Poll, type Electorate, type PollTask } from './poll.js';
@@ -34,6 +35,7 @@ export interface ProposerParts {
   readonly hints: HintKeeper;
   readonly counters: SerialMetrics;
   readonly commits: CommitQueue;
+  readonly contended: ContendedPartitions;
   /** Records the durable sequence of a peer's store. */
   readonly noteSequence: (nodeId: NodeId, sequence: number) => void;
   readonly stopping: AbortSignal;
@@ -265,7 +267,7 @@ export class Round implements Electorate {
     });
   }
 
-  #send(replica: number, step: PartitionQuestion, done: Done): void {
+  #send(replica: number, step: PartitionQuestion, then: Done): void {
     const question = this.#task.isUnanimous ? { ...step, isUnanimous: true } : step;
     const { router, clock, hlc } = this.context;
     const { epoch, namespace, replicas } = this.voters.plan;
@@ -273,7 +275,7 @@ export class Round implements Electorate {
     const { nodeId } = replicas[replica]!;
     const leftMs = this.deadlineMs - clock.monotonicMs();
     const remainingMs = Math.max(leftMs, question.kind === 'commit' ? LIMITS.requestMs : 1);
-    const steps = traces.map((trace) => trace.begin(router.nameOf(nodeId), question.kind));
+    const done = traces.length === 0 ? then : this.#traced(nodeId, question, then);
     const request = { kind: 'serial', epoch, namespace, key: address.partition, question } as const;
     router.send(nodeId, { request, remainingMs }, (reply) => {
       if (reply.kind === 'serial') {
@@ -282,9 +284,18 @@ export class Round implements Electorate {
         if (reply.answer.kind === 'accepted')
           this.#parts.noteSequence(nodeId, reply.answer.sequence);
       }
-      for (let i = 0; i < steps.length; i++) traces[i]!.end(steps[i]!, noteOf(reply));
       done(reply);
     });
+  }
+
+  /** Begins a step in each trace, and returns a callback that ends them. */
+  #traced(nodeId: NodeId, { kind }: PartitionQuestion, done: Done): Done {
+    const { traces } = this.#task;
+    const steps = traces.map((trace) => trace.begin(this.context.router.nameOf(nodeId), kind));
+    return (reply) => {
+      for (const [at, trace] of traces.entries()) trace.end(steps[at]!, noteOf(reply));
+      done(reply);
+    };
   }
 }
 

@@ -14,6 +14,7 @@ import type { Transaction } from '../../core/transaction.js';
 import type { StoredRecord } from '../../core/version/record.js';
 import type { TraceView } from '../../core/views/trace-views.js';
 import { assert } from '../../stdx/assert.js';
+import { ChurnMap } from '../../stdx/churn-map.js';
 import type { ReplicaPlan } from '../coordinator/replica-plan.js';
 import { provesNotApplied } from '../coordinator/replica-outcome.js';
 import { neededIn } from '../coordinator/requirement.js';
@@ -46,19 +47,19 @@ type Done = (result: ClientResult | KvError) => void;
 /** Coordinates the operations of serial namespaces, with one proposer per busy partition. */
 export class SerialCoordinator {
   readonly #parts: ProposerParts;
-  readonly #proposers = new Map<string, Proposer>();
+  readonly #proposers = new ChurnMap<string, Proposer>();
 
   constructor(parts: ProposerParts) {
     this.#parts = parts;
   }
 
-  /** Runs a client's operation here or in the home data centre. Calls `done` exactly once. */
+  /** Runs a client's operation here, or forwards it. Calls `done` exactly once. */
   execute(namespace: Namespace, operation: SerialOperation, done: Done): void {
     const { request, deadlineMs, trace } = operation;
     const address = addressOf(namespace.id, request.key);
     let work: Command | NodeId;
     try {
-      work = this.#homeOwner(namespace, address) ?? this.#commandOf(request);
+      work = this.#betterOwner(namespace, address) ?? this.#commandOf(request);
     } catch (error) {
       if (!(error instanceof KvError)) throw error;
       done(error);
@@ -122,7 +123,7 @@ export class SerialCoordinator {
 
   /** Fails the operations in progress. Abort `stopping` first. */
   close(): void {
-    for (const proposer of this.#proposers.values()) proposer.abort(stopped());
+    for (const [, proposer] of this.#proposers.entries()) proposer.abort(stopped());
   }
 
   #submit(address: PartitionAddress, submission: Submission): void {
@@ -136,7 +137,9 @@ export class SerialCoordinator {
     proposer.add(submission);
     if (running !== undefined) return;
     this.#proposers.set(name, proposer);
-    void proposer.run(() => this.#proposers.delete(name));
+    void proposer.run(() => {
+      this.#proposers.delete(name);
+    });
   }
 
   #commandOf(request: ClientRequest): Command {
@@ -161,21 +164,25 @@ export class SerialCoordinator {
     };
   }
 
-  /** Returns the first live owner in the home data centre, if this node is in another one. */
-  #homeOwner({ home }: Namespace, address: PartitionAddress): NodeId | undefined {
-    if (home === undefined) return undefined;
+  /**
+   * Returns the owner that should coordinate instead of this node: the first live one in the home
+   * data centre, or in this one after a lost ballot. Rivals then share its queue.
+   */
+  #betterOwner({ home }: Namespace, address: PartitionAddress): NodeId | undefined {
+    const isContended = this.#parts.contended.has(address);
+    if (home === undefined && !isContended) return undefined;
     const { router, plans, metadata } = this.#parts.context;
-    if (
-      metadata.current()?.metadata.members.find(({ nodeId }) => nodeId === router.ownId)?.dc ===
-      home
-    )
-      return undefined;
-    const { replicas } = votersOf(plans(), address).plan;
-    const drained = metadata.current()?.metadata.maintenance ?? [];
-    return replicas.find(
+    const { members = [], maintenance = [] } = metadata.current()?.metadata ?? {};
+    const ownDc = members.find(({ nodeId }) => nodeId === router.ownId)?.dc;
+    if (home === ownDc && !isContended) return undefined;
+    // Stopping at this node means that a request only moves up the list, so it cannot circle.
+    const first = votersOf(plans(), address).plan.replicas.find(
       ({ nodeId, dc }) =>
-        dc === home && !drained.includes(nodeId) && router.sightingOf(nodeId).state === 'up',
+        dc === (home ?? ownDc) &&
+        (nodeId === router.ownId ||
+          (!maintenance.includes(nodeId) && router.sightingOf(nodeId).state === 'up')),
     )?.nodeId;
+    return first === router.ownId ? undefined : first;
   }
 
   #forward(
@@ -200,14 +207,19 @@ export class SerialCoordinator {
       nodeId,
       { request: message, remainingMs: deadlineMs - clock.monotonicMs() },
       (reply) => {
-        if (reply.kind === 'serial' && reply.answer.kind === 'result') {
-          done(reply.answer.result);
+        const answer = reply.kind === 'serial' ? reply.answer : undefined;
+        const result = answer?.kind === 'result' ? answer.result : undefined;
+        // This node may succeed where that owner failed, so let it coordinate the retry.
+        if (result === undefined || (result instanceof KvError && result.condition === undefined))
+          this.#parts.contended.delete(address);
+        if (result !== undefined) {
+          done(result);
           return;
         }
         const name = router.nameOf(nodeId);
         const error = new KvError(
           'KV_UNAVAILABLE',
-          `unavailable: forwarding to ${name} in the home data centre failed (${noteOf(reply)})`,
+          `unavailable: forwarding to ${name}, which coordinates the partition, failed (${noteOf(reply)})`,
           { hints: ['kv status'] },
         );
         done(

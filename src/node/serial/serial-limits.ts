@@ -16,6 +16,9 @@ export const SERIAL_LIMITS = {
   /** The longest wait between two ballots, and the age of a request that halves its wait. */
   backoffMs: 200,
   seniorityMs: 100,
+  /** How long a node forwards a partition's operations after a lost ballot, and for how many. */
+  contendedMs: 2_000,
+  contendedPartitions: 4_096,
   /** Ballots of one request that may fail for reasons other than contention, and the first wait. */
   failures: 6,
   failureWaitMs: 5,

@@ -28,7 +28,7 @@ export function serialMetrics(metrics: Metrics, lanes: Lanes): SerialMetrics {
     ),
     forwarded: counter(
       'kv_serial_forwarded_total',
-      'Operations forwarded to the home data centre.',
+      'Operations forwarded to the home data centre, or to the first owner of a contended partition.',
     ),
   };
 }

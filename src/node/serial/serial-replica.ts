@@ -1,4 +1,4 @@
-import { KvError } from '../../core/errors.js';
+import { expected, KvError } from '../../core/errors.js';
 import type { DataReply } from '../../core/messages.js';
 import type { ClientRequest, ClientResult } from '../../core/operations.js';
 import { slotOf, tokenOf } from '../../core/ring/token.js';
@@ -11,8 +11,8 @@ import type { PartitionAddress } from '../../core/serial/state-format.js';
 import type { Clock } from '../../env/clock.js';
 import type { Recovery } from '../repair/recovery.js';
 import type { HlcService, MetadataService } from '../services.js';
-import type { Acceptor } from './acceptor.js';
-import type { Lanes } from './lanes.js';
+import type { Acceptor, Answered } from './acceptor.js';
+import type { Lane, Lanes } from './lanes.js';
 import type { RangeState } from './range-state.js';
 
 export interface SerialReplicaParts {
@@ -32,6 +32,14 @@ export interface SerialReplicaParts {
   ) => void;
 }
 
+/** A request about one partition. */
+interface Step {
+  readonly request: SerialRequest;
+  readonly question: PartitionQuestion;
+  readonly deadlineMs: number;
+  readonly done: Answered;
+}
+
 /** Fences serial requests by placement epoch and passes them to their partition's lane. */
 export class SerialReplica {
   readonly #parts: SerialReplicaParts;
@@ -42,16 +50,21 @@ export class SerialReplica {
 
   /** Serves a request whose epoch this node has applied. Calls `done` exactly once. */
   handle(request: SerialRequest, deadlineMs: number, done: (reply: DataReply) => void): void {
-    void this.#answer(request, deadlineMs).then(
-      (answer) => {
-        // A handover may already have read this node, so a vote in flight must not count.
-        done(this.fenceOf(request) ?? { kind: 'serial', stamp: this.#parts.hlc.read(), answer });
-      },
-      (error: unknown) => {
-        if (!(error instanceof KvError)) throw error;
-        done(this.fenceOf(request) ?? { kind: 'failed', code: error.code, message: error.message });
-      },
-    );
+    const { acceptor } = this.#parts;
+    const reply = (answer: SerialAnswer | KvError): void => {
+      // A handover may already have read this node, so a vote in flight must not count.
+      done(this.fenceOf(request) ?? this.#replyOf(answer));
+    };
+    if (acceptor.isOpen) this.#answer(request, deadlineMs, reply);
+    else
+      void acceptor.open().then(
+        () => {
+          this.#answer(request, deadlineMs, reply);
+        },
+        (error: unknown) => {
+          reply(expected(error));
+        },
+      );
   }
 
   /** Returns the reply for a request from before the last placement change. Decisions stay valid. */
@@ -62,60 +75,99 @@ export class SerialReplica {
     return { kind: 'fenced', epoch: now.epoch };
   }
 
-  async #answer(request: SerialRequest, deadlineMs: number): Promise<SerialAnswer> {
-    const { acceptor, ranges, lanes, clock, execute, isOwned } = this.#parts;
-    const { namespace, key: partition, question } = request;
-    if (!acceptor.isOpen) await acceptor.open();
-    if (this.fenceOf(request) !== undefined) throw moved();
+  #replyOf(answer: SerialAnswer | KvError): DataReply {
+    return answer instanceof KvError
+      ? { kind: 'failed', code: answer.code, message: answer.message }
+      : { kind: 'serial', stamp: this.#parts.hlc.read(), answer };
+  }
+
+  #answer(request: SerialRequest, deadlineMs: number, done: Answered): void {
+    const { ranges, clock, execute } = this.#parts;
+    const { namespace, question } = request;
+    if (this.fenceOf(request) !== undefined) {
+      done(moved());
+      return;
+    }
     switch (question.kind) {
       case 'forward':
-        return await new Promise((resolve) => {
-          execute(question.request, deadlineMs - clock.monotonicMs(), (result) => {
-            resolve({ kind: 'result', result });
-          });
+        execute(question.request, deadlineMs - clock.monotonicMs(), (result) => {
+          done({ kind: 'result', result });
         });
+        return;
       case 'list-open':
       case 'list-heads':
       case 'list-receipts':
       case 'adopt':
-        return await ranges.answer(namespace, question);
+        void ranges.answer(namespace, question).then(done, (error: unknown) => {
+          done(expected(error));
+        });
+        return;
       case 'inspect':
       case 'prepare':
       case 'accept':
       case 'commit':
-      case 'fetch': {
-        const address = { namespace, token: tokenOf(partition), partition };
-        if (!isOwned(address)) throw moved();
-        const lane = lanes.of(address);
-        const waits = lane.isBusy;
-        return await lane.inTurn(() => {
-          if (waits && (!isOwned(address) || this.fenceOf(request) !== undefined)) throw moved();
-          this.#admit(address, question, deadlineMs);
-          return acceptor.answer(lane, question);
-        });
-      }
+      case 'fetch':
+        this.#enter({ request, question, deadlineMs, done });
     }
   }
 
-  #admit(
+  #enter(step: Step): void {
+    const lane = this.#laneOf(step.request);
+    if (lane === undefined) step.done(moved());
+    else if (lane.enter()) this.#take(lane, step, undefined);
+    else {
+      const refusal = lane.wait(() => {
+        const isMoved = !this.#owns(lane) || this.fenceOf(step.request) !== undefined;
+        this.#take(lane, step, isMoved ? moved() : undefined);
+      });
+      if (refusal !== undefined) step.done(refusal);
+    }
+  }
+
+  /** Answers a step that holds its lane's turn. */
+  #take(lane: Lane, step: Step, refused: KvError | undefined): void {
+    const leave: Answered = (answer) => {
+      lane.leave();
+      step.done(answer);
+    };
+    const refusal = refused ?? this.#refusalOf(lane.address, step);
+    if (refusal === undefined) this.#parts.acceptor.answer(lane, step.question, leave);
+    else leave(refusal);
+  }
+
+  /** Returns undefined if this node does not own the partition. */
+  #laneOf({ namespace, key: partition }: SerialRequest): Lane | undefined {
+    const { lanes, isOwned } = this.#parts;
+    const lane = lanes.find({ namespace, partition });
+    if (lane !== undefined) return this.#owns(lane) ? lane : undefined;
+    const address = { namespace, token: tokenOf(partition), partition };
+    return isOwned(address) ? lanes.of(address) : undefined;
+  }
+
+  #owns(lane: Lane): boolean {
+    const { metadata, isOwned } = this.#parts;
+    const epoch = metadata.current()?.metadata.epoch ?? 0;
+    if (lane.ownedEpoch !== epoch && isOwned(lane.address)) lane.ownedEpoch = epoch;
+    return lane.ownedEpoch === epoch;
+  }
+
+  #refusalOf(
     { namespace, token }: PartitionAddress,
-    { kind, isUnanimous }: PartitionQuestion,
-    deadlineMs: number,
-  ): void {
+    { question: { kind, isUnanimous }, deadlineMs }: Step,
+  ): KvError | undefined {
     const { readiness, recovery, clock } = this.#parts;
     // After a failed write, the disk may hold a vote that memory does not show.
     const failure = readiness.failure();
-    if (failure !== undefined) throw failure;
-    if (kind === 'commit') return;
+    if (failure !== undefined || kind === 'commit') return failure;
     if (clock.monotonicMs() > deadlineMs)
-      throw new KvError('KV_READ_TIMEOUT', 'the request timed out waiting for its partition');
-    if (isUnanimous === true && kind !== 'fetch') return;
+      return new KvError('KV_READ_TIMEOUT', 'the request timed out waiting for its partition');
+    if (isUnanimous === true && kind !== 'fetch') return undefined;
     const slot = slotOf(token);
-    if (recovery().hasLost(namespace, [{ from: slot, to: slot + 1 }]))
-      throw new KvError(
-        'KV_NOT_READY',
-        'this node lost data in this range and has not recovered it yet',
-      );
+    if (!recovery().hasLost(namespace, [{ from: slot, to: slot + 1 }])) return undefined;
+    return new KvError(
+      'KV_NOT_READY',
+      'this node lost data in this range and has not recovered it yet',
+    );
   }
 }
 

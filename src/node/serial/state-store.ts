@@ -7,6 +7,7 @@ import { encodeDataKey, type DataKey } from '../../core/version/data-key.js';
 import { decodeRecord } from '../../core/version/record-codec.js';
 import type { RecordHead, StoredRecord } from '../../core/version/record.js';
 import type { KeyRange } from '../../env/storage.js';
+import { transientBytes } from '../../stdx/transient-bytes.js';
 import { keyAfter } from '../store/background-store.js';
 import type { DecidedRecord, ReadOutcome, SystemWrite } from '../store/mutation.js';
 import type { Raw } from '../store/read-many.js';
@@ -73,10 +74,18 @@ export class StateStore {
   /** Writes state and records in one batch, and resolves when it is durable. */
   write(write: SystemWrite): Promise<void> {
     return new Promise((resolve, reject) => {
-      this.#store.writeSystem(write, (outcome) => {
-        if (outcome.kind === 'written') resolve();
-        else reject(outcome.kind === 'failed' ? outcome.error : overloaded());
+      this.submit(write, (error) => {
+        if (error === undefined) resolve();
+        else reject(error);
       });
+    });
+  }
+
+  /** Like `write`, but calls `done` exactly once, possibly before it returns. */
+  submit(write: SystemWrite, done: (error: KvError | undefined) => void): void {
+    this.#store.writeSystem(write, (outcome) => {
+      if (outcome.kind === 'written') done(undefined);
+      else done(outcome.kind === 'failed' ? outcome.error : overloaded());
     });
   }
 
@@ -121,7 +130,7 @@ export function verified(
   records: readonly KeyValue[],
 ): readonly DecidedRecord[] {
   return records.map(({ key, value }) => {
-    const dataKey = encodeDataKey({ namespace, token, key });
+    const dataKey = encodeDataKey({ namespace, token, key }, transientBytes);
     const record = decodeRecord(dataKey, value);
     if (typeof record === 'string') throw garbled();
     return { dataKey, record };

@@ -10,6 +10,7 @@ import type { HandoverOrder, StateHandover } from '../repair/state-handover.js';
 import type { ClusterView, HintKeeper, PeerDirectory } from '../services.js';
 import { Acceptor } from './acceptor.js';
 import { BallotGate } from './ballot-gate.js';
+import { ContendedPartitions } from './contended-partitions.js';
 import { Handover } from './handover.js';
 import { Lanes, type Lane } from './lanes.js';
 import { RangeState } from './range-state.js';
@@ -77,7 +78,7 @@ export function wireSerial(foundation: NodeFoundation, parts: SerialParts): Seri
   const coordinator = new SerialCoordinator({
     ...shared,
     counters: serialMetrics(env.metrics, lanes),
-
+    contended: new ContendedPartitions(env.clock),
     noteSequence: sequenceRecorder(parts),
   });
   const upkeep = new Upkeep({ ...shared, acceptor, coordinator });

@@ -123,7 +123,7 @@ function readField(reader: ProtoReader, tag: number, fields: ReplyFields): void 
       fields.version = reader.version();
       return;
     case 42:
-      fields.record = reader.bytes();
+      fields.record = KINDS[fields.kind] === 'serial' ? reader.view() : reader.bytes();
       return;
     case 53:
       fields.checksum = reader.fixed32();

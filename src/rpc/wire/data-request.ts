@@ -113,7 +113,7 @@ function readField(reader: ProtoReader, tag: number, fields: OpFields): void {
       fields.key = reader.bytes();
       return;
     case 58:
-      fields.record = reader.bytes();
+      fields.record = fields.kind === SERIAL ? reader.view() : reader.bytes();
       return;
     case 66:
       fields.stamp = reader.stamp();

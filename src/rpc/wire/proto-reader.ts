@@ -102,6 +102,13 @@ export class ProtoReader {
       : this.#bytes.slice(at, at + length);
   }
 
+  /** Like `bytes`, but always a view, for a field that is decoded at once. */
+  view(): Uint8Array {
+    const length = this.#length();
+    const at = this.#take(length);
+    return this.#bytes.subarray(at, at + length);
+  }
+
   /** Consumes the rest of the current message and returns it for another decoder. */
   rest(): Uint8Array {
     const at = this.#position;

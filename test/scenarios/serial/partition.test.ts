@@ -140,8 +140,8 @@ describe('a serial partition', () => {
       const stage = await Stage.open();
       await stage.call(X, ADD);
       await acceptedByTwo(stage);
-      corrupt(stage, A, stage.stateKeys(A, kind));
       await stage.run(stage.drain(A));
+      corrupt(stage, A, stage.stateKeys(A, kind));
       await stage.start(A);
       await stage.scheduler.advance(1_500);
       stage.steer(Y, via(A, C));
@@ -200,6 +200,34 @@ describe('a serial partition', () => {
     );
     await stage.scheduler.advance(16_000);
     expect([...stage.stateKeys(A, 'head'), ...stage.stateKeys(A, 'receipt')]).toEqual([]);
+  });
+});
+
+describe('a coordinator that lost a ballot', () => {
+  async function afterLoss(): Promise<Stage> {
+    const stage = await Stage.open();
+    stage.network.options = { latencyMs: () => 2, loss: () => 0 };
+    for (let i = 0; i < 20 && stage.at(B).metrics.value('kv_serial_contended_total') === 0; i++)
+      await stage.run(Promise.all([B, A, C].map((name) => stage.begin(name, ADD))));
+    expect(stage.at(B).metrics.value('kv_serial_contended_total')).toBeGreaterThan(0);
+    return stage;
+  }
+  const add = (stage: Stage, name: string): Promise<ClientResult | KvError> =>
+    stage.run(stage.send(name, stage.requestOf(ADD), 500));
+
+  it('forwards to the first owner for two seconds', async () => {
+    const stage = await afterLoss();
+    expect(await add(stage, B)).toMatchObject({ coordinator: A });
+    await stage.scheduler.advance(2_000);
+    expect(await add(stage, B)).toMatchObject({ coordinator: B });
+  });
+
+  it('coordinates again as soon as that owner fails an operation', async () => {
+    const stage = await afterLoss();
+    await stage.scheduler.advance(50);
+    stage.steer(A, {});
+    expect(await add(stage, B)).toBeInstanceOf(KvError);
+    expect(await add(stage, B)).toMatchObject({ coordinator: B });
   });
 });
 

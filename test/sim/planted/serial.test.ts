@@ -94,7 +94,7 @@ const BUGS: readonly (readonly [bug: string, story: keyof typeof STORIES, plant:
   [
     'a promise overtakes an accept',
     'prepareDuringSync',
-    inMethod(Lane.prototype, 'inTurn', () => (task) => task()),
+    inMethod(Lane.prototype, 'enter', () => () => true),
   ],
   [
     'a read trusts one accept',

@@ -31,6 +31,7 @@ function viewOf(name: string): DescribeView {
   const namespaces = [
     { name: 'default', copies: { east: 2, west: 2 } },
     { name: 'western', copies: { east: 0, west: 3 } },
+    { name: 'serial', copies: { east: 3, west: 3 }, mode: 'serial', home: 'east' } as const,
   ];
   return { ...DESCRIBE, nodeId: name, nodes: NAMES.map(node), namespaces };
 }
@@ -156,5 +157,17 @@ describe('a burst of operations', () => {
     await burst(5_000);
 
     expect(await burst(150)).toEqual([0, 22, 128]);
+  });
+
+  it('goes to one replica in the home data centre of a serial namespace', async () => {
+    const nodes = clientOf(acknowledged, { dc: 'west', gathers: true });
+    const put = (_: unknown, i: number): Promise<unknown> =>
+      nodes.client.put(`k${i}`, 'v', { namespace: 'serial' });
+    await nodes.end(Promise.all(Array.from({ length: 5_000 }, put)));
+    nodes.asked.length = 0;
+    await nodes.end(Promise.all(Array.from({ length: 100 }, put)));
+
+    const asked = new Set(nodes.asked.map((one) => one.node));
+    expect([...asked]).toEqual([expect.stringMatching(/^east/)]);
   });
 });
