@@ -17,7 +17,11 @@ await build({
   chunkNames: 'chunks/[name]-[hash]',
   bundle: true,
   splitting: true,
-  external: ['@oclif/core'],
+  // gRPC loads proto-loader only for services that a client does not use.
+  external: ['@oclif/core', '@grpc/proto-loader'],
+  // Less source parses faster. Names stay, so stack traces remain readable.
+  minifyWhitespace: true,
+  lineLimit: 200,
   // gRPC is CommonJS and needs `require`, which an ES module lacks.
   banner: {
     js: "import { createRequire as kvCreateRequire } from 'node:module'; const require = kvCreateRequire(import.meta.url);",
