@@ -18,6 +18,7 @@ const USAGE = 'npm run bench -- serial [--seconds 10] [--warm-up 30] [--keys 200
 
 const IN_FLIGHT = 64;
 const VALUE_BYTES = 1_024;
+const TURN_MS = 2_000;
 const CLIENTS = 10;
 const SERIAL = { namespace: 'accounts' };
 
@@ -49,27 +50,57 @@ const CONTENTIONS: readonly Contention[] = [
   { name: 'read and write', routing: 'token', increment: readAndWrite },
 ];
 
-async function uncontended(
-  store: Omit<Contender, 'stop'>,
-  { durationMs, warmUpMs, keys }: Options,
-): Promise<Rounds> {
-  const data = new DataSet('user', keys, VALUE_BYTES);
-  const put = (n: number, worker: number): Promise<unknown> =>
-    store.put(data.key(n * 7_919), data.value(n), worker);
-  const get = async (n: number): Promise<void> => {
+type Store = Omit<Contender, 'stop'>;
+type Operate = (store: Store, n: number, worker: number) => Promise<unknown>;
+
+/** Returns the rounds of each store. They take turns, so a change of machine speed hits all. */
+async function uncontended(stores: readonly Store[], options: Options): Promise<Rounds[]> {
+  const data = new DataSet('user', options.keys, VALUE_BYTES);
+  const put: Operate = (store, n, worker) => store.put(data.key(n * 7_919), data.value(n), worker);
+  const get: Operate = async (store, n) => {
     if (!(await store.get(data.key(n * 7_919)))) throw new Error('a key is missing');
   };
-  await Promise.all(
-    Array.from({ length: IN_FLIGHT }, async (_, worker) => {
-      for (let n = worker; n < keys; n += IN_FLIGHT) await put(n, worker);
-    }),
-  );
-  const measure = async (operate: typeof put): Promise<Round> => {
-    const loop = { pids: store.pids, inFlight: IN_FLIGHT };
-    await closedLoop({ ...loop, durationMs: warmUpMs }, operate);
-    return await closedLoop({ ...loop, durationMs }, operate);
+  for (const store of stores)
+    await Promise.all(
+      Array.from({ length: IN_FLIGHT }, async (_, worker) => {
+        for (let n = worker; n < options.keys; n += IN_FLIGHT) await put(store, n, worker);
+      }),
+    );
+  const run = async (operate: Operate): Promise<Round[]> => {
+    await inTurns(stores, operate, options.warmUpMs);
+    return (await inTurns(stores, operate, options.durationMs)).map(meanOf);
   };
-  return { put: await measure(put), get: await measure(get) };
+  const puts = await run(put);
+  const gets = await run(get);
+  return stores.map((_, at) => ({ put: puts[at]!, get: gets[at]! }));
+}
+
+async function inTurns(
+  stores: readonly Store[],
+  operate: Operate,
+  durationMs: number,
+): Promise<Round[][]> {
+  const rounds = stores.map((): Round[] => []);
+  for (let leftMs = durationMs; leftMs > 0; leftMs -= TURN_MS)
+    for (const [at, store] of stores.entries()) {
+      const loop = { pids: store.pids, inFlight: IN_FLIGHT, durationMs: Math.min(TURN_MS, leftMs) };
+      rounds[at]!.push(await closedLoop(loop, (n, worker) => operate(store, n, worker)));
+    }
+  return rounds;
+}
+
+/** Averages the figures of a store's turns, and adds up their failures. */
+function meanOf(rounds: readonly Round[]): Round {
+  const sum = (figure: keyof Round): number => rounds.reduce((all, one) => all + one[figure], 0);
+  const mean = (figure: keyof Round): number => sum(figure) / rounds.length;
+  return {
+    perSecond: mean('perSecond'),
+    p50Ms: mean('p50Ms'),
+    p99Ms: mean('p99Ms'),
+    nodesCpuUs: mean('nodesCpuUs'),
+    clientCpuUs: mean('clientCpuUs'),
+    failed: sum('failed'),
+  };
 }
 
 /** Reports the increments of the slowest and fastest client, and checks the counter against them. */
@@ -114,7 +145,8 @@ async function contended(
   }
 }
 
-async function measureKv(options: Options): Promise<{ rounds: Rounds; hotKey: object[] }> {
+/** Returns the rounds of kv, then those of etcd if it is installed. */
+async function measure(options: Options): Promise<{ rounds: Rounds[]; hotKey: object[] }> {
   const cluster = await startRealCluster(3);
   const { pids } = cluster;
   const client = cluster.client();
@@ -127,13 +159,14 @@ async function measureKv(options: Options): Promise<{ rounds: Rounds; hotKey: ob
       defaultLevel: 'serial',
     } as const;
     await client.askAny((node, ms) => node.changeNamespace({ action: 'create', namespace }, ms));
-    const rounds = await uncontended(
-      {
-        pids,
-        put: (key, value) => client.put(key, value, SERIAL),
-        get: async (key) => (await client.get(key, SERIAL)).found,
-      },
-      options,
+    const kv: Store = {
+      pids,
+      put: (key, value) => client.put(key, value, SERIAL),
+      get: async (key) => (await client.get(key, SERIAL)).found,
+    };
+    const etcd = await startEtcdIfInstalled();
+    const rounds = await uncontended(etcd === undefined ? [kv] : [kv, etcd], options).finally(() =>
+      etcd?.stop(),
     );
     const { nodes } = await client.describe();
     const endpoints = nodes.map((node) => ({ host: node.addressHost, port: node.clientPort }));
@@ -147,10 +180,9 @@ async function measureKv(options: Options): Promise<{ rounds: Rounds; hotKey: ob
   }
 }
 
-async function measureEtcd(options: Options): Promise<Rounds | undefined> {
+async function startEtcdIfInstalled(): Promise<Contender | undefined> {
   try {
-    const etcd = await startEtcd();
-    return await uncontended(etcd, options).finally(() => etcd.stop());
+    return await startEtcd();
   } catch (error) {
     if (!(error instanceof NotInstalled)) throw error;
     process.stderr.write(`etcd is skipped: ${error.message}\n`);
@@ -183,8 +215,8 @@ async function main(): Promise<void> {
     warmUpMs: 1_000 * numberOf('--warm-up', flags['warm-up']),
     keys: numberOf('--keys', flags.keys),
   };
-  const { rounds, hotKey } = await measureKv(options);
-  const etcd = await measureEtcd(options);
+  const { rounds: all, hotKey } = await measure(options);
+  const [rounds, etcd] = [all[0]!, all[1]];
   const rows = (['put', 'get'] as const).flatMap((name) => {
     const own = { store: 'kv', case: name, ...figuresOf(rounds[name]) };
     if (etcd === undefined) return [own];
