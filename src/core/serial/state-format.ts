@@ -30,6 +30,11 @@ export function isOpenKey(key: Uint8Array): boolean {
   return key[0] === STATE_PREFIX && key[1] === STATE_KIND.open;
 }
 
+/** Whether a store key holds a receipt. */
+export function isReceiptKey(key: Uint8Array): boolean {
+  return key[0] === STATE_PREFIX && key[1] === STATE_KIND.receipt;
+}
+
 const FORMAT = 1;
 const CHECKSUM = 4;
 const NO_ID = new Uint8Array(0);

@@ -1,3 +1,4 @@
+import { isReceiptKey } from '../../../core/serial/state-format.js';
 import type { LogFigures } from '../../../core/views/log-views.js';
 import type { NodeEnv } from '../../../env/env.js';
 import { pause } from '../../../env/pause.js';
@@ -17,6 +18,7 @@ import type { KeyFiles } from './key-files.js';
 import type { LogLimits } from './log-limits.js';
 import { GAP_KEY } from './own-keys.js';
 import type { KnownPlace } from './place-cache.js';
+import { ReceiptAllowance } from './receipt-allowance.js';
 import type { SegmentHolds } from './segment-holds.js';
 import type { Segment, SegmentTable } from './segment-table.js';
 
@@ -84,6 +86,7 @@ export class Collector {
   readonly #stuck = new Map<number, number>();
   readonly #figures = { freedSegments: 0, movedBytes: 0, freedBytes: 0 };
   readonly #reclaims = new Set<Reclaim>();
+  readonly #allowance: ReceiptAllowance;
   #sleeping: Deferred<void> | undefined;
   #wakeAt = { garbageBytes: 0, ms: 0 };
   #isCollecting = false;
@@ -95,6 +98,7 @@ export class Collector {
 
   constructor(parts: CollectorParts) {
     this.#parts = parts;
+    this.#allowance = new ReceiptAllowance(parts.limits);
   }
 
   get figures(): CollectorFigures {
@@ -115,6 +119,7 @@ export class Collector {
 
   /** Call for each record key that a frame changes, with its `cacheHash` and previous location. */
   changed(key: Uint8Array, hash: number, before: KnownPlace): void {
+    if (before === 'none' && isReceiptKey(key)) this.#allowance.noteReceipt();
     this.#evacuation?.changed(key, hash, before);
   }
 
@@ -161,7 +166,9 @@ export class Collector {
     const { clock, disk, log } = this.#parts.env;
     while (!this.#isStopped()) {
       try {
-        const victim = this.#choose(((await disk.freeBytes()) ?? Infinity) * FREE_SHARE);
+        const freeBytes = (await disk.freeBytes()) ?? Infinity;
+        this.#allowance.update(clock.monotonicMs(), freeBytes);
+        const victim = this.#choose(freeBytes * FREE_SHARE);
         if (this.#isStopped()) break;
         this.#isCollecting = victim !== undefined;
         await (victim === undefined ? this.#sleep() : this.#collect(victim));
@@ -328,7 +335,7 @@ export class Collector {
     const { from, to, leastBytes } = limits.garbage;
     const garbageBytes = this.#garbageBytes();
     const share = (garbageBytes + keyFiles.totalBytes) / (table.totals.bytes + keyFiles.totalBytes);
-    const bySize = garbageBytes / leastBytes - 1;
+    const bySize = (garbageBytes - this.#allowance.bytes) / leastBytes - 1;
     return Math.max(0, Math.min(1, bySize, (share - from) / (to - from)));
   }
 

@@ -12,9 +12,14 @@ export interface LogLimits {
   };
   /**
    * Collection starts once garbage reaches both the ratio `from` and `leastBytes`. It runs at full
-   * speed at `to` and twice `leastBytes`.
+   * speed at `to` and twice `leastBytes`. Each recent receipt adds `receiptBytes` to both sizes.
    */
-  readonly garbage: { readonly from: number; readonly to: number; readonly leastBytes: number };
+  readonly garbage: {
+    readonly from: number;
+    readonly to: number;
+    readonly leastBytes: number;
+    readonly receiptBytes?: number;
+  };
   /** Above this share of removals the oldest segment is collected, however much of it is live. */
   readonly removals: number;
   /** Bytes per collection or migration step. */
@@ -28,7 +33,7 @@ export const LOG_LIMITS: LogLimits = {
   checkpoint: { bytes: 256 * MIB, operations: 200_000, ms: 5 * 60_000 },
   // At 29 % garbage, the log is 1.41 times the live data. The index and the segment being evacuated
   // use the rest of the 1.5 budget.
-  garbage: { from: 0.25, to: 0.29, leastBytes: 96 * MIB },
+  garbage: { from: 0.25, to: 0.29, leastBytes: 96 * MIB, receiptBytes: 2048 },
   removals: 0.1,
   moveBytes: 256 * 1024,
   keyFileShare: 0.05,

@@ -102,6 +102,35 @@ describe('the log stays below 1.5 times its live data', () => {
   });
 });
 
+describe('a log with recent receipts', () => {
+  /** Overwrites most values. The receipts allow half as much garbage again. */
+  async function afterSerialWrites(freeBytes?: number): Promise<LoadedLog> {
+    const loaded = await LoadedLog.load();
+    loaded.disk.setFreeBytes(freeBytes);
+    const receipt = (n: number): BatchOperation => {
+      const key = keyOf(`p\u0002${n}`);
+      return { type: 'put', key, value: valueOf(key, n, 8), isNew: true };
+    };
+    await loaded.write(1_400, (n) => [put(n), ...[0, 1, 2].map((i) => receipt(3 * n + i))]);
+    return loaded;
+  }
+
+  it('keeps its garbage until they are ten minutes old', async () => {
+    const loaded = await afterSerialWrites();
+    expect(loaded.storage.logFigures().freedSegments).toBe(0);
+
+    await loaded.scheduler.advance(11 * 60_000);
+    await loaded.run(loaded.storage.write([put(0)]));
+    await loaded.scheduler.advance(60_000);
+    expect(loaded.size()).toBeLessThan(1.5 * KEYS);
+  });
+
+  it('collects as usual if the disk has little room', async () => {
+    const loaded = await afterSerialWrites(KEYS * VALUE_BYTES);
+    expect(loaded.storage.logFigures().freedSegments).toBeGreaterThan(0);
+  });
+});
+
 describe('a reclaim', () => {
   async function withLittleGarbage(): Promise<LoadedLog> {
     const loaded = await LoadedLog.load();
