@@ -1,6 +1,6 @@
-import { KvError } from '../../core/errors.js';
+import { expected, KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
-import type { Namespace, NodeId } from '../../core/metadata/cluster-metadata.js';
+import type { Namespace } from '../../core/metadata/cluster-metadata.js';
 import {
   isWrite,
   type ClientRequest,
@@ -16,17 +16,15 @@ import type { TraceView } from '../../core/views/trace-views.js';
 import { assert } from '../../stdx/assert.js';
 import { ChurnMap } from '../../stdx/churn-map.js';
 import type { ReplicaPlan } from '../coordinator/replica-plan.js';
-import { provesNotApplied } from '../coordinator/replica-outcome.js';
 import { neededIn } from '../coordinator/requirement.js';
 import type { TraceRecorder } from '../coordinator/trace-recorder.js';
 import type { Command } from './draft.js';
+import { forward, forwardingOf, type Forwarding } from './forwarding.js';
 import { nameOf } from './lanes.js';
 import { Proposer, type Completed, type Submission } from './proposer.js';
 import { encodeId, hashOf } from './receipts.js';
-import { withOutcome } from './round-failure.js';
-import { noteOf, type ProposerParts, type Round } from './round.js';
+import type { ProposerParts, Round } from './round.js';
 import { SERIAL_LIMITS } from './serial-limits.js';
-import { votersOf } from './voters.js';
 
 /** A validated client request. Times are monotonic. */
 export interface SerialOperation {
@@ -55,26 +53,48 @@ export class SerialCoordinator {
 
   /** Runs a client's operation here, or forwards it. Calls `done` exactly once. */
   execute(namespace: Namespace, operation: SerialOperation, done: Done): void {
-    const { request, deadlineMs, trace } = operation;
-    const address = addressOf(namespace.id, request.key);
-    let work: Command | NodeId;
+    const address = addressOf(namespace.id, operation.request.key);
+    let route: Forwarding | undefined;
     try {
-      work = this.#betterOwner(namespace, address) ?? this.#commandOf(request);
+      route = forwardingOf(this.#parts, namespace, { address, request: operation.request });
     } catch (error) {
-      if (!(error instanceof KvError)) throw error;
-      done(error);
+      done(expected(error));
       return;
     }
-    if (typeof work === 'string') this.#forward({ nodeId: work, address }, operation, done);
-    else
-      this.#submit(address, {
-        command: work,
-        deadlineMs,
-        trace,
-        done: (result) => {
-          done(result instanceof KvError ? result : this.#resultOf(operation, result));
-        },
-      });
+    if (route === undefined) {
+      this.#coordinate(address, operation, done);
+      return;
+    }
+    const { request, isOptional } = route;
+    forward(this.#parts, { address, deadlineMs: operation.deadlineMs, ...route }, (result) => {
+      if (!isOptional || !(result instanceof KvError) || result.condition !== undefined) {
+        done(result);
+        return;
+      }
+      // This node may succeed where that owner failed, for example because of its clock.
+      this.#parts.contended.delete(address);
+      if (result.outcome === 'unknown') done(result);
+      else this.#coordinate(address, { ...operation, request }, done);
+    });
+  }
+
+  #coordinate(address: PartitionAddress, operation: SerialOperation, done: Done): void {
+    const { request, deadlineMs, trace } = operation;
+    let command: Command;
+    try {
+      command = this.#commandOf(request);
+    } catch (error) {
+      done(expected(error));
+      return;
+    }
+    this.#submit(address, {
+      command,
+      deadlineMs,
+      trace,
+      done: (result) => {
+        done(result instanceof KvError ? result : this.#resultOf(operation, result));
+      },
+    });
   }
 
   /** Commits every earlier proposal of a partition on a quorum, or rules it out. @throws KvError */
@@ -162,74 +182,6 @@ export class SerialCoordinator {
       firstAttemptMs: first.ms,
       isRetry,
     };
-  }
-
-  /**
-   * Returns the owner that should coordinate instead of this node: the first live one in the home
-   * data centre, or in this one after a lost ballot. Rivals then share its queue.
-   */
-  #betterOwner({ home }: Namespace, address: PartitionAddress): NodeId | undefined {
-    const isContended = this.#parts.contended.has(address);
-    if (home === undefined && !isContended) return undefined;
-    const { router, plans, metadata } = this.#parts.context;
-    const { members = [], maintenance = [] } = metadata.current()?.metadata ?? {};
-    const ownDc = members.find(({ nodeId }) => nodeId === router.ownId)?.dc;
-    if (home === ownDc && !isContended) return undefined;
-    // Stopping at this node means that a request only moves up the list, so it cannot circle.
-    const first = votersOf(plans(), address).plan.replicas.find(
-      ({ nodeId, dc }) =>
-        dc === (home ?? ownDc) &&
-        (nodeId === router.ownId ||
-          (!maintenance.includes(nodeId) && router.sightingOf(nodeId).state === 'up')),
-    )?.nodeId;
-    return first === router.ownId ? undefined : first;
-  }
-
-  #forward(
-    { nodeId, address }: { readonly nodeId: NodeId; readonly address: PartitionAddress },
-    { request, deadlineMs }: SerialOperation,
-    done: Done,
-  ): void {
-    const { router, metadata, clock } = this.#parts.context;
-    const epoch = metadata.current()?.metadata.epoch ?? 0;
-    // The network may deliver a message twice, so the receiver treats it as a retry.
-    const forwarded = request.kind === 'transact' ? { ...request, isRetry: true } : request;
-    const question = { kind: 'forward', request: forwarded } as const;
-    const message = {
-      kind: 'serial',
-      epoch,
-      namespace: address.namespace,
-      key: address.partition,
-      question,
-    } as const;
-    this.#parts.counters.forwarded.inc();
-    router.send(
-      nodeId,
-      { request: message, remainingMs: deadlineMs - clock.monotonicMs() },
-      (reply) => {
-        const answer = reply.kind === 'serial' ? reply.answer : undefined;
-        const result = answer?.kind === 'result' ? answer.result : undefined;
-        // This node may succeed where that owner failed, so let it coordinate the retry.
-        if (result === undefined || (result instanceof KvError && result.condition === undefined))
-          this.#parts.contended.delete(address);
-        if (result !== undefined) {
-          done(result);
-          return;
-        }
-        const name = router.nameOf(nodeId);
-        const error = new KvError(
-          'KV_UNAVAILABLE',
-          `unavailable: forwarding to ${name}, which coordinates the partition, failed (${noteOf(reply)})`,
-          { hints: ['kv status'] },
-        );
-        done(
-          withOutcome(
-            error,
-            isWrite(request) && !provesNotApplied({ kind: 'replied', name, reply, tookMs: 0 }),
-          ),
-        );
-      },
-    );
   }
 
   #resultOf(operation: SerialOperation, { effect, round }: Completed): ClientResult {

@@ -213,7 +213,7 @@ describe('a coordinator that lost a ballot', () => {
     return stage;
   }
   const add = (stage: Stage, name: string): Promise<ClientResult | KvError> =>
-    stage.run(stage.send(name, stage.requestOf(ADD), 500));
+    stage.run(stage.send(name, stage.requestOf(ADD)));
 
   it('forwards to the first owner for two seconds', async () => {
     const stage = await afterLoss();
@@ -222,11 +222,10 @@ describe('a coordinator that lost a ballot', () => {
     expect(await add(stage, B)).toMatchObject({ coordinator: B });
   });
 
-  it('coordinates again as soon as that owner fails an operation', async () => {
+  it('coordinates an operation after all if that owner fails it', async () => {
     const stage = await afterLoss();
     await stage.scheduler.advance(50);
     stage.steer(A, {});
-    expect(await add(stage, B)).toBeInstanceOf(KvError);
     expect(await add(stage, B)).toMatchObject({ coordinator: B });
   });
 });
