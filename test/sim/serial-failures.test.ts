@@ -27,6 +27,21 @@ it('keeps an open decision when the only next owner loses its disk', async () =>
   expect(stage.verdict()).toBeUndefined();
 });
 
+it('removes one of two owners as dead, and keeps the decision that the other has open', async () => {
+  const stage = await Stage.open({ replication: { dc1: 2 } });
+  await acceptedByTwo(stage, { ...ADD, id: 'once' });
+  const holders = [B, C].filter((name) => stage.stateKeys(name, 'open').length > 0);
+  expect(holders).toEqual([B]);
+  const { nodeId } = stage.at(B).node;
+  stage.kill(B);
+  for (const name of [A, C]) stage.steer(name);
+  await stage.plan({ kind: 'stage-leave', nodeId, isDead: true });
+
+  expect(await stage.call(Y, { ...ADD, id: 'once' })).toMatchObject({ sums: [1] });
+  expect(await stage.call(Y, GET)).toMatchObject({ value: '1' });
+  expect(stage.verdict()).toBeUndefined();
+});
+
 it.each([
   ['on the only replica', 1, [A], undefined],
   ['on one of two replicas', 2, [A], undefined],

@@ -54,12 +54,19 @@ export function votersOf(
   return voters;
 }
 
-/** Requires the vote of every replica that is not excused, in addition to the usual quorum. */
+/**
+ * Requires the vote of every replica that is not excused. Those must meet every usual quorum, which
+ * for an even number of owners takes only half of them.
+ */
 export function unanimous(voters: Voters, isExcused: (replica: number) => boolean): Voters {
   const members = [...voters.isVoter.keys()].filter(
     (replica) => voters.isVoter[replica] === true && !isExcused(replica),
   );
-  const groups = [...voters.requirement.groups, { dc: undefined, needed: members.length, members }];
+  const meeting = voters.requirement.groups.map((group) => ({
+    ...group,
+    needed: Math.min(group.needed, group.members.length - group.needed + 1),
+  }));
+  const groups = [...meeting, { dc: undefined, needed: members.length, members }];
   const requirement: Requirement = { level: 'all', groups };
   return { ...voters, requirement, isQuorum: (passes) => meets(requirement, passes) };
 }
