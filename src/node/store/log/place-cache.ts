@@ -27,13 +27,10 @@ export class PlaceCache {
   get(key: Uint8Array): KnownPlace | undefined {
     const bytes = this.#cache.get(key, cacheHash(key));
     if (bytes === undefined) return undefined;
-    if (bytes.length < FIXED) return bytes.length === 0 ? 'none' : 'index';
-    return {
-      segment: readU32be(bytes, 0),
-      position: readU32be(bytes, 4),
-      length: readU32be(bytes, 8),
-      head: bytes.length === FIXED ? undefined : bytes.subarray(FIXED),
-    };
+    const place = decodeLocation(bytes, 0, bytes.length);
+    if (typeof place === 'string' || bytes.length === FIXED) return place;
+    const { segment, position, length } = place;
+    return { segment, position, length, head: bytes.subarray(FIXED) };
   }
 
   /** Like `get`, but omits the head of a large value, which saves a copy. */
