@@ -1,5 +1,6 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { KvClient } from '../../../src/client/client.js';
+import { LIMITS } from '../../../src/core/limits.js';
 import { utf8Encode } from '../../../src/stdx/bytes.js';
 import { QuorumLoad } from '../quorum-load.js';
 import { RealCluster } from '../real-cluster.js';
@@ -79,11 +80,15 @@ describe('three node processes under quorum load', () => {
   });
 
   it('keep over 40% of their throughput when one is paused', async () => {
+    // The restarted nodes have new ports, and this client must use all three.
+    client.close();
+    client = cluster.client();
     const load = new QuorumLoad(client, IN_FLIGHT);
-    await load.more(200);
+    await load.more(WINDOW);
     const before = await rate(load);
     cluster.node('n3').process.signal('SIGSTOP');
-    // Requests already sent to the paused node must time out first.
+    // The client learns of the pause from requests that time out, and may not have sent one yet.
+    await load.delayed(LIMITS.requestMs / 2);
     await load.renewed();
     const during = await rate(load);
     cluster.node('n3').process.signal('SIGCONT');
@@ -97,9 +102,13 @@ describe('three node processes under quorum load', () => {
   });
 });
 
-/** Operations per second over the next window. */
+/** Operations per second in the median of five windows, so that one hiccup does not decide. */
 async function rate(load: QuorumLoad): Promise<number> {
-  const startMs = performance.now();
-  await load.more(WINDOW);
-  return (WINDOW * 1_000) / (performance.now() - startMs);
+  const rates: number[] = [];
+  while (rates.length < 5) {
+    const startMs = performance.now();
+    await load.more(WINDOW);
+    rates.push((WINDOW * 1_000) / (performance.now() - startMs));
+  }
+  return rates.sort((a, b) => a - b)[2]!;
 }
