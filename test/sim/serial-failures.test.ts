@@ -1,4 +1,5 @@
 import { expect, it } from 'vitest';
+import type { MetadataChange } from '../../src/core/metadata/cluster-metadata.js';
 import { DATA_KEYS } from '../../src/core/version/data-key.js';
 import { SHARD_FOLDER } from '../../src/node/store/store.js';
 import { A, B, C, D, Stage, via, X, Y } from '../scenarios/serial/stage.js';
@@ -39,6 +40,71 @@ it('removes one of two owners as dead, and keeps the decision that the other has
 
   expect(await stage.call(Y, { ...ADD, id: 'once' })).toMatchObject({ sums: [1] });
   expect(await stage.call(Y, GET)).toMatchObject({ value: '1' });
+  expect(stage.verdict()).toBeUndefined();
+});
+
+/** Stops `dead`, lets `witnesses` hand over their proposals, and cancels the removal. */
+async function removeAndCancel(
+  stage: Stage,
+  dead: readonly string[],
+  witnesses: readonly string[],
+): Promise<void> {
+  const change = (entry: MetadataChange): Promise<unknown> =>
+    stage.run(stage.at(D).node.metadata.change(() => entry, 5_000));
+  const nodeIds = dead.map((name) => stage.at(name).node.nodeId);
+  for (const name of dead) stage.kill(name);
+  await stage.scheduler.advance(30_000);
+  for (const name of witnesses) stage.steer(name);
+  stage.stallsMoves = true;
+  for (const nodeId of nodeIds) await change({ kind: 'stage-leave', nodeId, isDead: true });
+  await change({ kind: 'begin-plan' });
+  await stage.scheduler.advance(10_000);
+  const { id, step } = stage.view(D).metadata.plan!;
+  expect(step).toBe('write-both');
+  await change({ kind: 'step-plan', plan: id, to: 'cancelled' });
+  stage.stallsMoves = false;
+}
+
+it('applies an id once after the removal of one of two owners is cancelled', async () => {
+  const stage = await Stage.open({ replication: { dc1: 2 } });
+  await acceptedByTwo(stage, { ...ADD, id: 'once' });
+  await removeAndCancel(stage, [B], [A, B, C]);
+  await stage.start(B);
+  await stage.scheduler.advance(60_000);
+  await stage.loseDisk(A);
+  await stage.scheduler.advance(60_000);
+
+  expect(await stage.call(Y, { ...ADD, id: 'once' })).toMatchObject({ sums: [1] });
+  expect(stage.verdict()).toBeUndefined();
+});
+
+it('decides one history when each half of four owners is removed as dead and returns', async () => {
+  const stage = await Stage.open({ replication: { dc1: 2, dc2: 2 } });
+  const halves = [
+    [A, X],
+    [B, Y],
+  ] as const;
+  for (const name of halves.flat()) stage.steer(name, {});
+  for (const [id, holder] of [
+    ['p', A],
+    ['q', B],
+  ] as const) {
+    stage.steer(C, { prepare: [holder, X, Y], accept: [holder] });
+    await stage.call(C, { ...ADD, id });
+    await stage.scheduler.advance(3_000);
+  }
+  stage.steer(C);
+  for (const [live, dead] of [halves, halves.toReversed()]) {
+    await removeAndCancel(stage, dead, live);
+    for (const name of halves.flat()) stage.steer(name, {});
+    for (const name of dead) await stage.start(name);
+    await stage.scheduler.advance(3_000);
+  }
+  for (const name of halves.flat()) stage.steer(name);
+  await stage.scheduler.advance(10_000);
+
+  for (const id of ['p', 'q']) await stage.call(C, { ...ADD, id });
+  expect(await stage.call(C, GET)).toMatchObject({ value: '2' });
   expect(stage.verdict()).toBeUndefined();
 });
 

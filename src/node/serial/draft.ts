@@ -36,7 +36,14 @@ export type Command =
   | Write
   | { readonly kind: 'read'; readonly key: Uint8Array }
   /** Decides a proposal, so that every earlier one is committed on a quorum or can never apply. */
-  | { readonly kind: 'settle'; readonly isUnanimous?: boolean };
+  | { readonly kind: 'settle'; readonly fallback?: Fallback | undefined };
+
+/**
+ * A ballot for a partition without an intact quorum. Both ask every surviving voter. `unanimous`
+ * admits replicas with lost or corrupt state. `carry` decides nothing: it only gives the highest
+ * vote to the next owners.
+ */
+export type Fallback = 'unanimous' | 'carry';
 
 export type Effect =
   | { readonly kind: 'read'; readonly record: StoredRecord | undefined; readonly found: boolean }

@@ -1,4 +1,4 @@
-import { KvError } from '../../core/errors.js';
+import { expected, KvError } from '../../core/errors.js';
 import type { DataReply } from '../../core/messages.js';
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
 import type { SlotRun } from '../../core/repair/slot-map.js';
@@ -18,7 +18,7 @@ import { SERIAL_LIMITS } from './serial-limits.js';
 
 export interface HandoverParts {
   readonly context: OperationContext;
-  readonly coordinator: Pick<SerialCoordinator, 'settle'>;
+  readonly coordinator: Pick<SerialCoordinator, 'settle' | 'carry'>;
 }
 
 type Listing = 'list-heads' | 'list-receipts';
@@ -62,9 +62,19 @@ export class Handover implements StateHandover {
     const fenceMs = Math.max(lostMs, isTransfer ? await this.#abovePromisesMs() : 0);
     for (const nodeId of partners)
       for await (const partitions of this.#openOn(nodeId, fenceMs))
-        await eachAtOnce(partitions, SERIAL_LIMITS.settlesAtOnce, async (partition) => {
-          await this.#parts.coordinator.settle(this.#order.namespace, partition);
-        });
+        await eachAtOnce(partitions, SERIAL_LIMITS.settlesAtOnce, (partition) =>
+          this.#finish(partition),
+        );
+  }
+
+  async #finish(partition: Uint8Array): Promise<void> {
+    const { coordinator } = this.#parts;
+    const { namespace, isTransfer, isWhole } = this.#order;
+    const error = await coordinator.settle(namespace, partition).catch(expected);
+    if (error === undefined) return;
+    // Half of the old owners are enough to move a range, but not to decide.
+    if (isTransfer && !isWhole) await coordinator.carry(namespace, partition);
+    else throw error;
   }
 
   async copyState(): Promise<void> {

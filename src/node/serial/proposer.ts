@@ -8,7 +8,14 @@ import type { OperationKind } from '../coordinator/explain.js';
 import { OperationTimer } from '../coordinator/operation-timers.js';
 import type { TraceRecorder } from '../coordinator/trace-recorder.js';
 import { LIMITS } from '../../core/limits.js';
-import { Draft, keysReadBy, type Command, type DraftBasis, type Effect } from './draft.js';
+import {
+  Draft,
+  keysReadBy,
+  type Command,
+  type DraftBasis,
+  type Effect,
+  type Fallback,
+} from './draft.js';
 import { finishing, higherOf, isAbove } from './paxos-rules.js';
 import { failureOf, isRefusedByAll, timeoutOf, withOutcome } from './round-failure.js';
 import { Round, type ProposerParts } from './round.js';
@@ -110,10 +117,11 @@ export class Proposer {
         waiting.timer.owner.onTimer();
         continue;
       }
-      // A replica with lost data may vote in a unanimous ballot, but must not serve clients.
-      if (isUnanimous(waiting) && batch.length > 0) break;
+      // The voters of a fallback may not form an intact quorum, so they must not serve clients.
+      const isFallback = fallbackOf(waiting) !== undefined;
+      if (isFallback && batch.length > 0) break;
       batch.push(waiting);
-      if (waiting.runsAlone || isUnanimous(waiting) || this.#waiting.size === 1) break;
+      if (waiting.runsAlone || isFallback || this.#waiting.size === 1) break;
       keys += command.kind === 'write' ? command.conditions.length + command.writes.length : 1;
       bytes += command.kind === 'write' ? transactionBytes(command) : 0;
       if (keys >= SERIAL_LIMITS.batchKeys || bytes >= SERIAL_LIMITS.batchBytes) break;
@@ -137,7 +145,7 @@ export class Proposer {
     const round = new Round(this.#parts, {
       address: this.#address,
       operation: operationOf(batch[0]!),
-      isUnanimous: isUnanimous(batch[0]!),
+      fallback: fallbackOf(batch[0]!),
       deadlineMs,
       traces,
     });
@@ -178,6 +186,13 @@ export class Proposer {
     const basis = await round.prepare({ kind: 'prepare', ballot, keys: keysOf(batch), ids });
     if (basis === undefined) return false;
     const { isDecided, proposal, watermarkMs } = basis.survey;
+    if (fallbackOf(batch[0]!) === 'carry') {
+      // These voters cannot tell whether it is decided, so they accept it again in any case.
+      const isCarried =
+        proposal === undefined || (await round.decide(ballot, finishing(proposal, watermarkMs)));
+      if (isCarried) this.#complete(batch[0]!, { kind: 'settled' }, round);
+      return isCarried;
+    }
     if (isDecided || proposal === undefined)
       return await this.#decide(round, basis, { batch, versions });
     const isFinished = await round.decide(ballot, finishing(proposal, watermarkMs));
@@ -327,8 +342,8 @@ export class Proposer {
   }
 }
 
-function isUnanimous({ submission: { command } }: Waiting): boolean {
-  return command.kind === 'settle' && command.isUnanimous === true;
+function fallbackOf({ submission: { command } }: Waiting): Fallback | undefined {
+  return command.kind === 'settle' ? command.fallback : undefined;
 }
 
 function operationOf({ submission }: Waiting): OperationKind {

@@ -19,11 +19,11 @@ import { observeReply, type OperationContext } from '../coordinator/operation-co
 import type { TraceRecorder } from '../coordinator/trace-recorder.js';
 import type { HintKeeper } from '../services.js';
 import type { ContendedPartitions } from './contended-partitions.js';
-import type { Draft, DraftBasis } from './draft.js';
+import type { Draft, DraftBasis, Fallback } from './draft.js';
 import { isAbove, isSame, openWith, surveyOf } from './paxos-rules.js';
 import { Poll, type Electorate, type PollTask } from './poll.js';
 import type { SerialMetrics } from './serial-metrics.js';
-import { unanimous, votersOf, type Voters } from './voters.js';
+import { surviving, unanimous, votersOf, type Voters } from './voters.js';
 import type { DurableHlc } from '../store/hlc-service.js';
 import type { CommitQueue } from './commit-queue.js';
 
@@ -44,7 +44,7 @@ export interface ProposerParts {
 export interface RoundTask {
   readonly address: PartitionAddress;
   readonly operation: OperationKind;
-  readonly isUnanimous: boolean;
+  readonly fallback: Fallback | undefined;
   readonly deadlineMs: number;
   readonly traces: readonly TraceRecorder[];
 }
@@ -73,14 +73,15 @@ export class Round implements Electorate {
     this.deadlineMs = task.deadlineMs;
     const voters = votersOf(plans(), task.address);
     this.alive = router.aliveOf(voters.plan);
-    this.voters = task.isUnanimous
-      ? unanimous(
-          voters,
-          (replica) =>
-            this.alive[replica] !== true &&
-            isDead(parts.context, voters.plan.replicas[replica]!.nodeId),
-        )
-      : voters;
+    this.voters =
+      task.fallback === undefined
+        ? voters
+        : unanimous(
+            task.fallback === 'carry' ? surviving(voters) : voters,
+            (replica) =>
+              this.alive[replica] !== true &&
+              isDead(parts.context, voters.plan.replicas[replica]!.nodeId),
+          );
     const { plan, requirement, isVoter, preferred } = this.voters;
     const short = findUnavailable(requirement, this.alive);
     if (short !== undefined) throw unavailable(task.operation, short, router.sightingsOf(plan));
@@ -143,9 +144,10 @@ export class Round implements Electorate {
       },
     });
     this.#parts.commits.flush();
-    const isDecided = await deciding;
-    if (isDecided) for (const replica of this.alive.keys()) this.#commit(replica, accept);
-    return isDecided;
+    const isAccepted = await deciding;
+    if (isAccepted && this.#task.fallback !== 'carry')
+      for (const replica of this.alive.keys()) this.#commit(replica, accept);
+    return isAccepted;
   }
 
   /** Sends the newest records to the replicas that promised with older ones. Failures are harmless. */
@@ -268,7 +270,7 @@ export class Round implements Electorate {
   }
 
   #send(replica: number, step: PartitionQuestion, then: Done): void {
-    const question = this.#task.isUnanimous ? { ...step, isUnanimous: true } : step;
+    const question = this.#task.fallback === 'unanimous' ? { ...step, isUnanimous: true } : step;
     const { router, clock, hlc } = this.context;
     const { epoch, namespace, replicas } = this.voters.plan;
     const { address, traces } = this.#task;

@@ -18,7 +18,7 @@ import { ChurnMap } from '../../stdx/churn-map.js';
 import type { ReplicaPlan } from '../coordinator/replica-plan.js';
 import { neededIn } from '../coordinator/requirement.js';
 import type { TraceRecorder } from '../coordinator/trace-recorder.js';
-import type { Command } from './draft.js';
+import type { Command, Fallback } from './draft.js';
 import { forward, forwardingOf, type Forwarding } from './forwarding.js';
 import { nameOf } from './lanes.js';
 import { Proposer, type Completed, type Submission } from './proposer.js';
@@ -100,17 +100,23 @@ export class SerialCoordinator {
   /** Commits every earlier proposal of a partition on a quorum, or rules it out. @throws KvError */
   async settle(namespace: number, partition: Uint8Array): Promise<void> {
     const address = addressOf(namespace, partition);
-    const result = await this.#settle(address, false);
+    const result = await this.#settle(address, undefined);
     // Lost or corrupt state may leave no quorum. Asking every voter finds all surviving votes.
-    if (result instanceof KvError && (await this.#settle(address, true)) instanceof KvError)
+    if (result instanceof KvError && (await this.#settle(address, 'unanimous')) instanceof KvError)
       throw result;
   }
 
-  #settle(address: PartitionAddress, isUnanimous: boolean): Promise<Completed | KvError> {
+  /** Gives a moving partition's highest vote to its next owners, and decides nothing. @throws KvError */
+  async carry(namespace: number, partition: Uint8Array): Promise<void> {
+    const result = await this.#settle(addressOf(namespace, partition), 'carry');
+    if (result instanceof KvError) throw result;
+  }
+
+  #settle(address: PartitionAddress, fallback: Fallback | undefined): Promise<Completed | KvError> {
     const deadlineMs = this.#parts.context.clock.monotonicMs() + LIMITS.requestMs;
     return new Promise((done) => {
       this.#submit(address, {
-        command: { kind: 'settle', isUnanimous },
+        command: { kind: 'settle', fallback },
         deadlineMs,
         trace: undefined,
         done,

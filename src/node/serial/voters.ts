@@ -54,20 +54,27 @@ export function votersOf(
   return voters;
 }
 
-/**
- * Requires the vote of every replica that is not excused. Those must meet every usual quorum, which
- * for an even number of owners takes only half of them.
- */
+/** Requires the vote of every replica that is not excused, in addition to the usual quorum. */
 export function unanimous(voters: Voters, isExcused: (replica: number) => boolean): Voters {
   const members = [...voters.isVoter.keys()].filter(
     (replica) => voters.isVoter[replica] === true && !isExcused(replica),
   );
-  const meeting = voters.requirement.groups.map((group) => ({
-    ...group,
-    needed: Math.min(group.needed, group.members.length - group.needed + 1),
-  }));
-  const groups = [...meeting, { dc: undefined, needed: members.length, members }];
+  const groups = [...voters.requirement.groups, { dc: undefined, needed: members.length, members }];
   const requirement: Requirement = { level: 'all', groups };
+  return { ...voters, requirement, isQuorum: (passes) => meets(requirement, passes) };
+}
+
+/**
+ * Lowers the quorum of a moving range's old owners to the fewest that meet every majority. Such a
+ * ballot sees every decision, but cannot make one.
+ */
+export function surviving(voters: Voters): Voters {
+  const groups = voters.requirement.groups.map((group) => {
+    const { of, needed, members } = group;
+    const meeting = Math.ceil(members.length / 2);
+    return of === 'old' ? { ...group, needed: Math.min(needed, meeting) } : group;
+  });
+  const requirement: Requirement = { ...voters.requirement, groups };
   return { ...voters, requirement, isQuorum: (passes) => meets(requirement, passes) };
 }
 

@@ -29,6 +29,7 @@ import { BootedCluster } from '../cluster/booted-cluster.js';
 export const [D, A, B, C, X, Y] = ['n1', 'n2', 'n3', 'n4', 'n5', 'n6'] as const;
 
 const STEERED = ['inspect', 'prepare', 'accept', 'commit', 'write'] as const;
+const CUT_OFF = { kind: 'failed', code: 'KV_UNREACHABLE', message: 'cut off' } as const;
 
 /** The nodes that each kind of message reaches. Kinds that are not listed reach none. */
 type Reach = Partial<Record<(typeof STEERED)[number], readonly string[]>> & {
@@ -48,6 +49,8 @@ export class Stage extends BootedCluster {
   partition = '';
   /** An owner that takes no part in the repairs that D drives, as if it were down. */
   absent: string | undefined;
+  /** Keeps a move from finishing, after it has dealt with the open proposals. */
+  stallsMoves = false;
   readonly #history: SerialCall[] = [];
   readonly #reach = new Map<string, Reach>();
   readonly #held = new Map<string, (() => void)[]>();
@@ -199,9 +202,9 @@ export class Stage extends BootedCluster {
       const send = (): void => {
         data(request, remainingMs, done);
       };
-      if (reach === undefined || kind === undefined) send();
-      else if (reach[kind]?.includes(link.address.host) !== true)
-        done({ kind: 'failed', code: 'KV_UNREACHABLE', message: 'cut off' });
+      if (this.stallsMoves && kindOf(request) === 'list-heads') done(CUT_OFF);
+      else if (reach === undefined || kind === undefined) send();
+      else if (reach[kind]?.includes(link.address.host) !== true) done(CUT_OFF);
       else if (reach.holds?.includes(link.address.host) === true && kind === 'accept')
         this.#held.set(from, [...(this.#held.get(from) ?? []), send]);
       else send();
