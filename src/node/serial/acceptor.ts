@@ -478,7 +478,7 @@ function commitOperations(
       value: encodeReceipt(key, receipt),
       isNew: filter.isAbsent(receipt.id),
     });
-    filter.note(receipt.id);
+    filter.noteWritten(receipt.id);
   }
   return operations;
 }

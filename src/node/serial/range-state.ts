@@ -16,7 +16,6 @@ import {
   type StateKey,
 } from '../../core/serial/state-format.js';
 import { compareBytes } from '../../stdx/bytes.js';
-import type { BatchOperation } from '../../env/storage.js';
 import type { Acceptor } from './acceptor.js';
 import type { BallotGate } from './ballot-gate.js';
 import type { Lanes } from './lanes.js';
@@ -110,38 +109,34 @@ export class RangeState {
     if (receipt === undefined)
       throw new KvError('KV_CORRUPT', 'received Paxos state failed its checksum');
     this.#parts.filter.note(receipt.id);
-    await replaceReceipt({ lanes, state }, address, {
-      operation: { type: 'put', key, value },
+    await putReceipt({ lanes, state }, address, {
+      entry: { key, value },
       replaces: (held) => isAbove(receipt.version, held?.version),
     });
   }
 }
 
 /**
- * Changes a stored receipt. A commit may reuse a user's id at any time, so that takes the lane's
- * turn and checks `replaces` again. Any other id only ever has one receipt.
+ * Stores a receipt outside a commit. A commit may reuse a user's id at any time, so that takes the
+ * lane's turn and checks `replaces`. Any other id only ever has one receipt.
  */
-export async function replaceReceipt(
+export async function putReceipt(
   { lanes, state }: Pick<RangeStateParts, 'lanes' | 'state'>,
   address: StateKey,
   {
-    operation,
+    entry: { key, value },
     replaces,
-  }: {
-    readonly operation: BatchOperation;
-    readonly replaces: (held: Receipt | undefined) => boolean;
-  },
+  }: { readonly entry: KeyValue; readonly replaces: (held: Receipt | undefined) => boolean },
 ): Promise<void> {
-  // A put must not overtake a commit that has declared the same key as new.
-  const priority = operation.type === 'put' ? 'live' : 'background';
-  const write = (): Promise<void> => state.write({ operations: [operation], priority });
+  // It is live, so that it cannot overtake a commit that has declared the same key as new.
+  const write = (): Promise<void> =>
+    state.write({ operations: [{ type: 'put', key, value }], priority: 'live' });
   if (!isUserId(address.id)) {
     await write();
     return;
   }
   await lanes.of(address).inTurn(async () => {
-    const held = await state.get(operation.key);
-    if (replaces(held instanceof Uint8Array ? decodeReceipt(operation.key, held) : undefined))
-      await write();
+    const held = await state.get(key);
+    if (replaces(held instanceof Uint8Array ? decodeReceipt(key, held) : undefined)) await write();
   });
 }

@@ -12,8 +12,20 @@ const BUCKETS = 16_384;
 export class ReceiptFilter {
   #latestMs: Float64Array | undefined;
   #isComplete = false;
+  #written = 0;
 
-  /** Call it before a receipt is written, and for each one found on disk. */
+  /** The receipts that commits have written since the start. */
+  get written(): number {
+    return this.#written;
+  }
+
+  /** Call it before a commit writes a receipt. */
+  noteWritten(id: Uint8Array): void {
+    this.#written += 1;
+    this.note(id);
+  }
+
+  /** Call it before a receipt is adopted, and for each one found on disk. */
   note(id: Uint8Array): void {
     if (isUserId(id)) return;
     const latestMs = (this.#latestMs ??= new Float64Array(BUCKETS));

@@ -41,6 +41,8 @@ export const SERIAL_LIMITS = {
   /** Size of a page of state that is listed or swept. */
   pageEntries: 512,
   pageBytes: 256 * 1024,
+  /** The most pages in one step of the receipt sweep. Their removals fit the background queue. */
+  sweepPages: 16,
   /** The longest pause between sweeps of receipts, and of heads. A shorter grace period caps both. */
   receiptSweepMs: 5 * 60_000,
   headSweepMs: 6 * 3_600_000,

@@ -89,10 +89,11 @@ export class StateStore {
     });
   }
 
-  /** Reads the page of a range that follows `after`. `until` is undefined on the last page. */
+  /** Reads the pages of a range that follow `after`. `until` is undefined at the end. */
   async page(
     { gte, lt }: KeyRange,
     after: Uint8Array | undefined,
+    pages = 1,
   ): Promise<{
     readonly entries: readonly KeyValue[];
     readonly until: Uint8Array | undefined;
@@ -104,7 +105,7 @@ export class StateStore {
     for await (const entry of this.#store.scan({ gte: after ? keyAfter(after) : gte, lt })) {
       entries.push(entry);
       sizeBytes += entry.key.length + entry.value.length;
-      if (entries.length === pageEntries || sizeBytes >= pageBytes)
+      if (entries.length === pages * pageEntries || sizeBytes >= pages * pageBytes)
         return { entries, until: entry.key, sizeBytes };
     }
     return { entries, until: undefined, sizeBytes };

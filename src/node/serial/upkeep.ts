@@ -1,41 +1,38 @@
 import { KvError } from '../../core/errors.js';
-import type { KeyValue, Receipt } from '../../core/serial/serial-messages.js';
+import type { KeyValue } from '../../core/serial/serial-messages.js';
 import {
   decodeHead,
-  decodeReceipt,
   decodeStateKey,
-  encodeReceipt,
   STATE_KEYS,
   STATE_KIND,
-  STATE_PREFIX,
   type StateKey,
 } from '../../core/serial/state-format.js';
-import type { ClusterSettings } from '../../core/settings.js';
 import { STORE_LIMITS } from '../../core/store-limits.js';
 import type { Clock } from '../../env/clock.js';
 import type { Logger } from '../../env/log.js';
 import { pause } from '../../env/pause.js';
 import type { Random } from '../../env/random.js';
 import { eachAtOnce } from '../../stdx/at-once.js';
-import type { HlcService } from '../services.js';
 import { Pace } from '../store/pace.js';
-import { replaceReceipt, type RangeStateParts } from './range-state.js';
-import { damagedReceipt } from './receipts.js';
+import { RECEIPT_KEYS, ReceiptSweep, type ReceiptSweepParts } from './receipt-sweep.js';
 import type { SerialCoordinator } from './serial-coordinator.js';
 import { SERIAL_LIMITS } from './serial-limits.js';
 import type { KeyRange } from '../../env/storage.js';
 
-export interface UpkeepParts extends RangeStateParts {
+export interface UpkeepParts extends ReceiptSweepParts {
   readonly clock: Clock;
-  readonly hlc: HlcService;
   readonly random: Random;
   readonly log: Logger;
-  readonly settings: () => ClusterSettings;
   readonly coordinator: Pick<SerialCoordinator, 'settle'>;
   readonly stopping: AbortSignal;
 }
 
-const RECEIPTS_START = Uint8Array.of(STATE_PREFIX, STATE_KIND.receipt);
+interface Sweep {
+  readonly restsPerWork: number;
+  /** The number of pages that the next step reads. */
+  readonly pages: () => number;
+  readonly step: (entries: readonly KeyValue[]) => Promise<unknown>;
+}
 
 /** Finishes abandoned proposals, and removes expired receipts, purged heads and unowned state. */
 export class Upkeep {
@@ -51,14 +48,8 @@ export class Upkeep {
     const { graceMs } = this.#parts.settings();
     this.#running ??= Promise.all([
       this.#repeat(SERIAL_LIMITS.openLookMs, () => this.#finishAbandoned()),
-      this.#repeat(Math.min(SERIAL_LIMITS.receiptSweepMs, graceMs), async () => {
-        // Every write leaves a receipt, so this sweep must keep up with the writes.
-        if (await this.#sweep({ gte: RECEIPTS_START, lt: STATE_KEYS.lt }, 1))
-          this.#parts.filter.complete();
-      }),
-      this.#repeat(Math.min(SERIAL_LIMITS.headSweepMs, graceMs), () =>
-        this.#sweep({ gte: STATE_KEYS.gte, lt: RECEIPTS_START }, STORE_LIMITS.scrubRestsPerWork),
-      ),
+      this.#repeat(Math.min(SERIAL_LIMITS.receiptSweepMs, graceMs), () => this.#sweepReceipts()),
+      this.#repeat(Math.min(SERIAL_LIMITS.headSweepMs, graceMs), () => this.#sweepHeads()),
     ]);
   }
 
@@ -98,8 +89,27 @@ export class Upkeep {
     });
   }
 
+  async #sweepReceipts(): Promise<void> {
+    const sweep = new ReceiptSweep(this.#parts);
+    const isComplete = await this.#sweep(RECEIPT_KEYS, {
+      restsPerWork: 1,
+      pages: () => sweep.nextPages(),
+      step: (entries) => sweep.step(entries, (address, key) => this.#disown(address, key)),
+    });
+    if (isComplete) this.#parts.filter.complete();
+  }
+
+  #sweepHeads(): Promise<boolean> {
+    const range = { gte: STATE_KEYS.gte, lt: RECEIPT_KEYS.gte };
+    return this.#sweep(range, {
+      restsPerWork: STORE_LIMITS.scrubRestsPerWork,
+      pages: () => 1,
+      step: (entries) => Promise.all(entries.map((entry) => this.#sweepHead(entry))),
+    });
+  }
+
   /** Returns whether it reached the end of the range. */
-  async #sweep(range: KeyRange, restsPerWork: number): Promise<boolean> {
+  async #sweep(range: KeyRange, { restsPerWork, pages, step }: Sweep): Promise<boolean> {
     const { state, clock, hlc, stopping } = this.#parts;
     if (!hlc.isCompared()) return false;
     const pace = new Pace(clock, {
@@ -108,8 +118,8 @@ export class Upkeep {
     });
     let after: Uint8Array | undefined;
     const sweepPage = async (): ReturnType<typeof state.page> => {
-      const page = await state.page(range, after);
-      await Promise.all(page.entries.map((entry) => this.#sweepEntry(entry)));
+      const page = await state.page(range, after, pages());
+      await step(page.entries);
       return page;
     };
     do after = (await pace.work(stopping, sweepPage)).until;
@@ -117,19 +127,11 @@ export class Upkeep {
     return after === undefined;
   }
 
-  async #sweepEntry({ key, value }: KeyValue): Promise<void> {
+  async #sweepHead({ key, value }: KeyValue): Promise<void> {
     const { state, lanes, acceptor, isOwned } = this.#parts;
     const address = decodeStateKey(key);
     if (address === undefined) return;
-    if (address.kind === STATE_KIND.receipt) this.#parts.filter.note(address.id);
-    if (!isOwned(address)) {
-      const refuses = (): KvError | undefined =>
-        isOwned(address)
-          ? new KvError('KV_EPOCH_CHANGED', 'this node now owns the range')
-          : undefined;
-      await state.write({ operations: [{ type: 'del', key }], priority: 'background', refuses });
-    } else if (address.kind === STATE_KIND.receipt)
-      await this.#sweepReceipt(address, { key, value });
+    if (!isOwned(address)) await this.#disown(address, key);
     // A corrupt head passes this test too, so that loading it starts its replacement.
     else if (
       address.kind === STATE_KIND.head &&
@@ -140,25 +142,13 @@ export class Upkeep {
     }
   }
 
-  async #sweepReceipt(address: StateKey, { key, value }: KeyValue): Promise<void> {
-    const { hlc, settings } = this.#parts;
-    const marginMs = 2 * settings().clockSkewMaxMs;
-    // Replies carry this clock, so a coordinator that misses the receipt also knows that it expired.
-    const nowMs = hlc.read().ms;
-    const isExpired = (held: Receipt | undefined): boolean =>
-      held !== undefined && held.untilMs + marginMs < nowMs;
-    const receipt = decodeReceipt(key, value);
-    if (isExpired(receipt))
-      await replaceReceipt(this.#parts, address, {
-        operation: { type: 'del', key },
-        replaces: isExpired,
-      });
-    else if (receipt === undefined) {
-      const marker = encodeReceipt(key, damagedReceipt(address.id, nowMs + SERIAL_LIMITS.userIdMs));
-      await replaceReceipt(this.#parts, address, {
-        operation: { type: 'put', key, value: marker },
-        replaces: (held) => held === undefined,
-      });
-    }
+  /** Removes an entry of a partition that this node does not own. */
+  #disown(address: StateKey, key: Uint8Array): Promise<void> {
+    const { state, isOwned } = this.#parts;
+    const refuses = (): KvError | undefined =>
+      isOwned(address)
+        ? new KvError('KV_EPOCH_CHANGED', 'this node now owns the range')
+        : undefined;
+    return state.write({ operations: [{ type: 'del', key }], priority: 'background', refuses });
   }
 }

@@ -1,8 +1,9 @@
 import { KvError } from '../../../src/core/errors.js';
-import type { DataRequest } from '../../../src/core/messages.js';
+import type { DataReply, DataRequest } from '../../../src/core/messages.js';
 import type { MetadataChange, NamespaceSpec } from '../../../src/core/metadata/cluster-metadata.js';
 import { namespaceNamed } from '../../../src/core/metadata/namespaces.js';
 import type { ClientRequest, ClientResult } from '../../../src/core/operations.js';
+import type { KeyValue } from '../../../src/core/serial/serial-messages.js';
 import { STATE_KEYS, STATE_KIND } from '../../../src/core/serial/state-format.js';
 import type { PeerLink } from '../../../src/env/transport.js';
 import { eachTurn } from '../../../src/node/io/turn.js';
@@ -54,6 +55,8 @@ export class Stage extends BootedCluster {
   readonly #history: SerialCall[] = [];
   readonly #reach = new Map<string, Reach>();
   readonly #held = new Map<string, (() => void)[]>();
+  /** D's links, by peer. */
+  readonly #links = new Map<string, PeerLink>();
 
   static async open({
     graceMs,
@@ -183,6 +186,18 @@ export class Stage extends BootedCluster {
     await this.scheduler.advance(1_500);
   }
 
+  /** Gives a node Paxos state, as a handover does. */
+  adopt(name: string, entries: readonly KeyValue[]): Promise<DataReply> {
+    const { epoch } = this.view(D).metadata;
+    const question = { kind: 'adopt', entries } as const;
+    const request = { epoch, namespace: this.namespaceId, key: new Uint8Array(0), question };
+    return this.run(
+      new Promise((done) => {
+        this.#links.get(name)!.data({ kind: 'serial', ...request }, 60_000, done);
+      }),
+    );
+  }
+
   stateKeys(name: string, kind: keyof typeof STATE_KIND): readonly Uint8Array[] {
     return this.machine(name)
       .disk.keys(SHARD_FOLDER, STATE_KEYS)
@@ -190,6 +205,7 @@ export class Stage extends BootedCluster {
   }
 
   #steered(from: string, link: PeerLink): PeerLink {
+    if (from === D) this.#links.set(link.address.host, link);
     const repair = link.repair.bind(link);
     link.repair = (request, remainingMs) =>
       from === D && link.address.host === this.absent

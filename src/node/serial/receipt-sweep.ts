@@ -1,0 +1,118 @@
+import type { KeyValue } from '../../core/serial/serial-messages.js';
+import {
+  decodeReceipt,
+  decodeStateKey,
+  encodeReceipt,
+  STATE_KEYS,
+  STATE_KIND,
+  STATE_PREFIX,
+  type StateKey,
+} from '../../core/serial/state-format.js';
+import type { ClusterSettings } from '../../core/settings.js';
+import type { HlcService } from '../services.js';
+import { nameOf } from './lanes.js';
+import { putReceipt, type RangeStateParts } from './range-state.js';
+import { damagedReceipt, isUserId } from './receipts.js';
+import { SERIAL_LIMITS } from './serial-limits.js';
+
+export interface ReceiptSweepParts extends RangeStateParts {
+  readonly hlc: HlcService;
+  readonly settings: () => ClusterSettings;
+}
+
+/** The store range of all receipts. */
+export const RECEIPT_KEYS = {
+  gte: Uint8Array.of(STATE_PREFIX, STATE_KIND.receipt),
+  lt: STATE_KEYS.lt,
+} as const;
+
+/** Receipts visited for each one that is written meanwhile. A sweep meets most before they expire. */
+const VISITS_PER_WRITE = 4;
+
+/** One pass over the receipts. It removes the expired ones, and marks the corrupt ones. */
+export class ReceiptSweep {
+  readonly #parts: ReceiptSweepParts;
+  #written: number;
+
+  constructor(parts: ReceiptSweepParts) {
+    this.#parts = parts;
+    this.#written = parts.filter.written;
+  }
+
+  /** Sizes the next step. A step waits as long as a write does, so it must grow with the writes. */
+  nextPages(): number {
+    const { written } = this.#parts.filter;
+    const pages = (VISITS_PER_WRITE * (written - this.#written)) / SERIAL_LIMITS.pageEntries;
+    this.#written = written;
+    return Math.min(SERIAL_LIMITS.sweepPages, 1 + Math.floor(pages));
+  }
+
+  /** Sweeps the entries that this node owns, and passes the others to `disown`. @throws KvError */
+  async step(
+    entries: readonly KeyValue[],
+    disown: (address: StateKey, key: Uint8Array) => Promise<void>,
+  ): Promise<void> {
+    const { filter, isOwned } = this.#parts;
+    const work: Promise<void>[] = [];
+    const generated: Uint8Array[] = [];
+    const byPartition = new Map<string, { address: StateKey; keys: Uint8Array[] }>();
+    const beforeMs = this.#expiredBeforeMs();
+    for (const { key, value } of entries) {
+      const address = decodeStateKey(key);
+      if (address?.kind !== STATE_KIND.receipt) continue;
+      filter.note(address.id);
+      const receipt = decodeReceipt(key, value);
+      if (!isOwned(address)) work.push(disown(address, key));
+      else if (receipt === undefined) work.push(this.#markDamaged(address, key));
+      else if (receipt.untilMs >= beforeMs) continue;
+      else if (!isUserId(address.id)) generated.push(key);
+      else {
+        const group = byPartition.get(nameOf(address)) ?? { address, keys: [] };
+        group.keys.push(key);
+        byPartition.set(nameOf(address), group);
+      }
+    }
+    while (generated.length > 0)
+      work.push(this.#remove(generated.splice(0, SERIAL_LIMITS.pageEntries)));
+    for (const { address, keys } of byPartition.values())
+      work.push(this.#removeInTurns(address, keys));
+    await Promise.all(work);
+  }
+
+  /** Replies carry this clock, so a coordinator that misses a receipt also knows that it expired. */
+  #expiredBeforeMs(): number {
+    const { hlc, settings } = this.#parts;
+    return hlc.read().ms - 2 * settings().clockSkewMaxMs;
+  }
+
+  /** A commit may reuse a user's id, so each is checked again. A page of them shares one turn. */
+  async #removeInTurns(address: StateKey, keys: Uint8Array[]): Promise<void> {
+    const { lanes, state } = this.#parts;
+    const isExpired = async (key: Uint8Array): Promise<boolean> => {
+      const value = await state.get(key);
+      const receipt = value instanceof Uint8Array ? decodeReceipt(key, value) : undefined;
+      return receipt !== undefined && receipt.untilMs < this.#expiredBeforeMs();
+    };
+    while (keys.length > 0) {
+      const page = keys.splice(0, SERIAL_LIMITS.pageEntries);
+      await lanes.of(address).inTurn(async () => {
+        const expired = await Promise.all(page.map(isExpired));
+        await this.#remove(page.filter((_, at) => expired[at]));
+      });
+    }
+  }
+
+  #remove(keys: readonly Uint8Array[]): Promise<void> {
+    const operations = keys.map((key) => ({ type: 'del', key }) as const);
+    return this.#parts.state.write({ operations, priority: 'background' });
+  }
+
+  #markDamaged(address: StateKey, key: Uint8Array): Promise<void> {
+    const untilMs = this.#parts.hlc.read().ms + SERIAL_LIMITS.userIdMs;
+    const value = encodeReceipt(key, damagedReceipt(address.id, untilMs));
+    return putReceipt(this.#parts, address, {
+      entry: { key, value },
+      replaces: (held) => held === undefined,
+    });
+  }
+}
