@@ -11,19 +11,22 @@ export class ContendedPartitions {
   readonly #untilMs = new LruCache<string, number>({
     maxEntries: SERIAL_LIMITS.contendedPartitions,
   });
+  #lastUntilMs = 0;
 
   constructor(clock: Clock) {
     this.#clock = clock;
   }
 
   add(address: PartitionAddress): void {
-    this.#untilMs.set(nameOf(address), this.#clock.monotonicMs() + SERIAL_LIMITS.contendedMs);
+    this.#lastUntilMs = this.#clock.monotonicMs() + SERIAL_LIMITS.contendedMs;
+    this.#untilMs.set(nameOf(address), this.#lastUntilMs);
   }
 
   has(address: PartitionAddress): boolean {
     if (this.#untilMs.size === 0) return false;
-    const untilMs = this.#untilMs.get(nameOf(address));
-    return untilMs !== undefined && untilMs > this.#clock.monotonicMs();
+    const nowMs = this.#clock.monotonicMs();
+    if (nowMs >= this.#lastUntilMs) this.#untilMs.clear();
+    return (this.#untilMs.get(nameOf(address)) ?? 0) > nowMs;
   }
 
   delete(address: PartitionAddress): void {

@@ -1,4 +1,4 @@
-import { expected, KvError } from '../../core/errors.js';
+import { expected, KvError, type ErrorCode } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import type { Namespace } from '../../core/metadata/cluster-metadata.js';
 import {
@@ -42,6 +42,14 @@ export interface HealingRead {
 
 type Done = (result: ClientResult | KvError) => void;
 
+/** Errors that follow from the partition's state, and are the same on every coordinator. */
+const REFUSALS: ReadonlySet<ErrorCode> = new Set([
+  'KV_CONDITION_FAILED',
+  'KV_NOT_A_COUNTER',
+  'KV_COUNTER_OVERFLOW',
+  'KV_ID_REUSED',
+]);
+
 /** Coordinates the operations of serial namespaces, with one proposer per busy partition. */
 export class SerialCoordinator {
   readonly #parts: ProposerParts;
@@ -67,7 +75,7 @@ export class SerialCoordinator {
     }
     const { request, isOptional } = route;
     forward(this.#parts, { address, deadlineMs: operation.deadlineMs, ...route }, (result) => {
-      if (!isOptional || !(result instanceof KvError) || result.condition !== undefined) {
+      if (!isOptional || !(result instanceof KvError) || REFUSALS.has(result.code)) {
         done(result);
         return;
       }

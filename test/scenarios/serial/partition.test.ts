@@ -222,6 +222,16 @@ describe('a coordinator that lost a ballot', () => {
     expect(await add(stage, B)).toMatchObject({ coordinator: B });
   });
 
+  it("passes on that owner's refusal, and keeps forwarding", async () => {
+    const stage = await afterLoss();
+    await stage.call(A, put('text'));
+    const toText = stage.requestOf({ changes: [{ cell: 'note', add: 1 }], id: 'new' });
+    const refusal = await stage.run(stage.send(B, toText));
+    expect(refusal).toMatchObject({ code: 'KV_NOT_A_COUNTER' });
+    expect((refusal as KvError).message).not.toContain('stored result');
+    expect(await add(stage, B)).toMatchObject({ coordinator: A });
+  });
+
   it('coordinates an operation after all if that owner fails it', async () => {
     const stage = await afterLoss();
     await stage.scheduler.advance(50);
