@@ -2,6 +2,7 @@ import { expect, it } from 'vitest';
 import type { MetadataChange } from '../../src/core/metadata/cluster-metadata.js';
 import { DATA_KEYS } from '../../src/core/version/data-key.js';
 import { SHARD_FOLDER } from '../../src/node/store/store.js';
+import { assert } from '../../src/stdx/assert.js';
 import { A, B, C, D, Stage, via, X, Y } from '../scenarios/serial/stage.js';
 import { acceptedByTwo, ADD, GET } from '../scenarios/serial/stories.js';
 
@@ -59,9 +60,9 @@ async function removeAndCancel(
   for (const nodeId of nodeIds) await change({ kind: 'stage-leave', nodeId, isDead: true });
   await change({ kind: 'begin-plan' });
   await stage.scheduler.advance(10_000);
-  const { id, step } = stage.view(D).metadata.plan!;
-  expect(step).toBe('write-both');
-  await change({ kind: 'step-plan', plan: id, to: 'cancelled' });
+  const { plan } = stage.view(D).metadata;
+  assert(plan?.step === 'write-both', 'the ranges are moving');
+  await change({ kind: 'step-plan', plan: plan.id, to: 'cancelled' });
   stage.stallsMoves = false;
 }
 

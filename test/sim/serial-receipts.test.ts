@@ -26,11 +26,11 @@ async function sweeping(
   for (let at = 0; at < entries.length; at += 500)
     expect(await stage.adopt(A, entries.slice(at, at + 500))).toHaveProperty('answer.kind', 'done');
   const isGone = (at: number): boolean =>
-    stage.machine(A).disk.valueOf(SHARD_FOLDER, entries.at(at)!.key) === undefined;
+    stage.machine(A).disk.valueOf(SHARD_FOLDER, entries[at]!.key) === undefined;
   expect(isGone(0)).toBe(false);
   stage.diskDelayMs = (_, step) => (step === 'read' ? 0 : SYNC_MS);
   await stage.until(() => isGone(0));
-  return { stage, isSwept: () => isGone(-1) };
+  return { stage, isSwept: () => isGone(ids.length - 1) };
 }
 
 it('removes receipts faster than 2,000 concurrent writers add them', async () => {

@@ -23,6 +23,7 @@ import {
   transactionOf,
   type SerialOrder,
 } from '../../../src/sim/serial/serial-calls.js';
+import { assert } from '../../../src/stdx/assert.js';
 import { utf8Encode } from '../../../src/stdx/bytes.js';
 import { BootedCluster } from '../cluster/booted-cluster.js';
 
@@ -189,11 +190,13 @@ export class Stage extends BootedCluster {
   /** Gives a node Paxos state, as a handover does. */
   adopt(name: string, entries: readonly KeyValue[]): Promise<DataReply> {
     const { epoch } = this.view(D).metadata;
+    const link = this.#links.get(name);
+    assert(link !== undefined, `D has a link to ${name}`);
     const question = { kind: 'adopt', entries } as const;
     const request = { epoch, namespace: this.namespaceId, key: new Uint8Array(0), question };
     return this.run(
       new Promise((done) => {
-        this.#links.get(name)!.data({ kind: 'serial', ...request }, 60_000, done);
+        link.data({ kind: 'serial', ...request }, 60_000, done);
       }),
     );
   }
