@@ -21,6 +21,14 @@ describe('the dashboard', () => {
     await tty.waitFor((text) => !text.includes('key other'), 'no key');
   });
 
+  it('names the namespace if no owner has the key', async () => {
+    const { tty, source, see } = open({ initialView: 'ring' });
+    await see('replica sets');
+    source.hasKeys = false;
+    tty.type('gbalance\r');
+    expect(await see('quorum 2 of 3 reachable')).toContain('key balance in default');
+  });
+
   it('sends a hint command to every responding node and reports the results', async () => {
     const { tty, source, see, answer } = open({ initialView: 'hints' });
     await see('hints for n4');

@@ -23,6 +23,7 @@ export class ScriptedSource implements TickSource {
   readonly refusing = new Set<string>();
   past: readonly EventView[] = [];
   ownersError: Error | undefined;
+  hasKeys = true;
   /** The tick that a stream sends as soon as it opens. */
   readonly #greeting: (node: string) => WatchTick | undefined;
   #stream: Stream | undefined;
@@ -70,7 +71,9 @@ export class ScriptedSource implements TickSource {
 
   async owners(key: Uint8Array, _node: SourceNode | undefined): Promise<OwnersView> {
     if (this.ownersError !== undefined) throw this.ownersError;
-    return fakeOwners(key);
+    const owners = fakeOwners(key);
+    if (this.hasKeys) return owners;
+    return { ...owners, replicas: owners.replicas.map((one) => ({ ...one, copy: 'missing' })) };
   }
 
   /** The hint commands received. */

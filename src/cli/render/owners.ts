@@ -133,7 +133,7 @@ function versionText({ version }: OwnerView, newest: string | undefined): string
 function setText({ setChecksum }: OwnerView, replicas: readonly OwnerView[]): string {
   if (setChecksum === undefined) return UNKNOWN;
   const sets = [...new Set(replicas.flatMap((one) => one.setChecksum ?? []))];
-  return sets.length === 1 ? 'same set' : `set ${sets.indexOf(setChecksum) + 1} of ${sets.length}`;
+  return sets.length === 1 ? 'same set' : `differs (set ${sets.indexOf(setChecksum) + 1})`;
 }
 
 function writtenText({ version }: OwnerView): string {

@@ -23,7 +23,9 @@ export function lookupLines(state: State, area: Area, theme: Theme): readonly Li
   if (lookup === undefined) return [];
   const rows = lookupRows(lookup, area.height) - 1;
   const namespace = lookup.owners?.namespace ?? 'default';
-  const place = namespace === 'default' ? '' : ` in ${clean(namespace)}`;
+  // A key that seems lost is more often in another namespace.
+  const isAbsent = lookup.owners?.replicas.some(({ copy }) => copy === 'missing') === true;
+  const place = namespace === 'default' && !isAbsent ? '' : ` in ${clean(namespace)}`;
   const title: Line = [span(`key ${clean(lookup.key)}${place}`, 'bold')];
   if (lookup.error !== undefined) {
     return [rule(area.width, theme.glyphs, { title }), [span(` ${clean(lookup.error)}`, 'bad')]];

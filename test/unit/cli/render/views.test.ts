@@ -190,6 +190,19 @@ describe('a view without its header', () => {
   });
 });
 
+describe('the owners of a key with siblings', () => {
+  it('show which replicas agree', () => {
+    const sets = (...checksums: number[]): unknown => {
+      const owner = exampleOwners.replicas[0]!;
+      const replicas = checksums.map((setChecksum) => ({ ...owner, setChecksum }));
+      const view = { ...exampleOwners, mode: 'siblings', replicas } as const;
+      return renderOwners(view, { offline: false }, PLAIN_LOOK).match(/same set|differs \S+ \S+/g);
+    };
+    expect(sets(7, 7)).toEqual(['same set', 'same set']);
+    expect(sets(7, 9, 7)).toEqual(['differs (set 1)', 'differs (set 2)', 'differs (set 1)']);
+  });
+});
+
 describe('a ring', () => {
   it('is drawn with block characters on a Unicode terminal', () => {
     expect(renderRing(exampleRing, { ...PLAIN_LOOK, unicode: true })).toContain('▇▄▁█▅▂█▆▃');
