@@ -1,7 +1,7 @@
 // Lets programs with an older `lib` setting compile `Symbol.asyncDispose` below.
 /// <reference lib="esnext.disposable" preserve="true" />
 import type { AdminCalls } from '../core/admin-calls.js';
-import { KvError } from '../core/errors.js';
+import { expected, KvError } from '../core/errors.js';
 import { LIMITS } from '../core/limits.js';
 import { errorForCaller, type ClientRequest, type ClientResult } from '../core/operations.js';
 import { Hlc } from '../core/version/hlc.js';
@@ -215,13 +215,19 @@ export class KvClient {
     const { clock, random, timeoutMs } = this.#options;
     // With an explicit level, even the reads fail in a namespace of another mode.
     const serial = { ...options, level: options.level ?? 'serial' };
+    const explained = (error: unknown): never => {
+      const isMode = options.level === undefined && expected(error).code === 'KV_LEVEL_NOT_HERE';
+      if (!isMode) throw error;
+      const message = 'transaction() needs a namespace in serial mode';
+      throw new KvError('KV_LEVEL_NOT_HERE', message, { cause: error });
+    };
     return await runTransaction(
       {
         tag: bytesOf('tag', tag),
         clock,
         random,
         timeoutMs: options.timeoutMs ?? timeoutMs ?? LIMITS.clientTotalMs,
-        get: (key) => this.get(key, serial),
+        get: (key) => this.get(key, serial).catch(explained),
         commit: (input) => this.transact(input, serial),
       },
       body,
