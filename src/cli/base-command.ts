@@ -210,7 +210,7 @@ export abstract class BaseCommand extends Command {
   }
 
   #withAdvice(error: KvError): KvError {
-    const { code, message, outcome, replicas, condition, unsafeRetry } = error;
+    const { code, message, outcome, replicas, condition, trace, unsafeRetry } = error;
     const hints = advised(error.hints, this.#advise);
     if (hints.every((hint, i) => hint === error.hints[i]) && hints.length === error.hints.length)
       return error;
@@ -219,6 +219,7 @@ export abstract class BaseCommand extends Command {
       replicas,
       hints,
       condition,
+      trace,
       unsafeRetry,
       cause: error,
     });

@@ -66,6 +66,7 @@ export function errorEnvelope(command: string, { error, exit }: Failure, nowMs: 
       message: error.message,
       outcome: error.outcome,
       condition: error.condition && conditionItem(error.condition),
+      trace: error.trace,
       replicas: error.replicas,
       hints: error.hints,
       next: error.row.next,

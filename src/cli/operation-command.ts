@@ -87,6 +87,9 @@ export abstract class OperationCommand extends ClientCommand {
       if (result.kind === 'written') await this.#showId(result);
     }
     if (done.length === settled.length) return done;
+    for (const one of settled)
+      if (one.kind === 'failed' && one.error instanceof KvError)
+        await this.#showTrace(one.key, one.error.trace);
     const { kind, given, operands } = this;
     throw settledError(settled, { kind, level, given, operands, id: this.#id });
   }

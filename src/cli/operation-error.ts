@@ -63,6 +63,7 @@ export function operationError(error: KvError, operation: Operation): KvError {
     replicas: error.replicas,
     hints: retryFlag === undefined ? hintsFor(error, operation) : [...error.hints, retryFlag],
     condition: error.condition,
+    trace: error.trace,
     unsafeRetry: retryFlag && `Repeat the command only with ${retryFlag}.`,
     cause: error,
   });

@@ -1,4 +1,5 @@
 import type { Version } from './version/version.js';
+import type { TraceView } from './views/trace-views.js';
 
 /** Whether the operation took effect, as far as the responder knows. */
 export type Outcome = 'applied' | 'not_applied' | 'unknown';
@@ -349,6 +350,7 @@ export interface KvErrorOptions {
   readonly hints?: readonly string[] | undefined;
   readonly supersededBy?: Version | undefined;
   readonly condition?: FailedCondition | undefined;
+  readonly trace?: TraceView | undefined;
   /** Advice that replaces the code's, when repeating the request could apply it twice. */
   readonly unsafeRetry?: string | undefined;
   readonly cause?: unknown;
@@ -367,6 +369,8 @@ export class KvError extends Error {
   readonly supersededBy: Version | undefined;
   /** For KV_CONDITION_FAILED: the first condition that did not hold. */
   readonly condition: FailedCondition | undefined;
+  /** For a traced serial write that a condition, counter or id refused. */
+  readonly trace: TraceView | undefined;
   /** If set, `row.retryable` is false whatever the code, and this says what to do instead. */
   readonly unsafeRetry: string | undefined;
 
@@ -379,6 +383,7 @@ export class KvError extends Error {
     this.hints = options.hints ?? [];
     this.supersededBy = options.supersededBy;
     this.condition = options.condition;
+    this.trace = options.trace;
     this.unsafeRetry = options.unsafeRetry;
   }
 

@@ -56,6 +56,13 @@ it('refuses what a mode does not support, and writes nothing', async () => {
     expect(await texts('bad', options)).toEqual([]);
 });
 
+it('names the mode that a transaction needs, rather than a level', async () => {
+  await expect(client.transaction('k', (t) => t.get('k'), carts)).rejects.toMatchObject({
+    code: 'KV_LEVEL_NOT_HERE',
+    message: 'transaction() needs a namespace in serial mode',
+  });
+});
+
 it('lists only lww namespaces for a client that knows no other mode', async () => {
   const connection = new Connection(cluster.node('n1').client, new SystemClock());
   const old = await connection.unary(AdminService.namespaces, { allModes: false }, 10_000);
@@ -122,6 +129,19 @@ describe('serial mode', () => {
     expect(refused.code).toBe(4);
     expect(refused.stderr).toContain(`value    50\n  version  ${shown}`);
     expect((await kv('add {bob}:b -1 -n accounts')).stdout).toBe('99\n');
+  });
+
+  it('traces a write whose condition fails', async () => {
+    const put = 'put absent v -n accounts --if-value x';
+    const [plain, text, json] = await Promise.all([
+      kv(put),
+      kv(`${put} --trace`),
+      kv(`${put} --trace --json`),
+    ]);
+    expect([plain, text, json]).toMatchObject([{ code: 4 }, { code: 4 }, { code: 4 }]);
+    expect(plain.stderr).toMatch(/^Error: /);
+    expect(text.stderr).toMatch(/serial 2\/3 {2}not applied[^]* prepare [^]*\nError: /);
+    expect(JSON.parse(json.stdout)).toHaveProperty('error.trace.outcome', 'not_applied');
   });
 
   it('stages a new home', async () => {

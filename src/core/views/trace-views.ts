@@ -1,5 +1,3 @@
-import type { Outcome } from '../errors.js';
-
 export interface TraceStep {
   readonly node: string;
   /** `route`, `full read`, `digest`, `write`, `repair`, `reply` ... */
@@ -18,7 +16,7 @@ export interface TraceView {
   readonly needed: number;
   readonly replicas: number;
   readonly tookMs: number;
-  readonly outcome: 'ok' | Outcome;
+  readonly outcome: 'ok' | 'applied' | 'not_applied' | 'unknown';
   readonly readRepair: string;
   readonly steps: readonly TraceStep[];
 }

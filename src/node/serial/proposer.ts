@@ -21,9 +21,9 @@ import { failureOf, isRefusedByAll, timeoutOf, withOutcome } from './round-failu
 import { Round, type ProposerParts } from './round.js';
 import { SERIAL_LIMITS } from './serial-limits.js';
 
-/** A command that succeeded, and the round that completed it. */
+/** A command's effect, and the round that completed it. */
 export interface Completed {
-  readonly effect: Exclude<Effect, { kind: 'refused' }>;
+  readonly effect: Effect;
   readonly round: Round;
 }
 
@@ -306,11 +306,10 @@ export class Proposer {
   }
 
   #complete(waiting: Waiting, effect: Effect, round: Round): void {
-    if (effect.kind === 'refused') {
-      // An expired id says nothing about an earlier ballot of this command.
-      if (effect.error.code === 'KV_SUPERSEDED') this.#fail(waiting, effect.error);
-      else this.#end(waiting, effect.error);
-    } else if (effect.kind === 'written' && waiting.mayApply)
+    // An expired id says nothing about an earlier ballot of this command.
+    if (effect.kind === 'refused' && effect.error.code === 'KV_SUPERSEDED')
+      this.#fail(waiting, effect.error);
+    else if (effect.kind === 'written' && waiting.mayApply)
       this.#end(waiting, { effect: { ...effect, isRepeat: false }, round });
     else this.#end(waiting, { effect, round });
   }

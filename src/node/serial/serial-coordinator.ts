@@ -198,12 +198,13 @@ export class SerialCoordinator {
     };
   }
 
-  #resultOf(operation: SerialOperation, { effect, round }: Completed): ClientResult {
+  #resultOf(operation: SerialOperation, { effect, round }: Completed): ClientResult | KvError {
     const { router, clock } = this.#parts.context;
     const { request, startMs } = operation;
     const coordinator = router.nameOf(router.ownId);
     const tookMs = clock.monotonicMs() - startMs;
     const trace = traceOf(operation, round);
+    if (effect.kind === 'refused') return withTrace(effect.error, trace);
     if (effect.kind === 'read') {
       const { found, record } = effect;
       const value = found && request.kind === 'get' ? record?.value : undefined;
@@ -255,6 +256,12 @@ function traceOf(
     outcome: 'ok',
     readRepair: 'none',
   });
+}
+
+function withTrace(refusal: KvError, trace: TraceView | undefined): KvError {
+  if (trace === undefined) return refusal;
+  const { code, message, hints, condition, outcome } = refusal;
+  return new KvError(code, message, { hints, condition, trace: { ...trace, outcome } });
 }
 
 function addressOf(namespace: number, key: Uint8Array): PartitionAddress {

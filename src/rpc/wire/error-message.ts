@@ -1,5 +1,6 @@
 import { isErrorCode, KvError, type Outcome } from '../../core/errors.js';
 import { Error as ErrorMessage, Outcome as WireOutcome } from '../../generated/kv/v1/kv.js';
+import { traceFromMessage } from './trace-message.js';
 import { versionFromBytes, versionToBytes } from './version-bytes.js';
 
 const TO_WIRE = {
@@ -23,6 +24,7 @@ export function errorToMessage(error: KvError): ErrorMessage {
     hints: error.hints,
     supersededBy: versionToBytes(error.supersededBy),
     condition: condition && { ...condition, version: versionToBytes(condition.version) },
+    trace: error.trace,
   };
 }
 
@@ -42,6 +44,7 @@ export function errorFromMessage(message: ErrorMessage): KvError {
       value: condition.value,
       version: versionFromBytes(condition.version),
     },
+    trace: message.trace && traceFromMessage(message.trace),
   };
   if (isErrorCode(message.code)) return new KvError(message.code, message.message, options);
   return new KvError('KV_INTERNAL', `${message.code}: ${message.message}`, options);

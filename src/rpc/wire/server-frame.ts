@@ -1,7 +1,6 @@
 import { KvError } from '../../core/errors.js';
 import { resultValueBytes, type ClientResult } from '../../core/operations.js';
 import type { Version } from '../../core/version/version.js';
-import type { TraceView } from '../../core/views/trace-views.js';
 import { SerialResult, Siblings, Trace } from '../../generated/kv/v1/kv.js';
 import { BadFrame } from './bad-frame.js';
 import { readChunk, type Chunk } from './chunk.js';
@@ -9,7 +8,7 @@ import { decodeError, encodeError } from './error-message.js';
 import { serialToMessage, siblingsToMessage, withSerial, withSiblings } from './mode-message.js';
 import { ProtoReader } from './proto-reader.js';
 import type { ProtoWriter } from './proto-writer.js';
-import { wordOf } from './words.js';
+import { traceFromMessage } from './trace-message.js';
 
 /** The result of one session operation. */
 export interface OpResult {
@@ -237,15 +236,4 @@ function parsed<T>(bytes: Uint8Array, decode: (bytes: Uint8Array) => T): T {
     if (error instanceof BadFrame) throw error;
     throw new BadFrame('a malformed nested message', { cause: error });
   }
-}
-
-const outcome = wordOf('ok', 'applied', 'not_applied', 'unknown');
-
-/** Parses a trace. Encoding needs no conversion. @throws BadFrame for an unknown outcome */
-function traceFromMessage(message: Trace): TraceView {
-  return {
-    ...message,
-    outcome: outcome(message.outcome),
-    steps: message.steps.map((step) => ({ ...step, tookMs: step.tookMs })),
-  };
 }

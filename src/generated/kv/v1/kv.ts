@@ -321,7 +321,11 @@ export interface Error {
    */
   readonly supersededBy: Uint8Array;
   /** For KV_CONDITION_FAILED. */
-  readonly condition?: FailedCondition | undefined;
+  readonly condition?:
+    | FailedCondition
+    | undefined;
+  /** For a traced serial write that a condition, counter or id refused. */
+  readonly trace?: Trace | undefined;
 }
 
 /** The first condition that did not hold, and the state of its key. */
@@ -2142,6 +2146,7 @@ function createBaseError(): Error {
     hints: [],
     supersededBy: new Uint8Array(0),
     condition: undefined,
+    trace: undefined,
   };
 }
 
@@ -2170,6 +2175,9 @@ export const Error: MessageFns<Error> = {
     }
     if (message.condition !== undefined) {
       FailedCondition.encode(message.condition, writer.uint32(66).fork()).join();
+    }
+    if (message.trace !== undefined) {
+      Trace.encode(message.trace, writer.uint32(74).fork()).join();
     }
     return writer;
   },
@@ -2249,6 +2257,14 @@ export const Error: MessageFns<Error> = {
             }
 
             message.condition = FailedCondition.decode(reader, reader.uint32());
+            continue;
+          }
+          case 9: {
+            if (tag !== 74) {
+              break;
+            }
+
+            message.trace = Trace.decode(reader, reader.uint32());
             continue;
           }
         }
