@@ -44,32 +44,38 @@ it('removes one of two owners as dead, and keeps the decision that the other has
   expect(stage.verdict()).toBeUndefined();
 });
 
-/** Stops `dead`, lets `witnesses` hand over their proposals, and cancels the removal. */
-async function removeAndCancel(
+function change(stage: Stage, entry: MetadataChange): Promise<unknown> {
+  return stage.run(stage.at(D).node.metadata.change(() => entry, 5_000));
+}
+
+/** Stops `dead` and removes them, until `witnesses` have handed over their proposals. */
+async function beginRemoval(
   stage: Stage,
   dead: readonly string[],
   witnesses: readonly string[],
 ): Promise<void> {
-  const change = (entry: MetadataChange): Promise<unknown> =>
-    stage.run(stage.at(D).node.metadata.change(() => entry, 5_000));
   const nodeIds = dead.map((name) => stage.at(name).node.nodeId);
   for (const name of dead) stage.kill(name);
   await stage.scheduler.advance(30_000);
   for (const name of witnesses) stage.steer(name);
   stage.stallsMoves = true;
-  for (const nodeId of nodeIds) await change({ kind: 'stage-leave', nodeId, isDead: true });
-  await change({ kind: 'begin-plan' });
+  for (const nodeId of nodeIds) await change(stage, { kind: 'stage-leave', nodeId, isDead: true });
+  await change(stage, { kind: 'begin-plan' });
   await stage.scheduler.advance(10_000);
+}
+
+async function cancel(stage: Stage): Promise<void> {
   const { plan } = stage.view(D).metadata;
   assert(plan?.step === 'write-both', 'the ranges are moving');
-  await change({ kind: 'step-plan', plan: plan.id, to: 'cancelled' });
+  await change(stage, { kind: 'step-plan', plan: plan.id, to: 'cancelled' });
   stage.stallsMoves = false;
 }
 
 it('applies an id once after the removal of one of two owners is cancelled', async () => {
   const stage = await Stage.open({ replication: { dc1: 2 } });
   await acceptedByTwo(stage, { ...ADD, id: 'once' });
-  await removeAndCancel(stage, [B], [A, B, C]);
+  await beginRemoval(stage, [B], [A, B, C]);
+  await cancel(stage);
   await stage.start(B);
   await stage.scheduler.advance(60_000);
   await stage.loseDisk(A);
@@ -96,7 +102,8 @@ it('decides one history when each half of four owners is removed as dead and ret
   }
   stage.steer(C);
   for (const [live, dead] of [halves, halves.toReversed()]) {
-    await removeAndCancel(stage, dead, live);
+    await beginRemoval(stage, dead, live);
+    await cancel(stage);
     for (const name of halves.flat()) stage.steer(name, {});
     for (const name of dead) await stage.start(name);
     await stage.scheduler.advance(3_000);
@@ -106,6 +113,45 @@ it('decides one history when each half of four owners is removed as dead and ret
 
   for (const id of ['p', 'q']) await stage.call(C, { ...ADD, id });
   expect(await stage.call(C, GET)).toMatchObject({ value: '2' });
+  expect(stage.verdict()).toBeUndefined();
+});
+
+it('carries a committed proposal whose predecessor no survivor can supply', async () => {
+  const stage = await Stage.open({ replication: { dc1: 2, dc2: 2 } });
+  for (const name of [A, B, X, Y]) stage.steer(name, {});
+  stage.steer(C, via(A, B, Y));
+  await stage.call(C, ADD);
+  stage.steer(C, { ...via(A, B, Y), commit: [A] });
+  await stage.call(C, ADD);
+  // A read that finishes the second addition opens it again on A.
+  stage.steer(D, { ...via(B, X, Y), accept: [A] });
+  await stage.call(D, GET);
+  await beginRemoval(stage, [B, Y], [A, X, C, D]);
+  stage.stallsMoves = false;
+  await stage.until(() => stage.view(D).metadata.plan === undefined);
+
+  expect(await stage.call(C, GET)).toMatchObject({ value: '2' });
+  expect(stage.verdict()).toBeUndefined();
+});
+
+it('carries a decision that only one survivor has, as its head', async () => {
+  const stage = await Stage.open({ replication: { dc1: 2, dc2: 2 } });
+  for (const name of [A, B, X, Y]) stage.steer(name, {});
+  stage.steer(C, { prepare: [B, X, Y], accept: [X] });
+  await stage.call(C, ADD);
+  await stage.scheduler.advance(3_000);
+  stage.steer(C, { ...via(A, B, Y), commit: [A] });
+  await stage.call(C, ADD);
+  const open = (names: readonly string[]): number =>
+    names.flatMap((name) => stage.stateKeys(name, 'open')).length;
+  expect([open([A]), open([X]), open([C, D])]).toEqual([0, 1, 0]);
+  await beginRemoval(stage, [B, Y], [A, X, C, D]);
+
+  // The repair that would copy the head may have started without A.
+  expect(open([C, D])).toBe(1);
+  stage.stallsMoves = false;
+  await stage.until(() => stage.view(D).metadata.plan === undefined);
+  expect(await stage.call(C, GET)).toMatchObject({ value: '1' });
   expect(stage.verdict()).toBeUndefined();
 });
 

@@ -187,9 +187,7 @@ export class Proposer {
     if (basis === undefined) return false;
     const { isDecided, proposal, watermarkMs } = basis.survey;
     if (fallbackOf(batch[0]!) === 'carry') {
-      // These voters cannot tell whether it is decided, so they accept it again in any case.
-      const isCarried =
-        proposal === undefined || (await round.decide(ballot, finishing(proposal, watermarkMs)));
+      const isCarried = await round.carry(ballot, basis.survey);
       if (isCarried) this.#complete(batch[0]!, { kind: 'settled' }, round);
       return isCarried;
     }

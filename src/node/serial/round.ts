@@ -1,3 +1,4 @@
+import { KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import type { DataReply } from '../../core/messages.js';
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
@@ -20,7 +21,7 @@ import type { TraceRecorder } from '../coordinator/trace-recorder.js';
 import type { HintKeeper } from '../services.js';
 import type { ContendedPartitions } from './contended-partitions.js';
 import type { Draft, DraftBasis, Fallback } from './draft.js';
-import { isAbove, isSame, openWith, surveyOf } from './paxos-rules.js';
+import { finishing, isAbove, isSame, openWith, surveyOf, type Survey } from './paxos-rules.js';
 import { Poll, type Electorate, type PollTask } from './poll.js';
 import type { SerialMetrics } from './serial-metrics.js';
 import { surviving, unanimous, votersOf, type Voters } from './voters.js';
@@ -148,6 +149,23 @@ export class Round implements Electorate {
     if (isAccepted && this.#task.fallback !== 'carry')
       for (const replica of this.alive.keys()) this.#commit(replica, accept);
     return isAccepted;
+  }
+
+  /**
+   * Has all voters accept the highest vote again. They cannot tell whether an open one is decided,
+   * and the holder of a committed one may miss the rest of the move. @throws KvError
+   */
+  async carry(ballot: Version, { version, watermarkMs }: Survey): Promise<boolean> {
+    if (version === undefined) return true;
+    const proposal = await this.#fetch(version);
+    if (proposal === undefined)
+      throw new KvError('KV_UNAVAILABLE', 'no owner could supply the last decision of a partition');
+    // A quorum committed the predecessor of a decision, and no survivor may be able to supply it.
+    const isCommitted = this.#states.some((state) => isSame(state?.head?.version, version));
+    return await this.decide(
+      ballot,
+      isCommitted ? { ...proposal, after: undefined } : finishing(proposal, watermarkMs),
+    );
   }
 
   /** Sends the newest records to the replicas that promised with older ones. Failures are harmless. */
