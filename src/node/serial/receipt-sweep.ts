@@ -9,6 +9,7 @@ import {
   type StateKey,
 } from '../../core/serial/state-format.js';
 import type { ClusterSettings } from '../../core/settings.js';
+import { eachAtOnce } from '../../stdx/at-once.js';
 import type { HlcService } from '../services.js';
 import { nameOf } from './lanes.js';
 import { putReceipt, type RangeStateParts } from './range-state.js';
@@ -55,6 +56,7 @@ export class ReceiptSweep {
     const { filter, isOwned } = this.#parts;
     const work: Promise<void>[] = [];
     const generated: Uint8Array[] = [];
+    const damaged: { address: StateKey; key: Uint8Array }[] = [];
     const byPartition = new Map<string, { address: StateKey; keys: Uint8Array[] }>();
     const beforeMs = this.#expiredBeforeMs();
     for (const { key, value } of entries) {
@@ -63,7 +65,7 @@ export class ReceiptSweep {
       filter.note(address.id);
       const receipt = decodeReceipt(key, value);
       if (!isOwned(address)) work.push(disown(address, key));
-      else if (receipt === undefined) work.push(this.#markDamaged(address, key));
+      else if (receipt === undefined) damaged.push({ address, key });
       else if (receipt.untilMs >= beforeMs) continue;
       else if (!isUserId(address.id)) generated.push(key);
       else {
@@ -76,7 +78,13 @@ export class ReceiptSweep {
       work.push(this.#remove(generated.splice(0, SERIAL_LIMITS.pageEntries)));
     for (const { address, keys } of byPartition.values())
       work.push(this.#removeInTurns(address, keys));
-    await Promise.all(work);
+    // Each may take a turn of the same partition, whose queue is bounded.
+    await Promise.all([
+      ...work,
+      eachAtOnce(damaged, SERIAL_LIMITS.settlesAtOnce, (one) =>
+        this.#markDamaged(one.address, one.key),
+      ),
+    ]);
   }
 
   /** Replies carry this clock, so a coordinator that misses a receipt also knows that it expired. */
