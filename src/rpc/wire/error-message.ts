@@ -9,12 +9,15 @@ const TO_WIRE = {
   unknown: WireOutcome.OUTCOME_UNKNOWN,
 } as const satisfies Record<Outcome, WireOutcome>;
 
+/** An error keeps the last steps of its trace, because many clients limit a trailer to 8 KiB. */
+const TRACE_STEPS = 32;
+
 /** The trailer that carries the Error message of a failed unary call. */
 export const ERROR_TRAILER = 'kv-error-bin';
 
 /** Converts an error to its wire message, without its cause or stack. */
 export function errorToMessage(error: KvError): ErrorMessage {
-  const { condition } = error;
+  const { condition, trace } = error;
   return {
     code: error.code,
     message: error.message,
@@ -24,7 +27,7 @@ export function errorToMessage(error: KvError): ErrorMessage {
     hints: error.hints,
     supersededBy: versionToBytes(error.supersededBy),
     condition: condition && { ...condition, version: versionToBytes(condition.version) },
-    trace: error.trace,
+    trace: trace && { ...trace, steps: trace.steps.slice(-TRACE_STEPS) },
   };
 }
 
