@@ -5,16 +5,22 @@ import { systemEnv } from '../src/client/grpc/system-env.js';
 import type { Routing } from '../src/client/policies/route-policy.js';
 import type { Endpoint } from '../src/client/transport.js';
 import { asError } from '../src/stdx/as-error.js';
+import { formatSize } from '../src/stdx/size.js';
 import { closedLoop, type Round } from './closed-loop.js';
 import { numberOf } from './flags.js';
 import { NotInstalled, type Contender } from './peers/contender.js';
 import { startEtcd } from './peers/etcd.js';
-import { startRealCluster } from './real-cluster.js';
+import { startRealCluster, type RealCluster } from './real-cluster.js';
 import { printReport } from './report.js';
 import { DataSet } from './steady-load.js';
+import { bytesIn } from './usage.js';
 
-/** Measures linearizable puts and gets beside etcd's, and ten clients that increment one key. */
-const USAGE = 'npm run bench -- serial [--seconds 10] [--warm-up 30] [--keys 20000] [--json]';
+/**
+ * Measures linearizable puts and gets beside etcd's, and ten clients that increment one key. With
+ * `--minutes` it only puts to kv, to show the cost of receipts, which expire after ten minutes.
+ */
+const USAGE =
+  'npm run bench -- serial [--seconds 10] [--warm-up 30] [--minutes N] [--keys 20000] [--json]';
 
 const IN_FLIGHT = 64;
 const VALUE_BYTES = 1_024;
@@ -145,10 +151,10 @@ async function contended(
   }
 }
 
-/** Returns the rounds of kv, then those of etcd if it is installed. */
-async function measure(options: Options): Promise<{ rounds: Rounds[]; hotKey: object[] }> {
+async function withSerialCluster<T>(
+  use: (cluster: RealCluster, client: KvClient) => Promise<T>,
+): Promise<T> {
   const cluster = await startRealCluster(3);
-  const { pids } = cluster;
   const client = cluster.client();
   try {
     const namespace = {
@@ -159,6 +165,36 @@ async function measure(options: Options): Promise<{ rounds: Rounds[]; hotKey: ob
       defaultLevel: 'serial',
     } as const;
     await client.askAny((node, ms) => node.changeNamespace({ action: 'create', namespace }, ms));
+    return await use(cluster, client);
+  } finally {
+    await client.close();
+    await cluster.stop();
+  }
+}
+
+/** Returns one row for each minute of puts. */
+function sustain(minutes: number, keys: number): Promise<object[]> {
+  const data = new DataSet('user', keys, VALUE_BYTES);
+  return withSerialCluster(async (cluster, client) => {
+    const loop = { pids: cluster.pids, inFlight: IN_FLIGHT, durationMs: 60_000 };
+    const rows: object[] = [];
+    for (let minute = 1; minute <= minutes; minute++) {
+      const round = await closedLoop(loop, (n) =>
+        client.put(data.key(n * 7_919), data.value(n), SERIAL),
+      );
+      const disk = formatSize(bytesIn(cluster.directoryOf('n1')));
+      process.stderr.write(
+        `minute ${minute}: ${Math.round(round.perSecond)} puts per second, ${disk} on n1\n`,
+      );
+      rows.push({ minute, ...figuresOf(round), disk });
+    }
+    return rows;
+  });
+}
+
+/** Returns the rounds of kv, then those of etcd if it is installed. */
+function measure(options: Options): Promise<{ rounds: Rounds[]; hotKey: object[] }> {
+  return withSerialCluster(async ({ pids }, client) => {
     const kv: Store = {
       pids,
       put: (key, value) => client.put(key, value, SERIAL),
@@ -174,10 +210,7 @@ async function measure(options: Options): Promise<{ rounds: Rounds[]; hotKey: ob
     for (const contention of CONTENTIONS)
       hotKey.push(await contended(contention, { pids, endpoints }, options.durationMs));
     return { rounds, hotKey };
-  } finally {
-    await client.close();
-    await cluster.stop();
-  }
+  });
 }
 
 async function startEtcdIfInstalled(): Promise<Contender | undefined> {
@@ -206,6 +239,7 @@ async function main(): Promise<void> {
     options: {
       seconds: { type: 'string', default: '10' },
       'warm-up': { type: 'string', default: '30' },
+      minutes: { type: 'string' },
       keys: { type: 'string', default: '20000' },
       json: { type: 'boolean', default: false },
     },
@@ -215,6 +249,11 @@ async function main(): Promise<void> {
     warmUpMs: 1_000 * numberOf('--warm-up', flags['warm-up']),
     keys: numberOf('--keys', flags.keys),
   };
+  if (flags.minutes !== undefined) {
+    const rows = await sustain(numberOf('--minutes', flags.minutes), options.keys);
+    printReport(`linearizable puts: 3 nodes, 1 KB, ${IN_FLIGHT} in flight`, rows, flags);
+    return;
+  }
   const { rounds: all, hotKey } = await measure(options);
   const [rounds, etcd] = [all[0]!, all[1]];
   const rows = (['put', 'get'] as const).flatMap((name) => {
