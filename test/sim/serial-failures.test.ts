@@ -44,7 +44,7 @@ it('removes one of two owners as dead, and keeps the decision that the other has
   expect(stage.verdict()).toBeUndefined();
 });
 
-function change(stage: Stage, entry: MetadataChange): Promise<unknown> {
+function propose(stage: Stage, entry: MetadataChange): Promise<unknown> {
   return stage.run(stage.at(D).node.metadata.change(() => entry, 5_000));
 }
 
@@ -59,15 +59,15 @@ async function beginRemoval(
   await stage.scheduler.advance(30_000);
   for (const name of witnesses) stage.steer(name);
   stage.stallsMoves = true;
-  for (const nodeId of nodeIds) await change(stage, { kind: 'stage-leave', nodeId, isDead: true });
-  await change(stage, { kind: 'begin-plan' });
+  for (const nodeId of nodeIds) await propose(stage, { kind: 'stage-leave', nodeId, isDead: true });
+  await propose(stage, { kind: 'begin-plan' });
   await stage.scheduler.advance(10_000);
 }
 
 async function cancel(stage: Stage): Promise<void> {
   const { plan } = stage.view(D).metadata;
   assert(plan?.step === 'write-both', 'the ranges are moving');
-  await change(stage, { kind: 'step-plan', plan: plan.id, to: 'cancelled' });
+  await propose(stage, { kind: 'step-plan', plan: plan.id, to: 'cancelled' });
   stage.stallsMoves = false;
 }
 
