@@ -24,6 +24,13 @@ settleColour(process.env);
 if (args.length === 1 && (args[0] === '--version' || args[0] === '-V')) {
   await printVersion();
 } else {
+  const { KEY_COMMANDS, runKeyCommand } = await import('./key-commands.js');
+  const asksHelp = flags.includes('--help') || flags.includes('-h');
+  await (KEY_COMMANDS.includes(args[0]) && !asksHelp ? runKeyCommand(args) : dispatch());
+}
+
+/** Lets oclif find and run the command. */
+async function dispatch() {
   await leaveInputAlone();
   const { enableCompileCache } = await import('node:module');
   enableCompileCache?.(); // since Node 22.8

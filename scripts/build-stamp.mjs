@@ -9,13 +9,17 @@ import { join } from 'node:path';
  */
 const STAMP = '.stamp.json';
 const MANIFEST = 'oclif.manifest.json';
-const INPUTS = [
-  'src',
+const BUILDERS = [
+  'bin/key-commands.js',
   'scripts/build.mjs',
   'scripts/build-stamp.mjs',
   'scripts/build-tui.mjs',
   'scripts/bundle-commands.mjs',
   'scripts/write-manifest.mjs',
+];
+const INPUTS = [
+  'src',
+  ...BUILDERS,
   'package.json',
   'package-lock.json',
   'tsconfig.json',
@@ -27,7 +31,8 @@ const INPUTS = [
  * rebuild.
  */
 export function digestInputs() {
-  const hash = createHash('sha256');
+  // The build includes compiled code for this release of Node.js.
+  const hash = createHash('sha256').update(process.version);
   const files = INPUTS.flatMap((path) =>
     existsSync(path) && statSync(path).isDirectory() ? listFiles(path) : path,
   );
@@ -60,9 +65,13 @@ export function readStamp(inputs) {
   return { isIntact, isCurrent: isIntact && stamp.inputs === inputs };
 }
 
-/** Names and sizes are enough to notice an interrupted copy or a deleted file. */
+/**
+ * Names and sizes are enough to notice an interrupted copy or a deleted file. The output of other
+ * build scripts may have another layout, so it does not count as intact.
+ */
 function digestOutputs(dist, manifest) {
   const hash = createHash('sha256');
+  for (const file of BUILDERS) if (existsSync(file)) hash.update(readFileSync(file));
   for (const file of listFiles(dist)) {
     if (file === join(dist, STAMP)) continue;
     hash.update(`${file.slice(dist.length)}:${statSync(file).size}\n`);

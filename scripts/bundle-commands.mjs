@@ -1,35 +1,59 @@
+import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import v8 from 'node:v8';
 import { build } from 'esbuild';
+import { BUNDLE, CODE_CACHE, compile, KEY_COMMANDS } from '../bin/key-commands.js';
 
 /**
- * Replaces the commands that scripts call in a loop with bundles, in the given dist/ folder. Node.js
- * takes longer to find and link their modules than to run them.
+ * Bundles the commands that scripts call in a loop, together with oclif and gRPC, and compiles the
+ * bundle, in the given dist/ folder. Node.js takes longer to find and compile their modules than to
+ * run them.
  *
- * A bundle has its own copy of every class, and cannot find files through `import.meta.url`.
+ * The bundle has its own copy of every class, and cannot find files through `import.meta.url`.
  */
-const COMMANDS = ['add', 'delete', 'exists', 'get', 'put', 'txn'];
+const root = fileURLToPath(new URL('..', import.meta.url));
+const dist = resolve(root, process.argv[2] ?? 'dist');
+const file = resolve(dist, BUNDLE);
+
+const entry = `
+import { runAlone } from './src/cli/run-alone.ts';
+const COMMANDS = {
+  ${KEY_COMMANDS.map((name) => `${name}: () => import('./src/commands/${name}.ts')`).join()}
+};
+export async function run(args, root) {
+  await runAlone((await COMMANDS[args[0]]()).default, args, root);
+}`;
 
 await build({
-  absWorkingDir: fileURLToPath(new URL('..', import.meta.url)),
-  entryPoints: COMMANDS.map((name) => `src/commands/${name}.ts`),
-  outbase: 'src',
-  outdir: process.argv[2] ?? 'dist',
-  chunkNames: 'chunks/[name]-[hash]',
+  absWorkingDir: root,
+  stdin: { contents: entry, resolveDir: root },
+  outfile: file,
   bundle: true,
-  splitting: true,
-  // gRPC loads proto-loader only for services that a client does not use.
-  external: ['@oclif/core', '@grpc/proto-loader'],
+  // gRPC and oclif load these only for features that a key command does not use.
+  external: ['@grpc/proto-loader', 'typescript', 'ts-node', 'tsx'],
+  // Our own range of Node.js versions is narrower than the one that oclif would check.
+  define: { 'process.env.OCLIF_DISABLE_ENGINE_WARNING': '"1"' },
   // Less source parses faster. Names stay, so stack traces remain readable.
   minifyWhitespace: true,
   lineLimit: 200,
-  // gRPC is CommonJS and needs `require`, which an ES module lacks.
-  banner: {
-    js: "import { createRequire as kvCreateRequire } from 'node:module'; const require = kvCreateRequire(import.meta.url);",
-  },
-  format: 'esm',
+  format: 'cjs',
   platform: 'node',
   target: 'node20.19',
-  supported: { 'import-meta': false },
+  supported: { 'import-meta': false, 'dynamic-import': false },
   logOverride: { 'empty-import-meta': 'error' },
   logLevel: 'warning',
 });
+
+// esbuild escapes strings and names, but not regular expressions and licence comments.
+const escape = (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`;
+writeFileSync(file, readFileSync(file, 'utf8').replace(/[\u0080-\uffff]/g, escape));
+
+// V8 compares only the length of the source, so another release's old cache could pass as current.
+for (const name of readdirSync(dist)) if (name.endsWith('.cache')) rmSync(resolve(dist, name));
+
+// Compile every function, then restore the flag: V8 rejects a cache that was made with other flags.
+v8.setFlagsFromString('--no-lazy');
+const script = compile(file);
+v8.setFlagsFromString('--lazy');
+writeFileSync(resolve(dist, CODE_CACHE), script.createCachedData());

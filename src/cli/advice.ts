@@ -74,7 +74,7 @@ export function isHarmless(command: string): boolean {
  * Adds the user's flags to each suggested command so that it targets the same cluster and namespace
  * with the same login. Other advice, such as a flag to add, is unchanged.
  */
-export function adviseWith(commands: readonly KnownCommand[], given: GivenFlags): Advise {
+export function adviseWith(commands: () => readonly KnownCommand[], given: GivenFlags): Advise {
   return (command) => {
     if (!/^(?:npx )?kv /.test(command)) return command;
     if (!isHarmless(command)) return undefined;
@@ -82,7 +82,7 @@ export function adviseWith(commands: readonly KnownCommand[], given: GivenFlags)
     if (words === undefined) return command;
     const end = words.indexOf('--');
     const head = end === -1 ? words : words.slice(0, end);
-    const flags = flagsOf(head, commands);
+    const flags = flagsOf(head, commands());
     const isMissing = (name: string): boolean =>
       flags[name]?.type === 'option' && !head.includes(spelt(name)) && !head.includes(`--${name}`);
     const added = flagWords(given, isMissing);

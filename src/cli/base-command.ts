@@ -2,7 +2,7 @@ import { Command, Errors, type Interfaces } from '@oclif/core';
 import { KvError } from '../core/errors.js';
 import { inertJson } from '../stdx/inert-text.js';
 import { readVariable, isSwitchedOn } from '../stdx/variables.js';
-import { advised, adviseWith, type Advise, type GivenFlags } from './advice.js';
+import { advised, adviseWith, type Advise, type GivenFlags, type KnownCommand } from './advice.js';
 import {
   colourPaint,
   plainPaint,
@@ -66,7 +66,8 @@ export abstract class BaseCommand extends Command {
     quiet: false,
     verbose: false,
   };
-  #advise: Advise = adviseWith([], {});
+  #advise: Advise = adviseWith(() => [], {});
+  #commands = (): readonly KnownCommand[] => this.config.commands;
   /** The name of the context in use, for JSON output. */
   protected contextName: string | undefined;
 
@@ -121,6 +122,12 @@ export abstract class BaseCommand extends Command {
     };
   }
 
+  /** Runs the command with a configuration that lists no commands. Advice uses `commands` instead. */
+  async runKnowing(commands: () => readonly KnownCommand[]): Promise<void> {
+    this.#commands = commands;
+    await this._run();
+  }
+
   protected override async parse<
     F extends Interfaces.OutputFlags<Interfaces.FlagInput>,
     B extends Interfaces.OutputFlags<Interfaces.FlagInput>,
@@ -151,7 +158,7 @@ export abstract class BaseCommand extends Command {
     const connection = await this.prepareConnection(Object.fromEntries(typed));
     // For a node whose join is rejected, --join is the only known address of the cluster.
     const endpoint = given('endpoint') ?? given('join');
-    this.#advise = adviseWith(this.config.commands, { namespace, endpoint, ...connection });
+    this.#advise = adviseWith(this.#commands, { namespace, endpoint, ...connection });
     return parsed;
   }
 

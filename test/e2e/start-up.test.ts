@@ -1,6 +1,10 @@
 import { spawnSync } from 'node:child_process';
+import { cpSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { cleanEnv, runKv, TestNodes } from './kv-process.js';
 
 const root = fileURLToPath(new URL('../..', import.meta.url));
 
@@ -16,5 +20,59 @@ describe('the program', () => {
     };
 
     expect(fastest(['bin/run.js', '--version'])).toBeLessThan(3 * fastest(['-e', '0']));
+  });
+});
+
+describe('a key command', () => {
+  const CACHE = `dist/.key-commands-${process.version}.cache`;
+  const nodes = new TestNodes();
+  let endpoint: string;
+
+  beforeAll(async () => {
+    endpoint = (await nodes.start(1))[0]!.listen;
+    await runKv(['put', 'colour', 'grün', '-c', 'one', '-e', endpoint]);
+  });
+
+  afterAll(() => nodes.stop());
+
+  /** Copies the launcher and the bundle to a folder that has no other modules. */
+  function bareCopy(): string {
+    const folder = mkdtempSync(join(tmpdir(), 'kv-bundle-'));
+    onTestFinished(() => rmSync(folder, { recursive: true }));
+    const files = ['bin', 'package.json', 'oclif.manifest.json', 'dist/key-commands.cjs', CACHE];
+    for (const file of files) cpSync(join(root, file), join(folder, file), { recursive: true });
+    return folder;
+  }
+
+  function get(folder: string, ...flags: readonly string[]) {
+    const args = ['bin/run.js', 'get', 'colour', '-c', 'one', '-e', endpoint, ...flags];
+    return spawnSync(process.execPath, args, { cwd: folder, env: cleanEnv(), encoding: 'utf8' });
+  }
+
+  it.each([
+    ['with its compiled code', () => undefined],
+    ['without compiled code', (file: string) => rmSync(file)],
+    ['with compiled code that V8 rejects', (file: string) => writeFileSync(file, 'not code')],
+  ])('runs from its bundle alone, %s', (_, change) => {
+    const folder = bareCopy();
+    change(join(folder, CACHE));
+
+    expect(get(folder)).toMatchObject({ status: 0, stdout: 'grün', stderr: '' });
+  });
+
+  it('adds the endpoint to advice that names a command outside the bundle', () => {
+    const { stderr } = get(bareCopy(), '-n', 'missing');
+
+    expect(stderr).toContain(`kv namespace list -e ${endpoint}`);
+  });
+
+  it('is built with compiled code that V8 accepts', () => {
+    const check = `
+      import { readFileSync } from 'node:fs';
+      import { compile } from './bin/key-commands.js';
+      console.log(compile('dist/key-commands.cjs', readFileSync('${CACHE}')).cachedDataRejected);`;
+    const args = ['--input-type=module', '-e', check];
+
+    expect(spawnSync(process.execPath, args, { cwd: root }).stdout.toString()).toBe('false\n');
   });
 });

@@ -1,0 +1,29 @@
+// Loads dist/key-commands.cjs, the bundle of the commands that scripts call in a loop.
+// `getBuiltinModule` skips the ES module wrappers, which evaluate every lazy export.
+const { existsSync, readFileSync } = process.getBuiltinModule('node:fs');
+const { createRequire, enableCompileCache } = process.getBuiltinModule('node:module');
+const { fileURLToPath } = process.getBuiltinModule('node:url');
+const { Script } = process.getBuiltinModule('node:vm');
+
+export const KEY_COMMANDS = ['add', 'delete', 'exists', 'get', 'put', 'txn'];
+export const BUNDLE = 'key-commands.cjs';
+/** V8's compiled code for the bundle. It fits one Node.js release, so packages leave it out. */
+export const CODE_CACHE = `.key-commands-${process.version}.cache`;
+
+/** Runs `args`, which start with one of `KEY_COMMANDS`. */
+export async function runKeyCommand(args) {
+  const root = fileURLToPath(new URL('..', import.meta.url));
+  const [file, cache] = [`${root}dist/${BUNDLE}`, `${root}dist/${CODE_CACHE}`];
+  enableCompileCache?.(); // since Node 22.8
+  const require = createRequire(file);
+  const module = { exports: {} };
+  if (existsSync(cache)) compile(file, readFileSync(cache)).runInThisContext()(module, require);
+  else module.exports = require(file);
+  await module.exports.run(args, root);
+}
+
+/** V8 ignores a cache that it cannot use. The bundle is ASCII, which is faster to read as Latin-1. */
+export function compile(file, cachedData) {
+  const source = `(function (module, require) {${readFileSync(file, 'latin1')}\n})`;
+  return new Script(source, { filename: BUNDLE, cachedData });
+}
