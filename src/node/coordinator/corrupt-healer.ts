@@ -6,8 +6,7 @@ import { assert } from '../../stdx/assert.js';
 import { toHex } from '../../stdx/bytes.js';
 import { LruCache } from '../../stdx/lru-cache.js';
 import type { CorruptCopy, OperationContext } from './operation-context.js';
-import type { ReadResult } from './read-attempt.js';
-import { ReadOperation } from './read.js';
+import { ReadOperation, type ReadResult } from './read.js';
 import type { HealingRead, SerialCoordinator } from '../serial/serial-coordinator.js';
 
 /** Delay that buggify injects before healing. */

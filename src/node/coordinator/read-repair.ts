@@ -1,14 +1,19 @@
 import type { DataReply, DataRequest } from '../../core/messages.js';
+import { digestOf } from '../../core/version/record-codec.js';
+import type { StoredRecord } from '../../core/version/record.js';
+import type { Stamp } from '../../core/version/version.js';
 import {
   observeReply,
   outcomesOf,
+  type AttemptProgress,
   type OperationContext,
   type Replied,
 } from './operation-context.js';
-import type { ReadAttempt } from './read-attempt.js';
+import { ReadQuorum } from './read-quorum.js';
 import type { ReplicaOutcome } from './replica-outcome.js';
+import type { Route } from './route.js';
 import type { TraceRecorder } from './trace-recorder.js';
-import type { WriteBackPlan } from './write-back-plan.js';
+import { planReadRepair, planWriteBack, type WriteBackPlan } from './write-back-plan.js';
 
 /**
  * An update that a read sends to replicas before it responds: the winning record, or the time by
@@ -31,8 +36,16 @@ export type ReadRepairEnd =
   | { readonly kind: 'fenced'; readonly epoch: number }
   | { readonly kind: 'impossible' };
 
+/** The attempt of a read whose replies need a write-back. */
+export interface AnsweredRead extends AttemptProgress {
+  readonly route: Route;
+  readonly quorum: ReadQuorum;
+  /** Candidate replicas, best first. */
+  readonly order: readonly number[];
+}
+
 export interface ReadRepairTask {
-  readonly attempt: ReadAttempt;
+  readonly attempt: AnsweredRead;
   readonly spread: WriteBack;
   /** Monotonic time. */
   readonly deadlineMs: number;
@@ -168,4 +181,74 @@ export class ReadRepair {
     this.#ended = true;
     this.#task.onEnd(end);
   }
+}
+
+/**
+ * Builds the write-back of the winner to stale replicas. A replica that now holds a newer version
+ * counts as confirmed.
+ */
+export function repairWriteBack(
+  attempt: AnsweredRead,
+  winner: StoredRecord,
+  key: Uint8Array,
+): WriteBack {
+  const { plan, quorum, route } = attempt;
+  const { targets, quorum: confirmations } = planReadRepair({
+    requirement: route.spread,
+    answers: plan.replicas.map((_, replica) => quorum.answerOf(replica)),
+    winner: digestOf(winner),
+  });
+  return {
+    what: 'repair',
+    targets,
+    quorum: confirmations,
+    request: {
+      kind: 'write',
+      epoch: plan.epoch,
+      namespace: plan.namespace,
+      key,
+      record: winner.encoded,
+      repair: true,
+    },
+    confirms: ({ kind }) => kind === 'written' || kind === 'superseded',
+  };
+}
+
+/**
+ * A value that had expired at `now`, the highest clock among the coordinator and the replicas that
+ * replied.
+ */
+interface Expired {
+  readonly expiresAtMs: number | undefined;
+  readonly key: Uint8Array;
+  readonly now: Stamp;
+}
+
+/**
+ * Builds a write-back that advances replica clocks that have not reached the expiry time.
+ *
+ * The value may have expired by only one replica's clock, and a later read that skips that replica
+ * must not find it again. Returns undefined if enough clocks have reached the expiry time, or if
+ * no value has expired.
+ */
+export function clockWriteBack(
+  attempt: AnsweredRead,
+  { expiresAtMs, key, now }: Expired,
+): WriteBack | undefined {
+  if (expiresAtMs === undefined) return undefined;
+  const { plan, quorum, replies, route } = attempt;
+  const holdings = plan.replicas.map((_, replica) => {
+    const reply = replies[replica]?.reply;
+    if (quorum.answerOf(replica) === undefined || reply === undefined) return 'unknown';
+    return 'stamp' in reply && reply.stamp.ms >= expiresAtMs ? 'has' : 'lacks';
+  });
+  const spread = planWriteBack(route.spread, holdings);
+  if (spread.quorum.verdict() === 'acknowledged') return undefined;
+  const { epoch, namespace } = plan;
+  return {
+    what: 'clock',
+    request: { kind: 'read', epoch, namespace, key, mode: 'digest', stamp: now },
+    confirms: ({ kind }) => kind === 'digest',
+    ...spread,
+  };
 }

@@ -1,40 +1,78 @@
 import { KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
-import type { ReadRequest } from '../../core/messages.js';
+import type { DataReply, ReadRequest, RecordDigest } from '../../core/messages.js';
 import { tokenOf } from '../../core/ring/token.js';
+import { encodeDataKey } from '../../core/version/data-key.js';
 import { effectiveView } from '../../core/version/expiry.js';
-import { digestOf, isSetRecord } from '../../core/version/record-codec.js';
+import { reconcile } from '../../core/version/reconcile.js';
+import { decodeRecord, digestOf, isSetRecord } from '../../core/version/record-codec.js';
 import type { StoredRecord } from '../../core/version/record.js';
 import { formatVersion, type Stamp } from '../../core/version/version.js';
-import { lastExpiryMs, siblingViewOf } from '../siblings/sibling-read.js';
-import { isExpiredHere } from './local-expiry.js';
+import { assert } from '../../stdx/assert.js';
+import { filled } from '../../stdx/filled.js';
+import {
+  lastExpiryMs,
+  siblingViewOf,
+  unionOf,
+  type SiblingView,
+} from '../siblings/sibling-read.js';
 import {
   observeReply,
   outcomesOf,
   traceSkipped,
+  type AttemptProgress,
   type OperationContext,
+  type Replied,
 } from './operation-context.js';
 import { OperationTimer, type Timed } from './operation-timers.js';
-import {
-  agreementOf,
-  answerOf,
-  beginReadAttempt,
-  noteOfRead,
-  verifyReply,
-  winnerOf,
-  type Agreed,
-  type ReadAttempt,
-  type ReadQuestion,
-  type ReadResult,
-  type VerifiedReply,
-} from './read-attempt.js';
 import { explainFailedRead, explainFailedWriteBack } from './read-failure.js';
-import type { ReadAsk } from './read-quorum.js';
-import { planReadRepair } from './read-repair-rule.js';
-import { ReadRepair, type WriteBack } from './read-repair.js';
+import { ReadQuorum, type ReadAnswer, type ReadAsk } from './read-quorum.js';
+import { clockWriteBack, ReadRepair, repairWriteBack, type WriteBack } from './read-repair.js';
 import { findRoute, newerPlacement, type Route } from './route.js';
 import type { TraceRecorder } from './trace-recorder.js';
-import { planWriteBack } from './write-back-plan.js';
+
+/** The parameters of a read. */
+export interface ReadQuestion {
+  readonly namespace: string;
+  readonly key: Uint8Array;
+  readonly level: string;
+  /** False for `exists`, where matching digests are enough. */
+  readonly wantsRecord: boolean;
+  /** Replicas to skip because their records are known to be corrupt. */
+  readonly exclude: readonly string[];
+}
+
+/** The record that enough replicas agree on. */
+interface Agreed {
+  readonly digest: RecordDigest | undefined;
+  /** Undefined if there is no record, or only the digest was requested. */
+  readonly record: StoredRecord | undefined;
+  /** Names of the replicas that read repair updated before the response. */
+  readonly repaired: readonly string[];
+}
+
+/** The outcome of a read. */
+export interface ReadResult extends Agreed {
+  /** False if the key is missing, deleted or expired. */
+  readonly found: boolean;
+  /** Set in a `siblings` namespace. */
+  readonly siblings?: SiblingView | undefined;
+  readonly route: Route;
+}
+
+/** One attempt at a read, using one route. */
+interface ReadAttempt extends AttemptProgress {
+  readonly route: Route;
+  readonly key: Uint8Array;
+  readonly dataKey: Uint8Array;
+  readonly quorum: ReadQuorum;
+  /** Candidate replicas, best first. */
+  readonly order: readonly number[];
+  readonly askedAtMs: (number | undefined)[];
+  readonly replies: (Replied | undefined)[];
+  /** The records received, indexed by plan position. */
+  readonly records: (StoredRecord | undefined)[];
+}
 
 export interface ReadTask {
   readonly question: ReadQuestion;
@@ -54,9 +92,8 @@ export interface ReadTask {
  * older version. For a moving key, the write-back must meet the level among both old and new
  * owners.
  */
-export class ReadOperation implements Timed, ReadOwner {
-  readonly context: OperationContext;
-  readonly trace: TraceRecorder | undefined;
+export class ReadOperation implements Timed {
+  readonly #context: OperationContext;
   readonly #task: ReadTask;
   readonly #timer = new OperationTimer(this);
   readonly #token: number;
@@ -69,9 +106,8 @@ export class ReadOperation implements Timed, ReadOwner {
   #finished = false;
 
   constructor(context: OperationContext, task: ReadTask) {
-    this.context = context;
+    this.#context = context;
     this.#task = task;
-    this.trace = task.trace;
     this.#token = tokenOf(task.question.key);
   }
 
@@ -82,7 +118,7 @@ export class ReadOperation implements Timed, ReadOwner {
   /** Fires when a replica is slow or the deadline has passed. */
   onTimer(): void {
     const attempt = this.#attempt;
-    if (attempt === undefined || this.remainingMs() <= 0) {
+    if (attempt === undefined || this.#remainingMs() <= 0) {
       this.#fail();
       return;
     }
@@ -97,7 +133,7 @@ export class ReadOperation implements Timed, ReadOwner {
     const { question } = this.#task;
     const { namespace, level } = question;
     const query = { operation: 'read', namespace, token: this.#token, level } as const;
-    const route = findRoute(this.context, query);
+    const route = findRoute(this.#context, query);
     if (route instanceof KvError) {
       this.#finish(route);
       return;
@@ -105,7 +141,7 @@ export class ReadOperation implements Timed, ReadOwner {
     const order = this.#orderOf(route);
     const attempt = beginReadAttempt(route, order, { question, token: this.#token });
     this.#attempt = attempt;
-    traceSkipped(this.context, this.trace, {
+    traceSkipped(this.#context, this.#task.trace, {
       plan: route.plan,
       alive: route.alive,
       what: 'read',
@@ -114,7 +150,7 @@ export class ReadOperation implements Timed, ReadOwner {
   }
 
   #orderOf({ plan, alive, preferred }: Route): readonly number[] {
-    const order = this.context.router.orderOf(plan, alive, preferred);
+    const order = this.#context.router.orderOf(plan, alive, preferred);
     const { exclude } = this.#task.question;
     if (exclude.length === 0) return order;
     return order.filter((replica) => !exclude.includes(plan.replicas[replica]!.nodeId));
@@ -142,7 +178,7 @@ export class ReadOperation implements Timed, ReadOwner {
         for (const ask of step.asks) {
           if (attempt !== this.#attempt) break;
           this.#asked += 1;
-          askReplica(this, attempt, ask);
+          this.#ask(attempt, ask);
         }
         return true;
       case 'agreed':
@@ -157,11 +193,45 @@ export class ReadOperation implements Timed, ReadOwner {
     }
   }
 
-  isCurrent(attempt: ReadAttempt): boolean {
-    return attempt === this.#attempt && this.#spread === undefined;
+  /** Requests a record or digest from one replica and records the reply. */
+  #ask(attempt: ReadAttempt, { replica, mode }: ReadAsk): void {
+    const context = this.#context;
+    const { trace } = this.#task;
+    const { router, clock, hlc } = context;
+    const { plan, route } = attempt;
+    const { nodeId } = plan.replicas[replica]!;
+    const { epoch, namespace } = plan;
+    const { key } = attempt;
+    // Operators read at `all` to check and heal a key, so that level must see the disks.
+    const skipsCache = route.requirement.level === 'all' || undefined;
+    const request: ReadRequest = {
+      kind: 'read',
+      epoch,
+      namespace,
+      key,
+      mode,
+      stamp: hlc.read(),
+      skipsCache,
+    };
+    attempt.askedAtMs[replica] = clock.monotonicMs();
+    const what = mode === 'value' ? 'full read' : 'digest';
+    const step = trace?.begin(router.nameOf(nodeId), what);
+    router.send(nodeId, { request, remainingMs: this.#remainingMs() }, (reply) => {
+      observeReply(context, reply);
+      if (reply.kind !== 'failed') router.noteAnswer(nodeId);
+      else if (reply.code === 'KV_STORE_FAILED') router.noteSilence(nodeId);
+      const verified = verifyReply(attempt.dataKey, reply);
+      if (verified.reply.kind === 'corrupt')
+        context.reportCorrupt({ namespace: route.namespace.name, key, nodeId });
+      // The read may have finished, replanned, or moved on to write-back.
+      if (attempt !== this.#attempt || this.#spread !== undefined) return;
+      attempt.replies[replica] = { reply: verified.reply, atMs: clock.monotonicMs() };
+      if (step !== undefined) trace?.end(step, noteOfRead(verified));
+      this.#onReply(attempt, replica, verified);
+    });
   }
 
-  onReply(attempt: ReadAttempt, replica: number, { reply, record }: VerifiedReply): void {
+  #onReply(attempt: ReadAttempt, replica: number, { reply, record }: VerifiedReply): void {
     if (reply.kind === 'fenced') {
       this.#replan(reply.epoch);
       return;
@@ -176,7 +246,7 @@ export class ReadOperation implements Timed, ReadOwner {
   }
 
   #onSilence(attempt: ReadAttempt): void {
-    const { router, metrics } = this.context;
+    const { router, metrics } = this.#context;
     for (const replica of attempt.order) {
       const silent = attempt.askedAtMs[replica] !== undefined && !attempt.replies[replica];
       if (silent) router.noteSilence(attempt.plan.replicas[replica]!.nodeId);
@@ -188,13 +258,13 @@ export class ReadOperation implements Timed, ReadOwner {
   }
 
   #reconcile(attempt: ReadAttempt, newest: readonly number[]): void {
-    const { router, metrics } = this.context;
+    const { router, metrics } = this.#context;
     const record = winnerOf(attempt, newest);
     metrics.readRepairs.inc();
     const wins = isSetRecord(record)
       ? 'sibling sets merged'
       : `${formatVersion(record.version)} wins`;
-    this.trace?.note(router.nameOf(router.ownId), 'MISMATCH', wins);
+    this.#task.trace?.note(router.nameOf(router.ownId), 'MISMATCH', wins);
     const repair = repairWriteBack(attempt, record, this.#task.question.key);
     this.#spreadOut(attempt, repair, (taken) => {
       const repaired = taken.map((i) => router.nameOf(attempt.plan.replicas[i]!.nodeId));
@@ -208,13 +278,13 @@ export class ReadOperation implements Timed, ReadOwner {
    */
   #judgeExpiry(attempt: ReadAttempt, agreed: Agreed): void {
     const { digest } = agreed;
-    const now = this.context.hlc.read();
+    const now = this.#context.hlc.read();
     if (attempt.route.namespace.mode === 'siblings') {
       this.#judgeSiblings(attempt, agreed, now);
       return;
     }
     const found = digest !== undefined && effectiveView(digest, now) === 'found';
-    if (found && isExpiredHere(this.context, attempt, digest)) {
+    if (found && isExpiredHere(this.#context, attempt, digest)) {
       this.#answer(attempt, { found: false, route: attempt.route, ...agreed });
       return;
     }
@@ -228,8 +298,8 @@ export class ReadOperation implements Timed, ReadOwner {
   #judgeSiblings(attempt: ReadAttempt, agreed: Agreed, now: Stamp): void {
     const { dataKey, key, route } = attempt;
     const { digest, record } = agreed;
-    const isLocal = digest !== undefined && isExpiredHere(this.context, attempt, digest);
-    const nowMs = isLocal ? Math.max(now.ms, this.context.hlc.ownMs()) : now.ms;
+    const isLocal = digest !== undefined && isExpiredHere(this.#context, attempt, digest);
+    const nowMs = isLocal ? Math.max(now.ms, this.#context.hlc.ownMs()) : now.ms;
     const siblings = siblingViewOf(dataKey, record, nowMs);
     const result = { found: siblings.values.length > 0, siblings, route, ...agreed };
     const expiresAtMs = lastExpiryMs(record, now.ms);
@@ -250,7 +320,7 @@ export class ReadOperation implements Timed, ReadOwner {
     onWrittenBack: (taken: readonly number[]) => void,
   ): void {
     const { deadlineMs, trace } = this.#task;
-    this.#spread = new ReadRepair(this.context, {
+    this.#spread = new ReadRepair(this.#context, {
       attempt,
       spread,
       deadlineMs,
@@ -269,7 +339,7 @@ export class ReadOperation implements Timed, ReadOwner {
    * Responds, or replans if the placement changed: the replies may have come from former owners.
    */
   #answer(attempt: ReadAttempt, result: ReadResult): void {
-    const newer = newerPlacement(this.context, attempt.route);
+    const newer = newerPlacement(this.#context, attempt.route);
     if (newer === undefined) this.#finish(result);
     else this.#replan(newer);
   }
@@ -283,9 +353,9 @@ export class ReadOperation implements Timed, ReadOwner {
     this.#attempt = undefined;
     this.#spread = undefined;
     this.#replans += 1;
-    this.context.metrics.replans.inc();
+    this.#context.metrics.replans.inc();
     this.#awaitDeadline();
-    void this.context.metadata.catchUp(epoch, this.remainingMs()).then(
+    void this.#context.metadata.catchUp(epoch, this.#remainingMs()).then(
       () => {
         if (!this.#finished) this.#plan();
       },
@@ -307,8 +377,8 @@ export class ReadOperation implements Timed, ReadOwner {
     const { route } = attempt;
     const failed = {
       requirement: spread === undefined ? route.requirement : route.spread,
-      outcomes: spread?.outcomes() ?? outcomesOf(this.context, attempt),
-      timedOut: this.remainingMs() <= 0,
+      outcomes: spread?.outcomes() ?? outcomesOf(this.#context, attempt),
+      timedOut: this.#remainingMs() <= 0,
     };
     this.#finish(
       spread === undefined
@@ -322,136 +392,131 @@ export class ReadOperation implements Timed, ReadOwner {
     this.#finished = true;
     this.#attempt = undefined;
     this.#spread?.cancel();
-    this.context.timers.cancel(this.#timer);
+    this.#context.timers.cancel(this.#timer);
     this.#task.done(result);
   }
 
   #awaitSilence(): void {
-    const { timers, clock, buggify } = this.context;
+    const { timers, clock, buggify } = this.#context;
     const patienceMs = buggify('coordinator.early-silence') ? 0 : LIMITS.silentReplicaMs;
     const silenceMs = clock.monotonicMs() + patienceMs;
     timers.set(this.#timer, Math.min(this.#task.deadlineMs, silenceMs));
   }
 
   #awaitDeadline(): void {
-    this.context.timers.set(this.#timer, this.#task.deadlineMs);
+    this.#context.timers.set(this.#timer, this.#task.deadlineMs);
   }
 
   /** Negative after the deadline. */
-  remainingMs(): number {
-    return this.#task.deadlineMs - this.context.clock.monotonicMs();
+  #remainingMs(): number {
+    return this.#task.deadlineMs - this.#context.clock.monotonicMs();
   }
 }
 
-/** The read that an attempt belongs to. */
-interface ReadOwner {
-  readonly context: OperationContext;
-  readonly trace: TraceRecorder | undefined;
-  remainingMs(): number;
-  /** False once the read has finished, replanned, or moved on to write-back. */
-  isCurrent(attempt: ReadAttempt): boolean;
-  /** Called for each reply recorded in the current attempt. */
-  onReply(attempt: ReadAttempt, replica: number, verified: VerifiedReply): void;
-}
-
-/** Requests a record or digest from one replica and records the reply. */
-function askReplica(owner: ReadOwner, attempt: ReadAttempt, { replica, mode }: ReadAsk): void {
-  const { context, trace } = owner;
-  const { router, clock, hlc } = context;
-  const { plan, route } = attempt;
-  const { nodeId } = plan.replicas[replica]!;
-  const { epoch, namespace } = plan;
-  const { key } = attempt;
-  // Operators read at `all` to check and heal a key, so that level must see the disks.
-  const skipsCache = route.requirement.level === 'all' || undefined;
-  const request: ReadRequest = {
-    kind: 'read',
-    epoch,
-    namespace,
+/** Creates the initial state of an attempt. */
+function beginReadAttempt(
+  route: Route,
+  order: readonly number[],
+  { question, token }: { readonly question: ReadQuestion; readonly token: number },
+): ReadAttempt {
+  const { plan, alive, requirement, namespace } = route;
+  const { key } = question;
+  const merges = namespace.mode === 'siblings';
+  // A digest does not tell which values of a set have expired.
+  const wantsRecord = question.wantsRecord || merges;
+  const replicas = plan.replicas.length;
+  return {
+    route,
+    plan,
+    alive,
+    order,
     key,
-    mode,
-    stamp: hlc.read(),
-    skipsCache,
+    dataKey: encodeDataKey({ namespace: namespace.id, token, key }),
+    quorum: new ReadQuorum({ requirement, order, wantsRecord, merges }, replicas),
+    askedAtMs: filled(replicas, undefined),
+    replies: filled(replicas, undefined),
+    records: filled(replicas, undefined),
   };
-  attempt.askedAtMs[replica] = clock.monotonicMs();
-  const what = mode === 'value' ? 'full read' : 'digest';
-  const step = trace?.begin(router.nameOf(nodeId), what);
-  router.send(nodeId, { request, remainingMs: owner.remainingMs() }, (reply) => {
-    observeReply(context, reply);
-    if (reply.kind !== 'failed') router.noteAnswer(nodeId);
-    else if (reply.code === 'KV_STORE_FAILED') router.noteSilence(nodeId);
-    const verified = verifyReply(attempt.dataKey, reply);
-    if (verified.reply.kind === 'corrupt')
-      context.reportCorrupt({ namespace: route.namespace.name, key, nodeId });
-    if (!owner.isCurrent(attempt)) return;
-    attempt.replies[replica] = { reply: verified.reply, atMs: clock.monotonicMs() };
-    if (step !== undefined) trace?.end(step, noteOfRead(verified));
-    owner.onReply(attempt, replica, verified);
-  });
 }
 
 /**
- * Builds the write-back of the winner to stale replicas. A replica that now holds a newer version
- * counts as confirmed.
+ * Builds the result of a read whose replies match. `from` is the replica that sent the record, if
+ * any.
  */
-function repairWriteBack(attempt: ReadAttempt, winner: StoredRecord, key: Uint8Array): WriteBack {
-  const { plan, quorum, route } = attempt;
-  const { targets, quorum: confirmations } = planReadRepair({
-    requirement: route.spread,
-    answers: plan.replicas.map((_, replica) => quorum.answerOf(replica)),
-    winner: digestOf(winner),
-  });
+function agreementOf({ order, quorum, records }: ReadAttempt, from: number | undefined): Agreed {
+  const answered = order.find((replica) => quorum.answerOf(replica) !== undefined);
+  assert(answered !== undefined, 'an agreement has at least one reply');
   return {
-    what: 'repair',
-    targets,
-    quorum: confirmations,
-    request: {
-      kind: 'write',
-      epoch: plan.epoch,
-      namespace: plan.namespace,
-      key,
-      record: winner.encoded,
-      repair: true,
-    },
-    confirms: ({ kind }) => kind === 'written' || kind === 'superseded',
+    digest: quorum.answerOf(answered)?.digest,
+    record: from === undefined ? undefined : records[from],
+    repaired: [],
   };
 }
 
-/**
- * A value that had expired at `now`, the highest clock among the coordinator and the replicas that
- * replied.
- */
-interface Expired {
-  readonly expiresAtMs: number | undefined;
-  readonly key: Uint8Array;
-  readonly now: Stamp;
+/** Picks the winning record among the replicas that hold the newest version, or merges their sets. */
+function winnerOf(
+  { records, route, dataKey }: ReadAttempt,
+  newest: readonly number[],
+): StoredRecord {
+  if (route.namespace.mode === 'siblings')
+    return unionOf(
+      dataKey,
+      newest.map((replica) => records[replica]),
+    );
+  let winner: StoredRecord | undefined;
+  for (const replica of newest) winner = reconcile(winner, records[replica]);
+  assert(winner !== undefined, 'a mismatch includes at least one record');
+  return winner;
+}
+
+/** A reply after checksum verification, with its decoded record. */
+export interface VerifiedReply {
+  readonly reply: DataReply;
+  readonly record: StoredRecord | undefined;
 }
 
 /**
- * Builds a write-back that advances replica clocks that have not reached the expiry time.
- *
- * The value may have expired by only one replica's clock, and a later read that skips that replica
- * must not find it again. Returns undefined if enough clocks have reached the expiry time, or if
- * no value has expired.
+ * Verifies the record again on the coordinator, so that corruption in transit never reaches a
+ * client. A damaged record makes the reply `corrupt`. This also covers the record cache.
  */
-function clockWriteBack(
-  attempt: ReadAttempt,
-  { expiresAtMs, key, now }: Expired,
-): WriteBack | undefined {
-  if (expiresAtMs === undefined) return undefined;
-  const { plan, quorum, replies, route } = attempt;
-  const holdings = plan.replicas.map((_, replica) => {
-    const reply = replies[replica]?.reply;
-    if (quorum.answerOf(replica) === undefined || reply === undefined) return 'unknown';
-    return 'stamp' in reply && reply.stamp.ms >= expiresAtMs ? 'has' : 'lacks';
-  });
-  const spread = planWriteBack(route.spread, holdings);
-  if (spread.quorum.verdict() === 'acknowledged') return undefined;
-  const { epoch, namespace } = plan;
-  return {
-    what: 'clock',
-    request: { kind: 'read', epoch, namespace, key, mode: 'digest', stamp: now },
-    confirms: ({ kind }) => kind === 'digest',
-    ...spread,
-  };
+export function verifyReply(dataKey: Uint8Array, reply: DataReply): VerifiedReply {
+  if (reply.kind !== 'value' || reply.record === undefined) return { reply, record: undefined };
+  const record = decodeRecord(dataKey, reply.record);
+  if (record === 'corrupt') return { reply: { kind: 'corrupt' }, record: undefined };
+  if (record === 'unknown-format') {
+    const message = 'the record was written by a newer version of kv';
+    return { reply: { kind: 'failed', code: 'KV_FORMAT_UNKNOWN', message }, record: undefined };
+  }
+  return { reply, record };
+}
+
+/** Extracts the read result from a verified reply; undefined if it has none. */
+function answerOf({ reply, record }: VerifiedReply): ReadAnswer | undefined {
+  if (reply.kind === 'digest') return { digest: reply.digest, full: false };
+  if (reply.kind !== 'value') return undefined;
+  return { digest: record === undefined ? undefined : digestOf(record), full: true };
+}
+
+/** Summarises a verified reply for the trace. */
+export function noteOfRead(verified: VerifiedReply): string {
+  const { reply } = verified;
+  const answer = answerOf(verified);
+  if (answer !== undefined)
+    return answer.digest === undefined ? 'missing' : formatVersion(answer.digest.version);
+  return reply.kind === 'failed' ? `${reply.code}: ${reply.message}` : reply.kind;
+}
+
+/**
+ * Whether a record that only the local replica returned has expired by the local clock. This
+ * matters while the node may not publish its time, so that time is not sent to peers.
+ */
+function isExpiredHere(
+  { hlc, router }: Pick<OperationContext, 'hlc' | 'router'>,
+  { plan, quorum }: Pick<ReadAttempt, 'plan' | 'quorum'>,
+  digest: RecordDigest,
+): boolean {
+  if (effectiveView(digest, { ms: hlc.ownMs(), logical: 0 }) === 'found') return false;
+  return plan.replicas.every(
+    ({ nodeId }, i) => nodeId === router.ownId || quorum.answerOf(i) === undefined,
+  );
 }

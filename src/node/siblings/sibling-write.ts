@@ -21,7 +21,7 @@ import {
   type Replied,
 } from '../coordinator/operation-context.js';
 import { OperationTimer, type Timed } from '../coordinator/operation-timers.js';
-import { noteOfRead, verifyReply } from '../coordinator/read-attempt.js';
+import { noteOfRead, verifyReply } from '../coordinator/read.js';
 import {
   provesNotApplied,
   reportOutcomes,

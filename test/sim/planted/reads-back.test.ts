@@ -1,6 +1,5 @@
 import { afterEach, describe, it, vi } from 'vitest';
-import type * as ReadRepairModule from '../../../src/node/coordinator/read-repair-rule.js';
-import { planWriteBack } from '../../../src/node/coordinator/write-back-plan.js';
+import type * as ReadRepairModule from '../../../src/node/coordinator/write-back-plan.js';
 import type { ScheduledFault } from '../../../src/sim/faults/fault.js';
 import { expectCaught, named } from './find-violation.js';
 import { keepNoHints } from './keep-no-hints.js';
@@ -9,13 +8,13 @@ type Mistake = 'nothing is repaired';
 
 const planted = vi.hoisted((): { mistake: Mistake | undefined } => ({ mistake: undefined }));
 
-vi.mock('../../../src/node/coordinator/read-repair-rule.js', async (importOriginal) => {
+vi.mock('../../../src/node/coordinator/write-back-plan.js', async (importOriginal) => {
   const original = await importOriginal<typeof ReadRepairModule>();
   const planReadRepair: typeof original.planReadRepair = (disagreement) => {
     if (planted.mistake === undefined) return original.planReadRepair(disagreement);
     const { requirement, answers } = disagreement;
     const holdings = answers.map((answer) => (answer === undefined ? 'unknown' : 'has'));
-    return planWriteBack(requirement, holdings);
+    return original.planWriteBack(requirement, holdings);
   };
   return { ...original, planReadRepair };
 });
