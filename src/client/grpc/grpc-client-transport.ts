@@ -1,8 +1,22 @@
+import type { AdminCalls } from '../../core/admin-calls.js';
+import type { KvError } from '../../core/errors.js';
+import type { ClientRequest, ClientResult } from '../../core/operations.js';
+import type { RestoreCalls } from '../../core/restore/restore-calls.js';
+import type { ScanRequest, ScanResult } from '../../core/scan/scan-messages.js';
+import type { SecurityCalls } from '../../core/views/security-views.js';
+import type { UserCalls } from '../../core/views/user-views.js';
+import { Connection } from '../../rpc/connection.js';
 import type { DialSecurity } from '../../rpc/dial-credentials.js';
+import { directCaller, GrpcAdminCalls } from '../../rpc/grpc-admin-calls.js';
+import { grpcRestoreCalls } from '../../rpc/grpc-restore-calls.js';
+import { securityCalls } from '../../rpc/security-calls.js';
+import { userCalls } from '../../rpc/user-calls.js';
 import type { SecurityOptions } from '../credentials.js';
 import type { AdmitsCluster, ClientConnection, ClientTransport, Endpoint } from '../transport.js';
-import { GrpcClientConnection } from './grpc-client-connection.js';
+import { ForwardingCaller } from './forwarding-caller.js';
+import { scanPage } from './scan-call.js';
 import { dialSecurityOf } from './security-options.js';
+import { SessionStream, type SessionGroup } from './session-stream.js';
 import type { SystemEnv } from './system-env.js';
 
 /** The client's gRPC transport: one connection per node, dialled on first use. */
@@ -29,5 +43,79 @@ export class GrpcClientTransport implements ClientTransport {
       group: this.#group,
       admits,
     });
+  }
+}
+
+/**
+ * A gRPC connection to one node. Operations use a session stream, and admin requests use unary
+ * calls.
+ */
+class GrpcClientConnection extends GrpcAdminCalls implements ClientConnection {
+  readonly endpoint: Endpoint;
+  readonly endsSilence = true;
+  readonly restore: RestoreCalls;
+  readonly security: SecurityCalls;
+  readonly users: UserCalls;
+  readonly #env: SystemEnv;
+  readonly #connection: Connection;
+  readonly #session: SessionStream;
+
+  constructor(
+    endpoint: Endpoint,
+    env: SystemEnv,
+    {
+      dialMs,
+      admits,
+      group,
+      security,
+    }: {
+      readonly dialMs?: number | undefined;
+      readonly admits?: AdmitsCluster | undefined;
+      readonly group?: SessionGroup | undefined;
+      readonly security?: DialSecurity | undefined;
+    },
+  ) {
+    const connection = new Connection(endpoint, env.clock, { dialMs, security: () => security });
+    super(directCaller(connection));
+    this.endpoint = endpoint;
+    this.restore = grpcRestoreCalls(connection);
+    this.security = securityCalls(connection);
+    this.users = userCalls(connection);
+    this.#env = env;
+    this.#connection = connection;
+    this.#session = new SessionStream(this.#connection, env, { admits, group });
+  }
+
+  state(): ReturnType<ClientConnection['state']> {
+    return this.#session.state();
+  }
+
+  gathered(): number {
+    return this.#session.gathered();
+  }
+
+  connect(): void {
+    this.#session.connect();
+  }
+
+  operate(
+    request: ClientRequest,
+    remainingMs: number,
+    done: (result: ClientResult | KvError) => void,
+  ): void {
+    this.#session.operate(request, remainingMs, done);
+  }
+
+  scan(request: ScanRequest, timeoutMs: number): Promise<ScanResult> {
+    return scanPage(this.#connection, request, timeoutMs);
+  }
+
+  through(node: string): AdminCalls {
+    return new GrpcAdminCalls(new ForwardingCaller(this.#connection, node, this.#env.clock));
+  }
+
+  close(): void {
+    this.#session.close();
+    this.#connection.discard();
   }
 }

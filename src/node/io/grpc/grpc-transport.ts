@@ -13,9 +13,8 @@ import { assert } from '../../../stdx/assert.js';
 import type { Inbound } from '../tls/inbound.js';
 import type { PeerGate } from '../tls/peer-gate.js';
 import { GrpcListener, type ListenerEnv } from './grpc-listener.js';
-import { GrpcPeerLink } from './grpc-peer-link.js';
-import { addPeerService } from './peer-server.js';
-import type { PeerNode } from './peer-serving.js';
+import { GrpcPeerLink } from './peer-link.js';
+import { addPeerService, type PeerNode } from './peer-serving.js';
 
 /** Dependencies of the peer transport. */
 export interface GrpcTransportEnv extends ListenerEnv {

@@ -1,12 +1,29 @@
-import { Metadata } from '@grpc/grpc-js';
+import { Metadata, type handleUnaryCall } from '@grpc/grpc-js';
 import { KvError } from '../../../core/errors.js';
 import { LIMITS } from '../../../core/limits.js';
-import type { Hello } from '../../../core/messages.js';
+import type {
+  ControlReply,
+  ControlRequest,
+  DataReply,
+  DataRequest,
+  Hello,
+} from '../../../core/messages.js';
 import type { Timer } from '../../../env/clock.js';
 import type { PeerHandler } from '../../../env/transport.js';
+import {
+  PeerService,
+  type MetaRequest as MetaRequestMessage,
+  type MetaResponse as MetaResponseMessage,
+  type RepairRequest as RepairRequestMessage,
+  type RepairResponse as RepairResponseMessage,
+} from '../../../generated/kv/peer/v1/peer.js';
 import type { FrameFormat } from '../../../rpc/frame-sender.js';
 import { BadFrame } from '../../../rpc/wire/bad-frame.js';
 import { ChunkAssembly } from '../../../rpc/wire/chunk.js';
+import { controlCodec } from '../../../rpc/wire/control-codec.js';
+import { dataCodec } from '../../../rpc/wire/data-codec.js';
+import { errorToMessage } from '../../../rpc/wire/error-message.js';
+import { metaReplyBody, metaRequestOf } from '../../../rpc/wire/meta-message.js';
 import {
   decodePeerFrame,
   encodeHello,
@@ -16,10 +33,13 @@ import {
   type NumberedRequest,
   type PeerCodec,
 } from '../../../rpc/wire/peer-frame.js';
+import { repairQuestionOf, repairReplyBody } from '../../../rpc/wire/repair-message.js';
+import { required } from '../../../rpc/wire/required.js';
 import { assert } from '../../../stdx/assert.js';
 import type { Sender } from '../tls/peer-gate.js';
-import { failure } from './failure.js';
+import { failure, toKvError } from './failure.js';
 import type { Call } from './grpc-listener.js';
+import { rawMethod } from './raw-method.js';
 import {
   ServingStream,
   type FrameServerCall,
@@ -35,8 +55,114 @@ export interface PeerNode {
   readonly authenticate: (call: Call, sender: Sender) => KvError | undefined;
 }
 
+/**
+ * Serves kv.peer.v1 on the listener. Rejects calls until the node exists, and calls from peers that
+ * it does not admit.
+ */
+export function addPeerService(env: ServingEnv, node: () => PeerNode | undefined): void {
+  const stream =
+    <Q, R>(protocol: (node: PeerNode) => PeerProtocol<Q, R>) =>
+    (call: FrameServerCall): void => {
+      const present = node();
+      if (present === undefined) call.emit('error', failure(notReady()));
+      else new PeerServing(present, protocol(present), { ...env, call }).start();
+    };
+  const unary =
+    <Q, R>(answer: (request: Q, node: PeerNode, call: Call) => Promise<R>): handleUnaryCall<Q, R> =>
+    (call, callback) => {
+      const present = node();
+      const answered =
+        present === undefined ? Promise.reject(notReady()) : answer(call.request, present, call);
+      answered.then(
+        (response) => {
+          callback(null, response);
+        },
+        (error: unknown) => {
+          if (error instanceof BadFrame) env.listener.disconnect(call, error.message);
+          callback(failure(toKvError(error)));
+        },
+      );
+    };
+  env.listener.server.addService(
+    {
+      ...PeerService,
+      data: rawMethod(PeerService.data),
+      control: rawMethod(PeerService.control),
+    },
+    {
+      data: stream(dataProtocol),
+      control: stream(controlProtocol),
+      meta: unary(answerMeta),
+      repair: unary(answerRepair),
+    },
+  );
+}
+
+function dataProtocol({ handler }: PeerNode): PeerProtocol<DataRequest, DataReply> {
+  return {
+    codec: dataCodec,
+    serve: (from, call, done) => {
+      handler.data(from, call, done);
+    },
+  };
+}
+
+function controlProtocol({
+  handler,
+}: PeerNode): PeerProtocol<ControlRequest, ControlReply | KvError> {
+  return {
+    codec: controlCodec,
+    serve: (from, { request, remainingMs }, done) => {
+      handler.control(from, request, remainingMs).then(done, (error: unknown) => {
+        done(toKvError(error));
+      });
+    },
+  };
+}
+
+async function answerMeta(
+  { hello, remainingMs, body }: MetaRequestMessage,
+  node: PeerNode,
+  call: Call,
+): Promise<MetaResponseMessage> {
+  const remote = required(hello);
+  const refusal = refuseHello(node, call, remote);
+  if (refusal !== undefined)
+    return {
+      hello: refusal.hello,
+      body: { $case: 'refused', value: errorToMessage(refusal.error) },
+    };
+  const request = metaRequestOf(body);
+  // A node may only ask to join under the name in its certificate.
+  const unproven = request.kind === 'join' ? node.authenticate(call, request.member) : undefined;
+  if (unproven !== undefined) throw unproven;
+  const reply = await node.handler.meta(remote, request, remainingMs);
+  return { hello: node.hello(), body: metaReplyBody(reply) };
+}
+
+async function answerRepair(
+  { hello, remainingMs, epoch, namespace, body }: RepairRequestMessage,
+  node: PeerNode,
+  call: Call,
+): Promise<RepairResponseMessage> {
+  const remote = required(hello);
+  const refusal = refuseHello(node, call, remote);
+  if (refusal !== undefined)
+    return {
+      hello: refusal.hello,
+      body: { $case: 'refused', value: errorToMessage(refusal.error) },
+    };
+  const request = { epoch, namespace, question: repairQuestionOf(body) };
+  const reply = await node.handler.repair(remote, request, remainingMs);
+  return { hello: node.hello(), body: repairReplyBody(reply) };
+}
+
+function notReady(): KvError {
+  return new KvError('KV_NOT_READY', 'the node is starting');
+}
+
 /** Checks the hello of any peer call. Only an authenticated peer gets this node's hello back. */
-export function refuseHello(
+function refuseHello(
   node: PeerNode,
   call: Call,
   remote: Hello,
@@ -48,13 +174,13 @@ export function refuseHello(
 }
 
 /** One kind of peer stream: its codec and request handler. */
-export interface PeerProtocol<Q, R> {
+interface PeerProtocol<Q, R> {
   readonly codec: PeerCodec<Q, R>;
   serve(from: Hello, request: NumberedRequest<Q>, done: (reply: R) => void): void;
 }
 
 /** Serves an inbound peer stream: a hello, then requests that get one reply each. */
-export class PeerServing<Q, R> implements StreamService<NumberedRequest<Q>, NumberedReply<R>> {
+class PeerServing<Q, R> implements StreamService<NumberedRequest<Q>, NumberedReply<R>> {
   readonly format: FrameFormat<NumberedReply<R>>;
   readonly limitBytes = LIMITS.peerQueueBytes;
   readonly #node: PeerNode;
