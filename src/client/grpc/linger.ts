@@ -1,5 +1,7 @@
-/** Once the queueing delay reaches `fromMs`, a message waits for a multiple of it. */
-const LINGER = { fromMs: 0.4, times: 6, mostMs: 2 };
+/** Once the queueing delay reaches `fromMs`, a message waits. A longer wait saves no more CPU time. */
+const LINGER = { fromMs: 0.4, forMs: 1 };
+/** One long pause must not cause waiting long after it. */
+const SAMPLE_MS_MAX = 4;
 /** Waiting is pointless unless operations for this node overlapped this recently. */
 const OVERLAP_MS = 200;
 /** Weight of a new sample in the average, and in the minimum, which must follow a slower route. */
@@ -27,13 +29,11 @@ export class Linger {
     this.#leastMs = Math.min(this.#leastMs, transitMs);
     const queueingMs = transitMs - this.#leastMs;
     this.#leastMs += queueingMs * MINIMUM_SHARE;
-    // One long pause must not cause waiting long after it.
-    this.#queueingMs +=
-      (Math.min(queueingMs, 2 * LINGER.mostMs) - this.#queueingMs) * AVERAGE_SHARE;
+    this.#queueingMs += (Math.min(queueingMs, SAMPLE_MS_MAX) - this.#queueingMs) * AVERAGE_SHARE;
   }
 
   delayMs(nowMs: number): number {
     if (nowMs - this.#overlappedMs > OVERLAP_MS || this.#queueingMs < LINGER.fromMs) return 0;
-    return Math.min(LINGER.mostMs, Math.floor(this.#queueingMs * LINGER.times));
+    return LINGER.forMs;
   }
 }

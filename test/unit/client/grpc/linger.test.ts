@@ -13,8 +13,8 @@ it('a message to a distant but idle node does not wait', () => {
   expect(after([1, 80], [200, 80.3]).delayMs(0)).toBe(0);
 });
 
-it('a message to a busy node waits for at most 2 ms', () => {
-  expect(after([1, 0.2], [200, 50]).delayMs(0)).toBe(2);
+it('a message to a busy node waits for 1 ms', () => {
+  expect(after([1, 0.2], [200, 50]).delayMs(0)).toBe(1);
 });
 
 it('a message does not wait once operations no longer overlap', () => {
