@@ -15,4 +15,9 @@ export interface Clock {
    * node.
    */
   after(delayMs: number, run: () => void): Timer;
+  /**
+   * Calls `run` as soon as the messages queued so far have been handed to the network. Absent where
+   * sending takes no processor time.
+   */
+  afterSends?(run: () => void): void;
 }

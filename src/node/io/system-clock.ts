@@ -19,4 +19,9 @@ export class SystemClock implements Clock {
       },
     };
   }
+
+  afterSends(run: () => void): void {
+    // Streams pack their frames at the end of this turn, and HTTP/2 writes them in the next.
+    setImmediate(() => setImmediate(run));
+  }
 }

@@ -119,15 +119,22 @@ export class StoreWriter {
     else this.#atRest.push(run);
   }
 
-  /** Defers to a microtask, so that mutations queued together share a batch. */
+  /**
+   * Defers, so that mutations queued together share a batch, and so that building it does not keep
+   * the same writes from reaching the other replicas.
+   */
   #wake(): void {
     if (this.#scheduled) return;
     this.#scheduled = true;
-    queueMicrotask(() => {
-      this.#scheduled = false;
-      this.#advance();
-    });
+    const { clock } = this.#parts;
+    if (clock.afterSends === undefined) queueMicrotask(this.#woken);
+    else clock.afterSends(this.#woken);
   }
+
+  readonly #woken = (): void => {
+    this.#scheduled = false;
+    this.#advance();
+  };
 
   #advance(): void {
     if (this.#failed !== undefined || this.#reading) return;

@@ -12,6 +12,22 @@ beforeEach(async () => {
 const written = { kind: 'written' };
 
 describe('a store', () => {
+  it('builds one batch of the writes that arrive until the queued messages have left', async () => {
+    const waiting: (() => void)[] = [];
+    Object.assign(under.clock, { afterSends: (run: () => void) => waiting.push(run) });
+    const before = under.store.sequence();
+    const writes = [under.apply({ key: 'a', ms: 5 })];
+    await turn();
+    writes.push(under.apply({ key: 'b', ms: 5 }));
+    await turn();
+    expect(under.store.sequence()).toBe(before);
+
+    for (const run of waiting) run();
+
+    expect(await Promise.all(writes)).toEqual([written, written]);
+    expect(under.store.sequence()).toBe(before + 1);
+  });
+
   it('neither acknowledges nor shows a write before its sync, and may lose it in a crash', async () => {
     under.gate.shut('sync');
     let acknowledged = false;
