@@ -2,6 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import type { KvClient } from '../src/client/client.js';
 import { STORE_LIMITS } from '../src/core/store-limits.js';
+import { letHeapGrow } from '../src/node/io/process/heap.js';
 import { STORE_OPTIONS } from '../src/node/store/store-options.js';
 import { utf8Encode } from '../src/stdx/bytes.js';
 import { formatSize } from '../src/stdx/size.js';
@@ -24,10 +25,12 @@ interface Options {
   readonly reads: number;
   readonly valueBytes: number;
   readonly keys: number;
+  /** Leaves out the V8 flag that docs/client.md recommends for such a client. */
+  readonly defaultHeap: boolean;
   readonly json: boolean;
 }
 
-const USAGE = `npm run bench -- mission [--minutes 30] [--warm-up SECONDS] [--writes PER_SECOND] [--reads PER_SECOND] [--size 10000] [--data 512MiB] [--json]
+const USAGE = `npm run bench -- mission [--minutes 30] [--warm-up SECONDS] [--writes PER_SECOND] [--reads PER_SECOND] [--size 10000] [--data 512MiB] [--default-heap] [--json]
 `;
 /**
  * Minimum data size as a multiple of a node's caches, so that reads are not all cache hits.
@@ -64,6 +67,7 @@ function parseOptions(words: readonly string[]): Options {
       reads: { type: 'string', default: '1667' },
       size: { type: 'string', default: '10000' },
       data: { type: 'string', default: '512MiB' },
+      'default-heap': { type: 'boolean', default: false },
       json: { type: 'boolean', default: false },
     },
   });
@@ -80,6 +84,7 @@ function parseOptions(words: readonly string[]): Options {
     reads: numberOf('--reads', values.reads),
     valueBytes,
     keys: Math.ceil(dataBytes / valueBytes),
+    defaultHeap: values['default-heap'],
     json: values.json,
   };
 }
@@ -236,6 +241,7 @@ function showProgress({ minutes }: Mission): NodeJS.Timeout {
 }
 
 async function measure(options: Options): Promise<void> {
+  if (!options.defaultHeap) letHeapGrow();
   const cluster = await startRealCluster(3);
   const client = cluster.client();
   try {
