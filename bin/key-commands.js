@@ -10,6 +10,14 @@ export const BUNDLE = 'key-commands.cjs';
 /** V8's compiled code for the bundle. It fits one Node.js release, so packages leave it out. */
 export const CODE_CACHE = `.key-commands-${process.version}.cache`;
 
+/** Whether the bundle can run a command line, given its words before any `--`. */
+export function isKeyCommand(words) {
+  const [name, next = '-'] = words;
+  // oclif reads a word after `txn` as a subcommand, and reports it.
+  if (name === 'txn' && !next.startsWith('-')) return false;
+  return KEY_COMMANDS.includes(name) && !words.includes('--help') && !words.includes('-h');
+}
+
 /** Runs `args`, which start with one of `KEY_COMMANDS`. */
 export async function runKeyCommand(args) {
   const root = fileURLToPath(new URL('..', import.meta.url));

@@ -24,9 +24,8 @@ settleColour(process.env);
 if (args.length === 1 && (args[0] === '--version' || args[0] === '-V')) {
   await printVersion();
 } else {
-  const { KEY_COMMANDS, runKeyCommand } = await import('./key-commands.js');
-  const asksHelp = flags.includes('--help') || flags.includes('-h');
-  await (KEY_COMMANDS.includes(args[0]) && !asksHelp ? runKeyCommand(args) : dispatch());
+  const { isKeyCommand, runKeyCommand } = await import('./key-commands.js');
+  await (isKeyCommand(flags) ? runKeyCommand(args) : dispatch());
 }
 
 /** Lets oclif find and run the command. */

@@ -1,4 +1,4 @@
-import { readFileSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Config, settings } from '@oclif/core';
 import type { KnownCommand } from './advice.js';
@@ -38,6 +38,8 @@ export async function runAlone(
 }
 
 function commandsOf(root: string): readonly KnownCommand[] {
-  const text = readFileSync(join(root, 'oclif.manifest.json'), 'utf8');
-  return Object.values((JSON.parse(text) as Manifest).commands);
+  const file = join(root, 'oclif.manifest.json');
+  // Advice without the user's flags is better than hiding the error that it belongs to.
+  if (!existsSync(file)) return [];
+  return Object.values((JSON.parse(readFileSync(file, 'utf8')) as Manifest).commands);
 }

@@ -66,6 +66,19 @@ describe('a key command', () => {
     expect(stderr).toContain(`kv namespace list -e ${endpoint}`);
   });
 
+  it('still reports its error if the manifest is missing', () => {
+    const folder = bareCopy();
+    rmSync(join(folder, 'oclif.manifest.json'));
+
+    expect(get(folder, '-n', 'missing').stderr).toContain('KV_NAMESPACE_UNKNOWN');
+  });
+
+  it('says that txn takes no arguments', async () => {
+    const { stderr } = await runKv(['txn', 'put', 'a', '-e', endpoint]);
+
+    expect(stderr).toContain('kv txn takes none');
+  });
+
   it('is built with compiled code that V8 accepts', () => {
     const check = `
       import { readFileSync } from 'node:fs';
