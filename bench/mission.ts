@@ -10,7 +10,7 @@ import { numberOf, sizeOf } from './flags.js';
 import { startRealCluster, type RealCluster } from './real-cluster.js';
 import { printReport } from './report.js';
 import { Figures, StallMeter } from './sustained/figures.js';
-import { bytesIn, cpuSeconds } from './usage.js';
+import { bytesIn, cpuSeconds, stealMeter } from './usage.js';
 
 /**
  * Runs one node's share of the design load on three nodes and a client on this machine. The design
@@ -227,15 +227,20 @@ async function diskRows(cluster: RealCluster, client: KvClient): Promise<readonl
   }));
 }
 
+function percent(share: number): string {
+  return `${(100 * share).toFixed(1)} %`;
+}
+
 /** Prints each minute as it ends, because the report comes only after the last one. */
 function showProgress({ minutes }: Mission): NodeJS.Timeout {
   let shown = 0;
+  const stolen = stealMeter();
   const p99Of = ({ figures }: Shown): string => figures.latencies.snapshot().p99Ms.toFixed(1);
   return setInterval(() => {
     const minute = minutes[shown++];
     if (minute !== undefined)
       process.stderr.write(
-        `minute ${shown}: p99 ${p99Of(minute.write)} ms for writes, ${p99Of(minute.read)} ms for reads\n`,
+        `minute ${shown}: p99 ${p99Of(minute.write)} ms for writes, ${p99Of(minute.read)} ms for reads; steal ${percent(stolen())}\n`,
       );
   }, MINUTE_MS);
 }
@@ -253,6 +258,7 @@ async function measure(options: Options): Promise<void> {
     await mission.run(options.warmUpS * 1_000);
     process.stderr.write(`measuring for ${options.minutes} minutes\n`);
     const [nodesS, own] = [cpuSeconds(cluster.pids), process.cpuUsage()];
+    const stolen = stealMeter();
     const progress = showProgress(mission);
     await mission.run(options.minutes * MINUTE_MS).finally(() => clearInterval(progress));
     const seconds = options.minutes * 60;
@@ -261,7 +267,7 @@ async function measure(options: Options): Promise<void> {
       nodes: ((cpuSeconds(cluster.pids) - nodesS) / seconds).toFixed(2),
       client: ((user + system) / 1e6 / seconds).toFixed(2),
     };
-    const title = `${options.writes} quorum writes and ${options.reads} quorum reads of ${formatSize(options.valueBytes)} a second, ${options.keys} keys, three nodes and the client; cores used: nodes ${cores.nodes}, client ${cores.client}`;
+    const title = `${options.writes} quorum writes and ${options.reads} quorum reads of ${formatSize(options.valueBytes)} a second, ${options.keys} keys, three nodes and the client; cores used: nodes ${cores.nodes}, client ${cores.client}; steal ${percent(stolen())}`;
     printReport(title, rowsOf(mission.minutes), options);
     printReport('the record logs at the end', await diskRows(cluster, client), options);
   } finally {

@@ -12,6 +12,20 @@ export function cpuSeconds(pids: readonly number[]): number {
   }, 0);
 }
 
+/** Returns a function that reports the share of CPU time the hypervisor withheld since its last call. */
+export function stealMeter(): () => number {
+  const read = (): { total: number; stolen: number } => {
+    const ticks = readFileSync('/proc/stat', 'utf8').split(/\s+/, 9).slice(1).map(Number);
+    return { total: ticks.reduce((sum, one) => sum + one, 0), stolen: ticks[7] ?? 0 };
+  };
+  let last = read();
+  return () => {
+    const before = last;
+    last = read();
+    return (last.stolen - before.stolen) / (last.total - before.total);
+  };
+}
+
 /** Resident memory of a process without mapped files, which the kernel can drop. */
 export function memoryBytes(pid: number): number {
   return 1024 * Number(/RssAnon:\s+(\d+)/.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))?.[1]);
