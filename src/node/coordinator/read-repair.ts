@@ -9,7 +9,7 @@ import {
   type OperationContext,
   type Replied,
 } from './operation-context.js';
-import { ReadQuorum } from './read-quorum.js';
+import type { ReadQuorum } from './read-quorum.js';
 import type { ReplicaOutcome } from './replica-outcome.js';
 import type { Route } from './route.js';
 import type { TraceRecorder } from './trace-recorder.js';

@@ -32,7 +32,7 @@ import { findRoute, newerPlacement, type Route } from './route.js';
 import type { TraceRecorder } from './trace-recorder.js';
 
 /** The parameters of a read. */
-export interface ReadQuestion {
+interface ReadQuestion {
   readonly namespace: string;
   readonly key: Uint8Array;
   readonly level: string;
