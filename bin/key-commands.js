@@ -1,9 +1,11 @@
 // Loads dist/key-commands.cjs, the bundle of the commands that scripts call in a loop.
-// `getBuiltinModule` skips the ES module wrappers, which evaluate every lazy export.
-const { existsSync, readFileSync } = process.getBuiltinModule('node:fs');
-const { createRequire, enableCompileCache } = process.getBuiltinModule('node:module');
-const { fileURLToPath } = process.getBuiltinModule('node:url');
-const { Script } = process.getBuiltinModule('node:vm');
+import Module from 'node:module';
+
+// `require` skips the ES module wrappers, which evaluate every lazy export.
+const require = Module.createRequire(import.meta.url);
+const { existsSync, readFileSync } = require('node:fs');
+const { fileURLToPath } = require('node:url');
+const { Script } = require('node:vm');
 
 export const KEY_COMMANDS = ['add', 'delete', 'exists', 'get', 'put', 'txn'];
 export const BUNDLE = 'key-commands.cjs';
@@ -22,8 +24,7 @@ export function isKeyCommand(words) {
 export async function runKeyCommand(args) {
   const root = fileURLToPath(new URL('..', import.meta.url));
   const [file, cache] = [`${root}dist/${BUNDLE}`, `${root}dist/${CODE_CACHE}`];
-  enableCompileCache?.(); // since Node 22.8
-  const require = createRequire(file);
+  Module.enableCompileCache?.(); // since Node 22.8
   const module = { exports: {} };
   if (existsSync(cache)) compile(file, readFileSync(cache)).runInThisContext()(module, require);
   else module.exports = require(file);
