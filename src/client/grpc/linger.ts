@@ -1,4 +1,4 @@
-/** Once the queueing delay reaches `fromMs`, a message waits. A longer wait saves no more CPU time. */
+/** Once the queueing delay reaches `fromMs`, a message waits. A longer wait adds latency for little gain. */
 const LINGER = { fromMs: 0.4, forMs: 1 };
 /** One long pause must not cause waiting long after it. */
 const SAMPLE_MS_MAX = 4;
