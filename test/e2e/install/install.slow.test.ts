@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { Stage, type CommandEnd } from '../stage.js';
 import { ROOT } from '../staged-process.js';
-import { expectWorkingKv, finish } from './installed-kv.js';
+import { expectWorkingKv, finish, PACKAGE_FILE } from './installed-kv.js';
 
 let stage: Stage;
 let clone: string;
@@ -40,7 +40,7 @@ describe('a clone that was not built', () => {
 
   it('packs into a package that installs a working kv', async () => {
     await npm('pack', clone, '--pack-destination', stage.dir);
-    await npm('install', '--prefix', app, join(stage.dir, 'kv-0.1.0.tgz'));
+    await npm('install', '--prefix', app, join(stage.dir, PACKAGE_FILE));
     await expectWorkingKv(stage, app);
   });
 

@@ -1,8 +1,15 @@
-import { writeFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'vitest';
 import type { CommandEnd, Stage } from '../stage.js';
 import { ROOT } from '../staged-process.js';
+
+const { version } = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8')) as {
+  version: string;
+};
+
+/** The file that `npm pack` writes. */
+export const PACKAGE_FILE = `kv-${version}.tgz`;
 
 const PROGRAM = `
 import { KvClient } from 'kv';

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { Stage } from '../stage.js';
 import { ROOT } from '../staged-process.js';
-import { expectWorkingKv, finish } from './installed-kv.js';
+import { expectWorkingKv, finish, PACKAGE_FILE } from './installed-kv.js';
 
 let stage: Stage;
 let folder: string;
@@ -27,7 +27,7 @@ it('the package of a built clone contains all the code and types it needs', asyn
   expect(packed.code).toBe(0);
   const target = join(folder, 'node_modules/kv');
   mkdirSync(target, { recursive: true });
-  const unpack = ['tar', 'xzf', join(folder, 'kv-0.1.0.tgz'), '--strip-components=1', '-C', target];
+  const unpack = ['tar', 'xzf', join(folder, PACKAGE_FILE), '--strip-components=1', '-C', target];
   expect((await finish(stage, unpack)).code).toBe(0);
   await expectWorkingKv(stage, folder);
 });
