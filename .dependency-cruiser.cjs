@@ -81,7 +81,7 @@ const packageRules = [
     ['classic-level', ['^src/node/io/level/']],
   ),
   packageRule('grpc-in-grpc', 'Only the server, the client and their shared framing use gRPC.', [
-    '@grpc|grpc-health-check',
+    '@grpc',
     ['^src/node/io/grpc/', layers.clientGrpc, layers.rpc, layers.generated],
   ]),
   packageRule('oclif-in-cli', 'A node does not depend on the program that starts it.', [

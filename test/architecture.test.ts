@@ -63,7 +63,7 @@ const breaches: readonly Breach[] = [
   ['src/commands/a.ts', '../node/store/target.js', 'layer-commands'],
   ['src/node/io/c.ts', 'classic-level', 'leveldb-in-io-level'],
   ['src/node/io/d.ts', '@grpc/grpc-js', 'grpc-in-grpc'],
-  ['src/cli/b.ts', 'grpc-health-check', 'grpc-in-grpc'],
+  ['src/cli/b.ts', '@grpc/grpc-js', 'grpc-in-grpc'],
   ['src/node/io/e.ts', '@oclif/core', 'oclif-in-cli'],
   ['src/cli/c.ts', 'ink', 'ink-in-tui'],
   ['src/commands/b.ts', 'react', 'ink-in-tui'],
@@ -102,14 +102,13 @@ async function plant(folder: string): Promise<void> {
     await mkdir(dirname(join(folder, path)), { recursive: true });
     await writeFile(join(folder, path), text);
   };
-  const declared = [...packages, 'grpc-health-check'];
-  const dependencies = Object.fromEntries(declared.map((name) => [name, '1.0.0']));
+  const dependencies = Object.fromEntries(packages.map((name) => [name, '1.0.0']));
   await write(
     'package.json',
     JSON.stringify({ type: 'module', dependencies, devDependencies: { 'dev-only': '1.0.0' } }),
   );
   await write('tsconfig.json', '{"compilerOptions": {"module": "nodenext"}}');
-  for (const name of [...declared, 'undeclared', 'dev-only']) {
+  for (const name of [...packages, 'undeclared', 'dev-only']) {
     await write(`node_modules/${name}/package.json`, JSON.stringify({ name, main: 'index.js' }));
     await write(`node_modules/${name}/index.js`, '');
   }

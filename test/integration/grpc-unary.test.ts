@@ -10,14 +10,11 @@ import { afterEach, describe, expect, it } from 'vitest';
 import { KvError } from '../../src/core/errors.js';
 import type { ClientResult } from '../../src/core/operations.js';
 import { KvService } from '../../src/generated/kv/v1/kv.js';
-import { nextTurn } from '../../src/node/io/turn.js';
 import { decodeError } from '../../src/rpc/wire/error-message.js';
-import { ProtoWriter } from '../../src/rpc/wire/proto-writer.js';
 import { versionToBytes } from '../../src/rpc/wire/version-bytes.js';
 import { assert } from '../../src/stdx/assert.js';
-import { utf8Decode, utf8Encode } from '../../src/stdx/bytes.js';
+import { utf8Encode } from '../../src/stdx/bytes.js';
 import { openClientPort, type ClientPort, type ClientPortOptions } from './grpc-fixtures.js';
-import { RawStream } from './raw-peer.js';
 
 const VERSION = { ms: 1_767_225_600_123, logical: 7, writerHi: 0xdead_beef, writerLo: 1 };
 const KEY = utf8Encode('k');
@@ -195,21 +192,22 @@ describe('the client port, called by a generic gRPC client,', () => {
     await expect(check('kv.peer.v1.Peer')).rejects.toMatchObject({ code: codes.NOT_FOUND });
   });
 
-  it('lists its services by reflection, except the peer service', async () => {
-    const { port } = await open();
-    const path = '/grpc.reflection.v1.ServerReflection/ServerReflectionInfo';
-    const stream = new RawStream(port.port, path);
-    closing.push(() => {
-      stream.close();
+  it('tells a health watcher of each change, and lists every service', async () => {
+    const { port, kv } = await open();
+    const { path, requestSerialize, responseDeserialize } = healthService['Watch']!;
+    const watch = (service: string): AsyncIterator<unknown> =>
+      kv
+        .makeServerStreamRequest(path, requestSerialize, responseDeserialize, { service })
+        .on('error', () => undefined)
+        [Symbol.asyncIterator]();
+    const known = watch('kv.v1.Kv');
+    expect((await known.next()).value).toEqual({ status: 'NOT_SERVING' });
+    expect((await watch('other').next()).value).toEqual({ status: 'SERVICE_UNKNOWN' });
+    for (const serving of [false, true, true, false]) port.server.setServing(serving);
+    expect((await known.next()).value).toEqual({ status: 'SERVING' });
+    expect((await known.next()).value).toEqual({ status: 'NOT_SERVING' });
+    expect(await call(kv, healthService['List']!, {})).toMatchObject({
+      statuses: { '': { status: 'NOT_SERVING' }, 'kv.v1.Users': { status: 'NOT_SERVING' } },
     });
-    // Field 7 of the request asks for the list of services.
-    const request = new ProtoWriter(16);
-    request.string(7, '*');
-    stream.send(request.finish());
-    while (stream.received.length === 0) await nextTurn();
-    const listed = utf8Decode(stream.received[0]!);
-    expect(listed).toContain('kv.v1.Kv');
-    expect(listed).toContain('kv.v1.Admin');
-    expect(listed).not.toContain('peer');
   });
 });

@@ -1,12 +1,6 @@
-import { existsSync } from 'node:fs';
-import { fileURLToPath } from 'node:url';
-import { loadSync } from '@grpc/proto-loader';
-import { ReflectionService } from '@grpc/reflection';
-import { HealthImplementation } from 'grpc-health-check';
 import type { MetadataSource } from '../../../core/access/caller.js';
 import type { KvError } from '../../../core/errors.js';
 import type { Clock } from '../../../env/clock.js';
-import { assert } from '../../../stdx/assert.js';
 import type { AnswerAdminCall } from '../../services.js';
 import { Passwords } from '../access/passwords.js';
 import type { Inbound } from '../tls/inbound.js';
@@ -17,7 +11,9 @@ import type { CallObserver } from './call-observer.js';
 import type { ClientServiceEnv } from './client-env.js';
 import type { ClientFacade } from './client-facade.js';
 import { GrpcListener, type ListenAddress, type ListenerEnv } from './grpc-listener.js';
+import { addHealthService } from './health-service.js';
 import { addKvService, type Sessions } from './kv-service.js';
+import { addReflectionService } from './reflection-service.js';
 import { addRestoreService } from './restore-service.js';
 import { addSecurityService } from './security-service.js';
 import { addUsersService } from './users-service.js';
@@ -68,8 +64,8 @@ export class GrpcClientServer {
     if (facade.security !== undefined) addSecurityService(services, facade.security);
     addRestoreService(services);
     addUsersService(services, passwords);
-    this.setServing = addHealth(listener);
-    addReflection(listener);
+    this.setServing = addHealthService(listener.server);
+    addReflectionService(listener.server);
     env.metrics.gaugeFrom(
       { name: 'kv_client_sessions', help: 'Open client sessions.' },
       () => this.#sessions.size,
@@ -125,38 +121,4 @@ export class GrpcClientServer {
     this.#gate.admitted.stop();
     this.#listener.close();
   }
-}
-
-const PROTO_DIRECTORY = fileURLToPath(new URL('../../../../proto', import.meta.url));
-const SERVICES = ['kv.v1.Kv', 'kv.v1.Admin', 'kv.v1.Restore', 'kv.v1.Security', 'kv.v1.Users'];
-
-/** Adds server reflection for the client services, using the bundled `.proto` files. */
-function addReflection(listener: GrpcListener): void {
-  assert(existsSync(PROTO_DIRECTORY), 'the program is shipped with its proto directory');
-  const definition = loadSync(
-    [
-      'kv/v1/kv.proto',
-      'kv/v1/admin.proto',
-      'kv/v1/restore.proto',
-      'kv/v1/security.proto',
-      'kv/v1/users.proto',
-    ],
-    {
-      includeDirs: [PROTO_DIRECTORY],
-      keepCase: true,
-    },
-  );
-  new ReflectionService(definition, { services: SERVICES }).addToServer(listener.server);
-}
-
-/** Adds grpc.health.v1, initially NOT_SERVING, and returns a function that sets the status. */
-function addHealth(listener: GrpcListener): (serving: boolean) => void {
-  const names = ['', ...SERVICES];
-  const health = new HealthImplementation(
-    Object.fromEntries(names.map((name) => [name, 'NOT_SERVING'])),
-  );
-  health.addToServer(listener.server);
-  return (serving) => {
-    for (const name of names) health.setStatus(name, serving ? 'SERVING' : 'NOT_SERVING');
-  };
 }
