@@ -1,0 +1,60 @@
+import { readdirSync, readFileSync } from 'node:fs';
+import { describe, expect, it } from 'vitest';
+
+/** What we use of a package beyond its documented API. Review each use before changing a version. */
+const INTERNALS = [
+  {
+    name: '@grpc/grpc-js',
+    version: '1.14.7',
+    uses: {
+      'rpc/dial-credentials.ts': '_createSecureConnector',
+      'rpc/connection.ts': 'No connection established',
+      'rpc/connection-error.ts': 'Channel closed before',
+      'node/io/grpc/grpc-listener.ts': 'http2Servers',
+      'rpc/frame-channel.ts': 'nextCall',
+      'node/io/grpc/serving-stream.ts': 'rstCode',
+      'node/io/grpc/access-gate.ts': '.register',
+    },
+  },
+  { name: '@oclif/core', version: '4.14.0', uses: { 'cli/base-command.ts': '_run' } },
+  { name: 'csv-parse', version: '7.0.3', uses: { 'cli/data/csv-splitter.ts': '_transform' } },
+  {
+    name: 'prom-client',
+    version: '15.1.3',
+    uses: { 'node/io/metrics/bucket-counts.ts': 'getForPromString' },
+  },
+];
+
+/** A member that starts with an underscore, a field that the types hide, or a path into a build. */
+const PRIVATE_USE = /(?:\.|override )_[a-z]|Reflect\.get\(\w+, '|from '[^.'][^']*\/(?:build|lib)\//;
+
+const ROOT = new URL('../../', import.meta.url);
+const read = (path: string): string => readFileSync(new URL(path, ROOT), 'utf8');
+
+/** Returns the text of each source file below a folder, by its path there. */
+function sourcesIn(folder: string): Map<string, string> {
+  const paths = readdirSync(new URL(folder, ROOT), { recursive: true, encoding: 'utf8' })
+    .map((path) => path.replaceAll('\\', '/'))
+    .filter((path) => /(?<!\.d)\.(?:js|tsx?)$/.test(path) && !path.includes('node_modules'));
+  return new Map(paths.map((path) => [path, read(folder + path)]));
+}
+
+describe('the internals of other packages', () => {
+  const { dependencies } = JSON.parse(read('package.json')) as Record<string, object>;
+
+  it.each(INTERNALS)('of $name are pinned to the release that has them', (internal) => {
+    const { name, version, uses } = internal;
+    expect(dependencies).toHaveProperty([name], version);
+    const theirs = [...sourcesIn(`node_modules/${name}/`).values()].join('');
+    for (const [file, text] of Object.entries<string>(uses)) {
+      expect(read(`src/${file}`).includes(text), `${file} uses ${text}`).toBe(true);
+      expect(theirs.includes(text), `${name} has ${text}`).toBe(true);
+    }
+  });
+
+  it('are used only in the listed files', () => {
+    const listed = INTERNALS.flatMap(({ uses }) => Object.keys(uses));
+    const using = [...sourcesIn('src/')].filter(([, text]) => PRIVATE_USE.test(text));
+    expect(using.map(([path]) => path).filter((path) => !listed.includes(path))).toEqual([]);
+  });
+});
