@@ -1,7 +1,8 @@
 import { rmSync } from 'node:fs';
-import { mkdtemp, readdir, stat, statfs } from 'node:fs/promises';
+import { mkdtemp, readdir, stat } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { volumeOf } from '../../src/node/io/files/volume.js';
 import { formatSize } from '../../src/stdx/size.js';
 
 /** Disk space to leave free for other programs. */
@@ -45,8 +46,7 @@ export class BoundedDirectory {
 }
 
 async function freeOf(path: string): Promise<number> {
-  const { bavail, bsize } = await statfs(path);
-  return bavail * bsize;
+  return (await volumeOf(path)).freeBytes;
 }
 
 async function sizeOf(path: string): Promise<number> {

@@ -1,6 +1,7 @@
-import { open, readdir, rm, statfs, type FileHandle } from 'node:fs/promises';
+import { open, readdir, rm, type FileHandle } from 'node:fs/promises';
 import { join } from 'node:path';
 import { makeDirectory, syncDirectory } from '../files/directories.js';
+import { volumeOf } from '../files/volume.js';
 
 /** A position is `file number * FILE_SPAN + offset`. Files are never renamed, so it stays valid. */
 const FILE_SPAN = 2 ** 28;
@@ -47,10 +48,8 @@ export class AuditFiles {
   async append(text: string): Promise<void> {
     const { folder, reserveBytes, filesKept } = this.#options;
     await makeDirectory(folder);
-    if (reserveBytes > 0) {
-      const { bavail, bsize } = await statfs(folder);
-      if (bavail * bsize < reserveBytes) throw new Error('free space is below --disk-reserve');
-    }
+    if (reserveBytes > 0 && (await volumeOf(folder)).freeBytes < reserveBytes)
+      throw new Error('free space is below --disk-reserve');
     this.#current ??= (await this.#numbers()).at(-1) ?? 1;
     const bytes = Buffer.from(text);
     while (!(await this.#appendTo(this.#current, bytes))) {

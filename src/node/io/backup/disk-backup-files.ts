@@ -1,14 +1,4 @@
-import {
-  access,
-  constants,
-  link,
-  mkdir,
-  open,
-  readdir,
-  rename,
-  stat,
-  statfs,
-} from 'node:fs/promises';
+import { access, constants, link, mkdir, open, readdir, rename, stat } from 'node:fs/promises';
 import { join, relative, sep } from 'node:path';
 import {
   encodeManifest,
@@ -24,6 +14,7 @@ import { formatSize } from '../../../stdx/size.js';
 import { LOG_FOLDER } from '../../store/log/log-disk.js';
 import { segmentName } from '../../store/log/segment.js';
 import { makeDirectory, syncDirectory } from '../files/directories.js';
+import { volumeOf } from '../files/volume.js';
 import { copySegment } from './copy-segment.js';
 import { deleteParts } from './delete-parts.js';
 import { fileFailure, systemCode, unlessMissing } from './file-errors.js';
@@ -187,11 +178,11 @@ export class DiskBackupFiles implements BackupFiles {
 
   /** A copy on the data disk must not make the node reject writes. */
   async #checkReserve(folder: string, bytes: number): Promise<void> {
-    const { bavail, bsize } = await statfs(folder);
-    if (bavail * bsize - bytes >= this.#parts.diskReserveBytes) return;
+    const { freeBytes } = await volumeOf(folder);
+    if (freeBytes - bytes >= this.#parts.diskReserveBytes) return;
     throw new KvError(
       'KV_IO_FAILED',
-      `${folder} is on the data disk, which has only ${formatSize(bavail * bsize)} free: copy to another disk`,
+      `${folder} is on the data disk, which has only ${formatSize(freeBytes)} free: copy to another disk`,
     );
   }
 }

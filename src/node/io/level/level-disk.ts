@@ -1,4 +1,4 @@
-import { open, readFile, rename, rm, statfs } from 'node:fs/promises';
+import { open, readFile, rename, rm } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
 import { ClassicLevel } from 'classic-level';
 import { KvError } from '../../../core/errors.js';
@@ -7,6 +7,7 @@ import { StoreDamage } from '../../../env/store-damage.js';
 import { makeDirectory, syncDirectory } from '../files/directories.js';
 import { FileLogFolder } from '../files/file-log-folder.js';
 import { fullDiskAdvice } from '../files/full-disk.js';
+import { volumeOf } from '../files/volume.js';
 import { isHeadless } from './headless.js';
 import { LevelStorage } from './level-storage.js';
 import { checkTables, mendTables } from './tables/check-tables.js';
@@ -127,8 +128,8 @@ export class LevelDisk implements Disk {
 
   async freeBytes(): Promise<number | undefined> {
     try {
-      const { bavail, bsize } = await statfs(this.#path);
-      return bavail * bsize;
+      const { totalBytes, freeBytes } = await volumeOf(this.#path);
+      return totalBytes === 0 ? undefined : freeBytes;
     } catch {
       // Some file systems do not report free space. The caller shows it as unknown.
       return undefined;

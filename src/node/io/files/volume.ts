@@ -1,0 +1,68 @@
+import { execFile } from 'node:child_process';
+import { stat, statfs } from 'node:fs/promises';
+import { dirname, resolve } from 'node:path';
+import { promisify } from 'node:util';
+
+/** The size of a file system, and the part that an unprivileged process may still use. */
+export interface Volume {
+  readonly totalBytes: number;
+  readonly freeBytes: number;
+}
+
+/** What `statfs` reports. Only the newest releases of Node.js have `frsize`. */
+interface Blocks {
+  readonly bsize: number;
+  readonly frsize?: number | undefined;
+  readonly blocks: number;
+  readonly bavail: number;
+}
+
+/** No file system uses a transfer size this small with another unit. */
+const PAGE_BYTES = 4096;
+const ASK_MS = 5_000;
+
+/** The unit of each device that needed asking. It never changes while the device is mounted. */
+const units = new Map<number, Promise<number | undefined>>();
+
+/** Measures the file system of a path. */
+export async function volumeOf(path: string): Promise<Volume> {
+  return await sizesOf(await statfs(path), async () => {
+    const { dev } = await stat(path);
+    const unit = units.get(dev) ?? askFragmentSize(path);
+    units.set(dev, unit);
+    return await unit;
+  });
+}
+
+/** Measures the file system on which a path is or would be created. Undefined if that fails. */
+export async function volumeFor(path: string): Promise<Volume | undefined> {
+  const absolute = resolve(path);
+  const parent = dirname(absolute);
+  return await volumeOf(absolute).catch((error: unknown) => {
+    const isMissing = error instanceof Error && 'code' in error && error.code === 'ENOENT';
+    return isMissing && parent !== absolute ? volumeFor(parent) : undefined;
+  });
+}
+
+/**
+ * Converts block counts to bytes. They count fragments, but on Linux `bsize` is the preferred
+ * transfer size, which virtiofs reports 256 times larger. Elsewhere the two are the same.
+ */
+export async function sizesOf(
+  { bsize, frsize, blocks, bavail }: Blocks,
+  askUnit: () => Promise<number | undefined>,
+): Promise<Volume> {
+  const isInDoubt = !frsize && bsize > PAGE_BYTES;
+  const unit = (isInDoubt ? await askUnit() : frsize) || bsize;
+  return { totalBytes: blocks * unit, freeBytes: bavail * unit };
+}
+
+/** Asks `stat` of coreutils or BusyBox. Undefined if neither is there. */
+export async function askFragmentSize(path: string): Promise<number | undefined> {
+  if (process.platform !== 'linux') return undefined;
+  const asked = promisify(execFile)('stat', ['-f', '-c', '%S', resolve(path)], { timeout: ASK_MS });
+  return await asked.then(
+    ({ stdout }) => (/^[1-9]\d*\n$/.test(stdout) ? Number(stdout) : undefined),
+    () => undefined,
+  );
+}
