@@ -8,6 +8,7 @@ import type {
   StorageFigures,
   ValueHead,
 } from '../env/storage.js';
+import { StoreDamage } from '../env/store-damage.js';
 import { wholeHead, wholeHeads } from '../env/whole-head.js';
 import { byteText } from '../stdx/byte-text.js';
 import type { MemoryTable } from './memory-table.js';
@@ -66,7 +67,7 @@ export class MemoryStorage implements Storage {
     const { unreadable } = faults;
     const fails = unreadable.size > 0 && keys.some((key) => unreadable.has(byteText(key)));
     await this.#step('read');
-    if (fails) throw new KvError('KV_STORE_FAILED', 'The storage cannot read a block of this key.');
+    if (fails) throw new StoreDamage('The storage cannot read a block of this key.');
     return found;
   }
 

@@ -5,13 +5,17 @@ import {
 } from '../../core/version/record-codec.js';
 import type { StoredRecord } from '../../core/version/record.js';
 import type { Storage, ValueHead } from '../../env/storage.js';
+import { StoreDamage } from '../../env/store-damage.js';
 
 /**
  * A storage read result: the value or head, undefined if absent, or `unreadable` for a bad block.
  */
 export type Raw<T> = T | 'unreadable' | undefined;
 
-/** Reads all keys in one call. An unreadable block affects only the keys in it. */
+/**
+ * Reads all keys in one call. An unreadable block affects only the keys in it.
+ * @throws KvError for a failure that says nothing about the data, such as too many open files
+ */
 export async function readMany(
   storage: Pick<Storage, 'getMany'>,
   keys: readonly Uint8Array[],
@@ -34,14 +38,18 @@ async function readEach<T>(
 ): Promise<readonly Raw<T>[]> {
   try {
     return await read(keys);
-  } catch {
+  } catch (error) {
+    if (!(error instanceof StoreDamage)) throw error;
     // The error does not identify the key, so read them one by one to get the rest.
     const copies: Raw<T>[] = [];
     for (const key of keys)
       copies.push(
         await read([key]).then(
           ([copy]) => copy,
-          () => 'unreadable' as const,
+          (cause: unknown) => {
+            if (!(cause instanceof StoreDamage)) throw cause;
+            return 'unreadable' as const;
+          },
         ),
       );
     return copies;

@@ -1,4 +1,4 @@
-import { KvError } from '../../core/errors.js';
+import { expected, KvError } from '../../core/errors.js';
 import { STORE_LIMITS } from '../../core/store-limits.js';
 import { decodeRecord } from '../../core/version/record-codec.js';
 import type { RecordHead } from '../../core/version/record.js';
@@ -143,13 +143,19 @@ export class StoreReader {
     outcomeOf: (dataKey: Uint8Array, copy: T | 'unreadable') => ReadOutcome<R>,
   ): void {
     this.#underWay += 1;
-    void copies.then((found) => {
+    const end = (found: readonly Raw<T>[] | KvError): void => {
       this.#underWay -= 1;
       this.#advance();
       for (const [index, { dataKey, done }] of reads.entries()) {
-        const copy = found[index];
-        done(copy === undefined ? { kind: 'missing' } : outcomeOf(dataKey, copy));
+        if (found instanceof KvError) done({ kind: 'failed', error: found });
+        else {
+          const copy = found[index];
+          done(copy === undefined ? { kind: 'missing' } : outcomeOf(dataKey, copy));
+        }
       }
+    };
+    void copies.then(end, (error: unknown) => {
+      end(expected(error));
     });
   }
 

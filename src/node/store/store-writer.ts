@@ -1,4 +1,4 @@
-import { KvError } from '../../core/errors.js';
+import { expected, KvError } from '../../core/errors.js';
 import type { Buggify } from '../../env/buggify.js';
 import type { Clock } from '../../env/clock.js';
 import type { BatchOperation, Storage, ValueHead } from '../../env/storage.js';
@@ -174,13 +174,22 @@ export class StoreWriter {
   #read(slots: ReturnType<WriteBatch['takeUnread']>): void {
     const batch = this.#gathering;
     this.#reading = true;
-    void readSlots(this.#parts.storage, slots).then((copies) => {
-      this.#reading = false;
-      if (this.#failed !== undefined) return;
-      batch.fill(slots, copies);
-      batch.decide();
-      this.#advance();
-    });
+    void readSlots(this.#parts.storage, slots).then(
+      (copies) => {
+        this.#reading = false;
+        if (this.#failed !== undefined) return;
+        batch.fill(slots, copies);
+        batch.decide();
+        this.#advance();
+      },
+      (error: unknown) => {
+        this.#reading = false;
+        if (this.#failed !== undefined) return;
+        this.#gathering = this.#newBatch();
+        batch.abandon(expected(error));
+        this.#advance();
+      },
+    );
   }
 
   #write(): void {

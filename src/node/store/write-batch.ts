@@ -275,6 +275,17 @@ export class WriteBatch implements BatchLoad {
     for (const { waiting } of this.#undecided)
       for (const pending of waiting) pending.done({ kind: 'failed', error });
   }
+
+  /**
+   * Gives up a batch whose records could not be read. Callers of system writes take a failure to be
+   * final, so they are told to try again.
+   */
+  abandon(error: KvError): void {
+    const all = this.#decided.map(({ pending }) => pending);
+    for (const { waiting } of this.#undecided) all.push(...waiting);
+    for (const { kind, done } of all)
+      done(kind === 'system' ? { kind: 'overloaded' } : { kind: 'failed', error });
+  }
 }
 
 /** The log does not cache the location of a key marked as new, so only cold keys are marked. */

@@ -9,6 +9,7 @@ const CAUSES: Readonly<Record<string, string>> = {
   EPERM: 'permission denied',
   EROFS: 'the file system is read-only',
   ENOSPC: 'the disk is full',
+  EMFILE: 'too many open files; raise `ulimit -n`',
   EDQUOT: 'the disk quota is used up',
 };
 

@@ -7,7 +7,7 @@ import { KvError } from '../../../core/errors.js';
 import type { LogFile, LogFolder } from '../../../env/storage.js';
 import { StoreDamage } from '../../../env/store-damage.js';
 import { makeDirectory, syncDirectory } from './directories.js';
-import { fullDiskAdvice } from './full-disk.js';
+import { withLimitAdvice } from './full-disk.js';
 import { InlineReads } from './inline-reads.js';
 import { OpenFiles, WRITES_ARE_SYNCED } from './open-files.js';
 
@@ -229,9 +229,8 @@ function isDamage(error: unknown): boolean {
 }
 
 function failure(what: string, cause: unknown): KvError {
-  const advice = fullDiskAdvice(cause);
-  const message = `${what}: ${textOf(cause)}`;
-  return new KvError('KV_STORE_FAILED', advice ? `${message}. ${advice}` : message, { cause });
+  const message = withLimitAdvice(`${what}: ${textOf(cause)}`, cause);
+  return new KvError('KV_STORE_FAILED', message, { cause });
 }
 
 function textOf(error: unknown): string {

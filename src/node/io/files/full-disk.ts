@@ -11,3 +11,11 @@ export function fullDiskAdvice(error: unknown): string | undefined {
     ? 'The disk is full: free some space, or point --data-dir at another disk. A node accepts writes only while free space exceeds --disk-reserve.'
     : undefined;
 }
+
+/** Adds what to do to the message of an error that a full disk or the descriptor limit caused. */
+export function withLimitAdvice(message: string, error: unknown): string {
+  const advice = /too many open files/i.test(message)
+    ? 'The data is not damaged: raise `ulimit -n` for the node.'
+    : fullDiskAdvice(error);
+  return advice === undefined ? message : `${message}. ${advice}`;
+}

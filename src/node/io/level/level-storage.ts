@@ -15,7 +15,7 @@ import { StoreDamage } from '../../../env/store-damage.js';
 import { wholeHead, wholeHeads } from '../../../env/whole-head.js';
 import { compareBytes } from '../../../stdx/bytes.js';
 import { eachOfPages } from '../../../stdx/each-of-pages.js';
-import { fullDiskAdvice } from '../files/full-disk.js';
+import { withLimitAdvice } from '../files/full-disk.js';
 import { InlineReads } from '../files/inline-reads.js';
 import { flushLog } from './flush-log.js';
 import { offHeap, WriteBuffer, type Level } from './write-buffer.js';
@@ -239,14 +239,13 @@ function openError(path: string, error: unknown): KvError {
     .replace(/^IO error: /, '');
   const message = `The store in ${path} cannot be opened: ${reason}`;
   if (isDamage(cause)) return new StoreDamage(message, cause);
-  const advice = fullDiskAdvice(cause);
-  return new KvError('KV_STORE_FAILED', advice ? `${message}. ${advice}` : message, { cause });
+  return new KvError('KV_STORE_FAILED', withLimitAdvice(message, cause), { cause });
 }
 
 function failed(what: string, cause: unknown): KvError {
   const message = `The store cannot ${what}: ${textOf(cause)}`;
   if (isDamage(cause)) return new StoreDamage(message, cause);
-  return new KvError('KV_STORE_FAILED', message, { cause });
+  return new KvError('KV_STORE_FAILED', withLimitAdvice(message, cause), { cause });
 }
 
 /** True for a missing, truncated or corrupt file, but not for permission errors or a full disk. */

@@ -6,7 +6,7 @@ import { promisify } from 'node:util';
 import { KvError } from '../../../core/errors.js';
 import { damagedPart, type BackupLog } from '../../restore/backup-log.js';
 import type { ScratchFile } from '../../restore/spool.js';
-import { fileFailure } from '../backup/file-errors.js';
+import { fileFailure, systemCode } from '../backup/file-errors.js';
 import { segmentPath } from '../backup/layout.js';
 import type { StoredPart } from '../backup/read-backups.js';
 import { OpenFiles } from '../files/open-files.js';
@@ -74,9 +74,14 @@ export async function checkSizes({ name, segments }: BackupLog): Promise<void> {
   }
 }
 
+/** A truncated file has no code. */
+const DAMAGE_CODES = ['', 'ENOENT', 'EIO', 'EISDIR'];
+
 function unreadable(node: string, path: string): (cause: unknown) => never {
   return (cause) => {
-    throw damagedPart(node, fileFailure(`read ${path}`, cause).message);
+    const failure = fileFailure(`read ${path}`, cause);
+    // Leaving a node out would lose data needlessly if only a limit or a permission is in the way.
+    throw DAMAGE_CODES.includes(systemCode(cause)) ? damagedPart(node, failure.message) : failure;
   };
 }
 

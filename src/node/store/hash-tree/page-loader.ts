@@ -1,3 +1,4 @@
+import { KvError } from '../../../core/errors.js';
 import type { Storage } from '../../../env/storage.js';
 import { readMany, type Raw } from '../read-many.js';
 import { unseal } from '../system-keys.js';
@@ -61,7 +62,13 @@ export class PageLoader {
     await Promise.resolve();
     while (this.#wanted.size > 0) {
       const ids = [...this.#wanted].slice(0, AT_ONCE);
-      const copies = await readMany(this.#parts.storage, ids.map(pageKey));
+      const copies = await readMany(this.#parts.storage, ids.map(pageKey)).catch(
+        (error: unknown) => {
+          if (!(error instanceof KvError)) throw error;
+          // Whatever the cause, a page can be computed again from its records.
+          return ids.map(() => 'unreadable' as const);
+        },
+      );
       for (const [i, id] of ids.entries()) {
         this.#wanted.delete(id);
         this.#take(id, copies[i]);

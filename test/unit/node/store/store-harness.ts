@@ -31,11 +31,14 @@ export function turn(): Promise<void> {
 /** Blocks disk operations and releases them one by one. */
 export class Gate {
   readonly steps: DiskStep[] = [];
+  /** Fails every read while it is set. */
+  readError: KvError | undefined;
   readonly #shut = new Set<DiskStep>();
   readonly #waiting: { readonly step: DiskStep; readonly open: () => void }[] = [];
 
   readonly hold = (step: DiskStep): Promise<void> | undefined => {
     this.steps.push(step);
+    if (step === 'read' && this.readError !== undefined) return Promise.reject(this.readError);
     if (!this.#shut.has(step)) return undefined;
     return new Promise((open) => this.#waiting.push({ step, open }));
   };

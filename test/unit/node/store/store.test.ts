@@ -1,9 +1,10 @@
 import { beforeEach, describe, expect, it } from 'vitest';
+import { KvError } from '../../../../src/core/errors.js';
 import { encodeRecord } from '../../../../src/core/version/record-codec.js';
 import type { ApplyOutcome } from '../../../../src/node/store/mutation.js';
 import { SHARD_FOLDER } from '../../../../src/node/store/store.js';
 import { crc32c } from '../../../../src/stdx/crc32c.js';
-import { dataKeyOf, mutation, StoreUnderTest, turn } from './store-harness.js';
+import { coordinates, dataKeyOf, mutation, StoreUnderTest, turn } from './store-harness.js';
 
 let under: StoreUnderTest;
 
@@ -76,6 +77,23 @@ describe('a store', () => {
     );
     expect(outcome).toMatchObject({ kind: 'failed', error: { code: 'KV_CORRUPT' } });
     expect(await under.textOf()).toBe('(missing)');
+  });
+});
+
+describe('a read that fails for lack of file descriptors', () => {
+  it('fails its requests, and reports no corruption', async () => {
+    await under.apply({ ms: 5 });
+    const error = new KvError('KV_STORE_FAILED', 'Too many open files');
+    under.gate.readError = error;
+    const read = await new Promise((done) => under.store.read(coordinates('k'), done));
+    expect(read).toEqual({ kind: 'failed', error });
+    expect(await under.apply({ ms: 4, repair: true })).toEqual({ kind: 'failed', error });
+    await expect(under.store.readSystem([dataKeyOf()])).rejects.toBe(error);
+    under.gate.readError = undefined;
+    expect(await under.textOf()).toBe('v5');
+    expect(await under.apply({ ms: 6 })).toEqual({ kind: 'written' });
+    expect(under.metrics.value('kv_store_corrupt_records_total')).toBe(0);
+    expect(under.failures).toEqual([]);
   });
 });
 
