@@ -91,7 +91,7 @@ class Replica {
     this.#replica = new RepairReplica({
       ownId: idOf(n),
       boot: 1,
-      clients: () => 'none',
+      clients: () => ({ state: 'none', pressure: 0 }),
       hasLost: () => false,
       heal: () => {
         throw new Error('unexpected corrupt record');

@@ -165,7 +165,11 @@ function answersAtOnce(): PeerHandler {
     },
     control: async () => ({ kind: 'ok' }),
     meta: async () => ({ kind: 'ok' }),
-    repair: async () => ({ kind: 'applied', queuedBytes: 0, clients: 'none' }),
+    repair: async () => ({
+      kind: 'applied',
+      queuedBytes: 0,
+      clients: { state: 'none', pressure: 0 },
+    }),
   };
 }
 

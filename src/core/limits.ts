@@ -64,6 +64,14 @@ export const LIMITS = {
    */
   clientQuietMs: 10_000,
   clientUsualLooks: 30,
+  /**
+   * Background work starts to yield when clients take `from` of a node's time, and yields fully at
+   * `to`. A request counts as at most `clientRequestMs`, and as one more per `clientRequestBytes`.
+   */
+  clientBusyShare: { from: 0.05, to: 0.35 },
+  clientRequestMs: 0.5,
+  clientRequestBytes: 32 * 1024,
+  clientPressureMs: 250,
   /** Maximum age of the reported store size. */
   loadRefreshMs: 10_000,
 

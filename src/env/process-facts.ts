@@ -11,4 +11,6 @@ export interface ProcessFacts {
   eventLoopDelayP99Ms(): number;
   /** The p98 event-loop delay since the last call, in ms. */
   recentLoopDelayMs(): number;
+  /** The total time that the event loop has spent working instead of waiting. */
+  loopBusyMs(): number;
 }

@@ -282,7 +282,8 @@ export class SimCluster {
       transport: this.network.transportOf(process, peerAddressOf(name)),
       log,
       metrics,
-      facts: SIM_FACTS,
+      // Simulated work takes no time, so only the request rate shows how busy a node is.
+      facts: { loopBusyMs: () => process.monotonicMs(), ...SIM_FACTS },
       buggify,
       fatal,
     };

@@ -77,11 +77,16 @@ export const REPAIR_EXAMPLES: readonly (readonly [RepairQuestion, RepairReply])[
   ],
   [
     { kind: 'scan', runs, after: undefined, pageBytes: 2 ** 20 },
-    { kind: 'scanned', copies: [{ dataKey, record }], until: dataKey, clients: 'served' },
+    {
+      kind: 'scanned',
+      copies: [{ dataKey, record }],
+      until: dataKey,
+      clients: { state: 'served', pressure: 0.25 },
+    },
   ],
   [
     { kind: 'scan', runs, after: dataKey, pageBytes: 1 },
-    { kind: 'scanned', copies: [], until: undefined, clients: 'none' },
+    { kind: 'scanned', copies: [], until: undefined, clients: { state: 'none', pressure: 0 } },
   ],
   [
     {
@@ -89,7 +94,7 @@ export const REPAIR_EXAMPLES: readonly (readonly [RepairQuestion, RepairReply])[
       copies: [{ dataKey, record }],
       drops: [{ dataKey, digest: { version, checksum: 17 } }],
     },
-    { kind: 'applied', queuedBytes: 2 ** 40, clients: 'late' },
+    { kind: 'applied', queuedBytes: 2 ** 40, clients: { state: 'late', pressure: 1 } },
   ],
   [{ kind: 'complete', runs, floorMs: version.ms, boot: 9, agoMs: 1234 }, { kind: 'completed' }],
   [

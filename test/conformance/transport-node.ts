@@ -27,7 +27,11 @@ export class TestNode implements PeerHandler {
   });
   controlError: KvError | undefined;
   readonly questions: RepairRequest[] = [];
-  repairReply: RepairReply = { kind: 'applied', queuedBytes: 0, clients: 'none' };
+  repairReply: RepairReply = {
+    kind: 'applied',
+    queuedBytes: 0,
+    clients: { state: 'none', pressure: 0 },
+  };
 
   constructor(name: string) {
     this.name = name;

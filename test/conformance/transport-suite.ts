@@ -285,11 +285,15 @@ export function transportConformance(name: string, makeWorld: () => Promise<Tran
       expect(fetched).toMatchObject({
         value: { kind: 'fetched', records: [{ length: record.length }] },
       });
-      answerer.repairReply = { kind: 'applied', queuedBytes: 0, clients: 'late' };
+      answerer.repairReply = {
+        kind: 'applied',
+        queuedBytes: 0,
+        clients: { state: 'late', pressure: 1 },
+      };
       const apply = { kind: 'apply', copies: [{ dataKey, record }], drops: [] } as const;
       const question = { epoch: 7, namespace: 1, question: apply };
       expect(await settled(link.repair(question, 10_000))).toMatchObject({
-        value: { kind: 'applied', queuedBytes: 0, clients: 'late' },
+        value: { kind: 'applied', queuedBytes: 0, clients: { state: 'late', pressure: 1 } },
       });
     });
 

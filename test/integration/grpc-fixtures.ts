@@ -84,7 +84,8 @@ export async function openPeer(name: string): Promise<OpenPeer> {
     },
     control: async () => ({ kind: 'ok' }) as const,
     meta: async () => ({ kind: 'ok' }) as const,
-    repair: async () => ({ kind: 'applied', queuedBytes: 0, clients: 'none' }) as const,
+    repair: async () =>
+      ({ kind: 'applied', queuedBytes: 0, clients: { state: 'none', pressure: 0 } }) as const,
   };
   transport.start(handler, () => hello);
   const port = await transport.listen(LOOPBACK);

@@ -110,8 +110,13 @@ export interface MendTime {
   readonly nowMs: number;
 }
 
-/** Whether a node is serving clients, and whether they wait longer than usual. */
-export type ClientLoad = 'none' | 'served' | 'late';
+/** The load that clients put on a node. */
+export interface ClientLoad {
+  /** Whether the node is serving clients, and whether they wait longer than usual. */
+  readonly state: 'none' | 'served' | 'late';
+  /** How far background work must yield: 0 on an almost idle node, 1 on a busy one. */
+  readonly pressure: number;
+}
 
 /** A repair query with its epoch and namespace. */
 export interface RepairRequest {

@@ -2,23 +2,23 @@ import { LIMITS } from '../../core/limits.js';
 import type { ClientLoad } from '../../core/repair/repair-messages.js';
 import type { Clock, Timer } from '../../env/clock.js';
 import type { ProcessFacts } from '../../env/process-facts.js';
+import { ClientPressure, type ClientPressureParts } from './client-pressure.js';
 
-export interface ClientWatchParts {
+export interface ClientWatchParts extends ClientPressureParts {
   readonly clock: Pick<Clock, 'monotonicMs' | 'after'>;
-  readonly facts: Pick<ProcessFacts, 'recentLoopDelayMs'>;
-  /** Number of client requests this node has served as a replica since startup. */
-  readonly served: () => number;
+  readonly facts: Pick<ProcessFacts, 'recentLoopDelayMs' | 'loopBusyMs'>;
 }
 
 /**
- * Reports whether this node is serving clients, and whether they are being delayed.
+ * Reports how busy this node is with clients, and whether they are being delayed.
  *
- * The signal is event-loop delay above its baseline, because every request passes through the loop
- * several times. It shows within a second at any request rate, whereas request latency would need
- * many samples.
+ * The sign of delay is event-loop delay above its baseline, because every request passes through
+ * the loop several times. It shows within a second at any request rate, whereas request latency
+ * would need many samples.
  */
 export class ClientLoadMonitor {
   readonly #parts: ClientWatchParts;
+  readonly #pressure: ClientPressure;
   #lookedMs: number;
   #served = 0;
   /**
@@ -30,12 +30,13 @@ export class ClientLoadMonitor {
    * cause.
    */
   #delaysMs: readonly number[] = [];
-  #load: ClientLoad = 'none';
+  #state: ClientLoad['state'] = 'none';
   #isAsked = false;
   #timer: Timer | undefined;
 
   constructor(parts: ClientWatchParts) {
     this.#parts = parts;
+    this.#pressure = new ClientPressure(parts);
     this.#lookedMs = parts.clock.monotonicMs();
   }
 
@@ -44,8 +45,9 @@ export class ClientLoadMonitor {
     this.#timer = this.#parts.clock.after(LIMITS.clientQuietMs, () => {
       if (!this.#isAsked) {
         this.#usualMs = this.#look().delayMs;
-        [this.#load, this.#delaysMs] = ['none', []];
+        [this.#state, this.#delaysMs] = ['none', []];
       }
+      this.#pressure.sample();
       this.#isAsked = false;
       this.start();
     });
@@ -56,14 +58,18 @@ export class ClientLoadMonitor {
   }
 
   load(): ClientLoad {
-    if (this.#parts.clock.monotonicMs() - this.#lookedMs < LIMITS.clientLookMs) return this.#load;
+    return { state: this.#currentState(), pressure: this.#pressure.sample() };
+  }
+
+  #currentState(): ClientLoad['state'] {
+    if (this.#parts.clock.monotonicMs() - this.#lookedMs < LIMITS.clientLookMs) return this.#state;
     this.#isAsked = true;
     const { delayMs, perSecond } = this.#look();
     this.#delaysMs = [...this.#delaysMs, delayMs].slice(-LIMITS.clientUsualLooks);
     const isLate = delayMs > Math.max(LIMITS.clientLateMs, 2 * this.#usual());
-    if (perSecond < LIMITS.clientRequests) this.#load = 'none';
-    else this.#load = isLate ? 'late' : 'served';
-    return this.#load;
+    if (perSecond < LIMITS.clientRequests) this.#state = 'none';
+    else this.#state = isLate ? 'late' : 'served';
+    return this.#state;
   }
 
   /**

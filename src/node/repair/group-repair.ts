@@ -170,7 +170,10 @@ export class GroupRepairs {
         pause: wait,
         pace: (bytes) => wait((bytes * 1000) / rateOf(order.bytesPerSecond)),
         bulkPace,
-        leastRecordBytes: () => (this.#shareOf(group) < 1 ? REPAIR_LIMITS.throttledRecordBytes : 0),
+        leastRecordBytes: () =>
+          Math.ceil(
+            REPAIR_LIMITS.throttledRecordBytes * Math.min(1, 2 * (1 - this.#shareOf(group))),
+          ),
         handover: this.#handoverOf(group, { ...steps, checkpoint, pause: wait, pace: bulkPace }),
         pageBytes: () =>
           Math.max(REPAIR_LIMITS.leastPageBytes, Math.ceil(bulkRate() / PAGES_PER_SECOND)),

@@ -42,14 +42,14 @@ export const REPAIR_LIMITS = {
   leastBytesPerSecond: 256 * 1024,
   paceMs: 1_000,
   /**
-   * Initial rate to a node that serves clients. Each increase adds 1/`carefulStep` of the current
-   * rate.
+   * Initial rate to a node that is busy with clients. Each increase then adds 1/`carefulStep` of
+   * the current rate.
    */
   carefulBytesPerSecond: 512 * 1024,
   carefulStep: 8,
   /**
-   * The least that a record counts for in a throttled bulk copy. Small records cost CPU time
-   * by their number, so a byte rate alone would not protect clients.
+   * The least that a record counts for in a bulk copy at half its rate or less. Small records cost
+   * CPU time by their number, so a byte rate alone would not protect clients.
    */
   throttledRecordBytes: 256,
   /** Minimum page size for bulk copies. */

@@ -3,6 +3,7 @@ import type { NodeId } from '../../core/metadata/cluster-metadata.js';
 import { loweredRate, raisedRate } from '../../core/rate-steps.js';
 import type { RepairQuestion, RepairReply } from '../../core/repair/repair-messages.js';
 import type { Clock } from '../../env/clock.js';
+import { slowdown } from '../admission/client-pressure.js';
 import { REPAIR_LIMITS } from './repair-limits.js';
 import type { RepairPartner } from './repair-partner.js';
 
@@ -31,10 +32,11 @@ interface Tracked {
   usualMs: number | undefined;
   loweredMs: number;
   changedMs: number;
-  /** When the node last replied, and when it last served clients. */
+  /** When the node last replied, and when clients last put it under pressure. */
   heardMs: number;
-  servedMs: number;
-  servesClients: boolean;
+  pressedMs: number;
+  /** The highest pressure that the rate has allowed for. */
+  peakPressure: number;
 }
 
 const BOUNDS = {
@@ -44,7 +46,7 @@ const BOUNDS = {
 const FRESH: Tracked = {
   ...{ bytesPerSecond: BOUNDS.most, why: '', usualMs: undefined },
   ...{ loweredMs: -Infinity, changedMs: -Infinity, heardMs: -Infinity },
-  ...{ servedMs: -Infinity, servesClients: false },
+  ...{ pressedMs: -Infinity, peakPressure: 0 },
 };
 type MovedReply = Extract<RepairReply, { readonly kind: 'applied' | 'scanned' }>;
 type AppliedReply = Extract<RepairReply, { readonly kind: 'applied' }>;
@@ -64,9 +66,9 @@ const UP_SHARE = 1 / 64;
  * Adapts the rate at which this node's repairs send records to each node, including itself.
  *
  * The rate halves when a node rejects a request or delays its clients. While the node serves
- * clients, slow writes or a long write queue also halve it. The rate recovers by doubling if the
- * node has no clients; otherwise it starts low and rises in small steps. A minimum rate ensures
- * that repairs finish.
+ * clients, slow writes or a long write queue also halve it. The busier the node is with clients,
+ * the lower the rate starts, the further their delay can lower it, and the more slowly it rises. On
+ * an almost idle node it doubles. A minimum rate ensures that repairs finish.
  */
 export class RepairPace {
   readonly #clock: Pick<Clock, 'monotonicMs'>;
@@ -130,26 +132,31 @@ export class RepairPace {
     const tracked = this.#of(nodeId);
     const nowMs = this.#clock.monotonicMs();
     tracked.heardMs = nowMs;
-    tracked.servesClients = reply.clients !== 'none';
-    if (tracked.servesClients) {
-      // Intermittent clients must not reset the rate each time they return.
-      if (nowMs - tracked.servedMs > KNOWN_MS) this.#beginCarefully(tracked);
-      tracked.servedMs = nowMs;
-    }
+    const { state, pressure } = reply.clients;
+    if (pressure > 0) this.#beginCarefully(tracked, pressure);
     const slowness = reply.kind === 'applied' ? this.#slownessOf(tracked, reply, tookMs) : '';
     // Without clients, the disk is busy only with this repair, and waiting for replies is enough
     // backpressure.
-    const why = tracked.servesClients ? slowness : '';
-    if (reply.clients === 'late') this.#slow(nodeId, 'keeps clients waiting');
-    else if (why !== '') this.#slow(nodeId, why);
-    else this.#hasten(tracked);
+    const why = state === 'none' ? '' : slowness;
+    const least = rateUnder(pressure, BOUNDS.least);
+    const isInTheWay = state === 'late' && pressure > 0 && tracked.bytesPerSecond >= least;
+    if (why !== '') this.#slow(nodeId, why);
+    else if (isInTheWay) this.#slow(nodeId, 'keeps clients waiting', least);
+    else this.#hasten(tracked, pressure);
   }
 
-  /** Starts at a low rate, because finding the limit from above would delay clients. */
-  #beginCarefully(tracked: Tracked): void {
-    if (tracked.bytesPerSecond <= REPAIR_LIMITS.carefulBytesPerSecond) return;
-    tracked.bytesPerSecond = REPAIR_LIMITS.carefulBytesPerSecond;
-    tracked.changedMs = this.#clock.monotonicMs();
+  /** Lowers the rate as pressure rises, because finding the limit from above would delay clients. */
+  #beginCarefully(tracked: Tracked, pressure: number): void {
+    const nowMs = this.#clock.monotonicMs();
+    // Intermittent clients must not reset the rate each time they return.
+    const peak = nowMs - tracked.pressedMs > KNOWN_MS ? 0 : tracked.peakPressure;
+    tracked.pressedMs = nowMs;
+    tracked.peakPressure = Math.max(peak, pressure);
+    const careful = rateUnder(pressure, REPAIR_LIMITS.carefulBytesPerSecond);
+    if (pressure <= peak || tracked.bytesPerSecond <= careful) return;
+    const share = careful / rateUnder(peak, REPAIR_LIMITS.carefulBytesPerSecond);
+    tracked.bytesPerSecond = Math.max(careful, Math.floor(tracked.bytesPerSecond * share));
+    tracked.changedMs = nowMs;
     tracked.why = 'serves clients';
   }
 
@@ -162,19 +169,17 @@ export class RepairPace {
     return isSlow ? 'writes more slowly than usual' : '';
   }
 
-  #hasten(tracked: Tracked): void {
+  #hasten(tracked: Tracked, pressure: number): void {
     const nowMs = this.#clock.monotonicMs();
     if (nowMs - tracked.changedMs < REPAIR_LIMITS.paceMs) return;
     tracked.changedMs = nowMs;
-    const { bytesPerSecond, servesClients } = tracked;
-    const step = servesClients
-      ? Math.ceil(bytesPerSecond / REPAIR_LIMITS.carefulStep)
-      : bytesPerSecond;
+    const { bytesPerSecond } = tracked;
+    const step = Math.ceil(bytesPerSecond / slowdown(pressure, REPAIR_LIMITS.carefulStep));
     tracked.bytesPerSecond = raisedRate(bytesPerSecond, { ...BOUNDS, step });
     if (tracked.bytesPerSecond === BOUNDS.most) tracked.why = '';
   }
 
-  #slow(nodeId: NodeId, why: string): void {
+  #slow(nodeId: NodeId, why: string, least: number = BOUNDS.least): void {
     const tracked = this.#of(nodeId);
     const nowMs = this.#clock.monotonicMs();
     tracked.heardMs = nowMs;
@@ -183,7 +188,7 @@ export class RepairPace {
     if (nowMs - tracked.loweredMs < REPAIR_LIMITS.paceMs) return;
     tracked.loweredMs = nowMs;
     tracked.changedMs = nowMs;
-    tracked.bytesPerSecond = loweredRate(tracked.bytesPerSecond, BOUNDS);
+    tracked.bytesPerSecond = loweredRate(tracked.bytesPerSecond, { ...BOUNDS, least });
     tracked.why = why;
   }
 
@@ -196,4 +201,9 @@ export class RepairPace {
     this.#nodes.set(nodeId, tracked);
     return tracked;
   }
+}
+
+/** Returns a rate between the maximum, without pressure, and `busyRate`, under full pressure. */
+function rateUnder(pressure: number, busyRate: number): number {
+  return Math.floor(BOUNDS.most / slowdown(pressure, BOUNDS.most / busyRate));
 }

@@ -79,7 +79,7 @@ export class Replica implements ReplicaService {
     this.#parts = parts;
   }
 
-  /** Number of foreground requests served since startup. Excludes hints. */
+  /** Foreground requests served since startup. A large value counts as several, and a hint as none. */
   served(): number {
     return this.#served;
   }
@@ -175,6 +175,7 @@ export class Replica implements ReplicaService {
     }
     const { namespace, key, record, repair } = request;
     const priority = request.background === true ? 'background' : 'live';
+    if (priority === 'live') this.#countBytes(record);
     this.#parts.store.apply(
       { namespace, token, key, record, repair, priority, deadlineMs },
       (outcome) => {
@@ -185,6 +186,10 @@ export class Replica implements ReplicaService {
         else done(outcome.kind === 'written' ? this.#written(record) : this.#refused(outcome));
       },
     );
+  }
+
+  #countBytes({ length }: Uint8Array): void {
+    this.#served += Math.floor(length / LIMITS.clientRequestBytes);
   }
 
   #assign(request: AssignRequest, admitted: Admitted, done: Done): void {
@@ -299,9 +304,10 @@ export class Replica implements ReplicaService {
       case 'found': {
         const { record } = outcome;
         hlc.observe(record.version);
-        if (mode === 'value' && 'encoded' in record)
-          return { kind: 'value', record: record.encoded, stamp: hlc.read() };
-        return { kind: 'digest', digest: digestOf(record), stamp: hlc.read() };
+        if (mode !== 'value' || !('encoded' in record))
+          return { kind: 'digest', digest: digestOf(record), stamp: hlc.read() };
+        this.#countBytes(record.encoded);
+        return { kind: 'value', record: record.encoded, stamp: hlc.read() };
       }
       case 'missing':
         if (mode === 'value') return { kind: 'value', record: undefined, stamp: hlc.read() };

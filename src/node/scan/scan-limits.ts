@@ -1,4 +1,6 @@
+import type { ClientLoad } from '../../core/repair/repair-messages.js';
 import { SLOT_COUNT } from '../../core/ring/token.js';
+import { slowdown } from '../admission/client-pressure.js';
 
 export const SCAN_LIMITS = {
   /** A page ends with the entry that reaches either limit. */
@@ -25,12 +27,19 @@ export const SCAN_LIMITS = {
   restMs: 500,
 } as const;
 
-/**
- * What a replica spends on one page, by the load from its other clients. `records` includes
- * tombstones and keys that do not match. Small pages keep each turn of the event loop short.
- */
-export const PAGE_BUDGETS = {
-  none: { records: 2_000, bytes: SCAN_LIMITS.pageBytes, restsPerWork: 0 },
-  served: { records: 100, bytes: 64 * 1024, restsPerWork: 16 },
-  late: { records: 100, bytes: 64 * 1024, restsPerWork: 32 },
-} as const;
+/** What a replica spends on one page. `records` includes tombstones and keys that do not match. */
+export interface PageBudget {
+  readonly records: number;
+  readonly bytes: number;
+  /** The pause after the page, as a multiple of the time that it took. */
+  readonly restsPerWork: number;
+}
+
+/** The busier the node, the smaller the page, which keeps each turn of the event loop short. */
+export function pageBudget({ state, pressure }: ClientLoad): PageBudget {
+  return {
+    records: Math.round(2_000 / slowdown(pressure, 20)),
+    bytes: Math.round(SCAN_LIMITS.pageBytes / slowdown(pressure, 16)),
+    restsPerWork: pressure * (state === 'late' ? 32 : 16),
+  };
+}

@@ -11,7 +11,7 @@ import { dataOfSlots } from '../store/data-range.js';
 import type { Store } from '../store/store.js';
 import { listOpenKeys } from './open-keys.js';
 import { PageRead, type LocalPage, type PageReadParts } from './page-read.js';
-import { PAGE_BUDGETS, SCAN_LIMITS } from './scan-limits.js';
+import { pageBudget, SCAN_LIMITS, type PageBudget } from './scan-limits.js';
 import { isBelow, lower } from './scan-range.js';
 import { SlotChecks } from './slot-checks.js';
 
@@ -50,11 +50,11 @@ export class ScanReplica {
     if (this.#running >= SCAN_LIMITS.served)
       throw new KvError('KV_OVERLOADED', 'too many scans are reading from this node');
     const startMs = clock.monotonicMs();
-    const load = clients();
+    const budget = pageBudget(clients());
     this.#running += 1;
     const { copies, until, obstacle } = await this.#read(
       request,
-      load,
+      budget,
       startMs + remainingMs,
     ).finally(() => {
       this.#running -= 1;
@@ -63,11 +63,11 @@ export class ScanReplica {
     if ((metadata.current()?.metadata.placementEpoch ?? 0) > request.epoch)
       throw new KvError('KV_EPOCH_CHANGED', 'the owners changed during the scan');
     if (obstacle !== undefined && !isBelow(request.question.gte, until)) throw obstacle;
-    const restMs = (clock.monotonicMs() - startMs) * PAGE_BUDGETS[load].restsPerWork;
+    const restMs = (clock.monotonicMs() - startMs) * budget.restsPerWork;
     return { kind: 'paged', copies, until, restMs, clockMs: hlc.read().ms };
   }
 
-  async #read(request: PageRequest, load: ClientLoad, deadlineMs: number): Promise<LocalPage> {
+  async #read(request: PageRequest, budget: PageBudget, deadlineMs: number): Promise<LocalPage> {
     const { namespace } = request;
     const question = this.#beforeLoss(request);
     if (question.content === 'open')
@@ -75,7 +75,7 @@ export class ScanReplica {
     return await new PageRead(this.#parts, {
       namespace,
       question,
-      budget: PAGE_BUDGETS[load],
+      budget,
       deadlineMs,
     }).run();
   }

@@ -1,13 +1,14 @@
 import type { ClientLoad } from '../../core/repair/repair-messages.js';
 import type { Clock } from '../../env/clock.js';
 import { pause } from '../../env/pause.js';
+import { slowdown } from '../admission/client-pressure.js';
 
 /** Rate limits for background work. */
 export interface PaceBounds {
   /** The minimum pause after each step, as a multiple of the step's duration. */
   readonly restsPerWork: number;
   readonly bytesPerSecond: number;
-  /** Client load on this node. Pauses are several times longer while clients are waiting. */
+  /** Client load on this node. Pauses are longer while the clients of a busy node are waiting. */
   readonly clients?: (() => ClientLoad) | undefined;
 }
 
@@ -35,8 +36,9 @@ export class Pace {
     const { restsPerWork, bytesPerSecond, clients } = this.#bounds;
     const shareMs = (result.sizeBytes / bytesPerSecond) * 1000 - workMs;
     const restMs = Math.max(workMs * restsPerWork, shareMs, LEAST_MS);
-    const isInTheWay = result.sizeBytes > 0 && clients?.() === 'late';
-    await pause(this.#clock, isInTheWay ? restMs * LATE_TIMES : restMs, signal);
+    const load = result.sizeBytes > 0 ? clients?.() : undefined;
+    const times = load?.state === 'late' ? slowdown(load.pressure, LATE_TIMES) : 1;
+    await pause(this.#clock, restMs * times, signal);
     return result;
   }
 }
@@ -44,7 +46,7 @@ export class Pace {
 /** The minimum pause, so that cheap work cannot starve the event loop. */
 const LEAST_MS = 1;
 /**
- * The pause multiplier while clients are waiting. Work never stops entirely, because unremoved data
+ * The largest pause multiplier. Work never stops entirely, because unremoved data
  * would fill the disk.
  */
 const LATE_TIMES = 8;

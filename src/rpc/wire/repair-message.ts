@@ -166,9 +166,9 @@ export function repairReplyBody(reply: RepairReply): NonNullable<ResponseMessage
     case 'fetched':
       return { $case: 'fetched', value: { copies: reply.records.map((record) => ({ record })) } };
     case 'scanned':
-      return { $case: 'scanned', value: { ...reply, clients: clientsMessage[reply.clients] } };
+      return { $case: 'scanned', value: { ...reply, ...loadMessage(reply.clients) } };
     case 'applied':
-      return { $case: 'applied', value: { ...reply, clients: clientsMessage[reply.clients] } };
+      return { $case: 'applied', value: { ...reply, ...loadMessage(reply.clients) } };
     case 'completed':
       return { $case: 'completed', value: {} };
     case 'paged':
@@ -203,13 +203,13 @@ export function repairReplyOf(body: ResponseMessage['body']): RepairReply {
         kind: 'scanned',
         copies: body.value.copies.map(sentOf),
         until: body.value.until,
-        clients: clientsOf(body.value.clients),
+        clients: loadOf(body.value),
       };
     case 'applied':
       return {
         kind: 'applied',
         queuedBytes: body.value.queuedBytes,
-        clients: clientsOf(body.value.clients),
+        clients: loadOf(body.value),
       };
     case 'completed':
       return { kind: 'completed' };
@@ -312,13 +312,22 @@ const clientsMessage = {
   none: ClientLoadMessage.CLIENT_LOAD_NONE,
   served: ClientLoadMessage.CLIENT_LOAD_SERVED,
   late: ClientLoadMessage.CLIENT_LOAD_LATE,
-} as const satisfies Record<ClientLoad, ClientLoadMessage>;
+} as const satisfies Record<ClientLoad['state'], ClientLoadMessage>;
 
-/**
- * Parses a client load. An unknown value from a newer release is treated as `late`, the cautious
- * choice.
- */
-function clientsOf(load: ClientLoadMessage): ClientLoad {
-  if (load === ClientLoadMessage.CLIENT_LOAD_NONE) return 'none';
-  return load === ClientLoadMessage.CLIENT_LOAD_SERVED ? 'served' : 'late';
+interface LoadFields {
+  readonly clients: ClientLoadMessage;
+  readonly pressure?: number | undefined;
+}
+
+function loadMessage({ state, pressure }: ClientLoad): LoadFields {
+  return { clients: clientsMessage[state], pressure };
+}
+
+/** Parses a client load. Where a release says less or more than this one, it assumes the worst. */
+function loadOf({ clients, pressure }: LoadFields): ClientLoad {
+  const isValid = pressure !== undefined && pressure >= 0 && pressure <= 1;
+  if (clients === ClientLoadMessage.CLIENT_LOAD_NONE)
+    return { state: 'none', pressure: isValid ? pressure : 0 };
+  const state = clients === ClientLoadMessage.CLIENT_LOAD_SERVED ? 'served' : 'late';
+  return { state, pressure: isValid ? pressure : 1 };
 }

@@ -29,7 +29,7 @@ it('repair slows down but completes for a node that serves clients from a slow d
   await cluster.start('n3');
   expect(rateOf(cluster)).toBe(MOST);
   cluster.diskDelayMs = (machine, step) => (machine === 'n3' && step === 'sync' ? SLOW_MS : 0);
-  const isSlowed = (): boolean => rateOf(cluster) < REPAIR_LIMITS.carefulBytesPerSecond;
+  const isSlowed = (): boolean => rateOf(cluster) < MOST;
   for (let reads = 0; reads < 6_000 && !isSlowed(); reads++) {
     await cluster.execute('n3', { kind: 'get', key: 'other', level: 'one' });
     await cluster.scheduler.advance(20);

@@ -1,12 +1,23 @@
 import { expect, it } from 'vitest';
-import { PAGE_BUDGETS } from '../../../src/node/scan/scan-limits.js';
+import { pageBudget } from '../../../src/node/scan/scan-limits.js';
 import { keysOf, ScanCluster } from './scan-cluster.js';
 
 const MIB = 1024 * 1024;
+const IDLE = pageBudget({ state: 'none', pressure: 0 });
+const BUSY = pageBudget({ state: 'served', pressure: 1 });
+
+/** Reads through n1 at the given rate for a second, after the node has forgotten earlier load. */
+async function serve(cluster: ScanCluster, perSecond: number, key = 'k'): Promise<void> {
+  await cluster.scheduler.advance(1_000);
+  await cluster.keys('n1', { tag: 'none' });
+  const reads = cluster.via('n1').getMany(new Array<string>(perSecond).fill(key));
+  await cluster.scheduler.advance(1_000);
+  await cluster.run(reads);
+}
 
 it('a long stretch of tombstones gives empty pages with a cursor', async () => {
   const cluster = await ScanCluster.of(1);
-  await cluster.run(cluster.via('n1').deleteMany(keysOf(PAGE_BUDGETS.none.records + 1, '{q}')));
+  await cluster.run(cluster.via('n1').deleteMany(keysOf(IDLE.records + 1, '{q}')));
   await cluster.fill(['{q}last']);
   const pages = await cluster.pages('n1', { tag: 'q' });
   expect(pages[0]).toMatchObject({ entries: [], cursor: expect.any(String) as string });
@@ -51,13 +62,18 @@ it('a small namespace over 512 ranges takes eight pages, and leaves the cache al
   expect(metrics.value('kv_store_cache_hits_total')).toBeGreaterThan(0);
 });
 
-it('pages are smaller while the node has other clients', async () => {
+it('pages are as small as the node is busy with other clients', async () => {
   const cluster = await ScanCluster.of(1);
   await cluster.fill(keysOf(300, '{p}'));
-  for (const size of [PAGE_BUDGETS.served.records, 300]) {
-    await cluster.scheduler.advance(1_000);
-    expect((await cluster.pages('n1', { tag: 'p' }))[0]?.entries).toHaveLength(size);
-  }
+  await cluster.fill(['large'], 'x'.repeat(MIB));
+  const sizeBeside = async (perSecond: number, key?: string): Promise<number | undefined> => {
+    await serve(cluster, perSecond, key);
+    return (await cluster.pages('n1', { tag: 'p' }))[0]?.entries.length;
+  };
+  expect(await sizeBeside(50)).toBe(300);
+  expect(await sizeBeside(1_000)).toBe(BUSY.records);
+  expect(await sizeBeside(30, 'large')).toBe(BUSY.records);
+  expect(await sizeBeside(0)).toBe(300);
 });
 
 it('a local level reads only in the data centre of the client', async () => {
@@ -76,18 +92,18 @@ it('a local level reads only in the data centre of the client', async () => {
   }
 });
 
-it('a scan rests between pages only while the node has other clients', async () => {
+it('a scan rests between pages only while the node is busy', async () => {
   const cluster = await ScanCluster.of(1);
   await cluster.fill(keysOf(100));
   await cluster.keys('n1');
   cluster.diskDelayMs = () => 2;
-  const timed = async (): Promise<number> => {
-    await cluster.scheduler.advance(1_000);
+  const timeBeside = async (perSecond: number): Promise<number> => {
+    await serve(cluster, perSecond);
     const startMs = cluster.scheduler.nowMs();
     await cluster.keys('n1');
     return cluster.scheduler.nowMs() - startMs;
   };
-  await cluster.fill(keysOf(100));
-  const [busyMs, idleMs] = [await timed(), await timed()];
-  expect(busyMs).toBeGreaterThan(3 * idleMs);
+  const idleMs = await timeBeside(0);
+  expect(await timeBeside(50)).toBeLessThan(1.5 * idleMs);
+  expect(await timeBeside(1_000)).toBeGreaterThan(3 * idleMs);
 });

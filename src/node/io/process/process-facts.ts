@@ -1,4 +1,4 @@
-import { monitorEventLoopDelay, type IntervalHistogram } from 'node:perf_hooks';
+import { monitorEventLoopDelay, performance, type IntervalHistogram } from 'node:perf_hooks';
 import type { ProcessFacts } from '../../../env/process-facts.js';
 
 const WINDOW_MS = 60_000;
@@ -43,6 +43,10 @@ export class NodeProcessFacts implements ProcessFacts {
     const delayMs = lateBy(this.#recent, 98) ?? 0;
     this.#recent.reset();
     return delayMs;
+  }
+
+  loopBusyMs(): number {
+    return performance.eventLoopUtilization().active;
   }
 
   close(): void {

@@ -8,12 +8,14 @@ let served: number;
 /** Event-loop delay. */
 let delayMs: number;
 let looks: number;
+/** Total working time of the event loop. */
+let busyMs: number;
 let watch: ClientLoadMonitor;
 /** Runs the monitor's periodic timer. */
 let tick: () => void;
 
 beforeEach(() => {
-  [nowMs, served, delayMs, looks] = [0, 0, 0, 0];
+  [nowMs, served, delayMs, looks, busyMs] = [0, 0, 0, 0, 0];
   watch = new ClientLoadMonitor({
     clock: {
       monotonicMs: () => nowMs,
@@ -23,6 +25,7 @@ beforeEach(() => {
       },
     },
     facts: {
+      loopBusyMs: () => busyMs,
       recentLoopDelayMs: () => {
         looks += 1;
         return delayMs;
@@ -34,10 +37,10 @@ beforeEach(() => {
 });
 
 /** Returns the load after `ms` at the given request rate. */
-function loadAfter(ms: number, perSecond = 100): ClientLoad {
+function loadAfter(ms: number, perSecond = 100): ClientLoad['state'] {
   nowMs += ms;
   served += (perSecond * ms) / 1000;
-  return watch.load();
+  return watch.load().state;
 }
 
 describe('client load', () => {
@@ -87,12 +90,45 @@ describe('client load', () => {
     expect(loadAfter(LIMITS.clientLookMs)).toBe('late');
     tick();
     tick();
-    expect(watch.load()).toBe('none');
+    expect(watch.load().state).toBe('none');
   });
 
   it('is "late" at a very high delay, even if the baseline is as high', () => {
     delayMs = 100;
     tick();
     expect(loadAfter(LIMITS.clientLookMs)).toBe('late');
+  });
+});
+
+describe('client pressure', () => {
+  function pressureAfter(ms: number, perSecond: number, utilisation: number): number {
+    busyMs += ms * utilisation;
+    loadAfter(ms, perSecond);
+    return watch.load().pressure;
+  }
+
+  it('is 0 with few requests, even if background work fills the event loop', () => {
+    expect(pressureAfter(5_000, 50, 1)).toBe(0);
+  });
+
+  it('is 0 if many requests leave a fast machine almost idle', () => {
+    expect(pressureAfter(5_000, 2_000, 0.04)).toBe(0);
+  });
+
+  it('rises with the load, up to 1', () => {
+    const [low, middle, high] = [200, 500, 2_000].map((rate) => pressureAfter(5_000, rate, 0.6));
+    expect(low).toBeGreaterThan(0);
+    expect(middle).toBeGreaterThan(4 * low!);
+    expect(high).toBe(1);
+  });
+
+  it('ends with the first sample after a burst', () => {
+    expect(pressureAfter(5_000, 10_000, 1)).toBe(1);
+    expect(pressureAfter(LIMITS.clientPressureMs, 50, 1)).toBe(0);
+  });
+
+  it('outlasts the pause that it causes in background work', () => {
+    expect(pressureAfter(5_000, 2_000, 1)).toBe(1);
+    expect(pressureAfter(LIMITS.clientPressureMs, 2_000, 0.1)).toBe(1);
   });
 });

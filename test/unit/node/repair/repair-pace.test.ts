@@ -15,7 +15,9 @@ let pace: RepairPace;
 let takesMs: number;
 let queuedBytes: number;
 let refusals: number;
-let clients: ClientLoad;
+let clients: ClientLoad['state'];
+/** The pressure while the partner has clients. */
+let pressure: number;
 /** Whether the partner only reads records, rather than writing them. */
 let reads: boolean;
 let code: 'KV_OVERLOADED' | 'KV_UNREACHABLE' | 'KV_READ_TIMEOUT';
@@ -27,8 +29,10 @@ const partner: RepairPartner = {
   ask: async () => {
     asked += 1;
     nowMs += takesMs;
-    if (refusals === 0 && reads) return { kind: 'scanned', copies: [], until: undefined, clients };
-    if (refusals === 0) return { kind: 'applied', queuedBytes, clients };
+    const load = { state: clients, pressure: clients === 'none' ? 0 : pressure };
+    if (refusals === 0 && reads)
+      return { kind: 'scanned', copies: [], until: undefined, clients: load };
+    if (refusals === 0) return { kind: 'applied', queuedBytes, clients: load };
     refusals -= 1;
     throw new KvError(code, 'not now');
   },
@@ -37,7 +41,7 @@ const partner: RepairPartner = {
 beforeEach(() => {
   [nowMs, takesMs, queuedBytes, refusals, asked] = [0, 10, 0, 0, 0];
   code = 'KV_OVERLOADED';
-  [clients, reads] = ['none', false];
+  [clients, pressure, reads] = ['none', 1, false];
   waits = [];
   pace = new RepairPace({ monotonicMs: () => nowMs });
 });
@@ -162,7 +166,7 @@ describe('the repair rate to a node', () => {
     expect(rateOf('b')).toBe(Math.floor(before / 2));
   });
 
-  it('starts low on a node that serves clients, and rises in small steps', async () => {
+  it('starts low on a busy node, and rises in small steps', async () => {
     clients = 'served';
     await ask();
     expect(pace.slowest(['b'])).toMatchObject({
@@ -174,6 +178,21 @@ describe('the repair rate to a node', () => {
     expect(rateOf('b')).toBe(first + first / carefulStep);
     await askOften(50);
     expect(rateOf('b')).toBe(MOST);
+  });
+
+  it('stays at the maximum on a node that has only a few clients', async () => {
+    [clients, pressure] = ['late', 0];
+    await askOften(10);
+    expect(pace.slowest(['b'])).toEqual({ nodeId: 'b', bytesPerSecond: MOST, why: '' });
+  });
+
+  it('falls only as far as the node is busy, and further when it gets busier', async () => {
+    [clients, pressure] = ['late', 1 / 31];
+    await askOften(10);
+    expect(rateOf('b')).toBe(MOST / 2);
+    [clients, pressure] = ['served', 1];
+    await askOften(1);
+    expect(rateOf('b')).toBe(REPAIR_LIMITS.carefulBytesPerSecond);
   });
 
   it('halves when clients are waiting, even on a node that only reads records', async () => {

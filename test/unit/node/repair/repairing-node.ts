@@ -92,7 +92,7 @@ export class RepairingNode {
       purge: purgeOf(store, clock, stopping),
       mend: (namespace, runs, sinceMs) => this.cycle.mend(namespace, runs, sinceMs),
       heal: () => undefined,
-      clients: () => 'none',
+      clients: () => ({ state: 'none', pressure: 0 }),
       hasLost: () => false,
     });
     this.#answer = replica.answer.bind(replica);

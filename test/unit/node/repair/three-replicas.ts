@@ -253,7 +253,7 @@ export class ThreeReplicas {
         return { dropped, until: undefined };
       },
       times: this.#timesOf(replica),
-      clients: () => 'none',
+      clients: () => ({ state: 'none', pressure: 0 }),
       hasLost: () => this.lost.includes(replica),
       mend: () => ({ nowMs: 0, beganMs: [] }),
       heal: (copy) => {

@@ -33,7 +33,7 @@ const view = clusterViewOf(
 );
 
 beforeEach(async () => {
-  clients = 'none';
+  clients = { state: 'none', pressure: 0 };
   under = await StoreUnderTest.open();
   cleaner = new DroppedCleaner({
     env: { clock: under.clock, log: under.log.logger('store'), metrics: under.metrics },
@@ -79,8 +79,8 @@ describe('the dropped namespace cleaner', () => {
     await under.scheduler.until(() => counted() === 1200, 60_000);
   });
 
-  it('slows down while clients are waiting', async () => {
-    clients = 'late';
+  it('slows down while clients are waiting, but only on a busy node', async () => {
+    clients = { state: 'late', pressure: 1 };
     cleaner.start();
     const timeOf = async (place: number): Promise<number> => {
       await under.scheduler.until(() => left()[place]! < 600, 60_000);
@@ -89,7 +89,7 @@ describe('the dropped namespace cleaner', () => {
       return under.scheduler.nowMs() - fromMs;
     };
     const lateMs = await timeOf(1);
-    clients = 'served';
+    clients = { state: 'late', pressure: 0 };
     expect(lateMs).toBeGreaterThan(4 * (await timeOf(2)));
   });
 

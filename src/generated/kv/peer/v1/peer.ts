@@ -659,6 +659,8 @@ export interface RepairScanned {
   /** The last data key read. Absent on the last page. */
   readonly until?: Uint8Array | undefined;
   readonly clients: ClientLoad;
+  /** As in RepairApplied. */
+  readonly pressure?: number | undefined;
 }
 
 /** Requests a replica's part of one page of a client's scan. Requires metadata format 6 or later. */
@@ -701,6 +703,8 @@ export interface RepairApplied {
   /** Bytes waiting in the store's write queue. */
   readonly queuedBytes: number;
   readonly clients: ClientLoad;
+  /** How busy the node is with clients, from 0 to 1. If absent, any client counts as 1. */
+  readonly pressure?: number | undefined;
 }
 
 function createBaseHello(): Hello {
@@ -5558,7 +5562,7 @@ export const RepairScan: MessageFns<RepairScan> = {
 };
 
 function createBaseRepairScanned(): RepairScanned {
-  return { copies: [], until: undefined, clients: 0 };
+  return { copies: [], until: undefined, clients: 0, pressure: undefined };
 }
 
 export const RepairScanned: MessageFns<RepairScanned> = {
@@ -5571,6 +5575,9 @@ export const RepairScanned: MessageFns<RepairScanned> = {
     }
     if (message.clients !== 0) {
       writer.uint32(24).int32(message.clients);
+    }
+    if (message.pressure !== undefined) {
+      writer.uint32(33).double(message.pressure);
     }
     return writer;
   },
@@ -5610,6 +5617,14 @@ export const RepairScanned: MessageFns<RepairScanned> = {
             }
 
             message.clients = reader.int32() as any;
+            continue;
+          }
+          case 4: {
+            if (tag !== 33) {
+              break;
+            }
+
+            message.pressure = reader.double();
             continue;
           }
         }
@@ -5928,7 +5943,7 @@ export const RepairCompleted: MessageFns<RepairCompleted> = {
 };
 
 function createBaseRepairApplied(): RepairApplied {
-  return { queuedBytes: 0, clients: 0 };
+  return { queuedBytes: 0, clients: 0, pressure: undefined };
 }
 
 export const RepairApplied: MessageFns<RepairApplied> = {
@@ -5938,6 +5953,9 @@ export const RepairApplied: MessageFns<RepairApplied> = {
     }
     if (message.clients !== 0) {
       writer.uint32(16).int32(message.clients);
+    }
+    if (message.pressure !== undefined) {
+      writer.uint32(25).double(message.pressure);
     }
     return writer;
   },
@@ -5969,6 +5987,14 @@ export const RepairApplied: MessageFns<RepairApplied> = {
             }
 
             message.clients = reader.int32() as any;
+            continue;
+          }
+          case 3: {
+            if (tag !== 25) {
+              break;
+            }
+
+            message.pressure = reader.double();
             continue;
           }
         }

@@ -22,7 +22,7 @@ export class CleanerUnderTest extends ClearUnderTest {
   views!: ViewsUnderTest;
   cleaner!: UnownedRangeCleaner;
   /** The client load that the cleaner sees. */
-  clients: ClientLoad = 'none';
+  clients: ClientLoad = { state: 'none', pressure: 0 };
   /** Number of store scans. */
   scans = 0;
 

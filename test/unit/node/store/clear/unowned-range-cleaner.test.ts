@@ -57,8 +57,8 @@ describe('the unowned range cleaner', () => {
   it('slows down while clients are waiting, except for clears that a plan requests', async () => {
     const slots = slotsOf(FOREIGN.slice(0, 1)).map((slot) => ({ from: slot, to: slot + 1 }));
     /** Returns the virtual time in ms taken to remove 640 records. */
-    const timeOf = async (clients: ClientLoad, work: () => unknown): Promise<number> => {
-      under.clients = clients;
+    const timeOf = async (state: ClientLoad['state'], work: () => unknown): Promise<number> => {
+      under.clients = { state, pressure: 1 };
       await under.putAll(FOREIGN.slice(0, 1), 640);
       const before = under.counted('records_total');
       const working = Promise.resolve(work());
