@@ -12,7 +12,7 @@ import {
   type Paint,
 } from './colour.js';
 import { earlyFlags } from './early-flags.js';
-import { errorEnvelope, successEnvelope, type Facts } from './envelope.js';
+import { errorEnvelope, successEnvelope, type Facts, type Warning } from './envelope.js';
 import { errorText } from './error-text.js';
 import { EXIT, failureOf, Interrupted, type Failure } from './exit-codes.js';
 import { OUTPUT_FLAGS, type OutputFormat } from './flags.js';
@@ -68,6 +68,8 @@ export abstract class BaseCommand extends Command {
   };
   #advise: Advise = adviseWith(() => [], {});
   #commands = (): readonly KnownCommand[] => this.config.commands;
+  /** Warnings about the whole command, by code. Every JSON document repeats them. */
+  readonly #warnings = new Map<string, Warning>();
   /** The name of the context in use, for JSON output. */
   protected contextName: string | undefined;
 
@@ -172,15 +174,28 @@ export abstract class BaseCommand extends Command {
     if (answer.exit !== undefined) process.exitCode = answer.exit;
     if (this.wantsJson) {
       const documents = this.#choice.format === 'ndjson' ? (answer.each ?? [answer]) : [answer];
-      for (const facts of documents)
-        await this.#printJson(
-          successEnvelope(this.commandName, { context: this.contextName, ...facts }, Date.now()),
-        );
+      for (const facts of documents) {
+        const warnings = [...(facts.warnings ?? []), ...this.#warnings.values()];
+        const whole = { context: this.contextName, ...facts, warnings };
+        await this.#printJson(successEnvelope(this.commandName, whole, Date.now()));
+      }
       return;
     }
-    for (const { message } of answer.warnings ?? [])
-      await this.note(`${this.#paint(process.stderr)('warn', 'warning:')} ${cleanText(message)}`);
+    for (const warning of answer.warnings ?? []) await this.#noteWarning(warning);
     await this.output.data(answer.text(this.look));
+  }
+
+  /** Reports a warning at once, so that it also precedes an error or a stream of results. */
+  protected warnOnce(warning: Warning): void {
+    if (this.#warnings.has(warning.code)) return;
+    this.#warnings.set(warning.code, warning);
+    this.#noteWarning(warning).catch(() => {
+      // Standard error is closed, so there is nowhere to report that.
+    });
+  }
+
+  async #noteWarning({ message }: Warning): Promise<void> {
+    await this.note(`${this.#paint(process.stderr)('warn', 'warning:')} ${cleanText(message)}`);
   }
 
   /** Prints a line to standard error unless -q is set. */

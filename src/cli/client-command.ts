@@ -6,6 +6,7 @@ import type { SecurityOptions } from '../client/credentials.js';
 import type { Endpoint } from '../client/transport.js';
 import type { GivenFlags } from './advice.js';
 import { BaseCommand } from './base-command.js';
+import type { ClusterOptions } from './connect.js';
 import { chooseEndpoints } from './endpoints.js';
 import { Interrupted, type Failure } from './exit-codes.js';
 import { CONNECTION_FLAGS } from './flags.js';
@@ -96,7 +97,16 @@ export abstract class ClientCommand extends BaseCommand {
       dialTimeoutMs: flags['dial-timeout'],
       timeoutMs: flags.timeout,
       security: await this.security(),
+      ...this.clusterOptions(),
     });
+  }
+
+  /** The default endpoints are guesses in order of preference, so they do not vote. */
+  protected clusterOptions(): ClusterOptions {
+    return {
+      clusterChoice: this.#endpointsNamed ? 'majority' : 'first',
+      onWarning: ({ code, message }) => this.warnOnce({ code, message }),
+    };
   }
 
   protected override failureOf(thrown: unknown): Failure {

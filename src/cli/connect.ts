@@ -2,18 +2,24 @@ import { KvClient } from '../client/client.js';
 import type { SecurityOptions } from '../client/credentials.js';
 import { GrpcClientTransport } from '../client/grpc/grpc-client-transport.js';
 import { systemEnv } from '../client/grpc/system-env.js';
+import type { ClientOptions } from '../client/options.js';
 import type { Endpoint } from '../client/transport.js';
+
+/** What a client does if its endpoints belong to different clusters. */
+export type ClusterOptions = Pick<ClientOptions, 'clusterChoice' | 'onWarning'>;
 
 /**
  * Creates a gRPC client for one command. It uses only the given endpoints and does not cache the
  * ring.
  */
-export function connect(options: {
-  readonly endpoints: readonly Endpoint[];
-  readonly dialTimeoutMs: number | undefined;
-  readonly timeoutMs: number | undefined;
-  readonly security?: SecurityOptions | undefined;
-}): KvClient {
+export function connect(
+  options: ClusterOptions & {
+    readonly endpoints: readonly Endpoint[];
+    readonly dialTimeoutMs: number | undefined;
+    readonly timeoutMs: number | undefined;
+    readonly security?: SecurityOptions | undefined;
+  },
+): KvClient {
   const env = systemEnv();
   return new KvClient({
     ...env,
@@ -21,5 +27,7 @@ export function connect(options: {
     transport: new GrpcClientTransport(env, { dialMs: options.dialTimeoutMs, ...options.security }),
     timeoutMs: options.timeoutMs,
     routing: 'any',
+    clusterChoice: options.clusterChoice,
+    onWarning: options.onWarning,
   });
 }

@@ -1,4 +1,5 @@
 import type { KvClient } from '../client/client.js';
+import { addressOf } from '../client/connections.js';
 import { isRefusal } from '../client/merge-errors.js';
 import type { NodeEndpoint } from '../client/node-calls.js';
 import type { Endpoint } from '../client/transport.js';
@@ -13,26 +14,26 @@ import { parseAddress } from '../node/io/config/host-port.js';
 import type { PlanChange, SourceNode, TickOptions, TickSource } from '../tui/source.js';
 import { askOwners } from './ring/ask-owners.js';
 
+type Connect = (endpoints: readonly Endpoint[], onWarning: (warning: KvError) => void) => KvClient;
+
 /**
  * Feeds the dashboard over gRPC. A request for a specific node may be forwarded, but only that node
  * answers it.
  */
 export class DashboardSource implements TickSource {
   readonly #endpoints: readonly Endpoint[];
-  readonly #connect: (endpoints: readonly Endpoint[]) => KvClient;
+  readonly #connect: Connect;
   readonly #namespace: string | undefined;
   #opened: KvClient | undefined;
   /** Index of the first endpoint of the next round. */
   #first = 0;
   readonly #refusal = new AbortController();
   #wasAdmitted = false;
+  /** The client's latest warning, which is shown as an alert. */
+  #warning: KvError | undefined;
 
   /** Tries `endpoints` in order unless a specific node is requested. Looks up keys in `namespace`. */
-  constructor(
-    endpoints: readonly Endpoint[],
-    connect: (endpoints: readonly Endpoint[]) => KvClient,
-    namespace?: string,
-  ) {
+  constructor(endpoints: readonly Endpoint[], connect: Connect, namespace?: string) {
     this.#namespace = namespace;
     this.#endpoints = endpoints;
     this.#connect = connect;
@@ -44,7 +45,8 @@ export class DashboardSource implements TickSource {
   }
 
   async *watch(options: TickOptions, signal: AbortSignal): AsyncIterable<WatchTick> {
-    const candidates = options.node === undefined ? this.#round() : [endpointOf(options.node)];
+    const { node } = options;
+    const candidates = node === undefined ? this.#round(await this.#usable()) : [endpointOf(node)];
     const errors: KvError[] = [];
     for (const endpoint of candidates) {
       let ticked = false;
@@ -56,7 +58,7 @@ export class DashboardSource implements TickSource {
         )) {
           ticked = true;
           this.#wasAdmitted = true;
-          yield tick;
+          yield this.#warned(tick);
         }
         return;
       } catch (error) {
@@ -109,18 +111,40 @@ export class DashboardSource implements TickSource {
     this.#opened = undefined;
   }
 
+  /** Returns the addresses of the endpoints that may belong to the cluster. @throws KvError */
+  async #usable(): Promise<ReadonlySet<string>> {
+    try {
+      return new Set((await this.#client().usableEndpoints()).map(addressOf));
+    } catch (error) {
+      if (!(error instanceof KvError) || error.code !== 'KV_CLUSTER_MISMATCH') throw error;
+      if (!this.#wasAdmitted) this.#refusal.abort(error);
+      // The next client follows the majority, once there is one.
+      this.close();
+      throw error;
+    }
+  }
+
+  #warned(tick: WatchTick): WatchTick {
+    const { status } = tick;
+    if (this.#warning === undefined) return tick;
+    const { code, message, hints } = this.#warning;
+    if (status.alerts.some((alert) => alert.code === code)) return tick;
+    const alert = { severity: 'warn', code, node: undefined, message, hints } as const;
+    return { ...tick, status: { ...status, alerts: [...status.alerts, alert] } };
+  }
+
   /**
-   * Yields each endpoint once. The next round continues an abandoned one, so unresponsive endpoints
+   * Yields each usable endpoint once. The next round continues an abandoned one, so unresponsive endpoints
    * cannot starve later ones.
    */
-  *#round(): Iterable<Endpoint> {
+  *#round(usable: ReadonlySet<string>): Iterable<Endpoint> {
     const first = this.#first;
     const round = [...this.#endpoints.slice(first), ...this.#endpoints.slice(0, first)];
     for (const [i, endpoint] of round.entries()) {
       // Retry the endpoint that was interrupted, since it may have had little time, unless it was
       // first in the round.
       this.#first = (first + Math.max(1, i)) % round.length;
-      yield endpoint;
+      if (usable.has(addressOf(endpoint))) yield endpoint;
     }
   }
 
@@ -131,18 +155,21 @@ export class DashboardSource implements TickSource {
     throw new KvError('KV_UNREACHABLE', `${answer.node} now has the address ${node.address}`);
   }
 
-  /** Queries the given node, or the first endpoint by default. @throws KvError */
+  /** Queries the given node, or the best endpoint by default. @throws KvError */
   async #ask<T>(
     node: SourceNode | undefined,
     question: (node: AdminCalls, timeoutMs: number) => Promise<T>,
   ): Promise<T> {
-    const endpoint = node === undefined ? this.#endpoints[0] : endpointOf(node);
+    const client = this.#client();
+    const [endpoint] = node === undefined ? await client.usableEndpoints() : [endpointOf(node)];
     if (endpoint === undefined) throw new KvError('KV_UNREACHABLE', 'no known endpoint');
-    return await this.#client().askNode(endpoint, question);
+    return await client.askNode(endpoint, question);
   }
 
   #client(): KvClient {
-    this.#opened ??= this.#connect(this.#endpoints);
+    this.#opened ??= this.#connect(this.#endpoints, (warning) => {
+      this.#warning = warning;
+    });
     return this.#opened;
   }
 }

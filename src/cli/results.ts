@@ -92,11 +92,11 @@ export function statusFacts(view: StatusView): Facts {
 
 /** Warns if any endpoint belongs to a cluster other than the one shown. */
 export function otherClusters(
-  { clusterId, viewedFrom }: StatusView,
+  { clusterId }: StatusView,
   clusters: readonly EndpointCluster[],
 ): readonly Warning[] {
   if (clusters.every((one) => one.clusterId === clusterId)) return [];
-  const message = `the endpoints belong to different clusters: ${clustersText(clusters)}; only the cluster of ${viewedFrom} is shown`;
+  const message = `the endpoints belong to different clusters: ${clustersText(clusters)}; using ${clusterId}`;
   return [{ code: 'KV_CLUSTER_MISMATCH', message }];
 }
 

@@ -32,7 +32,6 @@ import { ClusterPin } from './cluster-pin.js';
 import { addressOf, Connections } from './connections.js';
 import { getResult, type GetResult } from './get-result.js';
 import { entriesOf, keysOf, runMany } from './many-keys.js';
-import { mergeErrors } from './merge-errors.js';
 import type { Merge } from './merges.js';
 import { NodeCalls, type NodeEndpoint } from './node-calls.js';
 import { OperationWindow } from './operation-window.js';
@@ -95,8 +94,8 @@ export class KvClient {
     });
     this.#options = options;
     this.#pin = new ClusterPin({
-      clock: options.clock,
-      given: () => options.endpoints.map((endpoint) => this.#connections.to(endpoint)),
+      options,
+      connect: (endpoint) => this.#connections.to(endpoint),
       known: () => (this.#closed ? [] : allRoutes(ANYWHERE, this.#context.sources)),
     });
     this.#connections = new Connections(options.transport, options.clock, (address, clusterId) =>
@@ -104,10 +103,12 @@ export class KvClient {
     );
     this.#order = new AnswerOrder(options.clock, this.#connections);
     this.#nodes = new NodeCalls({
+      pin: this.#pin,
       order: this.#order,
       clock: options.clock,
       connections: this.#connections,
       routes: () => allRoutes(ANYWHERE, this.#context.sources),
+      isClosed: () => this.#closed,
     });
     this.#ring = this.#ringCopy();
     const writer = options.random.bytes(8);
@@ -296,7 +297,7 @@ export class KvClient {
   }
 
   async describe(): Promise<DescribeView> {
-    const view = await this.askAny((node, ms) => node.describe(ms));
+    const view = await this.#askOwn((node, ms) => node.describe(ms));
     this.#nodes.learn(
       view.nodes.map(({ nodeId, addressHost: host, clientPort: port }) => ({
         nodeId,
@@ -314,8 +315,17 @@ export class KvClient {
     return await this.#pin.clusters();
   }
 
+  /**
+   * Polls the endpoints, and returns those that do not belong to another cluster, best first.
+   * @throws KvError KV_CLUSTER_MISMATCH if no cluster has a majority
+   */
+  async usableEndpoints(): Promise<readonly Endpoint[]> {
+    await this.#pin.choose(LIMITS.clientTotalMs, { freshMs: 0 });
+    return this.#pin.endpoints.filter((endpoint) => !this.#pin.isStranger(endpoint));
+  }
+
   async status(): Promise<StatusView> {
-    const view = await this.askAny((node, ms) => node.status(ms));
+    const view = await this.#askOwn((node, ms) => node.status(ms));
     this.#nodes.learn(view.nodes);
     return view;
   }
@@ -370,24 +380,7 @@ export class KvClient {
 
   /** Tries each node in turn until one replies. @throws KvError */
   async askAny<T>(question: (node: AdminCalls, timeoutMs: number) => Promise<T>): Promise<T> {
-    const { clock } = this.#options;
-    const deadlineMs = clock.monotonicMs() + (this.#options.timeoutMs ?? LIMITS.clientTotalMs);
-    const errors: KvError[] = [];
-    for (const node of this.#order.of(allRoutes(ANYWHERE, this.#context.sources))) {
-      const leftMs = deadlineMs - clock.monotonicMs();
-      if (leftMs <= 0 || this.#closed) break;
-      this.#order.asked(node);
-      try {
-        const answer = await question(node, Math.min(leftMs, LIMITS.requestMs + LIMITS.dialMs));
-        this.#order.answered(node);
-        return answer;
-      } catch (error) {
-        if (error instanceof KvError) this.#order.failed(node, error);
-        if (!(error instanceof KvError) || !error.row.retryable) throw error;
-        errors.push(error);
-      }
-    }
-    throw mergeErrors(errors);
+    return await this.#nodes.askAny(question, this.#options.timeoutMs ?? LIMITS.clientTotalMs);
   }
 
   /** Runs an action on the hints that one node stores. */
@@ -438,12 +431,24 @@ export class KvClient {
     checkOptions(options, checks, { ignoreUnknown: this.#options.strict !== true });
   }
 
+  /** Like `askAny`, for a question whose answer names its cluster. */
+  #askOwn<T extends { readonly clusterId: string }>(
+    question: (node: AdminCalls, timeoutMs: number) => Promise<T>,
+  ): Promise<T> {
+    return this.#nodes.askAny(
+      async (node, ms) => this.#pin.admitReply(node.endpoint, await question(node, ms)),
+      this.#options.timeoutMs ?? LIMITS.clientTotalMs,
+    );
+  }
+
   /** Uses getters, because the ring can change between uses. */
   #sources(): RouteSources {
-    const { endpoints, routing } = this.#options;
-    const ring = this.#ring;
+    const { routing } = this.#options;
+    const [ring, pin] = [this.#ring, this.#pin];
     return {
-      endpoints,
+      get endpoints() {
+        return pin.endpoints;
+      },
       get map() {
         return routing === 'any' ? undefined : ring.map;
       },
@@ -469,18 +474,8 @@ export class KvClient {
     );
     if (result.kind !== 'read')
       throw new KvError('KV_INTERNAL', `received a write response to a ${kind} request`);
-    if (!result.found) await this.#confirmAbsence();
+    if (!result.found && !this.#closed) await this.#pin.confirmAbsence();
     return result;
-  }
-
-  /**
-   * Checks that a key is not missing just because the read went to the wrong cluster.
-   * @throws KvError KV_CLUSTER_MISMATCH
-   */
-  async #confirmAbsence(): Promise<void> {
-    if (this.#options.endpoints.length < 2 || this.#closed) return;
-    const doubt = await this.#pin.doubt();
-    if (doubt !== undefined) throw doubt;
   }
 
   async #write(request: ClientRequest, options: ReadOptions): Promise<WriteResult> {
@@ -499,6 +494,7 @@ export class KvClient {
     const start = this.#operations++;
     const local = isLocal(request.level);
     if (local || routing !== 'any') this.#ring.keepFresh();
+    if (!this.#pin.isSettled) timeoutMs = await this.#pin.choose(timeoutMs, options);
     if (local && this.#ring.map === undefined) {
       const beganMs = clock.monotonicMs();
       await this.#ring.known(timeoutMs);
@@ -535,12 +531,9 @@ export class KvClient {
       clock,
       dc,
       ask: () =>
-        this.askAny(async (by, ms) => {
+        this.#askOwn(async (by, ms) => {
           const view = await by.describe(ms);
-          const refusal = await this.#pin.admitRing(view.name, view);
-          // Treat this node as unreachable, so that the next one is tried.
-          if (refusal !== undefined) throw new KvError('KV_UNREACHABLE', refusal.message);
-          return { by, view };
+          return { by, view, clusterId: view.clusterId };
         }),
       connections: () => allRoutes(ANYWHERE, this.#context.sources),
       taken: ({ nodes }) => {

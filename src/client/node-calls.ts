@@ -1,8 +1,10 @@
 import type { AdminCalls } from '../core/admin-calls.js';
 import { KvError } from '../core/errors.js';
+import { LIMITS } from '../core/limits.js';
 import type { WatchTick } from '../core/views/event-views.js';
 import type { Clock } from '../env/clock.js';
 import type { AnswerOrder } from './answer-order.js';
+import type { ClusterPin } from './cluster-pin.js';
 import { addressOf, type Connections } from './connections.js';
 import { mergeErrors } from './merge-errors.js';
 import { NotForwarded, type ClientConnection, type Endpoint } from './transport.js';
@@ -18,6 +20,8 @@ export interface NodeCallsParts {
   readonly clock: Clock;
   readonly connections: Connections;
   readonly order: AnswerOrder;
+  readonly pin: ClusterPin;
+  readonly isClosed: () => boolean;
   /** Connections that can forward a request, best first. */
   readonly routes: () => readonly ClientConnection[];
 }
@@ -60,14 +64,43 @@ export class NodeCalls {
     this.#idByAddress = known;
   }
 
+  /** Tries each node of the client's cluster in turn until one replies. @throws KvError */
+  async askAny<T>(
+    question: (node: ClientConnection, timeoutMs: number) => Promise<T>,
+    timeoutMs: number,
+  ): Promise<T> {
+    const { clock, order, pin, isClosed } = this.#parts;
+    const deadlineMs = clock.monotonicMs() + timeoutMs;
+    if (!pin.isCurrent) await pin.choose(timeoutMs);
+    const errors: KvError[] = [];
+    for (const node of order.of(this.#parts.routes())) {
+      const leftMs = deadlineMs - clock.monotonicMs();
+      if (leftMs <= 0 || isClosed()) break;
+      order.asked(node);
+      try {
+        const ms = Math.min(leftMs, LIMITS.requestMs + LIMITS.dialMs);
+        if (pin.isStranger(node.endpoint)) await pin.verify(node, ms);
+        const answer = await question(node, ms);
+        order.answered(node);
+        return answer;
+      } catch (error) {
+        if (error instanceof KvError) order.failed(node, error);
+        if (!(error instanceof KvError) || !error.row.retryable) throw error;
+        errors.push(error);
+      }
+    }
+    throw mergeErrors(errors);
+  }
+
   /** Sends a request to one node. @throws KvError */
   async ask<T>(
     target: Endpoint | NodeEndpoint,
     question: (node: AdminCalls, timeoutMs: number) => Promise<T>,
     timeoutMs: number,
   ): Promise<T> {
-    const { clock, order } = this.#parts;
+    const { clock, order, pin } = this.#parts;
     const deadlineMs = clock.monotonicMs() + timeoutMs;
+    if ('node' in target && !pin.isSettled) await pin.choose(timeoutMs);
     const tried = new TriedWays(order);
     for (const way of this.#waysTo(target, tried)) {
       const leftMs = deadlineMs - clock.monotonicMs();
@@ -75,6 +108,7 @@ export class NodeCalls {
       order.asked(way.connection);
       try {
         const isDirect = way.calls === way.connection;
+        if (isDirect && 'node' in target) await pin.verify(way.connection, leftMs);
         const answer = await question(way.calls, isDirect ? leftMs : leftMs * FORWARD_SHARE);
         order.answered(way.connection);
         return answer;
@@ -94,13 +128,15 @@ export class NodeCalls {
     options: { readonly intervalMs: number },
     signal: AbortSignal,
   ): AsyncGenerator<WatchTick, void, undefined> {
-    const { order } = this.#parts;
+    const { order, pin } = this.#parts;
     const tried = new TriedWays(order);
     for (const way of this.#waysTo(target, tried)) {
       let hasTicked = false;
       order.asked(way.connection);
       try {
         for await (const tick of way.calls.watch(options, signal)) {
+          if (!hasTicked && 'node' in target)
+            await pin.admitReply(way.connection.endpoint, tick.status);
           if (!hasTicked) order.answered(way.connection);
           hasTicked = true;
           yield tick;
@@ -121,11 +157,14 @@ export class NodeCalls {
    * nodes.
    */
   *#waysTo(target: Endpoint | NodeEndpoint, tried: TriedWays): Generator<Way, void, undefined> {
-    const { connections, order, routes } = this.#parts;
+    const { connections, order, pin, routes } = this.#parts;
     const node = this.#nameOf(target);
     const others = node === undefined ? [] : order.of(routes());
     const forwarding = others.flatMap((connection): Way | [] => {
-      const calls = node === undefined ? undefined : connection.through?.(node);
+      const calls =
+        node === undefined || pin.isStranger(connection.endpoint)
+          ? undefined
+          : connection.through?.(node);
       return calls === undefined ? [] : { connection, calls };
     });
     const silent = forwarding.filter(({ connection }) => order.isSilent(connection));

@@ -1,8 +1,10 @@
 import type { CONSISTENCY_LEVELS } from '../core/consistency-level.js';
+import type { KvError } from '../core/errors.js';
 import type { Clock } from '../env/clock.js';
 import type { Random } from '../env/random.js';
 import {
   FLAG,
+  FUNCTION,
   MILLISECONDS,
   NUMBER,
   TEXT,
@@ -41,6 +43,16 @@ export interface ClientOptions {
   readonly level?: ConsistencyLevel | undefined;
   /** Namespace for operations that do not specify one. Defaults to `default`. */
   readonly namespace?: string | undefined;
+  /**
+   * Which cluster to use if the endpoints belong to several. `majority`, the default, fails without
+   * one. `majority-or-first` then uses the first endpoint. `first` does not poll the endpoints.
+   */
+  readonly clusterChoice?: 'majority' | 'majority-or-first' | 'first' | undefined;
+  /**
+   * Receives problems that fail no call, such as an endpoint of another cluster. By default they
+   * become process warnings.
+   */
+  readonly onWarning?: ((warning: KvError) => void) | undefined;
   /** Reject unknown options, as clients from `connect()` do. By default they are ignored. */
   readonly strict?: boolean | undefined;
 }
@@ -137,6 +149,8 @@ export const CLIENT_OPTIONS = {
   dc: TEXT,
   level: TEXT,
   namespace: TEXT,
+  clusterChoice: oneOf('majority', 'majority-or-first', 'first'),
+  onWarning: FUNCTION,
   strict: FLAG,
 };
 

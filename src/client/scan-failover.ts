@@ -84,10 +84,11 @@ function mayPass({ row, code }: KvError): boolean {
 }
 
 async function routesFor(
-  { options, sources, ring, order }: PageSource,
+  { options, sources, ring, order, pin }: PageSource,
   { tag, namespace, level }: ScanRequest,
   leftMs: number,
 ): Promise<readonly ClientConnection[]> {
+  if (!pin.isSettled) await pin.choose(leftMs);
   if (isLocal(level) || options.routing !== 'any') ring.keepFresh();
   if (isLocal(level) && ring.map === undefined) await ring.known(leftMs);
   const routes = allRoutes({ key: tag, namespace, level }, sources);

@@ -60,6 +60,8 @@ export interface ClientTransport {
    * the check.
    */
   connect(endpoint: Endpoint, admits?: AdmitsCluster): ClientConnection;
+  /** Reports a warning of a client that has no `onWarning`. */
+  warn?(warning: KvError): void;
 }
 
 /** A call was not forwarded and did not reach its target, so another route may be tried. */

@@ -39,12 +39,14 @@ export default class Dashboard extends ClientCommand {
     const security = await this.security();
     const source = new DashboardSource(
       this.endpoints(),
-      (endpoints) =>
+      (endpoints, onWarning) =>
         connect({
           endpoints,
           dialTimeoutMs: flags['dial-timeout'],
           timeoutMs: flags.timeout,
           security,
+          clusterChoice: this.clusterOptions().clusterChoice,
+          onWarning,
         }),
       flags.namespace,
     );

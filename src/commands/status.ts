@@ -5,6 +5,7 @@ import {
   whileRead,
   type ConnectionFlags,
 } from '../cli/client-command.js';
+import type { ClusterOptions } from '../cli/connect.js';
 import { EXIT, ExitWith } from '../cli/exit-codes.js';
 import { durationFlag } from '../cli/flags.js';
 import { renderStatus } from '../cli/render/status.js';
@@ -12,6 +13,7 @@ import { otherClusters, statusFacts } from '../cli/results.js';
 import { RoamingClient } from '../cli/roaming-client.js';
 import { isAtMost, watchStatus, type HealthName, type WatchEnd } from '../cli/status-watch.js';
 import { WatchText } from '../cli/watch-text.js';
+import type { KvClient } from '../client/client.js';
 import { KvError } from '../core/errors.js';
 import { LIMITS } from '../core/limits.js';
 import type { EndpointCluster } from '../core/views/describe-views.js';
@@ -64,7 +66,7 @@ With --until, --timeout sets how long to wait (default: 10m). The command exits 
     const failOn = flags['fail-on'];
     if (!flags.watch && flags.until === undefined) {
       const [view, clusters] = await this.withClient(flags, (client) =>
-        Promise.all([client.status(), client.clusters()]),
+        Promise.all([client.status(), this.#clusters(client)]),
       );
       await this.#show(view, { exit: exitOf(view, failOn), clusters });
       return;
@@ -75,8 +77,20 @@ With --until, --timeout sets how long to wait (default: 10m). The command exits 
       return;
     }
     if (flags.watch) return;
-    const clusters = await this.withClient(flags, (client) => client.clusters());
+    const clusters = await this.withClient(flags, (client) => this.#clusters(client));
     await this.#show(end.view, { exit: exitOf(end.view, failOn), clusters });
+  }
+
+  /** The status is how an operator looks into a mismatch, so it does not fail on one. */
+  protected override clusterOptions(): ClusterOptions {
+    const options = super.clusterOptions();
+    if (options.clusterChoice === 'first') return options;
+    return { ...options, clusterChoice: 'majority-or-first' };
+  }
+
+  /** The client does not poll the default endpoints itself. */
+  async #clusters(client: KvClient): Promise<readonly EndpointCluster[]> {
+    return this.clusterOptions().clusterChoice === 'first' ? await client.clusters() : [];
   }
 
   async #watch(

@@ -37,7 +37,7 @@ export interface ClusterObserver {
 }
 
 export interface SimClientOptions extends Partial<
-  Pick<ClientOptions, 'endpoints' | 'routing' | 'timeoutMs'>
+  Pick<ClientOptions, 'endpoints' | 'routing' | 'timeoutMs' | 'clusterChoice' | 'onWarning'>
 > {
   /** Called before each request is sent. */
   readonly onRequest?: ((request: ClientRequest) => void) | undefined;
@@ -258,6 +258,7 @@ export class SimCluster {
       transport: this.#clientTransport(process, onRequest),
       clock: process,
       random: new SeededRandom(this.random.nextU32()),
+      clusterChoice: 'first',
       ...rest,
     });
     return { client, process };

@@ -23,7 +23,7 @@ it.each([{ args: [] }, { args: ['--until', 'healthy'] }])(
     const { code, stderr } = await stage.command(['status', ...args, '-e', endpoints]);
     expect(code).toBe(0);
     expect(stderr).toBe(
-      `warning: the endpoints belong to different clusters: ${first}, ${second}; only the cluster of n1 is shown\n`,
+      `warning: the endpoints belong to different clusters: ${first}, ${second}; using ${nodes[0]?.ready.clusterId}\n`,
     );
     const { document } = await stage.json(['status', ...args, '-e', endpoints]);
     expect(document).toMatchObject({ warnings: [{}, { code: 'KV_CLUSTER_MISMATCH' }] });

@@ -26,12 +26,15 @@ describe('a client whose endpoints belong to two clusters with the same name', (
 
   /** Opens a node of the given cluster that returns the same result for every read. */
   async function open(clusterId: string, found: boolean): Promise<ClientPort> {
+    const nodeId = String(closing.length).padStart(16, '0');
     const port = await openClientPort({
       clusterId,
       execute: (_, done) => {
         done({ ...READ, found } satisfies ClientResult);
       },
-      admin: { describe: () => Promise.resolve({ ...DESCRIBE, clusterId, cluster: 'shop' }) },
+      admin: {
+        describe: () => Promise.resolve({ ...DESCRIBE, clusterId, cluster: 'shop', nodeId }),
+      },
     });
     closing.push(() => {
       port.close();
@@ -46,6 +49,7 @@ describe('a client whose endpoints belong to two clusters with the same name', (
       endpoints: ports.map(({ port }) => ({ host: '127.0.0.1', port })),
       transport: new GrpcClientTransport(env),
       routing: 'any',
+      onWarning: () => undefined,
     });
     closing.push(() => {
       client.close();
@@ -54,10 +58,11 @@ describe('a client whose endpoints belong to two clusters with the same name', (
   }
 
   it('never fails over to the other cluster', async () => {
-    const [own, other] = [await open('a'.repeat(16), true), await open('b'.repeat(16), false)];
-    const client = clientOf([own, other]);
+    const own = [await open('a'.repeat(16), true), await open('a'.repeat(16), true)];
+    const other = await open('b'.repeat(16), false);
+    const client = clientOf([other, ...own]);
     expect(await client.get(KEY)).toMatchObject({ found: true });
-    own.close();
+    for (const port of own) port.close();
     await expect(client.get(KEY, { timeoutMs: 2_000 })).rejects.toMatchObject({
       name: 'KvError',
       outcome: 'not_applied',

@@ -49,7 +49,13 @@ function clientOf(dir: string, endpoints: readonly string[]): ReturnType<typeof 
     return 'wanted' in address ? [] : [address];
   });
   const security = { tls: loadTls(devLogin(dir)) };
-  return connect({ endpoints: addresses, dialTimeoutMs: ASK_MS, timeoutMs: ASK_MS, security });
+  return connect({
+    endpoints: addresses,
+    dialTimeoutMs: ASK_MS,
+    timeoutMs: ASK_MS,
+    security,
+    clusterChoice: 'first',
+  });
 }
 
 /** Tolerates errors from a node that is still starting. Any other error is a bug. */

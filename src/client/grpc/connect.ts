@@ -18,7 +18,9 @@ export type Endpoints = string | readonly (string | Endpoint)[];
 
 /** Options for `connect`. */
 export interface ConnectOptions
-  extends SecurityOptions, Pick<ClientOptions, 'timeoutMs' | 'dc' | 'level' | 'namespace'> {
+  extends
+    SecurityOptions,
+    Pick<ClientOptions, 'timeoutMs' | 'dc' | 'level' | 'namespace' | 'onWarning'> {
   /** Initial nodes to contact. The client discovers the rest from them. */
   readonly endpoints?: Endpoints | undefined;
 }
@@ -35,13 +37,14 @@ const ADDRESSES = arrayOf((name, given) => {
 const ENDPOINTS: Check = (name, given) => {
   (Array.isArray(given) ? ADDRESSES : ADDRESS)(name, given);
 };
-const { timeoutMs, dc, level, namespace } = CLIENT_OPTIONS;
+const { timeoutMs, dc, level, namespace, onWarning } = CLIENT_OPTIONS;
 const CONNECT_OPTIONS: OptionChecks<ConnectOptions> = {
   endpoints: ENDPOINTS,
   timeoutMs,
   dc,
   level,
   namespace,
+  onWarning,
   ...SECURITY_OPTIONS,
 };
 
@@ -57,7 +60,8 @@ const CONNECT_OPTIONS: OptionChecks<ConnectOptions> = {
  * await kv.close();
  *
  * @throws KvError KV_UNREACHABLE, with a reason per address, if no node replies within 5 s or a
- * shorter `timeoutMs`; KV_TLS_FAILED; the node's error if it refuses the login
+ * shorter `timeoutMs`; KV_TLS_FAILED; KV_CLUSTER_MISMATCH if the endpoints belong to
+ * different clusters and none has a majority; the node's error if it refuses the login
  */
 export async function connect(
   to?: Endpoints | ConnectOptions,
@@ -72,12 +76,13 @@ export async function connect(
   const client = new KvClient({ ...env, ...rest, strict: true, endpoints, transport });
   try {
     await anyAnswers(client, endpoints);
+    await client.usableEndpoints();
     return client;
   } catch (error) {
     client.close();
     if (!(error instanceof KvError)) throw error;
     // A node that refused the connection did respond, and its error says what to do.
-    if (isRefusal(error)) throw error;
+    if (isRefusal(error) || error.code === 'KV_CLUSTER_MISMATCH') throw error;
     const { code, hints } = error;
     throw new KvError(code, `no node responded: ${error.message}; ${advice}`, {
       hints,

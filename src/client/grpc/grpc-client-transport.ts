@@ -44,6 +44,10 @@ export class GrpcClientTransport implements ClientTransport {
       admits,
     });
   }
+
+  warn({ message, code }: KvError): void {
+    process.emitWarning(message, { code });
+  }
 }
 
 /**

@@ -168,8 +168,14 @@ If the local cluster is already running, this command opens its dashboard and le
     const addresses = state.nodes.map(({ listen }) => listen);
     const security = { tls: loadTls(devLogin(state.dir)) };
     const { endpoints } = chooseEndpoints(addresses.join(','), process.env);
-    const source = new DashboardSource(endpoints, (nodes) =>
-      connect({ endpoints: nodes, dialTimeoutMs: undefined, timeoutMs: undefined, security }),
+    const source = new DashboardSource(endpoints, (nodes, onWarning) =>
+      connect({
+        endpoints: nodes,
+        onWarning,
+        dialTimeoutMs: undefined,
+        timeoutMs: undefined,
+        security,
+      }),
     );
     try {
       await openDashboard(source, {

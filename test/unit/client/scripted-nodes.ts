@@ -66,6 +66,7 @@ export class ScriptedNodes {
       clock: this.process,
       random: new SeededRandom(1),
       routing: 'any',
+      clusterChoice: 'first',
       ...options,
     });
   }
