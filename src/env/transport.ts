@@ -1,4 +1,4 @@
-import type { KvError } from '../core/errors.js';
+import { KvError } from '../core/errors.js';
 import type {
   ControlReply,
   ControlRequest,
@@ -14,6 +14,20 @@ import type { RepairReply, RepairRequest } from '../core/repair/repair-messages.
 export interface PeerAddress {
   readonly host: string;
   readonly port: number;
+  /**
+   * The node that is expected there. Data, metadata and repair requests fail if another one answers,
+   * or its replies would count twice in a quorum. Gossip goes to any node, to find those that moved.
+   */
+  readonly nodeId?: string | undefined;
+}
+
+/** Returns an error if the hello comes from another node than the expected one. */
+export function refuseOtherNode(
+  { host, port, nodeId }: PeerAddress,
+  remote: Hello | undefined,
+): KvError | undefined {
+  if (nodeId === undefined || remote === undefined || remote.nodeId === nodeId) return undefined;
+  return new KvError('KV_UNREACHABLE', `${host}:${port}: ${remote.name} has this address now`);
 }
 
 /**

@@ -39,7 +39,7 @@ export interface ClusterServices {
 /** Creates gossip, the metadata log and peer admission, without starting them. */
 export function wireCluster(foundation: NodeFoundation): ClusterServices {
   const { env, directory, events, readiness, end } = foundation;
-  const { nodeId, name, boot } = directory;
+  const { nodeId, name, boot, meta: storage, stored } = directory;
   // The hello includes the history of the metadata log.
   const hello = helloOf(foundation, () => metadata.current()?.metadata);
   // Gossip triggers log pulls and identity checks, and both depend on gossip. The callbacks break
@@ -49,6 +49,7 @@ export function wireCluster(foundation: NodeFoundation): ClusterServices {
     self: { nodeId, name, ...boot },
     events,
     intervalMs: foundation.gossipIntervalMs,
+    addresses: { storage, stored: directory.addresses, onFailed: (error) => failLog(error) },
     onEpochSeen: (epoch, holder) => {
       metadata.observeEpoch(epoch, holder);
     },
@@ -65,7 +66,6 @@ export function wireCluster(foundation: NodeFoundation): ClusterServices {
     membership.setFact(FACT.log, FAILED);
     readiness.fail(error);
   };
-  const { meta: storage, stored } = directory;
   const shared = { liveness: membership, peers: membership, directory: membership, events };
   const log = { env, self: nodeId, storage, stored, onFatal: end, ...shared };
   const metadata: LogService = new LogService({

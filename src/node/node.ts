@@ -349,6 +349,7 @@ export class KvNode {
     coordinator.close();
     await this.#options.env.transport.close();
     await services.peerMemory.close();
+    await membership.idle();
     await hints.idle();
     await services.serial.idle();
     await topology.idle();

@@ -11,6 +11,7 @@ import { countBoot, type Boot } from './identity/boot-counter.js';
 import { readIdentity } from './identity/identity-file.js';
 import { settleIdentity, type StartIntent, type StartPlan } from './identity/identity.js';
 import { loadPeers, type StoredPeers } from './identity/peer-memory-keeper.js';
+import { loadAddresses, type KnownAddresses } from './membership/address-book.js';
 import { loadMetadata } from './metadata/metadata-store.js';
 import { checkFormat } from './store/format.js';
 import { refuseUnreadable } from './store/loss/check-tables.js';
@@ -44,6 +45,8 @@ export interface OpenedDirectory {
   readonly stored: VoterState;
   /** Peer boot records from earlier runs. */
   readonly peers: StoredPeers;
+  /** The members' addresses from earlier runs. */
+  readonly addresses: KnownAddresses;
   readonly boot: Boot;
   readonly plan: StartPlan;
   readonly nodeId: string;
@@ -98,6 +101,7 @@ export async function openDirectory(
       meta,
       stored,
       peers,
+      addresses: await loadAddresses(meta),
       boot,
       plan,
       nodeId: known.nodeId,

@@ -157,6 +157,11 @@ export class SimCluster {
     return machine;
   }
 
+  /** Sets the addresses of the next node that starts on a machine. */
+  moveMachine(name: string, addresses: SimMachine['addresses']): void {
+    this.#machines.set(name, { ...this.machine(name), addresses });
+  }
+
   /** Removes a machine that has no running process. */
   removeMachine(name: string): void {
     assert(!this.#runs.has(name), `${name} is still running`);
@@ -267,6 +272,7 @@ export class SimCluster {
   #envOf(run: NodeRun, fatal: (error: Error) => void): NodeEnv {
     const { machine, process, metrics } = run;
     const { name } = machine;
+    const { host, peerPort: port } = machine.addresses;
     const random = new SeededRandom(this.random.nextU32());
     const disk = machine.disk.session((step) => this.#holdDisk(process, step));
     const log = machine.log.logger(name);
@@ -280,7 +286,7 @@ export class SimCluster {
             new LogDisk({ disk, clock: process, random, log, buggify }, SMALL_LOG),
           )
         : disk,
-      transport: this.network.transportOf(process, peerAddressOf(name)),
+      transport: this.network.transportOf(process, { host, port }),
       log,
       metrics,
       // Simulated work takes no time, so only the request rate shows how busy a node is.

@@ -10,7 +10,12 @@ import type {
   MetaRequest,
 } from '../core/messages.js';
 import type { RepairReply, RepairRequest } from '../core/repair/repair-messages.js';
-import type { LinkState, PeerAddress, PeerLink } from '../env/transport.js';
+import {
+  refuseOtherNode,
+  type LinkState,
+  type PeerAddress,
+  type PeerLink,
+} from '../env/transport.js';
 import { repairReplyBytes, repairRequestBytes } from '../node/repair/repair-size.js';
 import { assert } from '../stdx/assert.js';
 import { Backoff } from '../stdx/backoff.js';
@@ -102,6 +107,11 @@ export class SimLink implements PeerLink, Connection {
       },
     };
     this.#exchange<DataReply>(remainingMs, settle, (server, pending) => {
+      const refusal = refuseOtherNode(this.address, this.#remote);
+      if (refusal !== undefined) {
+        pending.fail(refusal);
+        return;
+      }
       this.#send(server, SMALL_BYTES + bytes, () => {
         leaveQueue();
         server.handler.data(this.#hello(), { request, remainingMs }, (reply) => {
@@ -125,14 +135,14 @@ export class SimLink implements PeerLink, Connection {
 
   meta(request: MetaRequest, remainingMs: number): Promise<MetaReply> {
     return this.#call(remainingMs, (server) =>
-      server.handler.meta(this.#hello(), request, remainingMs),
+      this.#expected(server).meta(this.#hello(), request, remainingMs),
     );
   }
 
   repair(request: RepairRequest, remainingMs: number): Promise<RepairReply> {
     return this.#call(
       remainingMs,
-      (server) => server.handler.repair(this.#hello(), request, remainingMs),
+      (server) => this.#expected(server).repair(this.#hello(), request, remainingMs),
       { sent: repairRequestBytes(request), received: repairReplyBytes },
     );
   }
@@ -168,6 +178,13 @@ export class SimLink implements PeerLink, Connection {
     this.#own.process.run(() => {
       this.#break(this.#unreachable(why));
     });
+  }
+
+  /** Returns the server's handler, or one that refuses if it is not the expected node. */
+  #expected(server: Listener): Pick<Listener['handler'], 'meta' | 'repair'> {
+    const refusal = refuseOtherNode(this.address, this.#remote);
+    if (refusal === undefined) return server.handler;
+    return { meta: () => Promise.reject(refusal), repair: () => Promise.reject(refusal) };
   }
 
   #send(server: Listener, bytes: number, deliver: () => void): void {

@@ -27,6 +27,7 @@ export function transportConformance(name: string, makeWorld: () => Promise<Tran
     let asker: TestNode;
     let answerer: TestNode;
     let link: PeerLink;
+    let asking: Transport;
     let answering: Transport;
 
     beforeEach(async () => {
@@ -37,6 +38,7 @@ export function transportConformance(name: string, makeWorld: () => Promise<Tran
       const b = await world.open();
       a.transport.start(asker, asker.hello);
       b.transport.start(answerer, answerer.hello);
+      asking = a.transport;
       answering = b.transport;
       link = a.transport.link(b.address);
     });
@@ -76,6 +78,17 @@ export function transportConformance(name: string, makeWorld: () => Promise<Tran
       expect(answerer.seen[0]!.request).toEqual(write());
       expect(answerer.seen[0]!.remainingMs).toBeGreaterThan(0);
       expect(answerer.seen[0]!.remainingMs).toBeLessThanOrEqual(2_000);
+    });
+
+    it('carries only control requests to another node than the expected one', async () => {
+      const other = asking.link({ ...link.address, nodeId: 'f'.repeat(16) });
+      const unreachable = { code: 'KV_UNREACHABLE' };
+      expect(await ask(write(), 2_000, other)).toMatchObject({ kind: 'failed', ...unreachable });
+      expect(answerer.seen).toEqual([]);
+      const pull = await settled(other.meta({ kind: 'pull', after: 0 }, 2_000));
+      expect(pull).toMatchObject({ reason: unreachable });
+      const probe = await settled(other.control({ kind: 'probe' }, 2_000));
+      expect(probe).toMatchObject({ status: 'fulfilled' });
     });
 
     it('delivers every kind of reply unchanged', async () => {

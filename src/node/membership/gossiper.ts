@@ -116,19 +116,28 @@ export class Gossiper {
     this.#stopped = true;
   }
 
-  async #exchangeWith(peer: NodeId): Promise<void> {
-    const { linkTo, metrics, clock, log } = this.#options;
-    const link = linkTo(peer);
-    if (link === undefined) return;
-    this.#talkingTo.add(peer);
+  /** Runs one exchange with whichever node the link leads to, and returns its error, if any. */
+  async exchangeOver(link: PeerLink, peer: string): Promise<KvError | undefined> {
+    const { metrics, clock, log } = this.#options;
     const startMs = clock.monotonicMs();
     try {
       await this.#exchange(peer, link);
       metrics.exchangeSeconds.observe((clock.monotonicMs() - startMs) / 1000);
+      return undefined;
     } catch (error) {
       if (!(error instanceof KvError)) throw error;
       metrics.failedExchanges.inc();
       log.debug('gossip exchange failed', { peer, code: error.code, message: error.message });
+      return error;
+    }
+  }
+
+  async #exchangeWith(peer: NodeId): Promise<void> {
+    const link = this.#options.linkTo(peer);
+    if (link === undefined) return;
+    this.#talkingTo.add(peer);
+    try {
+      await this.exchangeOver(link, peer);
     } finally {
       this.#talkingTo.delete(peer);
     }

@@ -12,6 +12,7 @@ import type { NodeEnv } from '../../env/env.js';
 import type { PeerAddress, PeerLink } from '../../env/transport.js';
 import { unreachable } from '../../stdx/unreachable.js';
 import type { EventSink, LivenessService, PeerDirectory } from '../services.js';
+import { AddressBook, type AddressStore } from './address-book.js';
 import { statedAddresses } from './address-fact.js';
 import { ClockComparison } from './clock-comparison.js';
 import { ClockOffsets, type OwnClocks } from './clock-offset.js';
@@ -30,6 +31,7 @@ import { LivenessView } from './liveness-view.js';
 import { LivenessWatch } from './liveness-watch.js';
 import { MembershipMetrics } from './membership-metrics.js';
 import { PeerLinks } from './peer-links.js';
+import { PeerSearch } from './peer-search.js';
 import type { Candidates, Draw } from './peer-selection.js';
 import { Prober } from './prober.js';
 import { Roster } from './roster.js';
@@ -46,6 +48,7 @@ export interface MembershipOptions {
   readonly self: Incarnation & { readonly name: string };
   readonly events: EventSink;
   readonly intervalMs?: number | undefined;
+  readonly addresses?: AddressStore | undefined;
   /**
    * Called when a peer has a newer epoch than the last one passed to `setMembers`. Repeats every
    * round until this node catches up.
@@ -62,6 +65,7 @@ export class Membership implements LivenessService, PeerDirectory {
   readonly #options: MembershipOptions;
   readonly #table: EndpointTable;
   readonly #links: PeerLinks;
+  readonly #book: AddressBook;
   readonly #roster: Roster;
   readonly #clocks = new ClockOffsets();
   readonly #metrics: MembershipMetrics;
@@ -70,6 +74,7 @@ export class Membership implements LivenessService, PeerDirectory {
   readonly #sightings: LivenessView;
   readonly #news: GossipEvents;
   readonly #gossiper: Gossiper;
+  readonly #search: PeerSearch;
   #roundTimer: Timer | undefined;
   #stopped = false;
 
@@ -83,7 +88,8 @@ export class Membership implements LivenessService, PeerDirectory {
     this.#options = options;
     this.#table = new EndpointTable(newEndpoint(self));
     this.#links = new PeerLinks(env.transport);
-    this.#roster = new Roster({ table: this.#table, links: this.#links, clock });
+    this.#book = new AddressBook(options.addresses);
+    this.#roster = new Roster({ table: this.#table, links: this.#links, book: this.#book, clock });
     this.#metrics = new MembershipMetrics(env.metrics);
     this.#prober = new Prober({ clock, draw, linkTo, helpers, clocks: this.#clocks });
     const watching = {
@@ -121,10 +127,13 @@ export class Membership implements LivenessService, PeerDirectory {
         this.#news.heard(applied, from);
       },
     });
+    const known = { book: this.#book, table: this.#table, watch: this.#watch };
+    this.#search = new PeerSearch({ ...env, ...known, draw, gossiper: this.#gossiper });
   }
 
   /** Starts gossip and failure detection. The transport must be running. */
   start(): void {
+    this.#roster.refreshAddress(this.#table.selfId);
     this.#watch.start();
     this.#scheduleRound(this.#options.env.random.nextFloat() * FIRST_ROUND_MS);
   }
@@ -135,7 +144,13 @@ export class Membership implements LivenessService, PeerDirectory {
     this.#roundTimer?.cancel();
     this.#watch.stop();
     this.#gossiper.stop();
+    this.#search.stop();
     this.#links.close();
+  }
+
+  /** Resolves once the addresses learned so far are stored. */
+  async idle(): Promise<void> {
+    await this.#book.idle();
   }
 
   /** Adopts the members of a newer epoch and gossips that epoch. Ignores older epochs. */
@@ -296,6 +311,7 @@ export class Membership implements LivenessService, PeerDirectory {
       const jitter = 0.95 + this.#options.env.random.nextFloat() / 10;
       this.#scheduleRound(this.intervalMs() * jitter);
       this.#gossiper.runRound();
+      this.#search.runRound();
       this.#news.remindOfEpoch();
       if (this.round() % TOMBSTONE_ROUNDS === 0) this.#roster.dropSpentTombstones();
     });

@@ -33,7 +33,7 @@ export class PeerLinks {
     const known = this.#entries.get(nodeId)?.address;
     if (known?.host === host && known.port === port) return;
     this.drop(nodeId);
-    this.#entries.set(nodeId, { address: { host, port }, link: undefined });
+    this.#entries.set(nodeId, { address: { host, port, nodeId }, link: undefined });
   }
 
   drop(nodeId: NodeId): void {

@@ -1,6 +1,7 @@
 import type { ClusterMetadata, Member, NodeId } from '../../core/metadata/cluster-metadata.js';
 import type { Clock } from '../../env/clock.js';
 import type { PeerAddress } from '../../env/transport.js';
+import type { AddressBook } from './address-book.js';
 import { statedAddresses } from './address-fact.js';
 import { isTombstone, isTombstoneSpent, tombstoneOf } from './departed.js';
 import type { EndpointTable } from './endpoint-table.js';
@@ -9,6 +10,7 @@ import type { PeerLinks } from './peer-links.js';
 export interface RosterOptions {
   readonly table: EndpointTable;
   readonly links: PeerLinks;
+  readonly book: AddressBook;
   readonly clock: Clock;
 }
 
@@ -19,8 +21,6 @@ export interface RosterOptions {
 export class Roster {
   readonly #options: RosterOptions;
   readonly #spent = new Set<NodeId>();
-  /** Fallback addresses for nodes that have not gossiped one. */
-  readonly #told = new Map<NodeId, PeerAddress>();
   #metadata: ClusterMetadata | undefined;
   #members: ReadonlyMap<NodeId, Member> = new Map();
 
@@ -76,7 +76,9 @@ export class Roster {
     this.#buryRemoved(round);
     const others = this.others();
     this.#options.links.keepOnly(others);
-    for (const id of others) this.refreshAddress(id);
+    const { book, table } = this.#options;
+    book.keepOnly((id) => id === table.selfId || others.has(id));
+    for (const id of [table.selfId, ...others]) this.refreshAddress(id);
     return true;
   }
 
@@ -89,26 +91,27 @@ export class Roster {
   /** Sets the address to use for a node until the node gossips one. */
   tellAddress(nodeId: NodeId, address: PeerAddress): void {
     if (!this.others().has(nodeId)) return;
-    this.#told.set(nodeId, address);
+    this.#options.book.learn(nodeId, address);
     this.refreshAddress(nodeId);
   }
 
   /**
-   * Updates a node's address from gossip, `tellAddress` or the metadata, in that order of
-   * preference. Drops the link to a removed node.
+   * Updates a node's address from gossip, or else to the latest one that is known. Drops the link
+   * to a removed node.
    */
   refreshAddress(nodeId: NodeId): void {
-    const { table, links } = this.#options;
+    const { table, links, book } = this.#options;
     const member = this.#members.get(nodeId);
     if (member === undefined || member.state === 'removed' || this.isDeparted(nodeId)) {
       links.drop(nodeId);
       return;
     }
-    const state = table.get(nodeId);
+    const isSelf = nodeId === table.selfId;
+    const state = isSelf ? table.self() : table.get(nodeId);
     const stated = state && statedAddresses(state);
-    const { host, peerPort } = stated ?? member.addresses;
-    const told = stated === undefined ? this.#told.get(nodeId) : undefined;
-    links.setAddress(nodeId, told ?? { host, port: peerPort });
+    book.include(nodeId, { host: member.addresses.host, port: member.addresses.peerPort });
+    if (stated !== undefined) book.learn(nodeId, { host: stated.host, port: stated.peerPort });
+    if (!isSelf) links.setAddress(nodeId, book.of(nodeId)[0]!);
   }
 
   /** Drops tombstones that have been gossiped for long enough. */

@@ -41,7 +41,7 @@ describe('a node that starts', () => {
     await cluster.until(() => cluster.allSee('up'), 10_000);
     const link = cluster.node('n1').membership.linkTo(idOf('n2'));
     expect(link).not.toBe(old);
-    expect(link?.address).toEqual({ host: '10.0.0.1', port: 20_000 });
+    expect(link?.address).toMatchObject({ host: '10.0.0.1', port: 20_000 });
     expect(old?.state()).toBe('broken');
     expect(cluster.node('n1').membership.linkTo(idOf('n1'))).toBeUndefined();
     expect(cluster.node('n1').membership.linkTo('ffffffffffffffff')).toBeUndefined();

@@ -14,7 +14,7 @@ import type { Clock } from '../../../env/clock.js';
 import type { Counter } from '../../../env/metrics.js';
 import type { Random } from '../../../env/random.js';
 import type { ReplaceableLink } from '../../../env/tls.js';
-import type { LinkState, PeerAddress } from '../../../env/transport.js';
+import { refuseOtherNode, type LinkState, type PeerAddress } from '../../../env/transport.js';
 import { PeerService, type MetaResponse } from '../../../generated/kv/peer/v1/peer.js';
 import { Connection, type FrameCall } from '../../../rpc/connection.js';
 import { FrameSender } from '../../../rpc/frame-sender.js';
@@ -87,7 +87,7 @@ export class GrpcPeerLink implements ReplaceableLink {
     this.#controlConnection = this.#connection();
     this.#repairConnection = this.#connection(LIMITS.peerReceiveBytes);
     this.#adminConnection = this.#connection();
-    this.#data = this.#stream(this.#connection(), DATA);
+    this.#data = this.#stream(this.#connection(), DATA, address);
     this.#control = this.#stream(this.#controlConnection, CONTROL);
   }
 
@@ -148,6 +148,9 @@ export class GrpcPeerLink implements ReplaceableLink {
   async meta(request: MetaRequest, remainingMs: number): Promise<MetaReply> {
     const message = { ...this.#about(remainingMs), body: metaRequestBody(request) };
     const isAdmin = request.kind === 'admin';
+    // An order must not even reach another node.
+    const refusal = isAdmin ? refuseOtherNode(this.address, this.remote()) : undefined;
+    if (refusal !== undefined) throw refusal;
     const connection = isAdmin ? this.#adminConnection : this.#controlConnection;
     const response = await this.#counted(
       isAdmin && request.call.order
@@ -184,8 +187,13 @@ export class GrpcPeerLink implements ReplaceableLink {
     return connection;
   }
 
-  #stream<Q, R, F>(connection: Connection, kind: PeerStreamKind<Q, R, F>): PeerStream<Q, R, F> {
-    const admit = (remote: Hello): KvError | undefined => this.#admit(connection, remote);
+  #stream<Q, R, F>(
+    connection: Connection,
+    kind: PeerStreamKind<Q, R, F>,
+    expected?: PeerAddress,
+  ): PeerStream<Q, R, F> {
+    const admit = (remote: Hello): KvError | undefined =>
+      this.#admit(connection, remote) ?? (expected && refuseOtherNode(expected, remote));
     return new PeerStream(connection, kind, { ...this.#env, admit });
   }
 
@@ -232,7 +240,8 @@ export class GrpcPeerLink implements ReplaceableLink {
       this.#env.refused(error, hello);
       throw error;
     }
-    const refusal = this.#admit(connection, required(hello));
+    const refusal =
+      this.#admit(connection, required(hello)) ?? refuseOtherNode(this.address, hello);
     if (refusal !== undefined) throw refusal;
     // The refusal case was excluded above.
     return body as Exclude<B, Refused> | undefined;

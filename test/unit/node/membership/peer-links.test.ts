@@ -34,7 +34,7 @@ describe('peer links', () => {
     const moved = await ready('a');
     links.setAddress('a', at(10_003));
     expect(moved.state()).toBe('broken');
-    expect(links.linkTo('a')?.address).toEqual(at(10_003));
+    expect(links.linkTo('a')?.address).toEqual({ ...at(10_003), nodeId: 'a' });
     const dropped = await ready('a');
     links.keepOnly(new Set(['b']));
     expect(dropped.state()).toBe('broken');
