@@ -1940,6 +1940,10 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"driver","number":6,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"driver"},
             {"name":"paused_for","number":7,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"pausedFor"},
             {"name":"stalled_ms","number":8,"label":"LABEL_OPTIONAL","type":"TYPE_DOUBLE","jsonName":"stalledMs"},
+            {"name":"is_final","number":9,"label":"LABEL_OPTIONAL","type":"TYPE_BOOL","oneofIndex":0,"jsonName":"isFinal","proto3Optional":true},
+          ],
+          oneofDecl: [
+            {"name":"_is_final"},
           ],
         },
         {

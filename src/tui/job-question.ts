@@ -36,6 +36,7 @@ export function askCancel({ of }: JobRow): Command {
 }
 
 function cancelPlan(plan: PlanView): Command {
+  if (plan.isFinal === true) return refuse(`${jobOf(plan)} has forgotten nodes: it must finish`);
   if (plan.step === 'read-new')
     return refuse(`all data has moved: ${jobOf(plan)} finishes in seconds`);
   const joiners = plan.changes.filter(({ kind }) => kind === 'join' || kind === 'replace');

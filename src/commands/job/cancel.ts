@@ -12,7 +12,9 @@ export default class JobCancel extends JobCommand {
 
   static override readonly description = `Leaving nodes stay in the cluster. Joining nodes must start again with an empty directory, because the records they have received may be stale by then.
 
-You cannot cancel a plan after all its data has moved (step read-new). It then finishes within seconds.`;
+You cannot cancel a plan after all its data has moved (step read-new). It then finishes within seconds.
+
+A plan that forgets nodes can be cancelled only in step prepare, because later writes depend on its new owners. If it waits for another dead node, forget that one too with \`kv node remove --forget\`.`;
 
   static override readonly examples = [
     '<%= config.bin %> <%= command.id %> p-12',
@@ -28,6 +30,13 @@ You cannot cancel a plan after all its data has moved (step read-new). It then f
     await this.withClient(flags, async (client) => {
       const shown = await this.#toCancel(client, args.job);
       if (shown === undefined) return;
+      // Do not ask for a confirmation that would then be refused.
+      if (shown.isFinal === true)
+        await this.change(
+          await this.describe(client),
+          { action: 'cancel', plan: shown.id },
+          { dryRun: true },
+        );
       await confirmYes({
         what: `Cancel ${args.job} (${changesText(shown.changes)})`,
         given: flags.yes,

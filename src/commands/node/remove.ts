@@ -10,6 +10,8 @@ export default class NodeRemove extends NodeChangeCommand {
 
 If too many owners of a range are dead, the range cannot be streamed and the plan would wait forever. As a last resort, \`--forget\` proceeds without them. Data stored only on those nodes is lost, and you must confirm with the cluster name. Forget all permanently dead nodes in one plan (\`--stage\`, then \`kv cluster commit\`).
 
+Once data moves, that plan cannot be cancelled and the forgotten nodes can never start again. If a further node dies during a plan, \`--forget\` without \`--stage\` lets the running plan finish without it.
+
 A removed node can never rejoin: its peers reject it. To give its ranges to a new node, see \`kv node replace\`.`;
 
   static override readonly examples = [
@@ -41,7 +43,7 @@ A removed node can never rejoin: its peers reject it. To give its ranges to a ne
       await this.changeNode(flags, {
         change: { action: 'forget', node },
         node: undefined,
-        what: `This forgets ${node}: data stored only on it or on other dead nodes will be permanently lost.`,
+        what: `This forgets ${node}: data stored only on it or on other dead nodes will be permanently lost. Once data moves, the plan cannot be cancelled.`,
       });
       return;
     }

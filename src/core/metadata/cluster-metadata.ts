@@ -8,10 +8,10 @@ export type NodeId = string;
 
 /**
  * The newest supported metadata format. Format 2 adds namespace changes, 3 adds plans, 4 adds
- * plan extensions, maintenance and recoveries, 5 adds the modes `serial` and `siblings`, and 6
- * adds security, scheduled backups, and the author and time of each entry.
+ * plan extensions, maintenance and recoveries, 5 adds the modes `serial` and `siblings`, 6 adds
+ * security, scheduled backups, and the author and time of each entry, and 7 adds final plans.
  */
-export const METADATA_FORMAT = 6;
+export const METADATA_FORMAT = 7;
 
 export interface NodeAddresses {
   /** The advertised host for all three ports. */
@@ -40,6 +40,8 @@ export interface Member extends NodeDescriptor {
   /** Sorted multiples of 4096; empty for a removed node. */
   readonly tokens: readonly number[];
   readonly joinedEpoch: number;
+  /** The node is refused like a removed one, and the quorums of moving ranges do without it. */
+  readonly isForgotten?: boolean | undefined;
 }
 
 /** How a namespace handles concurrent writes: keep the last, order them, or keep them all. */
@@ -179,6 +181,10 @@ export type MetadataChange =
    * it.
    */
   | { readonly kind: 'step-plan'; readonly plan: number; readonly to: PlanStep | PlanEnd }
+  /** Forgets dead members for good, and makes the running plan final. */
+  | { readonly kind: 'forget'; readonly plan: number; readonly nodeIds: readonly NodeId[] }
+  /** Takes a forgotten member out of the planned ring. */
+  | { readonly kind: 'revise-plan'; readonly plan: number; readonly without: NodeId }
   /** Decided by all surviving nodes after a majority of the voters was lost. */
   | { readonly kind: 'recover'; readonly voters: readonly NodeId[] }
   | { readonly kind: 'maintain'; readonly nodeId: NodeId; readonly on: boolean }

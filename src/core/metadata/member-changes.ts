@@ -55,8 +55,21 @@ export function checkAdmission(state: ClusterMetadata, joiner: NodeDescriptor): 
     );
 }
 
+/** Returns the error for a member that may never run again: a removed or a forgotten one. */
+export function refuseRetired(
+  state: ClusterMetadata,
+  member: Member | undefined,
+): KvError | undefined {
+  if (member?.isForgotten !== true)
+    return member?.state === 'removed' ? removedIdentity(state, member) : undefined;
+  return new KvError(
+    'KV_IDENTITY_REMOVED',
+    `${member.name} (${member.nodeId}) was forgotten by cluster ${state.clusterName}, which has continued without its data: to use the machine again, join with an empty directory`,
+  );
+}
+
 /** Builds the error for a node that was removed from the cluster. */
-export function removedIdentity(
+function removedIdentity(
   state: ClusterMetadata,
   node: Pick<NodeDescriptor, 'nodeId' | 'name'>,
 ): KvError {

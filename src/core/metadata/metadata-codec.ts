@@ -196,12 +196,13 @@ function readInit(reader: JsonReader): MetadataChange {
 }
 
 function readMember(reader: JsonReader): Member {
-  const fields = reader.object([...NODE_FIELDS, 'state', 'tokens', 'joinedEpoch']);
+  const fields = reader.object([...NODE_FIELDS, 'state', 'tokens', 'joinedEpoch', 'isForgotten']);
   return {
     ...readNodeFields(fields),
     state: fields.state.oneOf(['joining', 'normal', 'leaving', 'removed']),
     tokens: readTokens(fields.tokens),
     joinedEpoch: fields.joinedEpoch.count(),
+    ...fields.isForgotten.optional((item) => ({ isForgotten: item.flag() })),
   };
 }
 

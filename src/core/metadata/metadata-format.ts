@@ -30,6 +30,8 @@ const FORMATS: Readonly<Record<MetadataChange['kind'], number>> = {
   'begin-backup': 6,
   'finish-backup': 6,
   'fail-backup': 6,
+  forget: 7,
+  'revise-plan': 7,
 };
 
 /**

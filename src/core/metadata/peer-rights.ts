@@ -1,7 +1,7 @@
 import { KvError } from '../errors.js';
 import type { Hello, MetaRequest } from '../messages.js';
 import type { ClusterMetadata } from './cluster-metadata.js';
-import { removedIdentity } from './member-changes.js';
+import { refuseRetired } from './member-changes.js';
 import { memberOf } from './member-of.js';
 
 /** The kinds of peer request. */
@@ -13,7 +13,8 @@ export type Asked = 'data' | 'control' | 'repair' | MetaRequest['kind'];
  * - A node without a cluster may only join and pull.
  * - An unknown node with this cluster's id is allowed: it joined in an epoch that this node has not
  *   applied.
- * - A removed node may keep gossiping over existing connections, so that it learns of its removal.
+ * - A removed or forgotten node may keep gossiping over existing connections, so that it learns
+ *   of its removal.
  */
 export function refuseRequest(
   from: Hello,
@@ -24,8 +25,8 @@ export function refuseRequest(
   if (metadata === undefined)
     return new KvError('KV_NOT_READY', 'this node does not belong to a cluster yet');
   const member = memberOf(metadata, from.nodeId);
-  if (member?.state === 'removed')
-    return asked === 'control' ? undefined : removedIdentity(metadata, member);
+  const retired = refuseRetired(metadata, member);
+  if (retired !== undefined) return asked === 'control' ? undefined : retired;
   if (member !== undefined || from.clusterId === metadata.clusterId) return undefined;
   return new KvError(
     'KV_CLUSTER_MISMATCH',

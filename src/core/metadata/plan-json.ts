@@ -14,6 +14,8 @@ export const PLAN_KINDS = [
   'begin-plan',
   'step-plan',
   'pause-plan',
+  'forget',
+  'revise-plan',
   'limit-streams',
   'maintain',
   'recover',
@@ -64,6 +66,9 @@ export function readPlanEntry(kind: PlanKind, reader: JsonReader): MetadataChang
         ...pausedForIn(fields.pausedFor),
       };
     }
+    case 'forget':
+    case 'revise-plan':
+      return readForgetting(kind, reader);
     case 'recover': {
       const { voters } = reader.object(['kind', 'voters']);
       return { kind, voters: readIds(voters) };
@@ -79,6 +84,15 @@ export function readPlanEntry(kind: PlanKind, reader: JsonReader): MetadataChang
     default:
       return unreachable(kind);
   }
+}
+
+function readForgetting(kind: 'forget' | 'revise-plan', reader: JsonReader): MetadataChange {
+  if (kind === 'forget') {
+    const { plan, nodeIds } = reader.object(['kind', 'plan', 'nodeIds']);
+    return { kind, plan: plan.count(), nodeIds: readIds(nodeIds) };
+  }
+  const { plan, without } = reader.object(['kind', 'plan', 'without']);
+  return { kind, plan: plan.count(), without: without.text() };
 }
 
 /** Reads a change that is staged or part of a plan. @throws KvError KV_FORMAT_UNKNOWN */
@@ -140,7 +154,15 @@ function readMoves(reader: JsonReader): Moves {
 
 /** Reads a running plan. @throws KvError KV_FORMAT_UNKNOWN */
 export function readPlan(reader: JsonReader): TopologyPlan {
-  const fields = reader.object(['id', 'step', 'stepEpoch', 'changes', 'paused', 'pausedFor']);
+  const fields = reader.object([
+    'id',
+    'step',
+    'stepEpoch',
+    'changes',
+    'paused',
+    'pausedFor',
+    'isFinal',
+  ]);
   return {
     id: fields.id.count(),
     step: fields.step.oneOf(['prepare', 'write-both', 'read-new']),
@@ -148,6 +170,7 @@ export function readPlan(reader: JsonReader): TopologyPlan {
     changes: fields.changes.list(readPlannedChange),
     paused: fields.paused.flag(),
     ...pausedForIn(fields.pausedFor),
+    ...fields.isFinal.optional((item) => ({ isFinal: item.flag() })),
   };
 }
 

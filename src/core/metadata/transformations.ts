@@ -2,6 +2,7 @@ import { unreachable } from '../../stdx/unreachable.js';
 import { BACKUP_KINDS } from '../backup/schedule-json.js';
 import { changeSchedule } from '../backup/schedule.js';
 import { KvError } from '../errors.js';
+import { forgetMembers, revisePlan } from '../topology/forget-entries.js';
 import {
   beginPlan,
   discardStaged,
@@ -55,6 +56,8 @@ const KINDS: ReadonlySet<string> = new Set([
   'begin-plan',
   'step-plan',
   'pause-plan',
+  'forget',
+  'revise-plan',
   'limit-streams',
   'maintain',
   'recover',
@@ -133,6 +136,10 @@ function applyChange(
       return stepPlan(state, change);
     case 'pause-plan':
       return pausePlan(state, change);
+    case 'forget':
+      return forgetMembers(state, change);
+    case 'revise-plan':
+      return revisePlan(state, change);
     case 'maintain':
       return maintainMember(state, change);
     case 'limit-streams':

@@ -24,7 +24,7 @@ export interface OwnerFacts {
 export function isFenced(owners: Owners, facts: OwnerFacts): boolean {
   return [owners.old, owners.next].every((set) =>
     byCentre(set, facts).every((nodes) => {
-      const missing = nodes.filter((nodeId) => !facts.does(nodeId));
+      const missing = nodes.filter((nodeId) => !facts.does(nodeId) || facts.isForgotten(nodeId));
       return missing.length < majorityOf(nodes.length) || missing.every(facts.isForgotten);
     }),
   );
@@ -34,7 +34,7 @@ export function isFenced(owners: Owners, facts: OwnerFacts): boolean {
  * Whether a repair among the nodes that satisfy `does` gives every quorum of next owners all writes
  * acknowledged by a quorum of old owners. This requires that:
  *
- * - Every node that gains the range takes part.
+ * - Every node that gains the range takes part, unless it is forgotten.
  * - Every quorum of old owners includes a participant, so the participants together hold every
  *   acknowledged write.
  * - The next owners that do not take part cannot form a quorum.
@@ -44,7 +44,10 @@ export function isFenced(owners: Owners, facts: OwnerFacts): boolean {
  */
 export function isCovered(owners: Owners, facts: OwnerFacts): boolean {
   const gainers = owners.next.filter((nodeId) => !owners.old.includes(nodeId));
-  return gainers.every(facts.does) && isFenced(owners, facts);
+  return (
+    gainers.every((nodeId) => facts.does(nodeId) || facts.isForgotten(nodeId)) &&
+    isFenced(owners, facts)
+  );
 }
 
 /** Groups owners by data centre. */

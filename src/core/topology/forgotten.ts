@@ -1,14 +1,30 @@
-import type { NodeId } from '../metadata/cluster-metadata.js';
+import type { ClusterMetadata, NodeId } from '../metadata/cluster-metadata.js';
 import type { PlannedChange } from './topology-plan.js';
 
-/**
- * Returns the dead nodes that a plan proceeds without, even where too few owners remain. Data that
- * only they held is lost.
- */
+/** Returns the nodes that these changes ask to forget. Data that only they hold will be lost. */
 export function forgottenIn(changes: readonly PlannedChange[] = []): ReadonlySet<NodeId> {
   return new Set(
     changes.flatMap((one) =>
       one.kind === 'leave' && one.isForgotten === true ? [one.nodeId] : [],
     ),
   );
+}
+
+/**
+ * Returns the members that the log has forgotten. Only these may be left out of a quorum, because
+ * only these can never return.
+ */
+export function forgottenMembers({
+  members,
+}: Pick<ClusterMetadata, 'members'>): ReadonlySet<NodeId> {
+  const forgotten = members.filter((one) => one.isForgotten === true && one.state !== 'removed');
+  return new Set(forgotten.map(({ nodeId }) => nodeId));
+}
+
+/** Returns the nodes that a plan with these changes proceeds without. */
+export function forgottenBy(
+  state: Pick<ClusterMetadata, 'members'>,
+  changes: readonly PlannedChange[] | undefined,
+): ReadonlySet<NodeId> {
+  return new Set([...forgottenMembers(state), ...forgottenIn(changes)]);
 }

@@ -1,7 +1,7 @@
 import type { ClusterMetadata, Namespace, NodeId } from '../metadata/cluster-metadata.js';
 import { majority } from '../metadata/voters.js';
 import { byCentre } from './fencing.js';
-import { forgottenIn } from './forgotten.js';
+import { forgottenMembers } from './forgotten.js';
 import type { Owners } from './owners.js';
 import { homeAfter } from './planned-state.js';
 
@@ -33,7 +33,7 @@ export function ownerQuorums({
 ) => readonly OwnerQuorum[] {
   const dcs = new Map(members.map(({ nodeId, dc }) => [nodeId, dc]));
   const dcOf = (nodeId: NodeId): string => dcs.get(nodeId) ?? '';
-  const forgotten = forgottenIn(plan?.changes);
+  const forgotten = forgottenMembers({ members });
   return (namespace, { old, next }) => {
     const sets = old === next ? [old] : [old, next];
     return sets.flatMap((owners) => {
@@ -43,7 +43,10 @@ export function ownerQuorums({
       const counted = isCountedByCentre(namespace) ? byCentre(owners, { dcOf }) : [voters];
       return counted.map((nodeIds) => {
         const left = old === next ? nodeIds : nodeIds.filter((nodeId) => !forgotten.has(nodeId));
-        return { nodeIds, owners, needed: Math.min(majority(nodeIds.length), left.length) };
+        // A range cannot do without all of its next owners.
+        const most =
+          owners === old ? left.length : Math.max(left.length, Math.sign(nodeIds.length));
+        return { nodeIds, owners, needed: Math.min(majority(nodeIds.length), most) };
       });
     });
   };

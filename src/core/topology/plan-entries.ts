@@ -14,6 +14,7 @@ import { checkHome, checkReplication } from '../metadata/namespaces.js';
 import { ringMembers } from '../metadata/replication.js';
 import { afterMoves } from '../ring/rebalance.js';
 import { describePlanned } from './describe-plan.js';
+import { forgottenBy } from './forgotten.js';
 import { stateAfter } from './planned-state.js';
 import { jobOf, type PlannedChange, type PlanStep, type TopologyPlan } from './topology-plan.js';
 
@@ -202,6 +203,7 @@ export function stepPlan(
  * Joining nodes are removed permanently, because they may already hold records. Leaving nodes stay.
  */
 function cancelPlan(state: ClusterMetadata, plan: TopologyPlan): ClusterMetadata {
+  if (plan.isFinal === true) throw refusedAsFinal(state, plan);
   if (plan.step === 'read-new')
     throw refused(
       `plan ${plan.id} can no longer be cancelled: all data has moved and reads go to the new owners`,
@@ -218,6 +220,17 @@ function cancelPlan(state: ClusterMetadata, plan: TopologyPlan): ClusterMetadata
     placementEpoch: state.epoch + 1,
     ended: endedWith(state, plan, 'cancelled'),
   };
+}
+
+/** Builds the refusal to cancel a plan that has taken writes without its forgotten nodes. */
+export function refusedAsFinal(state: ClusterMetadata, plan: TopologyPlan): KvError {
+  const forgotten = forgottenBy(state, plan.changes);
+  const names = state.members.flatMap(({ nodeId, name }) => (forgotten.has(nodeId) ? [name] : []));
+  return new KvError(
+    'KV_PLAN_REFUSED',
+    `plan ${plan.id} can no longer be cancelled: it forgets ${names.join(' ')}, and writes may depend on the new owners; if it waits for another dead node, forget that one too`,
+    { hints: [`kv job show ${jobOf(plan)}`, 'kv help node remove'] },
+  );
 }
 
 /** Ended plans retained so that clients can look up their outcome. */
@@ -262,7 +275,8 @@ export function limitStreams(
   return { ...rest, streamBytesPerSecond: bytesPerSecond };
 }
 
-function requirePlan({ plan }: ClusterMetadata, id: number): TopologyPlan {
+/** Returns the running plan if it has this id. @throws KvError KV_EPOCH_CHANGED */
+export function requirePlan({ plan }: ClusterMetadata, id: number): TopologyPlan {
   if (plan?.id === id) return plan;
   throw new KvError('KV_EPOCH_CHANGED', `plan ${id} is not running`);
 }
@@ -277,7 +291,7 @@ function isStaged(state: ClusterMetadata, nodeId: NodeId): boolean {
 }
 
 /** Returns the nodes that leave or are replaced. */
-function goingIn(changes: readonly PlannedChange[]): ReadonlySet<NodeId> {
+export function goingIn(changes: readonly PlannedChange[]): ReadonlySet<NodeId> {
   const ids = changes.flatMap((one) => {
     if (one.kind === 'leave') return [one.nodeId];
     return one.kind === 'join' && one.replaces !== undefined ? [one.replaces] : [];

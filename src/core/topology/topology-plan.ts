@@ -58,6 +58,8 @@ export interface TopologyPlan {
    * an operator paused it.
    */
   readonly pausedFor?: string | undefined;
+  /** The plan has forgotten nodes, and can only finish. */
+  readonly isFinal?: boolean | undefined;
 }
 
 /** Returns a plan's job id: `p-12`. */

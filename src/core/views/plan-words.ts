@@ -131,7 +131,7 @@ export function planWaits(plan: PlanView, nodes: readonly PlanTold[]): readonly 
     return [
       plan.pausedFor === ''
         ? 'paused by an operator'
-        : `paused: joining node ${plan.pausedFor} is down; start it or cancel the plan`,
+        : `paused: joining node ${plan.pausedFor} is down; start it or ${plan.isFinal === true ? 'remove it with --forget' : 'cancel the plan'}`,
     ];
   if (plan.waitsFor !== '') return plan.waitsFor.split('; ').map((text) => `waiting for ${text}`);
   return nodes.flatMap(({ node, report }) =>

@@ -83,6 +83,8 @@ export interface PlanView {
   readonly driver: string;
   /** Time since the last progress according to the driver; 0 while paused. */
   readonly stalledMs: number;
+  /** Present if the plan has forgotten nodes, and therefore cannot be cancelled. */
+  readonly isFinal?: boolean | undefined;
 }
 
 /** Staged and running topology changes. */

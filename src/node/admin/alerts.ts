@@ -210,17 +210,19 @@ function planAlerts({ view, stateOf, answers }: ViewContext): AlertView[] {
   const told = (code: string, message: string, hints: readonly string[]): AlertView[] => [
     alert('warn', code, { node: undefined, message: `${what} ${message}`, hints }),
   ];
+  const wayOut = plan.isFinal === true ? ['kv help node remove'] : [];
   if (plan.pausedFor !== '')
     return told('KV_PLAN_PAUSED', `is paused until joining node ${plan.pausedFor} is up again`, [
       `kv node show ${plan.pausedFor}`,
       `kv job show ${job}`,
+      ...wayOut,
     ]);
   if (plan.paused)
     return told('KV_PLAN_PAUSED', 'is paused: no data is moving', [`kv job resume ${job}`]);
   if (plan.stalledMs < LIMITS.planStalledMs) return [];
   const why = plan.waitsFor === '' ? '' : `; waiting for ${plan.waitsFor}`;
   const message = `has made no progress for ${formatDuration(plan.stalledMs)}${why}`;
-  return told('KV_PLAN_STALLED', message, [`kv job show ${job}`]);
+  return told('KV_PLAN_STALLED', message, [`kv job show ${job}`, ...wayOut]);
 }
 
 /** Returns the reports of the nodes that responded. */

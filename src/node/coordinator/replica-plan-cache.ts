@@ -3,7 +3,7 @@ import { KvError } from '../../core/errors.js';
 import type { Member, Namespace, NodeId } from '../../core/metadata/cluster-metadata.js';
 import { unknownNamespace } from '../../core/metadata/namespaces.js';
 import { ringMembers } from '../../core/metadata/replication.js';
-import { forgottenIn } from '../../core/topology/forgotten.js';
+import { forgottenMembers } from '../../core/topology/forgotten.js';
 import { isMovingToken, type Owners } from '../../core/topology/owners.js';
 import type { ClusterView } from '../services.js';
 import type { OperationKind } from './explain.js';
@@ -59,8 +59,8 @@ export class ReplicaPlanCache {
 
   constructor(view: ClusterView, ownId: NodeId) {
     this.view = view;
-    const { members, namespaces, plan } = view.metadata;
-    this.#forgotten = forgottenIn(plan?.changes);
+    const { members, namespaces } = view.metadata;
+    this.#forgotten = forgottenMembers(view.metadata);
     this.#members = new Map(members.map((member) => [member.nodeId, member]));
     this.#namespaces = new Map(namespaces.map((namespace) => [namespace.name, namespace]));
     const present = ringMembers(view.metadata);

@@ -167,7 +167,7 @@ function quorumIn(set: PlannedSet, dc: string): QuorumGroup {
 
 /**
  * A single-replica read uses one set and always needs a reply from it. A write can rely on the
- * other set if every member of this one is forgotten.
+ * next owners if every old one is forgotten.
  */
 function oneOf(set: PlannedSet, members: readonly number[]): number {
   return set.use === 'write' ? leftOf(set, members, 1) : 1;
@@ -175,11 +175,12 @@ function oneOf(set: PlannedSet, members: readonly number[]): number {
 
 /**
  * Caps `needed` at the number of members that are not being forgotten. Data held only by forgotten
- * nodes is lost.
+ * nodes is lost. One next owner is always needed, so that no level is met without any replica.
  */
-function leftOf({ plan }: PlannedSet, members: readonly number[], needed: number): number {
+function leftOf({ plan, of }: PlannedSet, members: readonly number[], needed: number): number {
   const forgotten = members.filter((index) => plan.replicas[index]!.isForgotten === true);
-  return forgotten.length === 0 ? needed : Math.min(needed, members.length - forgotten.length);
+  if (forgotten.length === 0) return needed;
+  return Math.min(needed, Math.max(members.length - forgotten.length, of === 'next' ? 1 : 0));
 }
 
 function membersIn({ plan, members }: PlannedSet, dc: string): readonly number[] {

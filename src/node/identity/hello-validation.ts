@@ -1,7 +1,7 @@
 import { KvError } from '../../core/errors.js';
 import type { Hello } from '../../core/messages.js';
 import type { ClusterMetadata } from '../../core/metadata/cluster-metadata.js';
-import { removedIdentity } from '../../core/metadata/member-changes.js';
+import { refuseRetired } from '../../core/metadata/member-changes.js';
 import { memberOf } from '../../core/metadata/member-of.js';
 import { areForked, historyOf, type LogHistory } from '../../core/metadata/recoveries.js';
 import { judgeStart, type SeenStart, type StartClaim } from './peer-memory.js';
@@ -44,8 +44,7 @@ function refuseCluster({ own, remote, metadata }: HelloCheck): KvError | undefin
     );
   if (metadata === undefined) return undefined;
   const member = memberOf(metadata, remote.nodeId);
-  if (member?.state === 'removed') return removedIdentity(metadata, member);
-  return refuseHistory(remote, metadata, remote.history);
+  return refuseRetired(metadata, member) ?? refuseHistory(remote, metadata, remote.history);
 }
 
 /** Returns an error if the peer's metadata log has forked from this node's. */

@@ -1,5 +1,6 @@
 import { KvError } from '../../core/errors.js';
 import type { ClusterMetadata } from '../../core/metadata/cluster-metadata.js';
+import { refuseRetired } from '../../core/metadata/member-changes.js';
 import { memberOf } from '../../core/metadata/member-of.js';
 import { checkId, checkName } from '../../core/metadata/member-rules.js';
 import type { Random } from '../../env/random.js';
@@ -161,5 +162,7 @@ function checkMetadata(identity: Identity, metadata: ClusterMetadata | undefined
       'KV_IDENTITY_REMOVED',
       `${identity.name} was removed from cluster ${metadata.clusterName}`,
     );
+  const forgotten = refuseRetired(metadata, member);
+  if (forgotten !== undefined) throw forgotten;
   return member !== undefined;
 }

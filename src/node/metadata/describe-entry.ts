@@ -66,6 +66,10 @@ export function describeChange(state: ClusterMetadata, { change, epoch }: Metada
         change.pausedFor === undefined ? '' : `: joining node ${nameOf(change.pausedFor)} is down`;
       return `plan ${change.plan} ${change.paused ? 'is paused' : 'resumes'}${why}`;
     }
+    case 'forget':
+      return `plan ${change.plan} is final: it forgets ${change.nodeIds.map(nameOf).join(' ')}`;
+    case 'revise-plan':
+      return `plan ${change.plan} gives the ranges of ${nameOf(change.without)} to other nodes`;
     case 'recover':
       return `recovered from a lost voter majority: the voters are ${change.voters.map(nameOf).join(', ')}`;
     case 'maintain':

@@ -8,7 +8,7 @@ import type {
   NodeDescriptor,
   NodeId,
 } from '../../core/metadata/cluster-metadata.js';
-import { removedIdentity, sameLocation } from '../../core/metadata/member-changes.js';
+import { refuseRetired, sameLocation } from '../../core/metadata/member-changes.js';
 import { memberOf } from '../../core/metadata/member-of.js';
 import { nextVoters } from '../../core/metadata/voters.js';
 import type { Buggify } from '../../env/buggify.js';
@@ -188,7 +188,8 @@ export class LogUpkeep {
 
   #isRemoved(metadata: ClusterMetadata): boolean {
     const member = memberOf(metadata, this.#options.self);
-    const reason = member === undefined ? this.#discarded(metadata) : removalOf(metadata, member);
+    const reason =
+      member === undefined ? this.#discarded(metadata) : refuseRetired(metadata, member);
     if (reason === undefined) return false;
     this.stop();
     this.#options.onFatal(reason);
@@ -206,8 +207,4 @@ export class LogUpkeep {
       `${this.#descriptor.name} is not a member of cluster ${clusterName}: its join was discarded; start it with --join to try again`,
     );
   }
-}
-
-function removalOf(metadata: ClusterMetadata, member: Member): KvError | undefined {
-  return member.state === 'removed' ? removedIdentity(metadata, member) : undefined;
 }

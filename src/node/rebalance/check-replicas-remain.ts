@@ -19,6 +19,12 @@ export function checkReplicasRemain(state: ClusterMetadata): void {
     ]);
 }
 
+/** Whether `checkReplicasRemain` would pass. */
+export function keepsReplicas(state: ClusterMetadata): boolean {
+  const after = afterAll(state);
+  return after.namespaces.every((namespace) => lackOf(after, namespace) === undefined);
+}
+
 /**
  * Rejects a new namespace if all nodes that could store it are about to leave.
  * @throws KvError KV_PLAN_REFUSED
@@ -39,19 +45,18 @@ function refuseWithoutCopies(
   namespace: Pick<Namespace, 'name' | 'replication' | 'home'>,
   hints: readonly string[],
 ): void {
+  const lack = lackOf(after, namespace);
+  if (lack !== undefined) throw new KvError('KV_PLAN_REFUSED', lack, { hints });
+}
+
+function lackOf(
+  after: ClusterMetadata,
+  namespace: Pick<Namespace, 'name' | 'replication' | 'home'>,
+): string | undefined {
   const { name, home } = namespace;
   const kept = effectiveReplication(after, namespace);
   if (home !== undefined && (kept[home] ?? 0) === 0)
-    throw new KvError(
-      'KV_PLAN_REFUSED',
-      `namespace ${name} would have no replicas in its home data centre, ${home}: move its home first`,
-      { hints },
-    );
-  const copies = Object.values(kept);
-  if (copies.some((count) => count > 0)) return;
-  throw new KvError(
-    'KV_PLAN_REFUSED',
-    `namespace ${namespace.name} would have no replicas: no nodes remain in its data centres`,
-    { hints },
-  );
+    return `namespace ${name} would have no replicas in its home data centre, ${home}: move its home first`;
+  if (Object.values(kept).some((count) => count > 0)) return undefined;
+  return `namespace ${name} would have no replicas: no nodes remain in its data centres`;
 }

@@ -1,7 +1,7 @@
-import type { NodeId } from '../../core/metadata/cluster-metadata.js';
+import type { Member, NodeId } from '../../core/metadata/cluster-metadata.js';
 import { copiesByCentre, effectiveReplication } from '../../core/metadata/replication.js';
 import { isCovered } from '../../core/topology/fencing.js';
-import { forgottenIn } from '../../core/topology/forgotten.js';
+import { forgottenBy } from '../../core/topology/forgotten.js';
 import { stateAfter } from '../../core/topology/planned-state.js';
 import type { PlannedChange } from '../../core/topology/topology-plan.js';
 import type { PlanCheck } from '../../core/views/topology-views.js';
@@ -37,9 +37,13 @@ export function checksOf(plan: CheckedPlan, knowledge: PlanKnowledge): readonly 
   ];
 }
 
-function runningCheck({ running }: CheckedPlan): PlanCheck {
+function runningCheck({ running, view, changes }: CheckedPlan): PlanCheck {
   const passed = running === undefined;
-  const message = passed ? 'no other plan is running' : `plan p-${running} is running`;
+  const isFinal = forgottenBy(view.metadata, changes).size > 0;
+  const final = isFinal
+    ? '; this one forgets nodes, so it cannot be cancelled once data moves'
+    : '';
+  const message = passed ? `no other plan is running${final}` : `plan p-${running} is running`;
   return { name: 'running', passed, message };
 }
 
@@ -49,23 +53,28 @@ function runningCheck({ running }: CheckedPlan): PlanCheck {
  */
 function deadChecks(
   { view, changes }: CheckedPlan,
-  { stateOf, reports }: PlanKnowledge,
+  knowledge: PlanKnowledge,
 ): readonly PlanCheck[] {
   const dead = changes.flatMap((change) => {
     if (change.kind === 'leave' && change.isDead) return [change.nodeId];
     return change.kind === 'join' && change.replaces !== undefined ? [change.replaces] : [];
   });
-  return dead.map((nodeId) => {
-    const name = nameIn(view, nodeId);
-    const seers = seersOf(nodeId, reports);
-    // `seers` omits this node if it has just started, so check the local view too.
-    const seenBy = seers.length > 0 || stateOf(nodeId) === 'down' ? seers : ['this node'];
-    const passed = seenBy.length === 0;
-    const message = passed
-      ? `${name} is down`
-      : `${name} is alive according to ${seenBy.join(' ')}: decommission it, or stop it first`;
-    return { name: 'dead', passed, message };
-  });
+  return dead.map((nodeId) => deadCheck({ nodeId, name: nameIn(view, nodeId) }, knowledge));
+}
+
+/** Checks that no node considers this one alive. */
+export function deadCheck(
+  { nodeId, name }: Pick<Member, 'nodeId' | 'name'>,
+  { stateOf, reports }: PlanKnowledge,
+): PlanCheck {
+  const seers = seersOf(nodeId, reports);
+  // `seers` omits this node if it has just started, so check the local view too.
+  const seenBy = seers.length > 0 || stateOf(nodeId) === 'down' ? seers : ['this node'];
+  const passed = seenBy.length === 0;
+  const message = passed
+    ? `${name} is down`
+    : `${name} is alive according to ${seenBy.join(' ')}: decommission it, or stop it first`;
+  return { name: 'dead', passed, message };
 }
 
 /**
@@ -126,7 +135,7 @@ function quorumCheck(
   { stateOf }: PlanKnowledge,
 ): PlanCheck {
   const dcs = new Map(view.metadata.members.map(({ nodeId, dc }) => [nodeId, dc]));
-  const forgotten = forgottenIn(changes);
+  const forgotten = forgottenBy(view.metadata, changes);
   const facts = {
     isForgotten: (nodeId: NodeId): boolean => forgotten.has(nodeId),
     dcOf: (nodeId: NodeId): string => dcs.get(nodeId) ?? '',

@@ -1,8 +1,13 @@
 import { KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
-import type { MetadataChange, Namespace, NodeId } from '../../core/metadata/cluster-metadata.js';
+import type {
+  ChangeOf,
+  MetadataChange,
+  Namespace,
+  NodeId,
+} from '../../core/metadata/cluster-metadata.js';
 import { isFenced } from '../../core/topology/fencing.js';
-import { forgottenIn } from '../../core/topology/forgotten.js';
+import { forgottenBy, forgottenMembers } from '../../core/topology/forgotten.js';
 import { ownedRanges } from '../../core/topology/owner-ranges.js';
 import { isMovingToken } from '../../core/topology/owners.js';
 import type { TopologyPlan } from '../../core/topology/topology-plan.js';
@@ -13,6 +18,7 @@ import type { Logger } from '../../env/log.js';
 import type { ClusterView, MetadataService, PeerDirectory } from '../services.js';
 import { gainedRuns } from './gained-runs.js';
 import { leadOf, type LeadWitness } from './lead.js';
+import { revisedRuns, revisionOf } from './plan-revision.js';
 
 /** Collects reports from all members, omitting any that do not respond. */
 type AskReports = () => Promise<ReadonlyMap<NodeId, DriverReport>>;
@@ -53,7 +59,7 @@ type StepDone = ReadonlyMap<NodeId, Pick<PlanReport, 'rangesDone' | 'movedBytes'
 
 const NOTHING: StepDone = new Map();
 
-type NextStep = Extract<MetadataChange, { kind: 'step-plan' }>['to'];
+type NextStep = Extract<MetadataChange, { kind: 'step-plan' | 'forget' | 'revise-plan' }>;
 
 /**
  * Proposes the next step of the running plan when the current step is complete. Every node has a
@@ -115,7 +121,14 @@ export class PlanDriver {
       return;
     }
     try {
-      const pause = this.#pauseOf(plan);
+      // An older release enters `write-both` without forgetting the nodes. Until the log has done
+      // so, the ranges that lost their quorum stay unavailable.
+      const overdue = plan.step === 'prepare' ? undefined : forgetEntry(view, plan);
+      if (overdue !== undefined) {
+        await this.#step(plan, overdue);
+        return;
+      }
+      const pause = this.#pauseOf(view, plan);
       if (pause !== undefined) await this.#turnTo(plan, pause);
       if (plan.paused || pause !== undefined) {
         this.#cameOn('');
@@ -154,14 +167,18 @@ export class PlanDriver {
    * move to that node, and an operator may need to cancel the plan. There is no pause in
    * `read-new`, because all data has moved and the plan cannot be cancelled.
    */
-  #pauseOf({ step, paused, pausedFor, changes }: TopologyPlan): Pause | undefined {
+  #pauseOf(
+    view: ClusterView,
+    { step, paused, pausedFor, changes }: TopologyPlan,
+  ): Pause | undefined {
     const { liveness } = this.#parts;
     if (pausedFor !== undefined)
       return liveness.stateOf(pausedFor) === 'up' ? { paused: false } : undefined;
     if (paused || step === 'read-new') return undefined;
+    const forgotten = forgottenMembers(view.metadata);
     const dead = changes
       .flatMap((change) => (change.kind === 'join' ? [change.nodeId] : []))
-      .find((nodeId) => liveness.stateOf(nodeId) === 'down');
+      .find((nodeId) => liveness.stateOf(nodeId) === 'down' && !forgotten.has(nodeId));
     return dead === undefined ? undefined : { paused: true, pausedFor: dead };
   }
 
@@ -173,22 +190,37 @@ export class PlanDriver {
     }, LIMITS.requestMs);
   }
 
-  async #step(plan: TopologyPlan, to: NextStep): Promise<void> {
+  async #step(plan: TopologyPlan, next: NextStep): Promise<void> {
     await this.#parts.metadata.change(({ metadata: { plan: now } }) => {
-      const isSame = now?.id === plan.id && now.stepEpoch === plan.stepEpoch && !now.paused;
-      return isSame ? { kind: 'step-plan', plan: plan.id, to } : undefined;
+      const isSame =
+        now?.id === plan.id && now.stepEpoch === plan.stepEpoch && now.paused === plan.paused;
+      return isSame ? next : undefined;
     }, LIMITS.requestMs);
   }
 
   async #next(view: ClusterView, plan: TopologyPlan): Promise<NextStep | undefined> {
     if (plan.step === 'read-new') {
       this.#cameOn(`${plan.id} ${plan.stepEpoch}`);
-      return await this.#finish(view, plan);
+      return (await this.#canFinish(view, plan)) ? stepTo(plan, 'done') : undefined;
     }
     const lacking = await this.#lacking(view, plan);
-    if (lacking.length === 0) return plan.step === 'prepare' ? 'write-both' : this.#turnReads(view);
+    if (lacking.length === 0) {
+      if (plan.step === 'prepare') return this.#turnWrites(view, plan);
+      return revisionOf(view)?.entry ?? this.#turnReads(view, plan);
+    }
     // Working nodes are shown by their progress instead.
     this.#waitsFor = lacking.filter((what) => what !== AT_WORK).join('; ');
+    return undefined;
+  }
+
+  /** Advances to `write-both`, unless a node that the plan would forget has returned. */
+  #turnWrites(view: ClusterView, plan: TopologyPlan): NextStep | undefined {
+    const { liveness, peers } = this.#parts;
+    const entry = forgetEntry(view, plan);
+    const alive = entry?.nodeIds.filter((nodeId) => liveness.stateOf(nodeId) !== 'down') ?? [];
+    if (alive.length === 0) return entry ?? stepTo(plan, 'write-both');
+    const names = alive.map((nodeId) => peers.nameOf(nodeId)).join(' ');
+    this.#waitsFor = `${names} to stop: a node that is alive cannot be forgotten, so stop it or cancel the plan`;
     return undefined;
   }
 
@@ -196,15 +228,16 @@ export class PlanDriver {
    * Advances to `read-new` only if the owners needed to finish the plan are available. From that
    * step on, the plan cannot be cancelled.
    */
-  #turnReads(view: ClusterView): NextStep | undefined {
+  #turnReads(view: ClusterView, plan: TopologyPlan): NextStep | undefined {
     const { liveness, peers } = this.#parts;
     const away = unfencedOwners(
       view,
       (nodeId) => liveness.stateOf(nodeId) !== 'down' && !liveness.hasFailedLog(nodeId),
     );
-    if (away.length === 0) return 'read-new';
+    if (away.length === 0) return stepTo(plan, 'read-new');
     const names = away.map((nodeId) => peers.nameOf(nodeId)).join(' ');
-    this.#waitsFor = `${names} to serve again: all data has moved, and cancelling drops the new replicas`;
+    const why = plan.isFinal === true ? '' : ', and cancelling drops the new replicas';
+    this.#waitsFor = `${names} to serve again: all data has moved${why}`;
     return undefined;
   }
 
@@ -236,16 +269,17 @@ export class PlanDriver {
   }
 
   /**
-   * Returns the nodes that gain ranges. The result is cached per view, because it scans the whole
-   * ring and is needed every second.
+   * Returns the nodes that gain ranges, now or through the next revision. The result is cached per
+   * view, because it scans the whole ring and is needed every second.
    */
   #gainersOf(view: ClusterView): readonly NodeId[] {
     if (this.#gainers?.of === view) return this.#gainers.nodeIds;
     const { members, namespaces } = view.metadata;
-    const nodeIds = members.flatMap(({ nodeId, state }) => {
+    const nodeIds = members.flatMap(({ nodeId, state, isForgotten = false }) => {
       const gains = (namespace: Namespace): boolean =>
-        gainedRuns(view, namespace, nodeId).length > 0;
-      return state !== 'removed' && namespaces.some(gains) ? [nodeId] : [];
+        gainedRuns(view, namespace, nodeId).length + revisedRuns(view, namespace, nodeId).length >
+        0;
+      return state !== 'removed' && !isForgotten && namespaces.some(gains) ? [nodeId] : [];
     });
     this.#gainers = { of: view, nodeIds };
     return nodeIds;
@@ -255,16 +289,15 @@ export class PlanDriver {
    * Decides whether the plan can finish. Reads from the old owners must be fenced before writes go
    * only to the new owners.
    */
-  async #finish(view: ClusterView, { stepEpoch }: TopologyPlan): Promise<NextStep | undefined> {
+  async #canFinish(view: ClusterView, { stepEpoch }: TopologyPlan): Promise<boolean> {
     const { epochOf } = this.#parts;
     if (unfencedOwners(view, (nodeId) => epochOf(nodeId) >= stepEpoch).length > 0) {
       this.#waitsFor = 'the owners to apply the step';
-      return undefined;
+      return false;
     }
     const held = await this.#heldByLeavers(view);
-    if (held === undefined) return 'done';
-    this.#waitsFor = held;
-    return undefined;
+    this.#waitsFor = held ?? '';
+    return held === undefined;
   }
 
   /**
@@ -290,6 +323,20 @@ export class PlanDriver {
   }
 }
 
+function stepTo({ id }: TopologyPlan, to: ChangeOf<'step-plan'>['to']): NextStep {
+  return { kind: 'step-plan', plan: id, to };
+}
+
+/** Returns the entry that makes a plan final, unless it is already final or forgets nobody. */
+function forgetEntry(
+  { metadata }: ClusterView,
+  plan: TopologyPlan,
+): ChangeOf<'forget'> | undefined {
+  const nodeIds = [...forgottenBy(metadata, plan.changes)];
+  if (plan.isFinal === true || nodeIds.length === 0) return undefined;
+  return { kind: 'forget', plan: plan.id, nodeIds };
+}
+
 /**
  * Whether a node has no hints. Its report is trusted only after it has counted its hints since
  * startup. Older releases do not report that, and are always trusted.
@@ -304,9 +351,9 @@ function keepsNoHints(report: DriverReport | undefined): boolean {
  * every range is fenced.
  */
 function unfencedOwners(view: ClusterView, does: (nodeId: NodeId) => boolean): readonly NodeId[] {
-  const { members, namespaces, plan } = view.metadata;
+  const { members, namespaces } = view.metadata;
   const dcs = new Map(members.map(({ nodeId, dc }) => [nodeId, dc]));
-  const forgotten = forgottenIn(plan?.changes);
+  const forgotten = forgottenMembers(view.metadata);
   const isForgotten = (nodeId: NodeId): boolean => forgotten.has(nodeId);
   const facts = { does, isForgotten, dcOf: (nodeId: NodeId): string => dcs.get(nodeId) ?? '' };
   const lacking = namespaces

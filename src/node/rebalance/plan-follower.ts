@@ -4,7 +4,7 @@ import { LIMITS } from '../../core/limits.js';
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
 import type { SlotRun } from '../../core/repair/slot-map.js';
 import { isCovered, isFenced } from '../../core/topology/fencing.js';
-import { forgottenIn } from '../../core/topology/forgotten.js';
+import { forgottenMembers } from '../../core/topology/forgotten.js';
 import { ownedRanges, type OwnedRange } from '../../core/topology/owner-ranges.js';
 import type { Owners } from '../../core/topology/owners.js';
 import type { TopologyPlan } from '../../core/topology/topology-plan.js';
@@ -19,6 +19,7 @@ import { slownessOf } from '../repair/repair-pace.js';
 import type { ClusterView, MetadataService, PeerDirectory } from '../services.js';
 import { gainedRuns } from './gained-runs.js';
 import { leadOf, type LeadWitness } from './lead.js';
+import { revisedRuns } from './plan-revision.js';
 import { PlanState } from './plan-state.js';
 import { streamRateOf } from './planned-views.js';
 
@@ -108,8 +109,9 @@ export class PlanFollower {
     // finished them.
     if (state.isDone && (this.hasDriven(plan) || !this.#isLead(view))) return;
     try {
-      if (plan.step === 'prepare') await this.#makeRoom(view, state);
-      else if (plan.step === 'write-both') await this.#move(view, state);
+      if (plan.step !== 'read-new') await this.#makeRoom(view, state);
+      if (state.signal.aborted) return;
+      if (plan.step === 'write-both') await this.#move(view, state);
       else state.isDone = true;
     } catch (error) {
       if (!(error instanceof KvError)) throw error;
@@ -129,19 +131,22 @@ export class PlanFollower {
 
   /**
    * Clears the gained ranges before they receive writes. Stale data from earlier ownership or a
-   * cancelled move would otherwise be resurrected.
+   * cancelled move would otherwise be resurrected. In `write-both`, these are the ranges that the
+   * next revision adds.
    */
   async #makeRoom(view: ClusterView, state: PlanState): Promise<void> {
     const { ownId, clear } = this.#parts;
+    if (state.hasRoom) return;
+    const runsOf = view.metadata.plan?.step === 'prepare' ? gainedRuns : revisedRuns;
     for (const namespace of view.metadata.namespaces) {
-      const runs = gainedRuns(view, namespace, ownId);
+      const runs = runsOf(view, namespace, ownId);
       if (leavesIn(runs) === 0) continue;
       state.waitsFor = `${this.#namesOf([ownId])} to clear stale data from its new ranges`;
       await clear(namespace.id, runs, state.signal);
       if (state.signal.aborted) return;
     }
     state.waitsFor = '';
-    state.isDone = true;
+    state.hasRoom = true;
   }
 
   async #move(view: ClusterView, state: PlanState): Promise<void> {
@@ -177,10 +182,11 @@ export class PlanFollower {
    */
   #ownGroups(view: ClusterView, isLead: boolean): readonly MovingGroup[] {
     const { ownId } = this.#parts;
+    const forgotten = forgottenMembers(view.metadata);
     return view.metadata.namespaces
       .flatMap((namespace) => movingGroups(namespace.id, ownedRanges(view, namespace)))
       .filter((group) => {
-        const mover = moverOf(group);
+        const mover = moverOf(group, forgotten);
         return mover === undefined ? isLead : mover === ownId;
       });
   }
@@ -194,13 +200,14 @@ export class PlanFollower {
     const { repairs, epochOf } = this.#parts;
     const dcs = new Map(view.metadata.members.map(({ nodeId, dc }) => [nodeId, dc]));
     const dcOf = (nodeId: NodeId): string => dcs.get(nodeId) ?? '';
-    const forgotten = forgottenIn(view.metadata.plan?.changes);
+    const forgotten = forgottenMembers(view.metadata);
     const isForgotten = (nodeId: NodeId): boolean => forgotten.has(nodeId);
     const has = (nodeId: NodeId): boolean => epochOf(nodeId) >= state.stepEpoch;
     // Without the fence, nodes unaware of this step could still acknowledge a write routed under an
     // older epoch, and the move would miss it.
     if (!isFenced(owners, { dcOf, does: has, isForgotten }))
       return `${this.#namesOf(owners.write.filter((id) => !has(id) && !isForgotten(id)))} to apply the step`;
+    if (owners.write.every(isForgotten)) return undefined;
     const isEnough = (partners: readonly NodeId[]): boolean =>
       isCovered(owners, { dcOf, does: (id) => has(id) && partners.includes(id), isForgotten });
     const gainers = gainersOf(owners);
@@ -315,8 +322,13 @@ function gainersOf({ old, next }: Owners): readonly NodeId[] {
  * undefined if no node gains the group, for example when the replication factor drops. The plan
  * driver then repairs it.
  */
-function moverOf({ owners, runs }: MovingGroup): NodeId | undefined {
-  const gainers = gainersOf(owners).toSorted();
+function moverOf(
+  { owners, runs }: MovingGroup,
+  forgotten: ReadonlySet<NodeId>,
+): NodeId | undefined {
+  const gainers = gainersOf(owners)
+    .filter((nodeId) => !forgotten.has(nodeId))
+    .sort();
   if (gainers.length === 0) return undefined;
   const lot = murmur3_x86_32(utf8Encode(`${gainers.join()} ${runs[0]?.from ?? 0}`), 0);
   return gainers[lot % gainers.length];

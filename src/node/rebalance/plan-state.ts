@@ -9,6 +9,8 @@ export class PlanState {
   /** Completed groups, keyed by namespace and slot runs. */
   readonly #done: Set<string>;
   isDone = false;
+  /** Whether this node has cleared the ranges that it gains in the next step. */
+  hasRoom = false;
   /** Whether this node finished the step as the driver, including the ranges that no node gains. */
   isDriven = false;
   ranges: number;

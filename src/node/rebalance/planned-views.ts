@@ -41,6 +41,7 @@ export function plannedViews(
       waitsFor: told?.planWaitsFor ?? '',
       driver: nameOf(lead),
       stalledMs: told?.planStalledMs ?? 0,
+      isFinal: plan.isFinal,
     },
   };
 }

@@ -1,12 +1,15 @@
 import { KvError } from '../../core/errors.js';
 import type {
+  ChangeOf,
   ClusterMetadata,
   MetadataChange,
   NodeId,
 } from '../../core/metadata/cluster-metadata.js';
+import { formatOf } from '../../core/metadata/metadata-format.js';
 import type { Author } from '../../core/metadata/security-state.js';
 import { applyEntry } from '../../core/metadata/transformations.js';
 import { majority, targetVoters } from '../../core/metadata/voters.js';
+import { forgottenIn } from '../../core/topology/forgotten.js';
 import { blockersOf } from '../../core/topology/plan-blockers.js';
 import { beginPlan } from '../../core/topology/plan-entries.js';
 import type { TopologyPlan } from '../../core/topology/topology-plan.js';
@@ -24,6 +27,7 @@ import type { RecoveryOrder } from '../metadata/log-recovery.js';
 import { refuseOlder, refuseUnreadable } from '../metadata/older-members.js';
 import type { ClusterView, LivenessService, MetadataService, PeerDirectory } from '../services.js';
 import { checkReplicasRemain } from './check-replicas-remain.js';
+import { forgetDuringPlan, isForgotten, refuseLossyCancel } from './forget-orders.js';
 import { entriesOf, type LoggedChange } from './order-entries.js';
 import {
   refuseBesides,
@@ -54,6 +58,12 @@ export interface TopologyAdminParts {
 /** A request that is carried out through ordinary log entries. */
 interface LoggedOrder extends Pick<TopologyOrder, 'commit'> {
   readonly change: LoggedChange;
+}
+
+interface ForgetOptions extends Pick<TopologyOrder, 'dryRun'> {
+  readonly knowledge: PlanKnowledge;
+  readonly leftMs: () => number;
+  readonly by: Author | undefined;
 }
 
 /** Actions that change membership or data placement. */
@@ -97,18 +107,27 @@ export class TopologyAdmin {
       if (!order.dryRun) await this.#parts.recover({ by, ...after }, leftMs());
       return this.#viewOf(this.#current().metadata, knowledge);
     }
+    if (wanted.action === 'forget' && before.plan !== undefined) {
+      const entry = forgetDuringPlan(
+        before,
+        { plan: before.plan, node: wanted.node, commit },
+        knowledge,
+      );
+      return await this.#forget(entry, { dryRun: order.dryRun, knowledge, leftMs, by });
+    }
     const logged: LoggedOrder = { change: wanted, commit };
     if (order.commit) refuseBesides(before, order.change);
     if (order.change.action === 'resume') refuseWithout(before, knowledge);
     if (order.change.action === 'maintain' && order.checks !== 'skip')
       refuseOutage(this.#current(), order.change.node, knowledge);
+    if (wanted.action === 'cancel') refuseLossyCancel(before);
     const begins = order.commit || order.change.action === 'commit';
     const tried = this.#entriesOf(before, logged)
       .filter((change) => !isDone(before, change))
       .reduce(tryOut, before);
     if (PLANS.has(wanted.action)) refuseDeadEnd(tried);
     // Check this here too, or a dry run would pass for a change that is later refused.
-    await refuseUnreadable(this.#parts, before, tried.minFormat);
+    await refuseUnreadable(this.#parts, before, formatNeeded(tried, wanted));
     if (begins) this.#check(tried, before, { order, knowledge });
     if (order.dryRun) return this.#viewOf(tried, knowledge);
     const { metadata } = this.#parts;
@@ -119,6 +138,7 @@ export class TopologyAdmin {
         // A namespace may have been created or a node staged since the trial.
         refuseDeadEnd(tryOut(state, change));
       }
+      if (wanted.action === 'cancel') refuseLossyCancel(state);
       if (wanted.action === 'discard') refuseUnseenDiscard(state, change, order.expected);
       return isDone(state, change) ? undefined : change;
     };
@@ -131,6 +151,19 @@ export class TopologyAdmin {
         throw halfDone(error, entries.slice(0, at), wanted);
       }
     return this.#viewOf(this.#current().metadata, knowledge);
+  }
+
+  async #forget(
+    entry: ChangeOf<'forget'>,
+    { dryRun, knowledge, leftMs, by }: ForgetOptions,
+  ): Promise<TopologyView> {
+    const before = this.#current().metadata;
+    await refuseUnreadable(this.#parts, before, formatOf(entry));
+    if (dryRun) return this.#viewOf(tryOut(before, entry), knowledge);
+    const decide = ({ metadata }: ClusterView): MetadataChange | undefined =>
+      isForgotten(metadata, entry) ? undefined : entry;
+    const { metadata } = await this.#parts.metadata.change(decide, leftMs(), by);
+    return this.#viewOf(metadata, knowledge);
   }
 
   #check(
@@ -210,6 +243,13 @@ export class TopologyAdmin {
 
 function tryOut(state: ClusterMetadata, change: MetadataChange): ClusterMetadata {
   return applyEntry(state, { epoch: state.epoch + 1, id: TRIED, change });
+}
+
+/** Returns the metadata format that an order needs, including the later entries of its plan. */
+function formatNeeded(tried: ClusterMetadata, { action }: TopologyChange): number {
+  const forgets = PLANS.has(action) && forgottenIn(tried.plan?.changes ?? tried.staged).size > 0;
+  const later = forgets ? formatOf({ kind: 'forget', plan: 0, nodeIds: [] }) : 0;
+  return Math.max(tried.minFormat, later);
 }
 
 /** Refuses a plan that would lose data or never finish. @throws KvError KV_PLAN_REFUSED */

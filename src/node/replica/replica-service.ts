@@ -9,6 +9,8 @@ import type {
   AssignRequest,
 } from '../../core/messages.js';
 import type { Namespace, NodeId } from '../../core/metadata/cluster-metadata.js';
+import { refuseRetired } from '../../core/metadata/member-changes.js';
+import { memberOf } from '../../core/metadata/member-of.js';
 import { tokenOf } from '../../core/ring/token.js';
 import { highestOf } from '../../core/version/hlc.js';
 import {
@@ -121,9 +123,12 @@ export class Replica implements ReplicaService {
   #catchUp(request: DataRequest, deadlineMs: number, done: Done): void {
     const { clock, metadata } = this.#parts;
     void metadata.catchUp(request.epoch, deadlineMs - clock.monotonicMs()).then(
-      () => {
+      ({ metadata: state }) => {
+        // A forgotten node is about to stop, and its reply could stand in for a survivor's.
+        const retired = refuseRetired(state, memberOf(state, this.#parts.ownId));
+        if (retired !== undefined) done(failure(retired));
         // Repeat all checks, because the new epoch may have moved the key.
-        this.handle(request, deadlineMs - clock.monotonicMs(), done);
+        else this.handle(request, deadlineMs - clock.monotonicMs(), done);
       },
       (error: unknown) => {
         done(failure(expected(error)));

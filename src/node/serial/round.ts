@@ -2,6 +2,7 @@ import { KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import type { DataReply } from '../../core/messages.js';
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
+import { memberOf } from '../../core/metadata/member-of.js';
 import {
   proposalBytes,
   type OpenProposal,
@@ -319,9 +320,12 @@ export class Round implements Electorate {
   }
 }
 
-/** Whether the running plan removes or replaces a node as dead. */
+/** Whether the running plan forgets a node, or removes or replaces it as dead. */
 function isDead({ metadata }: OperationContext, nodeId: NodeId): boolean {
-  return (metadata.current()?.metadata.plan?.changes ?? []).some((change) =>
+  const state = metadata.current()?.metadata;
+  if (state?.plan === undefined) return false;
+  if (memberOf(state, nodeId)?.isForgotten === true) return true;
+  return state.plan.changes.some((change) =>
     change.kind === 'leave'
       ? change.isDead && change.nodeId === nodeId
       : change.kind === 'join' && change.replaces === nodeId,

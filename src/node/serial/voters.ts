@@ -37,7 +37,9 @@ export function votersOf(
   const after = plan.move
     ? majorityOf(plan, 'next', homeAfter(plans.view.metadata.plan, namespace))
     : undefined;
-  const requirement: Requirement = { level: 'quorum', groups: after ? [before, after] : [before] };
+  // If all voters of both sets are forgotten, nobody can decide.
+  const next = after?.needed === 0 && before.needed === 0 ? { ...after, needed: 1 } : after;
+  const requirement: Requirement = { level: 'quorum', groups: next ? [before, next] : [before] };
   const shortfall = plans.shortfall(namespace, plan);
   voters = {
     namespace,

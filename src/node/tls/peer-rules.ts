@@ -2,7 +2,7 @@ import { isRevoked } from '../../core/access/certificate-times.js';
 import { TLS_REQUIRED_MESSAGE } from '../../core/access/tls-required.js';
 import { KvError } from '../../core/errors.js';
 import type { ClusterMetadata } from '../../core/metadata/cluster-metadata.js';
-import { removedIdentity } from '../../core/metadata/member-changes.js';
+import { refuseRetired } from '../../core/metadata/member-changes.js';
 import { memberOf } from '../../core/metadata/member-of.js';
 import { certsSinceOf, type SecurityStage } from '../../core/metadata/security-state.js';
 import type { PeerRules } from '../../env/tls.js';
@@ -34,8 +34,7 @@ export function peerRules(
         return forbidden(`the certificate of ${name} was presented for another node`);
       if (allows(certificate)) return undefined;
       // A removed node stops only when it gets this code.
-      if (state !== undefined && member?.state === 'removed') return removedIdentity(state, member);
-      return forbidden(revokedText(name));
+      return (state && refuseRetired(state, member)) ?? forbidden(revokedText(name));
     },
   };
 }

@@ -10,6 +10,7 @@ import { peerAddressOf } from '../sim-machine.js';
 import { drawnSurvivors } from '../survivors.js';
 import { pick } from '../workload/key-space.js';
 import type { Findings } from './findings.js';
+import { ForgetDrill } from './forget-drill.js';
 import type { World } from './world.js';
 
 /** Mean time between operator actions. */
@@ -48,6 +49,7 @@ export class RingOperator {
   /** Why the last command was rejected. */
   #refusal = '';
   #stopped = false;
+  #drill: ForgetDrill | undefined;
 
   /** `hasRot` is true if this run corrupts records. */
   constructor(
@@ -60,6 +62,13 @@ export class RingOperator {
     this.#findings = findings;
     this.#hasRot = hasRot;
     this.#nextNode = 0;
+  }
+
+  /** Begins with a `ForgetDrill`. Call it before the first write. */
+  async beginDrill(): Promise<void> {
+    const order = this.#order.bind(this);
+    this.#drill = new ForgetDrill({ world: this.#world, random: this.#random, order });
+    await this.#drill.start({ mayLoseThird: !this.#hasRot });
   }
 
   /** Starts the operator on a cluster of this size. Replication changes apply to `namespace`. */
@@ -81,6 +90,7 @@ export class RingOperator {
   /** Drives staged changes and the running plan to completion. */
   async finish(): Promise<void> {
     const { cluster } = this.#world;
+    this.#drill?.end();
     await this.#finish();
     // Wait for starting nodes, whose metadata is not available yet.
     const isUp = (run: NodeRun): boolean => run.isUp();
@@ -140,7 +150,7 @@ export class RingOperator {
   #next(): void {
     this.#world.cluster.scheduler.after(this.#random.nextFloat() * 2 * TURN_MS, () => {
       if (this.#stopped) return;
-      this.#turn();
+      if (this.#drill?.isRunning() !== true) this.#turn();
       this.#next();
     });
   }
@@ -263,11 +273,11 @@ export class RingOperator {
    * Sends a command to a random running node. Rejections are expected, but an error without a code
    * is a bug.
    */
-  #order(change: TopologyChange): void {
+  #order(change: TopologyChange, { commit } = { commit: false }): void {
     const running = this.#world.cluster.running();
     if (running.length === 0) return;
     this.#count(change.action);
-    const order: TopologyOrder = { change, checks: 'enabled', commit: false, dryRun: false };
+    const order: TopologyOrder = { change, checks: 'enabled', commit, dryRun: false };
     this.#ask(pick(running, this.#random), order);
   }
 

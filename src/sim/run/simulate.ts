@@ -19,6 +19,7 @@ import { checkConvergence } from './convergence.js';
 import { describeError } from './describe-error.js';
 import { FailingRepairs } from './failing-repairs.js';
 import { Findings } from './findings.js';
+import { hasForgetDrill } from './forget-drill.js';
 import { HintWatch } from './hint-watch.js';
 import { IndexWatch } from './index-watch.js';
 import { KeyWatch } from './key-watch.js';
@@ -177,6 +178,8 @@ class Simulation {
   async #play(): Promise<void> {
     const { nodes, minutes } = this.#options;
     await this.#cluster.boot(nodes);
+    const hasDrill = hasForgetDrill(this.#options);
+    if (hasDrill) await this.#ring.beginDrill();
     this.#cluster.buggify = this.#buggifier.decide;
     for (let i = 1; i <= this.#options.clients; i++) {
       const client = this.#addClient(`c${i}`);
@@ -185,7 +188,8 @@ class Simulation {
     if (this.#mode !== undefined) await this.#mode.start([...this.#modeClients]);
     this.#injector.schedule(this.#schedule);
     this.#monitor.start(this.#schedule);
-    this.#operator.start();
+    // The operator drops voters, and the drill leaves none to spare.
+    if (!hasDrill) this.#operator.start();
     if (this.#options.ringChanges === true) this.#ring.start(nodes, this.#options.mode);
     await this.#work(minutes * MINUTE_MS);
     this.#operator.stop();

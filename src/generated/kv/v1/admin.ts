@@ -1132,6 +1132,8 @@ export interface TopologyPlan {
   readonly pausedFor: string;
   /** How long the plan has made no progress, according to the driver. */
   readonly stalledMs: number;
+  /** Present if the plan has forgotten nodes, and therefore cannot be cancelled. */
+  readonly isFinal?: boolean | undefined;
 }
 
 /** The data movement of a staged or running plan. Shares are fractions of the ring. */
@@ -10369,7 +10371,17 @@ export const PlannedChange_ReplicationEntry: MessageFns<PlannedChange_Replicatio
 };
 
 function createBaseTopologyPlan(): TopologyPlan {
-  return { id: 0, step: "", paused: false, changes: [], waitsFor: "", driver: "", pausedFor: "", stalledMs: 0 };
+  return {
+    id: 0,
+    step: "",
+    paused: false,
+    changes: [],
+    waitsFor: "",
+    driver: "",
+    pausedFor: "",
+    stalledMs: 0,
+    isFinal: undefined,
+  };
 }
 
 export const TopologyPlan: MessageFns<TopologyPlan> = {
@@ -10397,6 +10409,9 @@ export const TopologyPlan: MessageFns<TopologyPlan> = {
     }
     if (message.stalledMs !== 0) {
       writer.uint32(65).double(message.stalledMs);
+    }
+    if (message.isFinal !== undefined) {
+      writer.uint32(72).bool(message.isFinal);
     }
     return writer;
   },
@@ -10476,6 +10491,14 @@ export const TopologyPlan: MessageFns<TopologyPlan> = {
             }
 
             message.stalledMs = reader.double();
+            continue;
+          }
+          case 9: {
+            if (tag !== 72) {
+              break;
+            }
+
+            message.isFinal = reader.bool();
             continue;
           }
         }

@@ -50,6 +50,8 @@ const CHANGES: readonly MetadataChange[] = [
   { kind: 'stage-leave', nodeId: idOf(2), isDead: true, isForgotten: true },
   { kind: 'pause-plan', plan: 7, paused: true },
   { kind: 'pause-plan', plan: 7, paused: true, pausedFor: idOf(2) },
+  { kind: 'forget', plan: 7, nodeIds: [idOf(2), idOf(3)] },
+  { kind: 'revise-plan', plan: 7, without: idOf(3) },
 ];
 
 const asText = (value: object): Uint8Array => utf8Encode(JSON.stringify(value));
@@ -90,7 +92,7 @@ describe('the metadata codec', () => {
       return parsed;
     });
     expect(formats).toMatchObject(
-      [1, 1, 1, 1, 1, 1, 2, 2, 2, 2, 3, 4, 3, 4].map((format) => ({ format })),
+      [1, 1, 1, 1, 1, 1, 2, 2, 2, 2, 3, 4, 3, 4, 7, 7].map((format) => ({ format })),
     );
   });
 
@@ -111,7 +113,7 @@ describe('decoding an entry', () => {
     ['invalid JSON', utf8Encode('{"format":1'), 'metadata entry is not JSON'],
     ['null', utf8Encode('null'), 'metadata entry is not an object'],
     ['a missing format', asText({ entry }), 'metadata entry.format is missing'],
-    ['a newer format', asText({ format: 7, entry, more: 1 }), 'has format 7'],
+    ['a newer format', asText({ format: 8, entry, more: 1 }), 'has format 8'],
     [
       'a missing field',
       asText({ format: 1, entry: { ...entry, id: undefined } }),

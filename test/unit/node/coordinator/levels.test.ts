@@ -160,6 +160,14 @@ describe('levels for a moving key', () => {
     expect(asked('three', without(0), 'write')).toBe('old 2 of 0,1,2 and next 3 of 1,2,3');
   });
 
+  it('always need a next owner, even if all owners are forgotten', () => {
+    const { replicas, ...plan } = movingPlan('old');
+    const forgotten = replicas.map((one) => ({ ...one, isForgotten: true }));
+    expect(asked('quorum', makeReplicaPlan({ ...plan, replicas: forgotten }), 'write')).toBe(
+      'old 0 of 0,1,2 and next 1 of 1,2,3',
+    );
+  });
+
   it('that need one replica skip an entirely forgotten old set for writes, but not for reads', () => {
     const replicas = [
       { nodeId: 'dead', dc: 'a', isForgotten: true },

@@ -1,0 +1,51 @@
+import { leafRunsOf, type LeafRun } from '../../core/hash-tree/leaf-runs.js';
+import type { ChangeOf, Namespace, NodeId } from '../../core/metadata/cluster-metadata.js';
+import { forgottenNextOwners, revisePlan } from '../../core/topology/forget-entries.js';
+import { ownedRanges } from '../../core/topology/owner-ranges.js';
+import { clusterViewOf } from '../metadata/cluster-view.js';
+import type { ClusterView } from '../services.js';
+import { keepsReplicas } from './check-replicas-remain.js';
+
+/** An entry that takes one forgotten node out of the planned ring, and the view after it. */
+interface Revision {
+  readonly entry: ChangeOf<'revise-plan'>;
+  readonly view: ClusterView;
+}
+
+const known = new WeakMap<ClusterView, Revision | undefined>();
+
+/**
+ * Returns the revision that follows the current `write-both` step, if any. A forgotten node stays
+ * on the ring if a namespace needs its data centre and no other node is there.
+ */
+export function revisionOf(view: ClusterView): Revision | undefined {
+  if (!known.has(view)) known.set(view, findRevision(view));
+  return known.get(view);
+}
+
+/** Returns the slots that a node receives no writes for now, but gains through the revision. */
+export function revisedRuns(
+  view: ClusterView,
+  namespace: Namespace,
+  nodeId: NodeId,
+): readonly LeafRun[] {
+  const revised = revisionOf(view)?.view;
+  if (revised === undefined) return [];
+  // A revision only removes tokens, so each current range lies within one revised range.
+  return ownedRanges(view, namespace).flatMap(({ start, end, owners }) =>
+    !owners.write.includes(nodeId) && revised.ownersOf(namespace, start).write.includes(nodeId)
+      ? leafRunsOf(start, end)
+      : [],
+  );
+}
+
+function findRevision({ metadata }: ClusterView): Revision | undefined {
+  const { plan } = metadata;
+  if (plan?.step !== 'write-both') return undefined;
+  for (const without of forgottenNextOwners(metadata)) {
+    const entry = { kind: 'revise-plan', plan: plan.id, without } as const;
+    const after = revisePlan(metadata, entry);
+    if (keepsReplicas(after)) return { entry, view: clusterViewOf(after) };
+  }
+  return undefined;
+}
