@@ -62,6 +62,15 @@ export const ALERTS = {
       "Part of a node's store is unreadable. A node with a damaged index stops serving; the other replicas take over.",
     next: 'Check the disk, then restart or replace the node as the alert advises.',
   },
+  KV_DISK_PINNED: {
+    means: "Backups, hints or audit files take more of a node's data disk than is left for writes.",
+    next: 'Delete or move the files that the alert names, or enlarge the disk.',
+  },
+  KV_MIGRATION_BLOCKED: {
+    means:
+      'A node cannot finish moving its format 1 data into the record log, so backups leave it out.',
+    next: 'Provide what the alert says it is waiting for; the migration then continues by itself.',
+  },
   KV_SEGMENTS_STUCK: {
     means:
       'A node cannot reclaim a damaged segment of its record log; it keeps serving, but the space stays in use.',

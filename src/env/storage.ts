@@ -104,6 +104,8 @@ export interface LogUpkeep {
    * @throws KvError KV_STORE_FAILED; KV_UNAVAILABLE if the log is not rebuildable
    */
   seal(): Promise<SealedLog>;
+  /** Bytes of collected segments that stay until a running backup has stored them. */
+  heldBytes(): number;
   /** Whether the index can be rebuilt from the log without loss. */
   isRebuildable(): boolean;
   /** Sets the listener for corrupt records that keep garbage collection from deleting a segment. */
@@ -137,6 +139,8 @@ export interface LogFolder {
    * @throws StoreDamage if the file is missing or partly unreadable
    */
   read(name: string, position: number, length: number): Promise<Uint8Array>;
+  /** Whether the file has another name, as in a backup, so that deleting it frees nothing. */
+  isLinked(name: string): Promise<boolean>;
   /** Truncates a file. */
   cut(name: string, bytes: number): Promise<void>;
   /** Deletes a file. Reads in flight complete normally. */
@@ -166,6 +170,8 @@ export interface StorageOptions {
   readonly cacheBytes: number;
   readonly writeBufferBytes: number;
   readonly maxFileBytes: number;
+  /** Free space that background work must not use up. */
+  readonly reserveBytes?: number | undefined;
   /** Treats a missing map as damage instead of creating it. */
   readonly mustExist?: boolean | undefined;
 }

@@ -1104,6 +1104,8 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"security","number":40,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.SecurityReport","oneofIndex":12,"jsonName":"security","proto3Optional":true},
             {"name":"audit_problem","number":41,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","oneofIndex":13,"jsonName":"auditProblem","proto3Optional":true},
             {"name":"usage","number":42,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.Usage","oneofIndex":14,"jsonName":"usage","proto3Optional":true},
+            {"name":"disk_reserve_bytes","number":45,"label":"LABEL_OPTIONAL","type":"TYPE_UINT64","oneofIndex":15,"jsonName":"diskReserveBytes","proto3Optional":true},
+            {"name":"pinned","number":46,"label":"LABEL_REPEATED","type":"TYPE_MESSAGE","typeName":".kv.v1.PinnedSpace","jsonName":"pinned"},
           ],
           oneofDecl: [
             {"name":"_clock_offset_ms"},
@@ -1121,6 +1123,16 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"_security"},
             {"name":"_audit_problem"},
             {"name":"_usage"},
+            {"name":"_disk_reserve_bytes"},
+          ],
+        },
+        {
+          name: "PinnedSpace",
+          field: [
+            {"name":"kind","number":1,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"kind"},
+            {"name":"path","number":2,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"path"},
+            {"name":"bytes","number":3,"label":"LABEL_OPTIONAL","type":"TYPE_UINT64","jsonName":"bytes"},
+            {"name":"shared_bytes","number":4,"label":"LABEL_OPTIONAL","type":"TYPE_UINT64","jsonName":"sharedBytes"},
           ],
         },
         {
@@ -1617,6 +1629,7 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"writes_refused","number":5,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"writesRefused"},
             {"name":"jobs","number":6,"label":"LABEL_REPEATED","type":"TYPE_MESSAGE","typeName":".kv.v1.StorageJobResponse","jsonName":"jobs"},
             {"name":"recovery","number":7,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.Recovery","oneofIndex":1,"jsonName":"recovery","proto3Optional":true},
+            {"name":"pinned","number":8,"label":"LABEL_REPEATED","type":"TYPE_MESSAGE","typeName":".kv.v1.PinnedSpace","jsonName":"pinned"},
           ],
           oneofDecl: [
             {"name":"_disk_free_bytes"},

@@ -103,7 +103,7 @@ function hintPartsOf(
   coordinator: () => Coordinator,
 ): Pick<HintServiceParts, 'log' | 'boot' | 'isDiskFull' | 'send' | 'reportCorrupt'> {
   return {
-    isDiskFull: () => disk.refuse() !== undefined,
+    isDiskFull: (use, bytes) => disk.refuse(use, bytes) !== undefined,
     log: env.log.child('hints'),
     boot: directory.boot.boot,
     send: (to, envelope, done) => {

@@ -2,6 +2,7 @@ import type { KvError } from '../core/errors.js';
 import type { SecurityReport } from '../core/views/security-views.js';
 import type { BackupFiles } from '../env/backup-files.js';
 import type { NodeEnv } from '../env/env.js';
+import type { MeasurePinnedFiles } from '../env/pinned-files.js';
 import type { EventLog } from './admin/event-log.js';
 import type { NodeReadiness } from './admin/node-readiness.js';
 import type { OpenedDirectory } from './open-directory.js';
@@ -16,6 +17,7 @@ export interface NodeFoundation {
   readonly env: NodeEnv;
   /** Without it, the node makes no backups. */
   readonly backupFiles?: BackupFiles | undefined;
+  readonly measurePinned?: MeasurePinnedFiles | undefined;
   readonly directory: OpenedDirectory;
   readonly store: Store;
   readonly hashTree: HashTree;

@@ -1,6 +1,7 @@
 import type { NodeAddresses, NodeDescriptor } from '../core/metadata/cluster-metadata.js';
 import type { BackupFiles } from '../env/backup-files.js';
 import type { NodeEnv } from '../env/env.js';
+import type { MeasurePinnedFiles } from '../env/pinned-files.js';
 import type { StorageOptions } from '../env/storage.js';
 import type { NodeIntent } from './open-directory.js';
 import type { AnswerAdminCall } from './services.js';
@@ -10,6 +11,7 @@ export interface NodeOptions {
   readonly env: NodeEnv;
   /** Without it, the node makes no backups. */
   readonly backupFiles?: BackupFiles | undefined;
+  readonly measurePinned?: MeasurePinnedFiles | undefined;
   /** Defaults to the name stored in the data directory. Required for a new directory. */
   readonly name: string | undefined;
   readonly location: Pick<NodeDescriptor, 'host' | 'rack' | 'dc'>;

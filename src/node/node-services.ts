@@ -67,11 +67,12 @@ export function wireServices(foundation: NodeFoundation): NodeServices {
     hints,
     repairs: () => repair.cycle.report(),
     damage: () => keeping.damage(),
+    pinned: () => keeping.pinned.all(),
     plan: () => topology.report(),
     stats: () => coordinator.stats(),
     queuedBytes: () => budget.usedBytes,
   });
-  const keeping = wireStorage({ ...common, repair });
+  const keeping = wireStorage({ ...common, repair, hints });
   const topology = wireTopology({
     ...common,
     repairs: repair.groups,

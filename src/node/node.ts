@@ -78,6 +78,7 @@ export class KvNode {
           ? await this.backups.answerPart(call.request)
           : await (options.answerAdmin ?? refuseAdminCall)(call, remainingMs),
       backupFiles: options.backupFiles,
+      measurePinned: options.measurePinned,
       stopping: this.#stopping.signal,
       repairCycleMs: options.repairCycleMs,
       scrubCycleMs: options.scrubCycleMs,

@@ -1,4 +1,3 @@
-import type { KvError } from '../core/errors.js';
 import { DEFAULT_SETTINGS } from '../core/settings.js';
 import { STORE_LIMITS } from '../core/store-limits.js';
 import { rebuiltText } from '../core/views/log-views.js';
@@ -13,6 +12,7 @@ import { openDirectory } from './open-directory.js';
 import { DiskReserve } from './store/disk-reserve.js';
 import { DurableHlc } from './store/hlc-service.js';
 import { openStore } from './store/open-store.js';
+import { STORE_OPTIONS } from './store/store-options.js';
 
 /** The directory, store and clock, opened before the node services are created. */
 export interface OpenedNode extends Pick<
@@ -42,15 +42,15 @@ export async function openNode(
   const disk = new DiskReserve({ env, events, reserveBytes });
   try {
     await disk.start();
-    const refuses = (): KvError | undefined => disk.refuse();
+    const refuses = disk.refuse.bind(disk);
     const { store, hashTree } = await openStore({
       ...{ env, readiness, refuses },
-      options: options.storage,
+      options: { ...(options.storage ?? STORE_OPTIONS), reserveBytes },
       cacheBytes: options.cacheBytes,
       isExpected: directory.plan.kind === 'member',
       acceptLoss: options.acceptLoss === true ? (what): void => tellLoss(events, what) : undefined,
     });
-    disk.reclaimFrom(store.engine.logUpkeep());
+    disk.reclaimFrom(store.engine);
     const rebuilt = store.engine.logFigures()?.rebuilt;
     if (rebuilt !== undefined) tellRebuilt(events, rebuilt);
     const membership = (): Membership | undefined => services()?.membership;

@@ -12,6 +12,7 @@ import {
   type UnownedRangeCleanerParts,
 } from './store/clear/unowned-range-cleaner.js';
 import type { DiskReserve } from './store/disk-reserve.js';
+import { PinnedSpaceWatch, type PinnedSpaceParts } from './store/pinned-space.js';
 import type { HashTree } from './store/hash-tree/hash-tree.js';
 import { Scrubber, type ScrubberParts } from './store/scrub/scrubber.js';
 import { TableWatch } from './store/scrub/table-watch.js';
@@ -25,6 +26,8 @@ export interface StorageServiceParts {
   readonly store: Store;
   readonly hashTree: HashTree;
   readonly disk: DiskReserve;
+  readonly measurePinned?: PinnedSpaceParts['measure'];
+  readonly hints: { readonly bytes: number };
   readonly metadata: MetadataService;
   readonly liveness: LivenessService;
   readonly peers: PeerDirectory;
@@ -44,6 +47,7 @@ export interface StorageServices {
   readonly jobs: StorageJobs;
   /** Deletes local data in unowned ranges. */
   readonly clearing: UnownedRangeCleaner;
+  readonly pinned: PinnedSpaceWatch;
   readonly admin: StorageAdmin;
   /** Reports the known unreadable data in the store. */
   damage(): DamageReport;
@@ -84,8 +88,9 @@ export function wireStorage(parts: StorageServiceParts): StorageServices {
     env: { ...env, log: env.log.child('clear') },
     forgetTimes: (namespace, runs) => repair.times.forget(namespace, runs),
   });
+  const pinned = watchPinned(parts);
   const admin = new StorageAdmin({
-    ...{ ...parts, node, clock: env.clock, scrubber, jobs },
+    ...{ ...parts, node, clock: env.clock, scrubber, jobs, pinned },
     repairedAtMs: ({ namespace, runs }) => repair.times.oldest(namespace, runs),
     recovery: () => repair.cycle.report().recovery,
   });
@@ -94,5 +99,20 @@ export function wireStorage(parts: StorageServiceParts): StorageServices {
     // Take the maximum, not the sum, because the scrub also counts a damaged table as unreadable.
     unreadable: Math.max(scrubber.view().unreadable, Number(store.isIndexDamaged)),
   });
-  return { scrubber, tables, jobs, clearing, admin, damage };
+  return { scrubber, tables, jobs, clearing, pinned, admin, damage };
+}
+
+function watchPinned(parts: StorageServiceParts): PinnedSpaceWatch {
+  const { env, ownId: nodeId, name, store, disk, hints, measurePinned: measure } = parts;
+  const hintBytes = (): number => hints.bytes;
+  const pinned = new PinnedSpaceWatch({
+    env,
+    nodeId,
+    name,
+    engine: store.engine,
+    measure,
+    hintBytes,
+  });
+  disk.track(pinned);
+  return pinned;
 }

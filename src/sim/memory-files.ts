@@ -27,6 +27,8 @@ export type FileChange =
  * may lose unsynced changes.
  */
 export class MemoryFiles {
+  /** The files that a backup has linked. */
+  readonly linked = new Set<string>();
   readonly #files = new Map<string, MemoryFile>();
   /** The on-disk directory entry for each name with an unsynced change. */
   readonly #namesOnDisk = new Map<string, MemoryFile | undefined>();

@@ -47,6 +47,10 @@ export class MemoryLogFolder implements LogFolder {
     return content;
   }
 
+  async isLinked(name: string): Promise<boolean> {
+    return this.#parts.files.linked.has(name);
+  }
+
   async cut(name: string, bytes: number): Promise<void> {
     await this.#change({ kind: 'cut', name, bytes });
   }

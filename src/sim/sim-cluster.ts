@@ -82,6 +82,7 @@ export class SimCluster {
       | 'acceptLoss'
       | 'answerAdmin'
       | 'backupFiles'
+      | 'measurePinned'
       | 'cacheBytes'
       | 'countsKeys'
       | 'repairCycleMs'

@@ -27,7 +27,9 @@ import {
 } from '../../src/node/io/backup/layout.js';
 import { readBackups } from '../../src/node/io/backup/read-backups.js';
 import { verifySegment } from '../../src/node/io/backup/verify-segment.js';
+import { PinnedFiles } from '../../src/node/io/files/pinned-files.js';
 import { SystemClock } from '../../src/node/io/system-clock.js';
+import { segmentName } from '../../src/node/store/log/segment.js';
 import { MemoryDisk } from '../../src/sim/memory-disk.js';
 import { SeededRandom } from '../../src/sim/seeded-random.js';
 import { BootedCluster } from '../scenarios/cluster/booted-cluster.js';
@@ -145,6 +147,29 @@ it('links segments into a private folder, and replaces a link when a copy is wan
   expect(statSync(folder).mode & 0o777).toBe(0o700);
   expect(await backUp(manifestOf(2, [1]))).toBe('copied');
   expect(statSync(pathOf(1)).nlink).toBe(1);
+});
+
+it('counts the space that backups hold, and a segment in two directories once', async () => {
+  const [first, second] = [join(root, 'a', 'b'), join(root, 'c', 'd')];
+  for (const dir of [first, second]) {
+    place = { dir, ...NODE };
+    await backUp(manifestOf(1, [1, 2]), { mayLink: true });
+  }
+  rmSync(join(root, 'log-0', segmentName(1)));
+  const manifestBytes = statSync(manifestPath(nodeFolder(first, NODE), idOf(1), 'manifest')).size;
+  const pinned = await new PinnedFiles(root).measure(NODE);
+  expect(pinned.filter(({ kind }) => kind === 'backup')).toMatchObject([
+    { path: first, bytes: segments[0]!.bytes + manifestBytes, sharedBytes: segments[1]!.bytes },
+    { path: second, bytes: manifestBytes, sharedBytes: 0 },
+  ]);
+});
+
+it('finds a backup of an earlier release near the data directory', async () => {
+  await backUp(manifestOf(1, [1]), { mayLink: true });
+  rmSync(join(root, 'BACKUP-DIRS'));
+  expect(await new PinnedFiles(root).measure(NODE)).toContainEqual(
+    expect.objectContaining({ path: place.dir, sharedBytes: segments[0]!.bytes }),
+  );
 });
 
 it('copies only the segments that are new or truncated', async () => {

@@ -7,7 +7,9 @@ import { Ballast } from '../../src/node/io/files/ballast.js';
 import { SystemClock } from '../../src/node/io/system-clock.js';
 import { LogRecorder } from '../../src/sim/recorders.js';
 
-it('the ballast is written only when the disk has ample space, and deleted only when it is full', async () => {
+const MIB = 1024 * 1024;
+
+it('the ballast follows the room for writes, and is deleted only when the disk is full', async () => {
   const directory = mkdtempSync(join(tmpdir(), 'kv-ballast-'));
   onTestFinished(() => {
     rmSync(directory, { recursive: true });
@@ -20,12 +22,16 @@ it('the ballast is written only when the disk has ample space, and deleted only 
   };
   const sizeAfterStart = async (freeBytes: number): Promise<number | undefined> => {
     const disk = { freeBytes: () => Promise.resolve(freeBytes) };
-    const ballast = new Ballast({ clock, disk, log: new LogRecorder().logger('n1') }, directory);
+    const ballast = new Ballast(
+      { clock, disk, log: new LogRecorder().logger('n1') },
+      { dataDir: directory, diskReserveBytes: 128 * MIB },
+    );
     await ballast.releaseIfFull();
     await ballast.fill(new AbortController().signal);
     return statSync(join(directory, 'ballast'), { throwIfNoEntry: false })?.size;
   };
-  expect(await sizeAfterStart(1e9)).toBeUndefined();
+  expect(await sizeAfterStart(130 * MIB)).toBeUndefined();
+  expect(await sizeAfterStart(448 * MIB)).toBe(20 * MIB);
   expect(await sizeAfterStart(1e10)).toBe(64 * 1024 * 1024);
   expect(await sizeAfterStart(1e9)).toBe(64 * 1024 * 1024);
   expect(await sizeAfterStart(0)).toBeUndefined();

@@ -77,6 +77,8 @@ const report: NodeReport = {
   ],
   hintsRecovered: false,
   repairMarkedSlots: 7,
+  diskReserveBytes: 512,
+  pinned: [{ kind: 'backup', path: '/b', bytes: 3, sharedBytes: 4 }],
   repairOldestAgeMs: 12.5,
   repairCycleMs: 86_400_000,
   recovery: { forMs: 61_000.5, ranges: 64, back: 61, alone: 8, aloneIn: ['r1'] },

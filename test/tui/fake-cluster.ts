@@ -124,6 +124,7 @@ function report(cluster: FakeCluster, i: number): NodeReport | undefined {
     queuedBytes: Math.round(2048 * noise(i, cluster.second)),
     hints: hintsOn(cluster, i),
     repairMarkedSlots: cluster.marks?.[nameOf(i)] ?? 0,
+    pinned: [],
     repairOldestAgeMs: 3_600_000 * 2,
     repairCycleMs: 86_400_000,
     recovery: undefined,

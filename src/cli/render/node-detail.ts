@@ -4,6 +4,7 @@ import type {
   NodeView,
   OperationView,
 } from '../../core/views/node-views.js';
+import { pinnedTexts } from '../../core/views/pinned-views.js';
 import { formatDuration } from '../../stdx/duration.js';
 import { formatAge, formatRate, formatShare, UNKNOWN } from '../../stdx/figures.js';
 import { formatSize } from '../../stdx/size.js';
@@ -126,6 +127,7 @@ function reportSections(
           : `keys with siblings ${report.keysWithSiblings}`,
         `sequence ${report.sequence}`,
         disk === undefined ? '' : `disk free ${formatSize(disk)}`,
+        ...pinnedTexts(report.pinned).map(cleanText),
       ],
     ],
     ['clock', [clockText(report.clockOffsetMs)]],

@@ -6,6 +6,7 @@ import { refusedWritesText } from '../../core/views/refused-writes.js';
 import { hasSteps } from '../../core/views/security-summary.js';
 import type { AlertView, StatusView } from '../../core/views/status-views.js';
 import { usageTexts } from '../../core/views/usage-views.js';
+import { pinnedBytes, pinnedTexts } from '../../core/views/pinned-views.js';
 import { formatDuration } from '../../stdx/duration.js';
 import { formatRate, formatShare, UNKNOWN } from '../../stdx/figures.js';
 import { formatSize } from '../../stdx/size.js';
@@ -73,6 +74,7 @@ function verdictLines(view: StatusView, look: Look): readonly string[] {
       width,
     ),
     ...flow(dataTexts(view, look), width),
+    ...flow(pinnedSpaceTexts(view), width, ', '),
     ...flow(repairTexts(view, paint), width),
     ...securityLines(view, look),
     ...backupLines(view, paint),
@@ -87,6 +89,22 @@ function dataTexts({ usage }: StatusView, { wide }: Look): readonly string[] {
   const all = usageTexts(usage).map((text, at) => cleanText(at === 0 ? `data: ${text}` : text));
   const more = wide ? 0 : all.length - NAMESPACES_TOLD;
   return more > 0 ? [...all.slice(0, NAMESPACES_TOLD), `and ${more} more`] : all;
+}
+
+/** Less pinned space than this, over all nodes, is not worth a line. */
+const PINNED_TOLD_BYTES = 1024 * 1024;
+
+function pinnedSpaceTexts({ nodes }: StatusView): readonly string[] {
+  const all = nodes.flatMap(({ report }) => report?.pinned ?? []);
+  const kinds = [...new Set(all.map(({ kind }) => kind))].filter((kind) => kind !== 'ballast');
+  const sums = kinds.map((kind) => ({
+    kind,
+    path: '',
+    bytes: pinnedBytes(all, kind),
+    sharedBytes: all.reduce((sum, one) => sum + (one.kind === kind ? one.sharedBytes : 0), 0),
+  }));
+  const told = sums.filter(({ bytes, sharedBytes }) => bytes + sharedBytes >= PINNED_TOLD_BYTES);
+  return pinnedTexts(told).map((text, at) => cleanText(at === 0 ? `also on disk: ${text}` : text));
 }
 
 function backupLines({ backup, atMs }: StatusView, paint: Look['paint']): readonly string[] {

@@ -6,6 +6,7 @@ import {
   stuckText,
   type LogFigures,
 } from '../../core/views/log-views.js';
+import { pinnedBytes, pinnedTexts } from '../../core/views/pinned-views.js';
 import type { ScrubView, ShardView, StorageView } from '../../core/views/storage-views.js';
 import { formatDuration } from '../../stdx/duration.js';
 import { formatCount, formatShare, UNKNOWN } from '../../stdx/figures.js';
@@ -32,6 +33,7 @@ export function renderStorage(views: readonly StorageView[], look: Look, nowMs: 
   return document([
     ...renderTable(COLUMNS, rows, look),
     ...levels.flatMap((row) => ['', ...levelLines(row, look)]),
+    ...withGap(views.flatMap((view) => pinnedLines(view, look))),
     ...withGap(rows.flatMap((row) => troubleLines(row, look))),
     ...withGap(
       views.flatMap(({ jobs }) =>
@@ -39,6 +41,12 @@ export function renderStorage(views: readonly StorageView[], look: Look, nowMs: 
       ),
     ),
   ]);
+}
+
+function pinnedLines({ node, pinned }: StorageView, { width }: Look): readonly string[] {
+  if (pinned.length === 0) return [];
+  const text = `${node} also holds ${formatSize(pinnedBytes(pinned))}: ${pinnedTexts(pinned).join(', ')}`;
+  return wrapText(cleanText(text), width - 2).map((line, at) => (at === 0 ? line : `  ${line}`));
 }
 
 function withGap(lines: readonly string[]): readonly string[] {

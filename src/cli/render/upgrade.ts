@@ -57,7 +57,10 @@ export function renderUpgrade(view: UpgradeView, status: StatusView, look: Look)
     ),
     '',
     ...wrapped(nextStep(view, status)),
-    ...adviceLines(view.complete ? [] : ['kv status --until healthy'], look),
+    ...adviceLines(
+      view.complete ? [] : [done < nodes.length ? 'kv status --until healthy' : 'kv storage show'],
+      look,
+    ),
   ]);
 }
 
@@ -71,8 +74,16 @@ function nextStep({ nodes }: UpgradeView, { ranges }: StatusView): string {
   const silent = namesOf(nodes, ({ upgrade }) => upgrade === 'unknown').join(' ');
   if (silent !== '') return `No response from ${silent}. Stop no other node until all respond.`;
   const next = nodes.find(({ upgrade }) => upgrade === 'needed');
-  if (next === undefined) return 'The upgrade is complete.';
+  if (next === undefined) return migrationStep(nodes) ?? 'The upgrade is complete.';
   const wait = ranges.degraded + ranges.noQuorum > 0 ? 'wait for all replicas, then ' : '';
   const warning = next.dataFormat === 1 ? ' This converts its data and cannot be undone.' : '';
   return `Next: ${wait}restart ${next.name} with the new version.${warning}`;
+}
+
+function migrationStep(nodes: readonly UpgradeNode[]): string | undefined {
+  const blocked = nodes.find(({ migration }) => (migration?.waitsFor ?? '') !== '');
+  if (blocked?.migration !== undefined)
+    return `The upgrade is blocked: ${blocked.name} is waiting for ${blocked.migration.waitsFor}.`;
+  const migrating = namesOf(nodes, ({ migration }) => migration !== undefined).join(' ');
+  return migrating === '' ? undefined : `Next: wait for the migration on ${migrating} to finish.`;
 }

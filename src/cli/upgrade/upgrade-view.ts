@@ -44,6 +44,7 @@ interface Downgrade {
 
 /** The result of `kv cluster upgrade`. */
 export interface UpgradeView {
+  /** Every node responds, runs the newest version and has migrated its data. */
   readonly complete: boolean;
   /** The newest metadata format of any node or of this program. */
   readonly targetFormat: number;
@@ -62,9 +63,14 @@ export function upgradeView(
   const targetFormat = Math.max(METADATA_FORMAT, ...answers.map(({ metadata }) => metadata));
   const reported = answers.flatMap(({ metadataInUse }) => metadataInUse ?? []);
   const formatInUse = reported.length === 0 ? null : Math.max(...reported);
+  const newest = members
+    .flatMap(({ report }) => report?.release ?? [])
+    .sort(compareReleases)
+    .at(-1);
   const nodes = members.map(({ nodeId, name, state, report }): UpgradeNode => {
     const found = answers.find((one) => one.nodeId === nodeId);
-    const known = found?.metadata === targetFormat ? 'done' : 'needed';
+    const isNewest = (report?.release ?? newest) === newest;
+    const known = found?.metadata === targetFormat && isNewest ? 'done' : 'needed';
     return {
       name,
       state,
@@ -78,7 +84,11 @@ export function upgradeView(
   const features = Object.entries(FEATURES).map(([feature, { format, title }]) => ({
     feature,
     title,
-    waitsFor: namesOf(nodes, ({ metadataFormat }) => (metadataFormat ?? format) < format),
+    waitsFor: namesOf(
+      nodes,
+      ({ metadataFormat, migration }) =>
+        (metadataFormat ?? format) < format || (feature === 'backup' && migration !== undefined),
+    ),
     unconfirmed: (formatInUse ?? 0) >= format ? [] : namesOf(nodes, isUnknown),
   }));
   const downgrades = [RECORD_LOG_RELEASE, FIRST_RELEASE]
@@ -88,8 +98,14 @@ export function upgradeView(
       dataFormat: build.data,
       ...verdictOn(build, nodes, formatInUse),
     }));
-  const complete = nodes.every(({ upgrade }) => upgrade === 'done');
+  const complete = nodes.every(
+    ({ upgrade, migration }) => upgrade === 'done' && migration === undefined,
+  );
   return { complete, targetFormat, formatInUse, nodes, features, downgrades };
+}
+
+function compareReleases(a: string, b: string): number {
+  return a.localeCompare(b, 'en', { numeric: true });
 }
 
 function verdictOn(

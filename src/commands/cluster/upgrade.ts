@@ -12,7 +12,7 @@ export default class ClusterUpgrade extends ClientCommand {
 
   static override readonly description = `Shows what each node runs, which features wait for the last node, and whether you can go back. It changes nothing: to upgrade, restart the nodes one at a time with the new version.
 
-Versions are compared by their formats. METADATA is the newest metadata format that a node supports, and DATA is the format of its directory.`;
+Versions are compared by their formats and numbers. METADATA is the newest metadata format that a node supports, and DATA is the format of its directory.`;
 
   static override readonly examples = [
     '<%= config.bin %> <%= command.id %>',
@@ -20,7 +20,9 @@ Versions are compared by their formats. METADATA is the newest metadata format t
   ];
 
   static override readonly flags = {
-    check: Flags.boolean({ summary: 'exit with 5 unless every node responds and is upgraded' }),
+    check: Flags.boolean({
+      summary: 'exit with 5 unless every node responds, is upgraded and has migrated its data',
+    }),
   };
 
   async run(): Promise<void> {

@@ -79,6 +79,8 @@ type PartitionStep =
       readonly ballot: Version;
       readonly keys: readonly Uint8Array[];
       readonly ids: readonly Uint8Array[];
+      /** The requests with these ids only delete, so they may use part of the disk reserve. */
+      readonly onlyDeletes?: boolean | undefined;
     }
   | ({ readonly kind: 'accept' } & OpenProposal)
   /** `proposal` is set for a replica that has not accepted it. */
@@ -170,7 +172,7 @@ export function questionBytes(question: SerialQuestion): number {
     case 'inspect':
       return PART_BYTES + listBytes(question.keys);
     case 'prepare':
-      return PART_BYTES + listBytes(question.keys) + listBytes(question.ids);
+      return 2 * PART_BYTES + listBytes(question.keys) + listBytes(question.ids);
     case 'accept':
     case 'commit':
       return PART_BYTES + proposalBytes(question.proposal);

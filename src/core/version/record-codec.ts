@@ -104,6 +104,11 @@ export function isSetRecord({ header }: Pick<RecordHead, 'header'>): boolean {
   return header[0] === SET_FORMAT;
 }
 
+/** Whether an encoded record, which need not be verified yet, is a tombstone. */
+export function isTombstoneRecord(bytes: Uint8Array): boolean {
+  return ((bytes[1] ?? 0) & FLAG_TOMBSTONE) !== 0;
+}
+
 /** Whether a record is a set with more than one value. */
 export function hasSiblings(record: RecordHead | undefined): boolean {
   return record !== undefined && (record.header[1]! & FLAG_SIBLINGS) !== 0;

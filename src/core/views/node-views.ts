@@ -2,6 +2,7 @@ import type { MembershipState } from '../metadata/cluster-metadata.js';
 import type { DamageReport } from './damage-views.js';
 import type { HintReport } from './hint-views.js';
 import type { LogFigures } from './log-views.js';
+import type { PinnedSpace } from './pinned-views.js';
 import type { PlanReport } from './plan-views.js';
 import type { RepairReport } from './repair-views.js';
 import type { SecurityReport } from './security-views.js';
@@ -86,6 +87,10 @@ export interface NodeReport extends RepairReport {
   readonly eventLoopDelayP99Ms: number;
   readonly clockOffsetMs: number | undefined;
   readonly diskFreeBytes: number | undefined;
+  /** Absent from older nodes. */
+  readonly diskReserveBytes?: number | undefined;
+  /** Space that the node holds besides its records, largest first. */
+  readonly pinned: readonly PinnedSpace[];
   readonly clientStreams: number;
   readonly queuedBytes: number;
   readonly gossipRound: number;

@@ -1,5 +1,6 @@
 import type { CorruptionReport } from './damage-views.js';
 import type { LogFigures } from './log-views.js';
+import type { PinnedSpace } from './pinned-views.js';
 import type { RecoveryReport } from './repair-views.js';
 
 /** A node's report on its store. */
@@ -8,6 +9,8 @@ export interface StorageView {
   readonly shards: readonly ShardView[];
   readonly diskFreeBytes: number | undefined;
   readonly diskReserveBytes: number;
+  /** Space that the node holds besides its records, largest first. */
+  readonly pinned: readonly PinnedSpace[];
   /** Why the node is read-only, or empty. */
   readonly writesRefused: string;
   readonly jobs: readonly StorageJobView[];

@@ -20,6 +20,7 @@ import type { OtherNode } from '../identity/other-clusters.js';
 import { plannedViews } from '../rebalance/planned-views.js';
 import { securityAlerts } from '../tls/security-alerts.js';
 import { agreement, nameOf, type ViewContext } from './context.js';
+import { diskAlerts } from './disk-alerts.js';
 import { recoveredUserAlerts } from './user-admin.js';
 
 /** Returns the active alerts, most severe first. */
@@ -75,16 +76,9 @@ function nodeAlerts(context: ViewContext, node: NodeView): AlertView[] {
     const message = 'drained: rejects clients but still serves as a replica';
     alerts.push(alert('warn', 'KV_NODE_DRAINED', { node: node.name, message, hints }));
   }
-  if (report.writesRefused !== '') {
-    const message = `rejects writes: ${report.writesRefused}`;
-    const hints = [`kv storage show --node ${node.name}`];
-    // Compaction only helps if the store is a major user of the disk.
-    if (report.loadBytes > (report.diskFreeBytes ?? 0))
-      hints.push(`kv compact --node ${node.name}`);
-    alerts.push(alert('bad', 'KV_DISK_FULL', { node: node.name, message, hints }));
-  }
   return [
     ...alerts,
+    ...diskAlerts(report),
     ...clockAlerts(context, node.name, report.clockOffsetMs),
     ...repairAlerts(node.name, report),
     ...recoveryAlerts(node.name, report),

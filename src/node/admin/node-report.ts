@@ -46,8 +46,13 @@ export interface ReportParts {
   readonly securityReport: () => NodeReport['security'];
   readonly audit?: AuditSink | undefined;
   readonly clientStreams: () => number;
+  readonly pinned: () => NodeReport['pinned'];
   /** The last measured free space, and the error if the disk is too full for writes. */
-  readonly disk: { freeBytes(): number | undefined; fullness(): KvError | undefined };
+  readonly disk: {
+    readonly reserveBytes: number;
+    freeBytes(): number | undefined;
+    fullness(): KvError | undefined;
+  };
 }
 
 /** Returns a function that builds this node's report, for peers and for local views. */
@@ -83,6 +88,8 @@ export function reporter(parts: ReportParts): () => NodeReport {
       eventLoopDelayP99Ms: facts.eventLoopDelayP99Ms(),
       clockOffsetMs: liveness.clockOffsetMs(),
       diskFreeBytes: parts.disk.freeBytes(),
+      diskReserveBytes: parts.disk.reserveBytes,
+      pinned: parts.pinned(),
       clientStreams: parts.clientStreams(),
       queuedBytes: parts.queuedBytes(),
       gossipRound: liveness.round(),

@@ -6,6 +6,7 @@ import type { StorageFigures } from '../../env/storage.js';
 import type { DiskReserve } from '../store/disk-reserve.js';
 import type { HashTree } from '../store/hash-tree/hash-tree.js';
 import { TOMBSTONE_ENTRIES } from '../store/indexes/index-keys.js';
+import type { PinnedSpaceWatch } from '../store/pinned-space.js';
 import type { Scrubber } from '../store/scrub/scrubber.js';
 import { SHARD_FOLDER, type Store } from '../store/store.js';
 import type { StorageJobs } from '../store/upkeep/storage-jobs.js';
@@ -15,6 +16,7 @@ export interface StorageViewParts {
   readonly store: Store;
   readonly hashTree: HashTree;
   readonly disk: DiskReserve;
+  readonly pinned: Pick<PinnedSpaceWatch, 'all'>;
   readonly scrubber: Scrubber;
   readonly jobs: StorageJobs;
   /** Progress of this node's recovery from data loss. */
@@ -35,6 +37,7 @@ export async function storageView(parts: StorageViewParts): Promise<StorageView>
     shards: [await shardView(parts)],
     diskFreeBytes: disk.freeBytes(),
     diskReserveBytes: disk.reserveBytes,
+    pinned: parts.pinned.all(),
     writesRefused: disk.fullness()?.message ?? '',
     jobs: jobs.list(),
     recovery: recovery(),

@@ -41,9 +41,9 @@ export function wireBackup(
       if (foundation.readiness.notReady() !== undefined) return 'is not ready';
       if (!parts.recovery().isOver()) return 'is recovering from data loss';
       if (upkeep.isRebuildable()) return undefined;
-      return store.engine.logFigures()?.migration === undefined
-        ? 'is rewriting a damaged log'
-        : 'is still moving its data into the record log';
+      const waitsFor = store.engine.logFigures()?.migration?.waitsFor;
+      if (waitsFor === undefined) return 'is rewriting a damaged log';
+      return `is still moving its data into the record log${waitsFor && ` (waiting for ${waitsFor})`}`;
     },
     settle: settler(foundation, parts),
   });

@@ -35,9 +35,10 @@ export interface DeliveryParts {
  * - `moot`: its namespace was dropped.
  * - `refused`: a recipient was overloaded or timed out.
  * - `gone`: the target cannot accept any hints now.
+ * - `full`: the target has no disk space for this hint.
  * - `later`: a recipient cannot accept this hint now.
  */
-export type Delivery = 'delivered' | 'moot' | 'refused' | 'gone' | 'later';
+export type Delivery = 'delivered' | 'moot' | 'refused' | 'gone' | 'full' | 'later';
 
 /**
  * Delivers hints to the current owners of their tokens.
@@ -79,7 +80,7 @@ export class HintDelivery {
         const end = endOf(reply);
         // Another owner receives only some of the hints, so its failure should not block the rest
         // of the queue.
-        return end === 'gone' && nodeId !== id.target ? 'later' : end;
+        return (end === 'gone' || end === 'full') && nodeId !== id.target ? 'later' : end;
       }),
     );
     return worstOf(ends);
@@ -135,6 +136,7 @@ function endOf(reply: DataReply): Delivery {
   if (reply.kind === 'written' || reply.kind === 'superseded') return 'delivered';
   if (reply.kind !== 'failed') return 'later';
   if (reply.code === 'KV_OVERLOADED' || reply.code === 'timeout') return 'refused';
+  if (reply.code === 'KV_DISK_FULL') return 'full';
   return TAKES_NONE.has(reply.code) ? 'gone' : 'later';
 }
 
@@ -143,9 +145,10 @@ const TAKES_NONE: ReadonlySet<string> = new Set([
   'KV_UNREACHABLE',
   'KV_NOT_READY',
   'KV_STORE_FAILED',
-  'KV_DISK_FULL',
 ]);
 
 function worstOf(ends: readonly Delivery[]): Delivery {
-  return (['gone', 'refused', 'later'] as const).find((end) => ends.includes(end)) ?? 'delivered';
+  return (
+    (['gone', 'full', 'refused', 'later'] as const).find((end) => ends.includes(end)) ?? 'delivered'
+  );
 }

@@ -22,7 +22,7 @@ import { windowLeftMs } from './hint-bounds.js';
 import { HintDelivery, type CorruptTarget, type SendToReplica } from './hint-delivery.js';
 import { HintEvents } from './hint-events.js';
 import { hintMetrics, type HintMetrics } from './hint-metrics.js';
-import { HintStore } from './hint-store.js';
+import { HintStore, type HintStoreParts } from './hint-store.js';
 import type { SystemStore } from './system-store.js';
 import { TargetReplay } from './target-replay.js';
 
@@ -46,7 +46,7 @@ export interface HintServiceParts {
   readonly hlc: Pick<HlcService, 'ownMs' | 'isCompared'>;
   readonly send: SendToReplica;
   readonly reportCorrupt: (copy: CorruptTarget) => void;
-  readonly isDiskFull?: (() => boolean) | undefined;
+  readonly isDiskFull?: HintStoreParts['isDiskFull'];
 }
 
 /**
@@ -90,6 +90,11 @@ export class HintService implements HintKeeper {
   /** Number of hints stored for all targets. */
   get count(): number {
     return this.#hints.tallies.count;
+  }
+
+  /** Bytes of the stored hints. */
+  get bytes(): number {
+    return this.#hints.tallies.bytes;
   }
 
   /** Whether hints from earlier boots have been counted. Until then, reports may undercount. */

@@ -1,8 +1,10 @@
 import { LIMITS } from '../../core/limits.js';
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
 import { slotOf } from '../../core/ring/token.js';
+import { isTombstoneRecord } from '../../core/version/record-codec.js';
 import type { BatchOperation } from '../../env/storage.js';
 import { assert } from '../../stdx/assert.js';
+import type { SpaceUse } from '../store/disk-reserve.js';
 import type { DirtySlots, MarkedSlot } from './dirty-slots.js';
 import { refusalOf, type HintBounds } from './hint-bounds.js';
 import { HintTallies } from './hint-tallies.js';
@@ -26,8 +28,8 @@ export interface HintStoreParts {
   /** This node's boot count, which distinguishes new hints from those of earlier boots. */
   readonly boot: number;
   readonly bounds: () => HintBounds;
-  /** Whether the disk is nearly full, in which case new hints are rejected. */
-  readonly isDiskFull?: (() => boolean) | undefined;
+  /** Whether the disk is too full for a hint, which is then rejected. */
+  readonly isDiskFull?: ((use: SpaceUse, bytes: number) => boolean) | undefined;
 }
 
 /** A record that replicas have missed. */
@@ -102,7 +104,8 @@ export class HintStore {
     const key = encodeHintKey(id);
     const value = encodeHint(key, missed);
     const sizeBytes = sizeOf(key, value);
-    if (this.#isFull(target, sizeBytes)) {
+    const use = isTombstoneRecord(missed.record) ? 'delete' : 'write';
+    if (this.#parts.isDiskFull?.(use, sizeBytes) === true || this.#isFull(target, sizeBytes)) {
       this.#parts.marks.owe(markOf(id));
       done('full');
       return;
@@ -176,7 +179,6 @@ export class HintStore {
   }
 
   #isFull(target: NodeId, sizeBytes: number): boolean {
-    if (this.#parts.isDiskFull?.() === true) return true;
     const load = {
       targetBytes: this.#tallies.of(target)?.bytes ?? 0,
       totalBytes: this.#tallies.bytes,

@@ -1,6 +1,7 @@
 import { LIMITS } from '../../core/limits.js';
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
 import { loweredRate, raisedRate } from '../../core/rate-steps.js';
+import { isTombstoneRecord } from '../../core/version/record-codec.js';
 import type { Buggify } from '../../env/buggify.js';
 import type { Clock, Timer } from '../../env/clock.js';
 import { Rate } from '../../stdx/rate.js';
@@ -28,7 +29,7 @@ export interface TargetReplayParts {
 }
 
 /** The outcome of one batch. `later` means that some hints remain for the next replay. */
-type BatchEnd = 'taken' | 'later' | 'refused' | 'gone';
+type BatchEnd = 'taken' | 'later' | 'refused' | 'gone' | 'full';
 
 /** How each batch outcome adjusts the rate limit. */
 const NEXT_PACE = { taken: faster, later: noFasterThanFirst, refused: slower };
@@ -47,6 +48,8 @@ export class TargetReplay {
   #replaying = false;
   #stopped = false;
   #notBeforeMs = 0;
+  /** While the target's disk is full, no delete up to this hint is waiting. */
+  #siftedUpTo: StoredHint | undefined;
   #pausing: { readonly timer: Timer; readonly end: () => void } | undefined;
 
   constructor(parts: TargetReplayParts) {
@@ -159,11 +162,34 @@ export class TargetReplay {
       if (delivered === 0 && sent.delivered > 0) this.#parts.onBegun(sent.delivered);
       delivered += sent.delivered;
       if (sent.end === 'gone') break;
+      if (sent.end === 'full') return await this.#sendDeletes(delivered);
+      this.#siftedUpTo = undefined;
       refusals = sent.end === 'refused' ? refusals + 1 : 0;
       this.#pace = NEXT_PACE[sent.end](this.#pace);
-      const sizeBytes = page.reduce((sum, one) => sum + one.sizeBytes, 0);
+      const sizeBytes = bytesOf(page);
       const tookMs = clock.monotonicMs() - beganMs;
       await this.#pause(pauseMs(this.#pace, { sizeBytes, tookMs }));
+    }
+    return delivered;
+  }
+
+  /**
+   * Sends only the deletes, which a full target needs most. Later passes continue where this one
+   * ended, so the other hints are read once. Returns the new total of delivered hints.
+   */
+  async #sendDeletes(deliveredBefore: number): Promise<number> {
+    let delivered = deliveredBefore;
+    while (this.#goesOn()) {
+      const page = await this.#page(this.#siftedUpTo, PACE.batchMost);
+      if (page.length === 0) break;
+      const deletes = page.filter(({ hint }) => hint && isTombstoneRecord(hint.record));
+      const sent = await this.#send(deletes);
+      if (delivered === 0 && sent.delivered > 0) this.#parts.onBegun(sent.delivered);
+      delivered += sent.delivered;
+      if (sent.end !== 'taken' && sent.end !== 'later') break;
+      this.#siftedUpTo = page.at(-1);
+      const readMs = (1000 * bytesOf(page)) / PACE.most;
+      await this.#pause(readMs + pauseMs(this.#pace, { sizeBytes: bytesOf(deletes), tookMs: 0 }));
     }
     return delivered;
   }
@@ -188,12 +214,11 @@ export class TargetReplay {
     const forgets = !buggify('hints.late-forget') && (await hints.remove(done, false));
     if (forgets) {
       metrics.delivered.inc(done.length);
-      const bytes = done.reduce((sum, one) => sum + one.sizeBytes, 0);
-      this.#rate.add(clock.monotonicMs(), bytes);
+      this.#rate.add(clock.monotonicMs(), bytesOf(done));
     }
     const delivered = forgets ? done.length : 0;
     // Skip a hint that an owner cannot accept now, because later hints may succeed.
-    const end = (['gone', 'refused', 'later'] as const).find((one) => ends.includes(one));
+    const end = (['gone', 'full', 'refused', 'later'] as const).find((one) => ends.includes(one));
     return { delivered, end: end ?? 'taken' };
   }
 
@@ -212,6 +237,10 @@ export class TargetReplay {
     });
     this.#pausing = undefined;
   }
+}
+
+function bytesOf(hints: readonly StoredHint[]): number {
+  return hints.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
 }
 
 /** The rate limit for replaying hints to one target. */

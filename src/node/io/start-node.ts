@@ -19,7 +19,9 @@ import { AuditLog } from './audit/audit-log.js';
 import { DiskBackupFiles } from './backup/disk-backup-files.js';
 import { formatAddress, type HostPort } from './config/host-port.js';
 import { tlsDirOf, type NodeConfig } from './config/node-config.js';
+import { sizesFor } from './config/volume-sizes.js';
 import { Ballast } from './files/ballast.js';
+import { PinnedFiles } from './files/pinned-files.js';
 import { beginOrJoin, foundersOf, waitsToBegin } from './first-start.js';
 import { GrpcClientServer } from './grpc/grpc-client-server.js';
 import { GrpcTransport } from './grpc/grpc-transport.js';
@@ -78,7 +80,8 @@ const CLIENT_DRAIN_MS = 10_000;
  * @throws KvError if the addresses, data directory, store or cluster prevent startup; nothing is
  * left open
  */
-export async function startNode(config: NodeConfig, context: StartContext): Promise<RunningNode> {
+export async function startNode(given: NodeConfig, context: StartContext): Promise<RunningNode> {
+  const config = { ...given, ...(await sizesFor(given)) };
   const metrics = new PrometheusMetrics();
   collectDefaultMetrics({ register: metrics.registry });
   const { log } = context;
@@ -96,7 +99,7 @@ export async function startNode(config: NodeConfig, context: StartContext): Prom
     starting: () => starting,
   });
   const disk = new LogDisk({ ...base, disk: new LevelDisk(config.dataDir) });
-  const ballast = new Ballast({ ...base, disk }, config.dataDir);
+  const ballast = new Ballast({ ...base, disk }, config);
   try {
     clearReadyFile(config.readyFile);
     await ballast.releaseIfFull();
@@ -116,6 +119,8 @@ export async function startNode(config: NodeConfig, context: StartContext): Prom
       location: { host: config.host, rack: config.rack, dc: config.dc },
       addresses: listeners.addresses,
       ...tuningOf(config),
+      storage: config.storage,
+      measurePinned: new PinnedFiles(config.dataDir).measure,
       countsKeys: true,
       acceptLoss: context.acceptLoss,
       intent: await intentOf(config, {

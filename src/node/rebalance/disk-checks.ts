@@ -9,7 +9,7 @@ import type { MovedPiece } from './plan-preview.js';
 
 type DiskReports = ReadonlyMap<
   NodeId,
-  Pick<NodeReport, 'loadBytes' | 'diskBytes' | 'diskFreeBytes'>
+  Pick<NodeReport, 'loadBytes' | 'diskBytes' | 'diskFreeBytes' | 'diskReserveBytes'>
 >;
 
 /** The share of a disk's free space that a plan must leave unused. */
@@ -34,16 +34,20 @@ export function diskChecks(
   const gains = metadata.opened ? gainsOf(pieces, reports) : [];
   const gainers = metadata.members.flatMap(({ nodeId, name }) => {
     const own = gains.filter((gain) => gain.nodeId === nodeId);
-    return own.length === 0 ? [] : [{ name, own, free: reports.get(nodeId)?.diskFreeBytes }];
+    const { diskFreeBytes: free, diskReserveBytes: reserve = 0 } = reports.get(nodeId) ?? {};
+    return own.length === 0 ? [] : [{ name, own, free, reserve }];
   });
-  const short = gainers.flatMap(({ name, own, free }): PlanCheck[] => {
+  const short = gainers.flatMap(({ name, own, free, reserve }): PlanCheck[] => {
     if (free === undefined) return [];
-    const tooMuch = own.filter(({ bytes }) => bytes > free * (1 - FREE_SHARE));
+    const roomBytes = Math.min(free * (1 - FREE_SHARE), free - reserve);
+    const tooMuch = own.filter(({ bytes }) => bytes > roomBytes);
     const [most] = tooMuch;
     if (most === undefined) return [];
     const usual = tooMuch.find(({ namespace }) => namespace.id === DEFAULT_NAMESPACE.id);
     const { bytes, namespace } = usual ?? most;
-    const message = `${name} has ${formatSize(free)} free but would receive up to ${formatSize(bytes)}`;
+    const reserved =
+      bytes > free * (1 - FREE_SHARE) ? '' : ` and a --disk-reserve of ${formatSize(reserve)},`;
+    const message = `${name} has ${formatSize(free)} free${reserved} but would receive up to ${formatSize(bytes)}`;
     if (usual !== undefined) return [{ name: 'disk', passed: false, message }];
     const doubt = `${message} if ${namespace.name} has most of the data`;
     return [{ name: WARNS, passed: false, message: doubt }];

@@ -15,6 +15,7 @@ import type {
 import { SlotMap, type ValuedRun } from '../../core/repair/slot-map.js';
 import { differingParts, isInParts, type PartRun } from '../../core/repair/slot-parts.js';
 import { tokenOfData } from '../../core/version/data-key.js';
+import { isTombstoneRecord } from '../../core/version/record-codec.js';
 import type { Random } from '../../env/random.js';
 import { eachAtOnce } from '../../stdx/at-once.js';
 import { compareBytes, equalBytes, toHex } from '../../stdx/bytes.js';
@@ -101,6 +102,8 @@ export class RangeRepair {
   readonly #records: RecordFetch;
   /** Errors from any slot. The first also aborts the other slots in progress. */
   readonly #failures: unknown[] = [];
+  /** The refusals of partners with a full disk, by index. They still get the deletes. */
+  readonly #full = new Map<number, KvError>();
 
   constructor(plan: RangeRepairPlan, parts: RangeRepairParts) {
     this.#plan = plan;
@@ -126,6 +129,7 @@ export class RangeRepair {
     const search = this.#searchFor([...(this.#plan.gainers ?? []), ...lost]);
     const differing = await search.slots(runs);
     if (differing.length > 0) await this.#repairSlots(search, differing);
+    this.#requireNoneFull();
     if (handover !== undefined) await handover.copyState();
     const complete = async (places: readonly number[], upToMs: number): Promise<void> => {
       const agoMs = Math.ceil(this.#parts.nowMs() - startMs);
@@ -145,6 +149,7 @@ export class RangeRepair {
       await complete(early, 0);
     }
     await this.#awaitHealing();
+    this.#requireNoneFull();
     if (isWhole) {
       this.#step('complete');
       await complete(places, floorMs);
@@ -275,7 +280,11 @@ export class RangeRepair {
     });
     for (const [holder, partner] of this.#plan.partners.entries()) {
       const sends = tasks.flatMap((task) =>
-        task.kind === 'send' && task.holder === holder ? [task] : [],
+        task.kind === 'send' &&
+        task.holder === holder &&
+        task.to.some((to) => this.#takes(to, task))
+          ? [task]
+          : [],
       );
       for (let left = sends; left.length > 0;) left = left.slice(await this.#send(partner, left));
     }
@@ -294,16 +303,34 @@ export class RangeRepair {
     const records = await this.#records.next(holder, dataKeys);
     await this.#each(async (partner, replica) => {
       const copies = records.flatMap((record, i): SentCopy[] =>
-        record !== undefined && some[i]!.to.includes(replica)
+        record !== undefined && some[i]!.to.includes(replica) && this.#takes(replica, some[i]!)
           ? [{ dataKey: dataKeys[i]!, record }]
           : [],
       );
       if (copies.length === 0) return;
-      await askFor(partner, { kind: 'apply', copies, drops: [] }, 'applied');
+      try {
+        await askFor(partner, { kind: 'apply', copies, drops: [] }, 'applied');
+      } catch (error) {
+        const isFull = error instanceof KvError && error.code === 'KV_DISK_FULL';
+        const hasValues = copies.some(({ record }) => !isTombstoneRecord(record));
+        if (!isFull || !hasValues || this.#plan.isMoving === true) throw error;
+        this.#full.set(replica, error);
+        return;
+      }
       const sentBytes = copies.reduce((sum, { record }) => sum + record.length, 0);
       this.#add({ sent: copies.length, sentBytes });
     });
     return records.length;
+  }
+
+  /** A partner that refused values is not in sync. */
+  #requireNoneFull(): void {
+    const [refusal] = this.#full.values();
+    if (refusal !== undefined) throw refusal;
+  }
+
+  #takes(replica: number, { digest }: Extract<CopyTask, { kind: 'send' }>): boolean {
+    return digest.tombstone || !this.#full.has(replica);
   }
 
   #checkpoint(): void {

@@ -121,7 +121,7 @@ export class RepairReplica {
           clients: this.#parts.clients(),
         };
       case 'apply':
-        await this.#apply(question, remainingMs);
+        await this.#apply(question, remainingMs, isMoving);
         return {
           kind: 'applied',
           queuedBytes: this.#parts.store.queueBytes(),
@@ -228,15 +228,24 @@ export class RepairReplica {
       drops,
     }: { readonly copies: readonly SentCopy[]; readonly drops: readonly DroppedCopy[] },
     remainingMs: number,
+    isMoving: boolean,
   ): Promise<void> {
     const deadlineMs = this.#parts.clock.monotonicMs() + remainingMs;
     await Promise.all([
-      ...copies.map((copy) => this.#take(copy, deadlineMs)),
+      ...copies.map((copy) => this.#take(copy, deadlineMs, isMoving && this.#isOldOwner(copy))),
       ...drops.map((drop) => this.#drop(drop, deadlineMs)),
     ]);
   }
 
-  async #take({ dataKey, record }: SentCopy, deadlineMs: number): Promise<void> {
+  #isOldOwner({ dataKey }: SentCopy): boolean {
+    const { metadata, ownId } = this.#parts;
+    const { namespace, token } = decodeDataKey(dataKey);
+    const view = metadata.current();
+    const found = view?.metadata.namespaces.find(({ id }) => id === namespace);
+    return found !== undefined && view?.ownersOf(found, token).old.includes(ownId) === true;
+  }
+
+  async #take({ dataKey, record }: SentCopy, deadlineMs: number, isMoving: boolean): Promise<void> {
     const { store, hlc } = this.#parts;
     const parts = decodeDataKey(dataKey);
     // The store has not verified the record yet. At worst, a corrupt version resets a watermark
@@ -253,7 +262,16 @@ export class RepairReplica {
         // it is newer.
         const { namespace, token, key } = parts;
         store.apply(
-          { namespace, token, key, record, repair: false, priority: 'background', deadlineMs },
+          {
+            namespace,
+            token,
+            key,
+            record,
+            repair: false,
+            isMoving,
+            priority: 'background',
+            deadlineMs,
+          },
           done,
         );
       });

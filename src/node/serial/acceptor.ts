@@ -26,14 +26,14 @@ import {
   type PartitionAddress,
 } from '../../core/serial/state-format.js';
 import { highestOf } from '../../core/version/hlc.js';
-import { versionOfRecord } from '../../core/version/record-codec.js';
+import { isTombstoneRecord, versionOfRecord } from '../../core/version/record-codec.js';
 import type { Version } from '../../core/version/version.js';
 import type { Clock } from '../../env/clock.js';
 import type { BatchOperation } from '../../env/storage.js';
 import { hex32 } from '../../stdx/bytes.js';
 import { formatSize } from '../../stdx/size.js';
 import type { EventSink, HlcService } from '../services.js';
-import type { DiskReserve } from '../store/disk-reserve.js';
+import type { DiskReserve, SpaceUse } from '../store/disk-reserve.js';
 import type { DecidedRecord, SystemWrite } from '../store/mutation.js';
 import type { Store } from '../store/store.js';
 import type { BallotGate } from './ballot-gate.js';
@@ -264,7 +264,8 @@ export class Acceptor {
     const { address } = lane;
     const isPrepare = question.kind === 'prepare';
     // Otherwise one replica with room could accept a write, and the others would have to finish it.
-    if (isPrepare && question.ids.length > 0) this.#requireSpace();
+    if (isPrepare && question.ids.length > 0)
+      this.#requireSpace(question.onlyDeletes === true ? 'delete' : 'write', 0);
     this.#refuseDamaged(lane, question);
     const { head, open } = lane;
     const answer: PartitionState = {
@@ -357,13 +358,14 @@ export class Acceptor {
   /** Only new writes are refused. Reads depend on finishing proposals and on empty ones. */
   #refuseWhenFull({ ballot, proposal }: OpenProposal): void {
     if (proposal.receipts.length === 0 || !isSame(ballot, proposal.version)) return;
-    this.#requireSpace();
+    // The log holds the proposal and then its records.
+    this.#requireSpace(useOf(proposal), 2 * proposalBytes(proposal));
     if (this.#parts.lanes.openBytes > SERIAL_LIMITS.openBytes)
       throw new KvError('KV_OVERLOADED', 'too many proposals are waiting for their commits');
   }
 
-  #requireSpace(): void {
-    const refusal = this.#parts.disk.refuse();
+  #requireSpace(use: SpaceUse, bytes: number): void {
+    const refusal = this.#parts.disk.refuse(use, bytes);
     if (refusal !== undefined) throw refusal;
   }
 
@@ -377,7 +379,7 @@ export class Acceptor {
       // An older head would hide the damage from the next start.
       if (!isAbove(version, lane.damagedBelow) && commit.isUnanimous !== true) return LACKS;
       if (proposal !== lane.open?.proposal && !commit.isNeeded && proposal.records.length > 0)
-        this.#requireSpace();
+        this.#requireSpace(useOf(proposal), proposalBytes(proposal));
       return this.#learn(lane, headOf(commit, proposal), recordsOf(lane, proposal));
     }
     // A replica that accepted the proposal has normally committed it with its successor.
@@ -445,6 +447,10 @@ export class Acceptor {
     if (damagedBelow !== undefined && isUnanimous !== true)
       throw new KvError('KV_CORRUPT', 'the Paxos state of the partition is unreadable');
   }
+}
+
+function useOf({ records }: Proposal): SpaceUse {
+  return records.every(({ value }) => isTombstoneRecord(value)) ? 'delete' : 'write';
 }
 
 function headOf({ ballot, version }: Vote, { receipts, records }: Proposal): Head {

@@ -183,7 +183,9 @@ export class Proposer {
     const versions = this.#parts.hlc.issueMany(batch.length);
     const ballot = versions[batch.length - 1]!;
     this.#round = round;
-    const basis = await round.prepare({ kind: 'prepare', ballot, keys: keysOf(batch), ids });
+    const onlyDeletes = ids.length > 0 && !batch.some(addsValue);
+    const keys = keysOf(batch);
+    const basis = await round.prepare({ kind: 'prepare', ballot, keys, ids, onlyDeletes });
     if (basis === undefined) return false;
     const { isDecided, proposal, watermarkMs } = basis.survey;
     if (fallbackOf(batch[0]!) === 'carry') {
@@ -341,6 +343,10 @@ export class Proposer {
 
 function fallbackOf({ submission: { command } }: Waiting): Fallback | undefined {
   return command.kind === 'settle' ? command.fallback : undefined;
+}
+
+function addsValue({ submission: { command } }: Waiting): boolean {
+  return command.kind === 'write' && command.writes.some(({ kind }) => kind !== 'delete');
 }
 
 function operationOf({ submission }: Waiting): OperationKind {

@@ -65,7 +65,8 @@ export function assignDot(
       return;
     }
     const sizeBytes = request.write.length + (head.kind === 'found' ? head.record.encodedBytes : 0);
-    store.update({ update, sizeBytes, priority: 'live', ...query }, (outcome) => {
+    const use = write.value === undefined ? 'delete' : 'write';
+    store.update({ update, sizeBytes, use, priority: 'live', ...query }, (outcome) => {
       if (outcome.kind !== 'written') done(outcome);
       else {
         assert(update.result !== undefined, 'an applied write has a set');

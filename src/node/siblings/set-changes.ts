@@ -38,6 +38,8 @@ interface IncomingSet {
   /** The set comes from a quorum read, so it may replace a corrupt record. */
   readonly repair: boolean;
   readonly nowMs: number;
+  /** Returns an error while the disk has no room for new values. */
+  readonly refusesValues?: (() => KvError | undefined) | undefined;
 }
 
 /** Merges a set into the stored one, in the store's writer. */
@@ -49,7 +51,7 @@ export class SetMerge implements RecordUpdate {
   }
 
   decide({ dataKey, held, watermarkMs }: HeldRecord): StoredRecord | ApplyOutcome {
-    const { record, repair, nowMs } = this.#incoming;
+    const { record, repair, nowMs, refusesValues } = this.#incoming;
     const incoming = decodeSet(record);
     if (incoming === undefined || (typeof held === 'object' && !isSetRecord(held)))
       return failed(new KvError('KV_CORRUPT', 'a received sibling set is malformed or misplaced'));
@@ -65,6 +67,9 @@ export class SetMerge implements RecordUpdate {
       ({ dot }) => dot.ms <= watermarkMs && !covers(own.clock, dot),
     );
     if (isInDoubt) return repair ? failed(needsRepair()) : obsolete;
+    const addsValue = incoming.values.some(({ dot }) => !covers(own.clock, dot));
+    const refusal = addsValue ? refusesValues?.() : undefined;
+    if (refusal !== undefined) return failed(refusal);
     if (held === undefined) return record;
     const merged = recordOfSet(dataKey, reconcileSets(own, incoming));
     return equalBytes(merged.encoded, held.encoded) ? WRITTEN : merged;

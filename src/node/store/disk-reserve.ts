@@ -3,9 +3,26 @@ import { STORE_LIMITS } from '../../core/store-limits.js';
 import type { Timer } from '../../env/clock.js';
 import type { NodeEnv } from '../../env/env.js';
 import type { Counter } from '../../env/metrics.js';
-import type { Disk, LogUpkeep } from '../../env/storage.js';
+import type { Disk, Storage } from '../../env/storage.js';
 import { formatSize } from '../../stdx/size.js';
 import type { EventSink } from '../services.js';
+import type { PinnedSpaceWatch } from './pinned-space.js';
+
+/**
+ * Why a record is stored. A `move` brings an old owner up to date so that its range can leave. It
+ * and a `delete` free space in the end, so they may use part of the reserve.
+ */
+export type SpaceUse = 'write' | 'move' | 'delete';
+
+/** The shares of the working room that each use must leave free. */
+const LEFT_SHARE = { move: 1 / 2, delete: 1 / 8 };
+/** Writes resume when this share of the working room is free above the reserve. */
+const RESUME_SHARE = 1 / 4;
+const LEAST_WORKING_BYTES = 16 * 1024 * 1024;
+/** Free space is checked early once records may have used this share of what was left for them. */
+const UNCHECKED = { share: 1 / 4, leastBytes: 64 * 1024 };
+
+type Engine = Pick<Storage, 'logFigures' | 'logUpkeep'>;
 
 export interface DiskReserveParts {
   readonly env: Pick<NodeEnv, 'clock' | 'log' | 'metrics'> & {
@@ -18,9 +35,8 @@ export interface DiskReserveParts {
 
 /**
  * Detects a nearly full disk while there is still room to finish accepted writes and for LevelDB to
- * compact. Below the reserve, new records are rejected, but reads and operations that free space
- * continue. Writes resume when 1.25 times the reserve is free. A disk that does not report its free
- * space is assumed to have enough.
+ * compact. Below the reserve, new values are rejected, but reads and operations that free space
+ * continue. A disk that does not report its free space is assumed to have enough.
  */
 export class DiskReserve {
   readonly #parts: DiskReserveParts;
@@ -30,7 +46,10 @@ export class DiskReserve {
   #isAsking = false;
   #timer: Timer | undefined;
   #isStopped = false;
-  #log: Pick<LogUpkeep, 'reclaim'> | undefined;
+  #engine: Engine | undefined;
+  #pinned: Pick<PinnedSpaceWatch, 'refresh' | 'backupBytes'> | undefined;
+  /** Bytes that may be admitted before the next check. */
+  #uncheckedBytes = Infinity;
   #reclaiming: AbortController | undefined;
 
   constructor(parts: DiskReserveParts) {
@@ -67,27 +86,59 @@ export class DiskReserve {
     return this.#freeBytes;
   }
 
-  /** Returns KV_DISK_FULL while records are rejected, otherwise undefined. */
+  /** Returns KV_DISK_FULL while writes are rejected, otherwise undefined. */
   fullness(): KvError | undefined {
     if (!this.#isLow) return undefined;
     const free = formatSize(this.#freeBytes ?? 0);
     const reserve = formatSize(this.#parts.reserveBytes);
+    const lacking = formatSize(Math.max(1, this.#resumeBytes() - (this.#freeBytes ?? 0)));
+    const backupBytes = this.#pinned?.backupBytes() ?? 0;
+    const ways = [
+      backupBytes > 0 ? `delete backups on this disk (${formatSize(backupBytes)})` : '',
+      this.#hasRoom('delete') ? 'delete keys' : '',
+      'drop a namespace',
+      'remove other files',
+    ].filter((way) => way !== '');
     return new KvError(
       'KV_DISK_FULL',
-      `${free} free, --disk-reserve is ${reserve}; free some space, or start the node with a smaller --disk-reserve`,
+      `${free} free, --disk-reserve is ${reserve}; writes need ${lacking} more: ${ways.join(', ')} or lower --disk-reserve`,
     );
   }
 
-  /** Like `fullness`, but also counts the rejection. */
-  refuse(): KvError | undefined {
-    const error = this.fullness();
-    if (error !== undefined) this.#refusals.inc();
-    return error;
+  /** Admits `bytes` for a use, or counts the rejection and returns KV_DISK_FULL. */
+  refuse(use: SpaceUse = 'write', bytes = 0): KvError | undefined {
+    if (this.#isLow && (use === 'write' || !this.#hasRoom(use))) {
+      this.#refusals.inc();
+      return this.fullness();
+    }
+    // A fast writer could fill a small reserve between two regular checks.
+    if ((this.#uncheckedBytes -= bytes) < 0) void this.#look();
+    return undefined;
   }
 
-  /** Sets the log to garbage-collect while the disk is full, however low its garbage ratio. */
-  reclaimFrom(log: Pick<LogUpkeep, 'reclaim'> | undefined): void {
-    this.#log = log;
+  /** Sets the store to garbage-collect while the disk is full, however low its garbage ratio. */
+  reclaimFrom(engine: Engine): void {
+    this.#engine = engine;
+  }
+
+  /** Keeps the figures of pinned space fresh, and names them in the advice. */
+  track(pinned: Pick<PinnedSpaceWatch, 'refresh' | 'backupBytes'>): void {
+    this.#pinned = pinned;
+    void pinned.refresh();
+  }
+
+  /** The part of the reserve that a store of this size can need for its own upkeep. */
+  #workingBytes(): number {
+    const logBytes = this.#engine?.logFigures()?.bytes ?? 0;
+    return Math.min(this.#parts.reserveBytes, Math.max(LEAST_WORKING_BYTES, logBytes));
+  }
+
+  #resumeBytes(): number {
+    return this.#parts.reserveBytes + this.#workingBytes() * RESUME_SHARE;
+  }
+
+  #hasRoom(use: keyof typeof LEFT_SHARE): boolean {
+    return (this.#freeBytes ?? Infinity) >= this.#workingBytes() * LEFT_SHARE[use];
   }
 
   /** Checks free space now, then every few seconds. */
@@ -106,6 +157,7 @@ export class DiskReserve {
     if (this.#isStopped) return;
     this.#timer = this.#parts.env.clock.after(STORE_LIMITS.diskLookMs, () => {
       void this.#look();
+      void this.#pinned?.refresh();
       if (this.#isLow) void this.#reclaim();
       this.#tick();
     });
@@ -115,12 +167,14 @@ export class DiskReserve {
   async #look(): Promise<void> {
     if (this.#isAsking) return;
     this.#isAsking = true;
+    this.#uncheckedBytes = 0;
     const { disk, log } = this.#parts.env;
     try {
       this.#freeBytes = await disk.freeBytes();
       this.#judge(this.#freeBytes ?? Infinity);
     } catch (error) {
       log.warn('could not read the free disk space', { error });
+      this.#uncheckedBytes = Infinity;
     }
     this.#isAsking = false;
   }
@@ -128,9 +182,12 @@ export class DiskReserve {
   async #reclaim(): Promise<void> {
     if (this.#reclaiming !== undefined) return;
     this.#reclaiming = new AbortController();
-    await this.#log?.reclaim(this.#reclaiming.signal).catch((error: unknown) => {
-      this.#parts.env.log.warn('the disk is full, and garbage collection failed', { error });
-    });
+    await this.#engine
+      ?.logUpkeep()
+      ?.reclaim(this.#reclaiming.signal)
+      .catch((error: unknown) => {
+        this.#parts.env.log.warn('the disk is full, and garbage collection failed', { error });
+      });
     this.#reclaiming = undefined;
   }
 
@@ -139,10 +196,15 @@ export class DiskReserve {
     if (!this.#isLow && freeBytes < reserveBytes) {
       this.#isLow = true;
       this.#tell('bad', this.fullness()?.message ?? '');
-    } else if (this.#isLow && freeBytes >= reserveBytes + reserveBytes / 4) {
+    } else if (this.#isLow && freeBytes >= this.#resumeBytes()) {
       this.#isLow = false;
       this.#tell('info', `disk space is available again; accepting writes`);
     }
+    const limitBytes = this.#isLow ? this.#workingBytes() * LEFT_SHARE.delete : reserveBytes;
+    this.#uncheckedBytes += Math.max(
+      UNCHECKED.leastBytes,
+      (freeBytes - limitBytes) * UNCHECKED.share,
+    );
   }
 
   #tell(severity: 'info' | 'bad', message: string): void {

@@ -2,6 +2,7 @@ import type { KvError } from '../../core/errors.js';
 import type { RecordHead, StoredRecord } from '../../core/version/record.js';
 import type { Version } from '../../core/version/version.js';
 import type { BatchOperation } from '../../env/storage.js';
+import type { SpaceUse } from './disk-reserve.js';
 
 /** A record to merge into the store. */
 export interface Mutation {
@@ -15,6 +16,8 @@ export interface Mutation {
    * newer one counts as success.
    */
   readonly repair: boolean;
+  /** A plan needs this old owner up to date before it can move the range. */
+  readonly isMoving?: boolean | undefined;
   readonly priority: 'live' | 'background';
   /** Monotonic time after which the mutation is dropped instead of applied. */
   readonly deadlineMs?: number | undefined;
@@ -71,6 +74,7 @@ export interface RecordUpdate {
 /** An update of one key. */
 export interface Update extends RecordQuery {
   readonly update: RecordUpdate;
+  readonly use: SpaceUse;
   /** Bytes charged to the queue and the batch. */
   readonly sizeBytes: number;
   /** Further bytes that the update reads and rewrites, charged only to the batch. */

@@ -19,6 +19,7 @@ import { ShardSiblings } from '../siblings/shard-siblings.js';
 import type { AbsenceCheck } from './absence-check.js';
 import { writePatiently } from './background-store.js';
 import { CorruptRecords } from './corrupt-records.js';
+import type { SpaceUse } from './disk-reserve.js';
 import type { SlotState } from './hash-tree/slot-check.js';
 import { RECORD_INDEXES } from './indexes/record-indexes.js';
 import { KeyCounts } from './key-counts.js';
@@ -59,11 +60,8 @@ export interface StoreParts {
   readonly options?: StorageOptions | undefined;
   /** Size of the record cache. 0 or undefined disables it. */
   readonly cacheBytes?: number | undefined;
-  /**
-   * Returns an error while new records must be rejected. Operations that free space are still
-   * accepted.
-   */
-  readonly refuses?: (() => KvError | undefined) | undefined;
+  /** Admits a record's bytes, or returns an error if the disk has no room for that use. */
+  readonly refuses?: ((use: SpaceUse, bytes: number) => KvError | undefined) | undefined;
   /**
    * Opens the derived state that is written in the same batches as the records. `sequence` is the
    * shard's last batch.
@@ -206,17 +204,20 @@ export class Store {
   apply(mutation: Mutation, done: (outcome: ApplyOutcome) => void): void {
     const dataKey = encodeDataKey(mutation, transientBytes);
     const record = decodeRecord(dataKey, mutation.record);
-    const refusal = this.#refusal() ?? this.#parts.refuses?.();
+    const refusal = this.#refusal();
     if (refusal !== undefined) done({ kind: 'failed', error: refusal });
     else if (record === 'corrupt') done({ kind: 'failed', error: garbled() });
     else if (record === 'unknown-format') done({ kind: 'failed', error: newerFormat() });
     else if (isSetRecord(record)) {
       const nowMs = this.#parts.env.clock.wallMs();
-      const update = new SetMerge({ record, repair: mutation.repair, nowMs });
+      // Only the merge can tell whether a set with values adds any.
+      const refusesValues = (): KvError | undefined => this.#parts.refuses?.(useOf(mutation), 0);
+      const update = new SetMerge({ record, repair: mutation.repair, nowMs, refusesValues });
       // The head only sizes the batch. The writer reads the record again, and reports any problem.
       const sized = (head: ReadOutcome<RecordHead>): void => {
         const heldBytes = head.kind === 'found' ? head.record.encodedBytes : 0;
-        this.update({ update, sizeBytes: record.encodedBytes, heldBytes, ...mutation }, done);
+        const sizeBytes = record.encodedBytes;
+        this.update({ update, sizeBytes, heldBytes, use: 'delete', ...mutation }, done);
       };
       this.#reader.enqueue({
         dataKey,
@@ -227,16 +228,20 @@ export class Store {
     } else {
       const sizeBytes = dataKey.length + record.encoded.length + QUEUE_OVERHEAD;
       const { repair, deadlineMs, priority } = mutation;
-      this.#writer.enqueue(
-        { kind: 'merge', dataKey, record, repair, deadlineMs, sizeBytes, done },
-        priority,
-      );
+      const error = this.#parts.refuses?.(record.tombstone ? 'delete' : useOf(mutation), sizeBytes);
+      if (error !== undefined) done({ kind: 'failed', error });
+      else
+        this.#writer.enqueue(
+          { kind: 'merge', dataKey, record, repair, deadlineMs, sizeBytes, done },
+          priority,
+        );
     }
   }
 
   /** Computes a key's record from the stored one. Calls `done` as `apply` does. */
   update(change: Update, done: (outcome: ApplyOutcome) => void): void {
-    const error = this.#refusal() ?? this.#parts.refuses?.();
+    const error =
+      this.#refusal() ?? this.#parts.refuses?.(change.use, change.sizeBytes + QUEUE_OVERHEAD);
     if (error !== undefined) done({ kind: 'failed', error });
     else {
       const { update, deadlineMs, priority, heldBytes = 0 } = change;
@@ -539,4 +544,8 @@ export class Store {
     this.#parts.env.log.error('the store failed and no longer acknowledges writes', { error });
     this.#parts.readiness.fail(error);
   }
+}
+
+function useOf({ isMoving }: Mutation): SpaceUse {
+  return isMoving === true ? 'move' : 'write';
 }

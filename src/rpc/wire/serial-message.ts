@@ -39,6 +39,8 @@ const ANSWERS = [
 ] as const;
 /** Added to the tag of a question in a unanimous ballot. */
 const UNANIMOUS = 0x80;
+/** Ends the ids of a prepare that only deletes. An older node finds no receipt for it. */
+const ONLY_DELETES = new Uint8Array(0);
 const COPY = { none: 0, record: 1, version: 2 } as const;
 
 /** Returns an upper bound on the length of `encodeQuestion`. */
@@ -67,8 +69,10 @@ function writeQuestion(fields: FieldWriter, question: SerialQuestion): FieldWrit
   switch (question.kind) {
     case 'inspect':
       return fields.list(question.keys, bytes).u8(Number(question.wantsValues));
-    case 'prepare':
-      return fields.version(question.ballot).list(question.keys, bytes).list(question.ids, bytes);
+    case 'prepare': {
+      const ids = question.onlyDeletes === true ? [...question.ids, ONLY_DELETES] : question.ids;
+      return fields.version(question.ballot).list(question.keys, bytes).list(ids, bytes);
+    }
     case 'accept':
       return fields.version(question.ballot).proposal(question.proposal);
     case 'commit':
@@ -105,8 +109,11 @@ function readQuestion(fields: FieldReader): SerialQuestion {
   switch (kind) {
     case 'inspect':
       return { kind, keys: fields.list(bytes), wantsValues: fields.u8() !== 0 };
-    case 'prepare':
-      return { kind, ballot: fields.version(), keys: fields.list(bytes), ids: fields.list(bytes) };
+    case 'prepare': {
+      const [ballot, keys, ids] = [fields.version(), fields.list(bytes), fields.list(bytes)];
+      if (ids.at(-1)?.length !== 0) return { kind, ballot, keys, ids };
+      return { kind, ballot, keys, ids: ids.slice(0, -1), onlyDeletes: true };
+    }
     case 'accept':
       return { kind, ballot: fields.version(), proposal: fields.proposal() };
     case 'commit':

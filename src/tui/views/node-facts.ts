@@ -1,6 +1,7 @@
 import type { NodeReport, NodeView } from '../../core/views/node-views.js';
 import type { StatusView } from '../../core/views/status-views.js';
 import { formatDuration } from '../../stdx/duration.js';
+import { pinnedTexts } from '../../core/views/pinned-views.js';
 import { formatSize } from '../../stdx/size.js';
 import {
   formatCount,
@@ -78,6 +79,7 @@ function reportFacts(report: NodeReport, elapsedMs: number): readonly Fact[] {
         ? fact('ready', 'yes', 'ok')
         : fact('ready', `no: ${report.notReadyReason}`, 'bad'),
     diskFact(report),
+    ...pinnedFacts(report),
     fact(
       'uptime',
       `${formatLasting(report.uptimeMs + elapsedMs)}, boot ${report.boot}, pid ${report.pid}`,
@@ -89,6 +91,11 @@ function reportFacts(report: NodeReport, elapsedMs: number): readonly Fact[] {
       `${formatCount(report.clientStreams)}, queued ${formatSize(report.queuedBytes)}`,
     ),
   ];
+}
+
+function pinnedFacts({ pinned }: NodeReport): readonly Fact[] {
+  const texts = pinnedTexts(pinned.map((one) => ({ ...one, path: '' })));
+  return texts.length === 0 ? [] : [fact('also', texts.join(', '))];
 }
 
 /** Explains disk use beyond the live records, and whether it is reclaimed automatically. */

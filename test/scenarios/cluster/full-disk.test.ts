@@ -1,5 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { STORE_LIMITS } from '../../../src/core/store-limits.js';
+import { eachTurn } from '../../../src/node/io/turn.js';
+import { Scheduler } from '../../../src/sim/scheduler.js';
 import { utf8Encode } from '../../../src/stdx/bytes.js';
 import { BootedCluster, text } from './booted-cluster.js';
 
@@ -112,6 +114,28 @@ describe('a node whose disk is nearly full', () => {
     const { alerts } = await cluster.run(client.status());
     const full = alerts.find(({ code }) => code === 'KV_DISK_FULL');
     expect(full?.hints.includes('kv compact --node n1')).toBe(compacts);
+  });
+
+  it('names the backups that hold its space, before and after it is full', async () => {
+    const cluster = new BootedCluster(new Scheduler(eachTurn), 37);
+    const backup = { kind: 'backup', path: '/my b', bytes: 340 * 1024 ** 2, sharedBytes: 0 };
+    cluster.startOptions = { measurePinned: () => Promise.resolve([backup]) };
+    await cluster.boot(1);
+    const alertsAt = async (freeBytes: number) => {
+      cluster.machine('n1').disk.setFreeBytes(freeBytes);
+      await cluster.scheduler.advance(STORE_LIMITS.diskLookMs + 1);
+      const { alerts } = await cluster.run(cluster.at('n1').node.admin.status());
+      return alerts.filter(({ code }) => code.startsWith('KV_DISK'));
+    };
+    const naming = {
+      message: expect.stringContaining('backups in /my b 340 MiB') as string,
+      hints: expect.arrayContaining(["kv backup list '/my b'"]) as string[],
+    };
+    expect(await alertsAt(1e10)).toEqual([]);
+    expect(await alertsAt(7e8)).toMatchObject([{ code: 'KV_DISK_PINNED', ...naming }]);
+    expect(await alertsAt(1e8)).toMatchObject([{ code: 'KV_DISK_FULL', ...naming }]);
+    const refused = await cluster.failure(cluster.client('c1').client.put(KEY, 'v'));
+    expect(refused.message).toContain('delete backups on this disk (340 MiB)');
   });
 
   it('rejects writes from startup', async () => {

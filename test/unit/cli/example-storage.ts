@@ -50,6 +50,7 @@ const n1: StorageView = {
   shards: [shard],
   diskFreeBytes: Math.round(120 * GIB),
   diskReserveBytes: Math.round(512 * MIB),
+  pinned: [],
   writesRefused: '',
   jobs: [],
   recovery: undefined,

@@ -79,6 +79,7 @@ function report(one: Example): NodeReport {
     queuedBytes: 4096,
     hints: keptForN4(one.name),
     repairMarkedSlots: 0,
+    pinned: [],
     repairOldestAgeMs: 3_600_000 * 2,
     repairCycleMs: 86_400_000,
     recovery: undefined,

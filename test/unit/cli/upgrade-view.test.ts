@@ -45,6 +45,30 @@ describe('the progress of an upgrade', () => {
     expect(renderUpgrade(view, STATUS, PLAIN_LOOK)).toContain('Stop no other node');
   });
 
+  it.each([
+    ['', 'wait for the migration on n2'],
+    ['9 MiB of free space', 'blocked: n2 is waiting for 9 MiB of free space'],
+  ])('is not complete while a migration waits for %j', (waitsFor, text) => {
+    const view = viewOf(NEW, { ...NEW, migration: { leftBytes: 1, waitsFor } });
+    expect(view.complete).toBe(false);
+    expect(view.features.find(({ feature }) => feature === 'backup')?.waitsFor).toEqual(['n2']);
+    expect(renderUpgrade(view, STATUS, PLAIN_LOOK)).toContain(text);
+  });
+
+  it('tells releases with the same formats apart', () => {
+    const node = STATUS.nodes[0]!;
+    const members = ['0.10.0', '0.9.0'].map((release) => ({
+      ...node,
+      nodeId: release,
+      report: { ...node.report!, release },
+    }));
+    const { nodes } = upgradeView(
+      members,
+      members.map(({ nodeId }) => ({ nodeId, ...NEW })),
+    );
+    expect(nodes.map(({ upgrade }) => upgrade)).toEqual(['done', 'needed']);
+  });
+
   it('aims at the newest node if the command itself is older', () => {
     const { nodes } = viewOf(NEW, { ...NEW, metadata: METADATA_FORMAT + 1 });
     expect(nodes.map(({ upgrade }) => upgrade)).toEqual(['needed', 'done']);

@@ -332,7 +332,24 @@ export interface NodeReport {
     | string
     | undefined;
   /** What this node stores of each namespace. Absent from older nodes. */
-  readonly usage?: Usage | undefined;
+  readonly usage?:
+    | Usage
+    | undefined;
+  /** The free space below which the node rejects writes. Absent from older nodes. */
+  readonly diskReserveBytes?: number | undefined;
+  readonly pinned: readonly PinnedSpace[];
+}
+
+/** Space on a node's data disk that kv holds, but that deleting keys does not free. */
+export interface PinnedSpace {
+  /** backup, running-backup, hints, audit, salvage or ballast. Later releases may add kinds. */
+  readonly kind: string;
+  /** The file or directory on the node. Empty if there is no single one. */
+  readonly path: string;
+  /** What removing it would free now. */
+  readonly bytes: number;
+  /** Further bytes that a backup shares with the record log. */
+  readonly sharedBytes: number;
 }
 
 /** A node's certificates and inbound connections. Each list has at most 32 entries. */
@@ -804,6 +821,7 @@ export interface StorageResponse {
   readonly jobs: readonly StorageJobResponse[];
   /** Present while the node recovers from an accepted data loss. */
   readonly recovery?: Recovery | undefined;
+  readonly pinned: readonly PinnedSpace[];
 }
 
 export interface Shard {
@@ -3193,6 +3211,8 @@ function createBaseNodeReport(): NodeReport {
     security: undefined,
     auditProblem: undefined,
     usage: undefined,
+    diskReserveBytes: undefined,
+    pinned: [],
   };
 }
 
@@ -3323,6 +3343,12 @@ export const NodeReport: MessageFns<NodeReport> = {
     }
     if (message.usage !== undefined) {
       Usage.encode(message.usage, writer.uint32(338).fork()).join();
+    }
+    if (message.diskReserveBytes !== undefined) {
+      writer.uint32(360).uint64(message.diskReserveBytes);
+    }
+    for (const v of message.pinned) {
+      PinnedSpace.encode(v!, writer.uint32(370).fork()).join();
     }
     return writer;
   },
@@ -3674,6 +3700,101 @@ export const NodeReport: MessageFns<NodeReport> = {
             }
 
             message.usage = Usage.decode(reader, reader.uint32());
+            continue;
+          }
+          case 45: {
+            if (tag !== 360) {
+              break;
+            }
+
+            message.diskReserveBytes = longToNumber(reader.uint64());
+            continue;
+          }
+          case 46: {
+            if (tag !== 370) {
+              break;
+            }
+
+            message.pinned.push(PinnedSpace.decode(reader, reader.uint32()));
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBasePinnedSpace(): PinnedSpace {
+  return { kind: "", path: "", bytes: 0, sharedBytes: 0 };
+}
+
+export const PinnedSpace: MessageFns<PinnedSpace> = {
+  encode(message: PinnedSpace, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.kind !== "") {
+      writer.uint32(10).string(message.kind);
+    }
+    if (message.path !== "") {
+      writer.uint32(18).string(message.path);
+    }
+    if (message.bytes !== 0) {
+      writer.uint32(24).uint64(message.bytes);
+    }
+    if (message.sharedBytes !== 0) {
+      writer.uint32(32).uint64(message.sharedBytes);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): PinnedSpace {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBasePinnedSpace() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.kind = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.path = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.bytes = longToNumber(reader.uint64());
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.sharedBytes = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -7772,6 +7893,7 @@ function createBaseStorageResponse(): StorageResponse {
     writesRefused: "",
     jobs: [],
     recovery: undefined,
+    pinned: [],
   };
 }
 
@@ -7797,6 +7919,9 @@ export const StorageResponse: MessageFns<StorageResponse> = {
     }
     if (message.recovery !== undefined) {
       Recovery.encode(message.recovery, writer.uint32(58).fork()).join();
+    }
+    for (const v of message.pinned) {
+      PinnedSpace.encode(v!, writer.uint32(66).fork()).join();
     }
     return writer;
   },
@@ -7868,6 +7993,14 @@ export const StorageResponse: MessageFns<StorageResponse> = {
             }
 
             message.recovery = Recovery.decode(reader, reader.uint32());
+            continue;
+          }
+          case 8: {
+            if (tag !== 66) {
+              break;
+            }
+
+            message.pinned.push(PinnedSpace.decode(reader, reader.uint32()));
             continue;
           }
         }

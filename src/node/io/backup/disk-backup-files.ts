@@ -18,6 +18,7 @@ import { volumeOf } from '../files/volume.js';
 import { copySegment } from './copy-segment.js';
 import { deleteParts } from './delete-parts.js';
 import { fileFailure, systemCode, unlessMissing } from './file-errors.js';
+import { noteBackupDir } from './known-dirs.js';
 import {
   manifestPath,
   nodeFolder,
@@ -69,6 +70,7 @@ export class DiskBackupFiles implements BackupFiles {
       await syncDirectory(dir);
       await makeDirectory(segmentsFolder(folder));
       await access(folder, constants.W_OK);
+      await noteBackupDir(this.#parts.dataDir, dir);
     });
   }
 

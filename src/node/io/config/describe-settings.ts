@@ -6,6 +6,7 @@ import type { RawSettings } from './gather-settings.js';
 import { formatAddress } from './host-port.js';
 import { nodeConfig, tlsDirOf } from './node-config.js';
 import { NODE_SETTINGS, type NodeSettingName } from './node-settings.js';
+import { sizesFor } from './volume-sizes.js';
 
 /** A setting's effective value and source. */
 interface DescribedSetting {
@@ -36,7 +37,7 @@ export async function describeSettings(raw: RawSettings): Promise<readonly Descr
     rack: config.rack,
     dc: config.dc,
     vnodes: String(config.vnodes),
-    'disk-reserve': formatSize(config.diskReserveBytes),
+    'disk-reserve': formatSize((await sizesFor(config)).diskReserveBytes),
     'cache-size': formatSize(config.cacheBytes),
     'gossip-interval': `${config.gossipIntervalMs / 1000}s`,
     'ready-file': config.readyFile === undefined ? '' : resolve(config.readyFile),

@@ -36,6 +36,8 @@ export interface NodeConfig {
   readonly dc: string;
   readonly vnodes: number;
   readonly diskReserveBytes: number;
+  /** If not, a small volume lowers the reserve. */
+  readonly isDiskReserveSet: boolean;
   readonly cacheBytes: number;
   readonly gossipIntervalMs: number;
   readonly readyFile: string | undefined;
@@ -72,6 +74,7 @@ export function nodeConfig(raw: RawSettings): NodeConfig {
     dc: raw.dc?.value ?? 'dc1',
     vnodes: raw.vnodes?.value ?? 128,
     diskReserveBytes: raw['disk-reserve']?.value ?? STORE_LIMITS.diskReserveBytes,
+    isDiskReserveSet: raw['disk-reserve'] !== undefined,
     cacheBytes: raw['cache-size']?.value ?? STORE_LIMITS.recordCacheBytes,
     gossipIntervalMs: raw['gossip-interval']?.value ?? GOSSIP_LIMITS.intervalMs,
     readyFile: raw['ready-file']?.value,

@@ -7,8 +7,8 @@ import type { Disk } from '../../../env/storage.js';
 
 const MIB = 1024 * 1024;
 const BALLAST_BYTES = 64 * MIB;
-/** Minimum free space required to create the ballast. */
-const LEAST_FREE_BYTES = 2048 * MIB;
+/** The ballast takes at most this share of the room for writes. */
+const ROOM_SHARE = 1 / 16;
 /** The file is written late and in small steps, so that it delays neither startup nor log syncs. */
 const DELAY_MS = 60_000;
 const STEP = { bytes: 256 * 1024, pauseMs: 100 };
@@ -22,8 +22,13 @@ type BallastEnv = Pick<NodeEnv, 'clock' | 'log'> & { readonly disk: Pick<Disk, '
 export class Ballast {
   readonly #env: BallastEnv;
   readonly #path: string;
+  readonly #reserveBytes: number;
 
-  constructor(env: BallastEnv, dataDir: string) {
+  constructor(
+    env: BallastEnv,
+    { dataDir, diskReserveBytes }: { readonly dataDir: string; readonly diskReserveBytes: number },
+  ) {
+    this.#reserveBytes = diskReserveBytes;
     this.#env = env;
     this.#path = join(dataDir, 'ballast');
   }
@@ -41,17 +46,20 @@ export class Ballast {
   async fill(signal: AbortSignal): Promise<void> {
     const { clock, disk, log } = this.#env;
     await pause(clock, DELAY_MS, signal);
-    if (signal.aborted || ((await disk.freeBytes()) ?? 0) < LEAST_FREE_BYTES) return;
-    await this.#write(signal).catch((error: unknown) => {
+    if (signal.aborted) return;
+    const roomBytes = ((await disk.freeBytes()) ?? 0) - this.#reserveBytes;
+    const bytes = Math.min(BALLAST_BYTES, roomBytes * ROOM_SHARE);
+    if (bytes < MIB) return;
+    await this.#write(bytes, signal).catch((error: unknown) => {
       log.warn('the ballast file could not be written', { error });
     });
   }
 
-  async #write(signal: AbortSignal): Promise<void> {
+  async #write(bytes: number, signal: AbortSignal): Promise<void> {
     const file = await open(this.#path, 'a');
     try {
       const { size } = await file.stat();
-      for (let at = size; at < BALLAST_BYTES && !signal.aborted; at += STEP.bytes) {
+      for (let at = size; at < bytes && !signal.aborted; at += STEP.bytes) {
         // Use random bytes, because zeros take no space on a compressing file system.
         await file.appendFile(randomBytes(STEP.bytes));
         await file.datasync();

@@ -133,6 +133,16 @@ export class FileLogFolder implements LogFolder {
     }
   }
 
+  async isLinked(name: string): Promise<boolean> {
+    const path = join(this.#path, name);
+    try {
+      return (await stat(path)).nlink > 1;
+    } catch (error) {
+      if (isDamage(error)) return false;
+      throw failure(`${path} cannot be examined`, error);
+    }
+  }
+
   cut(name: string, bytes: number): Promise<void> {
     return this.#change('shorten', name, async () => {
       const file = await open(join(this.#path, name), 'r+');

@@ -26,11 +26,13 @@ export interface CollectorParts {
   readonly env: Pick<NodeEnv, 'clock' | 'log' | 'disk'>;
   readonly files: LogFolder;
   readonly keyFiles: KeyFiles;
-  readonly holds: Pick<SegmentHolds, 'remove'>;
+  readonly holds: Pick<SegmentHolds, 'remove' | 'pinnedBelow'>;
   readonly index: Storage;
   readonly knownPlace: EvacuationParts['knownPlace'];
   readonly table: SegmentTable;
   readonly limits: LogLimits;
+  /** The free space below which the node rejects writes. */
+  readonly reserveBytes: number;
   /** Recovery does not replay segments below this number. */
   readonly checkpointed: () => number;
   readonly checkpoint: () => Promise<void>;
@@ -63,6 +65,8 @@ const RECLAIM_DUTY = 0.5;
 const MOST_LIVE_SHARE = 0.95;
 /** Moves may take this share of the free space; small values are written to the index too. */
 const FREE_SHARE = 0.5;
+/** Collection starts at the latest when garbage takes this share of the room above the reserve. */
+const GARBAGE_SHARE = 1 / 8;
 /** How often an idle collector looks for work, besides when garbage grows, and how soon it retries after an error. */
 const RETRY_MS = 10_000;
 /**
@@ -90,6 +94,8 @@ export class Collector {
   #sleeping: Deferred<void> | undefined;
   #wakeAt = { garbageBytes: 0, ms: 0 };
   #isCollecting = false;
+  /** The room above the reserve that the log would have without garbage, at the last look. */
+  #spareBytes = Infinity;
   #evacuation: Evacuation | undefined;
   /** Garbage scanned by the collector, minus bytes admitted, while the log is at its limit. */
   #creditBytes = 0;
@@ -164,11 +170,20 @@ export class Collector {
 
   async #run(): Promise<void> {
     const { clock, disk, log } = this.#parts.env;
+    const { holds, table, limits, reserveBytes } = this.#parts;
     while (!this.#isStopped()) {
       try {
         const freeBytes = (await disk.freeBytes()) ?? Infinity;
         this.#allowance.update(clock.monotonicMs(), freeBytes);
-        const victim = this.#choose(freeBytes * FREE_SHARE);
+        const aboveBytes = Math.max(0, freeBytes - reserveBytes);
+        this.#spareBytes = aboveBytes + this.#garbageBytes();
+        // Moving records out of a backup's segments only takes space, so it stays above the reserve.
+        const isShort = aboveBytes * FREE_SHARE < limits.segmentBytes.most;
+        const pinnedBelow = isShort ? await holds.pinnedBelow(table.all()) : 0;
+        const victim = this.#choose(
+          ({ number, liveBytes }) =>
+            liveBytes <= (number < pinnedBelow ? aboveBytes : freeBytes) * FREE_SHARE,
+        );
         if (this.#isStopped()) break;
         this.#isCollecting = victim !== undefined;
         await (victim === undefined ? this.#sleep() : this.#collect(victim));
@@ -199,16 +214,14 @@ export class Collector {
   }
 
   /**
-   * Picks the next victim whose live records fit into `roomBytes`, and completes reclaims that have
+   * Picks the next victim whose live records fit on the disk, and completes reclaims that have
    * no work left.
    */
-  #choose(roomBytes: number): Segment | undefined {
+  #choose(fits: (segment: Segment) => boolean): Segment | undefined {
     const { table, limits, gapBefore } = this.#parts;
     const all = table.all();
     const oldest = all[0]!;
-    const sealed = all
-      .slice(0, -1)
-      .filter((one) => one.liveBytes <= roomBytes && !this.#isStuck(one));
+    const sealed = all.slice(0, -1).filter((one) => fits(one) && !this.#isStuck(one));
     const reclaimed = this.#chooseForReclaims(sealed, oldest);
     if (this.#pressure() === 0)
       return reclaimed ?? sealed.find(({ number }) => number < gapBefore());
@@ -266,7 +279,8 @@ export class Collector {
     } else this.#parts.onIndexDamage(`The index does not match segment ${number} of the log`);
   }
 
-  async #drop({ number, bytes }: Segment, hasGap: boolean): Promise<void> {
+  async #drop(victim: Segment, hasGap: boolean): Promise<void> {
+    const { number, bytes } = victim;
     const { env, holds, keyFiles, write, gapBefore } = this.#parts;
     const operations: FrameOperation[] = [{ kind: 'drop', segment: number }];
     if (hasGap && number > gapBefore()) {
@@ -278,7 +292,7 @@ export class Collector {
     await write({ moves: [], operations });
     this.#stuck.delete(number);
     await keyFiles.remove(number);
-    await holds.remove(number);
+    await holds.remove(victim);
     this.#figures.freedSegments += 1;
     this.#figures.freedBytes += bytes;
   }
@@ -332,7 +346,9 @@ export class Collector {
    */
   #pressure(): number {
     const { table, limits, keyFiles } = this.#parts;
-    const { from, to, leastBytes } = limits.garbage;
+    const { from, to } = limits.garbage;
+    const onSmallDisk = Math.max(limits.segmentBytes.least, this.#spareBytes * GARBAGE_SHARE);
+    const leastBytes = Math.min(limits.garbage.leastBytes, onSmallDisk);
     const garbageBytes = this.#garbageBytes();
     const share = (garbageBytes + keyFiles.totalBytes) / (table.totals.bytes + keyFiles.totalBytes);
     const bySize = (garbageBytes - this.#allowance.bytes) / leastBytes - 1;

@@ -63,6 +63,8 @@ export interface LogStorageParts {
   readonly table: SegmentTable;
   readonly log: RecordLog;
   readonly limits: LogLimits;
+  /** The free space below which the node rejects writes. */
+  readonly reserveBytes: number;
   /** Why the index was rebuilt. */
   readonly rebuilt?: string | undefined;
 }
@@ -289,6 +291,10 @@ export class LogStorage implements Storage, LogUpkeep {
     await this.#enqueue({ moves: [], operations: [] });
     if (sealed !== undefined) return sealed;
     throw log.failure ?? new KvError('KV_UNAVAILABLE', 'the record log does not hold all data yet');
+  }
+
+  heldBytes(): number {
+    return this.#holds.droppedBytes;
   }
 
   isRebuildable(): boolean {

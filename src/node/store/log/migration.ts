@@ -23,22 +23,27 @@ export interface MigrationParts {
   readonly onIndexDamage: (detail: string) => void;
   readonly table: SegmentTable;
   readonly limits: LogLimits;
+  /** The free space below which the node rejects writes. */
+  readonly reserveBytes: number;
   /** Resolves when the write is durable. */
   readonly write: (write: BackgroundWrite) => Promise<void>;
 }
 
+const MIB = 1024 * 1024;
 /**
- * The migration pauses below this many free bytes, because a moved value is stored twice until its
- * tables are compacted.
+ * A moved value is stored twice until its tables are compacted, and the compaction needs room too.
+ * The migration pauses unless this many parts fit above the disk reserve.
  */
-const FREE_BYTES = 2 * 1024 * 1024 * 1024;
+const ROOM_PARTS = 4;
+/** It may use the reserve for a remainder that is this many times smaller than the free space. */
+const SMALL_REMAINDER = 16;
 const AGAIN_MS = 10_000;
 /** Retry interval for unreadable records. The scrub heals them within a week. */
 const HEALED_MS = 86_400_000;
 /** Maximum age of the progress estimate. */
 const MEASURED_MS = 1_000;
-/** Bytes moved between compactions. */
-const PART_BYTES = 64 * 1024 * 1024;
+/** Bytes moved between compactions: a share of the store, within limits. */
+const PART = { share: 1 / 32, leastBytes: MIB, mostBytes: 64 * MIB };
 const PAGE_ENTRIES = 256;
 const PACE = { restsPerWork: 2, bytesPerSecond: 64 * 1024 * 1024 };
 
@@ -54,6 +59,7 @@ export class Migration {
   readonly #pace: Pace;
   #running: Promise<void> = Promise.resolve();
   #movedBytes = 0;
+  #partBytes = PART.mostBytes;
   /** Records that the last full pass could not move. */
   #unreadable = 0;
   #figures: MigrationFigures | undefined;
@@ -94,6 +100,8 @@ export class Migration {
     if ((await index.get(WHOLE_KEY)) !== undefined) return;
     env.log.info('moving values into the record log in the background');
     await this.#measure(RECORD_RANGES);
+    const shareBytes = (this.#figures?.leftBytes ?? 0) * PART.share;
+    this.#partBytes = Math.min(PART.mostBytes, Math.max(PART.leastBytes, shareBytes));
     await this.#checkTables();
     for (;;) {
       this.#unreadable = 0;
@@ -131,12 +139,14 @@ export class Migration {
     let partBytes = 0;
     for (let next: Uint8Array | undefined = gte; next !== undefined && !signal.aborted;) {
       await this.#measure([{ gte: next, lt }, ...later]);
-      await this.#awaitRoom();
+      // Waiting in the middle of a part would keep the room that its compaction frees.
+      if (partBytes === 0) await this.#awaitRoom();
       const from: Uint8Array = next;
       const page = await this.#pace.work(signal, () => this.#movePage({ gte: from, lt }));
       partBytes += page.sizeBytes;
       next = page.next;
-      if (partBytes === 0 || (partBytes < PART_BYTES && next !== undefined)) continue;
+      if (partBytes === 0) continue;
+      if (partBytes < this.#partBytes && next !== undefined && (await this.#hasRoom())) continue;
       await this.#parts.index.compact({ gte: partFrom, lt: next ?? lt });
       [partFrom, partBytes] = [next ?? lt, 0];
     }
@@ -186,12 +196,22 @@ export class Migration {
     return isLost ? { value: entry.value, from: entry.place } : undefined;
   }
 
+  #neededBytes(): number {
+    return Math.min(
+      this.#parts.reserveBytes + ROOM_PARTS * this.#partBytes,
+      ROOM_PARTS * PART.leastBytes + SMALL_REMAINDER * (this.#figures?.leftBytes ?? 0),
+    );
+  }
+
+  async #hasRoom(): Promise<boolean> {
+    return ((await this.#parts.env.disk.freeBytes()) ?? Infinity) >= this.#neededBytes();
+  }
+
   async #awaitRoom(): Promise<void> {
-    const { clock, disk } = this.#parts.env;
     const { signal } = this.#stopped;
-    while (!signal.aborted && ((await disk.freeBytes()) ?? Infinity) < FREE_BYTES) {
-      this.#waitFor(`${formatSize(FREE_BYTES)} of free space`);
-      await pause(clock, AGAIN_MS, signal);
+    while (!signal.aborted && !(await this.#hasRoom())) {
+      this.#waitFor(`${formatSize(this.#neededBytes())} of free space`);
+      await pause(this.#parts.env.clock, AGAIN_MS, signal);
     }
     this.#waitFor('');
   }

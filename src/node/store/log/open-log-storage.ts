@@ -239,7 +239,7 @@ async function forgetLostValues(
 }
 
 async function storageOf(
-  { env, folder, limits = LOG_LIMITS }: OpenLogParts,
+  { env, folder, options, limits = LOG_LIMITS }: OpenLogParts,
   { index, segments }: OpenFolders,
   opened: { readonly table: SegmentTable; readonly end: LogEnd; readonly why?: string | undefined },
 ): Promise<LogStorage> {
@@ -259,6 +259,7 @@ async function storageOf(
     table,
     log,
     limits,
+    reserveBytes: options.reserveBytes ?? 0,
     rebuilt,
   });
 }

@@ -7,12 +7,17 @@ import { segmentName } from './segment.js';
  * slow backup never throttles writers. After a crash, startup deletes the files that were left.
  */
 export class SegmentHolds {
-  readonly #files: Pick<LogFolder, 'remove'>;
+  readonly #files: Pick<LogFolder, 'remove' | 'isLinked'>;
   readonly #holds = new Set<ReadonlySet<number>>();
-  readonly #dropped = new Set<number>();
+  /** The sizes of dropped segments whose files are still there. */
+  readonly #dropped = new Map<number, number>();
 
-  constructor(files: Pick<LogFolder, 'remove'>) {
+  constructor(files: Pick<LogFolder, 'remove' | 'isLinked'>) {
     this.#files = files;
+  }
+
+  get droppedBytes(): number {
+    return [...this.#dropped.values()].reduce((sum, bytes) => sum + bytes, 0);
   }
 
   hold(segments: readonly Segment[]): SealedLog {
@@ -22,16 +27,36 @@ export class SegmentHolds {
       segments: segments.map(({ number, seed, bytes }) => ({ number, seed, bytes })),
       release: async () => {
         this.#holds.delete(held);
-        for (const number of held) if (this.#dropped.delete(number)) await this.remove(number);
+        for (const segment of segments)
+          if (this.#dropped.delete(segment.number)) await this.remove(segment);
       },
     };
   }
 
   /** Deletes a dropped segment's file, now or when its last hold ends. */
-  remove(number: number): Promise<void> {
-    if (![...this.#holds].some((held) => held.has(number)))
-      return this.#files.remove(segmentName(number));
-    this.#dropped.add(number);
+  remove({ number, bytes }: Segment): Promise<void> {
+    if (!this.#isHeld(number)) return this.#files.remove(segmentName(number));
+    this.#dropped.set(number, bytes);
     return Promise.resolve();
+  }
+
+  /**
+   * Returns the number below which deleting a segment frees nothing, because a backup holds or has
+   * linked it. A backup takes the whole log, so these are the oldest segments.
+   */
+  async pinnedBelow(segments: readonly Segment[]): Promise<number> {
+    let [low, high] = [0, segments.length];
+    while (low < high) {
+      const middle = (low + high) >>> 1;
+      const { number } = segments[middle]!;
+      if (this.#isHeld(number) || (await this.#files.isLinked(segmentName(number))))
+        low = middle + 1;
+      else high = middle;
+    }
+    return low === 0 ? 0 : segments[low - 1]!.number + 1;
+  }
+
+  #isHeld(number: number): boolean {
+    return [...this.#holds].some((held) => held.has(number));
   }
 }

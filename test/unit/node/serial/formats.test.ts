@@ -49,6 +49,7 @@ const run = { from: 1, to: 2 };
 const QUESTIONS: readonly SerialQuestion[] = [
   { kind: 'inspect', keys: [key], wantsValues: true },
   { kind: 'prepare', ballot, keys: [key], ids: [receipt.id] },
+  { kind: 'prepare', ballot, keys: [], ids: [receipt.id], onlyDeletes: true },
   { kind: 'accept', ballot, proposal },
   { kind: 'commit', ballot, version, proposal, isNeeded: true, isUnanimous: true },
   { kind: 'commit', ballot, version, proposal: undefined, isNeeded: false },

@@ -56,7 +56,7 @@ describe('the disk reserve', () => {
     expect(reserve.freeBytes()).toBe(10 * RESERVE);
     await leave(0);
     expect(reserve.fullness()?.message).toBe(
-      '0 B free, --disk-reserve is 977 KiB; free some space, or start the node with a smaller --disk-reserve',
+      '0 B free, --disk-reserve is 977 KiB; writes need 1.2 MiB more: drop a namespace, remove other files or lower --disk-reserve',
     );
   });
 
@@ -68,6 +68,38 @@ describe('the disk reserve', () => {
     for (const free of [RESERVE * 1.25, RESERVE, RESERVE * 2]) await leave(free);
     expect(reserve.fullness()).toBeUndefined();
     expect(events.slice(1)).toEqual(['info: disk space is available again; accepting writes']);
+  });
+
+  it('lets moves use half of it, and deletes all but an eighth', async () => {
+    await reserve.start();
+    const admitted = async (share: number): Promise<string> => {
+      await leave(RESERVE * share);
+      return (['write', 'move', 'delete'] as const).filter((use) => !reserve.refuse(use)).join();
+    };
+    expect(await admitted(1)).toBe('write,move,delete');
+    expect(await admitted(0.5)).toBe('move,delete');
+    expect(await admitted(0.125)).toBe('delete');
+    expect(await admitted(0.12)).toBe('');
+  });
+
+  it('asks no more of a small store because it is huge', async () => {
+    reserve = reserveOf(1e12);
+    disk.setFreeBytes(1e8);
+    await reserve.start();
+    expect(reserve.refuse('delete')).toBeUndefined();
+    await leave(1e12 + 1e7);
+    expect(reserve.refuse()).toBeUndefined();
+  });
+
+  it('stops a fast writer between two regular checks', async () => {
+    let freeBytes = 20 * RESERVE;
+    disk.setFreeBytes(freeBytes);
+    await reserve.start();
+    while (freeBytes > 0 && reserve.refuse('write', 10_000) === undefined) {
+      disk.setFreeBytes((freeBytes -= 20_000));
+      await scheduler.advance(0);
+    }
+    expect(freeBytes).toBeGreaterThan(0.8 * RESERVE);
   });
 
   it('exports its rejections and state as metrics', async () => {

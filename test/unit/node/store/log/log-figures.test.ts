@@ -75,15 +75,15 @@ describe('a format 1 store', () => {
   it('reports how much is left to migrate, and what it is waiting for', async () => {
     const disk = new MemoryDisk();
     await storeWithoutLog(disk);
-    disk.setFreeBytes(1e9);
+    disk.setFreeBytes(1e6);
     const scheduler = new Scheduler(eachTurn);
     const clock = new SimProcess('log', scheduler);
     const storage = await openLog(disk, { hasLog: false, clock });
     await scheduler.advance(1_000);
     const { migration } = storage.logFigures();
-    expect(migration).toMatchObject({ waitsFor: '2.0 GiB of free space' });
+    expect(migration).toMatchObject({ waitsFor: '4.0 MiB of free space' });
     expect(migration?.leftBytes).toBeGreaterThan(30 * LARGE);
-    disk.setFreeBytes(3e9);
+    disk.setFreeBytes(1e7);
     await scheduler.until(() => storage.logFigures().migration === undefined, 60_000);
     await storage.close();
   });

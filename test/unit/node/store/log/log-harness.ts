@@ -67,6 +67,7 @@ export async function openLog(
     readonly acceptsLoss?: boolean;
     readonly limits?: LogLimits;
     readonly log?: LogRecorder;
+    readonly reserveBytes?: number;
   } = {},
 ): Promise<LogStorage> {
   const { hasLog = true, isStarted = true } = options;
@@ -80,7 +81,7 @@ export async function openLog(
     env,
     folder: 'index',
     logFolder: 'log',
-    options: INDEX_OPTIONS,
+    options: { ...INDEX_OPTIONS, reserveBytes: options.reserveBytes },
     hasLog,
     acceptsLoss: options.acceptsLoss,
     limits: options.limits ?? SMALL_LOG,

@@ -49,9 +49,11 @@ class LoadedLog {
     return loaded;
   }
 
-  async open(): Promise<void> {
+  async open(reserveBytes = 0): Promise<void> {
     const clock = new SimProcess('log', this.scheduler);
-    this.storage = await this.run(openLog(this.disk, { clock, limits: LIMITS, log: this.log }));
+    this.storage = await this.run(
+      openLog(this.disk, { clock, limits: LIMITS, log: this.log, reserveBytes }),
+    );
   }
 
   run<T>(work: Promise<T>): Promise<T> {
@@ -142,6 +144,20 @@ describe('a reclaim', () => {
 
   it('frees garbage that is below the threshold of the collector', async () => {
     const loaded = await withLittleGarbage();
+    await loaded.run(loaded.storage.reclaim(NEVER));
+    expect(loaded.size()).toBeLessThan(0.93 * KEYS);
+  });
+
+  it('takes no space for segments that a backup has linked, while space is short', async () => {
+    const loaded = await withLittleGarbage();
+    const files = loaded.disk.logFiles('log');
+    for (const { name } of files.list()) files.linked.add(name);
+    await loaded.run(loaded.storage.close());
+    loaded.disk.setFreeBytes(KEYS * VALUE_BYTES);
+    await loaded.open(2 * KEYS * VALUE_BYTES);
+    await loaded.run(loaded.storage.reclaim(NEVER));
+    expect(loaded.storage.logFigures().movedBytes).toBe(0);
+    files.linked.clear();
     await loaded.run(loaded.storage.reclaim(NEVER));
     expect(loaded.size()).toBeLessThan(0.93 * KEYS);
   });
