@@ -46,6 +46,11 @@ export class ScanPrinter {
     return this.#cursor;
   }
 
+  /** Sets the cursor of a scan that failed before its first page. */
+  remainAt(cursor: string): void {
+    this.#cursor ??= cursor;
+  }
+
   async add({ entries, cursor, progress: share }: ScanPage): Promise<void> {
     const { countsOnly, look, progress } = this.#parts;
     this.#count += entries.length;

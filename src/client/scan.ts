@@ -45,6 +45,8 @@ const atLeast = (least: number, given: unknown): boolean =>
 const isWhole = (given: unknown): boolean => Number.isInteger(given) || given === Infinity;
 const AGE = check('a number of milliseconds, 0 or more', (given) => atLeast(0, given));
 const U32_MAX = 0xffff_ffff;
+/** The cursor before the first key. It is not empty, because loops test a cursor for truth. */
+export const START_CURSOR = 'start';
 
 const SCAN_OPTIONS = {
   ...OPERATION_OPTIONS,
@@ -71,7 +73,8 @@ export class Scan implements AsyncIterable<ScanEntry> {
   readonly #source: PageSource;
   readonly #options: ScanOptions;
   readonly #request: ScanRequest;
-  #cursor: string;
+  /** Empty once the scan is complete. */
+  #cursor = START_CURSOR;
   /** Set while a page is partly consumed. Most loops never ask for the cursor of each key. */
   #lastKey: Uint8Array | undefined;
 
@@ -82,11 +85,11 @@ export class Scan implements AsyncIterable<ScanEntry> {
     this.#source = source;
     this.#options = { ...options };
     this.#request = requestOf(options, source.options);
-    this.#cursor = this.#request.cursor;
-    if (this.#cursor !== '') decodeCursor(this.#cursor);
+    if (this.#request.cursor !== '') decodeCursor(this.#request.cursor);
+    this.#rewind();
   }
 
-  /** Continues after the last entry or page that a loop received. Undefined at the end. */
+  /** Continues after the last entry or page that a loop received. Undefined only at the end. */
   get cursor(): string | undefined {
     if (this.#lastKey !== undefined) return cursorAfter(this.#cursor, this.#lastKey);
     return this.#cursor === '' ? undefined : this.#cursor;
@@ -122,17 +125,20 @@ export class Scan implements AsyncIterable<ScanEntry> {
   /** Counts the matching keys, up to `limit`, without fetching values. @throws KvError */
   async count(): Promise<number> {
     let count = 0;
+    let end: string | undefined;
     for await (const { entries, cursor } of this.#results(true)) {
-      this.#moveTo(cursor);
+      end = cursor;
       count += entries.length;
     }
+    // A failure loses the count so far, so it must not move the cursor.
+    if (end !== undefined) this.#moveTo(end);
     return count;
   }
 
   async *#results(keysOnly: boolean): AsyncGenerator<ScanResult, void, undefined> {
     let { cursor } = this.#request;
     let left = this.#options.limit ?? Infinity;
-    this.#moveTo(cursor);
+    this.#rewind();
     while (left > 0) {
       const pageSize = Math.min(left, this.#request.pageSize);
       const page = await fetchPage(
@@ -145,6 +151,10 @@ export class Scan implements AsyncIterable<ScanEntry> {
       cursor = page.cursor;
       left -= page.entries.length;
     }
+  }
+
+  #rewind(): void {
+    this.#moveTo(this.#request.cursor || START_CURSOR);
   }
 
   #moveTo(cursor: string, lastKey?: Uint8Array): void {
@@ -166,7 +176,7 @@ function requestOf(options: ScanOptions, defaults: PageSource['options']): ScanR
     level: options.level ?? defaults.level ?? '',
     keysOnly: options.keysOnly ?? false,
     pageSize: Math.min(options.pageSize ?? Infinity, U32_MAX),
-    cursor: options.cursor ?? '',
+    cursor: options.cursor === START_CURSOR ? '' : (options.cursor ?? ''),
     ...checkedFilter({
       prefix: bytes('prefix'),
       tag: bytes('tag'),

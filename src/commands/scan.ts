@@ -9,7 +9,7 @@ import { NAMESPACE_FLAG } from '../cli/namespace-flags.js';
 import { ReaderGone } from '../cli/output.js';
 import { ScanPrinter } from '../cli/scan-printer.js';
 import { cleanText } from '../cli/show-key.js';
-import type { ScanOptions } from '../client/scan.js';
+import { START_CURSOR, type ScanOptions } from '../client/scan.js';
 import { KvError } from '../core/errors.js';
 import { hashTagOf } from '../core/ring/token.js';
 import { shellQuote } from '../stdx/shell-words.js';
@@ -80,6 +80,9 @@ A scan that stops early prints a cursor from which to continue. --timeout applie
           await printer.add(page);
       });
     } catch (thrown) {
+      // A script that resumes until there is no cursor must not take this failure for the end.
+      if (this.wantsJson && thrown instanceof KvError && thrown.row.retryable)
+        printer.remainAt(flags.cursor || START_CURSOR);
       if (thrown instanceof ReaderGone || printer.cursor === undefined) throw thrown;
       await this.#endEarly(printer, thrown);
       return;
@@ -111,7 +114,7 @@ A scan that stops early prints a cursor from which to continue. --timeout applie
     });
   }
 
-  /** Ends a scan that has begun. JSON output stays one document, with the error in it. */
+  /** Ends a scan that can be resumed. JSON output stays one document, with the error in it. */
   async #endEarly(printer: ScanPrinter, thrown: unknown): Promise<void> {
     // The cursor is already past the keys that could not be written.
     if (thrown instanceof KvError && thrown.code === 'KV_IO_FAILED') throw thrown;

@@ -124,6 +124,10 @@ it('ends its JSON with the error and a cursor when a needed node dies', async ()
   const document = JSON.parse(stdout) as ScanDocument;
   expect(document).toMatchObject({ error: { code: 'KV_UNAVAILABLE' } });
   const { items, cursor = '' } = document.result;
+  for (const from of [cursor, 'start']) {
+    const again = await kv(`scan k -c all --json --timeout 500ms --cursor ${from}`);
+    expect(JSON.parse(again.stdout)).toMatchObject({ result: { items: [], cursor: from } });
+  }
   const rest = await kv(`scan k --keys --cursor ${cursor}`);
   expect([...items.map(({ key }) => key), ...linesOf(rest.stdout)]).toEqual(KEYS);
 });

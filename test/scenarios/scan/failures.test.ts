@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import { expected } from '../../../src/core/errors.js';
 import { SHARD_FOLDER } from '../../../src/node/store/store.js';
 import { olderNodes } from '../cluster/older-node.js';
 import { keysOf, ScanCluster } from './scan-cluster.js';
@@ -55,6 +56,37 @@ describe('a running scan', () => {
       ]).toEqual(KEYS);
     },
   );
+});
+
+describe('a scan that has delivered nothing', () => {
+  it('has a cursor, so a resuming loop outlasts a failed first page', async () => {
+    const cluster = await filled(2);
+    cluster.kill('n2');
+    const seen: string[] = [];
+    const levels = ['all', 'all', 'one'];
+    let cursor: string | undefined;
+    do {
+      const scan = cluster.via('n1').scan({ cursor, level: levels.shift() });
+      const read = async (): Promise<void> => {
+        for await (const entry of scan) seen.push(entry.keyText());
+      };
+      await cluster.run(read().catch(expected));
+      cursor = scan.cursor;
+    } while (cursor);
+    expect(seen).toEqual(KEYS);
+  });
+
+  it('keeps its cursor when a count fails halfway, because that count is lost', async () => {
+    const cluster = await filled(2);
+    const scan = cluster.via('n1').scan({ pageSize: 1 });
+    const before = scan.cursor;
+    const counting = scan.count();
+    const sent = cluster.sent.length;
+    await cluster.until(() => cluster.sent.length > sent + 5, 60_000);
+    cluster.kill('n2');
+    await cluster.failure(counting);
+    expect(scan.cursor).toBe(before);
+  });
 });
 
 describe('a scan never takes damage for absence', () => {
