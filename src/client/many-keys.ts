@@ -1,4 +1,5 @@
 import { KvError } from '../core/errors.js';
+import { abridge } from '../stdx/abridge.js';
 import { toHex } from '../stdx/bytes.js';
 import { bytesOf, type BytesLike } from './arguments.js';
 
@@ -38,6 +39,8 @@ export class KvManyError<T = unknown> extends KvError {
     this.name = 'KvManyError';
     this.failures = failures;
     this.results = results;
+    abridge(this, 'failures');
+    abridge(this, 'results');
   }
 }
 

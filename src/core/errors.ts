@@ -1,3 +1,4 @@
+import { abridge } from '../stdx/abridge.js';
 import type { Version } from './version/version.js';
 import type { TraceView } from './views/trace-views.js';
 
@@ -366,13 +367,13 @@ export class KvError extends Error {
    * For KV_SUPERSEDED: the key's highest known version, or the lower bound that a new version must
    * exceed.
    */
-  readonly supersededBy: Version | undefined;
+  declare readonly supersededBy: Version | undefined;
   /** For KV_CONDITION_FAILED: the first condition that did not hold. */
-  readonly condition: FailedCondition | undefined;
+  declare readonly condition: FailedCondition | undefined;
   /** For a traced serial write that a condition, counter or id refused. */
-  readonly trace: TraceView | undefined;
+  declare readonly trace: TraceView | undefined;
   /** If set, `row.retryable` is false whatever the code, and this says what to do instead. */
-  readonly unsafeRetry: string | undefined;
+  declare readonly unsafeRetry: string | undefined;
 
   constructor(code: ErrorCode, message: string, options: KvErrorOptions = {}) {
     super(message, options.cause === undefined ? undefined : { cause: options.cause });
@@ -381,10 +382,15 @@ export class KvError extends Error {
     this.outcome = options.outcome ?? 'not_applied';
     this.replicas = options.replicas ?? [];
     this.hints = options.hints ?? [];
-    this.supersededBy = options.supersededBy;
-    this.condition = options.condition;
-    this.trace = options.trace;
-    this.unsafeRetry = options.unsafeRetry;
+    // Absent fields stay unset, so that they are not printed.
+    if (options.supersededBy !== undefined) this.supersededBy = options.supersededBy;
+    if (options.condition !== undefined) this.condition = options.condition;
+    if (options.trace !== undefined) this.trace = options.trace;
+    if (options.unsafeRetry !== undefined) this.unsafeRetry = options.unsafeRetry;
+    if (this.replicas.length > 0) abridge(this, 'replicas');
+    if (this.condition !== undefined) abridge(this, 'condition');
+    if (this.trace !== undefined) abridge(this, 'trace');
+    if (this.cause instanceof KvError || Array.isArray(this.cause)) abridge(this, 'cause');
   }
 
   get row(): ErrorRow {

@@ -1,3 +1,4 @@
+import '../../rpc/load-grpc.js';
 import type { AdminCalls } from '../../core/admin-calls.js';
 import type { KvError } from '../../core/errors.js';
 import type { ClientRequest, ClientResult } from '../../core/operations.js';
