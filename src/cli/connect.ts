@@ -27,6 +27,7 @@ export function connect(
     transport: new GrpcClientTransport(env, { dialMs: options.dialTimeoutMs, ...options.security }),
     timeoutMs: options.timeoutMs,
     routing: 'any',
+    failFast: true,
     clusterChoice: options.clusterChoice,
     onWarning: options.onWarning,
   });

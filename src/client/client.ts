@@ -12,7 +12,7 @@ import type { GossipView } from '../core/views/gossip-views.js';
 import type { HintsAction, HintsDone } from '../core/views/hint-views.js';
 import type { NamespacesView } from '../core/views/namespace-views.js';
 import type { NodeDetailView } from '../core/views/node-views.js';
-import type { RepairAnswer, RepairCall, RepairScope } from '../core/views/repair-views.js';
+import type { RepairAnswer } from '../core/views/repair-views.js';
 import type { OwnersQuery, OwnersView, RingView } from '../core/views/ring-views.js';
 import type { StatusView } from '../core/views/status-views.js';
 import { readU32be } from '../stdx/bytes.js';
@@ -31,9 +31,10 @@ import {
 import { ClusterPin } from './cluster-pin.js';
 import { addressOf, Connections } from './connections.js';
 import { getResult, type GetResult } from './get-result.js';
-import { entriesOf, keysOf, runMany } from './many-keys.js';
+import { entriesOf, keysOf, runMany, type GivenKey } from './many-keys.js';
 import type { Merge } from './merges.js';
-import { NodeCalls, type NodeEndpoint } from './node-calls.js';
+import { NodeCalls, type NodeEndpoint, type Question } from './node-calls.js';
+import { clientClosed, OpenCalls } from './open-calls.js';
 import { OperationWindow } from './operation-window.js';
 import { runOperation, type OperationContext } from './operation.js';
 import {
@@ -50,13 +51,15 @@ import {
   type TransactOptions,
   type WriteOptions,
 } from './options.js';
+import { Persistence } from './persistence.js';
 import { allRoutes, isLocal, type RouteSources } from './policies/route-policy.js';
+import { repairCall, type RepairOrder } from './repair-order.js';
 import { requestRefusal, transactRequest, writeRequest } from './requests.js';
 import { RetryBudget } from './retry-budget.js';
 import { RingCopy } from './ring-copy.js';
 import { Scan, type ScanOptions } from './scan.js';
 import { transactionOf, type TransactionInput } from './transaction-input.js';
-import { runTransaction, type TransactionScope } from './transaction.js';
+import { runTransaction, type TransactionParts, type TransactionScope } from './transaction.js';
 import type { Endpoint } from './transport.js';
 
 export type { ClientOptions, ReadOptions, WriteOptions };
@@ -84,8 +87,9 @@ export class KvClient {
   readonly #writerHi: number;
   readonly #writerLo: number;
   readonly #ring: RingCopy;
+  readonly #calls: OpenCalls;
+  readonly #timeoutMs: number;
   #operations = 0;
-  #closed = false;
 
   constructor(options: ClientOptions) {
     checkOptions<ClientOptions>(options, CLIENT_OPTIONS, {
@@ -93,24 +97,33 @@ export class KvClient {
       required: ['endpoints', 'transport', 'clock', 'random'],
     });
     this.#options = options;
+    this.#timeoutMs = options.timeoutMs ?? LIMITS.clientTotalMs;
+    const persistence = new Persistence(options);
+    const shut = (): void => {
+      persistence.close();
+      this.#context.window.close(clientClosed());
+      this.#connections.close();
+    };
+    this.#calls = new OpenCalls({ clock: options.clock, timeoutMs: this.#timeoutMs, shut });
     this.#pin = new ClusterPin({
       options,
       connect: (endpoint) => this.#connections.to(endpoint),
-      known: () => (this.#closed ? [] : allRoutes(ANYWHERE, this.#context.sources)),
+      known: () => (this.#calls.isClosed ? [] : allRoutes(ANYWHERE, this.#context.sources)),
     });
     this.#connections = new Connections(options.transport, options.clock, (address, clusterId) =>
       this.#pin.admit(address, clusterId),
     );
     this.#order = new AnswerOrder(options.clock, this.#connections);
     this.#nodes = new NodeCalls({
+      persistence,
       pin: this.#pin,
       order: this.#order,
       clock: options.clock,
       connections: this.#connections,
       routes: () => allRoutes(ANYWHERE, this.#context.sources),
-      isClosed: () => this.#closed,
+      isClosed: () => this.#calls.isClosed,
     });
-    this.#ring = this.#ringCopy();
+    this.#ring = this.#ringCopy(persistence);
     const writer = options.random.bytes(8);
     this.#writerHi = readU32be(writer, 0);
     this.#writerLo = readU32be(writer, 4);
@@ -119,6 +132,7 @@ export class KvClient {
       random: options.random,
       budget: new RetryBudget(),
       window: new OperationWindow(options.clock),
+      persistence,
       sources: this.#sources(),
       refresh: () => {
         if (options.routing !== 'any') this.#ring.renew();
@@ -127,7 +141,7 @@ export class KvClient {
         this.#hlc.observe(version);
       },
       issue: () => this.#issue(),
-      isClosed: () => this.#closed,
+      isClosed: () => this.#calls.isClosed,
     };
   }
 
@@ -213,7 +227,7 @@ export class KvClient {
     FUNCTION('body', body);
     // Always strict: an `id` cannot cover attempts with different content, and must not be ignored.
     checkOptions<WriteOptions>(options, OPERATION_OPTIONS);
-    const { clock, random, timeoutMs } = this.#options;
+    const { clock, random } = this.#options;
     // With an explicit level, even the reads fail in a namespace of another mode.
     const serial = { ...options, level: options.level ?? 'serial' };
     const explained = (error: unknown): never => {
@@ -222,17 +236,15 @@ export class KvClient {
       const message = 'transaction() needs a namespace in serial mode';
       throw new KvError('KV_LEVEL_NOT_HERE', message, { cause: error });
     };
-    return await runTransaction(
-      {
-        tag: bytesOf('tag', tag),
-        clock,
-        random,
-        timeoutMs: options.timeoutMs ?? timeoutMs ?? LIMITS.clientTotalMs,
-        get: (key) => this.get(key, serial).catch(explained),
-        commit: (input) => this.transact(input, serial),
-      },
-      body,
-    );
+    const parts: TransactionParts = {
+      tag: bytesOf('tag', tag),
+      clock,
+      random,
+      timeoutMs: options.timeoutMs ?? this.#timeoutMs,
+      get: (key) => this.#calls.step(() => this.get(key, serial)).catch(explained),
+      commit: (input) => this.#calls.step(() => this.transact(input, serial)),
+    };
+    return await this.#calls.run(() => runTransaction(parts, body));
   }
 
   /**
@@ -242,12 +254,17 @@ export class KvClient {
   async update(key: BytesLike, merge: Merge, options: WriteOptions = {}): Promise<WriteResult> {
     FUNCTION('merge', merge);
     const bytes = bytesOf('key', key);
-    const { values, context } = await this.get(bytes, options);
-    if (context === undefined)
-      throw new KvError('KV_WRONG_MODE', 'update() needs a namespace in siblings mode');
-    const merged = await merge(values);
-    if (merged === null) return await this.delete(bytes, { ...options, context });
-    return await this.put(bytes, bytesOf('the result of merge', merged), { ...options, context });
+    return await this.#calls.run(async () => {
+      const { values, context } = await this.get(bytes, options);
+      if (context === undefined)
+        throw new KvError('KV_WRONG_MODE', 'update() needs a namespace in siblings mode');
+      const merged = await merge(values);
+      const value = merged === null ? undefined : bytesOf('the result of merge', merged);
+      const seen = { ...options, context };
+      return await this.#calls.step(() =>
+        value === undefined ? this.delete(bytes, seen) : this.put(bytes, value, seen),
+      );
+    });
   }
 
   /**
@@ -260,7 +277,7 @@ export class KvClient {
   ): Promise<readonly GetResult[]> {
     const list = keysOf(keys);
     this.#check<WriteOptions>(options, OPERATION_OPTIONS);
-    return await runMany(list, (key) => this.get(key, options));
+    return await this.#many(list, (key) => this.get(key, options));
   }
 
   /**
@@ -273,7 +290,7 @@ export class KvClient {
   ): Promise<readonly WriteResult[]> {
     const { keys, values } = entriesOf(entries);
     this.#check<WriteOptions>(options, OPERATION_OPTIONS);
-    return await runMany(keys, (key, i) => this.put(key, values[i]!, options));
+    return await this.#many(keys, (key, i) => this.put(key, values[i]!, options));
   }
 
   /** Deletes many keys. @throws KvManyError if any key fails; the others are deleted */
@@ -283,7 +300,7 @@ export class KvClient {
   ): Promise<readonly WriteResult[]> {
     const list = keysOf(keys);
     this.#check<WriteOptions>(options, OPERATION_OPTIONS);
-    return await runMany(list, (key) => this.delete(key, options));
+    return await this.#many(list, (key) => this.delete(key, options));
   }
 
   /**
@@ -291,9 +308,14 @@ export class KvClient {
    * sent until the result is iterated.
    */
   scan(options: ScanOptions = {}): Scan {
-    const { sources, observe } = this.#context;
+    const { sources, observe, persistence } = this.#context;
     const parts = { options: this.#options, ring: this.#ring, pin: this.#pin, order: this.#order };
-    return new Scan({ sources, observe, ...parts }, options);
+    return new Scan({ sources, observe, persistence, ...parts }, options);
+  }
+
+  /** Resolves once an endpoint replies, as `connect` does. @throws KvError */
+  async ready(): Promise<void> {
+    await this.#calls.run(() => this.#nodes.reachAny(this.#options.endpoints, this.#timeoutMs));
   }
 
   async describe(): Promise<DescribeView> {
@@ -375,12 +397,12 @@ export class KvClient {
     ask: (connection: AdminCalls, timeoutMs: number) => Promise<T>,
   ): Promise<T> {
     ENDPOINT('node', node);
-    return await this.#nodes.ask(node, ask, this.#options.timeoutMs ?? LIMITS.clientTotalMs);
+    return await this.#calls.run(() => this.#nodes.ask(node, ask, this.#timeoutMs));
   }
 
   /** Tries each node in turn until one replies. @throws KvError */
   async askAny<T>(question: (node: AdminCalls, timeoutMs: number) => Promise<T>): Promise<T> {
-    return await this.#nodes.askAny(question, this.#options.timeoutMs ?? LIMITS.clientTotalMs);
+    return await this.#calls.run(() => this.#nodes.askAny(question, this.#timeoutMs));
   }
 
   /** Runs an action on the hints that one node stores. */
@@ -404,23 +426,20 @@ export class KvClient {
   ): AsyncIterable<WatchTick> {
     ENDPOINT('endpoint', endpoint);
     this.#check(options, { intervalMs: MILLISECONDS });
-    return this.#nodes.watch(endpoint, options, signal);
+    return this.#nodes.watch(endpoint, { ...options, timeoutMs: this.#timeoutMs }, signal);
   }
 
   /**
-   * Closes all connections and fails in-flight and queued operations. Takes effect immediately,
-   * even if not awaited.
+   * Refuses new calls and closes all connections. If awaited, it first lets the calls that have
+   * started finish, each within its timeout. If not, it fails them at once.
    */
   close(): PromiseLike<void> {
-    this.#closed = true;
-    this.#context.window.close(new KvError('KV_UNREACHABLE', 'the client is closed'));
-    this.#connections.close();
-    return Promise.resolve();
+    return this.#calls.close();
   }
 
   /** Calls `close()` at the end of a block that declares `await using kv = await connect()`. */
   [Symbol.asyncDispose](): PromiseLike<void> {
-    return this.close();
+    return Promise.resolve(this.close());
   }
 
   /**
@@ -432,13 +451,10 @@ export class KvClient {
   }
 
   /** Like `askAny`, for a question whose answer names its cluster. */
-  #askOwn<T extends { readonly clusterId: string }>(
-    question: (node: AdminCalls, timeoutMs: number) => Promise<T>,
-  ): Promise<T> {
-    return this.#nodes.askAny(
-      async (node, ms) => this.#pin.admitReply(node.endpoint, await question(node, ms)),
-      this.#options.timeoutMs ?? LIMITS.clientTotalMs,
-    );
+  #askOwn<T extends { readonly clusterId: string }>(question: Question<T>): Promise<T> {
+    const admitted: Question<T> = async (node, ms) =>
+      await this.#pin.admitReply(node.endpoint, await question(node, ms));
+    return this.#calls.run(() => this.#nodes.askAny(admitted, this.#timeoutMs));
   }
 
   /** Uses getters, because the ring can change between uses. */
@@ -474,7 +490,7 @@ export class KvClient {
     );
     if (result.kind !== 'read')
       throw new KvError('KV_INTERNAL', `received a write response to a ${kind} request`);
-    if (!result.found && !this.#closed) await this.#pin.confirmAbsence();
+    if (!result.found && !this.#calls.isClosed) await this.#pin.confirmAbsence();
     return result;
   }
 
@@ -485,34 +501,48 @@ export class KvClient {
     return result;
   }
 
+  #many<T>(
+    keys: readonly GivenKey[],
+    run: (key: Uint8Array, i: number) => Promise<T>,
+  ): Promise<readonly T[]> {
+    const all = (): Promise<readonly T[]> =>
+      runMany(keys, (key, i) => this.#calls.step(() => run(key, i)));
+    // On a closed client each key fails by itself, so that the error lists them.
+    return this.#calls.isOpen ? this.#calls.run(all) : runMany(keys, run);
+  }
+
   async #run(request: ClientRequest, options: ReadOptions): Promise<ClientResult> {
-    if (this.#closed) throw new KvError('KV_UNREACHABLE', 'the client is closed');
-    const refusal = requestRefusal(request, this.#options.clock);
-    if (refusal !== undefined) throw refusal;
-    const { clock, routing } = this.#options;
-    let timeoutMs = options.timeoutMs ?? this.#options.timeoutMs ?? LIMITS.clientTotalMs;
-    const start = this.#operations++;
-    const local = isLocal(request.level);
-    if (local || routing !== 'any') this.#ring.keepFresh();
-    if (!this.#pin.isSettled) timeoutMs = await this.#pin.choose(timeoutMs, options);
-    if (local && this.#ring.map === undefined) {
-      const beganMs = clock.monotonicMs();
-      await this.#ring.known(timeoutMs);
-      timeoutMs -= clock.monotonicMs() - beganMs;
-    }
-    const call = { request, timeoutMs, start, signal: options.signal };
-    const end = await new Promise<ClientResult | KvError>((resolve) => {
-      runOperation(this.#context, call, (result) => {
-        // Order this client's next write after every version it has read or written.
-        if (!(result instanceof KvError) && result.version !== undefined)
-          this.#hlc.observe(result.version);
-        resolve(result);
+    this.#calls.beginRequest();
+    try {
+      const refusal = requestRefusal(request, this.#options.clock);
+      if (refusal !== undefined) throw refusal;
+      const { clock, routing } = this.#options;
+      let timeoutMs = options.timeoutMs ?? this.#timeoutMs;
+      const start = this.#operations++;
+      const local = isLocal(request.level);
+      if (local || routing !== 'any') this.#ring.keepFresh();
+      if (!this.#pin.isSettled) timeoutMs = await this.#pin.choose(timeoutMs, options);
+      if (local && this.#ring.map === undefined) {
+        const beganMs = clock.monotonicMs();
+        await this.#ring.known(timeoutMs);
+        timeoutMs -= clock.monotonicMs() - beganMs;
+      }
+      const call = { request, timeoutMs, start, signal: options.signal };
+      const end = await new Promise<ClientResult | KvError>((resolve) => {
+        runOperation(this.#context, call, (result) => {
+          // Order this client's next write after every version it has read or written.
+          if (!(result instanceof KvError) && result.version !== undefined)
+            this.#hlc.observe(result.version);
+          resolve(result);
+        });
       });
-    });
-    if (!(end instanceof KvError)) return end;
-    // The error was created in the reply handler. Recapture its stack so that it shows the caller.
-    Error.captureStackTrace(end);
-    throw errorForCaller(request, end);
+      if (!(end instanceof KvError)) return end;
+      // The error was created in the reply handler. Recapture its stack so that it shows the caller.
+      Error.captureStackTrace(end);
+      throw errorForCaller(request, end);
+    } finally {
+      this.#calls.endRequest();
+    }
   }
 
   #issue(): Version {
@@ -525,19 +555,23 @@ export class KvClient {
     };
   }
 
-  #ringCopy(): RingCopy {
+  #ringCopy(persistence: Persistence): RingCopy {
     const { clock, dc, endpoints } = this.#options;
     return new RingCopy({
       clock,
       dc,
+      persistence,
       ask: () =>
-        this.#askOwn(async (by, ms) => {
-          const view = await by.describe(ms);
-          return { by, view, clusterId: view.clusterId };
-        }),
+        this.#nodes.askEachOnce(
+          async (by, ms) => ({
+            by,
+            view: await this.#pin.admitReply(by.endpoint, await by.describe(ms)),
+          }),
+          this.#timeoutMs,
+        ),
       connections: () => allRoutes(ANYWHERE, this.#context.sources),
       taken: ({ nodes }) => {
-        if (this.#closed) return;
+        if (this.#calls.isClosed) return;
         this.#nodes.learn(
           nodes.map(({ nodeId, endpoint }) => ({ nodeId, address: addressOf(endpoint) })),
         );
@@ -545,19 +579,4 @@ export class KvClient {
       },
     });
   }
-}
-
-/** A repair request as callers pass it: the scope's key may be a string. */
-type RepairOrder =
-  | RepairCall
-  | {
-      readonly action: 'plan' | 'start';
-      readonly scope: Omit<RepairScope, 'key'> & { readonly key?: BytesLike | undefined };
-    };
-
-/** Converts the scope's key to bytes. @throws TypeError for an unsupported key type */
-function repairCall(order: RepairOrder): RepairCall {
-  if (!('scope' in order) || order.scope.key === undefined) return order as RepairCall;
-  const scope = { ...order.scope, key: bytesOf('scope.key', order.scope.key) };
-  return { ...order, scope };
 }

@@ -1,7 +1,7 @@
-import { KvError } from '../core/errors.js';
 import { LIMITS } from '../core/limits.js';
 import type { Clock } from '../env/clock.js';
 import { NodeHealth } from './node-health.js';
+import { clientClosed } from './open-calls.js';
 import type { AdmitsCluster, ClientConnection, ClientTransport, Endpoint } from './transport.js';
 
 /** Holds one connection per endpoint, from first use until the client closes. */
@@ -35,7 +35,7 @@ export class Connections {
    * @throws KvError KV_UNREACHABLE after `close`, because a new connection would leak
    */
   to(endpoint: Endpoint): ClientConnection {
-    if (this.#closed) throw new KvError('KV_UNREACHABLE', 'the client is closed');
+    if (this.#closed) throw clientClosed();
     const known = this.#byObject.get(endpoint);
     if (known !== undefined) return known;
     const address = addressOf(endpoint);

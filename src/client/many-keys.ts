@@ -45,7 +45,7 @@ export class KvManyError<T = unknown> extends KvError {
 }
 
 /** A key as the caller passed it, and a copy of its bytes. */
-interface GivenKey {
+export interface GivenKey {
   readonly given: BytesLike;
   readonly bytes: Uint8Array;
 }

@@ -1,12 +1,13 @@
 import type { AdminCalls } from '../core/admin-calls.js';
-import { KvError } from '../core/errors.js';
+import { expected, KvError } from '../core/errors.js';
 import { LIMITS } from '../core/limits.js';
 import type { WatchTick } from '../core/views/event-views.js';
 import type { Clock } from '../env/clock.js';
 import type { AnswerOrder } from './answer-order.js';
 import type { ClusterPin } from './cluster-pin.js';
 import { addressOf, type Connections } from './connections.js';
-import { mergeErrors } from './merge-errors.js';
+import { isRefusal, mergeErrors } from './merge-errors.js';
+import type { Persistence } from './persistence.js';
 import { NotForwarded, type ClientConnection, type Endpoint } from './transport.js';
 
 /** A cluster node and its advertised client address. */
@@ -21,6 +22,7 @@ export interface NodeCallsParts {
   readonly connections: Connections;
   readonly order: AnswerOrder;
   readonly pin: ClusterPin;
+  readonly persistence: Persistence;
   readonly isClosed: () => boolean;
   /** Connections that can forward a request, best first. */
   readonly routes: () => readonly ClientConnection[];
@@ -32,10 +34,20 @@ interface Way {
   readonly calls: AdminCalls;
 }
 
+/** A watch that has produced its first result. */
+interface OpenWatch {
+  readonly first: IteratorResult<WatchTick, unknown>;
+  readonly ticks: AsyncIterator<WatchTick, unknown>;
+}
+
 /**
  * Fraction of the remaining time given to a forwarded call. The rest is reserved for another route.
  */
 const FORWARD_SHARE = 0.8;
+const ATTEMPT_MS = LIMITS.requestMs + LIMITS.dialMs;
+
+/** An admin request to whichever node is tried. */
+export type Question<T> = (node: ClientConnection, timeoutMs: number) => Promise<T>;
 
 /**
  * Calls specific nodes through any reachable node, because the client may not be able to reach
@@ -64,21 +76,49 @@ export class NodeCalls {
     this.#idByAddress = known;
   }
 
-  /** Tries each node of the client's cluster in turn until one replies. @throws KvError */
-  async askAny<T>(
-    question: (node: ClientConnection, timeoutMs: number) => Promise<T>,
+  /** Resolves once an endpoint replies. Asks all at once, so that a dead one delays nothing. */
+  async reachAny(endpoints: readonly Endpoint[], timeoutMs: number): Promise<void> {
+    const describe = (endpoint: Endpoint, leftMs: number): Promise<unknown> =>
+      this.#askOnce(endpoint, (node, ms) => node.describe(ms), {
+        leftMs,
+        tried: new TriedWays(this.#parts.order),
+      });
+    await this.#parts.persistence.repeat(async (leftMs) => {
+      try {
+        await Promise.any(endpoints.map((endpoint) => describe(endpoint, leftMs)));
+      } catch (error) {
+        if (!(error instanceof AggregateError)) throw error;
+        const errors = error.errors.map(expected);
+        throw errors.find(isRefusal) ?? mergeErrors(errors);
+      }
+    }, timeoutMs);
+  }
+
+  /** Tries the nodes of the client's cluster in turn until one replies. @throws KvError */
+  askAny<T>(question: Question<T>, timeoutMs: number): Promise<T> {
+    return this.#parts.persistence.repeat(
+      (leftMs, round) => this.askEachOnce(question, leftMs, ATTEMPT_MS * 2 ** round),
+      timeoutMs,
+    );
+  }
+
+  /** Like `askAny`, but tries each node once. While there are others, one gets `attemptMs`. */
+  async askEachOnce<T>(
+    question: Question<T>,
     timeoutMs: number,
+    attemptMs = ATTEMPT_MS,
   ): Promise<T> {
     const { clock, order, pin, isClosed } = this.#parts;
     const deadlineMs = clock.monotonicMs() + timeoutMs;
     if (!pin.isCurrent) await pin.choose(timeoutMs);
     const errors: KvError[] = [];
-    for (const node of order.of(this.#parts.routes())) {
+    const nodes = order.of(this.#parts.routes());
+    for (const node of nodes) {
       const leftMs = deadlineMs - clock.monotonicMs();
       if (leftMs <= 0 || isClosed()) break;
       order.asked(node);
       try {
-        const ms = Math.min(leftMs, LIMITS.requestMs + LIMITS.dialMs);
+        const ms = nodes.length > 1 ? Math.min(leftMs, attemptMs) : leftMs;
         if (pin.isStranger(node.endpoint)) await pin.verify(node, ms);
         const answer = await question(node, ms);
         order.answered(node);
@@ -98,10 +138,23 @@ export class NodeCalls {
     question: (node: AdminCalls, timeoutMs: number) => Promise<T>,
     timeoutMs: number,
   ): Promise<T> {
+    const { order, persistence } = this.#parts;
+    let tried = new TriedWays(order);
+    const round = (leftMs: number): Promise<T> => {
+      tried = new TriedWays(order);
+      return this.#askOnce(target, question, { leftMs, tried });
+    };
+    return await persistence.repeat(round, timeoutMs, () => tried.isReportedDown);
+  }
+
+  async #askOnce<T>(
+    target: Endpoint | NodeEndpoint,
+    question: (node: AdminCalls, timeoutMs: number) => Promise<T>,
+    { leftMs: timeoutMs, tried }: { readonly leftMs: number; readonly tried: TriedWays },
+  ): Promise<T> {
     const { clock, order, pin } = this.#parts;
     const deadlineMs = clock.monotonicMs() + timeoutMs;
     if ('node' in target && !pin.isSettled) await pin.choose(timeoutMs);
-    const tried = new TriedWays(order);
     for (const way of this.#waysTo(target, tried)) {
       const leftMs = deadlineMs - clock.monotonicMs();
       if (leftMs <= 0) break;
@@ -125,27 +178,48 @@ export class NodeCalls {
    */
   async *watch(
     target: Endpoint | NodeEndpoint,
-    options: { readonly intervalMs: number },
+    options: { readonly intervalMs: number; readonly timeoutMs: number },
     signal: AbortSignal,
   ): AsyncGenerator<WatchTick, void, undefined> {
+    const { order, persistence } = this.#parts;
+    let tried = new TriedWays(order);
+    const round = (): Promise<OpenWatch> => {
+      tried = new TriedWays(order);
+      return this.#openWatch(target, (calls) => calls.watch(options, signal), tried);
+    };
+    const isFinal = (): boolean => tried.isReportedDown || signal.aborted;
+    const opened = await persistence
+      .repeat(round, options.timeoutMs, isFinal)
+      .catch((error: unknown) => {
+        if (!signal.aborted) throw error;
+      });
+    if (opened === undefined) return;
+    // After the first tick the caller has seen part of the stream, so it decides whether to restart.
+    const { first, ticks } = opened;
+    try {
+      for (let next = first; next.done !== true; next = await ticks.next()) yield next.value;
+    } finally {
+      await ticks.return?.();
+    }
+  }
+
+  async #openWatch(
+    target: Endpoint | NodeEndpoint,
+    open: (calls: AdminCalls) => AsyncIterable<WatchTick>,
+    tried: TriedWays,
+  ): Promise<OpenWatch> {
     const { order, pin } = this.#parts;
-    const tried = new TriedWays(order);
     for (const way of this.#waysTo(target, tried)) {
-      let hasTicked = false;
       order.asked(way.connection);
+      const ticks = open(way.calls)[Symbol.asyncIterator]();
       try {
-        for await (const tick of way.calls.watch(options, signal)) {
-          if (!hasTicked && 'node' in target)
-            await pin.admitReply(way.connection.endpoint, tick.status);
-          if (!hasTicked) order.answered(way.connection);
-          hasTicked = true;
-          yield tick;
-        }
-        return;
+        const first = await ticks.next();
+        if (first.done === true) return { first, ticks };
+        if ('node' in target) await pin.admitReply(way.connection.endpoint, first.value.status);
+        order.answered(way.connection);
+        return { first, ticks };
       } catch (error) {
-        // After the first tick the caller has seen part of the stream, so it decides whether to
-        // restart.
-        if (hasTicked) throw error;
+        await ticks.return?.();
         tried.failed(way, error);
       }
     }
@@ -200,6 +274,11 @@ class TriedWays {
 
   constructor(order: AnswerOrder) {
     this.#order = order;
+  }
+
+  /** Whether another node has answered that it cannot reach the target. */
+  get isReportedDown(): boolean {
+    return this.#unreached !== undefined;
   }
 
   /** The error to throw once every route has failed. */

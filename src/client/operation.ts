@@ -15,7 +15,9 @@ import type { Clock, Timer } from '../env/clock.js';
 import type { Random } from '../env/random.js';
 import { onAbort } from '../stdx/on-abort.js';
 import { mergeErrors } from './merge-errors.js';
+import { clientClosed } from './open-calls.js';
 import { WindowPlace, type OperationWindow, type Sendable } from './operation-window.js';
+import type { Persistence } from './persistence.js';
 import { decideRetry, type Patience } from './policies/retry-policy.js';
 import { allRoutes, firstRoute, isLocal, type RouteSources } from './policies/route-policy.js';
 import type { RetryBudget } from './retry-budget.js';
@@ -27,6 +29,7 @@ export interface OperationContext {
   readonly random: Random;
   readonly budget: RetryBudget;
   readonly window: OperationWindow;
+  readonly persistence: Persistence;
   readonly sources: RouteSources;
   /** Called after a failure that refreshing the ring might avoid. */
   readonly refresh: () => void;
@@ -182,7 +185,7 @@ class Operation implements Sendable {
 
   #attempt(): void {
     if (this.#context.isClosed()) {
-      this.#end(this.#verdict(new KvError('KV_UNREACHABLE', 'the client is closed')));
+      this.#end(this.#verdict(clientClosed()));
       return;
     }
     const connection = this.#pick();
@@ -331,15 +334,18 @@ class Operation implements Sendable {
 
   /**
    * Whether the endpoints are wrong or no node is running. That is assumed if no node has ever
-   * replied and every known node failed its handshake or refused a connection, some twice.
+   * replied and every known node failed its handshake or, with `failFast`, refused a connection,
+   * some twice.
    */
   #nobodyThere(error: KvError): boolean {
     if (error.code !== 'KV_UNREACHABLE' || this.#unknown !== undefined) return false;
-    if (this.#context.window.hasHeard) return false;
+    const { window, persistence } = this.#context;
+    if (window.hasHeard) return false;
     const routes = allRoutes(this.#call.request, this.#context.sources);
     if (routes.every((route) => this.#unreached?.get(route) instanceof HandshakeError)) return true;
     const broken = routes.every((connection) => connection.state() === 'broken');
-    return broken && this.#tried.length > routes.length + 1;
+    if (!broken || this.#tried.length <= routes.length + 1) return false;
+    return ![...(this.#unreached?.values() ?? [])].some((one) => persistence.mayPass(one));
   }
 
   #giveIn(answer: KvError, why: string): KvError {

@@ -53,6 +53,11 @@ export interface ClientOptions {
    * become process warnings.
    */
   readonly onWarning?: ((warning: KvError) => void) | undefined;
+  /**
+   * Give up before the timeout if nothing listens at any node's address, or no node is ready. This
+   * suits a command line.
+   */
+  readonly failFast?: boolean | undefined;
   /** Reject unknown options, as clients from `connect()` do. By default they are ignored. */
   readonly strict?: boolean | undefined;
 }
@@ -151,6 +156,7 @@ export const CLIENT_OPTIONS = {
   namespace: TEXT,
   clusterChoice: oneOf('majority', 'majority-or-first', 'first'),
   onWarning: FUNCTION,
+  failFast: FLAG,
   strict: FLAG,
 };
 

@@ -3,6 +3,7 @@ import { KvError } from '../core/errors.js';
 import { LIMITS } from '../core/limits.js';
 import type { DescribeView } from '../core/views/describe-views.js';
 import type { Clock } from '../env/clock.js';
+import type { Persistence } from './persistence.js';
 import { TokenMap } from './token-map.js';
 import type { ClientConnection } from './transport.js';
 
@@ -12,6 +13,7 @@ export interface RingCopyParts {
   readonly dc: string | undefined;
   /** Tries each node in turn until one replies. @throws KvError */
   readonly ask: () => Promise<Told>;
+  readonly persistence: Persistence;
   /** All candidate connections. */
   readonly connections: () => readonly ClientConnection[];
   /** Called with each newly adopted token map. */
@@ -81,6 +83,10 @@ export class RingCopy {
 
   /** Resolves once the ring is known. @throws KvError if no node returns it in time */
   async known(timeoutMs: number): Promise<void> {
+    await this.#parts.persistence.repeat((leftMs) => this.#fetched(leftMs), timeoutMs);
+  }
+
+  async #fetched(timeoutMs: number): Promise<void> {
     if (this.#map !== undefined) return;
     this.renew();
     const asking = this.#asking;

@@ -10,6 +10,7 @@ import type { ClusterPin } from './cluster-pin.js';
 import { addressOf } from './connections.js';
 import { mergeErrors } from './merge-errors.js';
 import type { ClientOptions, ReadOptions } from './options.js';
+import type { Persistence } from './persistence.js';
 import { allRoutes, isLocal, type RouteSources } from './policies/route-policy.js';
 import type { RingCopy } from './ring-copy.js';
 import type { ClientConnection } from './transport.js';
@@ -21,6 +22,7 @@ export interface PageSource {
   readonly ring: RingCopy;
   readonly pin: ClusterPin;
   readonly order: AnswerOrder;
+  readonly persistence: Persistence;
   /** Orders the client's later writes after a version that it has read. */
   readonly observe: (version: Version) => void;
 }
@@ -35,6 +37,7 @@ const OF_ONE_NODE: readonly ErrorCode[] = [
 ];
 
 const LONGEST_ATTEMPT_MS = 30_000;
+const SHORTEST_ATTEMPT_MS = 50;
 
 /**
  * Fetches one page from the first node that can serve it, retrying until the timeout.
@@ -65,10 +68,14 @@ export async function fetchPage(
     }
     const all = [...errors.values()];
     const replied = all.find((error) => mayPass(error) && error.code !== 'KV_UNREACHABLE');
-    // A scan that has begun waits for a node to restart. One that reaches nobody fails at once.
-    const isWorthWaiting = request.cursor === '' ? replied !== undefined : all.some(mayPass);
-    const restMs = backoff.nextMs();
-    if (!isWorthWaiting || 2 * restMs >= leftMs()) throw replied ?? mergeErrors(all);
+    // Even with `failFast`, a scan that has begun waits for a node to restart.
+    const isWorthWaiting =
+      replied !== undefined ||
+      all.some((error) =>
+        request.cursor === '' ? source.persistence.mayPass(error) : mayPass(error),
+      );
+    if (!isWorthWaiting || leftMs() < 2 * SHORTEST_ATTEMPT_MS) throw replied ?? mergeErrors(all);
+    const restMs = Math.min(backoff.nextMs(), leftMs() / 2);
     await pause(clock, restMs, signal ?? new AbortController().signal);
   }
 }

@@ -15,6 +15,13 @@ const REASONS: readonly (readonly [pattern: RegExp, reason: string])[] = [
   [/Connection dropped/, 'the connection dropped'],
 ];
 
+/** A connection that was established, and then lost before the call ended. */
+export class ConnectionDropped extends KvError {
+  constructor(message: string) {
+    super('KV_UNREACHABLE', message);
+  }
+}
+
 /** Matches gRPC's errors for a response that is not HTTP/2. */
 const NOT_HTTP2 = /Protocol error|bad client magic|HTTP\/1/i;
 
@@ -44,13 +51,23 @@ export function connectionError(
  * Whether a call failed because the connection was lost. A node can also return UNAVAILABLE over a
  * healthy connection, but then adds a coded error.
  */
-export function isConnectionLost({ code, metadata }: StatusObject): boolean {
-  return code === codes.UNAVAILABLE && metadata.get(ERROR_TRAILER).length === 0;
+export function isConnectionLost(status: StatusObject): boolean {
+  return status.code === codes.UNAVAILABLE && !hasServerError(status);
+}
+
+/** Whether the connection or the stream was closed under a call, as a node's keepalive does. */
+export function isCutOff(status: StatusObject): boolean {
+  return isConnectionLost(status) || /RST_STREAM|^Call cancelled/.test(status.details);
+}
+
+/** Whether the node itself ended the call, with a coded error. */
+export function hasServerError({ metadata }: StatusObject): boolean {
+  return metadata.get(ERROR_TRAILER).length > 0;
 }
 
 /** Matches gRPC's errors for a call that was never sent. */
 const NEVER_SENT =
-  /ECONNREFUSED|EHOSTUNREACH|ENETUNREACH|ENOTFOUND|EAI_AGAIN|Name resolution|Failed to connect|Channel closed before/;
+  /^No connection established|^Stream refused by server|ECONNREFUSED|EHOSTUNREACH|ENETUNREACH|ENOTFOUND|EAI_AGAIN|Name resolution|Failed to connect|Channel closed before/;
 
 /**
  * Converts a failed mutating call to an error. If it was sent but got no response, it may have been
@@ -63,8 +80,8 @@ export function orderError(
   reached: boolean,
 ): KvError {
   const failure = connectionError(target, status);
-  const { code, details, metadata } = status;
-  const isAnswered = metadata.get(ERROR_TRAILER).length > 0 || failure.code !== 'KV_UNREACHABLE';
+  const { code, details } = status;
+  const isAnswered = hasServerError(status) || failure.code !== 'KV_UNREACHABLE';
   const isDropped = code !== codes.DEADLINE_EXCEEDED && code !== codes.CANCELLED;
   if (isAnswered || NEVER_SENT.test(details) || !(reached || isDropped)) return failure;
   const message = `${failure.message}; the command may have been executed`;

@@ -1,3 +1,4 @@
+import type { Socket } from 'node:net';
 import {
   Client,
   connectivityState,
@@ -6,14 +7,21 @@ import {
   type ClientDuplexStream,
   type ClientReadableStream,
   type MethodDefinition,
-  type ServiceError,
   type StatusObject,
 } from '@grpc/grpc-js';
 import { KvError } from '../core/errors.js';
 import { LIMITS } from '../core/limits.js';
+import { NoResponse } from '../core/no-response.js';
 import type { Clock } from '../env/clock.js';
 import { CHANNEL_OPTIONS } from './channel-options.js';
-import { connectionError, isConnectionLost, orderError } from './connection-error.js';
+import {
+  ConnectionDropped,
+  connectionError,
+  hasServerError,
+  isConnectionLost,
+  isCutOff,
+  orderError,
+} from './connection-error.js';
 import { DialCredentials, type DialSecurity } from './dial-credentials.js';
 
 /** A listener's address. */
@@ -29,6 +37,8 @@ const asIs = (bytes: Buffer): Buffer => bytes;
 
 /** Matches the time that keepalive takes to detect a dead host on an established connection. */
 const REDIAL_MS = 15_000;
+/** The `grpc-timeout` header has at most eight digits. */
+const HEADER_MAX_MS = 99_999_999;
 
 /** Dial timeouts, the message size limit and credentials. */
 export interface ConnectionBounds {
@@ -46,6 +56,7 @@ export class Connection {
   /** Dial timeout. */
   readonly dialMs: number;
   readonly #clock: Clock;
+  readonly #isDialLimitChosen: boolean;
   readonly #redialMs: number;
   readonly #receiveBytes: number;
   readonly #security: ConnectionBounds['security'];
@@ -64,14 +75,15 @@ export class Connection {
     target: Target,
     clock: Clock,
     {
-      dialMs = LIMITS.dialMs,
+      dialMs,
       redialMs = REDIAL_MS,
       receiveBytes = LIMITS.grpcReceiveBytes,
       security,
     }: ConnectionBounds = {},
   ) {
     this.target = target;
-    this.dialMs = dialMs;
+    this.dialMs = dialMs ?? LIMITS.dialMs;
+    this.#isDialLimitChosen = dialMs !== undefined;
     this.#redialMs = redialMs;
     this.#receiveBytes = receiveBytes;
     this.#clock = clock;
@@ -92,7 +104,28 @@ export class Connection {
 
   /** Converts the status that ended one of this connection's streams to a coded error. */
   errorOf(call: object, status: StatusObject): KvError {
-    return this.#handshakeError(call, status) ?? connectionError(this.target, status);
+    const error = this.#handshakeError(call, status);
+    if (error !== undefined) return error;
+    const failure = connectionError(this.target, status);
+    if (failure.code !== 'KV_UNREACHABLE' || hasServerError(status)) return failure;
+    const socket = this.#dialledWith.get(call)?.socket;
+    if (socket?.destroyed === true || (socket !== undefined && isCutOff(status)))
+      return new ConnectionDropped(failure.message);
+    const isGivenUp = status.code === codes.CANCELLED || status.code === codes.DEADLINE_EXCEEDED;
+    return isGivenUp ? this.dialTimeout('no response') : failure;
+  }
+
+  /** The error for a dial that timed out. A caller that chose the timeout wants to wait no longer. */
+  dialTimeout(why: string): KvError {
+    const message = `${addressOf(this.target)}: ${why}`;
+    return this.#isDialLimitChosen
+      ? new KvError('KV_UNREACHABLE', message)
+      : new NoResponse(message);
+  }
+
+  /** The socket that new calls use, if one has connected. */
+  socket(): Socket | undefined {
+    return this.#client === undefined ? undefined : this.#credentials.socket;
   }
 
   /**
@@ -118,25 +151,37 @@ export class Connection {
     { timeoutMs, isOrder }: { readonly timeoutMs: number; readonly isOrder: boolean },
   ): Promise<R> {
     const client = this.#current();
+    // gRPC's own deadline would ignore the clock, and expire before a buffered reply is read.
+    const headers = this.#headers();
+    if (timeoutMs <= HEADER_MAX_MS)
+      headers.set('grpc-timeout', `${Math.max(1, Math.ceil(timeoutMs))}m`);
     return new Promise((resolve, reject) => {
+      let isLate = false;
       const call = client.makeUnaryRequest<Q, R>(
         method.path,
         method.requestSerialize,
         method.responseDeserialize,
         request,
-        this.#headers(),
-        // gRPC expects a wall-clock deadline in ms.
-        { deadline: this.#clock.wallMs() + timeoutMs },
+        headers,
+        {},
         (error, response) => {
           dial.cancel();
-          if (error !== null) reject(this.#failure(client, error, { call, isOrder }));
-          else if (response === undefined) reject(new KvError('KV_INTERNAL', 'empty response'));
+          deadline.cancel();
+          if (error !== null) {
+            const { code, details, metadata } = error;
+            const status = { code: isLate ? codes.DEADLINE_EXCEEDED : code, details, metadata };
+            reject(this.#failure(client, status, { call, isOrder }));
+          } else if (response === undefined) reject(new KvError('KV_INTERNAL', 'empty response'));
           else resolve(response);
         },
       );
       this.#dialledWith.set(call, this.#credentials);
-      const dial = this.#clock.after(Math.min(this.dialMs, timeoutMs), () => {
+      const dial = this.#clock.after(this.dialMs, () => {
         if (!this.#isReached(client)) call.cancel();
+      });
+      const deadline = this.#clock.after(Math.max(0, timeoutMs), () => {
+        isLate = true;
+        call.cancel();
       });
     });
   }
@@ -176,6 +221,11 @@ export class Connection {
     if (isReady(client)) this.#discarded.add(client);
     client.close();
     this.#client = undefined;
+  }
+
+  /** Discards the connection of a failed call, unless another call has already replaced it. */
+  discardAfter(call: object): void {
+    if (this.#dialledWith.get(call) === this.#credentials) this.discard();
   }
 
   /** Whether a call on this client may have reached the server. */
@@ -228,7 +278,7 @@ export class Connection {
 
   #failure(
     client: Client,
-    error: ServiceError,
+    error: StatusObject,
     { call, isOrder }: { readonly call: object; readonly isOrder: boolean },
   ): KvError {
     const reached = this.#isReached(client);
@@ -236,13 +286,16 @@ export class Connection {
     if (isConnectionLost(error) && client === this.#client) this.discard();
     const refused = this.#handshakeError(call, error);
     if (refused !== undefined) return refused;
-    if (isOrder) return orderError(this.target, error, reached);
+    if (isOrder) {
+      const failure = orderError(this.target, error, reached);
+      return failure.code === 'KV_ANSWER_LOST' ? failure : this.errorOf(call, error);
+    }
     if (reached && error.code === codes.DEADLINE_EXCEEDED)
       return new KvError(
         'KV_READ_TIMEOUT',
         `${addressOf(this.target)}: timed out waiting for a response`,
       );
-    return connectionError(this.target, error);
+    return this.errorOf(call, error);
   }
 }
 

@@ -39,6 +39,7 @@ export class DialCredentials extends ChannelCredentials {
   readonly #plain = ChannelCredentials.createInsecure();
   readonly #secure: SecureDial | undefined;
   #failure: HandshakeError | undefined;
+  #socket: Socket | undefined;
 
   constructor(secure?: SecureDial) {
     super();
@@ -48,6 +49,11 @@ export class DialCredentials extends ChannelCredentials {
   /** Why the latest handshake failed. gRPC passes on only text, and only for the last address. */
   get failure(): HandshakeError | undefined {
     return this.#failure;
+  }
+
+  /** The latest socket that connected. */
+  get socket(): Socket | undefined {
+    return this.#socket;
   }
 
   override _isSecure(): boolean {
@@ -68,10 +74,10 @@ export class DialCredentials extends ChannelCredentials {
       connect: async (socket) => {
         // gRPC closes the socket when a connector fails.
         if (isClosed) throw new Error('the channel was closed');
-        last = socket;
+        this.#socket = last = socket;
         if (this.#secure === undefined) return await plain.connect(socket);
         const secured = startTls(socket, this.#secure);
-        last = secured;
+        this.#socket = last = secured;
         this.#failure = await verdictOn(secured, this.#secure);
         if (this.#failure === undefined) return { socket: secured, secure: true };
         secured.destroy();

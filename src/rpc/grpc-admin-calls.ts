@@ -65,7 +65,7 @@ export interface AdminCaller {
 }
 
 /** Calls the node at the other end of a connection. */
-export function directCaller(connection: Connection): AdminCaller {
+function directCaller(connection: Connection): AdminCaller {
   return {
     target: connection.target,
     unary: (method, request, timeoutMs) => connection.unary(method, request, timeoutMs),

@@ -127,7 +127,7 @@ export class StreamLink {
     const { dialMs } = this.#connection;
     this.#timer = this.#clock.after(dialMs, () => {
       if (this.#connection.hasSentPassword()) this.#awaitLogin();
-      else this.fail(this.#unreachable(`no response in ${dialMs} ms`));
+      else this.fail(this.#connection.dialTimeout(`no response in ${dialMs} ms`));
     });
     // `status` reports every ending, but an unhandled `error` would crash the process.
     call.on('error', () => undefined);
@@ -155,7 +155,7 @@ export class StreamLink {
 
   #ended(call: FrameCall, status: StatusObject): void {
     // Discard the connection, so that this link's backoff controls the redial, not gRPC's.
-    if (isConnectionLost(status)) this.#connection.discard();
+    if (isConnectionLost(status)) this.#connection.discardAfter(call);
     this.fail(this.#connection.errorOf(call, status));
   }
 

@@ -49,7 +49,7 @@ describe('connect', () => {
 
   it('reports which addresses did not respond, and what to do', async () => {
     const [one, two] = [await unusedAddress(), await unusedAddress()];
-    const failed = connect([one, two]);
+    const failed = connect([one, two], { timeoutMs: 500 });
     await expect(failed).rejects.toBeInstanceOf(KvError);
     await expect(failed).rejects.toMatchObject({
       code: 'KV_UNREACHABLE',

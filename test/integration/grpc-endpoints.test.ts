@@ -1,4 +1,5 @@
 import { createServer as createHttpServer } from 'node:http';
+import { constants, createServer as createHttp2Server } from 'node:http2';
 import { createServer, type Server } from 'node:net';
 import { afterEach, describe, expect, it } from 'vitest';
 import { GrpcClientTransport } from '../../src/client/grpc/grpc-client-transport.js';
@@ -77,6 +78,33 @@ describe('an address where no node serves clients', () => {
       });
     for (const failure of await failures(await listen(silent)))
       expect(failure).toMatchObject({ code: 'KV_UNREACHABLE' });
+  });
+
+  it('gets a call again, a bounded number of times, if it closes the stream', async () => {
+    let streams = 0;
+    const server = createHttp2Server().on('stream', (stream) => {
+      streams += 1;
+      stream.resume().close();
+    });
+    const endpoint = { host: '127.0.0.1', port: await listen(server) };
+    const connection = new GrpcClientTransport(realEnv()).connect(endpoint);
+    await expect(connection.describe(30_000)).rejects.toMatchObject({ code: 'KV_UNREACHABLE' });
+    connection.close();
+    expect(streams).toBeGreaterThanOrEqual(3);
+  });
+
+  it('gets an order again only while it refuses the stream, which proves it did nothing', async () => {
+    const ends = [constants.NGHTTP2_REFUSED_STREAM, constants.NGHTTP2_INTERNAL_ERROR];
+    let streams = 0;
+    const server = createHttp2Server().on('stream', (stream) => {
+      stream.on('error', () => undefined);
+      stream.close(ends[streams++]);
+    });
+    const endpoint = { host: '127.0.0.1', port: await listen(server) };
+    const connection = new GrpcClientTransport(realEnv()).connect(endpoint);
+    await expect(connection.drain(true, 30_000)).rejects.toMatchObject({ code: 'KV_ANSWER_LOST' });
+    connection.close();
+    expect(streams).toBe(2);
   });
 
   it('is redialled over a single socket while it stays silent', async () => {

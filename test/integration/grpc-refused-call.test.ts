@@ -1,5 +1,6 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { KvError } from '../../src/core/errors.js';
+import { LIMITS } from '../../src/core/limits.js';
 import { AdminService, type DrainResponse } from '../../src/generated/kv/v1/admin.js';
 import { nextTurn } from '../../src/node/io/turn.js';
 import { Connection } from '../../src/rpc/connection.js';
@@ -27,7 +28,8 @@ describe('an admin command in progress', () => {
     connection = new Connection(port.connection.endpoint, {
       wallMs: () => clock.wallMs(),
       monotonicMs: () => clock.monotonicMs(),
-      after: (_, run) => {
+      after: (delayMs, run) => {
+        if (delayMs !== LIMITS.dialMs) return clock.after(delayMs, run);
         dials.push(run);
         return { cancel: () => undefined };
       },

@@ -1,9 +1,8 @@
 import { KvError } from '../../core/errors.js';
-import { LIMITS } from '../../core/limits.js';
 import { arrayOf, check, checkOptions, type Check, type OptionChecks } from '../arguments.js';
 import { KvClient, type ClientOptions } from '../client.js';
 import type { SecurityOptions } from '../credentials.js';
-import { isRefusal, mergeErrors } from '../merge-errors.js';
+import { isRefusal } from '../merge-errors.js';
 import { CLIENT_OPTIONS, ENDPOINT } from '../options.js';
 import { parseEndpoints } from '../parse-endpoints.js';
 import type { Endpoint } from '../transport.js';
@@ -59,8 +58,8 @@ const CONNECT_OPTIONS: OptionChecks<ConnectOptions> = {
  * console.log((await kv.get('hello')).text());
  * await kv.close();
  *
- * @throws KvError KV_UNREACHABLE, with a reason per address, if no node replies within 5 s or a
- * shorter `timeoutMs`; KV_TLS_FAILED; KV_CLUSTER_MISMATCH if the endpoints belong to
+ * @throws KvError KV_UNREACHABLE, with a reason per address, if no node replies within `timeoutMs`
+ * (5 s); KV_TLS_FAILED; KV_CLUSTER_MISMATCH if the endpoints belong to
  * different clusters and none has a majority; the node's error if it refuses the login
  */
 export async function connect(
@@ -75,7 +74,7 @@ export async function connect(
   const transport = new GrpcClientTransport(env, { tls, user, password });
   const client = new KvClient({ ...env, ...rest, strict: true, endpoints, transport });
   try {
-    await anyAnswers(client, endpoints);
+    await client.ready();
     await client.usableEndpoints();
     return client;
   } catch (error) {
@@ -131,18 +130,4 @@ function fromEnvironment(): Chosen {
     endpoints: parseEndpoints(DEFAULT_ENDPOINT),
     advice: 'start a node there, or pass an address to connect() or in KV_ENDPOINTS',
   };
-}
-
-/** Queries all endpoints concurrently, so that a dead one does not delay the rest. */
-async function anyAnswers(client: KvClient, endpoints: readonly Endpoint[]): Promise<void> {
-  const asked = endpoints.map((endpoint) =>
-    client.askNode(endpoint, (node, ms) => node.describe(Math.min(ms, LIMITS.clientTotalMs))),
-  );
-  try {
-    await Promise.any(asked);
-  } catch (error) {
-    if (!(error instanceof AggregateError)) throw error;
-    const errors = error.errors.filter((one) => one instanceof KvError);
-    throw errors.find(isRefusal) ?? mergeErrors(errors);
-  }
 }

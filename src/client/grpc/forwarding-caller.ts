@@ -1,24 +1,13 @@
 import type { MethodDefinition } from '@grpc/grpc-js';
 import { KvError } from '../../core/errors.js';
-import { LIMITS } from '../../core/limits.js';
 import type { WatchTick } from '../../core/views/event-views.js';
 import type { Clock } from '../../env/clock.js';
-import { pause } from '../../env/pause.js';
-import {
-  AdminService,
-  type ForwardResponse,
-  type TickResponse,
-} from '../../generated/kv/v1/admin.js';
+import { AdminService, type ForwardResponse } from '../../generated/kv/v1/admin.js';
 import { addressOf, type Connection, type Target } from '../../rpc/connection.js';
 import type { AdminCaller } from '../../rpc/grpc-admin-calls.js';
-import { BadFrame } from '../../rpc/wire/bad-frame.js';
 import { errorFromMessage } from '../../rpc/wire/error-message.js';
-import { tickFromMessage } from '../../rpc/wire/gossip-message.js';
-import { required } from '../../rpc/wire/required.js';
 import { NotForwarded } from '../transport.js';
-
-/** Minimum interval between ticks, the same as for a direct watch. */
-const LEAST_INTERVAL_MS = 100;
+import { pollTicks } from './poll-ticks.js';
 
 /** Sends kv.v1.Admin calls to a target node by forwarding them through the connected node. */
 export class ForwardingCaller implements AdminCaller {
@@ -42,35 +31,8 @@ export class ForwardingCaller implements AdminCaller {
     return this.#forward(method, request, { timeoutMs, order: true });
   }
 
-  /**
-   * Polls for ticks. Each poll waits until the previous tick is consumed and the interval has
-   * elapsed.
-   */
-  async *watch(intervalMs: number, signal: AbortSignal): AsyncGenerator<WatchTick> {
-    let afterEvent: number | undefined;
-    while (!signal.aborted) {
-      const askedMs = this.#clock.monotonicMs();
-      const answer = await unlessAborted(this.#tick(afterEvent), signal);
-      if (answer === undefined) return;
-      afterEvent = answer.lastEvent;
-      yield this.#parsed(answer);
-      const restMs =
-        Math.max(LEAST_INTERVAL_MS, intervalMs) - (this.#clock.monotonicMs() - askedMs);
-      await pause(this.#clock, restMs, signal);
-    }
-  }
-
-  #tick(afterEvent: number | undefined): Promise<TickResponse> {
-    return this.unary(AdminService.tick, { afterEvent }, LIMITS.clientTotalMs);
-  }
-
-  #parsed({ tick }: TickResponse): WatchTick {
-    try {
-      return tickFromMessage(required(tick));
-    } catch (cause) {
-      if (!(cause instanceof BadFrame)) throw cause;
-      throw this.#unreachable(cause.message);
-    }
+  watch(intervalMs: number, signal: AbortSignal): AsyncGenerator<WatchTick> {
+    return pollTicks(this, { clock: this.#clock, intervalMs }, signal);
   }
 
   async #forward<Q, R>(
@@ -135,24 +97,5 @@ export class ForwardingCaller implements AdminCaller {
 
   #unreachable(why: string): KvError {
     return new KvError('KV_UNREACHABLE', `${addressOf(this.target)}: ${why}`);
-  }
-}
-
-/** Resolves to undefined as soon as the signal aborts, discarding the reply. */
-async function unlessAborted<T>(answer: Promise<T>, signal: AbortSignal): Promise<T | undefined> {
-  let abort: () => void = () => undefined;
-  const aborted = new Promise<undefined>((resolve) => {
-    abort = () => resolve(undefined);
-  });
-  signal.addEventListener('abort', abort);
-  try {
-    return await Promise.race([answer, aborted]);
-  } catch (error) {
-    if (signal.aborted) return undefined;
-    throw error;
-  } finally {
-    signal.removeEventListener('abort', abort);
-    // Avoid an unhandled rejection if the call fails after the abort.
-    answer.catch(() => undefined);
   }
 }

@@ -6,18 +6,19 @@ import type { RestoreCalls } from '../../core/restore/restore-calls.js';
 import type { ScanRequest, ScanResult } from '../../core/scan/scan-messages.js';
 import type { SecurityCalls } from '../../core/views/security-views.js';
 import type { UserCalls } from '../../core/views/user-views.js';
-import { Connection } from '../../rpc/connection.js';
 import type { DialSecurity } from '../../rpc/dial-credentials.js';
-import { directCaller, GrpcAdminCalls } from '../../rpc/grpc-admin-calls.js';
+import { GrpcAdminCalls } from '../../rpc/grpc-admin-calls.js';
 import { grpcRestoreCalls } from '../../rpc/grpc-restore-calls.js';
 import { securityCalls } from '../../rpc/security-calls.js';
 import { userCalls } from '../../rpc/user-calls.js';
 import type { SecurityOptions } from '../credentials.js';
 import type { AdmitsCluster, ClientConnection, ClientTransport, Endpoint } from '../transport.js';
+import { ClientChannel } from './client-channel.js';
 import { ForwardingCaller } from './forwarding-caller.js';
 import { scanPage } from './scan-call.js';
 import { dialSecurityOf } from './security-options.js';
 import { SessionStream, type SessionGroup } from './session-stream.js';
+import type { StaleWatch } from './stale-watch.js';
 import type { SystemEnv } from './system-env.js';
 
 /** The client's gRPC transport: one connection per node, dialled on first use. */
@@ -26,8 +27,9 @@ export class GrpcClientTransport implements ClientTransport {
   readonly #dialMs: number | undefined;
   readonly #security: DialSecurity;
   readonly #group = { pending: 0 };
+  readonly #watches = new Set<StaleWatch>();
 
-  /** `dialMs` overrides the default dial timeout of 2 s. */
+  /** `dialMs` overrides the dial timeout of 2 s, and makes it final for a client with `failFast`. */
   constructor(
     env: SystemEnv,
     options: SecurityOptions & { readonly dialMs?: number | undefined } = {},
@@ -42,6 +44,7 @@ export class GrpcClientTransport implements ClientTransport {
       dialMs: this.#dialMs,
       security: this.#security,
       group: this.#group,
+      watches: this.#watches,
       admits,
     });
   }
@@ -62,7 +65,7 @@ class GrpcClientConnection extends GrpcAdminCalls implements ClientConnection {
   readonly security: SecurityCalls;
   readonly users: UserCalls;
   readonly #env: SystemEnv;
-  readonly #connection: Connection;
+  readonly #connection: ClientChannel;
   readonly #session: SessionStream;
 
   constructor(
@@ -73,15 +76,23 @@ class GrpcClientConnection extends GrpcAdminCalls implements ClientConnection {
       admits,
       group,
       security,
+      watches,
     }: {
       readonly dialMs?: number | undefined;
       readonly admits?: AdmitsCluster | undefined;
       readonly group?: SessionGroup | undefined;
-      readonly security?: DialSecurity | undefined;
+      readonly security: DialSecurity;
+      readonly watches: Set<StaleWatch>;
     },
   ) {
-    const connection = new Connection(endpoint, env.clock, { dialMs, security: () => security });
-    super(directCaller(connection));
+    const connection = new ClientChannel(endpoint, {
+      clock: env.clock,
+      dialMs,
+      security,
+      watches,
+      hasOperations: () => this.#session.isWaiting(),
+    });
+    super(connection);
     this.endpoint = endpoint;
     this.restore = grpcRestoreCalls(connection);
     this.security = securityCalls(connection);
@@ -109,6 +120,7 @@ class GrpcClientConnection extends GrpcAdminCalls implements ClientConnection {
     done: (result: ClientResult | KvError) => void,
   ): void {
     this.#session.operate(request, remainingMs, done);
+    this.#connection.staleWatch.start();
   }
 
   scan(request: ScanRequest, timeoutMs: number): Promise<ScanResult> {
@@ -121,6 +133,6 @@ class GrpcClientConnection extends GrpcAdminCalls implements ClientConnection {
 
   close(): void {
     this.#session.close();
-    this.#connection.discard();
+    this.#connection.close();
   }
 }

@@ -153,6 +153,11 @@ export class SessionStream {
     return this.#link.state();
   }
 
+  /** Whether an operation awaits its reply. */
+  isWaiting(): boolean {
+    return this.#pending.size > 0;
+  }
+
   gathered(): number {
     return this.#sender.gathered();
   }

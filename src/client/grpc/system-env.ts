@@ -1,5 +1,6 @@
 import type { Clock } from '../../env/clock.js';
 import type { Random } from '../../env/random.js';
+import { awakeClock } from './awake-clock.js';
 
 /** The clock and randomness (for reconnect jitter) of a client that runs outside a node. */
 export interface SystemEnv {
@@ -7,23 +8,10 @@ export interface SystemEnv {
   readonly random: Random;
 }
 
-/** Returns the real clock and the operating system's randomness. */
+/** Returns the system's clock and randomness. Timeouts exclude the time that the process stalls. */
 export function systemEnv(): SystemEnv {
-  return { clock: systemClock, random: systemRandom };
+  return { clock: awakeClock(), random: systemRandom };
 }
-
-const systemClock: Clock = {
-  wallMs: () => Date.now(),
-  monotonicMs: () => performance.now(),
-  after: (delayMs, run) => {
-    const timer = setTimeout(run, delayMs);
-    return {
-      cancel: () => {
-        clearTimeout(timer);
-      },
-    };
-  },
-};
 
 const systemRandom: Random = {
   nextU32: () => crypto.getRandomValues(new Uint32Array(1))[0]!,

@@ -1,0 +1,195 @@
+import type { MethodDefinition } from '@grpc/grpc-js';
+import { expected, KvError } from '../../core/errors.js';
+import { LIMITS } from '../../core/limits.js';
+import type { WatchTick } from '../../core/views/event-views.js';
+import type { Clock } from '../../env/clock.js';
+import { ConnectionDropped } from '../../rpc/connection-error.js';
+import { addressOf, Connection, type Target } from '../../rpc/connection.js';
+import type { DialSecurity } from '../../rpc/dial-credentials.js';
+import type { AdminCaller } from '../../rpc/grpc-admin-calls.js';
+import { watchTicks } from '../../rpc/watch-ticks.js';
+import { clientClosed } from '../open-calls.js';
+import { pollTicks, type TickPosition } from './poll-ticks.js';
+import { StaleWatch } from './stale-watch.js';
+
+export interface ChannelParts {
+  readonly clock: Clock;
+  readonly dialMs: number | undefined;
+  readonly security: DialSecurity;
+  readonly watches: Set<StaleWatch>;
+  /** Whether the session on this channel awaits a reply. */
+  readonly hasOperations: () => boolean;
+}
+
+/** The health check needs no login and no running node. Its empty request is zero bytes. */
+const PROBE: MethodDefinition<undefined, Buffer> = {
+  path: '/grpc.health.v1.Health/Check',
+  requestStream: false,
+  responseStream: false,
+  requestSerialize: () => Buffer.alloc(0),
+  requestDeserialize: () => undefined,
+  responseSerialize: (bytes) => bytes,
+  responseDeserialize: (bytes) => bytes,
+};
+/** A node resets the streams before it closes the socket, so one resend may still use the old one. */
+const RESENDS = 2;
+/** How long a second socket waits for a paused node. Keepalive ends the first soon after. */
+const TRIAL_MS = 10_000;
+
+/**
+ * A client's connection to one node. It may have gone stale while the program was idle or frozen,
+ * which says nothing about the node, so a call that finds it dead continues on a new one.
+ */
+export class ClientChannel extends Connection implements AdminCaller {
+  readonly staleWatch: StaleWatch;
+  readonly #parts: ChannelParts;
+  readonly #closing = new AbortController();
+  #trial: Connection | undefined;
+  #waiting = 0;
+  #uploadBytes = 0;
+
+  constructor(target: Target, parts: ChannelParts) {
+    const { clock, dialMs, security, watches, hasOperations } = parts;
+    super(target, clock, { dialMs, security: () => security });
+    this.#parts = parts;
+    this.staleWatch = new StaleWatch(
+      {
+        clock,
+        signal: this.#closing.signal,
+        socket: () => this.socket(),
+        isWaiting: () => this.#waiting > 0 || hasOperations(),
+        uploadBytes: () => this.#uploadBytes,
+        probe: () => void super.unary(PROBE, undefined, LIMITS.requestMs).catch(expected),
+        answersElsewhere: () => this.#answersElsewhere(),
+      },
+      watches,
+    );
+  }
+
+  /** A unary call is safe to repeat, so it is resent if its connection drops. */
+  override unary<Q, R>(method: MethodDefinition<Q, R>, request: Q, timeoutMs: number): Promise<R> {
+    const leftMs = this.#countdown(timeoutMs);
+    return this.#resending(leftMs, () =>
+      this.#watched(method, (counted) => super.unary(counted, request, leftMs())),
+    );
+  }
+
+  /** An order cannot be repeated, so a probe first proves that a used connection still works. */
+  override async order<Q, R>(
+    method: MethodDefinition<Q, R>,
+    request: Q,
+    timeoutMs: number,
+  ): Promise<R> {
+    const leftMs = this.#countdown(timeoutMs);
+    if ((this.socket()?.bytesRead ?? 0) > 0) {
+      const reply = await this.unary(PROBE, undefined, timeoutMs).catch(expected);
+      if (isUnanswered(reply) || leftMs() <= 0) throw this.#unsent(reply);
+      if (this.#closing.signal.aborted) throw clientClosed();
+    }
+    // An order that may have been executed fails with KV_ANSWER_LOST, and is not resent.
+    return await this.#resending(leftMs, () =>
+      this.#watched(method, (counted) => super.order(counted, request, leftMs())),
+    );
+  }
+
+  /** Streams ticks. If the stream drops it polls instead, which also returns the missed events. */
+  async *watch(intervalMs: number, signal: AbortSignal): AsyncGenerator<WatchTick> {
+    let position: TickPosition | undefined;
+    let dropped: unknown;
+    this.#waiting += 1;
+    this.staleWatch.start();
+    try {
+      for await (const tick of watchTicks(this, intervalMs, signal)) {
+        if (position === undefined) this.#waiting -= 1;
+        const afterEvent = tick.events.at(-1)?.sequence;
+        if (afterEvent !== undefined) position = { afterEvent };
+        position ??= { afterEvent: 0, afterMs: tick.status.atMs };
+        yield tick;
+      }
+      return;
+    } catch (error) {
+      if (!this.#isRecoverable(error)) throw error;
+      dropped = error;
+    } finally {
+      if (position === undefined) this.#waiting -= 1;
+    }
+    try {
+      const { clock } = this.#parts;
+      const { signal: closed } = this.#closing;
+      for await (const tick of pollTicks(this, { clock, intervalMs, ...position }, signal)) {
+        yield tick;
+        if (closed.aborted) throw dropped;
+      }
+    } catch (error) {
+      // First-release nodes cannot be polled.
+      throw expected(error).code === 'KV_NOT_A_KV_NODE' ? dropped : error;
+    }
+  }
+
+  /** Closes the connection for good, once its in-flight calls finish. */
+  close(): void {
+    this.#closing.abort();
+    this.#trial?.discard();
+    this.discard();
+  }
+
+  async #resending<R>(leftMs: () => number, send: () => Promise<R>): Promise<R> {
+    for (let resends = 0; ; resends++) {
+      try {
+        return await send();
+      } catch (error) {
+        if (!this.#isRecoverable(error) || resends === RESENDS || leftMs() <= 0) throw error;
+      }
+    }
+  }
+
+  async #watched<Q, R>(
+    method: MethodDefinition<Q, R>,
+    call: (method: MethodDefinition<Q, R>) => Promise<R>,
+  ): Promise<R> {
+    let sentBytes = 0;
+    const requestSerialize = (request: Q): Buffer => {
+      const bytes = method.requestSerialize(request);
+      sentBytes += bytes.length;
+      this.#uploadBytes += bytes.length;
+      return bytes;
+    };
+    this.#waiting += 1;
+    this.staleWatch.start();
+    try {
+      return await call({ ...method, requestSerialize });
+    } finally {
+      this.#waiting -= 1;
+      this.#uploadBytes -= sentBytes;
+    }
+  }
+
+  async #answersElsewhere(): Promise<boolean> {
+    const { clock, security } = this.#parts;
+    const bounds = { dialMs: TRIAL_MS, security: () => ({ tls: security.tls }) };
+    const trial = (this.#trial = new Connection(this.target, clock, bounds));
+    const reply = await trial.unary(PROBE, undefined, TRIAL_MS).catch(expected);
+    trial.discard();
+    return !isUnanswered(reply);
+  }
+
+  #isRecoverable(error: unknown): boolean {
+    return error instanceof ConnectionDropped && !this.#closing.signal.aborted;
+  }
+
+  #unsent(reply: Buffer | KvError): KvError {
+    if (reply instanceof KvError && reply.code === 'KV_UNREACHABLE') return reply;
+    const message = `${addressOf(this.target)}: no response; the command was not sent`;
+    return new KvError('KV_UNREACHABLE', message);
+  }
+
+  #countdown(timeoutMs: number): () => number {
+    const { clock } = this.#parts;
+    const deadlineMs = clock.monotonicMs() + timeoutMs;
+    return () => deadlineMs - clock.monotonicMs();
+  }
+}
+
+function isUnanswered(reply: Buffer | KvError): boolean {
+  return reply instanceof KvError && ['KV_UNREACHABLE', 'KV_READ_TIMEOUT'].includes(reply.code);
+}

@@ -1,0 +1,70 @@
+import { KvError } from '../../core/errors.js';
+import { LIMITS } from '../../core/limits.js';
+import type { WatchTick } from '../../core/views/event-views.js';
+import type { Clock } from '../../env/clock.js';
+import { pause } from '../../env/pause.js';
+import { AdminService, type TickResponse } from '../../generated/kv/v1/admin.js';
+import { addressOf } from '../../rpc/connection.js';
+import type { AdminCaller } from '../../rpc/grpc-admin-calls.js';
+import { BadFrame } from '../../rpc/wire/bad-frame.js';
+import { tickFromMessage } from '../../rpc/wire/gossip-message.js';
+import { required } from '../../rpc/wire/required.js';
+
+/** Minimum interval between ticks, the same as for a streamed watch. */
+const LEAST_INTERVAL_MS = 100;
+
+/** Which past events the first tick includes. By default there are none. */
+export interface TickPosition {
+  readonly afterEvent?: number;
+  /** A time on the node's clock, for a watch that has seen no event. */
+  readonly afterMs?: number;
+}
+
+/** Polls for ticks. Each poll waits until the previous tick is consumed and the interval is over. */
+export async function* pollTicks(
+  caller: AdminCaller,
+  options: TickPosition & { readonly clock: Clock; readonly intervalMs: number },
+  signal: AbortSignal,
+): AsyncGenerator<WatchTick> {
+  const { clock, intervalMs } = options;
+  let { afterEvent, afterMs = -Infinity } = options;
+  while (!signal.aborted) {
+    const askedMs = clock.monotonicMs();
+    const asked = caller.unary(AdminService.tick, { afterEvent }, LIMITS.clientTotalMs);
+    const answer = await unlessAborted(asked, signal);
+    if (answer === undefined) return;
+    const tick = parsed(answer, caller);
+    yield { ...tick, events: tick.events.filter(({ atMs }) => atMs > afterMs) };
+    [afterEvent, afterMs] = [answer.lastEvent, -Infinity];
+    const restMs = Math.max(LEAST_INTERVAL_MS, intervalMs) - (clock.monotonicMs() - askedMs);
+    await pause(clock, restMs, signal);
+  }
+}
+
+function parsed({ tick }: TickResponse, { target }: AdminCaller): WatchTick {
+  try {
+    return tickFromMessage(required(tick));
+  } catch (cause) {
+    if (!(cause instanceof BadFrame)) throw cause;
+    throw new KvError('KV_UNREACHABLE', `${addressOf(target)}: ${cause.message}`);
+  }
+}
+
+/** Resolves to undefined as soon as the signal aborts, discarding the reply. */
+async function unlessAborted<T>(answer: Promise<T>, signal: AbortSignal): Promise<T | undefined> {
+  let abort: () => void = () => undefined;
+  const aborted = new Promise<undefined>((resolve) => {
+    abort = () => resolve(undefined);
+  });
+  signal.addEventListener('abort', abort);
+  try {
+    return await Promise.race([answer, aborted]);
+  } catch (error) {
+    if (signal.aborted) return undefined;
+    throw error;
+  } finally {
+    signal.removeEventListener('abort', abort);
+    // Avoid an unhandled rejection if the call fails after the abort.
+    answer.catch(() => undefined);
+  }
+}
