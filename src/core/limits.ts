@@ -47,6 +47,10 @@ export const LIMITS = {
   /** Concurrent client sessions and watches per node. */
   clientStreams: 1024,
   watchStreams: 32,
+  /** Health watches, and reflection streams, per connection. A node has `clientStreams` of each. */
+  standardStreams: 32,
+  /** Calls in progress per connection, including those that never send a request. Others wait. */
+  connectionCalls: 4096,
   /** Concurrent admin calls that a node forwards to other nodes. */
   adminForwards: 64,
   /**

@@ -6,6 +6,8 @@ import type {
   NodeId,
 } from './metadata/cluster-metadata.js';
 import type { LogHistory } from './metadata/recoveries.js';
+import type { VerifiedLogin } from './access/rights.js';
+import type { KvError } from './errors.js';
 import type { Author } from './metadata/security-state.js';
 import type { Ballot } from './paxos/ballot.js';
 import type { Stamp, Version } from './version/version.js';
@@ -229,7 +231,13 @@ export type MetaRequest =
       readonly history?: LogHistory | undefined;
     }
   /** A new node asks to become a member. */
-  | { readonly kind: 'join'; readonly member: NodeDescriptor; readonly vnodes: number }
+  | {
+      readonly kind: 'join';
+      readonly member: NodeDescriptor;
+      readonly vnodes: number;
+      /** Set by the receiver: checks the sender's connection against its latest metadata. */
+      readonly authenticate?: (() => KvError | undefined) | undefined;
+    }
   /** Requests the receiver's report, to build a cluster-wide view. */
   | { readonly kind: 'report' }
   /** Asks the receiver to dial these nodes over TLS. Requires the `security` feature. */
@@ -245,6 +253,8 @@ export interface AdminCall {
   readonly order: boolean;
   /** The client whose rights apply. Absent from older nodes, and for a node's own calls. */
   readonly by?: Author | undefined;
+  /** Absent for an anonymous client, and from older nodes. */
+  readonly login?: VerifiedLogin | undefined;
 }
 
 /** The first wire version that supports `admin`. */

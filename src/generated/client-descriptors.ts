@@ -2194,6 +2194,10 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
           name: "RevokeNodeRequest",
           field: [
             {"name":"name","number":1,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"name"},
+            {"name":"now_ms","number":2,"label":"LABEL_OPTIONAL","type":"TYPE_UINT64","oneofIndex":0,"jsonName":"nowMs","proto3Optional":true},
+          ],
+          oneofDecl: [
+            {"name":"_now_ms"},
           ],
         },
         {

@@ -1,3 +1,4 @@
+import type { Requester } from '../core/access/requester.js';
 import type { KvError } from '../core/errors.js';
 import type { AdminCall, DataReply, DataRequest } from '../core/messages.js';
 import type {
@@ -7,7 +8,6 @@ import type {
   NodeId,
   NodeAddresses,
 } from '../core/metadata/cluster-metadata.js';
-import type { Author } from '../core/metadata/security-state.js';
 import type { Placement } from '../core/ring/placement.js';
 import type { Ring } from '../core/ring/ring.js';
 import type { Token } from '../core/ring/token.js';
@@ -58,13 +58,14 @@ export interface MetadataService {
   open(remainingMs: number): Promise<ClusterView>;
   /**
    * Proposes the change that `decide` computes from the latest state, retrying after each lost race
-   * until it commits. `decide` returns undefined if no change is needed. `by` is the client that asked.
-   * @throws KvError KV_NO_VOTER_MAJORITY, or any error from `decide`
+   * until it commits. `decide` returns undefined if no change is needed. `by` asked for the
+   * change, and must have the right to it in the state that the entry applies to.
+   * @throws KvError KV_NO_VOTER_MAJORITY, KV_FORBIDDEN, or any error from `decide`
    */
   change(
     decide: (view: ClusterView) => MetadataChange | undefined,
     remainingMs: number,
-    by?: Author,
+    by?: Requester,
   ): Promise<ClusterView>;
   /** Calls the listener when new epochs are applied. Returns a function that unsubscribes it. */
   subscribe(listener: (view: ClusterView) => void): () => void;

@@ -10,7 +10,7 @@ export function securityCalls(connection: Connection): SecurityCalls {
   };
   return {
     setStage: (order, ms) => connection.order(SecurityService.setStage, order, ms).catch(explained),
-    revokeNode: (name, ms) =>
-      connection.order(SecurityService.revokeNode, { name }, ms).catch(explained),
+    revokeNode: (name, ms, nowMs) =>
+      connection.order(SecurityService.revokeNode, { name, nowMs }, ms).catch(explained),
   };
 }

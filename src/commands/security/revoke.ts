@@ -49,7 +49,9 @@ export default class SecurityRevoke extends ClientCommand {
         given: flags.confirm,
         interactive: hasUser() && !flags['no-input'] && !this.wantsJson,
       });
-      const { epoch } = await askSecurity(client, (calls, ms) => calls.revokeNode(node, ms));
+      const { epoch } = await askSecurity(client, (calls, ms) =>
+        calls.revokeNode(node, ms, Date.now()),
+      );
       const result = { node, member, epoch };
       await this.print({
         cluster,

@@ -1,6 +1,6 @@
 import type { ClusterMetadata } from '../metadata/cluster-metadata.js';
 import type { Author } from '../metadata/security-state.js';
-import { rightsOf, type Proof, type Rights } from './rights.js';
+import { rightsOf, type Proof, type Rights, type VerifiedLogin } from './rights.js';
 
 /** Returns the node's current metadata, or undefined while the node is starting. */
 export type MetadataSource = () => ClusterMetadata | undefined;
@@ -35,6 +35,20 @@ export class Caller {
       this.#rights = rightsOf(this.#proof, metadata);
     }
     return this.#rights;
+  }
+
+  /** Returns this caller with the rights of one epoch. */
+  at(metadata: ClusterMetadata): Caller {
+    return new Caller(this.#proof, this.address, () => metadata);
+  }
+
+  /** Describes the login for the target of a forwarded call. Undefined without a login here. */
+  login(): VerifiedLogin | undefined {
+    const proof = this.#proof;
+    // The call was admitted at this epoch, even if the node has applied another since.
+    const epoch = this.#judgedBy?.epoch ?? 0;
+    if (proof.kind === 'password') return { epoch, salt: proof.salt };
+    return proof.kind === 'certificate' ? { epoch, issuedMs: proof.subject.issuedMs } : undefined;
   }
 
   /** Whether the caller may do anything at all. */

@@ -46,14 +46,24 @@ interface Subject {
   readonly issuedMs: number;
 }
 
+/** How a user logged in to the node that forwards their call. */
+export interface VerifiedLogin {
+  /** The epoch at which that node accepted the login. */
+  readonly epoch: number;
+  /** For a certificate, the start of its validity. */
+  readonly issuedMs?: number | undefined;
+  /** For a password, its salt. */
+  readonly salt?: string | undefined;
+}
+
 /** What a caller has proved. It may stop being enough at any epoch. */
 export type Proof =
   | { readonly kind: 'none'; readonly tls: boolean }
   | { readonly kind: 'certificate'; readonly subject: Subject }
   /** `salt` identifies the password that was verified. */
   | { readonly kind: 'password'; readonly user: string; readonly salt: string }
-  /** A peer vouches for the user. Without a user, the peer has accepted the call or made it. */
-  | { readonly kind: 'peer'; readonly user: string | undefined }
+  /** A peer vouches for the user. Older releases do not say how the user logged in. */
+  | { readonly kind: 'peer'; readonly user: string; readonly login?: VerifiedLogin | undefined }
   /** A login failed. `user` is only set for a user who exists. */
   | { readonly kind: 'failed'; readonly user?: string | undefined; readonly error: KvError };
 
@@ -89,7 +99,7 @@ export function rightsOf(proof: Proof, metadata: ClusterMetadata | undefined): R
       return refused(`the password of user ${user.name} has changed: log in with the new one`);
     }
     case 'peer':
-      return proof.user === undefined ? OPEN : ofUser(proof.user, metadata);
+      return ofForwarded(proof, metadata);
     default:
       return unreachable(proof);
   }
@@ -97,6 +107,21 @@ export function rightsOf(proof: Proof, metadata: ClusterMetadata | undefined): R
 
 export function findUser(metadata: ClusterMetadata, name: string): User | undefined {
   return securityOf(metadata).users.find((user) => user.name === name);
+}
+
+/** Checks a forwarded login again if this node knows more than the one that accepted it. */
+function ofForwarded(
+  { user, login }: Extract<Proof, { kind: 'peer' }>,
+  metadata: ClusterMetadata,
+): Rights {
+  if (login === undefined || login.epoch >= metadata.epoch) return ofUser(user, metadata);
+  const { salt, issuedMs } = login;
+  if (salt !== undefined) return rightsOf({ kind: 'password', user, salt }, metadata);
+  if (issuedMs === undefined) return ofUser(user, metadata);
+  return ofCertificate(
+    { cluster: metadata.clusterName, kind: 'user', name: user, issuedMs },
+    metadata,
+  );
 }
 
 function ofCertificate(subject: Subject, metadata: ClusterMetadata): Rights {

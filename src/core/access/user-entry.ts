@@ -12,7 +12,7 @@ import {
   type User,
 } from '../metadata/security-state.js';
 import type { UserChange } from '../views/user-views.js';
-import { BACKDATE_MS } from './certificate-times.js';
+import { revokedUpTo } from './certificate-times.js';
 import { findUser } from './rights.js';
 
 /** A change whose password has been hashed. Clients cannot ask for `recover`. */
@@ -21,7 +21,7 @@ export interface UserOrder extends Omit<UserChange, 'action' | 'password'> {
   readonly password?: PasswordHash | undefined;
 }
 
-/** The proposing node's name and wall time. */
+/** The proposing node's name, and the cluster's time. */
 type Proposer = NonNullable<User['recovered']>;
 
 /** Returns the log entry for an order. @throws KvError KV_USAGE, KV_NAMESPACE_UNKNOWN */
@@ -51,9 +51,14 @@ export function userEntry(
     case 'recover':
       return put(action, { ...user, password, disabled: false, recovered: proposer });
     case 'revoke-certs':
-      return { kind: action, holder: 'user', name, certsSince: revokedUpTo(order, proposer) };
+      return {
+        kind: action,
+        holder: 'user',
+        name,
+        certsSince: revokedUpTo(proposer.atMs, order.nowMs),
+      };
     case 'delete':
-      return { kind: 'delete-user', name, certsSince: revokedUpTo(order, proposer) };
+      return { kind: 'delete-user', name, certsSince: revokedUpTo(proposer.atMs, order.nowMs) };
     default:
       return unreachable(action);
   }
@@ -73,11 +78,6 @@ export function liveGrants(state: ClusterMetadata, { grants }: User): readonly G
 
 function put(edit: ChangeOf<'put-user'>['edit'], user: User): SecurityChange {
   return { kind: 'put-user', edit, user };
-}
-
-/** Also covers certificates from the caller's machine, as far ahead as nodes accept its clock. */
-function revokedUpTo({ nowMs = 0 }: UserOrder, { atMs }: Proposer): number {
-  return Math.max(atMs, Math.min(nowMs, atMs + BACKDATE_MS));
 }
 
 function granted(state: ClusterMetadata, grants: readonly Grant[], order: UserOrder): Grant[] {

@@ -56,11 +56,22 @@ export interface StageChanged {
   readonly skipped: readonly string[];
 }
 
+/** A request to revoke the certificates of a node name. */
+export interface RevokeOrder {
+  readonly name: string;
+  /** The caller's Unix time, which may be ahead of the cluster's. */
+  readonly nowMs?: number | undefined;
+}
+
 /** The calls that change how a cluster uses TLS. */
 export interface SecurityCalls {
   setStage(order: StageOrder, timeoutMs: number): Promise<StageChanged>;
   /** Refuses all certificates issued so far for a node name. */
-  revokeNode(name: string, timeoutMs: number): Promise<{ readonly epoch: number }>;
+  revokeNode(
+    name: string,
+    timeoutMs: number,
+    nowMs?: RevokeOrder['nowMs'],
+  ): Promise<{ readonly epoch: number }>;
 }
 
 /** The outcome of one node's test of its peer connections. */

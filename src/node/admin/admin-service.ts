@@ -79,9 +79,9 @@ export class AdminService {
 
   constructor(parts: AdminServiceParts) {
     this.#parts = parts;
-    const { clock, metadata, peers, report, name } = parts;
+    const { clock, metadata, peers, report, name, liveness } = parts;
     this.#survey = new ClusterReports({ clock, peers, own: report });
-    this.users = new UserAdmin({ clock, metadata, survey: this.#survey, name });
+    this.users = new UserAdmin({ clock, metadata, liveness, survey: this.#survey, name });
     this.namespaces = new NamespaceAdmin({
       clock,
       metadata,

@@ -1,3 +1,4 @@
+import type { Requester } from '../../core/access/requester.js';
 import { KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import type {
@@ -7,7 +8,6 @@ import type {
 } from '../../core/metadata/cluster-metadata.js';
 import { createNamespace, namespaceNamed } from '../../core/metadata/namespaces.js';
 import { effectiveReplication } from '../../core/metadata/replication.js';
-import type { Author } from '../../core/metadata/security-state.js';
 import type {
   NamespaceChange,
   NamespaceChanged,
@@ -57,7 +57,7 @@ export class NamespaceAdmin {
   async change(
     change: NamespaceChange,
     remainingMs: number,
-    by?: Author,
+    by?: Requester,
   ): Promise<NamespaceChanged> {
     const { clock, metadata } = this.#parts;
     const endMs = clock.monotonicMs() + remainingMs;

@@ -1,5 +1,5 @@
-import { authorizeNeed, userChangeNeed } from '../../core/access/authorize.js';
-import { authorOf, type Caller } from '../../core/access/caller.js';
+import type { Caller } from '../../core/access/caller.js';
+import type { Requester } from '../../core/access/requester.js';
 import { findUser } from '../../core/access/rights.js';
 import { liveGrants, userEntry, type UserOrder } from '../../core/access/user-entry.js';
 import { KvError } from '../../core/errors.js';
@@ -21,6 +21,7 @@ import type {
 } from '../../core/views/user-views.js';
 import { compareNames } from '../../stdx/compare-names.js';
 import { formatDuration } from '../../stdx/duration.js';
+import { clusterWallMs, type ClusterClocks } from '../metadata/cluster-time.js';
 import type { ClusterView } from '../services.js';
 import type { ViewContext } from './context.js';
 import { membersBehind } from './members-behind.js';
@@ -31,9 +32,9 @@ const RECOVERY_ALERT_MS = 24 * 3_600_000;
 
 /** Lists users and changes them through the metadata log. */
 export class UserAdmin {
-  readonly #parts: NamespaceAdminParts;
+  readonly #parts: NamespaceAdminParts & ClusterClocks;
 
-  constructor(parts: NamespaceAdminParts) {
+  constructor(parts: NamespaceAdminParts & ClusterClocks) {
     this.#parts = parts;
   }
 
@@ -54,16 +55,12 @@ export class UserAdmin {
    * Commits a change, then waits briefly for all reachable nodes to apply it.
    * @throws KvError KV_USAGE, KV_NAMESPACE_UNKNOWN, KV_FORBIDDEN, KV_NO_VOTER_MAJORITY
    */
-  async change(order: UserOrder, remainingMs: number, caller?: Caller): Promise<UserChanged> {
+  async change(order: UserOrder, remainingMs: number, by?: Requester): Promise<UserChanged> {
     const { clock, metadata, name } = this.#parts;
     const endMs = clock.monotonicMs() + remainingMs;
-    const decide = (latest: ClusterView): MetadataChange => {
-      // A node that was behind may have admitted a disabled admin, who must not enable themselves.
-      const refusal = caller && authorizeNeed(caller, userChangeNeed(order));
-      if (refusal !== undefined) throw refusal;
-      return userEntry(latest.metadata, order, { node: name, atMs: clock.wallMs() });
-    };
-    const view = await metadata.change(decide, remainingMs, caller && authorOf(caller));
+    const decide = ({ metadata: state }: ClusterView): MetadataChange =>
+      userEntry(state, order, { node: name, atMs: clusterWallMs(this.#parts, state) });
+    const view = await metadata.change(decide, remainingMs, by);
     const spreadMs = Math.min(LIMITS.namespaceSpreadMs, endMs - clock.monotonicMs());
     return {
       ...this.#source(view.metadata),

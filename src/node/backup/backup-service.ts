@@ -1,3 +1,4 @@
+import type { Requester } from '../../core/access/requester.js';
 import { checkOrder } from '../../core/backup/backup-order.js';
 import { checkSchedule, type BackupSchedule } from '../../core/backup/schedule.js';
 import { KvError } from '../../core/errors.js';
@@ -5,7 +6,6 @@ import { explainMissingMethod, waitsForUpgrade } from '../../core/features.js';
 import { canonicalJson } from '../../core/metadata/canonical-json.js';
 import type { Member } from '../../core/metadata/cluster-metadata.js';
 import { namespaceNamed } from '../../core/metadata/namespaces.js';
-import type { Author } from '../../core/metadata/security-state.js';
 import type { BackupAnswer, BackupCall } from '../../core/views/backup-views.js';
 import type { AdminForwarder } from '../admin/admin-forwarder.js';
 import { refuseUnreadable } from '../metadata/older-members.js';
@@ -68,7 +68,7 @@ export class BackupService {
   }
 
   /** @throws KvError */
-  async call(call: BackupCall, remainingMs: number, by?: Author): Promise<BackupAnswer> {
+  async call(call: BackupCall, remainingMs: number, by?: Requester): Promise<BackupAnswer> {
     const { files, clock } = this.#env;
     let job: BackupJob | undefined;
     switch (call.action) {
@@ -105,7 +105,7 @@ export class BackupService {
   async #schedule(
     schedule: BackupSchedule | undefined,
     remainingMs: number,
-    by: Author | undefined,
+    by: Requester | undefined,
   ): Promise<void> {
     await this.#env.metadata.change(
       ({ metadata }) => {

@@ -1,11 +1,7 @@
 import { KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
-import type { MetaReply } from '../../core/messages.js';
-import type {
-  ClusterMetadata,
-  MetadataChange,
-  NodeDescriptor,
-} from '../../core/metadata/cluster-metadata.js';
+import type { MetaReply, MetaRequest } from '../../core/messages.js';
+import type { ClusterMetadata, MetadataChange } from '../../core/metadata/cluster-metadata.js';
 import { checkAdmission } from '../../core/metadata/member-changes.js';
 import { memberOf } from '../../core/metadata/member-of.js';
 import { checkDescriptor } from '../../core/metadata/member-rules.js';
@@ -21,7 +17,7 @@ import { chooseTokens } from './token-choice.js';
  */
 export async function admitMember(
   { driver, random }: { readonly driver: Pick<ChangeDriver, 'change'>; readonly random: Random },
-  { member, vnodes }: { readonly member: NodeDescriptor; readonly vnodes: number },
+  { member, vnodes, authenticate }: Omit<Extract<MetaRequest, { kind: 'join' }>, 'kind'>,
   remainingMs: number,
 ): Promise<MetaReply> {
   checkDescriptor(member);
@@ -43,7 +39,8 @@ export async function admitMember(
     if (!metadata.opened) return { kind: 'join', member, tokens };
     return { kind: 'stage-join', member, tokens, replaces: undefined };
   };
-  const { metadata } = await driver.change(decide, remainingMs);
+  const by = authenticate && { refusalAt: authenticate };
+  const { metadata } = await driver.change(decide, remainingMs, by);
   return { kind: 'joined', clusterId: metadata.clusterId, epoch: metadata.epoch };
 }
 

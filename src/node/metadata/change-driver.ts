@@ -1,3 +1,4 @@
+import type { Requester } from '../../core/access/requester.js';
 import { KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import type {
@@ -5,16 +6,13 @@ import type {
   MetadataEntry,
   NodeId,
 } from '../../core/metadata/cluster-metadata.js';
-import { attributed, formatOf } from '../../core/metadata/metadata-format.js';
-import type { Author } from '../../core/metadata/security-state.js';
-import { applyEntry } from '../../core/metadata/transformations.js';
+import { formatOf } from '../../core/metadata/metadata-format.js';
 import type { Buggify } from '../../env/buggify.js';
 import type { Clock } from '../../env/clock.js';
 import type { Counter, Metrics } from '../../env/metrics.js';
 import type { Random } from '../../env/random.js';
 import { assert } from '../../stdx/assert.js';
 import { Backoff } from '../../stdx/backoff.js';
-import { toHex } from '../../stdx/bytes.js';
 import { Semaphore, SemaphoreFull } from '../../stdx/semaphore.js';
 import { unreachable } from '../../stdx/unreachable.js';
 import type { ClusterView, LivenessService, PeerDirectory } from '../services.js';
@@ -22,6 +20,7 @@ import { runBallot, type RoundEnd } from './ballot-round.js';
 import type { CommitBroadcaster } from './commit-broadcaster.js';
 import type { LogPuller } from './log-puller.js';
 import type { LogReplica } from './log-replica.js';
+import { newEntry } from './new-entry.js';
 import { noMajority, outrun } from './no-majority.js';
 import { refuseUnreadable } from './older-members.js';
 import { propose } from './proposer.js';
@@ -47,7 +46,7 @@ export type Decide = (view: ClusterView) => MetadataChange | undefined;
 /** The state of one `change` call. */
 interface Attempt {
   readonly decide: Decide;
-  readonly by: Author | undefined;
+  readonly by: Requester | undefined;
   readonly deadlineMs: number;
   readonly backoff: Backoff;
   /** Ids of all entries proposed by this call. Another proposer may commit any of them. */
@@ -90,7 +89,7 @@ export class ChangeDriver {
   }
 
   /** See `MetadataService.change`. */
-  async change(decide: Decide, remainingMs: number, by?: Author): Promise<ClusterView> {
+  async change(decide: Decide, remainingMs: number, by?: Requester): Promise<ClusterView> {
     const { clock, random } = this.#options;
     const attempt: Attempt = {
       decide,
@@ -152,12 +151,9 @@ export class ChangeDriver {
   #entryFor(attempt: Attempt, view: ClusterView): MetadataEntry | undefined {
     const epoch = view.metadata.epoch + 1;
     if (attempt.entry?.epoch === epoch) return attempt.entry;
-    const change = attempt.decide(view);
-    if (change === undefined) return undefined;
-    const { clock, random } = this.#options;
-    const origin = { by: attempt.by, wallMs: clock.wallMs() };
-    const entry = attributed(view.metadata, { epoch, id: toHex(random.bytes(8)), change }, origin);
-    applyEntry(view.metadata, entry);
+    const { by, decide } = attempt;
+    const entry = newEntry(this.#options, view.metadata, { by, decide: () => decide(view) });
+    if (entry === undefined) return undefined;
     attempt.ids.add(entry.id);
     attempt.entry = entry;
     attempt.round = 0;

@@ -1,25 +1,24 @@
+import type { Requester } from '../../core/access/requester.js';
 import { KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import type { MetadataEntry, NodeId } from '../../core/metadata/cluster-metadata.js';
-import { attributed } from '../../core/metadata/metadata-format.js';
-import type { Author } from '../../core/metadata/security-state.js';
-import { applyEntry } from '../../core/metadata/transformations.js';
 import type { Clock } from '../../env/clock.js';
 import type { Random } from '../../env/random.js';
 import { assert } from '../../stdx/assert.js';
 import { Backoff } from '../../stdx/backoff.js';
-import { toHex } from '../../stdx/bytes.js';
 import { unreachable } from '../../stdx/unreachable.js';
 import type { ClusterView, PeerDirectory } from '../services.js';
 import { runBallot, type RoundEnd } from './ballot-round.js';
+import type { ClusterClocks } from './cluster-time.js';
 import type { CommitBroadcaster } from './commit-broadcaster.js';
 import type { LogPuller } from './log-puller.js';
 import type { LogReplica } from './log-replica.js';
+import { newEntry } from './new-entry.js';
 import { outrun } from './no-majority.js';
 import { explainVoters, proposeRecovery } from './proposer.js';
 import type { VoterCaller } from './voter-caller.js';
 
-export interface LogRecoveryParts {
+export interface LogRecoveryParts extends ClusterClocks {
   readonly self: NodeId;
   readonly clock: Clock;
   readonly random: Random;
@@ -35,7 +34,7 @@ export interface RecoveryOrder {
   /** All live members, including this node. */
   readonly electorate: readonly NodeId[];
   readonly voters: readonly NodeId[];
-  readonly by?: Author | undefined;
+  readonly by?: Requester | undefined;
 }
 
 const BACKOFF_MS = { baseMs: 50, maxMs: 500 };
@@ -63,11 +62,9 @@ export async function recoverLog(
     if (view === undefined)
       throw new KvError('KV_NOT_READY', 'this node does not belong to a cluster yet');
     if (keeper.hasApplied(ids)) return view;
-    const epoch = view.metadata.epoch + 1;
     const change = { kind: 'recover', voters: order.voters } as const;
-    const origin = { by: order.by, wallMs: clock.wallMs() };
-    const entry = attributed(view.metadata, { epoch, id: toHex(random.bytes(8)), change }, origin);
-    applyEntry(view.metadata, entry);
+    const entry = newEntry(parts, view.metadata, { by: order.by, decide: () => change });
+    assert(entry !== undefined, 'a change has an entry');
     ids.add(entry.id);
     round = Math.max(round, keeper.promisedRound()) + 1;
     const end = await ballot(parts, { entry, round, order }, leftMs());

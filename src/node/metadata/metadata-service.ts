@@ -1,3 +1,4 @@
+import type { Requester } from '../../core/access/requester.js';
 import { KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import type { Hello, MetaReply, MetaRequest } from '../../core/messages.js';
@@ -8,7 +9,6 @@ import type {
   NodeId,
 } from '../../core/metadata/cluster-metadata.js';
 import { refuseRequest } from '../../core/metadata/peer-rights.js';
-import type { Author } from '../../core/metadata/security-state.js';
 import type { VoteRequest, VoterState } from '../../core/metadata/voter.js';
 import type { NodeEnv } from '../../env/env.js';
 import type { Storage } from '../../env/storage.js';
@@ -130,7 +130,7 @@ export class LogService implements MetadataService {
   async change(
     decide: (view: ClusterView) => MetadataChange | undefined,
     remainingMs: number,
-    by?: Author,
+    by?: Requester,
   ): Promise<ClusterView> {
     return await this.#driver.change(decide, remainingMs, by);
   }

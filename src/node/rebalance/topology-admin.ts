@@ -1,3 +1,4 @@
+import type { Requester } from '../../core/access/requester.js';
 import { KvError } from '../../core/errors.js';
 import type {
   ChangeOf,
@@ -6,7 +7,6 @@ import type {
   NodeId,
 } from '../../core/metadata/cluster-metadata.js';
 import { formatOf } from '../../core/metadata/metadata-format.js';
-import type { Author } from '../../core/metadata/security-state.js';
 import { applyEntry } from '../../core/metadata/transformations.js';
 import { majority, targetVoters } from '../../core/metadata/voters.js';
 import { forgottenIn } from '../../core/topology/forgotten.js';
@@ -63,7 +63,7 @@ interface LoggedOrder extends Pick<TopologyOrder, 'commit'> {
 interface ForgetOptions extends Pick<TopologyOrder, 'dryRun'> {
   readonly knowledge: PlanKnowledge;
   readonly leftMs: () => number;
-  readonly by: Author | undefined;
+  readonly by: Requester | undefined;
 }
 
 /** Actions that change membership or data placement. */
@@ -92,7 +92,7 @@ export class TopologyAdmin {
    * @throws KvError KV_PLAN_REFUSED, KV_USAGE for an unknown node, KV_NAMESPACE_UNKNOWN,
    * KV_EPOCH_CHANGED, KV_NO_VOTER_MAJORITY
    */
-  async change(order: TopologyOrder, remainingMs: number, by?: Author): Promise<TopologyView> {
+  async change(order: TopologyOrder, remainingMs: number, by?: Requester): Promise<TopologyView> {
     const { clock } = this.#parts;
     const endMs = clock.monotonicMs() + remainingMs;
     // Collecting reports uses part of the timeout. Track the remainder so that the caller gets a

@@ -1,20 +1,33 @@
+import { revokedUpTo } from '../../core/access/certificate-times.js';
+import type { Requester } from '../../core/access/requester.js';
 import { KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
-import type { ClusterMetadata, Member, NodeId } from '../../core/metadata/cluster-metadata.js';
-import { stageOf, type Author, type SecurityStage } from '../../core/metadata/security-state.js';
-import type { StageChanged, StageOrder, TlsCheck } from '../../core/views/security-views.js';
+import type {
+  ClusterMetadata,
+  Member,
+  MetadataChange,
+  NodeId,
+} from '../../core/metadata/cluster-metadata.js';
+import { stageOf, type SecurityStage } from '../../core/metadata/security-state.js';
+import type {
+  RevokeOrder,
+  StageChanged,
+  StageOrder,
+  TlsCheck,
+} from '../../core/views/security-views.js';
 import type { Clock } from '../../env/clock.js';
 import { pause } from '../../env/pause.js';
 import type { NodeTls } from '../../env/tls.js';
+import { clusterWallMs } from '../metadata/cluster-time.js';
 import { refuseUnreadable } from '../metadata/older-members.js';
-import type { LivenessService, MetadataService, PeerDirectory } from '../services.js';
+import type { ClusterView, LivenessService, MetadataService, PeerDirectory } from '../services.js';
 
 export interface SecurityAdminParts {
   readonly ownId: NodeId;
   readonly clock: Clock;
   readonly tls?: NodeTls | undefined;
   readonly metadata: MetadataService;
-  readonly liveness: Pick<LivenessService, 'stateOf'>;
+  readonly liveness: Pick<LivenessService, 'stateOf' | 'clockOffsetMs'>;
   readonly peers: PeerDirectory;
   readonly stopping: AbortSignal;
 }
@@ -46,7 +59,7 @@ export class SecurityAdmin {
    * Moves the cluster one stage forward or back. Does nothing if it is at that stage.
    * @throws KvError KV_STAGE_REFUSED; KV_PLAN_REFUSED if a node is too old; KV_NO_VOTER_MAJORITY
    */
-  async setStage(order: StageOrder, remainingMs: number, by?: Author): Promise<StageChanged> {
+  async setStage(order: StageOrder, remainingMs: number, by?: Requester): Promise<StageChanged> {
     const { clock, metadata } = this.#parts;
     const endMs = clock.monotonicMs() + remainingMs;
     const { stage } = order;
@@ -74,11 +87,16 @@ export class SecurityAdmin {
   }
 
   /** Refuses all certificates issued so far for a node name. @throws KvError as `setStage` does */
-  async revokeNode(name: string, remainingMs: number, by?: Author): Promise<{ epoch: number }> {
-    const { clock, metadata } = this.#parts;
-    const certsSince = Math.floor(clock.wallMs());
-    const change = { kind: 'revoke-certs', holder: 'node', name, certsSince } as const;
-    const view = await metadata.change(() => change, remainingMs, by);
+  async revokeNode(
+    { name, nowMs }: RevokeOrder,
+    remainingMs: number,
+    by?: Requester,
+  ): Promise<{ epoch: number }> {
+    const decide = ({ metadata }: ClusterView): MetadataChange => {
+      const certsSince = revokedUpTo(clusterWallMs(this.#parts, metadata), nowMs);
+      return { kind: 'revoke-certs', holder: 'node', name, certsSince };
+    };
+    const view = await this.#parts.metadata.change(decide, remainingMs, by);
     return { epoch: view.metadata.epoch };
   }
 

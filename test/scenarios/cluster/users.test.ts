@@ -1,6 +1,7 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { authorize } from '../../../src/core/access/authorize.js';
+import { authorize, userChangeNeed } from '../../../src/core/access/authorize.js';
 import { Caller } from '../../../src/core/access/caller.js';
+import { admittedCaller } from '../../../src/core/access/requester.js';
 import type { UserOrder } from '../../../src/core/access/user-entry.js';
 import { LIMITS } from '../../../src/core/limits.js';
 import { decodeSnapshot, encodeSnapshot } from '../../../src/core/metadata/metadata-codec.js';
@@ -28,7 +29,13 @@ function callerOn(node: string, name: string): Caller {
 const mayWrite = (node: string): boolean => authorize(callerOn(node, 'app'), 'write') === undefined;
 
 const propose = (order: UserOrder, node = 'n1', by = 'admin') =>
-  cluster.at(node).node.admin.users.change(order, 5_000, callerOn(node, by));
+  cluster
+    .at(node)
+    .node.admin.users.change(
+      order,
+      5_000,
+      admittedCaller(callerOn(node, by), userChangeNeed(order)),
+    );
 
 const change = (order: UserOrder) => cluster.run(propose(order));
 
@@ -37,7 +44,9 @@ const events = (node: string): string =>
 
 async function addNamespace(name: string): Promise<void> {
   const { metadata } = cluster.at('n1').node;
-  await cluster.run(metadata.change(() => createNamespace(name), 5_000, { address: '10.0.0.8:1' }));
+  const anonymous = new Caller({ kind: 'none', tls: false }, '10.0.0.8:1', () => undefined);
+  const by = admittedCaller(anonymous, { action: 'change-cluster' });
+  await cluster.run(metadata.change(() => createNamespace(name), 5_000, by));
 }
 
 function isolateN3(): void {

@@ -191,7 +191,7 @@ describe('a cluster that is created with certificates', () => {
   it('cuts off a revoked node until it has a new certificate', async () => {
     const cluster = await TlsCluster.with(3, { certified: true });
 
-    await cluster.run(cluster.at('n1').node.security.revokeNode('n3', 5_000));
+    await cluster.run(cluster.at('n1').node.security.revokeNode({ name: 'n3' }, 5_000));
     await cluster.until(() => cluster.sees('n2', 'n3') === 'down');
     cluster.install('n3');
     await cluster.reaches('required');

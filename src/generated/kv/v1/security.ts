@@ -40,6 +40,11 @@ export interface SetStageResponse {
 
 export interface RevokeNodeRequest {
   readonly name: string;
+  /**
+   * The caller's Unix time in milliseconds. Certificates carry their issuer's time, which may be
+   * ahead of the node's.
+   */
+  readonly nowMs?: number | undefined;
 }
 
 export interface RevokeNodeResponse {
@@ -172,13 +177,16 @@ export const SetStageResponse: MessageFns<SetStageResponse> = {
 };
 
 function createBaseRevokeNodeRequest(): RevokeNodeRequest {
-  return { name: "" };
+  return { name: "", nowMs: undefined };
 }
 
 export const RevokeNodeRequest: MessageFns<RevokeNodeRequest> = {
   encode(message: RevokeNodeRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.name !== "") {
       writer.uint32(10).string(message.name);
+    }
+    if (message.nowMs !== undefined) {
+      writer.uint32(16).uint64(message.nowMs);
     }
     return writer;
   },
@@ -202,6 +210,14 @@ export const RevokeNodeRequest: MessageFns<RevokeNodeRequest> = {
             }
 
             message.name = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.nowMs = longToNumber(reader.uint64());
             continue;
           }
         }

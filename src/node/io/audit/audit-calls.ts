@@ -1,5 +1,5 @@
+import type { Requester } from '../../../core/access/requester.js';
 import { KvError } from '../../../core/errors.js';
-import type { Author } from '../../../core/metadata/security-state.js';
 import {
   AUDITED_DATA,
   AUDITED_KEYS,
@@ -16,7 +16,7 @@ import type { AuditLog } from './audit-log.js';
 /** The server side of `Admin.Audit` and `Admin.ChangeAudit`. */
 export interface AuditCalls {
   read(query: AuditQuery): Promise<AuditPage>;
-  change(change: AuditChange, remainingMs: number, by: Author): Promise<AuditSettingView>;
+  change(change: AuditChange, remainingMs: number, by: Requester): Promise<AuditSettingView>;
 }
 
 interface AuditCallsParts {

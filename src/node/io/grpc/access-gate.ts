@@ -2,6 +2,8 @@ import type { EventEmitter } from 'node:events';
 import type { Metadata } from '@grpc/grpc-js';
 import { authorize, authorizeNeed } from '../../../core/access/authorize.js';
 import { Caller, type MetadataSource } from '../../../core/access/caller.js';
+import { admittedCaller, type AdmittedCaller } from '../../../core/access/requester.js';
+import type { Proof } from '../../../core/access/rights.js';
 import { KvError } from '../../../core/errors.js';
 import type { AdminCall } from '../../../core/messages.js';
 import type { Clock } from '../../../env/clock.js';
@@ -17,6 +19,7 @@ import type { CallObserver, ObservedCall } from './call-observer.js';
 import { failure, toKvError } from './failure.js';
 import { askedIn, methodName, outcomeIn, type Asked } from './forwarded-call.js';
 import type { Call, GrpcListener } from './grpc-listener.js';
+import { StreamQuota } from './stream-quota.js';
 
 interface GateParts {
   readonly listener: GrpcListener;
@@ -56,7 +59,7 @@ interface Arrival {
 export class AccessGate {
   readonly #parts: GateParts;
   readonly #authenticator: Authenticator;
-  readonly #callers = new WeakMap<Call, Caller>();
+  readonly #callers = new WeakMap<Call, AdmittedCaller>();
   readonly #refusals: Readonly<Record<'login' | 'role', Counter>>;
   readonly admitted: AdmittedCalls;
 
@@ -84,19 +87,25 @@ export class AccessGate {
   }
 
   /** Returns the caller of a call that has reached its handler. */
-  callerOf(call: Call): Caller {
+  callerOf(call: Call): AdmittedCaller {
     const caller = this.#callers.get(call);
     assert(caller !== undefined, 'a call passes the gate before its handler runs');
     return caller;
   }
 
   /** Checks a peer's call against this node's rules, and returns its caller. @throws KvError */
-  admitForwarded(call: AdminCall): Caller {
+  admitForwarded(call: AdminCall): AdmittedCaller {
+    const early = this.#parts.notStarted?.();
+    if (early !== undefined) throw early;
     const { user, address = 'a peer' } = call.by ?? {};
-    const caller = new Caller({ kind: 'peer', user }, address, this.#parts.metadata);
-    const refusal = this.#parts.notStarted?.() ?? authorizeNeed(caller, askedIn(call).need);
+    // The peer may not know yet that anonymous clients are no longer accepted.
+    const proof: Proof =
+      user === undefined ? { kind: 'none', tls: true } : { kind: 'peer', user, login: call.login };
+    const caller = new Caller(proof, address, this.#parts.metadata);
+    const { need } = askedIn(call);
+    const refusal = authorizeNeed(caller, need);
     if (refusal !== undefined) throw refusal;
-    return caller;
+    return admittedCaller(caller, need);
   }
 
   /** Counts and reports a refusal. */
@@ -108,19 +117,35 @@ export class AccessGate {
     void this.#parts.observer?.call({ caller, method, node, action, namespace, error });
   }
 
-  #guard(path: string, handler: Handler): Handler {
+  /** Bounds the streams of a standard gRPC service. Each kv service has limits of its own. */
+  #bounded(handler: Handler): Handler {
+    const quota = new StreamQuota();
+    const take = (call: AnyCall): KvError | undefined => {
+      const connection = this.#parts.listener.connectionOf(call);
+      return connection === undefined ? closed() : quota.take(connection, call);
+    };
+    return (call, respond) => {
+      const refusal = respond === undefined ? take(call) : undefined;
+      if (refusal === undefined) handler(call, respond);
+      else fail({ call, respond }, refusal);
+    };
+  }
+
+  #guard(path: string, served: Handler): Handler {
+    const isOwn = path.startsWith('/kv.');
+    const handler = isOwn ? served : this.#bounded(served);
     const rule = ACCESS_RULES.get(path);
     assert(rule !== undefined, `${path} needs an access rule`);
     if (rule === 'public') return handler;
     const method = methodName(path);
     // Sessions and reflection may open early: neither reaches anything before the node has started.
-    const needsNode = rule !== 'per-operation' && path.startsWith('/kv.');
+    const needsNode = rule !== 'per-operation' && isOwn;
     return (call, respond) => {
       const arrival = { method, rule, handler, call, respond };
       const connection = this.#parts.listener.connectionOf(call);
       const early = needsNode ? this.#parts.notStarted?.() : undefined;
       if (early !== undefined || connection === undefined) {
-        fail(arrival, early ?? new KvError('KV_UNREACHABLE', 'the connection has closed'));
+        fail(arrival, early ?? closed());
         return;
       }
       const [header] = call.metadata.get('authorization');
@@ -141,7 +166,7 @@ export class AccessGate {
       }
       // The client may have left during the password check, and the handler would never learn it.
       if (arrival.call.cancelled) return;
-      this.#callers.set(arrival.call, caller);
+      this.#callers.set(arrival.call, admittedCaller(caller, asked.need));
       const admitted = this.admitted.admit(connection, caller);
       if (arrival.respond === undefined) this.#stream(arrival, asked, admitted);
       else this.#unary(arrival, asked, admitted);
@@ -212,7 +237,11 @@ function withoutPassword(request: unknown): unknown {
   return rest;
 }
 
-function fail({ call, respond }: Arrival, error: KvError): void {
+function closed(): KvError {
+  return new KvError('KV_UNREACHABLE', 'the connection has closed');
+}
+
+function fail({ call, respond }: Pick<Arrival, 'call' | 'respond'>, error: KvError): void {
   if (respond === undefined) call.emit('error', failure(error));
   else respond(failure(error));
 }

@@ -5,7 +5,7 @@ import type {
   ServerUnaryCall,
   UntypedHandleCall,
 } from '@grpc/grpc-js';
-import { authorOf, type Caller } from '../../../core/access/caller.js';
+import type { AdmittedCaller } from '../../../core/access/requester.js';
 import { KvError } from '../../../core/errors.js';
 import { LIMITS } from '../../../core/limits.js';
 import type { HintsAction } from '../../../core/views/hint-views.js';
@@ -87,23 +87,19 @@ export function adminMethods({ admin, audit, tick }: ClientFacade): AdminMethods
     storageJob: method(AdminService.storageJob, async (request, ms) =>
       admin.storageJob(storageJobOf(request), ms),
     ),
-    changeNamespace: method(AdminService.changeNamespace, async (request, ms, caller) =>
-      namespaceChangedToMessage(
-        await admin.changeNamespace(changeFromMessage(request), ms, authorOf(caller)),
-      ),
+    changeNamespace: method(AdminService.changeNamespace, async (request, ms, by) =>
+      namespaceChangedToMessage(await admin.changeNamespace(changeFromMessage(request), ms, by)),
     ),
-    changeTopology: method(AdminService.changeTopology, async (request, ms, caller) =>
-      topologyToMessage(
-        await admin.changeTopology(orderFromMessage(request), ms, authorOf(caller)),
-      ),
+    changeTopology: method(AdminService.changeTopology, async (request, ms, by) =>
+      topologyToMessage(await admin.changeTopology(orderFromMessage(request), ms, by)),
     ),
     audit: method(AdminService.audit, async (query) => served(audit).read(query)),
-    changeAudit: method(AdminService.changeAudit, async (change, ms, caller) =>
-      served(audit).change(change, ms, authorOf(caller)),
+    changeAudit: method(AdminService.changeAudit, async (change, ms, by) =>
+      served(audit).change(change, ms, by),
     ),
-    backup: method(AdminService.backup, async (request, ms, caller) => {
+    backup: method(AdminService.backup, async (request, ms, by) => {
       if (admin.backup === undefined) throw new KvError('KV_USAGE', 'this node makes no backups');
-      return await admin.backup(backupCallFromMessage(request), ms, authorOf(caller));
+      return await admin.backup(backupCallFromMessage(request), ms, by);
     }),
     drain: method(AdminService.drain, ({ drained }, ms) => admin.drain(drained, ms)),
   };
@@ -143,17 +139,15 @@ function hintsActionOf(text: string): HintsAction {
  */
 const ANSWER_SHARE = 0.9;
 
-type Answer<Q, R> = (request: Q, remainingMs: number, caller: Caller) => Promise<R>;
+type Answer<Q, R> = (request: Q, remainingMs: number, by: AdmittedCaller) => Promise<R>;
 
 function method<Q, R>(definition: MethodDefinition<Q, R>, answer: Answer<Q, R>): AdminMethod {
   return {
     handler: (env) => unary(env, answer),
-    answer: async (bytes, remainingMs, caller) => {
+    answer: async (bytes, remainingMs, by) => {
       try {
         const request = definition.requestDeserialize(Buffer.from(bytes));
-        return definition.responseSerialize(
-          await answer(request, remainingMs * ANSWER_SHARE, caller),
-        );
+        return definition.responseSerialize(await answer(request, remainingMs * ANSWER_SHARE, by));
       } catch (error) {
         throw toKvError(error);
       }

@@ -33,8 +33,14 @@ export function addAdminService(env: ClientServiceEnv, methods: AdminMethods): W
     ...Object.fromEntries(handlers),
     forward: unary(
       env,
-      async ({ node, ...call }: ForwardRequest, ms, caller): Promise<ForwardResponse> => ({
-        body: bodyOf(await env.facade.forward(node, { ...call, by: authorOf(caller) }, ms)),
+      async ({ node, ...call }: ForwardRequest, ms, { caller }): Promise<ForwardResponse> => ({
+        body: bodyOf(
+          await env.facade.forward(
+            node,
+            { ...call, by: authorOf(caller), login: caller.login() },
+            ms,
+          ),
+        ),
       }),
     ),
     watch: watchOf(env, watches),

@@ -1,4 +1,4 @@
-import type { Caller } from '../../../core/access/caller.js';
+import type { AdmittedCaller } from '../../../core/access/requester.js';
 import type { Clock } from '../../../env/clock.js';
 import type { AccessGate } from './access-gate.js';
 import type { CallObserver } from './call-observer.js';
@@ -13,5 +13,5 @@ export interface ClientServiceEnv {
   readonly gate: Pick<AccessGate, 'refused'>;
   readonly observer: CallObserver | undefined;
   /** Returns the caller, who has already passed the method's access rule. */
-  readonly identify: (call: Call) => Caller;
+  readonly identify: (call: Call) => AdmittedCaller;
 }

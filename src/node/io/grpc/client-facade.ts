@@ -1,8 +1,8 @@
+import type { Requester } from '../../../core/access/requester.js';
 import type { Caller } from '../../../core/access/caller.js';
 import type { AdminCalls } from '../../../core/admin-calls.js';
 import type { KvError } from '../../../core/errors.js';
 import type { AdminCall } from '../../../core/messages.js';
-import type { Author } from '../../../core/metadata/security-state.js';
 import type { ClientRequest, ClientResult } from '../../../core/operations.js';
 import type { ScanRequest, ScanResult } from '../../../core/scan/scan-messages.js';
 import type { BackupAnswer, BackupCall } from '../../../core/views/backup-views.js';
@@ -20,15 +20,15 @@ export interface CallContext {
   readonly remainingMs: number;
 }
 
-/** The admin calls as a node serves them: a change of the metadata names its author. */
+/** The admin calls as a node serves them: a change of the metadata carries its requester. */
 export interface ServedAdminCalls extends AdminCalls {
   changeNamespace(
     change: NamespaceChange,
     timeoutMs: number,
-    by?: Author,
+    by?: Requester,
   ): Promise<NamespaceChanged>;
-  changeTopology(order: TopologyOrder, timeoutMs: number, by?: Author): Promise<TopologyView>;
-  backup?(call: BackupCall, timeoutMs: number, by?: Author): Promise<BackupAnswer>;
+  changeTopology(order: TopologyOrder, timeoutMs: number, by?: Requester): Promise<TopologyView>;
+  backup?(call: BackupCall, timeoutMs: number, by?: Requester): Promise<BackupAnswer>;
 }
 
 /** The node's interface to its client port: the coordinator and the admin API. */

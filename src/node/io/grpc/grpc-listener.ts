@@ -66,6 +66,7 @@ export class GrpcListener {
     this.server = new Server({
       ...COMMON_OPTIONS,
       'grpc.max_receive_message_length': receiveBytes,
+      'grpc.max_concurrent_streams': LIMITS.connectionCalls,
     });
     this.#injector = this.server.createConnectionInjector(ServerCredentials.createInsecure());
     if (windowBytes !== undefined) widenWindow(this.server, windowBytes);

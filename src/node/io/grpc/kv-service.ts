@@ -90,7 +90,7 @@ function unary<Q, R>(
     try {
       const request = requestOf(call.request);
       const remainingMs = remainingOf(call, env.clock.wallMs());
-      const context = { caller: env.identify(call), remainingMs };
+      const context = { caller: env.identify(call).caller, remainingMs };
       executeAuthorized(env, { request, context }, (result) => {
         if (result instanceof KvError) callback(failure(errorForCaller(request, result)));
         else callback(null, responseOf(result));

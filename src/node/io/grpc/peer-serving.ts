@@ -132,9 +132,13 @@ async function answerMeta(
       hello: refusal.hello,
       body: { $case: 'refused', value: errorToMessage(refusal.error) },
     };
-  const request = metaRequestOf(body);
+  const asked = metaRequestOf(body);
   // A node may only ask to join under the name in its certificate.
-  const unproven = request.kind === 'join' ? node.authenticate(call, request.member) : undefined;
+  const request =
+    asked.kind === 'join'
+      ? { ...asked, authenticate: () => node.authenticate(call, asked.member) }
+      : asked;
+  const unproven = request.kind === 'join' ? request.authenticate?.() : undefined;
   if (unproven !== undefined) throw unproven;
   const reply = await node.handler.meta(remote, request, remainingMs);
   return { hello: node.hello(), body: metaReplyBody(reply) };

@@ -1,4 +1,3 @@
-import { authorOf } from '../../../core/access/caller.js';
 import { KvError } from '../../../core/errors.js';
 import { isName } from '../../../core/metadata/names.js';
 import { SECURITY_STAGES } from '../../../core/metadata/security-state.js';
@@ -14,15 +13,15 @@ import type { ClientServiceEnv } from './client-env.js';
 /** Serves kv.v1.Security on the listener. `admin` throws while the node is starting. */
 export function addSecurityService(env: ClientServiceEnv, admin: () => SecurityAdmin): void {
   env.listener.server.addService(SecurityService, {
-    setStage: unary(env, async (request: SetStageRequest, ms, caller) => {
+    setStage: unary(env, async (request: SetStageRequest, ms, by) => {
       const stage = SECURITY_STAGES.find((one) => one === request.stage);
       if (stage === undefined)
         throw new KvError('KV_USAGE', `unknown stage: use ${SECURITY_STAGES.join(', ')}`);
-      return await admin().setStage({ ...request, stage }, ms, authorOf(caller));
+      return await admin().setStage({ ...request, stage }, ms, by);
     }),
-    revokeNode: unary(env, async ({ name }: RevokeNodeRequest, ms, caller) => {
+    revokeNode: unary(env, async ({ name, nowMs }: RevokeNodeRequest, ms, by) => {
       if (!isName(name)) throw new KvError('KV_USAGE', 'that is not a valid node name');
-      return await admin().revokeNode(name, ms, authorOf(caller));
+      return await admin().revokeNode({ name, nowMs }, ms, by);
     }),
   });
 }

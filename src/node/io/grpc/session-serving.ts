@@ -46,7 +46,7 @@ export class SessionServing implements StreamService<ClientOp, OpResult> {
   constructor(call: FrameServerCall, env: ClientServiceEnv, ended: () => void) {
     this.#env = env;
     this.ended = ended;
-    this.#caller = env.identify(call);
+    this.#caller = env.identify(call).caller;
     this.#window = new SessionWindow(call, env.clock);
     this.#stream = new ServingStream(call, this, env);
     // Send the headers immediately, so the client knows that it has reached a node.

@@ -20,16 +20,16 @@ export function addUsersService(env: ClientServiceEnv, passwords: Passwords): vo
     throw new KvError('KV_NOT_READY', 'the node is starting');
   };
   env.listener.server.addService(UsersService, {
-    whoAmI: unary(env, async (_request, _ms, caller) => users().whoAmI(caller)),
+    whoAmI: unary(env, async (_request, _ms, { caller }) => users().whoAmI(caller)),
     listUsers: unary(env, async () => users().list()),
-    changeUser: unary(env, async (request, remainingMs, caller) => {
+    changeUser: unary(env, async (request, remainingMs, by) => {
       const endMs = env.clock.monotonicMs() + remainingMs;
       const { password: text, ...change } = changeOf(request);
       const password = text === undefined ? undefined : await passwords.hash(text);
       const leftMs = endMs - env.clock.monotonicMs();
       if (leftMs <= 0)
         throw new KvError('KV_OVERLOADED', 'the node could not hash the password in time');
-      return await users().change({ password, ...change }, leftMs, caller);
+      return await users().change({ password, ...change }, leftMs, by);
     }),
   } satisfies UsersServer);
 }

@@ -332,7 +332,22 @@ export interface AdminCall {
   readonly request: Uint8Array;
   readonly order: boolean;
   /** The client whose rights apply. Absent from older nodes, and for a node's own calls. */
-  readonly by?: Author | undefined;
+  readonly by?:
+    | Author
+    | undefined;
+  /** Absent for an anonymous client, and from older nodes. */
+  readonly login?: VerifiedLogin | undefined;
+}
+
+/** How a user logged in to the forwarding node. A receiver at a later epoch checks it again. */
+export interface VerifiedLogin {
+  readonly epoch: number;
+  /** For a certificate, the start of its validity in Unix milliseconds. */
+  readonly issuedMs?:
+    | number
+    | undefined;
+  /** For a password, its salt. */
+  readonly salt?: string | undefined;
 }
 
 export interface Author {
@@ -2642,7 +2657,7 @@ export const MetaResponse: MessageFns<MetaResponse> = {
 };
 
 function createBaseAdminCall(): AdminCall {
-  return { method: "", request: new Uint8Array(0), order: false, by: undefined };
+  return { method: "", request: new Uint8Array(0), order: false, by: undefined, login: undefined };
 }
 
 export const AdminCall: MessageFns<AdminCall> = {
@@ -2658,6 +2673,9 @@ export const AdminCall: MessageFns<AdminCall> = {
     }
     if (message.by !== undefined) {
       Author.encode(message.by, writer.uint32(34).fork()).join();
+    }
+    if (message.login !== undefined) {
+      VerifiedLogin.encode(message.login, writer.uint32(42).fork()).join();
     }
     return writer;
   },
@@ -2705,6 +2723,82 @@ export const AdminCall: MessageFns<AdminCall> = {
             }
 
             message.by = Author.decode(reader, reader.uint32());
+            continue;
+          }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.login = VerifiedLogin.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseVerifiedLogin(): VerifiedLogin {
+  return { epoch: 0, issuedMs: undefined, salt: undefined };
+}
+
+export const VerifiedLogin: MessageFns<VerifiedLogin> = {
+  encode(message: VerifiedLogin, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.epoch !== 0) {
+      writer.uint32(8).uint64(message.epoch);
+    }
+    if (message.issuedMs !== undefined) {
+      writer.uint32(17).double(message.issuedMs);
+    }
+    if (message.salt !== undefined) {
+      writer.uint32(26).string(message.salt);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): VerifiedLogin {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseVerifiedLogin() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.epoch = longToNumber(reader.uint64());
+            continue;
+          }
+          case 2: {
+            if (tag !== 17) {
+              break;
+            }
+
+            message.issuedMs = reader.double();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.salt = reader.string();
             continue;
           }
         }
