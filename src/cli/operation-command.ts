@@ -115,7 +115,10 @@ export abstract class OperationCommand extends ClientCommand {
     const { exit, note } = await settleFirst<BatchEnd>(
       (use) => this.withClient(flags, use),
       (client, signal) => new Batch(job, { client, signal, write, nowMs: Date.now }).run(input),
-    ).finally(() => input.close());
+    ).finally(async () => {
+      input.close();
+      for (const warning of input.warnings) await this.note(cleanText(`warning: ${warning}`));
+    });
     process.exitCode = exit;
     if (note !== undefined) await this.note(cleanText(note));
   }

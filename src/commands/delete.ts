@@ -15,7 +15,7 @@ export default class Delete extends OperationCommand {
 
   static override readonly description = `In a serial namespace, a condition that does not hold exits with 4. In a siblings namespace, the command reads the key and deletes the siblings that it finds.
 
-With --batch, each input line is a key, or JSON such as {"key":"a"}. The output is one line of JSON for each, in order.`;
+With --batch, each input line is a key, or JSON such as {"key":"a"}; a file from \`kv export\` also works. The output is one line of JSON for each, in order.`;
 
   static override readonly usage = '<%= command.id %> KEY..';
 

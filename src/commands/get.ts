@@ -22,7 +22,7 @@ export default class Get extends OperationCommand {
 
 With several keys, each result is the key, a tab, the length in bytes, a newline, the value and another newline.
 
-With --batch, each input line is a key, or JSON such as {"key":"a"}. The output is one line of JSON for each, in order.
+With --batch, each input line is a key, or JSON such as {"key":"a"}; a file from \`kv export\` also works. The output is one line of JSON for each, in order.
 
 Exits with 3 if any key is not found. Exits with 4 if a key has several siblings, and prints them all.`;
 

@@ -21,9 +21,11 @@ type ImportFlags = Interfaces.InferredFlags<typeof Import.flags & typeof Import.
 export default class Import extends ClientCommand {
   static override readonly summary = 'load keys and values from a CSV, TSV or JSON file';
 
-  static override readonly description = `Detects the format, encoding, separator and header, and shows them before the first write. Each row replaces the value of its key; if a key repeats, the last row wins. A file from \`kv export\` needs no flags.
+  static override readonly description = `Detects the format, encoding, separator and header, and shows them before the first write. Each row replaces the value of its key; if a key repeats, the last row wins. A file from \`kv export\` needs no flags. Input that is compressed with gzip is unpacked. If a file can be read in two ways, the command warns, or names the flag that decides.
 
-Rows that cannot be stored go to FILE.rejected with the reason, and the command exits with 65. Correct that file and import it with the same flags.
+JSON may have any layout, including an array inside an object. --key and --value reach a nested field by its path, such as user.id or tags[0].
+
+Rows that cannot be stored go to FILE.rejected with the reason, and the command exits with 65. Correct that file and import it with the same flags. If you have edited it, a later run writes FILE.rejected.2 instead.
 
 After Ctrl-C, a crash or an outage, run the same command to resume.`;
 
@@ -31,7 +33,10 @@ After Ctrl-C, a crash or an outage, run the same command to resume.`;
     "<%= config.bin %> <%= command.id %> products.csv --key 'product:{sku}' --dry-run",
     '<%= config.bin %> <%= command.id %> products.csv --key sku --number price,stock -n shop',
     '<%= config.bin %> <%= command.id %> sessions.jsonl --key id --value token --ttl 12h',
-    'gunzip -c shop.jsonl.gz | <%= config.bin %> <%= command.id %> -',
+    "<%= config.bin %> <%= command.id %> users.json.gz --key 'user:{_id.$oid}'",
+    '<%= config.bin %> <%= command.id %> response.json --rows data.items --key id',
+    '<%= config.bin %> <%= command.id %> join.csv --header-line 1 --columns id,first,last --key id',
+    'cat shop-*.jsonl | <%= config.bin %> <%= command.id %> -',
   ];
 
   static override readonly args = {
@@ -68,24 +73,38 @@ After Ctrl-C, a crash or an outage, run the same command to resume.`;
     if (refusal !== undefined) throw refusal;
     const beganMs = performance.now();
     const input = await Input.open(args.file, flags.encoding);
+    let warned = 0;
+    const warn = async (): Promise<void> => {
+      const fresh = this.wantsJson ? [] : input.warnings.slice(warned);
+      warned += fresh.length;
+      for (const warning of fresh) await this.note(cleanText(`warning: ${warning}`));
+    };
     try {
       const source = await openSource(input, sourceOptions(flags));
       if (!this.wantsJson) await this.note(renderLayout(source, flags.ttl));
+      await warn();
       const dryRun = flags['dry-run'];
       const report = {
         namespace: flags.namespace ?? 'default',
-        ...(dryRun ? await previewImport(source, Date.now()) : await this.#write(source, flags)),
+        ...(await (dryRun ? previewImport(source, Date.now()) : this.#write(source, flags)).finally(
+          warn,
+        )),
         tookMs: Math.round(performance.now() - beganMs),
       };
       const layout = {
         ...source.table.layout,
         encoding: input.encoding,
         lineEnds: source.lineEnds,
+        compression: input.isGzip ? 'gzip' : undefined,
       };
       const preview = report.preview?.map((record) => recordItem(record));
       const isSilent = flags.quiet && !dryRun && report.rejected === 0;
       await this.print({
         result: { file: args.file, dryRun, layout, ...report, preview },
+        warnings: (this.wantsJson ? input.warnings : []).map((message) => ({
+          code: 'KV_INPUT_AMBIGUOUS',
+          message,
+        })),
         text: (look) => (isSilent ? '' : renderImport(report, look)),
         exit: report.rejected > 0 ? EXIT.rejected : undefined,
       });

@@ -134,6 +134,10 @@ export const ALERTS = {
     means: 'A write at level any is stored as a hint, and no replica has it yet.',
     next: 'No action is needed; the write is unreadable until a replica is back, and is lost if the node storing the hint is lost.',
   },
+  KV_INPUT_AMBIGUOUS: {
+    means: 'An imported file can be read in two ways, and the command chose one.',
+    next: 'Check the result, and pass the flag that the message names.',
+  },
   KV_AUDIT_INCOMPLETE: {
     means: 'Audit records are delayed or missing; the node keeps serving.',
     next: 'Free space in its data directory, or audit fewer data operations.',

@@ -6,6 +6,8 @@ export const LIMITS = {
   keyBytes: 2048,
   /** Larger values are rejected regardless of the cluster setting. */
   valueBytesHard: 16 * 1024 * 1024,
+  /** Concurrent values of one key in siblings mode. */
+  siblings: 100,
   nodeNameLength: 64,
   /** Namespaces per cluster, including the default one. */
   namespaces: 256,

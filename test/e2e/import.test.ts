@@ -2,16 +2,24 @@ import { existsSync } from 'node:fs';
 import { mkdtemp, open, readdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { PassThrough } from 'node:stream';
+import { gzipSync } from 'node:zlib';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { writeAtomically } from '../../src/cli/data/atomic-file.js';
 import { Batch, type BatchJob } from '../../src/cli/data/batch.js';
 import { exportPages, exportWriter } from '../../src/cli/data/export.js';
-import { runImport, type ImportOptions, type ImportReport } from '../../src/cli/data/import-run.js';
+import {
+  previewImport,
+  runImport,
+  type ImportOptions,
+  type ImportReport,
+} from '../../src/cli/data/import-run.js';
 import { openSource, type SourceOptions } from '../../src/cli/data/import-source.js';
 import { Input } from '../../src/cli/data/input.js';
+import { FILE_FORMATS } from '../../src/cli/data/table.js';
 import { Interrupted } from '../../src/cli/exit-codes.js';
 import type { KvClient } from '../../src/client/client.js';
-import { piped } from '../unit/cli/data/piped.js';
+import { named, piped } from '../unit/cli/data/piped.js';
 import { RealCluster } from './real-cluster.js';
 import { Stage } from './stage.js';
 
@@ -44,7 +52,7 @@ afterAll(async () => {
   await rm(dir, { recursive: true });
 });
 
-async function file(name: string, text: string): Promise<string> {
+async function file(name: string, text: string | Buffer): Promise<string> {
   await writeFile(join(dir, name), text, { mode: 0o600 });
   return join(dir, name);
 }
@@ -84,22 +92,76 @@ describe('import', () => {
     },
   );
 
-  it('resumes with the totals of an unbroken run', async () => {
-    const rows = Array.from({ length: 2500 }, (_, i) => `r${i % 2000},${i}\n`);
-    const path = await file('resume.csv', `k,v\n,first\n${rows.join('')},last\n`);
-    await interrupt(path);
-    // A crash can leave rejected rows that the checkpoint does not cover.
-    await writeFile(`${path}.rejected`, 'torn,,last\n', { flag: 'a' });
-    const report = await load(path);
+  it.each(['resume.csv', 'resume.csv.gz'])(
+    'resumes %s with the totals of an unbroken run',
+    async (name) => {
+      const rows = Array.from({ length: 2500 }, (_, i) => `r${i % 2000},${i}\n`);
+      const text = `k,v\n,first\n${rows.join('')},last\n`;
+      const path = await file(name, name.endsWith('.gz') ? gzipSync(text) : text);
+      await interrupt(path);
+      const report = await load(path);
 
-    expect(report.resumedAfterRows).toBeGreaterThan(0);
-    expect(report).toMatchObject({ rows: 2502, written: 2500, duplicates: 500, rejected: 2 });
-    expect(await texts('r499')).toEqual(['2499']);
-    expect((await readFile(`${path}.rejected`, 'utf8')).match(/first|last/g)).toEqual([
-      'first',
-      'last',
-    ]);
-    expect(existsSync(`${path}.progress`)).toBe(false);
+      expect(report.resumedAfterRows).toBeGreaterThan(0);
+      expect(report).toMatchObject({ rows: 2502, written: 2500, duplicates: 500, rejected: 2 });
+      expect(await texts('r499')).toEqual(['2499']);
+      expect((await readFile(`${path}.rejected`, 'utf8')).match(/first|last/g)).toEqual([
+        'first',
+        'last',
+      ]);
+      expect(existsSync(`${path}.progress`)).toBe(false);
+    },
+  );
+
+  it('lists no row twice after a crash between a rejection and its checkpoint', async () => {
+    const path = await file('crash.csv', `k,v\n,first\n${'c,1\n'.repeat(300)},last\n`);
+    await interrupt(path);
+    const checkpoint = await readFile(`${path}.progress`);
+    await load(path);
+    const listed = await readFile(`${path}.rejected`, 'utf8');
+    await writeFile(`${path}.progress`, checkpoint);
+
+    expect(await load(path)).toMatchObject({ rejected: 2, rejectedFile: `${path}.rejected` });
+    expect(await readFile(`${path}.rejected`, 'utf8')).toBe(listed);
+  });
+
+  it('keeps a file that is not a checkpoint, and still resumes', async () => {
+    const path = await file('notes.csv', 'k,v\na,1\n');
+    const others = [
+      await file('notes.csv.progress', '{"rows":3}'),
+      await file('notes.csv.progress.new', '{"rows":3}'),
+    ];
+    await interrupt(path);
+    expect(await load(path)).toMatchObject({ resumedAfterRows: 1 });
+    await load(path, { restart: true });
+    for (const other of others) expect(await readFile(other, 'utf8')).toBe('{"rows":3}');
+    expect((await readdir(dir)).filter((name) => name.startsWith('notes'))).toHaveLength(3);
+  });
+
+  it.each([
+    ['finished', load, (text: string) => text.replace('first', 'fixed')],
+    ['interrupted', interrupt, (text: string) => text.replace('first', 'fixed')],
+    ['extended', interrupt, (text: string) => `${text},mine,1\n`],
+  ])('keeps the edited rejects of a run that was %s', async (name, run, edit) => {
+    const path = await file(`${name}.csv`, `k,v\n,first\n${'e,1\n'.repeat(300)},last\n`);
+    await run(path);
+    const edited = edit(await readFile(`${path}.rejected`, 'utf8'));
+    await writeFile(`${path}.rejected`, edited);
+
+    // The second run replaces the file that the first wrote, because nobody has edited that.
+    for (let i = 0; i < 2; i++) {
+      const { rejectedFile = '' } = await load(path);
+      expect(await readFile(`${path}.rejected`, 'utf8')).toBe(edited);
+      expect(rejectedFile).toBe(`${path}.rejected.2`);
+      expect((await readFile(rejectedFile, 'utf8')).match(/first|last|mine/g)).toEqual([
+        'first',
+        'last',
+      ]);
+    }
+  });
+
+  it('rejects in a dry run a time to live that the client would refuse', async () => {
+    const source = await openSource(piped('{"key":"a","value":"b","ttl":"9999999d"}'), {});
+    expect(await previewImport(source, Date.now())).toMatchObject({ rejected: 1 });
   });
 
   it('resumes only the same import', async () => {
@@ -205,12 +267,16 @@ describe('export', () => {
 });
 
 describe('--batch', () => {
-  async function batch(kind: BatchJob['kind'], lines: readonly string[], namespace = 'default') {
+  async function batch(
+    kind: BatchJob['kind'],
+    lines: readonly string[] | Input,
+    namespace = 'default',
+  ) {
     let output = '';
     const write = async (text: string): Promise<void> => void (output += text);
     const job = { kind, encoding: 'utf8', options: { namespace } } as const;
     const { exit } = await new Batch(job, { client, signal, write, nowMs: Date.now }).run(
-      piped(lines.join('\r\n'), 5),
+      lines instanceof Input ? lines : piped(lines.join('\r\n'), 5),
     );
     return {
       exit,
@@ -231,9 +297,74 @@ describe('--batch', () => {
       exit: 3,
       items: [{ value: '{"n":1.0}' }, { found: false }],
     });
-    expect(await batch('delete', ['key\tvalue'])).toMatchObject({ exit: 65 });
+    expect(await batch('delete', ['cart\tmilk'])).toMatchObject({ exit: 65 });
     expect(await batch('put', [])).toEqual({ exit: 0, items: [] });
   });
+
+  it.each(FILE_FORMATS)('puts, gets and deletes the keys of a %s export', async (format) => {
+    const writer = exportWriter(format);
+    const key = `=${format},"1"`;
+    const records = [{ key: Buffer.from(key), values: [{ value: Buffer.from('a\r\nb') }] }];
+    const text = writer.start + writer.records(records, true) + writer.end;
+
+    expect(await batch('put', piped(text))).toMatchObject({ exit: 0, items: [{ key }] });
+    expect(await batch('get', piped(gzipSync(text)))).toMatchObject({
+      items: [{ value: 'a\r\nb' }],
+    });
+    await batch('delete', piped(text));
+    expect(await texts(key)).toEqual([]);
+  });
+
+  it.each([
+    ['{"key":"j1"}{"key":"j2"}'],
+    ['{"key":', '"j1"} {', '"key":"j2"}'],
+    ['{"count":2,"items":[{"key":"j1"},{"key":"j2"}]}'],
+  ])('reads JSON in layout %#', async (...lines) => {
+    expect(await batch('get', lines)).toMatchObject({ items: [{ key: 'j1' }, { key: 'j2' }] });
+  });
+
+  it.each([
+    ['put', '{"key":"u","value":"x","expires":"2090-01-01T00:00:00Z"}', '"expires" is unknown'],
+    ['put', '{"key":"u","value":"x","colour":1}', '"colour" is unknown'],
+    ['put', '{"key":"u","value":"x","expiresAt":"2090-02-30T00:00:00Z"}', 'is not a time'],
+    ['put', '{"kye":"u","value":[{"key":"u","value":"x"}]}', '"key" is missing'],
+    ['get', '{"key":"75","key_encoding":"hex"}', 'did you mean "encoding"?'],
+    ['delete', '{"key":"u","namespace":"lww"}', '"namespace" is unknown'],
+    ['delete', 'u,x,utf8,utf8,,', 'without its header'],
+    ['delete', 'damaged\n{"key":"u"}', 'the line is JSON'],
+  ] as const)('fails a line of %s %s', async (kind, line, reason) => {
+    const { exit, items } = await batch(kind, [line]);
+    expect(items.at(-1)).toMatchObject({
+      error: { message: expect.stringContaining(reason) as unknown },
+    });
+    expect(exit).toBe(65);
+  });
+
+  it('refuses another table, and warns of plain keys that may be more', async () => {
+    for (const input of [named('a.csv', 'sku,n\n1,x\n'), piped('key;price\n1;2\n')])
+      await expect(batch('delete', input)).rejects.toThrow('looks like a table');
+    for (const text of ['a,1\nb,2', '"a"', 'a ', 'key\na']) {
+      const input = piped(text);
+      await batch('get', input);
+      expect(input.warnings).toHaveLength(1);
+    }
+    expect(await batch('get', named('a.csv', 'key\nx\n'))).toMatchObject({ items: [{ key: 'x' }] });
+    expect(await batch('get', ['{"key":"x","name":"y"}'])).toMatchObject({ exit: 3 });
+  });
+
+  it.each(['{"key":"a"}', '{"key":"a', '{"key":oops', 'a'])(
+    'answers %s before the next line arrives',
+    async (line) => {
+      const stream = new PassThrough();
+      stream.write(`${line}\n`);
+      const write = async (): Promise<void> => void stream.end();
+      const job = { kind: 'get', encoding: 'utf8', options: {} } as const;
+      await new Batch(job, { client, signal, write, nowMs: Date.now }).run(
+        new Input('input', stream),
+      );
+      expect(stream.writableEnded).toBe(true);
+    },
+  );
 
   it('applies conditions, and refuses a misspelt or null one', async () => {
     const conditions = [

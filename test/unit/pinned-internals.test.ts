@@ -17,7 +17,6 @@ const INTERNALS = [
     },
   },
   { name: '@oclif/core', version: '4.14.0', uses: { 'cli/base-command.ts': '_run' } },
-  { name: 'csv-parse', version: '7.0.3', uses: { 'cli/data/csv-splitter.ts': '_transform' } },
   {
     name: 'prom-client',
     version: '15.1.3',

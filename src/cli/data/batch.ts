@@ -2,23 +2,40 @@ import type { KvClient } from '../../client/client.js';
 import type { PutOptions } from '../../client/options.js';
 import { KvError } from '../../core/errors.js';
 import { parseVersion } from '../../core/version/version.js';
+import { assert } from '../../stdx/assert.js';
 import { fromHex } from '../../stdx/bytes.js';
 import { countOf } from '../../stdx/wording.js';
 import { deleteKey } from '../delete-key.js';
 import { EXIT, failureOf, Interrupted } from '../exit-codes.js';
 import { encodeKey, type KeyEncoding } from '../keys.js';
 import { getItem, writeWarnings, writtenItem } from '../results.js';
+import { openBatch, type BatchSource } from './batch-source.js';
 import { invalidInput, quoted, RowError } from './file-errors.js';
 import type { Input } from './input.js';
-import { JsonFields, jsonFormatOf, jsonSplitter } from './json-rows.js';
 import { Pipeline, type Settled, type Task } from './pipeline.js';
-import { decodeBytes, jsonLine, recordKey, recordValue, requiredText } from './records.js';
-import { lineSplitter, splitRows, type Fields, type Row } from './rows.js';
+import {
+  decodeBytes,
+  jsonLine,
+  meantField,
+  RECORD_FIELDS,
+  recordKey,
+  recordValue,
+  requiredText,
+  requireKnown,
+  unknownField,
+} from './records.js';
+import type { Fields, Row } from './rows.js';
 import { fingerprintOf } from './seen-keys.js';
 
 /** Fewer reads run at once, because each may return a large value. */
 const AT_ONCE = { get: 128, put: 1024, delete: 1024 };
-const OPTION_FIELDS = ['ifAbsent', 'ifVersion', 'ifValue', 'ttl'];
+const CONDITIONS = ['ifAbsent', 'ifVersion', 'ifValue'];
+const LINE_FIELDS = new Set([...RECORD_FIELDS, ...CONDITIONS, 'id']);
+/** The optional fields that change what a get or a delete does. */
+const OPTION_FIELDS = {
+  get: new Set(['encoding']),
+  delete: new Set(['encoding', ...CONDITIONS]),
+};
 
 /** An operation to run for every line of the input. */
 export interface BatchJob {
@@ -52,6 +69,7 @@ export class Batch {
   readonly #env: BatchEnv;
   /** The keys of rows in flight, for their error lines. */
   readonly #keys = new Map<Row, Uint8Array>();
+  #source: BatchSource | undefined;
   #lines = 0;
   #failed = 0;
   #firstFailure: string | undefined;
@@ -80,27 +98,18 @@ export class Batch {
     };
   }
 
-  /** The first line decides between JSON and plain keys, so a damaged line never becomes a key. */
+  /** Opens the input inside the pipeline, so that Ctrl-C also ends the wait for a first line. */
   async *#rows(input: Input): AsyncGenerator<readonly Row[]> {
-    const isEnough = (text: string): boolean =>
-      /^\s*[[{][ \t]*[\r\n]/.test(text) ? /\}/.test(text) : /[\r\n]/.test(text.trimStart());
-    const head = (await input.peek(isEnough)).toString();
-    const format = jsonFormatOf(head);
-    if (format !== undefined) {
-      yield* splitRows(input, jsonSplitter(format, head));
-    } else if (this.#job.kind === 'put' && head.trim() !== '') {
-      const message = `${input.name} is not JSON Lines: write lines like {"key":"a","value":"b"}`;
-      throw new KvError('KV_INPUT_INVALID', message, { hints: ['kv help import'] });
-    } else {
-      for await (const rows of splitRows(input, lineSplitter(/^\s*$/))) yield rows.map(keyRow);
-    }
+    this.#source = await openBatch(input, this.#job.kind !== 'put');
+    yield* this.#source.rows;
   }
 
   #prepare(row: Row): Task<Answer> {
-    if (row.problem !== undefined) throw new RowError(row.problem);
-    const fields = new JsonFields(row.text);
+    assert(this.#source !== undefined, 'a row comes from an open source');
+    const fields = this.#source.fieldsOf(row);
     const key = recordKey(fields, this.#job.encoding);
     this.#keys.set(row, key);
+    checkNames(fields, this.#job.kind);
     return {
       lane: fingerprintOf(key),
       run: (signal) => {
@@ -131,6 +140,9 @@ export class Batch {
   }
 
   #put(key: Uint8Array, fields: Fields, options: PutOptions): ReturnType<KvClient['put']> {
+    // A table has an empty `value` beside its siblings, where JSON has none.
+    if (fields.isText('siblings') && fields.text('siblings') !== '')
+      throw new RowError('the key has several siblings: use kv import');
     const { value, expiresAtMs, ttlMs: ownMs = options.ttlMs } = recordValue(fields);
     const ttlMs = expiresAtMs === undefined ? ownMs : expiresAtMs - this.#env.nowMs();
     if (ttlMs !== undefined && ttlMs <= 0) throw new RowError('expiresAt is in the past');
@@ -171,20 +183,23 @@ export class Batch {
   }
 }
 
-/** Turns a plain key into a record. A tab suggests a listing of keys with their values. */
-function keyRow({ line, text }: Row): Row {
-  if (!text.includes('\t')) return { line, text: JSON.stringify({ key: text }) };
-  return { line, text, problem: 'the line has a tab: list only keys, or use JSON' };
+/** A put ignores no field. A get or delete ignores those that cannot change its meaning. */
+function checkNames(fields: Fields, kind: BatchJob['kind']): void {
+  if (kind === 'put') return requireKnown(fields, LINE_FIELDS);
+  for (const name of fields.names) {
+    if (LINE_FIELDS.has(name)) continue;
+    const isOption =
+      name.toLowerCase() === 'namespace' ||
+      meantField(name, OPTION_FIELDS[kind]) !== undefined ||
+      (kind === 'delete' && /^(?:if|ttl)/i.test(name));
+    if (isOption) throw unknownField(name, LINE_FIELDS);
+  }
 }
 
 /** Reads a line's conditions, id and context. @throws RowError */
 function lineOptions(fields: Fields, defaults: PutOptions): PutOptions {
-  // Ignoring a misspelt or null condition would make the write unconditional.
-  for (const name of fields.names) {
-    if (/^(?:if|ttl)/i.test(name) && !OPTION_FIELDS.includes(name))
-      throw new RowError(`the field ${quoted(name)} is unknown: use ${OPTION_FIELDS.join(', ')}`);
-    if (name.startsWith('if')) requiredText(fields, name);
-  }
+  // Ignoring a null condition would make the write unconditional.
+  for (const name of fields.names) if (name.startsWith('if')) requiredText(fields, name);
   const parsed = <T>(name: string, parse: (text: string) => T | undefined): T | undefined => {
     const text = fields.text(name);
     const value = text === undefined ? undefined : parse(text);

@@ -21,9 +21,11 @@ interface CellType<Style> {
 }
 
 const NUMBERS = {
-  point: /^([+-]?)(\d*|[1-9]\d{0,2}(?:[,\s'’]\d{3})+)(?:\.(\d+))?(e[+-]?\d+)?$/i,
-  comma: /^([+-]?)(\d*|[1-9]\d{0,2}(?:[.\s'’]\d{3})+)(?:,(\d+))?(e[+-]?\d+)?$/i,
+  point: /^([+-]?)(\d*|[1-9]\d{0,2}([,\p{Zs}'’])\d{3}(?:\3\d{3})*)(?:\.(\d+))?(e[+-]?\d+)?$/iu,
+  comma: /^([+-]?)(\d*|[1-9]\d{0,2}([.\p{Zs}'’])\d{3}(?:\3\d{3})*)(?:,(\d+))?(e[+-]?\d+)?$/iu,
 };
+/** Bounds the memory that the patterns need. */
+const NUMBER_CHARACTERS_MAX = 65_536;
 
 /** Respells a number as JSON. It never becomes a float, so every digit is kept. */
 export const NUMBER: CellType<DecimalMark> = {
@@ -31,7 +33,8 @@ export const NUMBER: CellType<DecimalMark> = {
   flag: '--decimal',
   styles: ['point', 'comma'],
   read(text, mark) {
-    const [, sign, whole = '', fraction, exponent = ''] =
+    if (text.length > NUMBER_CHARACTERS_MAX) return undefined;
+    const [, sign, whole = '', , fraction, exponent = ''] =
       NUMBERS[mark].exec(
         text.replace('−', '-').replaceAll(/[＋-９]/g, (wide) => wide.normalize('NFKC')),
       ) ?? [];
@@ -46,6 +49,14 @@ const MONTHS =
     ' ',
   );
 
+/** Returns the time at which a date such as `2026-01-31` begins in UTC, if the calendar has it. */
+export function startOfDay(iso: string): number | undefined {
+  // Date turns 30 February into a day in March.
+  const date = new Date(`${iso}T00:00:00Z`);
+  if (Number.isNaN(date.getTime()) || !date.toISOString().startsWith(`${iso}T`)) return undefined;
+  return date.getTime();
+}
+
 /** Respells a date as `2026-01-31`. */
 export const DATE: CellType<DateOrder> = {
   noun: 'a date with a four-digit year and no time',
@@ -59,7 +70,7 @@ export const DATE: CellType<DateOrder> = {
     const [year, month, day] = /^\d{4}$/.test(a) ? [a, b, c] : isMonthFirst ? [c, a, b] : [c, b, a];
     const iso = `${year}-${String(named(month) || month).padStart(2, '0')}-${day.padStart(2, '0')}`;
     if (more !== undefined || !/^\d{4}-\d\d-\d\d$/.test(iso)) return undefined;
-    return new Date(iso).getUTCDate() === Number(day) ? iso : undefined;
+    return startOfDay(iso) === undefined ? undefined : iso;
   },
 };
 

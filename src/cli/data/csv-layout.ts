@@ -1,108 +1,188 @@
-import { csvSplitter, filledCells, type Dialect } from './csv-splitter.js';
-import { findColumn } from './key-template.js';
-import type { Row } from './rows.js';
-
-/** The first column of a table of rejected rows. An import ignores it. */
-export const REASON_COLUMN = 'kv_rejected';
+import { findColumn } from './columns.js';
+import { CsvSplitter, filledCells, type Dialect } from './csv-splitter.js';
+import { invalidInput, quoted } from './file-errors.js';
+import type { Input } from './input.js';
+import { peekRows, type Row } from './rows.js';
 
 const SEPARATORS = [',', ';', '\t', '|'];
 /** The number of rows that detection compares. */
 const SAMPLE_ROWS = 60;
-const STEP_BYTES = 1024;
+/** The amount of text whose quotes are examined. */
+const SAMPLE_CHARACTERS = 64 * 1024;
+/** A title, a header and a row are read however long they are. */
+const SAMPLE_ROWS_MIN = 3;
+/** A separator is a rival if it fits this share of the rows that the best one fits. */
+const RIVAL_SHARE = 0.8;
 
 /** What the user has said about a table. The rest is detected. */
 export interface CsvOptions {
   readonly separator?: string | undefined;
   readonly quote?: string | undefined;
+  readonly escape?: 'backslash' | 'none' | undefined;
   readonly headerLine?: number | undefined;
-  /** The column names of a table that has no header. */
+  /** The column names. They replace those in `headerLine`; without it, the table has no header. */
   readonly columns?: readonly string[] | undefined;
 }
 
+interface Search extends CsvOptions {
+  /** The columns that the header should have. */
+  readonly wanted: readonly string[];
+  readonly firstLine: number;
+}
+
 /** One way to read the start of a table. */
-interface CsvLayout {
+export interface CsvLayout {
   readonly dialect: Dialect;
   /** The header, or the first row of a table without one. */
   readonly first: Row;
-  /** The number of bytes above `first`. */
-  readonly skipBytes: number;
+  /** The first rows that are not empty, including any above `first`. */
+  readonly rows: readonly Row[];
   /** The usual number of fields in a row. */
   readonly width: number;
-  /** Between 0 and 1 for the regularity of the rows, plus 1 if the wanted columns were found. */
+  /** The share of the rows that have the wanted columns. */
+  readonly fit: number;
+  /** Between 0 and 1 for the regularity of the rows, plus up to 1 for the wanted columns. */
   readonly score: number;
+  /** The number of rows with a quote that the dialect does not explain. */
+  readonly strays: number;
 }
 
 /**
- * Reads the start of a table in each dialect and returns the best fit. `wanted` lists columns that
- * the header should have. Returns undefined if no row can be the header.
+ * Reads the start of a table in each dialect and returns the best fit, with a warning if it is a
+ * guess. `wanted` lists columns that the header should have. @throws KvError
  */
-export function detectLayout(
-  head: Buffer,
+export async function detectLayout(
+  input: Input,
   options: CsvOptions,
   wanted: readonly string[],
-): CsvLayout | undefined {
-  const text = head.toString('utf8', 0, 4096);
-  const given = options.separator ?? /^"?sep=([^\r\n])"?[,;\t]*[\r\n]/i.exec(text)?.[1];
-  const quote = options.quote ?? (/^'[^'\r\n]*'[,;\t|] ?'/.test(text) ? "'" : '"');
-  const layouts = (given === undefined ? SEPARATORS : [given]).flatMap((separator) => {
-    const read = (isSpaced: boolean): CsvLayout | undefined =>
-      layoutIn(head, { separator, quote, isSpaced }, { wanted, ...options });
-    const plain = read(false);
-    const later = plain?.first.cells?.slice(1) ?? [];
-    const isSpaced = later.length > 0 && later.every((cell) => cell.startsWith(' '));
-    return (isSpaced ? read(true) : plain) ?? [];
-  });
-  return layouts.sort((a, b) => b.score - a.score || b.width - a.width)[0];
+): Promise<CsvLayout> {
+  const head = await input.peek();
+  const declared = /^"?sep=([^\r\n])"?[,;\t]*[\r\n]/i.exec(head)?.[1];
+  const given = options.separator ?? declared;
+  const quote = options.quote ?? (/^'[^'\r\n]*'[,;\t|] ?'/.test(head) ? "'" : '"');
+  const firstLine = options.headerLine ?? (declared === undefined ? 1 : 2);
+  const search = { wanted, firstLine, ...options };
+  const mayEscape = options.escape === undefined && quote !== '' && head.includes(`\\${quote}`);
+  const layouts: CsvLayout[] = [];
+  for (const separator of given === undefined ? SEPARATORS : [given]) {
+    let dialect = { separator, quote, isSpaced: false, hasEscapes: options.escape === 'backslash' };
+    let layout = await layoutIn(input, dialect, search);
+    const later = layout?.first.cells?.slice(1) ?? [];
+    if (later.length > 0 && later.every((cell) => cell.startsWith(' '))) {
+      dialect = { ...dialect, isSpaced: true };
+      layout = await layoutIn(input, dialect, search);
+    }
+    if (mayEscape && layout?.strays !== 0) {
+      const escaped = await layoutIn(input, { ...dialect, hasEscapes: true }, search);
+      if (escaped?.strays === 0) layout = escaped;
+    }
+    if (layout !== undefined) layouts.push(layout);
+  }
+  const layout = choose(input, layouts, search);
+  if (mayEscape && layout.dialect.hasEscapes)
+    input.warn(
+      'escape',
+      `\\${quote} is read as a quote; pass --escape backslash to confirm that, or --escape none to keep the backslashes`,
+    );
+  // Only a header shows that the spaces belong to the layout.
+  if (layout.dialect.isSpaced && options.columns !== undefined && options.headerLine === undefined)
+    input.warn('spaces', 'the space after each separator is removed; quote a field to keep it');
+  warnOfRowsAbove(input, layout, wanted);
+  return layout;
 }
 
-function layoutIn(
-  head: Buffer,
-  dialect: Dialect,
-  { wanted, headerLine, columns }: CsvOptions & { readonly wanted: readonly string[] },
-): CsvLayout | undefined {
-  const all = sampleRows(head, dialect, SAMPLE_ROWS + (headerLine ?? 0));
-  const rows = all.filter(
-    (row) => filledCells(row) > 0 && !(row.line === 1 && /^"?sep=/i.test(row.text)),
+/** @throws KvError if no layout was found, or if nothing suggests which separator is meant */
+function choose(input: Input, layouts: CsvLayout[], search: Search): CsvLayout {
+  const [top] = layouts.sort((a, b) => b.score - a.score || b.width - a.width);
+  if (top === undefined)
+    throw invalidInput(
+      `${input.name}, line ${search.firstLine}: no header was found: check its quotes, or pass its line as --header-line`,
+    );
+  const fitting = layouts.filter(
+    ({ fit, width }) => width > 1 && fit > 0 && fit >= RIVAL_SHARE * top.fit,
   );
-  const fits = ({ cells = [] }: Row): boolean => {
-    if (columns !== undefined) return cells.length === columns.length;
-    const names = cells.map((cell) => cell.trim());
-    return wanted.every((name) => findColumn(name, names) !== undefined);
-  };
-  let first = rows[0];
-  if (headerLine !== undefined) first = rows.find(({ line }) => line === headerLine);
-  else if (columns === undefined) first = findHeader(rows, fits);
-  if (first === undefined) return undefined;
+  if (fitting[0] !== top) return top;
+  const strays = Math.min(...fitting.map((one) => one.strays));
+  const rivals = fitting.filter((one) => one.strays === strays);
+  const [best = top, next] = rivals;
+  const tabs = rivals.find(({ dialect }) => dialect.separator === '\t');
+  if (tabs !== undefined && ['.tsv', '.tab'].includes(input.extension)) return tabs;
+  if (next === undefined) return best;
+  const [one, other] = [best, next].map(({ dialect }) =>
+    dialect.separator === '\t' ? 'tab' : quoted(dialect.separator),
+  );
+  const problem = `the separators ${one} and ${other} both fit`;
+  if (search.columns !== undefined && !isLikelier(best, next))
+    throw invalidInput(`${input.name}: ${problem}: choose one with --separator`);
+  input.warn('separator', `${problem}; ${one} is used, unless you pass --separator`);
+  return best;
+}
+
+/** A comma in a number or before a space may be text. A first field rarely holds a separator. */
+function isLikelier({ dialect, rows, score }: CsvLayout, rival: CsvLayout): boolean {
+  const isText = ({ text }: Row): boolean => !/(?<!\d),(?! )|,(?![\d ])/.test(text);
+  if (dialect.separator === ',' && rows.every(isText)) return false;
+  const isPlain = ({ cells = [] }: Row): boolean => !cells[0]?.includes(rival.dialect.separator);
+  return score > rival.score || rows.every(isPlain);
+}
+
+async function layoutIn(
+  input: Input,
+  dialect: Dialect,
+  { wanted, firstLine, headerLine, columns }: Search,
+): Promise<CsvLayout | undefined> {
+  const { rows, strays } = await sampleRows(input, dialect, firstLine);
+  const isGiven = headerLine !== undefined || columns !== undefined;
+  const first = isGiven ? rows[0] : findHeader(rows, wanted);
+  if (first === undefined || first.line !== (headerLine ?? first.line)) return undefined;
   const widths = rows.slice(rows.indexOf(first)).map(({ cells = [] }) => cells.length);
   const width = commonest(widths);
   const regular = width > 1 ? widths.filter((one) => one === width).length / rows.length : 0;
-  const above = all.slice(0, all.indexOf(first));
-  return {
-    dialect,
-    first,
-    skipBytes: above.reduce((sum, { text }) => sum + Buffer.byteLength(text), 0),
-    width,
-    score: (widths[0] === 1 ? 0 : regular) + (fits(first) ? 1 : 0),
-  };
+  const found =
+    columns === undefined
+      ? Number(hasColumns(first, wanted))
+      : rows.filter((row) => hasWidth(row, columns.length)).length / rows.length;
+  const fit = columns === undefined ? found * regular : found;
+  const score = (widths[0] === 1 ? 0 : regular) + found;
+  return { dialect, first, rows, width, fit, score, strays };
+}
+
+/** Whether a row has this many fields, apart from empty ones at its end. */
+export function hasWidth({ cells = [] }: Row, width: number): boolean {
+  return cells.length >= width && cells.every((cell, i) => i < width || cell.trim() === '');
+}
+
+function hasColumns({ cells = [] }: Row, wanted: readonly string[]): boolean {
+  const names = cells.map((cell) => cell.trim());
+  return wanted.every((name) => findColumn(name, names) !== undefined);
 }
 
 /** A syntax error only ends the sample. It is reported when the table is read. */
-function sampleRows(head: Buffer, dialect: Dialect, count: number): readonly Row[] {
-  const splitter = csvSplitter(dialect);
-  splitter.pending.add(head);
-  for (let at = 0; at < head.length; at += STEP_BYTES) {
-    splitter.write(head.subarray(at, at + STEP_BYTES));
-    if (splitter.rows.length >= count) return splitter.rows.slice(0, count);
-  }
-  splitter.write();
-  return splitter.rows;
+async function sampleRows(
+  input: Input,
+  dialect: Dialect,
+  firstLine: number,
+): Promise<Pick<CsvLayout, 'rows' | 'strays'>> {
+  const rows: Row[] = [];
+  let count = 0;
+  let strays = 0;
+  let characters = 0;
+  const problem = await peekRows(input, new CsvSplitter(dialect, firstLine), (row) => {
+    if (rows.length < SAMPLE_ROWS && filledCells(row) > 0) rows.push(row);
+    if (row.hasStrayQuote === true) strays += 1;
+    characters += row.text.length + 1;
+    count += 1;
+    const needsMore = rows.length < SAMPLE_ROWS_MIN && count < SAMPLE_CHARACTERS;
+    return characters < SAMPLE_CHARACTERS || needsMore;
+  });
+  return { rows, strays: problem === undefined ? strays : strays + 1 };
 }
 
 /**
  * Only a title may stand above the header: shorter rows, or a block that ends with an empty row.
  * So a data row that happens to contain a wanted name does not become the header.
  */
-function findHeader(rows: readonly Row[], fits: (row: Row) => boolean): Row | undefined {
+function findHeader(rows: readonly Row[], wanted: readonly string[]): Row | undefined {
   const filled = rows.map(filledCells);
   const usual = commonest(filled);
   const possible = rows.filter(
@@ -111,8 +191,27 @@ function findHeader(rows: readonly Row[], fits: (row: Row) => boolean): Row | un
       (filled[i]! <= 2 && row.line > rows[i - 1]!.line + 1),
   );
   const isWide = (row: Row): boolean => 2 * filledCells(row) > usual;
-  const named = possible.filter(fits);
+  const named = possible.filter((row) => hasColumns(row, wanted));
   return named.find(isWide) ?? named[0] ?? possible.find(isWide);
+}
+
+/** Warns if a skipped row has the shape of data. */
+function warnOfRowsAbove(
+  input: Input,
+  { first, rows }: CsvLayout,
+  wanted: readonly string[],
+): void {
+  const above = rows.slice(0, rows.indexOf(first));
+  const { cells: titles = [] } = first;
+  const doubtful = above.find(
+    (row, i) =>
+      (i > 0 && hasColumns(above[i - 1]!, wanted)) ||
+      ((row.cells?.length ?? 0) >= titles.length &&
+        filledCells(row) >= Math.min(2, filledCells(first))),
+  );
+  if (doubtful === undefined) return;
+  const message = `this row may be data, but is skipped because the header is on line ${first.line}; confirm that with --header-line, or name the columns with --columns`;
+  input.warn('above', message, doubtful.line);
 }
 
 /** Returns the most frequent number, or the earliest of several. */

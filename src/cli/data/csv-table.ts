@@ -1,21 +1,23 @@
-import { stringify } from 'csv-stringify/sync';
+import { KvError } from '../../core/errors.js';
+import { LIMITS } from '../../core/limits.js';
+import { formatSize } from '../../stdx/size.js';
 import { countOf } from '../../stdx/wording.js';
 import { converter, DATE, NUMBER, spellingNote, type TypeOptions } from './cell-types.js';
-import { detectLayout, REASON_COLUMN, type CsvOptions } from './csv-layout.js';
-import { csvSplitter, filledCells, type Dialect } from './csv-splitter.js';
+import { findColumn, requireColumn } from './columns.js';
+import { CsvBody, type BodyOptions } from './csv-body.js';
+import { detectLayout, hasWidth } from './csv-layout.js';
+import { CsvSplitter, type Dialect } from './csv-splitter.js';
 import { invalidInput, quoted, RowError } from './file-errors.js';
 import { guardFormula, unguardFormula } from './formula-guard.js';
 import type { Input } from './input.js';
-import { requireColumn } from './key-template.js';
 import { splitRows, type Fields, type Row } from './rows.js';
 import { readSample, type Table } from './table.js';
 
-const TOTALS = /^(?:(?:grand |sub)?total[es]?|totaal|sum|suma|summe|gesamt(?:summe)?) ?:?$/i;
+/** The first column of a table of rejected rows. An import ignores it. */
+const REASON_COLUMN = 'kv_rejected';
+const REJECTED_TABLE = new RegExp(`^["']?${REASON_COLUMN}\\b`);
 
-export interface CsvTableOptions extends CsvOptions, TypeOptions {
-  /** Treat a last row that is labelled as a total like any other. */
-  readonly keepTotals?: boolean | undefined;
-}
+export interface CsvTableOptions extends BodyOptions, TypeOptions {}
 
 /** Opens a CSV or TSV file whose header should have the `wanted` columns. @throws KvError */
 export async function openCsv(
@@ -23,142 +25,127 @@ export async function openCsv(
   given: CsvTableOptions,
   wanted: readonly string[],
 ): Promise<Table> {
-  const head = await input.peek();
   // A file of rejected rows has its own header, but is imported with the flags of the original.
-  const skip = head.subarray(0, REASON_COLUMN.length + 1).includes(REASON_COLUMN) ? 1 : 0;
-  const options = skip === 0 ? given : { ...given, headerLine: 1, columns: undefined };
-  const found = detectLayout(head, options, wanted);
-  if (found === undefined)
-    throw invalidInput(
-      `${input.name}, line ${options.headerLine ?? 1}: no header was found: check its quotes, or pass its line as --header-line`,
-    );
-  const { dialect, first, skipBytes } = found;
-  const header = options.columns === undefined ? first : undefined;
-  const titles = options.columns ?? (skip === 0 ? first : original(first)).cells ?? [];
-  const columns = columnNames(titles, `${input.name}, line ${first.line}`);
-  const isExport = columns.includes('key') && columns.includes('valueEncoding');
-  const body = new Body(
-    { name: input.name, header },
-    skip,
-    isExport || options.keepTotals === true,
+  const isRejected = REJECTED_TABLE.test(await input.peek());
+  const options: CsvTableOptions = isRejected
+    ? { ...given, headerLine: 1, columns: undefined, escape: given.escape ?? 'none' }
+    : given;
+  const layout = await detectLayout(input, options, wanted);
+  const { dialect, first } = layout;
+  const hasHeader = options.columns === undefined || options.headerLine !== undefined;
+  const header = hasHeader ? (isRejected ? original(first) : first) : undefined;
+  const names = columnNames(header, options.columns, `${input.name}, line ${first.line}`);
+  const isExport = names.all.includes('key') && names.all.includes('valueEncoding');
+  const titles = header?.cells ?? names.all;
+  const keyIndex = names.all.indexOf(findColumn(wanted[0] ?? '', names.all) ?? '');
+  const body = new CsvBody(
+    input,
+    { layout, hasHeader, titles, keyIndex, isOwn: isExport || isRejected },
+    isExport ? { ...options, keepTotals: true } : options,
   );
-  const { sample, rows } = await readSample(
-    body.of(splitRows(input, csvSplitter(dialect, first.line), skipBytes)),
-  );
-  // Rejected rows are no evidence of the usual width.
-  const widthMax = Math.max(titles.length, skip === 0 ? found.width : 0);
-  const { notes, fieldsOf } = cellReader({ columns, widthMax, isExport }, sample, options);
+  const split = splitRows(input, new CsvSplitter(dialect, first.line));
+  const { sample, rows } = await readSample(body.of(isRejected ? originals(split) : split));
+  // Rejected rows are no evidence of the usual width, or of a column without a name.
+  const widthMax = Math.max(titles.length, isRejected ? 0 : layout.width);
+  const all = isRejected ? names.all.slice(0, names.named) : names.all;
+  const filled = sample.map((row) => (row.cells?.length === all.length ? usedWidth(row) : 0));
+  const columns = all.slice(0, Math.max(names.named, ...filled));
+  const shape = { all, columns, widthMin: names.named, widthMax, isExport };
+  const { notes, fieldsOf } = cellReader(shape, sample, options);
   const { separator, quote } = dialect;
   const format = separator === '\t' ? 'tsv' : 'csv';
+  const escape = dialect.hasEscapes ? 'backslash' : undefined;
   const padded = Array.from({ length: widthMax }, (_, i) => columns[i] ?? '');
+  // Escapes are not detected in a file of rejected rows, so it has them only if the flag says so.
+  const written = { ...dialect, hasEscapes: options.escape === 'backslash' };
   return {
-    layout: { format, separator, quote, headerLine: header?.line, columns, notes },
+    layout: { format, separator, quote, escape, headerLine: header?.line, columns, notes },
+    sample: [],
     rows,
     emptyRows: () => body.emptyRows,
     fieldsOf,
     // The byte order mark tells a spreadsheet that this is UTF-8, and overrides --encoding.
-    rejectedHeader: `\uFEFF${csvLine([REASON_COLUMN, ...padded], dialect)}`,
+    rejectedHeader: `\uFEFF${csvLine([REASON_COLUMN, ...padded], written)}`,
     rejectedText: (row, reason) =>
-      csvLine([`line ${row.line}: ${reason}`, ...(row.cells ?? [])], dialect),
+      csvLine([`line ${row.line}: ${reason}`, ...(row.cells ?? [])], written),
   };
 }
 
 /** Returns a rejected row as it was in the input: without its reason and formula guards. */
 function original(row: Row): Row {
+  if (row.problem !== undefined) return row;
   return { ...row, cells: (row.cells ?? []).slice(1).map(unguardFormula) };
 }
 
+async function* originals(source: AsyncIterable<readonly Row[]>): AsyncGenerator<readonly Row[]> {
+  for await (const rows of source) yield rows.map(original);
+}
+
 /** Formats a rejected row for a spreadsheet, in which negative numbers should stay numbers. */
-function csvLine(texts: readonly string[], { separator, quote }: Dialect): string {
-  const cells = texts.map((text) => (/^-\d[\d.,]*$/.test(text) ? text : guardFormula(text)));
-  if (quote === '')
-    return `${cells.map((cell) => cell.replaceAll(separator, ' ')).join(separator)}\n`;
-  // Single quotes are detected only if they surround the names in the header.
-  const style = { quote, escape: quote, quoted: quote === "'", quoted_match: /[\r,;\t]/ };
-  return stringify([cells], { delimiter: separator, ...style });
+function csvLine(texts: readonly string[], { separator, quote, hasEscapes }: Dialect): string {
+  const escaped = (cell: string, text: string): string => replaced(cell, text, `\\${text}`);
+  const cells = texts
+    .map((text) => (/^-\d[\d.,]*$/.test(text) ? text : guardFormula(text)))
+    .map((cell) => (hasEscapes ? escaped(cell, '\\') : cell));
+  const line = cells.map((cell) => {
+    if (quote === '')
+      return hasEscapes
+        ? [separator, '\r', '\n'].reduce(escaped, cell)
+        : replaced(cell, separator, ' ');
+    // Single quotes are detected only if they surround the names in the header.
+    const isPlain = quote === '"' && !/["\r\n,;\t]/.test(cell) && !cell.includes(separator);
+    return isPlain ? cell : quote + replaced(cell, quote, quote + quote) + quote;
+  });
+  return `${line.join(separator)}\n`;
 }
 
-/** Trims the names and numbers the missing ones. Separators at the end of a header name nothing. */
-function columnNames(titles: readonly string[], where: string): readonly string[] {
-  const trimmed = titles.map((title) => title.trim());
-  const names = trimmed
-    .slice(0, trimmed.findLastIndex((title) => title !== '') + 1)
-    .map((title, i) => title || `column${i + 1}`);
+/** Replaces a character piece by piece, because `replaceAll` needs memory for every match. */
+function replaced(text: string, character: string, by: string): string {
+  const pieces = text.match(/[^]{1,65536}/gu) ?? [];
+  return pieces.map((piece) => piece.split(character).join(by)).join('');
+}
+
+/** Returns the number of fields up to the last that is not blank. */
+function usedWidth({ cells = [] }: Pick<Row, 'cells'>): number {
+  return cells.findLastIndex((cell) => cell.trim() !== '') + 1;
+}
+
+/**
+ * Trims the names and numbers the missing ones. The columns after the first `named` ones may be no
+ * more than separators at the end of the header. @throws KvError
+ */
+function columnNames(
+  header: Row | undefined,
+  given: readonly string[] | undefined,
+  where: string,
+): { readonly all: readonly string[]; readonly named: number } {
+  const { cells = [], problem } = header ?? {};
+  if (problem !== undefined) throw invalidInput(`${where}: ${problem}`);
+  if (header !== undefined && given !== undefined && !hasWidth(header, given.length)) {
+    const message = `--columns has ${countOf(given.length, 'name')}, but the header (${where}) has ${cells.length}: name every column`;
+    throw new KvError('KV_USAGE', message);
+  }
+  const titles = (given ?? cells).map((title) => title.trim());
   const seen = new Set<string>();
-  for (const name of names) {
-    if (seen.has(name))
-      throw invalidInput(`${where}: two columns are named ${quoted(name)}: rename one`);
-    seen.add(name);
-  }
-  return names;
-}
-
-/** Drops the header and empty rows, and marks rows that are not data. */
-class Body {
-  emptyRows = 0;
-  readonly #header: Row | undefined;
-  readonly #name: string;
-  readonly #titles: readonly string[];
-  readonly #skip: number;
-  readonly #keepsTotals: boolean;
-
-  constructor(file: { name: string; header: Row | undefined }, skip: number, keepsTotals: boolean) {
-    this.#name = file.name;
-    this.#header = file.header;
-    this.#titles = file.header?.cells?.slice(skip).map(asTitle) ?? [];
-    this.#skip = skip;
-    this.#keepsTotals = keepsTotals;
-  }
-
-  async *of(source: AsyncIterable<readonly Row[]>): AsyncGenerator<readonly Row[]> {
-    /** A row that is labelled as a total. It is data if another row follows. */
-    let held: Row | undefined;
-    for await (const chunk of source) {
-      const rows: Row[] = [];
-      for (const whole of chunk) {
-        if (whole.line === this.#header?.line) continue;
-        const row = this.#checked(whole);
-        const label = row.cells?.find((cell) => cell.trim() !== '');
-        if (label === undefined) {
-          this.emptyRows += 1;
-          continue;
-        }
-        if (held !== undefined) rows.push(held);
-        held = !this.#keepsTotals && TOTALS.test(label.trim()) ? row : undefined;
-        if (held === undefined) rows.push(row);
-      }
-      yield rows;
+  for (const title of titles) {
+    if (title !== '' && seen.has(title)) {
+      const advice = given
+        ? ''
+        : `, or replace the names with --header-line ${header?.line ?? 1} --columns NAME,..`;
+      throw invalidInput(`${where}: two columns are named ${quoted(title)}: rename one${advice}`);
     }
-    const problem = 'the last row looks like a total: pass --keep-totals if it is data';
-    if (held !== undefined) yield [{ problem, ...held }];
+    seen.add(title);
   }
-
-  /** @throws KvError at a different header, because the rows below it would get the wrong names */
-  #checked(whole: Row): Row {
-    const row = this.#skip === 0 ? whole : original(whole);
-    const titles = this.#titles;
-    const first = titles.find((title) => title !== '');
-    if (first === undefined || !row.cells?.some((cell) => cell.includes(first))) return row;
-    if (filledCells(row) < 2) return row;
-    const cells = row.cells.map(asTitle);
-    if (titles.every((title, i) => title === (cells[i] ?? '')))
-      return { problem: 'the row repeats the header', ...row };
-    const names = new Set(cells);
-    const shared = titles.filter((title) => /\p{L}/u.test(title) && names.has(title)).length;
-    if (!names.has(first) || shared < 2 || 2 * shared <= titles.length) return row;
-    throw invalidInput(
-      `${this.#name}, line ${row.line}: a second header has other columns: split the file there`,
-    );
-  }
-}
-
-/** The byte order mark of an appended file hides the quotes of its first cell from the parser. */
-function asTitle(cell: string): string {
-  return cell.replace(/^\uFEFF"(.*)"$/, '$1').trim();
+  const unused = (name: string): string => (seen.has(name) ? unused(`${name}_`) : name);
+  const all = titles.map((title, i) => title || unused(`column${i + 1}`));
+  return { all, named: usedWidth({ cells: titles }) };
 }
 
 interface Shape {
+  /** The columns, followed by any without a name that the first rows leave empty. */
+  readonly all: readonly string[];
   readonly columns: readonly string[];
+  readonly widthMin: number;
   /** Rows may end in empty fields up to this width. More suggest an unquoted separator. */
   readonly widthMax: number;
   /** The file has the columns of `kv export`, so its cells are guarded against formulas. */
@@ -166,19 +153,17 @@ interface Shape {
 }
 
 function cellReader(
-  { columns, widthMax, isExport }: Shape,
+  { all, columns, widthMin, widthMax, isExport }: Shape,
   sample: readonly Row[],
   options: TypeOptions,
 ): { readonly notes: readonly string[]; readonly fieldsOf: (row: Row) => Fields } {
   const numbers = (options.numbers ?? []).map((name) => requireColumn('--number', name, columns));
   const dates = (options.dates ?? []).map((name) => requireColumn('--date', name, columns));
   const fits = ({ cells = [] }: Row): boolean =>
-    cells.length >= columns.length &&
-    cells.length <= widthMax &&
-    cells.every((cell, i) => i < columns.length || cell.trim() === '');
+    cells.length >= widthMin && cells.length <= widthMax && usedWidth({ cells }) <= all.length;
   const regular = sample.filter(fits);
   const notes: string[] = [];
-  const converters = columns.map((name, i) => {
+  const converters = all.map((name, i) => {
     if (isExport) return unguardFormula;
     const column = { name, sample: regular.map(({ cells }) => cells?.[i] ?? '') };
     if (numbers.includes(name)) return converter(NUMBER, column, options.decimal);
@@ -188,23 +173,34 @@ function cellReader(
     return (cell: string) => cell;
   });
   // Members are joined as text. An object would reorder numeric names and lose `__proto__`.
-  const members = columns.map((name, i) => {
+  const members = all.map((name, i) => {
     const label = `${i === 0 ? '' : ','}${JSON.stringify(name)}:`;
     if (!isExport && numbers.includes(name)) return (cell: string) => label + (cell || 'null');
-    return (cell: string) => label + JSON.stringify(cell);
+    return (cell: string) => label + JSON.stringify(withinLimit(cell));
   });
   const fieldsOf = (row: Row): Fields => {
     const { cells = [], problem } = row;
     if (problem !== undefined) throw new RowError(problem);
     if (!fits(row))
       throw new RowError(`the row has ${countOf(cells.length, 'field')}, not ${columns.length}`);
-    const values = converters.map((convert, i) => convert(cells[i]!));
+    const width = usedWidth(row);
+    const names = width > columns.length ? all.slice(0, width) : columns;
+    const values = names.map((_, i) => converters[i]!(cells[i] ?? ''));
     return {
-      names: columns,
-      text: (name) => values[columns.indexOf(name)],
+      names,
+      text: (name) => values[names.indexOf(name)],
+      isText: () => true,
       isNested: () => false,
-      json: () => `${values.reduce((json, cell, i) => json + members[i]!(cell), '{')}}`,
+      inside: () => undefined,
+      json: () =>
+        `${values.reduce((json, cell, i) => withinLimit(json + members[i]!(cell)), '{')}}`,
     };
   };
   return { notes, fieldsOf };
+}
+
+/** Gives up on a value early, because JSON can take six times as much memory. @throws RowError */
+function withinLimit(text: string): string {
+  if (text.length <= LIMITS.valueBytesHard) return text;
+  throw new RowError(`the value is longer than ${formatSize(LIMITS.valueBytesHard)}`);
 }

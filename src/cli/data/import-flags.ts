@@ -22,12 +22,17 @@ const columnsFlag = (summary: string) =>
 export const SOURCE_FLAGS = {
   key: Flags.string({
     helpValue: 'COLUMN|TEMPLATE',
-    summary: "column that holds the key, or a template such as 'product:{sku}'",
+    summary: "column or JSON path that holds the key, or a template such as 'product:{sku}'",
   }),
   value: Flags.string({
     helpValue: 'COLUMN',
-    summary: 'column that holds the value [default: the whole row as JSON]',
+    summary: 'column or JSON path that holds the value [default: the whole row as JSON]',
     dependsOn: ['key'],
+  }),
+  rows: Flags.string({
+    helpValue: 'PATH',
+    summary:
+      'array inside a JSON object that holds the rows, such as data.items [default: detected]',
   }),
   format: Flags.option({
     summary: 'format of the input [default: detected]',
@@ -57,14 +62,20 @@ export const SOURCE_FLAGS = {
     summary: 'quotes around fields [default: detected]',
     options: ['double', 'single', 'none'] as const,
   })(),
+  escape: Flags.option({
+    helpGroup: CSV,
+    summary: 'whether a backslash escapes the next character, as cqlsh writes [default: detected]',
+    options: ['backslash', 'none'] as const,
+  })(),
   'header-line': Flags.integer({
     helpGroup: CSV,
     helpValue: 'N',
     summary: 'line that holds the column names [default: detected]',
     min: 1,
-    exclusive: ['columns'],
   }),
-  columns: columnsFlag('column names for a file that has no header'),
+  columns: columnsFlag(
+    'column names for a file without a header, or to replace those in --header-line',
+  ),
   number: columnsFlag('columns to store as JSON numbers instead of text'),
   decimal: Flags.option({
     helpGroup: CSV,
@@ -82,6 +93,10 @@ export const SOURCE_FLAGS = {
   'keep-totals': Flags.boolean({
     helpGroup: CSV,
     summary: 'import the last row even if it is labelled as a total',
+  }),
+  'keep-headers': Flags.boolean({
+    helpGroup: CSV,
+    summary: 'import rows even if they look like a header',
   }),
 };
 
@@ -101,5 +116,8 @@ export function sourceOptions(
     dates: flags.date,
     dateOrder: flags['date-order'],
     keepTotals: flags['keep-totals'],
+    keepHeaders: flags['keep-headers'],
+    escape: flags.escape,
+    rows: flags.rows,
   };
 }

@@ -1,5 +1,11 @@
-import { open, readFile, rename, rm, stat, writeFile, type FileHandle } from 'node:fs/promises';
+import { randomBytes } from 'node:crypto';
+import { lstat, readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { fileError, unlessMissing } from './file-errors.js';
+import { candidatePaths } from './numbered-paths.js';
+import { RejectedFile, type RejectedOptions, type RejectedState } from './rejected-file.js';
+
+/** A checkpoint holds little more than a command line. */
+const CHECKPOINT_BYTES_MAX = 4 * 1024 * 1024;
 
 /** What became of the rows handled so far. `rows` is `written + rejected + expired`. */
 export interface ImportCounts {
@@ -24,117 +30,116 @@ interface ImportIdentity {
   readonly namespace: number;
 }
 
-interface Checkpoint extends ImportIdentity, ImportCounts {
-  readonly rejectedBytes: number;
-}
+interface Checkpoint extends ImportIdentity, ImportCounts, RejectedState {}
 
-interface JournalOptions {
-  readonly rejectedPath: string;
-  readonly rejectedHeader: string;
+interface JournalOptions extends RejectedOptions {
   /** Undefined for a pipe, which cannot resume. */
   readonly progressPath: string | undefined;
   readonly identity: ImportIdentity;
-  /** The permissions of the file of rejected rows, which holds the input's data. */
-  readonly mode: number;
-  readonly warn: (text: string) => Promise<void>;
 }
 
 /**
  * Keeps the two files of an import: the rejected rows, and a checkpoint. The checkpoint holds the
- * length of the other file, so a run that follows a crash lists no row twice.
+ * length of the other file, so a run that follows a crash lists no row twice. A file that is not a
+ * checkpoint is never replaced or removed; the checkpoint then takes the next number.
  */
 export class ImportJournal {
+  readonly rejected: RejectedFile;
   readonly #options: JournalOptions;
-  #rejected: FileHandle | undefined;
-  #rejectedBytes = 0;
-  #progressPath: string | undefined;
+  #canResume: boolean;
 
   constructor(options: JournalOptions) {
+    this.rejected = new RejectedFile(options);
     this.#options = options;
-    this.#progressPath = options.progressPath;
-  }
-
-  get rejectedPath(): string {
-    return this.#options.rejectedPath;
+    this.#canResume = options.progressPath !== undefined;
   }
 
   get canResume(): boolean {
-    return this.#progressPath !== undefined;
+    return this.#canResume;
   }
 
   /** Returns the counts to continue from. If saved progress does not apply, says why. */
   async load(): Promise<ImportCounts> {
-    const path = this.#progressPath;
-    if (path === undefined) return noCounts();
+    const { progressPath, warn } = this.#options;
+    if (progressPath === undefined) return noCounts();
+    let path = progressPath;
     try {
-      const text = await unlessMissing(readFile(path, 'utf8'));
-      return text === undefined ? noCounts() : await this.#adopt(JSON.parse(text));
+      const place = await placeOf(progressPath);
+      path = place.path;
+      if (path !== progressPath)
+        await warn(`${progressPath} is not the progress of an import, and is kept; using ${path}`);
+      return place.saved === undefined ? noCounts() : await this.#adopt(place.saved);
     } catch (error) {
-      const { message } = fileError(`resume from ${path}`, error, 'starting from the first row');
-      await this.#options.warn(message);
+      await warn(fileError(`resume from ${path}`, error, 'starting from the first row').message);
       return noCounts();
     }
   }
 
-  /** Appends to the rejected rows. @throws KvError KV_IO_FAILED */
-  async reject(text: string): Promise<void> {
-    const { rejectedPath, rejectedHeader, mode } = this.#options;
-    const isFirst = this.#rejectedBytes === 0;
-    const bytes = Buffer.from(isFirst ? rejectedHeader + text : text);
-    try {
-      if (this.#rejected === undefined) {
-        this.#rejected = await open(rejectedPath, isFirst ? 'w' : 'a', mode);
-        if (!isFirst) await this.#rejected.truncate(this.#rejectedBytes);
-      }
-      await this.#rejected.appendFile(bytes);
-    } catch (cause) {
-      throw fileError(`write ${rejectedPath}`, cause, 'choose another place with --rejected');
-    }
-    this.#rejectedBytes += bytes.length;
-  }
-
   /** Saves a checkpoint. The import does not depend on it, so a failure is only a warning. */
   async save(counts: ImportCounts): Promise<void> {
-    const { identity } = this.#options;
-    const checkpoint: Checkpoint = { rejectedBytes: this.#rejectedBytes, ...counts, ...identity };
-    const path = this.#progressPath;
-    if (path === undefined) return;
+    const { identity, progressPath, warn } = this.#options;
+    if (progressPath === undefined || !this.#canResume) return;
+    const checkpoint: Checkpoint = { ...this.rejected.state, ...counts, ...identity };
     try {
-      await writeFile(`${path}.new`, `${JSON.stringify(checkpoint)}\n`);
-      await rename(`${path}.new`, path);
+      const { path } = await placeOf(progressPath);
+      const draft = `${path}.${randomBytes(4).toString('hex')}.partial`;
+      await writeFile(draft, `${JSON.stringify(checkpoint)}\n`, { flag: 'wx' })
+        .then(() => rename(draft, path))
+        .finally(() => rm(draft, { force: true }));
     } catch (cause) {
-      this.#progressPath = undefined;
+      this.#canResume = false;
       const advice = 'this import cannot resume if it stops';
-      await this.#options.warn(fileError(`write ${path}`, cause, advice).message);
+      await warn(fileError(`write ${progressPath}`, cause, advice).message);
     }
   }
 
   /** Removes the checkpoint. */
   async forget(): Promise<void> {
-    const path = this.#options.progressPath;
-    if (path === undefined) return;
+    const { progressPath, warn } = this.#options;
+    if (progressPath === undefined) return;
     try {
-      await unlessMissing(rm(path));
+      const { path, saved } = await placeOf(progressPath);
+      if (saved !== undefined) await unlessMissing(rm(path));
     } catch (cause) {
-      await this.#options.warn(fileError(`remove ${path}`, cause).message);
+      await warn(fileError(`remove ${progressPath}`, cause).message);
     }
   }
 
-  async close(): Promise<void> {
-    await this.#rejected?.close();
-  }
-
-  async #adopt(saved: unknown): Promise<ImportCounts> {
-    const { identity, rejectedPath } = this.#options;
-    const checkpoint = Object(saved) as Checkpoint;
+  async #adopt(checkpoint: Checkpoint): Promise<ImportCounts> {
     const { rows, written, rejected, expired, duplicates, rejectedBytes } = checkpoint;
-    if (![rows, written, rejected, expired, duplicates, rejectedBytes].every(Number.isSafeInteger))
-      throw new Error('it is damaged');
+    const { rejectedNumber = 1 } = checkpoint;
+    const numbers = [rows, written, rejected, expired, duplicates, rejectedBytes, rejectedNumber];
+    const isValid = numbers.every((one) => Number.isSafeInteger(one) && one >= 0);
+    if (!isValid || rows !== written + rejected + expired) throw new Error('it is damaged');
     for (const part of ['file', 'flags', 'cluster', 'namespace'] as const)
-      if (checkpoint[part] !== identity[part]) throw new Error(`the ${part} changed`);
-    const size = (await unlessMissing(stat(rejectedPath)))?.size ?? 0;
-    if (size < rejectedBytes) throw new Error(`${rejectedPath} is incomplete`);
-    this.#rejectedBytes = rejectedBytes;
+      if (checkpoint[part] !== this.#options.identity[part]) throw new Error(`the ${part} changed`);
+    await this.rejected.resume(checkpoint);
     return { rows, written, rejected, expired, duplicates };
   }
+}
+
+/** Returns the first path that is free or holds a checkpoint. */
+async function placeOf(
+  wanted: string,
+): Promise<{ readonly path: string; readonly saved?: Checkpoint }> {
+  for (const [, path] of candidatePaths(wanted)) {
+    const stats = await unlessMissing(lstat(path));
+    if (stats === undefined) return { path };
+    if (!stats.isFile() || stats.size > CHECKPOINT_BYTES_MAX) continue;
+    const saved = checkpointIn(await readFile(path, 'utf8'));
+    if (saved !== undefined) return { path, saved };
+  }
+  throw new Error('it and its numbered successors are all other files');
+}
+
+function checkpointIn(text: string): Checkpoint | undefined {
+  let saved: object;
+  try {
+    saved = Object(JSON.parse(text)) as object;
+  } catch {
+    // Text that is not JSON is someone else's file.
+    return undefined;
+  }
+  const isOurs = ['rejectedBytes', 'file', 'flags', 'cluster'].every((name) => name in saved);
+  return isOurs ? (saved as Checkpoint) : undefined;
 }

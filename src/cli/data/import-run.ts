@@ -4,6 +4,7 @@ import type { KvClient } from '../../client/client.js';
 import { KvError } from '../../core/errors.js';
 import { namespaceNamed } from '../../core/metadata/namespaces.js';
 import { DEFAULT_SETTINGS } from '../../core/settings.js';
+import { ttlRefusal } from '../../core/version/time-to-live.js';
 import { countOf } from '../../stdx/wording.js';
 import { Interrupted } from '../exit-codes.js';
 import { cleanText } from '../show-key.js';
@@ -59,7 +60,7 @@ export async function previewImport(source: ImportSource, nowMs: number): Promis
   for await (const rows of source.table.rows)
     for (const row of rows) {
       try {
-        const record = sizeChecked(source.recordOf(row), DEFAULT_SETTINGS.valueBytesMax);
+        const record = withinLimits(source.recordOf(row), DEFAULT_SETTINGS.valueBytesMax, nowMs);
         const fate = fateOf(record, seen.repeats(fingerprintOf(record.key)), nowMs);
         if (fate !== 'expired' && preview.length < SHOWN) preview.push(record);
         count(counts, fate);
@@ -102,16 +103,17 @@ export async function runImport(
     progressPath: survey && join(dirname(beside), `${basename(name)}.progress`),
     identity: { file: survey?.sha256 ?? '', flags, cluster: clusterId, namespace: id },
     mode: ((survey?.stats.mode ?? 0) & 0o666) | 0o600,
+    isInput: (file) => source.input.reads(file),
     warn: (text) => options.note(`warning: ${text}`),
   });
   try {
     const target = { client, journal, valueBytesMax, hasSiblings: mode === 'siblings' };
     const report = await new ImportRun(source, target, options).run();
-    if (report.rejected > 0) return { ...report, rejectedFile: rejectedPath };
+    if (report.rejected > 0) return { ...report, rejectedFile: journal.rejected.path };
     if (earlier?.isFile() === true) await options.note(`${rejectedPath} is from an earlier import`);
     return report;
   } finally {
-    await journal.close();
+    await journal.rejected.close();
   }
 }
 
@@ -185,7 +187,8 @@ class ImportRun {
   }
 
   #prepare(row: Row): Task<Fate> {
-    const record = sizeChecked(this.#source.recordOf(row), this.#target.valueBytesMax);
+    const { valueBytesMax } = this.#target;
+    const record = withinLimits(this.#source.recordOf(row), valueBytesMax, this.#options.nowMs());
     if (record.values.length > 1 && !this.#target.hasSiblings)
       throw new RowError(`${record.values.length} siblings need a namespace in siblings mode`);
     const lane = fingerprintOf(record.key);
@@ -201,15 +204,22 @@ class ImportRun {
     const fate = fateOf(record, repeats, nowMs());
     if (fate === 'expired') return fate;
     const read = hasSiblings ? await client.exists(key, { namespace, level, signal }) : undefined;
+    let stored = 0;
     try {
       for (const { value, expiresAtMs, ttlMs: ownMs = this.#options.ttlMs } of values) {
         const ttlMs = expiresAtMs === undefined ? ownMs : expiresAtMs - nowMs();
         if (ttlMs === undefined || ttlMs > 0)
           await client.put(key, value, { namespace, level, signal, ttlMs, context: read?.context });
+        stored += 1;
       }
     } catch (error) {
       const isRefused = error instanceof KvError && error.outcome === 'not_applied';
       if (!isRefused || values.length > 1) this.#touched += 1;
+      // Only the node knows how large a set may be, so it can refuse a later sibling.
+      if (stored > 0 && error instanceof KvError && error.code === 'KV_TOO_MANY_SIBLINGS')
+        throw new RowError(
+          `only ${stored} of ${values.length} siblings were written: ${error.message}`,
+        );
       throw error;
     }
     this.#touched += 1;
@@ -230,7 +240,7 @@ class ImportRun {
       rejected += table.rejectedText(one.row, reason);
       if (this.#problems.length < SHOWN) this.#problems.push({ line: one.row.line, reason });
     }
-    if (rejected !== '') await journal.reject(rejected);
+    if (rejected !== '') await journal.rejected.append(rejected);
     this.#counts = counts;
     if (this.#hasGap) return;
     const nowMs = this.#options.nowMs();
@@ -250,7 +260,7 @@ class ImportRun {
     if (isUnreadable) await journal.forget();
     else if (rows > 0) await journal.save(this.#counts);
     const more = this.#touched > written ? `, and up to ${this.#touched - written} more` : '';
-    const listed = rejected > 0 ? `, ${rejected} rejected to ${journal.rejectedPath}` : '';
+    const listed = rejected > 0 ? `, ${rejected} rejected to ${journal.rejected.path}` : '';
     const done = `${countOf(written, 'row')} written${more}${listed}`;
     const next =
       journal.canResume && !isUnreadable
@@ -265,10 +275,13 @@ class ImportRun {
   }
 }
 
-function sizeChecked(record: KeyRecord, limitBytes: number): KeyRecord {
-  for (const { value } of record.values)
+function withinLimits(record: KeyRecord, limitBytes: number, nowMs: number): KeyRecord {
+  for (const { value, ttlMs } of record.values) {
     if (value.length > limitBytes)
       throw new RowError(`the value has ${value.length} bytes: the limit is ${limitBytes}`);
+    const refusal = ttlMs === undefined ? undefined : ttlRefusal(ttlMs, nowMs);
+    if (refusal !== undefined) throw new RowError(refusal.message);
+  }
   return record;
 }
 

@@ -1,26 +1,34 @@
-import { extname } from 'node:path';
 import { KvError } from '../../core/errors.js';
+import { hasTwoMeanings, listColumns, locate, requirePath, type Path } from './columns.js';
 import { openCsv, type CsvTableOptions } from './csv-table.js';
-import { invalidInput, RowError } from './file-errors.js';
+import { invalidInput, quoted, RowError } from './file-errors.js';
 import type { Input } from './input.js';
-import { JsonFields, jsonFormatOf, jsonSplitter } from './json-rows.js';
-import { compileKey, listColumns, requireColumn, templateColumns } from './key-template.js';
+import { jsonFormatOf } from './json-layout.js';
+import { openJson } from './json-table.js';
+import { compileKey, templateColumns } from './key-template.js';
 import {
   decodeBytes,
   decodeKey,
+  meantField,
   RECORD_FIELDS,
   recordKey,
   recordValues,
-  requiredText,
+  requireKnown,
   STORED_FIELDS,
+  unknownField,
   type KeyRecord,
 } from './records.js';
-import { splitRows, type Fields, type Row } from './rows.js';
-import { readSample, type FileFormat, type Layout, type Table } from './table.js';
+import type { Fields, Row } from './rows.js';
+import type { FileFormat, Table } from './table.js';
+
+/** The fields of a record whose misspelling would go unnoticed. */
+const OPTIONAL_FIELDS = new Set(['encoding', 'valueEncoding', 'expiresAt', 'ttl', 'siblings']);
 
 /** How to read a file and turn its rows into keys and values. */
 export interface SourceOptions extends CsvTableOptions {
   readonly format?: FileFormat | undefined;
+  /** The path of the array that holds the rows, inside a JSON object. */
+  readonly rows?: string | undefined;
   /** A column or a template. Without it, the rows must be records as `kv export` writes them. */
   readonly key?: string | undefined;
   /** The column that holds the value. By default, the value is the whole row. */
@@ -39,97 +47,107 @@ export interface ImportSource {
 
 /** Detects the layout of the input and checks the options against it. @throws KvError */
 export async function openSource(input: Input, options: SourceOptions): Promise<ImportSource> {
-  const head = (await input.peek()).toString();
-  const { key, value } = options;
+  const head = await input.peek();
+  const { key } = options;
   // An empty namespace exports an empty file, but an empty table is a mistake.
   if (head.trim() === '' && key !== undefined) throw invalidInput(`${input.name} is empty`);
   if (/^\s*```/.test(head))
     throw invalidInput(`${input.name} starts with a Markdown code fence: remove the \`\`\` lines`);
   if (/^\s*<(?:\?xml|!doctype|html|table)/i.test(head))
     throw invalidInput(`${input.name} is HTML or XML: save its data as CSV or JSON`);
-  const format = options.format ?? detectFormat(input.name, head);
-  const separator = options.separator ?? (format === 'tsv' ? '\t' : undefined);
-  const wanted = [...templateColumns(key ?? 'key'), ...(value === undefined ? [] : [value])];
-  const table =
-    format === 'csv' || format === 'tsv'
-      ? await openCsv(input, { ...options, separator }, wanted)
-      : await openJson(input, format, options);
-  const map = mapping(table.layout, options);
+  const table = await openTable(input, options.format ?? detectFormat(input, head), options);
+  const map = mapping(input, table, options);
   const end = /\r\n?|\n/.exec(head)?.[0];
   const lineEnds = end === '\r\n' ? 'CRLF' : end === '\r' ? 'CR' : 'LF';
   return { input, options, table, lineEnds, recordOf: (row) => map(table.fieldsOf(row)) };
 }
 
 /** The content decides first, because extensions are often wrong. */
-function detectFormat(name: string, head: string): FileFormat {
-  const extension = extname(name).toLowerCase();
+function detectFormat({ extension }: Input, head: string): FileFormat {
   const isLines = extension === '.jsonl' || extension === '.ndjson' || head.trim() === '';
   return jsonFormatOf(head) ?? (isLines ? 'jsonl' : extension === '.json' ? 'json' : 'csv');
 }
 
-async function openJson(
-  input: Input,
-  format: 'json' | 'jsonl',
-  { numbers, dates, columns: names, separator, headerLine, quote }: SourceOptions,
-): Promise<Table> {
-  if ((numbers ?? dates ?? names ?? separator ?? headerLine ?? quote) !== undefined)
+async function openTable(input: Input, format: FileFormat, options: SourceOptions): Promise<Table> {
+  const { key, value, rows, numbers, dates, columns, separator, headerLine, quote } = options;
+  const keys = key === undefined ? undefined : templateColumns(key);
+  if (format === 'json' || format === 'jsonl') {
+    const forCsv =
+      numbers ?? dates ?? columns ?? separator ?? headerLine ?? quote ?? options.escape;
+    if (forCsv === undefined) return await openJson(input, { format, rows, keys });
     throw new KvError('KV_USAGE', `${input.name} is JSON: remove the flags that are for CSV`);
-  const head = (await input.peek()).toString();
-  const { sample, rows } = await readSample(splitRows(input, jsonSplitter(format, head)));
-  const columns = new Set<string>();
-  let problem: string | undefined;
-  for (const { line, text } of sample) {
-    try {
-      for (const name of new JsonFields(text).names) columns.add(name);
-    } catch (error) {
-      if (!(error instanceof RowError)) throw error;
-      problem ??= `${input.name}, line ${line}: ${error.message}`;
-    }
   }
-  if (columns.size === 0 && sample.length > 0)
-    throw invalidInput(problem ?? `the rows of ${input.name} have no fields`);
-  return {
-    layout: { format, columns: [...columns], notes: [] },
-    rows,
-    emptyRows: () => 0,
-    fieldsOf: ({ text }) => new JsonFields(text),
-    // A byte order mark overrides the --encoding of the original.
-    rejectedHeader: input.encoding === 'utf-8' ? '' : '\uFEFF',
-    rejectedText: ({ line, text }, reason) =>
-      `# line ${line}: ${reason}\n${text.replaceAll(/[\r\n]\s*/g, ' ').trim()}\n`,
-  };
+  if (rows !== undefined)
+    throw new KvError('KV_USAGE', `${input.name} is not JSON: remove --rows, which is for JSON`);
+  const wanted = [...(keys ?? ['key']), ...(value === undefined ? [] : [value])];
+  const tab = format === 'tsv' ? '\t' : undefined;
+  return await openCsv(input, { ...options, separator: separator ?? tab }, wanted);
 }
 
 function mapping(
-  { columns, format }: Layout,
-  options: SourceOptions,
+  input: Input,
+  { layout, sample }: Table,
+  { key, value }: SourceOptions,
 ): (fields: Fields) => KeyRecord {
-  if (columns.length === 0) return readRecord;
-  if (options.key === undefined) {
-    const known = format === 'csv' || format === 'tsv' ? STORED_FIELDS : RECORD_FIELDS;
-    if (columns.includes('key') && columns.every((name) => known.has(name))) return readRecord;
-    const message = `name the key column with --key; the columns are ${listColumns(columns)}`;
-    throw new KvError('KV_USAGE', message);
-  }
-  const keyOf = compileKey(options.key, columns);
-  const column =
-    options.value === undefined ? undefined : requireColumn('--value', options.value, columns);
-  if (column === 'value' && columns.includes('key') && columns.includes('valueEncoding'))
-    return options.key === 'key' ? readRecord : (fields) => renamedRecord(fields, keyOf(fields));
+  const { columns, format } = layout;
+  if (key === undefined || columns.length === 0)
+    return recordReader(
+      columns,
+      format === 'csv' || format === 'tsv' ? STORED_FIELDS : RECORD_FIELDS,
+    );
+  const pathOf = (flag: string, text: string): Path => {
+    if (hasTwoMeanings(text, { columns, sample }))
+      input.warn(
+        flag,
+        `${flag} uses the field named ${quoted(text)}, not the nested field with that path`,
+      );
+    return requirePath(flag, text, { columns, sample });
+  };
+  const keyOf = compileKey(key, (column) => pathOf('--key', column));
+  const path = value === undefined ? undefined : pathOf('--value', value);
+  const mayBeRecords = path?.length === 1 && path[0] === 'value' && columns.includes('key');
+  const isExport = columns.includes('valueEncoding');
   return (fields) => {
-    const key = decodeKey(keyOf(fields));
-    const text = column === undefined ? fields.json() : requiredText(fields, column);
-    return { key, values: [{ value: decodeBytes('value', text) }] };
+    if (mayBeRecords && (isExport || fields.text('valueEncoding') !== undefined))
+      return namedRecord(fields, key === 'key' ? undefined : keyOf(fields));
+    const bytes = decodeKey(keyOf(fields));
+    const text = path === undefined ? fields.json() : valueAt(fields, path);
+    return { key: bytes, values: [{ value: decodeBytes('value', text) }] };
   };
 }
 
-/** Reads an exported record under another key. @throws RowError */
-function renamedRecord(fields: Fields, key: string): KeyRecord {
+/** @throws KvError KV_USAGE unless the columns are those of a record */
+function recordReader(
+  columns: readonly string[],
+  known: ReadonlySet<string>,
+): (fields: Fields) => KeyRecord {
+  const unknown = columns.find((name) => !known.has(name));
+  if (columns.length === 0 || (columns.includes('key') && unknown === undefined))
+    return (fields) => {
+      requireKnown(fields, known);
+      return { key: recordKey(fields), values: recordValues(fields) };
+    };
+  const advice = `name the key column with --key; the columns are ${listColumns(columns)}`;
+  const meant = columns.includes('key') ? meantField(unknown ?? '', known) : undefined;
+  if (unknown === undefined || meant === undefined) throw new KvError('KV_USAGE', advice);
+  const message = `the field ${quoted(unknown)} is unknown: rename it to ${quoted(meant)}, or ${advice}`;
+  throw new KvError('KV_USAGE', message);
+}
+
+function valueAt(row: Fields, path: Path): string {
+  const [fields, name] = locate(row, path);
+  const text = fields?.text(name);
+  if (text !== undefined) return text;
+  throw new RowError(`the field ${quoted(path.join('.'))} is missing or null`);
+}
+
+/** Reads an exported record whose columns the flags name, perhaps under another key. @throws RowError */
+function namedRecord(fields: Fields, key: string | undefined): KeyRecord {
+  for (const name of fields.names)
+    if (!RECORD_FIELDS.has(name) && meantField(name, OPTIONAL_FIELDS) !== undefined)
+      throw unknownField(name, OPTIONAL_FIELDS);
+  if (key === undefined) return { key: recordKey(fields), values: recordValues(fields) };
   if ((fields.text('encoding') || 'utf8') !== 'utf8')
     throw new RowError('the key is encoded, so a template cannot use it: pass --key key');
   return { key: decodeKey(key), values: recordValues(fields) };
-}
-
-function readRecord(fields: Fields): KeyRecord {
-  return { key: recordKey(fields), values: recordValues(fields) };
 }

@@ -1,13 +1,15 @@
 import { createHash } from 'node:crypto';
 import { createReadStream, fstatSync, type Stats } from 'node:fs';
 import { stat } from 'node:fs/promises';
+import { extname } from 'node:path';
 import type { Readable } from 'node:stream';
 import { KvError } from '../../core/errors.js';
 import { fileError, unlessMissing } from './file-errors.js';
+import { unpacked } from './gunzip.js';
 import { Transcoder } from './transcoder.js';
 
-/** The amount of text from which a file's layout is detected. */
-const HEAD_BYTES = 64 * 1024;
+/** The amount of text from which a file's format is detected. */
+const HEAD_CHARACTERS = 64 * 1024;
 
 /** What a first pass learns about a regular file. A pipe allows no such pass. */
 interface Survey {
@@ -16,14 +18,16 @@ interface Survey {
   readonly encoding: string;
 }
 
-/** A file or pipe, read once as UTF-8. */
+/** A file or pipe, unpacked if necessary and read once as text. */
 export class Input {
   readonly name: string;
   readonly survey: Survey | undefined;
   readonly #stream: Readable;
   readonly #transcoder: Transcoder;
   readonly #text: AsyncGenerator<Buffer>;
-  #head: Buffer = Buffer.alloc(0);
+  readonly #ahead: Buffer[] = [];
+  readonly #warnings = new Map<string, string>();
+  #isGzip = false;
   #readBytes = 0;
 
   constructor(
@@ -39,8 +43,8 @@ export class Input {
   }
 
   /**
-   * Opens a path, or standard input for `-`. A regular file is checked for its encoding to the end,
-   * so that a late byte cannot stop the work halfway. @throws KvError
+   * Opens a path, or standard input for `-`. A regular file's compression and encoding are checked
+   * to the end, so that a late byte cannot stop the work halfway. @throws KvError
    */
   static async open(path: string, encoding: string | undefined): Promise<Input> {
     if (path === '-' || path === '/dev/stdin') {
@@ -75,20 +79,53 @@ export class Input {
     return file.ino === own?.ino && file.dev === own.dev;
   }
 
-  /** Returns the start of the text without consuming it. */
-  async peek(isEnough?: (head: string) => boolean): Promise<Buffer> {
-    while (this.#head.length < HEAD_BYTES && isEnough?.(this.#head.toString()) !== true) {
-      const next = await this.#text.next();
-      if (next.done === true) break;
-      this.#head = Buffer.concat([this.#head, next.value]);
-    }
-    return this.#head;
+  /** The extension in lower case, such as `.csv` for `A.CSV.gz`. */
+  get extension(): string {
+    return extname(this.name.toLowerCase().replace(/\.gz$/, ''));
   }
 
-  /** Yields the text, except for `skipBytes` of what `peek` returned. */
-  async *chunks(skipBytes = 0): AsyncGenerator<Buffer> {
-    yield this.#head.subarray(skipBytes);
-    yield* this.#text;
+  get isGzip(): boolean {
+    return this.#isGzip;
+  }
+
+  /** The guesses that were made about the text read so far. */
+  get warnings(): readonly string[] {
+    return [...this.#warnings.values()];
+  }
+
+  /** Records a guess between two readings. Only the first of each topic is kept. */
+  warn(topic: string, message: string, line?: number): void {
+    if (this.#warnings.has(topic)) return;
+    const where = line === undefined ? this.name : `${this.name}, line ${line}`;
+    this.#warnings.set(topic, `${where}: ${message}`);
+  }
+
+  /** Returns the start of the text without consuming it. */
+  async peek(isEnough?: (head: string) => boolean): Promise<string> {
+    let head = '';
+    for await (const chunk of this.ahead()) {
+      head += chunk;
+      if (head.length >= HEAD_CHARACTERS || isEnough?.(head) === true) break;
+    }
+    return head;
+  }
+
+  /** Yields the text from its start without consuming it. All that is read stays in memory. */
+  async *ahead(): AsyncGenerator<string> {
+    for (let i = 0; ; i++) {
+      if (i === this.#ahead.length) {
+        const next = await this.#text.next();
+        if (next.done === true) return;
+        this.#ahead.push(next.value);
+      }
+      yield this.#ahead[i]!.toString();
+    }
+  }
+
+  /** Yields the text. No character is split between chunks. */
+  async *chunks(): AsyncGenerator<string> {
+    for (const chunk of this.#ahead.splice(0)) yield chunk.toString();
+    for await (const chunk of this.#text) yield chunk.toString();
   }
 
   close(): void {
@@ -96,28 +133,42 @@ export class Input {
   }
 
   async *#convert(): AsyncGenerator<Buffer> {
-    for await (const chunk of bytesOf(this.name, this.#stream)) {
-      this.#readBytes += chunk.length;
-      yield this.#transcoder.convert(chunk);
-    }
-    yield this.#transcoder.convert();
+    const bytes = bytesOf(this.name, this.#stream, (chunk) => (this.#readBytes += chunk.length));
+    for await (const chunk of unpacked(this.name, bytes, () => (this.#isGzip = true)))
+      yield this.#converted(chunk);
+    yield this.#converted();
+  }
+
+  #converted(chunk?: Buffer): Buffer {
+    const text = this.#transcoder.convert(chunk);
+    if (this.#transcoder.isDoubtful)
+      this.warn(
+        'encoding',
+        'the text is not UTF-8 and is read as Windows-1252; if it is in another encoding, save it as UTF-8',
+      );
+    return text;
   }
 }
 
 async function surveyFile(path: string, stats: Stats, given: string | undefined): Promise<Survey> {
   const hash = createHash('sha256');
   const transcoder = new Transcoder(path, given);
-  for await (const chunk of bytesOf(path, createReadStream(path))) {
-    hash.update(chunk);
-    transcoder.convert(chunk);
-  }
+  const bytes = bytesOf(path, createReadStream(path), (chunk) => hash.update(chunk));
+  for await (const chunk of unpacked(path, bytes)) transcoder.convert(chunk);
   transcoder.convert();
   return { stats, sha256: hash.digest('hex'), encoding: transcoder.encoding };
 }
 
-async function* bytesOf(name: string, stream: Readable): AsyncGenerator<Buffer> {
+async function* bytesOf(
+  name: string,
+  stream: Readable,
+  onRead: (chunk: Buffer) => void,
+): AsyncGenerator<Buffer> {
   try {
-    yield* stream as AsyncIterable<Buffer>;
+    for await (const chunk of stream as AsyncIterable<Buffer>) {
+      onRead(chunk);
+      yield chunk;
+    }
   } catch (cause) {
     throw fileError(`read ${name}`, cause);
   }

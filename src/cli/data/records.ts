@@ -2,9 +2,11 @@ import { LIMITS } from '../../core/limits.js';
 import { fromHex } from '../../stdx/bytes.js';
 import { parseDuration } from '../../stdx/duration.js';
 import { inertJson } from '../../stdx/inert-text.js';
+import { nearest } from '../../stdx/nearest.js';
 import { encodeKey, fromBase64 } from '../keys.js';
+import { startOfDay } from './cell-types.js';
 import { quoted, RowError } from './file-errors.js';
-import { JsonFields, parseJson } from './json-rows.js';
+import { JsonFields } from './json-fields.js';
 import type { Fields } from './rows.js';
 
 /** A value to write. */
@@ -31,11 +33,47 @@ export const STORED_FIELDS: ReadonlySet<string> = new Set([
   'siblings',
 ]);
 
-/** Adds the fields that `scan` and `get` print only for information. */
+/** Adds the fields that other commands print only for information. */
 export const RECORD_FIELDS: ReadonlySet<string> = new Set([
   ...STORED_FIELDS,
   ...['found', 'version', 'context', 'writtenAt', 'sizeBytes', 'coordinator', 'tookMs', 'trace'],
+  ...['acks', 'warnings'],
 ]);
+
+const SIBLING_FIELDS: ReadonlySet<string> = new Set([
+  ...['value', 'valueEncoding', 'expiresAt', 'ttl'],
+  ...['version', 'writtenAt'],
+]);
+
+const TIME =
+  /^(\d{4}|\+\d{6})(-\d\d-\d\d)[T ](\d\d?):([0-5]\d)(?::([0-5]\d)(?:\.(\d+))?)?(?:Z|([+-])([01]\d|2[0-3]):([0-5]\d))$/;
+/** A record stores its expiry in 48 bits. */
+const EXPIRY_END_MS = 2 ** 48;
+
+/** Returns the known field that a name probably stands for, such as `expiresAt` for `expires_at`. */
+export function meantField(name: string, known: ReadonlySet<string>): string | undefined {
+  const alias = ALIASES.find(([pattern]) => pattern.test(name))?.[1];
+  return nearest(name, [...known]) ?? (known.has(alias ?? '') ? alias : undefined);
+}
+
+const ALIASES = [
+  [/^key.?encoding$/i, 'encoding'],
+  [/encoding$/i, 'valueEncoding'],
+  [/^expir/i, 'expiresAt'],
+  [/^ttl/i, 'ttl'],
+] as const;
+
+/** Builds the error for a field that would otherwise be ignored. */
+export function unknownField(name: string, known: ReadonlySet<string>): RowError {
+  const meant = meantField(name, known);
+  const advice = meant === undefined ? 'remove it' : `did you mean ${quoted(meant)}?`;
+  return new RowError(`the field ${quoted(name)} is unknown: ${advice}`);
+}
+
+/** @throws RowError unless every field is known */
+export function requireKnown(fields: Fields, known: ReadonlySet<string>): void {
+  for (const name of fields.names) if (!known.has(name)) throw unknownField(name, known);
+}
 
 /** Converts text to the bytes that it stands for. @throws RowError */
 export function decodeBytes(what: 'key' | 'value', text: string, encoding = 'utf8'): Uint8Array {
@@ -46,7 +84,9 @@ export function decodeBytes(what: 'key' | 'value', text: string, encoding = 'utf
   if (encoding !== 'hex' && encoding !== 'base64')
     throw new RowError(`the encoding ${quoted(encoding)} is unknown: use utf8, hex or base64`);
   const bytes = encoding === 'hex' ? fromHex(text) : fromBase64(text);
-  if (bytes === undefined) throw new RowError(`the ${what} is not valid ${encoding}`);
+  const isMispadded = text.endsWith('=') && (text.length % 4 !== 0 || text.endsWith('==='));
+  if (bytes === undefined || isMispadded)
+    throw new RowError(`the ${what} is not valid ${encoding}`);
   return bytes;
 }
 
@@ -75,14 +115,25 @@ export function recordKey(fields: Fields, encoding?: string): Uint8Array {
 
 /** Reads a record's value, or its siblings if it has several. @throws RowError */
 export function recordValues(fields: Fields): readonly RecordValue[] {
-  const siblings = parseJson(fields.text('siblings') || '[]');
-  if (!Array.isArray(siblings)) throw new RowError('"siblings" is not an array');
+  const text = fields.text('siblings');
+  if (!text) return [recordValue(fields)];
+  if (!text.trimStart().startsWith('[')) throw new RowError('"siblings" is not an array');
+  const siblings = new JsonFields(text, '[');
+  const { names } = siblings;
   // `get` repeats a single value under `siblings`. An edit to `value` must count.
-  if (siblings.length <= 1) return [recordValue(fields)];
-  return siblings.map((one: { readonly value?: unknown } | null) => {
-    if (typeof one?.value !== 'string')
+  if (names.length <= 1) return [recordValue(fields)];
+  if (names.length > LIMITS.siblings)
+    throw new RowError(`the key has ${names.length} siblings: the limit is ${LIMITS.siblings}`);
+  if (fields.text('value'))
+    throw new RowError('the row has a value and several siblings: remove one of the two');
+  const ttlMs = ttlOf(fields);
+  return names.map((index) => {
+    const one = siblings.inside(index);
+    if (one?.isText('value') !== true)
       throw new RowError('the value of a sibling must be a string');
-    return recordValue(new JsonFields(JSON.stringify(one)));
+    requireKnown(one, SIBLING_FIELDS);
+    const own = recordValue(one);
+    return ttlMs === undefined ? own : { value: own.value, ttlMs: own.ttlMs ?? ttlMs };
   });
 }
 
@@ -90,18 +141,50 @@ export function recordValues(fields: Fields): readonly RecordValue[] {
 export function recordValue(fields: Fields): RecordValue {
   const encoding = fields.text('valueEncoding') || undefined;
   const value = decodeBytes('value', requiredText(fields, 'value'), encoding);
+  if (encoding === 'base64' && !fields.isText('value'))
+    throw new RowError('a value in base64 must be a string');
+  const [ttlMs, expiresAtMs] = [ttlOf(fields), expiryOf(fields)];
+  return ttlMs === undefined ? { value, expiresAtMs } : { value, ttlMs };
+}
+
+function ttlOf(fields: Fields): number | undefined {
   const ttl = fields.text('ttl');
-  if (ttl) {
-    const ttlMs = parseDuration(ttl) ?? 0;
-    if (ttlMs > 0) return { value, ttlMs };
-    throw new RowError(`the ttl ${quoted(ttl)} is not a duration such as 90s or 12h`);
-  }
+  if (!ttl) return undefined;
+  const ttlMs = parseDuration(ttl) ?? 0;
+  if (ttlMs <= 0) throw new RowError(`the ttl ${quoted(ttl)} is not a duration such as 90s or 12h`);
+  // The parser rounds. With its numbers a thousand times as large, it shows the microseconds.
+  const scaled = ttl.replaceAll(/[\d.]+/g, (number) => (1000 * Number(number)).toFixed(9));
+  if (!ttl.includes('.') || parseDuration(scaled) === 1000 * ttlMs) return ttlMs;
+  throw new RowError(`the ttl ${quoted(ttl)} is not a whole number of milliseconds`);
+}
+
+/** `Date.parse` would move an impossible time to a possible one. */
+function expiryOf(fields: Fields): number | undefined {
   const time = fields.text('expiresAt');
-  if (!time) return { value };
-  const isZoned = /^\+?\d+-\d\d-\d\d[T ][\d:.]+(?:Z|[+-]\d\d:\d\d)$/.test(time);
-  const expiresAtMs = isZoned ? Date.parse(time) : Number.NaN;
-  if (!Number.isNaN(expiresAtMs)) return { value, expiresAtMs };
-  throw new RowError(`expiresAt ${quoted(time)} is not a time such as 2030-01-31T12:00:00Z`);
+  if (!time) return undefined;
+  const [
+    ,
+    year,
+    day,
+    hours,
+    minutes,
+    seconds = 0,
+    fraction = '',
+    sign,
+    zoneHours = 0,
+    zoneMinutes = 0,
+  ] = TIME.exec(time) ?? [];
+  const dayMs = startOfDay(`${year?.replace(/^\+00/, '') ?? ''}${day ?? ''}`);
+  const timeMs =
+    1000 * (3600 * Number(hours) + 60 * Number(minutes) + Number(seconds)) +
+    Number(fraction.slice(0, 3).padEnd(3, '0'));
+  // 24:00 is the end of the day.
+  if (dayMs === undefined || timeMs > 86_400_000)
+    throw new RowError(`expiresAt ${quoted(time)} is not a time such as 2030-01-31T12:00:00Z`);
+  const zoneMs = (sign === '-' ? -60_000 : 60_000) * (60 * Number(zoneHours) + Number(zoneMinutes));
+  const expiresAtMs = dayMs + timeMs - zoneMs;
+  if (expiresAtMs < EXPIRY_END_MS) return expiresAtMs;
+  throw new RowError(`expiresAt ${quoted(time)} is too late: use a time before the year 10889`);
 }
 
 /** Formats one line of JSON Lines. Also escapes what a terminal or line reader would act on. */

@@ -1,10 +1,15 @@
-import { FifoQueue } from '../../stdx/fifo-queue.js';
 import { formatSize } from '../../stdx/size.js';
 import { invalidInput } from './file-errors.js';
 import type { Input } from './input.js';
 
 /** Holds the largest value in base64, and bounds what an unclosed quote can swallow. */
-const ROW_BYTES_MAX = 32 * 1024 * 1024;
+export const ROW_BYTES_MAX = 32 * 1024 * 1024;
+/** A field takes far more memory than its separator does, so a row's size alone is no bound. */
+export const FIELDS_MAX = 200_000;
+export const TOO_MANY_FIELDS = `the row has more than ${FIELDS_MAX} fields`;
+
+export const LF = 0x0a;
+export const CR = 0x0d;
 
 /** One row of any format, as it was written. */
 export interface Row {
@@ -13,6 +18,8 @@ export interface Row {
   readonly text: string;
   /** The fields of a CSV row. */
   readonly cells?: readonly string[];
+  /** A CSV row has a quote that is neither escaped nor around a field. */
+  readonly hasStrayQuote?: boolean;
   /** Why the row cannot be used, if its reader already knows. */
   readonly problem?: string;
 }
@@ -24,62 +31,68 @@ export interface Fields {
   text(name: string): string | undefined;
   /** Whether the field is an object or an array. */
   isNested(name: string): boolean;
+  /** Returns the fields of an object, or the elements of an array by their index. */
+  inside(name: string): Fields | undefined;
+  /** Whether the field is a string. */
+  isText(name: string): boolean;
   /** Returns the whole row as a JSON object. */
   json(): string;
 }
 
 /** Keeps the text that a parser has seen but not finished, so that rows can be cut out unchanged. */
 export class PendingText {
-  readonly #chunks = new FifoQueue<Buffer>();
-  /** The number of bytes already taken from the first chunk. */
-  #at = 0;
+  #text = '';
   #start = 0;
-  #end = 0;
-  #line: number;
+  #sizeBytes = 0;
+  #line = 1;
   #endsInCr = false;
-
-  constructor(line = 1) {
-    this.#line = line;
-  }
 
   /** The line on which the pending text starts. */
   get line(): number {
     return this.#line;
   }
 
-  /** The stream offset after the last byte added. */
+  /** The stream offset of the first pending character. */
+  get start(): number {
+    return this.#start;
+  }
+
+  /** The stream offset after the last character added. */
   get end(): number {
-    return this.#end;
+    return this.#start + this.#text.length;
   }
 
   get sizeBytes(): number {
-    return this.#end - this.#start;
+    return this.#sizeBytes;
   }
 
-  add(chunk: Buffer): void {
-    this.#chunks.push(chunk);
-    this.#end += chunk.length;
+  add(chunk: string): void {
+    this.#text += chunk;
+    this.#sizeBytes += Buffer.byteLength(chunk);
   }
 
   /** Removes and returns the text before a stream offset. */
   take(offset: number): Row {
-    let text = '';
-    for (let chunk = this.#chunks.peek(); chunk; chunk = this.#chunks.peek()) {
-      const to = Math.min(chunk.length, this.#at + offset - this.#start);
-      // `Input` never splits a character between chunks.
-      text += chunk.toString('utf8', this.#at, to);
-      this.#start += to - this.#at;
-      this.#at = to;
-      if (to < chunk.length) break;
-      this.#chunks.shift();
-      this.#at = 0;
-    }
     const line = this.#line;
-    this.#line += text.match(/\r\n?|\n/g)?.length ?? 0;
-    if (this.#endsInCr && text.startsWith('\n')) this.#line -= 1;
-    this.#endsInCr = text.endsWith('\r');
+    const text = this.#text.slice(0, offset - this.#start);
+    this.#text = this.#text.slice(text.length);
+    this.#start = offset;
+    this.#sizeBytes -= Buffer.byteLength(text);
+    const lineEnd = text.search(/[\r\n]/);
+    if (lineEnd !== 0 && text !== '') this.#endsInCr = false;
+    for (let at = lineEnd === -1 ? text.length : lineEnd; at < text.length; at++) {
+      const code = text.charCodeAt(at);
+      if (code === CR || (code === LF && !this.#endsInCr)) this.#line += 1;
+      this.#endsInCr = code === CR;
+    }
     return { line, text };
   }
+}
+
+/** Returns the offset of the next character that a global pattern matches, or the text's length. */
+export function nextMatch(text: string, from: number, character: RegExp): number {
+  character.lastIndex = from;
+  return character.test(text) ? character.lastIndex - 1 : text.length;
 }
 
 /** Finds the rows of one format in a stream of text. */
@@ -87,19 +100,18 @@ export interface Splitter {
   readonly pending: PendingText;
   /** Receives the complete rows. The caller removes them. */
   readonly rows: Row[];
-  /** Takes the next chunk, or none at the end. Returns a problem if it cannot continue. */
-  write(chunk?: Buffer): string | undefined;
+  /** Takes the chunk just added to `pending`, or none at the end. Returns a problem that stops it. */
+  write(chunk?: string): string | undefined;
 }
 
-/** Yields the rows of each chunk. @throws KvError, after all rows before the problem */
-export async function* splitRows(
-  input: Input,
+/** Yields the rows of each chunk. Returns the problem that ended them early, if any. */
+async function* rowsOf(
+  chunks: AsyncIterable<string>,
   splitter: Splitter,
-  skipBytes = 0,
-): AsyncGenerator<readonly Row[]> {
+): AsyncGenerator<readonly Row[], string | undefined> {
   const { pending, rows } = splitter;
   let problem: string | undefined;
-  for await (const chunk of input.chunks(skipBytes)) {
+  for await (const chunk of chunks) {
     pending.add(chunk);
     problem = splitter.write(chunk);
     if (pending.sizeBytes > ROW_BYTES_MAX)
@@ -109,23 +121,48 @@ export async function* splitRows(
   }
   problem ??= splitter.write();
   yield rows.splice(0);
+  return problem;
+}
+
+/** Yields the rows of each chunk. @throws KvError, after all rows before the problem */
+export async function* splitRows(input: Input, splitter: Splitter): AsyncGenerator<readonly Row[]> {
+  const problem = yield* rowsOf(input.chunks(), splitter);
   if (problem !== undefined) throw invalidInput(`${input.name}, ${problem}`);
 }
 
-/** Makes a row of each line that does not match `ignored`. */
-export function lineSplitter(ignored: RegExp): Splitter {
+/**
+ * Gives whole rows to `take`, without consuming the input, until it returns false. Returns the
+ * splitter's problem, if it came first.
+ */
+export async function peekRows(
+  input: Input,
+  splitter: Splitter,
+  take: (row: Row) => boolean,
+): Promise<string | undefined> {
+  const source = rowsOf(input.ahead(), splitter);
+  while (splitter.pending.end <= 2 * ROW_BYTES_MAX) {
+    const next = await source.next();
+    if (next.done === true) return next.value;
+    if (!next.value.every(take)) break;
+  }
+  return undefined;
+}
+
+/** Makes a row of each line that is not blank. */
+export function lineSplitter(): Splitter {
   const pending = new PendingText();
   const rows: Row[] = [];
   const cut = (offset: number): void => {
     const row = pending.take(offset);
-    const text = row.text.replace(/\r?\n$|\r$/, '');
-    if (!ignored.test(text)) rows.push({ line: row.line, text });
+    if (row.text.trim() !== '') rows.push(row);
   };
-  const write = (chunk?: Buffer): undefined => {
+  const write = (chunk?: string): undefined => {
     if (chunk === undefined) cut(pending.end);
     else
-      for (const end of chunk.toString('latin1').matchAll(/\r\n?|\n/g))
-        cut(pending.end - chunk.length + end.index + end[0].length);
+      for (const { index } of chunk.matchAll(/[\r\n]/g)) {
+        cut(pending.end - chunk.length + index);
+        pending.take(pending.start + 1);
+      }
   };
   return { pending, rows, write };
 }

@@ -8,6 +8,10 @@ export interface Layout {
   readonly format: FileFormat;
   readonly separator?: string;
   readonly quote?: string;
+  /** Set if a backslash escapes the next character. */
+  readonly escape?: 'backslash' | undefined;
+  /** For JSON, the path of the array that holds the rows, if it is inside an object. */
+  readonly rowsPath?: string | undefined;
   /** Undefined if the table has no header. */
   readonly headerLine?: number | undefined;
   /** For JSON, the fields of the first rows. */
@@ -18,6 +22,8 @@ export interface Layout {
 /** The rows of a CSV or JSON file. */
 export interface Table {
   readonly layout: Layout;
+  /** For JSON, the first rows. Paths are looked up in them. */
+  readonly sample: readonly Fields[];
   /** Can be iterated once. */
   readonly rows: AsyncIterable<readonly Row[]>;
   /** The number of empty rows skipped so far. */
@@ -30,8 +36,8 @@ export interface Table {
   rejectedText(row: Row, reason: string): string;
 }
 
-const SAMPLE_ROWS = 200;
-const SAMPLE_CHARACTERS = 1024 * 1024;
+export const SAMPLE_ROWS = 200;
+export const SAMPLE_CHARACTERS = 1024 * 1024;
 
 /** Reads the first rows ahead. The returned `rows` still include them. */
 export async function readSample(

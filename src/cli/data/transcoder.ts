@@ -9,8 +9,8 @@ const NOTHING = Buffer.alloc(0);
 const NOT_TEXT = [
   [/^PK\x03\x04/, 'a spreadsheet or ZIP archive: save the sheet as CSV, or unpack the archive'],
   [/^\xd0\xcf\x11\xe0/, 'an Excel workbook: save the sheet as CSV'],
-  [/^\x1f\x8b/, 'compressed with gzip: unpack it, or pipe it in with gunzip -c'],
-  [/^(?:\x28\xb5\x2f\xfd|\xfd7zXZ|BZh\d1AY)/, 'compressed: unpack it first'],
+  [/^[^]{257}ustar(?:\0|  \0)/, 'a tar archive: unpack it first'],
+  [/^(?:\x1f\x8b|\x28\xb5\x2f\xfd|\xfd7zXZ|BZh\d1AY)/, 'compressed: unpack it first'],
   [/^(?:PAR1\x15|SQLite format 3\0|%PDF-)/, 'not a text file: export its data as CSV or JSON'],
   [/^(?:\xff\xfe\0\0|\0\0\xfe\xff)/, 'in UTF-32: save it as UTF-8'],
 ] as const;
@@ -23,12 +23,14 @@ const MARKS = [
 
 /** Bytes 0x80 to 0x9f of Windows-1252. Some Node.js releases decode them as Latin-1 controls. */
 const WINDOWS_1252 = '€\x81‚ƒ„…†‡ˆ‰Š‹Œ\x8dŽ\x8f\x90‘’“”•–—˜™š›œ\x9džŸ';
-/** Unassigned bytes, whole words of another script, or a UTF-8 sequence. */
-const NOT_WESTERN =
-  /[\x81\x8d\x8f\x90\x9d]|[\x81-\x9f\xa1-\xff]{4}|[\xc2-\xc5][\x80-\xbf]|\xe2[\x80-\x84][\x80-\xbf]/;
+const UNASSIGNED = /[\x81\x8d\x8f\x90\x9d]/;
+/** Whole words of another script, or a UTF-8 sequence. */
+const NOT_WESTERN = /[\x81-\x9f\xa1-\xff]{4}|[\xc2-\xc5][\x80-\xbf]|\xe2[\x80-\x84][\x80-\xbf]/;
 
 /** Returns the standard name of an encoding. @throws KvError KV_USAGE */
 export function encodingNamed(label: string): string {
+  // TextDecoder takes this label for Windows-1252, and so would accept any byte.
+  if (/^(?:us-)?ascii$/i.test(label)) return 'ascii';
   try {
     return new TextDecoder(label.replace(/^utf16/i, 'utf-16')).encoding;
   } catch (cause) {
@@ -59,6 +61,11 @@ export class Transcoder {
 
   get encoding(): string {
     return this.#encoding ?? 'utf-8';
+  }
+
+  /** Whether the encoding is a guess that the text cannot prove. */
+  get isDoubtful(): boolean {
+    return this.#isGuess && this.#encoding !== 'utf-8';
   }
 
   /** Converts the next chunk, or the remainder if there is none. @throws KvError */
@@ -102,8 +109,13 @@ export class Transcoder {
       if (isUtf8(bytes)) return bytes;
       throw this.#notUtf8(bytes);
     }
+    if (this.encoding === 'ascii') {
+      if (isAscii(bytes)) return bytes;
+      throw this.#invalid();
+    }
     if (this.encoding === 'windows-1252') {
       const text = bytes.toString('latin1');
+      if (UNASSIGNED.test(text)) throw this.#isGuess ? this.#notUtf8(bytes) : this.#invalid();
       if (this.#isGuess && NOT_WESTERN.test(text)) throw this.#notUtf8(bytes);
       return Buffer.from(
         text.replaceAll(/[\x80-\x9f]/g, (one) => WINDOWS_1252[one.charCodeAt(0) - 0x80]!),
@@ -114,17 +126,21 @@ export class Transcoder {
       return Buffer.from(this.#decoder.decode(bytes, { stream: !isLast }));
     } catch {
       // A fatal decoder can only report invalid input by throwing.
-      throw invalidInput(
-        `${this.#name} is not valid ${this.encoding} at or after line ${this.#line}: save it as UTF-8`,
-      );
+      throw this.#invalid();
     }
+  }
+
+  #invalid(): KvError {
+    return invalidInput(
+      `${this.#name} is not valid ${this.encoding} at or after line ${this.#line}: save it as UTF-8`,
+    );
   }
 
   #notUtf8(bytes: Buffer): KvError {
     const lines = bytes.toString('latin1').split('\n');
     const at = lines.findIndex((line) => !isUtf8(Buffer.from(line, 'latin1')));
     const problem = this.#isGuess
-      ? 'the encoding is mixed or unknown: save the file as UTF-8, or name its encoding with --encoding'
+      ? 'the encoding is mixed or unknown: save the file as UTF-8, or import it with --encoding'
       : 'the text is not valid UTF-8: save the file as UTF-8';
     return invalidInput(`${this.#name}, line ${this.#line + Math.max(0, at)}: ${problem}`);
   }

@@ -2,9 +2,9 @@ import { formatDuration } from '../../stdx/duration.js';
 import { utf8DecodeStrict } from '../../stdx/bytes.js';
 import { shortened } from '../../stdx/nearest.js';
 import { countOf } from '../../stdx/wording.js';
+import { listColumns } from '../data/columns.js';
 import type { ImportReport } from '../data/import-run.js';
 import type { ImportSource } from '../data/import-source.js';
-import { listColumns } from '../data/key-template.js';
 import type { KeyRecord } from '../data/records.js';
 import type { Look } from '../look.js';
 import { cleanText, showKey } from '../show-key.js';
@@ -20,24 +20,39 @@ export function renderLayout(
   { input, table, options, lineEnds }: ImportSource,
   ttlMs: number | undefined,
 ): string {
-  const { format, separator, quote, headerLine = 1, columns, notes } = table.layout;
+  const {
+    format,
+    separator,
+    quote,
+    escape,
+    rowsPath = '',
+    headerLine = 1,
+    columns,
+    notes,
+  } = table.layout;
   const quotes = quote === '' ? 'no quotes' : quote === '"' ? 'double quotes' : 'single quotes';
   const dialect =
     separator === undefined
       ? []
-      : [separator === '\t' ? 'tabs' : `separator "${separator}"`, quotes];
+      : [
+          separator === '\t' ? 'tabs' : `separator "${separator}"`,
+          quotes,
+          ...(escape ? ['backslash escapes'] : []),
+        ];
+  const text = [input.encoding, `${lineEnds} line ends`, ...(input.isGzip ? ['gzip'] : [])];
   const skipped = `line ${headerLine}; ${countOf(headerLine - 1, 'line')} above it skipped`;
   const value = options.value === undefined ? 'the row as JSON' : `column ${options.value}`;
   const facts = [
-    ['format', [FORMATS[format], ...dialect, input.encoding, `${lineEnds} line ends`].join(', ')],
+    ['format', [FORMATS[format], ...dialect, ...text].join(', ')],
     ['header', headerLine > 1 ? skipped : ''],
+    ['rows', rowsPath && `the array ${shortened(rowsPath)}`],
     ['columns', listColumns(columns)],
     ['key', shortened(options.key ?? '')],
     ['value', options.key === undefined ? '' : value],
     ['ttl', ttlMs === undefined ? '' : formatDuration(ttlMs)],
     ...notes.slice(0, NOTES_SHOWN).map((note) => ['note', note] as const),
   ] as const;
-  const lines = facts.flatMap(([label, text]) => (text === '' ? [] : label.padEnd(9) + text));
+  const lines = facts.flatMap(([label, fact]) => (fact === '' ? [] : label.padEnd(9) + fact));
   return cleanText(lines.join('\n'));
 }
 

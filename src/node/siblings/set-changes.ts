@@ -24,7 +24,7 @@ import type { ApplyOutcome, HeldRecord, RecordUpdate } from '../store/mutation.j
 /** Limits on clients' writes. Merges ignore them, because a refused merge would lose values. */
 export const SIBLING_LIMITS = {
   warnValues: 10,
-  values: 100,
+  values: LIMITS.siblings,
   /** Clock entries above which a context may not add more. */
   writers: 512,
 } as const;

@@ -1,33 +1,8 @@
 import { gzipSync } from 'node:zlib';
 import { describe, expect, it } from 'vitest';
-import { RowError } from '../../../../src/cli/data/file-errors.js';
 import { openSource, type SourceOptions } from '../../../../src/cli/data/import-source.js';
-import { Input } from '../../../../src/cli/data/input.js';
 import { renderLayout } from '../../../../src/cli/render/import.js';
-import { utf8Decode } from '../../../../src/stdx/bytes.js';
-import { piped } from './piped.js';
-
-/** Returns `KEY VALUE` or `LINE: REASON` for each row. */
-async function read(
-  content: string | Buffer | Input,
-  options: SourceOptions = {},
-): Promise<string[]> {
-  const input =
-    content instanceof Input ? content : piped(content, content.length < 500 ? 3 : 4099);
-  const source = await openSource(input, { key: 'sku', ...options });
-  const lines: string[] = [];
-  for await (const rows of source.table.rows)
-    for (const row of rows) {
-      try {
-        const { key, values } = source.recordOf(row);
-        lines.push(`${utf8Decode(key)} ${utf8Decode(values[0]!.value)}`);
-      } catch (error) {
-        if (!(error instanceof RowError)) throw error;
-        lines.push(`${row.line}: ${error.message}`);
-      }
-    }
-  return lines;
-}
+import { piped, read } from './piped.js';
 
 const latin = (text: string): Buffer => Buffer.from(text, 'latin1');
 const CLEAN = 'sku,name\n007,Crème 5€\n008,pot\n';
@@ -56,6 +31,7 @@ describe('detection', () => {
       'UTF-16LE without a mark': Buffer.from(CLEAN, 'utf16le'),
       'UTF-16BE without a mark': Buffer.from(CLEAN, 'utf16le').swap16(),
       'Windows-1252': latin(CLEAN.replace('€', '\x80')),
+      gzip: gzipSync(CLEAN),
       'JSON Lines': OBJECTS.map((one) => JSON.stringify(one)).join('\r\n\r\n'),
       'a JSON array': JSON.stringify(OBJECTS, undefined, 2),
       'indented JSON objects': OBJECTS.map((one) => JSON.stringify(one, undefined, 2)).join('\n'),
@@ -76,7 +52,11 @@ describe('detection', () => {
 
   it('rejects the quoted header of an appended file with a byte order mark', async () => {
     const rows = await read('\uFEFF"sku","name"\n"1","pot"\n'.repeat(2), { value: 'name' });
-    expect(rows).toEqual(['1 pot', '3: the row repeats the header', '1 pot']);
+    expect(rows).toEqual([
+      '1 pot',
+      '3: the row repeats the header: pass --keep-headers if it is data',
+      '1 pot',
+    ]);
   });
 
   it('asks for --key instead of dropping a column named version', async () => {
@@ -102,7 +82,6 @@ describe('detection', () => {
 
   it.each<[string | Buffer, SourceOptions, string]>([
     ['', {}, 'input is empty'],
-    [gzipSync(CLEAN), {}, 'compressed with gzip'],
     ['PK\x03\x04rest', {}, 'save the sheet as CSV'],
     [latin('sku\n\xf7\xe0\xf8\xea\xe0\n'), {}, 'line 2: the encoding is mixed or unknown'],
     [latin(`sku,caf\xc3\xa9\n${FILLER}2,\xe9\n`), {}, 'line 502: the encoding is mixed'],
@@ -152,7 +131,7 @@ describe('rows', () => {
       '4: the key column "sku" is empty',
       '5: the row has 1 field, not 2',
       '6: the row has 3 fields, not 2',
-      '7: the row repeats the header',
+      '7: the row repeats the header: pass --keep-headers if it is data',
       'p:total 1',
       '9: the last row looks like a total: pass --keep-totals if it is data',
     ]);

@@ -1,0 +1,99 @@
+import { KvError } from '../../core/errors.js';
+import { listColumns } from './columns.js';
+import { openCsv } from './csv-table.js';
+import { invalidInput, RowError } from './file-errors.js';
+import type { Input } from './input.js';
+import { JsonFields } from './json-fields.js';
+import { findWrapper, jsonFormatOf } from './json-layout.js';
+import { JsonSplitter } from './json-splitter.js';
+import { STORED_FIELDS } from './records.js';
+import { lineSplitter, splitRows, type Fields, type Row } from './rows.js';
+import type { Table } from './table.js';
+
+/** The end of a row that `kv export --no-header` wrote as CSV. */
+const EXPORTED_ROW = /,(?:utf8|base64),(?:(?:utf8|base64),[^,]*,$|,,"\[)/;
+const AS_JSON = 'write JSON lines such as {"key":"a"}';
+
+/** The lines of a batch. */
+export type BatchSource = Pick<Table, 'rows' | 'fieldsOf'>;
+
+/**
+ * Opens JSON records, a table of records, or plain keys if `takesKeys`. The first line decides, so a
+ * damaged line never becomes a key. @throws KvError
+ */
+export async function openBatch(input: Input, takesKeys: boolean): Promise<BatchSource> {
+  const head = await input.peek((text) =>
+    /^\s*[[{][ \t]*[\r\n]/.test(text) ? /^\s*.\s*\S/.test(text) : /[\r\n]/.test(text.trimStart()),
+  );
+  const isNamedJson = ['.json', '.jsonl', '.ndjson'].includes(input.extension);
+  const format = jsonFormatOf(head) ?? (isNamedJson && /^\s*\[/.test(head) ? 'json' : undefined);
+  if (format !== undefined) {
+    const wrapper = await findWrapper(input, { format, keys: undefined, isBatch: true });
+    const rows = splitRows(input, new JsonSplitter(wrapper ? 'json' : format, wrapper));
+    return { rows, fieldsOf: ({ text }) => new JsonFields(text) };
+  }
+  const separator = tableSeparator(input, /^\s*([^\r\n]*)/.exec(head)?.[1] ?? '');
+  if (separator !== undefined) {
+    const headerLine = head.slice(0, head.search(/\S/)).split(/\r\n?|\n/).length;
+    return await openCsv(input, { separator, headerLine, keepTotals: true }, ['key']);
+  }
+  if (takesKeys || head.trim() === '') return { rows: keyRows(input), fieldsOf: keyFields };
+  const message = `${input.name} is not JSON Lines: write lines like {"key":"a","value":"b"}`;
+  throw new KvError('KV_INPUT_INVALID', message, { hints: ['kv help import'] });
+}
+
+/** Returns the separator if a line is the header of records. @throws KvError for another table */
+function tableSeparator(input: Input, line: string): string | undefined {
+  const separator = /[,;\t]/.exec(line)?.[0];
+  const names = line.split(separator ?? ',').map((name) => name.trim().replace(/^"(.*)"$/, '$1'));
+  const isNamedTable = ['.csv', '.tsv'].includes(input.extension);
+  const isRecords = names.includes('key') && names.every((name) => STORED_FIELDS.has(name));
+  if (isRecords && (separator !== undefined || isNamedTable)) return separator ?? ',';
+  const isHeader =
+    names.some((name) => name.toLowerCase() === 'key') &&
+    names.every((name) => /^[\p{L}_][\p{L}\w -]*$/u.test(name));
+  if (separator === undefined || !(isNamedTable || isHeader)) return undefined;
+  throw invalidInput(
+    `${input.name} looks like a table that starts with ${listColumns(names)}, but a batch reads only the columns of kv export: list one key per line, or ${AS_JSON}`,
+  );
+}
+
+/** Yields plain keys, and warns of lines that are probably more than a key. */
+async function* keyRows(input: Input): AsyncGenerator<readonly Row[]> {
+  /** The separators that every line so far has. */
+  let shared: readonly string[] | undefined;
+  for await (const rows of splitRows(input, lineSplitter())) {
+    for (const { line, text } of rows) {
+      const warn = (topic: string, part: string): void =>
+        input.warn(topic, `${part} taken as part of the key; remove them, or ${AS_JSON}`, line);
+      if (shared === undefined && /^(?:keys?|id)$/i.test(text))
+        input.warn('header', 'the line is taken as a key, although it may be a header', line);
+      if (/^(["']).*\1,?$/.test(text)) warn('quotes', 'the quotes are');
+      if (text !== text.trim()) warn('space', 'the spaces around it are');
+      shared = (shared ?? [',', ';', '|']).filter((one) => text.includes(one));
+    }
+    yield rows;
+  }
+  if (shared?.[0] !== undefined)
+    input.warn(
+      'separator',
+      `every line has "${shared[0]}" and is taken as one key; if this is a table, list only its keys`,
+    );
+}
+
+/** Turns a plain key into a record, unless the line is evidently something else. @throws RowError */
+function keyFields({ text }: Row): Fields {
+  if (text.includes('\t')) throw new RowError('the line has a tab: list only keys, or use JSON');
+  if (/^\s*\{\s*"/.test(text) && /"key"\s*:/.test(text))
+    throw new RowError('the line is JSON, but the first line is a plain key: use one form for all');
+  if (EXPORTED_ROW.test(text))
+    throw new RowError('the line is a row of kv export without its header: keep the header');
+  return {
+    names: ['key'],
+    text: (name) => (name === 'key' ? text : undefined),
+    isText: () => true,
+    isNested: () => false,
+    inside: () => undefined,
+    json: () => JSON.stringify({ key: text }),
+  };
+}

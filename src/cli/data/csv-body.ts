@@ -1,0 +1,183 @@
+import type { CsvLayout, CsvOptions } from './csv-layout.js';
+import { filledCells } from './csv-splitter.js';
+import { invalidInput, quoted } from './file-errors.js';
+import type { Input } from './input.js';
+import type { Row } from './rows.js';
+
+const TOTALS = /^(?:(?:grand |sub)?total[es]?|totaal|sum|suma|summe|gesamt(?:summe)?) ?:?$/i;
+const NUMERIC = /^\s*[+-]?\d[\d.,]*\s*$/;
+/** The line that SQL shells and Markdown draw below a header. */
+const RULE = /^\s*:?[-=]{2,}:?\s*$/;
+const KEEP = 'pass --keep-headers if it is data';
+
+export interface BodyOptions extends CsvOptions {
+  /** Treat a last row that is labelled as a total like any other. */
+  readonly keepTotals?: boolean | undefined;
+  /** Treat rows that look like a header like any other. */
+  readonly keepHeaders?: boolean | undefined;
+}
+
+/** What is known about a table before its rows are read. */
+interface Heading {
+  readonly layout: CsvLayout;
+  readonly hasHeader: boolean;
+  /** The cells of the header, or else the given names. */
+  readonly titles: readonly string[];
+  /** The position of the first key column, or -1. */
+  readonly keyIndex: number;
+  /** A program of ours wrote the file, so its quotes and escapes are not in doubt. */
+  readonly isOwn: boolean;
+}
+
+/** Drops the header and empty rows, marks rows that are not data, and warns of doubtful ones. */
+export class CsvBody {
+  emptyRows = 0;
+  readonly #input: Input;
+  readonly #heading: Heading;
+  readonly #options: BodyOptions;
+  readonly #titles: readonly string[];
+  readonly #folded: readonly string[];
+  #isFirst = true;
+
+  constructor(input: Input, heading: Heading, options: BodyOptions) {
+    this.#input = input;
+    this.#heading = heading;
+    this.#options = options;
+    this.#titles = heading.titles.map(asTitle);
+    this.#folded = this.#titles.map((title) => title.toLowerCase());
+  }
+
+  async *of(source: AsyncIterable<readonly Row[]>): AsyncGenerator<readonly Row[]> {
+    const { hasHeader, layout, isOwn } = this.#heading;
+    const { keepTotals, keepHeaders } = this.#options;
+    /** A row that is labelled as a total. It is data if another row follows. */
+    let held: Row | undefined;
+    for await (const chunk of source) {
+      const rows: Row[] = [];
+      for (const read of chunk) {
+        if (hasHeader && read.line === layout.first.line) continue;
+        const label = read.cells?.find((cell) => cell.trim() !== '');
+        if (label === undefined) {
+          this.emptyRows += 1;
+          continue;
+        }
+        if (!isOwn) this.#doubtDialect(read);
+        const problem = keepHeaders === true ? undefined : this.#headerProblem(read);
+        const row = problem === undefined ? read : { problem, ...read };
+        this.#isFirst = false;
+        if (held !== undefined) rows.push(held);
+        held = keepTotals !== true && TOTALS.test(label.trim()) ? row : undefined;
+        if (held === undefined) rows.push(row);
+      }
+      yield rows;
+    }
+    const problem = 'the last row looks like a total: pass --keep-totals if it is data';
+    if (held !== undefined) yield [{ problem, ...held }];
+  }
+
+  /** Says why a row is no data. @throws KvError at a different header */
+  #headerProblem(row: Row): string | undefined {
+    const { cells = [], line } = row;
+    const { hasHeader, keyIndex, isOwn } = this.#heading;
+    const isTitle = (i: number): boolean =>
+      this.#folded[i] === asTitle(cells[i] ?? '').toLowerCase();
+    const isRepeat = this.#titles.every((_, i) => isTitle(i));
+    const namesKey = !isOwn && keyIndex >= 0 && isTitle(keyIndex);
+    if (this.#isFirst && !hasHeader) {
+      const advice = `pass --header-line ${line} to skip it`;
+      if (isRepeat || (namesKey && !cells.some((cell) => NUMERIC.test(cell))))
+        return `the row looks like a header: ${advice}, or --keep-headers if it is data`;
+      if (!isOwn && isAboveNumbers(this.#heading.layout.rows))
+        this.#input.warn('header', `this row is imported, but may be a header; ${advice}`, line);
+      return undefined;
+    }
+    if (isRepeat && filledCells(row) > 1) return `the row repeats the header: ${KEEP}`;
+    if (this.#isFirst && cells.length > 1 && cells.every((cell) => RULE.test(cell)))
+      return `the row only underlines the header: ${KEEP}`;
+    if (hasHeader && this.#isOtherHeader(row))
+      throw invalidInput(
+        `${this.#input.name}, line ${line}: a second header has other columns: split the file there, or ${KEEP}`,
+      );
+    if (namesKey) {
+      const name = quoted(this.#titles[keyIndex] ?? '');
+      this.#input.warn('header', `this row has the key ${name}, so it may be a header`, line);
+    }
+    return undefined;
+  }
+
+  /** The rows below another header would get the wrong names. */
+  #isOtherHeader({ cells = [] }: Row): boolean {
+    const titles = this.#titles;
+    const first = titles.find((title) => title !== '');
+    if (first === undefined || !cells.some((cell) => cell.includes(first))) return false;
+    const names = new Set(cells.map(asTitle));
+    const shared = titles.filter((title) => /\p{L}/u.test(title) && names.has(title)).length;
+    return names.has(first) && shared >= 2 && 2 * shared > titles.length;
+  }
+
+  /** Warns of a row that fits another reading of its quotes or backslashes. */
+  #doubtDialect(row: Row): void {
+    const { line, text, cells = [] } = row;
+    const { dialect, first } = this.#heading.layout;
+    const warn = (topic: string, message: string): void => this.#input.warn(topic, message, line);
+    if (this.#options.escape === undefined && !dialect.hasEscapes && seemsEscaped(row, dialect))
+      warn('escape', 'backslashes are kept as text; pass --escape backslash if they are escapes');
+    if (this.#options.quote !== undefined) return;
+    if (dialect.quote === '"' && text.includes("'") && cells.some(isSingleQuoted))
+      warn('single', 'single quotes are kept as text; pass --quote single to remove them');
+    if (!text.includes(dialect.quote)) return;
+    if (joinsRows(text, dialect.separator, this.#titles.length))
+      warn(
+        'joined',
+        'a quote joins several lines into one row, although each looks like a whole row; pass --quote none if they are',
+      );
+    // Most programs that write TSV never quote, and the others quote the header or only if needed.
+    const isQuoting = this.#heading.hasHeader && first.text.includes('"');
+    if (dialect.separator === '\t' && !isQuoting && /(?:^|\t)"[^"\t\r\n,;]+"(?:\t|$)/.test(text))
+      warn('quotes', 'the quotes around a field are removed; pass --quote none to keep them');
+  }
+}
+
+/** The byte order mark of an appended file hides the quotes of its first cell from the parser. */
+function asTitle(cell: string): string {
+  return cell.replace(/^\uFEFF"(.*)"$/, '$1').trim();
+}
+
+function isSingleQuoted(cell: string): boolean {
+  return cell.length > 2 && cell.startsWith("'") && cell.endsWith("'");
+}
+
+/** Whether the first row has no number, but stands above a column of numbers. */
+function isAboveNumbers([first, ...others]: readonly Row[]): boolean {
+  const { cells = [] } = first ?? {};
+  if (others.length === 0 || cells.some((cell) => NUMERIC.test(cell))) return false;
+  return cells.some(
+    (cell, i) => cell.trim() !== '' && others.every((row) => NUMERIC.test(row.cells?.[i] ?? '')),
+  );
+}
+
+/** Whether a row has several lines, each of which has the table's width if quotes are text. */
+function joinsRows(text: string, separator: string, width: number): boolean {
+  let lines = 0;
+  for (const [line] of text.matchAll(/[^\r\n]+/g)) {
+    if (line.split(separator, width + 1).length !== width) return false;
+    lines += 1;
+  }
+  return lines > 1;
+}
+
+/** Whether a row has backslashes, each of which begins an escape, and no doubled or stray quote. */
+function seemsEscaped({ text }: Row, { separator, quote }: CsvLayout['dialect']): boolean {
+  if (!text.includes('\\')) return false;
+  // Outside TSV, `C:\new` is likelier than an escaped line feed.
+  const escapable = `\\"${separator}${separator === '\t' ? 'nrt' : ''}`;
+  for (let at = 0; at < text.length; at++) {
+    if (text[at] === '\\') {
+      if (!escapable.includes(text[++at] ?? 'end')) return false;
+    } else if (text[at] === quote) {
+      const isEdge = [text[at - 1], text[at + 1]].some((one) => (one ?? separator) === separator);
+      if (!isEdge) return false;
+    }
+  }
+  return true;
+}

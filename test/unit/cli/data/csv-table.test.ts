@@ -1,0 +1,170 @@
+import { describe, expect, it } from 'vitest';
+import { openSource, type SourceOptions } from '../../../../src/cli/data/import-source.js';
+import { named, piped, read, readAndWarn } from './piped.js';
+
+const has = (text: string): unknown => expect.stringContaining(text);
+const BARE = { columns: ['sku', 'v'], value: 'v' };
+const V = { value: 'v' };
+/** More rows than detection sees. */
+const MANY = `0,${'x'.repeat(300)}\n`.repeat(300);
+
+describe('separators', () => {
+  it.each(['a1;2,75\na2;10,10\n', 'a\tKnuth, Don\nb\tWirth, N\n', '1,2;3\n', 'a|x,y\nb|z,w\n'])(
+    'asks which separator %j has',
+    async (content) => {
+      await expect(read(content, BARE)).rejects.toThrow('both fit: choose one with --separator');
+    },
+  );
+
+  it.each(['a.tsv', 'A.TSV.gz'])('takes tabs if they fit a file named %s', async (name) => {
+    expect(await readAndWarn(named(name, 'a\tKnuth, Don\n'), BARE)).toEqual(['a Knuth, Don']);
+  });
+
+  it('warns when it takes the likelier of two separators', async () => {
+    const content = 'a,red;blue\nb,tan;grey\n';
+    const rows = ['a red;blue', 'b tan;grey'];
+    expect(await readAndWarn(content, BARE)).toEqual([...rows, has('--separator')]);
+    expect(await readAndWarn(content, { separator: ',', ...BARE })).toEqual(rows);
+  });
+
+  it('lets quotes and the other rows decide', async () => {
+    expect(await readAndWarn('a,"x;y"\n', BARE)).toEqual(['a x;y']);
+    expect(await readAndWarn('a;1,5\nb;2\n', BARE)).toEqual(['a 1,5', 'b 2']);
+  });
+});
+
+describe('quotes and escapes', () => {
+  it('warns of a quote that swallows whole rows, however late', async () => {
+    const content = `sku,v\n${MANY}1,"open\n2,x\n3,disc 12"\n`;
+    expect((await readAndWarn(content, V)).at(-1)).toMatch(/line 302: .*--quote none/);
+    expect(await readAndWarn('sku,v\n1,"two\nlines"\n', V)).toEqual(['1 two\nlines']);
+    expect(await readAndWarn('sku,v\n1,"a\nb,c"\n', { quote: '"', ...V })).toEqual(['1 a\nb,c']);
+  });
+
+  it.each([
+    ['sku\tv\n1\t"Heroes"\n', '1 Heroes', '--quote none'],
+    ["sku,v\n1,'x'\n", "1 'x'", '--quote single'],
+    ['sku,v\n1,C:\\\\tmp\n', '1 C:\\\\tmp', '--escape backslash'],
+    ['sku\tv\n1\ta\\nb\n', '1 a\\nb', '--escape backslash'],
+  ])('warns of the other reading of %j', async (content, row, flag) => {
+    expect(await readAndWarn(content, V)).toEqual([row, has(flag)]);
+  });
+
+  it('detects backslash escapes inside and outside quotes', async () => {
+    const content = String.raw`sku,v
+1,a \"b\" c\\d
+2,"[\"x\",\"y\"]"`;
+    const rows = ['1 a "b" c\\d', '2 ["x","y"]'];
+    expect(await readAndWarn(content, V)).toEqual([...rows, has('--escape none')]);
+    expect(await readAndWarn(content, { escape: 'backslash', ...V })).toEqual(rows);
+  });
+
+  it('warns of an escape that comes after the sample', async () => {
+    const rows = await readAndWarn(`sku,v\n${MANY}1,a \\"b\\"\n`, V);
+    expect(rows.at(-1)).toMatch(/line 302: .*--escape backslash/);
+  });
+
+  it.each([
+    ['1,"C:\\new\\"', '1 C:\\new\\'],
+    ['1,"{""a"":""\\""""}"', '1 {"a":"\\""}'],
+    ['1,{"a":"\\""}', '1 {"a":"\\""}'],
+  ])('keeps the backslashes of %j', async (line, row) => {
+    expect(await readAndWarn(`sku,v\n${line}\n`, V)).toEqual([row]);
+  });
+
+  it.each<SourceOptions>([{}, { escape: 'backslash' }])(
+    'reads rejected rows with escapes back unchanged',
+    async (how) => {
+      const content = 'sku,v\n1,a\\"b\\\\\\"c\\\\n\\,\n';
+      const { table } = await openSource(piped(content), { key: 'sku', ...how });
+      let rejected = table.rejectedHeader;
+      for await (const rows of table.rows)
+        for (const row of rows) rejected += table.rejectedText(row, 'a "reason"');
+      expect(await read(rejected, { ...how, ...V })).toEqual(['1 a"b\\"c\\n,']);
+    },
+  );
+});
+
+describe('headers', () => {
+  it('names a last column that has data, however late', async () => {
+    expect(await read('sku,v,\n1,a,x\n2,b,\n')).toEqual([
+      '1 {"sku":"1","v":"a","column3":"x"}',
+      '2 {"sku":"2","v":"b","column3":""}',
+    ]);
+    const late = await read(`sku,v,\n${'1,a,\n'.repeat(300)}2,b,x\n`);
+    expect(late.slice(-2)).toEqual([
+      '1 {"sku":"1","v":"a"}',
+      '2 {"sku":"2","v":"b","column3":"x"}',
+    ]);
+  });
+
+  it('replaces the names of a header, as its refusal advises', async () => {
+    const content = 'Report\nsku,n,n\n1,a,b\n';
+    await expect(read(content)).rejects.toThrow('--header-line 2 --columns');
+    expect(await read(content, { headerLine: 2, columns: ['sku', 'x', 'y'] })).toEqual([
+      '1 {"sku":"1","x":"a","y":"b"}',
+    ]);
+    await expect(read(content, { headerLine: 2, columns: ['sku', 'x'] })).rejects.toThrow(
+      'name every column',
+    );
+  });
+
+  it.each(['sku,v', 'SKU,name'])('does not store the header %s under --columns', async (header) => {
+    const content = `${header}\n1,a\n`;
+    expect(await read(content, BARE)).toEqual([has('--header-line 1'), '1 a']);
+    expect((await read(content, { keepHeaders: true, ...BARE }))[0]).toBe(header.replace(',', ' '));
+  });
+
+  it.each<[string, SourceOptions, RegExp]>([
+    ['code,price\na,1\nb,2\n', BARE, /line 1: .*may be a header/],
+    ['a,1\nb,2\n\nsku,v\nc,3\n', V, /line 1: this row may be data/],
+    ['sku,all\n\nsku,v\n1,a\n', {}, /line 3: .*may be a header/],
+    ['sku\n1\nsku\n2\n', {}, /line 3: .*may be a header/],
+  ])('warns of a row of %j that may be lost or invented', async (content, options, warning) => {
+    expect((await readAndWarn(content, options)).at(-1)).toMatch(warning);
+  });
+
+  it.each(['SKU,V', '---,-----'])('rejects the row %s below the header', async (row) => {
+    expect(await read(`sku,v\n${row}\n1,a\n`, V)).toEqual([has('--keep-headers'), '1 a']);
+  });
+
+  it('keeps a first row or column that only resembles a marker', async () => {
+    expect(await read('sep=ab,1\nb,2\n', BARE)).toEqual(['sep=ab 1', 'b 2']);
+    expect(await read('kv_rejected_at,sku\nx,1\n')).toEqual(['1 {"kv_rejected_at":"x","sku":"1"}']);
+  });
+
+  it('skips whatever stands above --header-line', async () => {
+    const content = `"Stock\n${MANY}sku,v\n1,a\n`;
+    expect(await read(content, { headerLine: 302, ...V })).toEqual(['1 a']);
+  });
+});
+
+describe('limits', () => {
+  it('reads a header and a first row of any length whole', async () => {
+    const names = Array.from({ length: 15_000 }, (_, i) => `name${i}`).join();
+    expect(await read(`${names},v,sku\n${names.replaceAll('name', '')},a,1\n`, V)).toEqual(['1 a']);
+    const text = 'line\n'.repeat(20_000);
+    expect(await read(`1,"${text}"\n`, BARE)).toEqual([`1 ${text}`]);
+  });
+
+  it('rejects a row with too many fields, and reads on', async () => {
+    expect(await read(`sku,v\n0,a\n1${','.repeat(200_000)}"x\ny"\n2,b\n`, V)).toEqual([
+      '0 a',
+      '3: the row has more than 200000 fields',
+      '2 b',
+    ]);
+  });
+
+  it.each(['1,234 567', '"1\n234"'])('does not take %j for a number', async (cell) => {
+    expect(await read(`sku;v\n1;${cell}\n`, { numbers: ['v'], decimal: 'point' })).toEqual([
+      has('is not a number'),
+    ]);
+  });
+
+  it.each(['0001-13-13', '29.02.2026', '2026-04-31'])(
+    'does not take %s for a date',
+    async (day) => {
+      expect(await read(`sku;v\n1;${day}\n`, { dates: ['v'] })).toEqual([has('is not a date')]);
+    },
+  );
+});
