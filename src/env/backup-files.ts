@@ -24,6 +24,22 @@ export interface Retention {
   readonly kept: readonly string[];
 }
 
+/** What a retention applies to in one directory. */
+export interface RetentionScope {
+  /** Those of the schedule; empty for all. A backup with any other namespace does not expire. */
+  readonly namespaces: readonly string[];
+  /** Nodes that have left the cluster, and so no longer prune their own folders. */
+  readonly departed: readonly Omit<BackupPlace, 'dir'>[];
+  /** Another node has found that backups before this time have expired. */
+  readonly keptFromMs: number;
+}
+
+export interface Pruned {
+  readonly ids: readonly string[];
+  /** The time of the oldest of the newest `keep` backups, or 0 if there are fewer. */
+  readonly keptFromMs: number;
+}
+
 /** A node's access to backup directories. Failures are `KvError`s that name the path. */
 export interface BackupFiles {
   /** Returns a new backup id that starts with this time. */
@@ -36,6 +52,6 @@ export interface BackupFiles {
   commit(place: BackupPlace, manifest: Manifest): Promise<void>;
   /** Removes whatever exists of a backup. */
   discard(place: BackupPlace, id: string): Promise<void>;
-  /** Removes the scheduled backups that the retention does not keep, and returns their ids. */
-  prune(place: BackupPlace, retention: Retention): Promise<readonly string[]>;
+  /** Removes the scheduled backups that the retention does not keep. */
+  prune(place: BackupPlace, retention: Retention, scope: RetentionScope): Promise<Pruned>;
 }

@@ -12,7 +12,7 @@ import {
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, assert, beforeAll, beforeEach, expect, it } from 'vitest';
+import { afterEach, assert, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { verifyBackups } from '../../src/cli/backup/verify-backups.js';
 import type { BackupSegment, Manifest } from '../../src/core/backup/manifest.js';
 import type { ClusterMetadata } from '../../src/core/metadata/cluster-metadata.js';
@@ -26,6 +26,7 @@ import {
   segmentsFolder,
 } from '../../src/node/io/backup/layout.js';
 import { readBackups } from '../../src/node/io/backup/read-backups.js';
+import { UncachedFile } from '../../src/node/io/backup/uncached-file.js';
 import { verifySegment } from '../../src/node/io/backup/verify-segment.js';
 import { PinnedFiles } from '../../src/node/io/files/pinned-files.js';
 import { SystemClock } from '../../src/node/io/system-clock.js';
@@ -36,6 +37,7 @@ import { BootedCluster } from '../scenarios/cluster/booted-cluster.js';
 import { openLog, put } from '../unit/node/store/log/log-harness.js';
 
 const NODE = { name: 'n1', nodeId: '00000000000000a1' };
+const SCOPE = { namespaces: [], departed: [], keptFromMs: 0 };
 const contents = new Map<string, Uint8Array>();
 let segments: readonly BackupSegment[] = [];
 let metadata: ClusterMetadata;
@@ -89,7 +91,7 @@ const pathOf = (number: number): string => segmentPath(folder, segments[number -
 function manifestOf(
   second: number,
   numbers: readonly number[],
-  { isScheduled = true, nodes = [NODE] } = {},
+  { isScheduled = true, nodes = [NODE], namespaces = ['default'] } = {},
 ): Manifest {
   const parts = nodes.map((node) => ({
     sealedAtMs: 0,
@@ -102,12 +104,12 @@ function manifestOf(
       id: idOf(second),
       upToMs: second,
       isScheduled,
-      namespaces: [],
+      namespaces,
       parts,
       absent: [],
       metadata,
     },
-    nodeId: NODE.nodeId,
+    nodeId: place.nodeId,
     segments: numbers.map((number) => segments[number - 1]!),
   };
 }
@@ -249,8 +251,73 @@ it('does not commit a backup that has lost a segment', async () => {
 it('retains manual backups, the newest ones, and those that the cluster knows to be good', async () => {
   for (const second of [1, 2, 3, 4])
     await backUp(manifestOf(second, [1], { isScheduled: second > 1 }));
-  expect(await files.prune(place, { keep: 1, kept: [idOf(2)] })).toEqual([idOf(3)]);
+  await files.prune(place, { keep: 1, kept: [idOf(2)] }, SCOPE);
   expect(await verdicts()).toEqual([1, 2, 4].map(idOf));
+});
+
+it('retention counts and deletes only the backups that its namespaces replace', async () => {
+  const [first] = metadata.namespaces;
+  const all = [first!, ...['a', 'b'].map((name, id) => ({ ...first!, name, id: id + 2 }))];
+  const of = [['a'], ['b'], ['default', 'a', 'b'], ['a'], ['b'], ['a']];
+  for (const [at, namespaces] of of.entries()) {
+    const { summary, ...rest } = manifestOf(at + 1, [1], { namespaces });
+    await backUp({ ...rest, summary: { ...summary, metadata: { ...metadata, namespaces: all } } });
+  }
+  await files.prune(place, { keep: 2, kept: [] }, { ...SCOPE, namespaces: ['a'] });
+  expect(await verdicts()).toEqual([2, 3, 4, 5, 6].map(idOf));
+  await files.prune(place, { keep: 1, kept: [] }, SCOPE);
+  expect(await verdicts()).toEqual([3, 4, 5, 6].map(idOf));
+});
+
+describe('a backup of two nodes, followed by a newer one', () => {
+  const other = { name: 'n2', nodeId: '00000000000000a2' };
+  const retention = { keep: 1, kept: [] };
+  const states = async () => (await readBackups(place.dir)).map(({ state }) => state);
+
+  async function backUpOn(second: number, nodes: (typeof NODE)[]): Promise<void> {
+    for (const node of nodes.toReversed()) {
+      place = { ...place, ...node };
+      await backUp(manifestOf(second, [1], { nodes }));
+    }
+  }
+
+  it('is expired while only an absent node has it, and pruned once that has left', async () => {
+    await backUpOn(1, [NODE, other]);
+    await backUpOn(2, [NODE]);
+    await files.prune(place, retention, SCOPE);
+    expect(await states()).toEqual(['expired', 'complete']);
+    await Promise.all(
+      [1, 2, 3].map(() => files.prune(place, retention, { ...SCOPE, departed: [other] })),
+    );
+    expect(await states()).toEqual(['complete']);
+    expect(existsSync(nodeFolder(place.dir, other))).toBe(false);
+  });
+
+  it('stays whole within the retention, although a node has left', async () => {
+    await backUpOn(1, [NODE, other]);
+    await backUpOn(2, [NODE]);
+    await files.prune(place, { keep: 2, kept: [] }, { ...SCOPE, departed: [other] });
+    expect(await states()).toEqual(['complete', 'complete']);
+  });
+
+  it('is partial if a part is lost for another reason', async () => {
+    await backUpOn(1, [NODE, other]);
+    await backUpOn(2, [NODE, other]);
+    await deleteParts(folder, [idOf(1)]);
+    expect(await states()).toEqual(['partial', 'complete']);
+  });
+});
+
+it('an uncached file gives the same bytes at any position', async () => {
+  const content = new SeededRandom(1).bytes(1_200_001);
+  writeFileSync(join(root, 'file'), content);
+  const file = await UncachedFile.open(join(root, 'file'));
+  for (const position of [0, 1, 65_535, 65_536, 1_200_000, 1_300_000])
+    for (const length of [1, 65_536, 1_100_000]) {
+      const wanted = content.subarray(position, position + length);
+      expect(Buffer.compare(await file.read(position, length), wanted)).toBe(0);
+    }
+  await file.close();
 });
 
 it.each([

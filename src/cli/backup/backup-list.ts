@@ -59,7 +59,7 @@ export function backupTable(rows: readonly BackupRow[], look: Look): readonly st
     {
       title: 'STATE',
       cell: ({ state }) => state,
-      role: ({ state }) => (state === 'complete' ? 'ok' : 'warn'),
+      role: ({ state }) => (state === 'complete' ? 'ok' : state === 'expired' ? 'dim' : 'warn'),
     },
     {
       title: 'UP TO',

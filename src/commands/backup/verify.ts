@@ -13,7 +13,7 @@ import { formatSize } from '../../stdx/size.js';
 export default class BackupVerify extends BaseCommand {
   static override readonly summary = 'check every byte of the backups in a directory';
 
-  static override readonly description = `Checks that all nodes' parts are there, and verifies the checksum of every frame and record. Needs no cluster. Exits with 74 if a backup is damaged or incomplete.`;
+  static override readonly description = `Checks that all nodes' parts are there, and verifies the checksum of every frame and record. Needs no cluster. Exits with 74 if a backup is damaged or incomplete. Skips what is left of expired backups.`;
 
   static override readonly examples = [
     '<%= config.bin %> <%= command.id %> /mnt/nfs/kv',
@@ -39,7 +39,7 @@ export default class BackupVerify extends BaseCommand {
     const all = await readBackups(dir);
     const chosen =
       id === undefined
-        ? all.filter(({ state }) => state !== 'unfinished')
+        ? all.filter(({ state }) => state !== 'unfinished' && state !== 'expired')
         : [backupCalled(all, id, dir)];
     if (chosen.length === 0)
       throw new KvError('KV_BACKUP_DAMAGED', `${dir} has no finished backup`, {
@@ -61,14 +61,21 @@ export default class BackupVerify extends BaseCommand {
       problems: problems.map(({ code, message }) => ({ code, message })),
     }));
     const skipped = id === undefined ? all.filter(({ state }) => state === 'unfinished') : [];
+    const expired = all.flatMap((one) =>
+      one.state === 'expired' && id === undefined ? one.id : [],
+    );
     await this.print({
-      result: { dir, backups },
+      result: { dir, backups, expired },
       warnings: skipped.map((one) => ({
         code: 'KV_BACKUP_DAMAGED',
         message: `skipped the unfinished backup ${one.id}`,
       })),
       exit: verified.flatMap(({ problems }) => problems)[0]?.row.exit,
-      text: (look) => document(verified.flatMap((one) => verifiedLines(one, look))),
+      text: (look) =>
+        document([
+          ...expired.map((one) => `backup ${one} has expired: skipped what is left of it`),
+          ...verified.flatMap((one) => verifiedLines(one, look)),
+        ]),
     });
     if (
       verified.some(({ problems }) => problems.some(({ message }) => message.includes('.seg has ')))

@@ -148,3 +148,12 @@ function readPart(reader: JsonReader): PartSummary {
     bytes: fields.bytes.count(),
   };
 }
+
+/** Whether a backup can restore these namespaces. An empty list asks for all that existed then. */
+export function coversNamespaces(
+  { namespaces, metadata }: BackupSummary,
+  wanted: readonly string[],
+): boolean {
+  if (namespaces.length === metadata.namespaces.length) return true;
+  return wanted.length > 0 && wanted.every((name) => namespaces.includes(name));
+}

@@ -109,13 +109,26 @@ export class BackupJob {
     this.#cancelled.abort(new KvError('KV_CANCELLED', why));
   }
 
-  /** Applies the retention on every node of a finished backup. */
+  /**
+   * Applies the retention on every node of a finished backup. A node that missed some runs counts
+   * fewer backups, so it is then told what the others have expired.
+   */
   async prune(retention: Retention): Promise<void> {
-    await this.#each((one) =>
-      this.#ask(one, { id: this.id, step: 'prune', retention }).catch((error: unknown) => {
-        this.#tell('warn', `old backups were not deleted: ${asError(error).message}`);
-      }),
-    );
+    const prune = (one: Participant, keptFromMs?: readonly number[]): Promise<void> =>
+      this.#ask(one, { id: this.id, step: 'prune', retention, keptFromMs }).catch(
+        (error: unknown) => {
+          this.#tell('warn', `old backups were not deleted: ${asError(error).message}`);
+        },
+      );
+    await this.#each((one) => prune(one));
+    const highest: number[] = [];
+    for (const { reply } of this.#participants)
+      for (const [at, ms] of reply.keptFromMs?.entries() ?? [])
+        highest[at] = Math.max(ms, highest[at] ?? 0);
+    await this.#each(async (one) => {
+      if (one.reply.keptFromMs?.some((ms, at) => ms < highest[at]!) === true)
+        await prune(one, highest);
+    });
   }
 
   async #run(): Promise<void> {

@@ -31,7 +31,8 @@ export class BackupPart {
   readonly id: string;
   readonly #env: PartEnv;
   readonly #places: readonly BackupPlace[];
-  readonly #coversAll: boolean;
+  /** Empty for all. */
+  readonly #namespaces: readonly string[];
   readonly #pace: Pace;
   readonly #aborted = new AbortController();
   readonly #reply = { ...NOTHING_YET };
@@ -45,7 +46,7 @@ export class BackupPart {
     const { ownId: nodeId, name, clock, clients } = env;
     this.id = id;
     this.#env = env;
-    this.#coversAll = namespaces.length === 0;
+    this.#namespaces = namespaces;
     this.#places = (to === undefined ? [dir] : [dir, to]).map((path) => ({
       dir: path,
       nodeId,
@@ -114,16 +115,25 @@ export class BackupPart {
     });
   }
 
-  prune(retention: Retention): Promise<void> {
+  prune(retention: Retention, keptFromMs: readonly number[] = []): Promise<void> {
+    const { files, audit, metadata } = this.#env;
     return this.#step(async () => {
       if (!this.#isCommitted) throw new KvError('KV_USAGE', 'the backup is not finished');
-      for (const place of this.#places)
-        for (const id of await this.#env.files.prune(place, retention))
-          this.#env.audit?.record({
+      const members = metadata.current()?.metadata.members ?? [];
+      const departed = members.filter(({ state }) => state === 'removed');
+      const found: number[] = [];
+      for (const [at, place] of this.#places.entries()) {
+        const scope = { namespaces: this.#namespaces, departed, keptFromMs: keptFromMs[at] ?? 0 };
+        const pruned = await files.prune(place, retention, scope);
+        found.push(pruned.keptFromMs);
+        for (const id of pruned.ids)
+          audit?.record({
             action: 'backup.delete',
             target: `${id} in ${place.dir}`,
             outcome: 'ok',
           });
+      }
+      this.#reply.keptFromMs = found;
     });
   }
 
@@ -154,7 +164,7 @@ export class BackupPart {
     const now = this.#env.metadata.current()?.metadata;
     if (now === undefined || now.epoch <= metadata.epoch) return;
     const added = now.namespaces.find(({ id }) => id > metadata.epoch);
-    if (this.#coversAll && added !== undefined)
+    if (this.#namespaces.length === 0 && added !== undefined)
       throw new KvError(
         'KV_EPOCH_CHANGED',
         `namespace ${added.name} was created as the backup began; try again`,

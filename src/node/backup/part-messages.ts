@@ -22,7 +22,12 @@ export type PartRequest = { readonly id: string } & (
   /** `outline` is an encoded manifest without segments. */
   | { readonly step: 'store'; readonly outline: string }
   | { readonly step: 'poll' | 'commit' | 'abort' }
-  | { readonly step: 'prune'; readonly retention: Retention }
+  /** `keptFromMs` is the highest that any node replied, for each directory of the order. */
+  | {
+      readonly step: 'prune';
+      readonly retention: Retention;
+      readonly keptFromMs?: readonly number[] | undefined;
+    }
 );
 
 /** The state of a node's part, which is the reply to every step. */
@@ -33,6 +38,8 @@ export interface PartReply extends PartProgress {
   readonly segments: number;
   readonly bytes: number;
   readonly isStored: boolean;
+  /** After pruning, for each directory: older backups have expired. Absent from older nodes. */
+  readonly keptFromMs?: readonly number[] | undefined;
 }
 
 export const NOTHING_YET: PartReply = {
@@ -73,6 +80,7 @@ export function decodePartRequest(bytes: Uint8Array): PartRequest {
         id,
         step,
         retention: { keep: keep.count(), kept: kept.list((item) => item.text()) },
+        keptFromMs: readKeptFrom(reader),
       };
     }
     case 'poll':
@@ -95,5 +103,10 @@ export function decodePartReply(bytes: Uint8Array): PartReply {
     copiedBytes: count('copiedBytes'),
     reusedBytes: count('reusedBytes'),
     isStored: reader.field('isStored').flag(),
+    keptFromMs: readKeptFrom(reader),
   };
+}
+
+function readKeptFrom(reader: JsonReader): readonly number[] | undefined {
+  return reader.field('keptFromMs').optional((times) => times.list((item) => item.count()));
 }

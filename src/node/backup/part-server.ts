@@ -43,7 +43,7 @@ export class PartServer {
     if (request.step === 'seal') await part.seal(request.placementEpoch);
     if (request.step === 'store') void part.store(request.outline);
     if (request.step === 'commit') await part.commit();
-    if (request.step === 'prune') await part.prune(request.retention);
+    if (request.step === 'prune') await part.prune(request.retention, request.keptFromMs);
     return part.reply();
   }
 

@@ -9,7 +9,9 @@ import type {
 import type {
   BackupFiles,
   BackupPlace,
+  Pruned,
   Retention,
+  RetentionScope,
   Transfer,
 } from '../../../src/env/backup-files.js';
 import { eachTurn } from '../../../src/node/io/turn.js';
@@ -26,6 +28,9 @@ export class MemoryMount implements BackupFiles {
   readonly pending = new Map<string, Manifest>();
   readonly finished = new Map<string, Manifest>();
   readonly retentions: Retention[] = [];
+  /** By node: the scope of its latest pruning, and the time that it finds. */
+  readonly scopes = new Map<string, RetentionScope>();
+  readonly keptFromMs = new Map<string, number>();
   /** The node whose disk is full. */
   full: string | undefined;
   /** The node whose copy goes on until this is unset. */
@@ -56,9 +61,10 @@ export class MemoryMount implements BackupFiles {
     this.finished.delete(`${id} ${name}`);
   }
 
-  async prune(_place: BackupPlace, retention: Retention): Promise<readonly string[]> {
+  async prune({ name }: BackupPlace, retention: Retention, scope: RetentionScope): Promise<Pruned> {
     this.retentions.push(retention);
-    return [];
+    this.scopes.set(name, scope);
+    return { ids: [], keptFromMs: this.keptFromMs.get(name) ?? 0 };
   }
 
   ids(): readonly string[] {

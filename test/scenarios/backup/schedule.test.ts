@@ -37,6 +37,12 @@ it('one backup runs per interval, at its offset, until the schedule is turned of
   expect((await status()).backup).toBeUndefined();
 });
 
+it('a node that counts fewer backups is told what the others expired', async () => {
+  mount.keptFromMs.set('n1', 7).set('n2', 7).set('n3', 5);
+  await cluster.until(() => mount.retentions.length === 7, 2 * MINUTE_MS);
+  expect(['n1', 'n3'].map((name) => mount.scopes.get(name)?.keptFromMs)).toEqual([0, 7]);
+});
+
 it('failures raise an alert, then degrade health, and delete no backup', async () => {
   mount.full = 'n2';
   await cluster.scheduler.advance(MINUTE_MS);

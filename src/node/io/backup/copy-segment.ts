@@ -1,8 +1,9 @@
 import { createHash } from 'node:crypto';
-import { open, rename, rm, type FileHandle } from 'node:fs/promises';
+import { open, rename, rm } from 'node:fs/promises';
 import { KvError } from '../../../core/errors.js';
 import type { Transfer } from '../../../env/backup-files.js';
 import { COPY_SUFFIX, PRIVATE_FILE } from './layout.js';
+import { UncachedFile } from './uncached-file.js';
 
 const CHUNK_BYTES = 512 * 1024;
 /** Syncing a whole segment at once would stall the store's syncs on a shared disk. */
@@ -47,20 +48,20 @@ export async function copySegment(
   await rename(temporary, target);
 }
 
-/** Hashes the start of a file. `step` must call `read` once for each chunk. */
+/** Hashes the start of a file as its disk has it. `step` must call `read` once for each chunk. */
 async function digestOf(
   path: string,
   bytes: number,
   step: (length: number, end: number, read: () => Promise<Uint8Array>) => Promise<void>,
 ): Promise<string> {
   const hash = createHash('sha256');
-  const buffer = new Uint8Array(Math.min(bytes, CHUNK_BYTES));
-  const file = await open(path, 'r');
+  const file = await UncachedFile.open(path);
   try {
     for (let at = 0; at < bytes; at += CHUNK_BYTES) {
-      const chunk = buffer.subarray(0, bytes - at);
-      await step(chunk.length, at + chunk.length, async () => {
-        if ((await readInto(file, chunk, at)).length < chunk.length)
+      const length = Math.min(CHUNK_BYTES, bytes - at);
+      await step(length, at + length, async () => {
+        const chunk = await file.read(at, length);
+        if (chunk.length < length)
           throw new KvError('KV_IO_FAILED', `${path} is shorter than ${bytes} bytes`);
         hash.update(chunk);
         return chunk;
@@ -70,24 +71,4 @@ async function digestOf(
     await file.close();
   }
   return hash.digest('hex');
-}
-
-/** Fills a buffer from a position and returns the filled part, which is short at the file's end. */
-export async function readInto(
-  file: FileHandle,
-  buffer: Uint8Array,
-  position: number,
-): Promise<Uint8Array> {
-  let filled = 0;
-  while (filled < buffer.length) {
-    const { bytesRead } = await file.read(
-      buffer,
-      filled,
-      buffer.length - filled,
-      position + filled,
-    );
-    if (bytesRead === 0) break;
-    filled += bytesRead;
-  }
-  return buffer.subarray(0, filled);
 }

@@ -6,7 +6,14 @@ import {
   type Manifest,
 } from '../../../core/backup/manifest.js';
 import { KvError } from '../../../core/errors.js';
-import type { BackupFiles, BackupPlace, Retention, Transfer } from '../../../env/backup-files.js';
+import type {
+  BackupFiles,
+  BackupPlace,
+  Pruned,
+  Retention,
+  RetentionScope,
+  Transfer,
+} from '../../../env/backup-files.js';
 import type { NodeEnv } from '../../../env/env.js';
 import { pause } from '../../../env/pause.js';
 import { toHex } from '../../../stdx/bytes.js';
@@ -28,7 +35,7 @@ import {
   segmentPath,
   segmentsFolder,
 } from './layout.js';
-import { readManifests } from './read-backups.js';
+import { pruneBackups } from './prune-backups.js';
 
 /** Errors of `link` after which a copy may work. */
 const NOT_LINKABLE = ['EXDEV', 'EPERM', 'EMLINK', 'ENOTSUP', 'ENOSYS', 'EEXIST'];
@@ -111,21 +118,8 @@ export class DiskBackupFiles implements BackupFiles {
     await deleteParts(nodeFolder(place.dir, place), [id]);
   }
 
-  async prune(place: BackupPlace, { keep, kept }: Retention): Promise<readonly string[]> {
-    const folder = nodeFolder(place.dir, place);
-    const expired = (await readManifests(folder))
-      .flatMap(({ stage, content }) =>
-        stage === 'manifest' && !(content instanceof KvError) ? content.summary : [],
-      )
-      .filter(({ isScheduled }) => isScheduled)
-      .sort((a, b) => b.upToMs - a.upToMs)
-      .slice(keep)
-      .map(({ id }) => id)
-      .filter((id) => !kept.includes(id));
-    if (expired.length === 0) return [];
-    const { blockedBy } = await deleteParts(folder, expired);
-    if (blockedBy !== undefined) throw blockedBy;
-    return expired;
+  prune(place: BackupPlace, retention: Retention, scope: RetentionScope): Promise<Pruned> {
+    return pruneBackups(place, retention, scope);
   }
 
   /**

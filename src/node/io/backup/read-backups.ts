@@ -1,6 +1,7 @@
 import { readdir, readFile, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import {
+  coversNamespaces,
   decodeManifest,
   type BackupSegment,
   type BackupSummary,
@@ -33,8 +34,11 @@ export interface StoredPart {
 /** What a directory holds of one backup, judged by its manifests alone. */
 export interface StoredBackup {
   readonly id: string;
-  /** `partial` means that the backup finished, but some nodes' parts are not in this directory. */
-  readonly state: 'complete' | 'partial' | 'unfinished' | 'unreadable';
+  /**
+   * `partial` means that the backup finished, but some nodes' parts are not in this directory.
+   * `expired` means that retention deleted those parts.
+   */
+  readonly state: 'complete' | 'partial' | 'expired' | 'unfinished' | 'unreadable';
   /** Undefined if no manifest is readable. */
   readonly summary: BackupSummary | undefined;
   readonly parts: readonly StoredPart[];
@@ -56,7 +60,35 @@ export async function readBackups(dir: string): Promise<readonly StoredBackup[]>
       files.push(sharingSummary(file, files[0]));
       byId.set(file.id, files);
     }
-  return [...byId].map(([id, files]) => assemble(dir, id, files)).sort(oldestFirst);
+  const backups = [...byId].map(([id, files]) => assemble(dir, id, files)).sort(oldestFirst);
+  return backups.map((backup, at) => {
+    if (!isRemnant(backup, backups.slice(at + 1))) return backup;
+    const names = backup.parts.map(({ node }) => node.name).join(' ');
+    const problem = damaged(
+      `backup ${backup.id} has expired: retention deleted all but the data of ${names}`,
+    );
+    return { ...backup, state: 'expired', problem };
+  });
+}
+
+/**
+ * Whether retention explains the missing parts. It does if a node that lacks its part has a newer
+ * backup here, and the nodes that still have theirs were not there to prune after that backup.
+ */
+function isRemnant(
+  { state, summary, parts }: StoredBackup,
+  newer: readonly StoredBackup[],
+): boolean {
+  if (state !== 'partial' || summary?.isScheduled !== true) return false;
+  const holders = new Set(parts.map(({ node }) => node.nodeId));
+  const owners = new Set(summary.parts.map(({ nodeId }) => nodeId));
+  const latest = newer.findLast(
+    (one) =>
+      one.summary?.isScheduled === true &&
+      coversNamespaces(one.summary, summary.namespaces) &&
+      one.parts.some(({ node }) => owners.has(node.nodeId) && !holders.has(node.nodeId)),
+  );
+  return latest?.summary?.parts.every(({ nodeId }) => !holders.has(nodeId)) === true;
 }
 
 /** Finds a backup by its id. @throws KvError KV_USAGE */

@@ -1,11 +1,10 @@
-import { open, type FileHandle } from 'node:fs/promises';
 import type { BackupSegment } from '../../../core/backup/manifest.js';
 import { frameEntries } from '../../store/log/frame.js';
 import { isWholeValue } from '../../store/log/record-keys.js';
 import { SegmentReader } from '../../store/log/segment-reader.js';
 import { decodeSegmentHeader, SEGMENT_HEADER } from '../../store/log/segment.js';
-import { readInto } from './copy-segment.js';
 import { fileFailure, systemCode } from './file-errors.js';
+import { UncachedFile } from './uncached-file.js';
 
 /**
  * Checks a segment's header, frames and values, whose checksums cover every byte. Returns the first
@@ -16,9 +15,9 @@ export async function verifySegment(
   path: string,
   segment: BackupSegment,
 ): Promise<string | undefined> {
-  let file: FileHandle | undefined;
+  let file: UncachedFile | undefined;
   try {
-    file = await open(path, 'r');
+    file = await UncachedFile.open(path);
     return await damageIn(file, segment);
   } catch (error) {
     if (systemCode(error) === 'ENOENT') return 'is missing';
@@ -29,12 +28,12 @@ export async function verifySegment(
   }
 }
 
-async function damageIn(file: FileHandle, segment: BackupSegment): Promise<string | undefined> {
+async function damageIn(file: UncachedFile, segment: BackupSegment): Promise<string | undefined> {
   const { number, seed, bytes } = segment;
-  const { size } = await file.stat();
+  const size = await file.size();
   if (size < bytes) return `has ${size} of its ${bytes} bytes`;
   const reader = new SegmentReader(
-    { read: (_name, position, length) => readInto(file, new Uint8Array(length), position) },
+    { read: (_name, position, length) => file.read(position, length) },
     segment,
     { bytes, skipsBadBlocks: false },
   );

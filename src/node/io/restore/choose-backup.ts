@@ -26,8 +26,9 @@ export function chooseBackup(
 ): { readonly chosen: ReadableBackup; readonly series: readonly ReadableBackup[] } {
   const { dir, id } = choice;
   const finished = all.filter(({ state }) => state !== 'unfinished');
+  const retained = finished.filter(({ state }) => state !== 'expired');
   const chosen =
-    id === undefined ? (defaultOf(finished, choice) ?? all.at(-1)) : backupCalled(all, id, dir);
+    id === undefined ? (defaultOf(retained, choice) ?? all.at(-1)) : backupCalled(all, id, dir);
   if (chosen === undefined || !isReadable(chosen))
     throw (
       chosen?.problem ??
