@@ -4,4 +4,8 @@ import type { PinnedSpace } from '../core/views/pinned-views.js';
 export type MeasurePinnedFiles = (node: {
   readonly nodeId: string;
   readonly name: string;
-}) => Promise<readonly PinnedSpace[]>;
+}) => Promise<{
+  readonly spaces: readonly PinnedSpace[];
+  /** The number of backup files that were examined, which is the cost. */
+  readonly files: number;
+}>;

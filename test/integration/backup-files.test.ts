@@ -159,7 +159,7 @@ it('counts the space that backups hold, and a segment in two directories once', 
   }
   rmSync(join(root, 'log-0', segmentName(1)));
   const manifestBytes = statSync(manifestPath(nodeFolder(first, NODE), idOf(1), 'manifest')).size;
-  const pinned = await new PinnedFiles(root).measure(NODE);
+  const { spaces: pinned } = await new PinnedFiles(root).measure(NODE);
   expect(pinned.filter(({ kind }) => kind === 'backup')).toMatchObject([
     { path: first, bytes: segments[0]!.bytes + manifestBytes, sharedBytes: segments[1]!.bytes },
     { path: second, bytes: manifestBytes, sharedBytes: 0 },
@@ -169,7 +169,7 @@ it('counts the space that backups hold, and a segment in two directories once', 
 it('finds a backup of an earlier release near the data directory', async () => {
   await backUp(manifestOf(1, [1]), { mayLink: true });
   rmSync(join(root, 'BACKUP-DIRS'));
-  expect(await new PinnedFiles(root).measure(NODE)).toContainEqual(
+  expect((await new PinnedFiles(root).measure(NODE)).spaces).toContainEqual(
     expect.objectContaining({ path: place.dir, sharedBytes: segments[0]!.bytes }),
   );
 });

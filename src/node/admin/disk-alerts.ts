@@ -28,7 +28,8 @@ function spaceAlerts(report: NodeReport): readonly AlertView[] {
   if (writesRefused !== '') {
     const message = `rejects writes: ${writesRefused}${holds && `; it also holds ${holds}`}`;
     // Compaction only helps if the store is a major user of the disk.
-    if (loadBytes > (diskFreeBytes ?? 0)) hints.push(`kv compact --node ${node}`);
+    if (Math.max(loadBytes, report.diskBytes ?? 0) > (diskFreeBytes ?? 0))
+      hints.push(`kv compact --node ${node}`);
     return [{ severity: 'bad', code: 'KV_DISK_FULL', node, message, hints }];
   }
   const roomBytes = Math.max(0, (diskFreeBytes ?? Infinity) - diskReserveBytes);

@@ -4,8 +4,8 @@ import type { NodeEnv } from '../../env/env.js';
 import type { MeasurePinnedFiles } from '../../env/pinned-files.js';
 import type { StoreEngine } from './store.js';
 
-/** Measuring takes at most this share of the time, however many files the backups have. */
-const DUTY = 0.01;
+/** The average rate of measuring, however many files the backups have. */
+const FILES_PER_SECOND = 100;
 const AFTER_ERROR_MS = 600_000;
 /** Smaller backup directories than this many share one entry, which bounds a node's report. */
 const DIRS_NAMED = 4;
@@ -70,8 +70,9 @@ export class PinnedSpaceWatch {
     if (measure === undefined || startMs < this.#dueMs) return;
     this.#dueMs = Infinity;
     try {
-      this.#files = withFewDirs(await measure({ nodeId, name }));
-      this.#dueMs = startMs + (env.clock.monotonicMs() - startMs) / DUTY;
+      const { spaces, files } = await measure({ nodeId, name });
+      this.#files = withFewDirs(spaces);
+      this.#dueMs = startMs + (1000 * files) / FILES_PER_SECOND;
     } catch (error) {
       env.log.warn('could not measure the files on the data disk', { error });
       this.#dueMs = startMs + AFTER_ERROR_MS;

@@ -119,7 +119,7 @@ describe('a node whose disk is nearly full', () => {
   it('names the backups that hold its space, before and after it is full', async () => {
     const cluster = new BootedCluster(new Scheduler(eachTurn), 37);
     const backup = { kind: 'backup', path: '/my b', bytes: 340 * 1024 ** 2, sharedBytes: 0 };
-    cluster.startOptions = { measurePinned: () => Promise.resolve([backup]) };
+    cluster.startOptions = { measurePinned: () => Promise.resolve({ spaces: [backup], files: 2 }) };
     await cluster.boot(1);
     const alertsAt = async (freeBytes: number) => {
       cluster.machine('n1').disk.setFreeBytes(freeBytes);

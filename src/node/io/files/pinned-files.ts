@@ -30,16 +30,22 @@ export class PinnedFiles {
     const { dev } = await stat(this.#dataDir, { bigint: true });
     const at = (...names: readonly string[]): string => join(this.#dataDir, ...names);
     const ballastBytes = Number((await statOf(at('ballast')))?.size ?? 0);
-    return [
-      ...(await this.#backups(node, dev)),
+    const cost = { files: 0 };
+    const spaces = [
+      ...(await this.#backups(node, dev, cost)),
       await folderSpace('audit', at('audit'), dev),
       await folderSpace('salvage', at(SHARD_FOLDER, 'lost'), dev),
       { kind: 'ballast', path: at('ballast'), bytes: ballastBytes, sharedBytes: 0 },
     ];
+    return { spaces, ...cost };
   };
 
   /** A file that several directories link counts once, for the first of them. */
-  async #backups(node: Node, dev: bigint): Promise<readonly PinnedSpace[]> {
+  async #backups(
+    node: Node,
+    dev: bigint,
+    cost: { files: number },
+  ): Promise<readonly PinnedSpace[]> {
     this.#nearby ??= await this.#findNearby(node);
     const known = await knownBackupDirs(this.#dataDir);
     const seen = new Set<bigint>();
@@ -49,6 +55,7 @@ export class PinnedFiles {
       const folder = nodeFolder(path, node);
       for (const part of [folder, segmentsFolder(folder)])
         for await (const [name, file] of filesIn(part, dev)) {
+          cost.files += 1;
           if (seen.has(file.ino)) continue;
           seen.add(file.ino);
           space[(await this.#isInLog(name, file)) ? 'sharedBytes' : 'bytes'] += Number(file.size);

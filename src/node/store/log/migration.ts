@@ -38,8 +38,8 @@ const ROOM_PARTS = 4;
 /** It may use the reserve for a remainder that is this many times smaller than the free space. */
 const SMALL_REMAINDER = 16;
 const AGAIN_MS = 10_000;
-/** Retry interval for unreadable records. The scrub heals them within a week. */
-const HEALED_MS = 86_400_000;
+/** The doubling retry interval for unreadable records. The scrub heals them within a week. */
+const HEALED_MS = { first: 60_000, most: 86_400_000 };
 /** Maximum age of the progress estimate. */
 const MEASURED_MS = 1_000;
 /** Bytes moved between compactions: a share of the store, within limits. */
@@ -103,14 +103,14 @@ export class Migration {
     const shareBytes = (this.#figures?.leftBytes ?? 0) * PART.share;
     this.#partBytes = Math.min(PART.mostBytes, Math.max(PART.leastBytes, shareBytes));
     await this.#checkTables();
-    for (;;) {
+    for (let waitMs = HEALED_MS.first; ; waitMs = Math.min(2 * waitMs, HEALED_MS.most)) {
       this.#unreadable = 0;
       for (const [at, range] of RECORD_RANGES.entries())
         await this.#moveRange(range, RECORD_RANGES.slice(at + 1));
       if (signal.aborted) return;
       if (this.#unreadable === 0) break;
       this.#waitFor('corrupt records to be healed');
-      await pause(env.clock, HEALED_MS, signal);
+      await pause(env.clock, waitMs, signal);
     }
     const operations = [{ kind: 'put-raw', key: WHOLE_KEY, value: new Uint8Array(0) }] as const;
     await write({ moves: [], operations });
