@@ -224,7 +224,7 @@ class Operation implements Sendable {
   #answered(connection: ClientConnection, result: ClientResult | KvError): void {
     if (!(result instanceof KvError)) {
       this.#context.budget.refill();
-      this.#end(withRestamps(result, this.#beaten));
+      this.#end(withRestamps(withoutOwnRepeat(result), this.#beaten));
     } else if (result.code === 'KV_SUPERSEDED') {
       this.#superseded(connection, result);
     } else {
@@ -413,6 +413,13 @@ function isAnswer(result: ClientResult | KvError): boolean {
   if (result instanceof QueueFull) return false;
   const { code } = result;
   return code !== 'KV_READ_TIMEOUT' && code !== 'KV_WRITE_TIMEOUT' && code !== 'KV_UNREACHABLE';
+}
+
+/** Without a user's id, only this operation's own retry can have found a stored result. */
+function withoutOwnRepeat(result: ClientResult): ClientResult {
+  const isOwn =
+    result.kind === 'written' && result.repeated === true && result.idExpiresAtMs === undefined;
+  return isOwn ? { ...result, repeated: false } : result;
 }
 
 /**

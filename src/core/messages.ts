@@ -81,6 +81,8 @@ export interface ReadRequest {
   readonly skipsCache?: true | undefined;
   /** Clock of the coordinator, which the replica merges. */
   readonly stamp: Stamp;
+  /** The replica raises its expiry watermark to this time before it replies. */
+  readonly expiredMs?: number | undefined;
 }
 
 /**
@@ -122,6 +124,12 @@ export interface RecordDigest {
   readonly sizeBytes: number;
 }
 
+interface ReplicaTimes {
+  readonly stamp: Stamp;
+  /** The replica's expiry watermark, in the reply to a read. Release 0.2.0 has none. */
+  readonly expiredMs?: number | undefined;
+}
+
 /** A replica's reply. `stamp` is the replica's clock after merging. */
 export type DataReply =
   | SerialReply
@@ -131,8 +139,8 @@ export type DataReply =
    * acknowledgement.
    */
   | { readonly kind: 'superseded'; readonly version: Version; readonly stamp: Stamp }
-  | { readonly kind: 'value'; readonly record: Uint8Array | undefined; readonly stamp: Stamp }
-  | { readonly kind: 'digest'; readonly digest: RecordDigest | undefined; readonly stamp: Stamp }
+  | ({ readonly kind: 'value'; readonly record: Uint8Array | undefined } & ReplicaTimes)
+  | ({ readonly kind: 'digest'; readonly digest: RecordDigest | undefined } & ReplicaTimes)
   /** The record fails its checksum, so it counts as neither present nor absent. */
   | { readonly kind: 'corrupt' }
   /** The replica plan predates the range's last change. `epoch` is the replica's applied epoch. */

@@ -94,7 +94,7 @@ export type ClientResult =
       readonly context?: Uint8Array | undefined;
       /** `serial` only: the counter after each addition, in the order of the writes. */
       readonly sums?: readonly bigint[] | undefined;
-      /** `serial` only: true if the id had already been applied, and this is the first result. */
+      /** `serial` only: true if another call had already applied the id, and this is the first result. */
       readonly repeated?: boolean | undefined;
       /** `serial` only: when the user's id is forgotten, in ms since the Unix epoch. */
       readonly idExpiresAtMs?: number | undefined;

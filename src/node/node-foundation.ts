@@ -8,6 +8,7 @@ import type { NodeReadiness } from './admin/node-readiness.js';
 import type { OpenedDirectory } from './open-directory.js';
 import type { AnswerAdminCall } from './services.js';
 import type { DiskReserve } from './store/disk-reserve.js';
+import type { ExpiryClock } from './store/expiry-clock.js';
 import type { HashTree } from './store/hash-tree/hash-tree.js';
 import type { DurableHlc } from './store/hlc-service.js';
 import type { Store } from './store/store.js';
@@ -22,6 +23,7 @@ export interface NodeFoundation {
   readonly store: Store;
   readonly hashTree: HashTree;
   readonly hlc: DurableHlc;
+  readonly expiry: ExpiryClock;
   readonly events: EventLog;
   readonly readiness: NodeReadiness;
   /** Returns an empty string until the node has joined its cluster. */

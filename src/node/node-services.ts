@@ -46,12 +46,12 @@ function budgetOf({ env }: NodeFoundation): ByteBudget {
 
 /** Creates a node's services without starting them. */
 export function wireServices(foundation: NodeFoundation): NodeServices {
-  const { env, directory, store, hlc, readiness, end } = foundation;
+  const { env, directory, store, hlc, expiry, readiness, end } = foundation;
   const { nodeId, name, boot } = directory;
   const cluster = wireCluster(foundation);
   const budget = budgetOf(foundation);
   const { shared, metadata, peerMemory } = cluster;
-  const parts = { ...env, ownId: nodeId, name, metadata, hlc, store, readiness, ...shared };
+  const parts = { ...env, ownId: nodeId, name, metadata, hlc, expiry, store, readiness, ...shared };
   const recovery = (): RepairServices['recovery'] => repair.recovery;
   const data = wireData(foundation, { ...parts, recovery, peerMemory: peerMemory.memory }, budget);
   const { replica, coordinator, hints, serial, heal } = data;

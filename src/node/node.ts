@@ -181,6 +181,11 @@ export class KvNode {
     return this.#opened.hlc.isCompared();
   }
 
+  /** The median of all nodes' clocks, as this node estimates it. Undefined without a reading. */
+  commonWallMs(): number | undefined {
+    return this.#services.membership.commonWallMs();
+  }
+
   /** The cluster that this node belongs to. */
   clusterId(): string {
     return this.#clusterId;

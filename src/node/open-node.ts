@@ -10,6 +10,7 @@ import type { NodeOptions } from './node-options.js';
 import type { NodeServices } from './node-services.js';
 import { openDirectory } from './open-directory.js';
 import { DiskReserve } from './store/disk-reserve.js';
+import { ExpiryClock } from './store/expiry-clock.js';
 import { DurableHlc } from './store/hlc-service.js';
 import { openStore } from './store/open-store.js';
 import { STORE_OPTIONS } from './store/store-options.js';
@@ -17,7 +18,7 @@ import { STORE_OPTIONS } from './store/store-options.js';
 /** The directory, store and clock, opened before the node services are created. */
 export interface OpenedNode extends Pick<
   NodeFoundation,
-  'directory' | 'store' | 'disk' | 'hashTree' | 'hlc' | 'events' | 'readiness'
+  'directory' | 'store' | 'disk' | 'hashTree' | 'hlc' | 'expiry' | 'events' | 'readiness'
 > {
   /**
    * Closes the store and unlocks the directory. A caller that started the clock must stop it first.
@@ -54,7 +55,7 @@ export async function openNode(
     const rebuilt = store.engine.logFigures()?.rebuilt;
     if (rebuilt !== undefined) tellRebuilt(events, rebuilt);
     const membership = (): Membership | undefined => services()?.membership;
-    const hlc = new DurableHlc({
+    const clocks = {
       clock: env.clock,
       buggify: env.buggify,
       store,
@@ -62,14 +63,16 @@ export async function openNode(
       clockOffsetMs: () => membership()?.clockOffsetMs(),
       commonWallMs: () => membership()?.commonWallMs(),
       hasPeers: () => membership()?.hasOthers() ?? true,
-    });
+    };
+    const hlc = new DurableHlc(clocks);
+    const expiry = new ExpiryClock({ hlc, ...clocks });
     const close = async (): Promise<void> => {
       disk.stop();
       await hashTree.stop();
       await store.close();
       await directory.close();
     };
-    return { directory, store, disk, hashTree, hlc, events, readiness, close };
+    return { directory, store, disk, hashTree, hlc, expiry, events, readiness, close };
   } catch (error) {
     disk.stop();
     await directory.close();

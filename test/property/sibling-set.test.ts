@@ -69,7 +69,7 @@ const histories = fc.array(steps, { minLength: 3, maxLength: 120, size: 'max' })
     else if (kind === 'sweep')
       next = { ...own, set: withoutExpired(own.set, i + 1), removed: union(own.removed, expired) };
     else {
-      const set = applyWrite(own.set, write, dotOf(i + 1, replica));
+      const set = applyWrite(withoutExpired(own.set, i + 1), write, dotOf(i + 1, replica));
       next = { set, added, removed: union(own.removed, seen.added, expired) };
     }
     replicas[replica] = next;

@@ -1,6 +1,6 @@
 import { compareBytes, toHex } from '../../stdx/bytes.js';
 import type { RecordDigest } from '../messages.js';
-import { compareVersions } from '../version/version.js';
+import { compareHeads } from '../version/reconcile.js';
 
 /** One record in a replica's listing. */
 export interface ListedCopy {
@@ -92,7 +92,7 @@ function exchangesOf(
 ): readonly CopyTask[] {
   return held.flatMap((digest, holder): CopyTask[] => {
     if (digest === undefined) return [];
-    const isSame = held.map((copy) => copy !== undefined && orderOf(copy, digest) === 0);
+    const isSame = held.map((copy) => copy !== undefined && compareHeads(copy, digest) === 0);
     const to = [...held.keys()].filter((replica) => !hidden[replica]! && !isSame[replica]!);
     return isSame.indexOf(true) === holder ? [{ kind: 'send', dataKey, digest, holder, to }] : [];
   });
@@ -114,12 +114,13 @@ function taskOf(
   const isDead =
     held.some((copy, replica) => copy === undefined && !hidden[replica]! && isComplete(replica)) &&
     !held.some(
-      (copy, replica) => copy !== undefined && orderOf(copy, digest) === 0 && isComplete(replica),
+      (copy, replica) =>
+        copy !== undefined && compareHeads(copy, digest) === 0 && isComplete(replica),
     );
   if (isDead) return { kind: 'drop', dataKey, from: dead(held) };
   const to = [...held.keys()].filter((replica) => {
     const copy = held[replica];
-    return !hidden[replica]! && (copy === undefined || orderOf(copy, digest) !== 0);
+    return !hidden[replica]! && (copy === undefined || compareHeads(copy, digest) !== 0);
   });
   return to.length === 0 ? undefined : { kind: 'send', dataKey, digest, holder, to };
 }
@@ -135,7 +136,8 @@ function winnerOf(held: readonly (RecordDigest | undefined)[]): number {
   let winner = 0;
   for (const [replica, digest] of held.entries()) {
     const best = held[winner];
-    if (digest !== undefined && (best === undefined || orderOf(digest, best) > 0)) winner = replica;
+    if (digest !== undefined && (best === undefined || compareHeads(digest, best) > 0))
+      winner = replica;
   }
   return winner;
 }
@@ -150,16 +152,4 @@ function lowestKey(
     if (key !== undefined && (lowest === undefined || compareBytes(key, lowest) < 0)) lowest = key;
   }
   return lowest;
-}
-
-/**
- * Compares digests in reconciliation order, as far as digests allow. Returns zero for the same
- * record.
- */
-function orderOf(a: RecordDigest, b: RecordDigest): number {
-  return (
-    compareVersions(a.version, b.version) ||
-    Number(a.tombstone) - Number(b.tombstone) ||
-    a.checksum - b.checksum
-  );
 }

@@ -84,6 +84,6 @@ export interface PageReply {
   readonly until: Uint8Array;
   /** The pause that the replica wants before the next page, for the sake of its other clients. */
   readonly restMs: number;
-  /** The replica's hybrid clock. */
+  /** The replica's expiry watermark. Release 0.2.0 sends its hybrid clock. */
   readonly clockMs: number;
 }

@@ -135,6 +135,11 @@ export class FieldReader {
     this.#bytes = bytes;
   }
 
+  /** Whether all bytes have been read. A newer release may append fields that an older one ignores. */
+  get isDone(): boolean {
+    return this.#position === this.#bytes.length;
+  }
+
   u8(): number {
     return this.#bytes[this.#take(1)]!;
   }

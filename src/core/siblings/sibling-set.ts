@@ -1,3 +1,4 @@
+import { expiryOf } from '../version/time-to-live.js';
 import { compareStamps, compareVersions, type Version } from '../version/version.js';
 
 /**
@@ -43,9 +44,6 @@ export interface SiblingWrite {
 /** Part of the format: replicas that kept different numbers would never have equal bytes. */
 export const RECEIPTS_KEPT = 32;
 
-/** The coordinator checks a TTL by its own clock, and the owner's may be ahead. */
-const EXPIRY_MAX_MS = 0xffff_ffff_ffff;
-
 export const EMPTY_SET: SiblingSet = { clock: [], values: [], receipts: [] };
 
 /** Whether the clock includes the dot. */
@@ -83,15 +81,19 @@ export function reconcileSets(a: SiblingSet, b: SiblingSet): SiblingSet {
 /**
  * Applies a write under a new dot. The set must include every earlier dot that the same writer
  * gave to this key, because the new dot covers them. A delete takes a dot too, which dates it for
- * the purge watermark.
+ * the purge watermark. The write's TTL counts from `fromMs`.
  */
-export function applyWrite(set: SiblingSet, write: SiblingWrite, dot: Version): SiblingSet {
-  const { request, context, value, ttlMs } = write;
+export function applyWrite(
+  set: SiblingSet,
+  write: SiblingWrite & { readonly fromMs?: number },
+  dot: Version,
+): SiblingSet {
+  const { request, context, value, ttlMs, fromMs = dot.ms } = write;
   const clock = joined([...set.clock, ...context, dot]);
-  const unseen = set.values.filter((one) => !covers(context, one.dot) && !isExpired(one, dot.ms));
+  const unseen = set.values.filter((one) => !covers(context, one.dot));
   const values = withoutReplacedRetries(unseen, [...set.receipts, ...set.values]);
   if (value === undefined) return { clock, values, receipts: set.receipts };
-  const expiresAtMs = ttlMs === undefined ? undefined : Math.min(dot.ms + ttlMs, EXPIRY_MAX_MS);
+  const expiresAtMs = expiryOf(ttlMs, fromMs);
   return {
     clock,
     values: [...values, { dot, request, expiresAtMs, value }].sort(byDot),

@@ -1,5 +1,4 @@
 import type { StoredRecord } from './record.js';
-import type { Stamp } from './version.js';
 
 /** How a stored record appears to a reader. */
 export type EffectiveView = 'found' | 'tombstone';
@@ -10,8 +9,8 @@ export type EffectiveView = 'found' | 'tombstone';
  */
 export function effectiveView(
   record: Pick<StoredRecord, 'tombstone' | 'expiresAtMs'>,
-  at: Stamp,
+  atMs: number,
 ): EffectiveView {
   if (record.tombstone) return 'tombstone';
-  return record.expiresAtMs !== undefined && record.expiresAtMs <= at.ms ? 'tombstone' : 'found';
+  return record.expiresAtMs !== undefined && record.expiresAtMs <= atMs ? 'tombstone' : 'found';
 }

@@ -15,3 +15,8 @@ export function ttlRefusal(ttlMs: number, fromMs: number): KvError | undefined {
   const message = `a time to live of ${formatDuration(ttlMs)} is too long: it ends after the year 10888`;
   return new KvError('KV_USAGE', message);
 }
+
+/** Returns when a value expires, capped at the last time that a record can hold. */
+export function expiryOf(ttlMs: number | undefined, fromMs: number): number | undefined {
+  return ttlMs === undefined ? undefined : Math.min(fromMs + ttlMs, MS_END - 1);
+}

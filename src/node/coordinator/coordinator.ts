@@ -24,6 +24,7 @@ import type {
 import { oversizedError } from '../siblings/oversized-set.js';
 import { withSiblings } from '../siblings/sibling-read.js';
 import { SiblingWriteOperation } from '../siblings/sibling-write.js';
+import type { ExpiryClock } from '../store/expiry-clock.js';
 import { CoordinatorMetrics, OperationStats } from './coordinator-metrics.js';
 import { CorruptHealer } from './corrupt-healer.js';
 import { HintedHandoff } from './hinted-handoff.js';
@@ -54,6 +55,7 @@ export interface CoordinatorParts {
   readonly liveness: LivenessService;
   readonly peers: PeerDirectory;
   readonly hlc: HlcService;
+  readonly expiry: ExpiryClock;
   /** The local replica, called without going through the network. */
   readonly replica: ReplicaService;
   readonly readiness: Readiness;
@@ -99,7 +101,7 @@ export class Coordinator {
 
   constructor(parts: CoordinatorParts) {
     this.#parts = parts;
-    const { clock, buggify, hlc, metadata } = parts;
+    const { clock, buggify, hlc, expiry, metadata } = parts;
     this.#metrics = new CoordinatorMetrics(parts.metrics);
     this.#admission = new RequestValidator(parts);
     this.#reads = new OperationStats(clock);
@@ -110,6 +112,7 @@ export class Coordinator {
       clock,
       buggify,
       hlc,
+      expiry,
       metadata,
       router: new ReplicaRouter(parts),
       timers,

@@ -3,6 +3,7 @@ import type { NodeId } from '../../core/metadata/cluster-metadata.js';
 import type { Buggify } from '../../env/buggify.js';
 import type { Clock } from '../../env/clock.js';
 import type { HlcService, MetadataService } from '../services.js';
+import type { ExpiryClock } from '../store/expiry-clock.js';
 import type { CoordinatorMetrics } from './coordinator-metrics.js';
 import type { OperationTimers } from './operation-timers.js';
 import type { ReplicaOutcome } from './replica-outcome.js';
@@ -23,6 +24,7 @@ export interface OperationContext {
   readonly clock: Clock;
   readonly buggify: Buggify;
   readonly hlc: HlcService;
+  readonly expiry: ExpiryClock;
   readonly metadata: MetadataService;
   readonly router: ReplicaRouter;
   readonly timers: OperationTimers;

@@ -16,8 +16,8 @@ import type { TraceRecorder } from './trace-recorder.js';
 import { planReadRepair, planWriteBack, type WriteBackPlan } from './write-back-plan.js';
 
 /**
- * An update that a read sends to replicas before it responds: the winning record, or the time by
- * which a value has expired.
+ * An update that a read sends to replicas before it responds: the winning record, or an expiry
+ * watermark.
  */
 export interface WriteBack extends WriteBackPlan {
   readonly what: 'repair' | 'clock';
@@ -214,40 +214,38 @@ export function repairWriteBack(
   };
 }
 
-/**
- * A value that had expired at `now`, the highest clock among the coordinator and the replicas that
- * replied.
- */
+/** An expiry that a read is about to report. `stamp` is the coordinator's hybrid clock. */
 interface Expired {
-  readonly expiresAtMs: number | undefined;
+  readonly expiredMs: number;
   readonly key: Uint8Array;
-  readonly now: Stamp;
+  readonly stamp: Stamp;
+}
+
+/** Returns a replica's expiry watermark. Release 0.2.0 expires values by its hybrid clock instead. */
+export function expiryWatermarkOf(reply: DataReply | undefined): number {
+  if (reply?.kind !== 'value' && reply?.kind !== 'digest') return 0;
+  return reply.expiredMs ?? reply.stamp.ms;
 }
 
 /**
- * Builds a write-back that advances replica clocks that have not reached the expiry time.
- *
- * The value may have expired by only one replica's clock, and a later read that skips that replica
- * must not find it again. Returns undefined if enough clocks have reached the expiry time, or if
- * no value has expired.
+ * Builds a write-back that raises the replicas' expiry watermarks, so that a later read with a
+ * slower clock does not find the value again. Returns undefined if enough of them are high enough.
  */
-export function clockWriteBack(
+export function expiryWriteBack(
   attempt: AnsweredRead,
-  { expiresAtMs, key, now }: Expired,
+  { expiredMs, key, stamp }: Expired,
 ): WriteBack | undefined {
-  if (expiresAtMs === undefined) return undefined;
   const { plan, quorum, replies, route } = attempt;
   const holdings = plan.replicas.map((_, replica) => {
-    const reply = replies[replica]?.reply;
-    if (quorum.answerOf(replica) === undefined || reply === undefined) return 'unknown';
-    return 'stamp' in reply && reply.stamp.ms >= expiresAtMs ? 'has' : 'lacks';
+    if (quorum.answerOf(replica) === undefined) return 'unknown';
+    return expiryWatermarkOf(replies[replica]?.reply) >= expiredMs ? 'has' : 'lacks';
   });
   const spread = planWriteBack(route.spread, holdings);
   if (spread.quorum.verdict() === 'acknowledged') return undefined;
   const { epoch, namespace } = plan;
   return {
     what: 'clock',
-    request: { kind: 'read', epoch, namespace, key, mode: 'digest', stamp: now },
+    request: { kind: 'read', epoch, namespace, key, mode: 'digest', stamp, expiredMs },
     confirms: ({ kind }) => kind === 'digest',
     ...spread,
   };

@@ -7,7 +7,7 @@ import { effectiveView } from '../../core/version/expiry.js';
 import { reconcile } from '../../core/version/reconcile.js';
 import { decodeRecord, digestOf, isSetRecord } from '../../core/version/record-codec.js';
 import type { StoredRecord } from '../../core/version/record.js';
-import { formatVersion, type Stamp } from '../../core/version/version.js';
+import { formatVersion } from '../../core/version/version.js';
 import { assert } from '../../stdx/assert.js';
 import { filled } from '../../stdx/filled.js';
 import {
@@ -27,7 +27,13 @@ import {
 import { OperationTimer, type Timed } from './operation-timers.js';
 import { explainFailedRead, explainFailedWriteBack } from './read-failure.js';
 import { ReadQuorum, type ReadAnswer, type ReadAsk } from './read-quorum.js';
-import { clockWriteBack, ReadRepair, repairWriteBack, type WriteBack } from './read-repair.js';
+import {
+  expiryWatermarkOf,
+  expiryWriteBack,
+  ReadRepair,
+  repairWriteBack,
+  type WriteBack,
+} from './read-repair.js';
 import { findRoute, newerPlacement, type Route } from './route.js';
 import type { TraceRecorder } from './trace-recorder.js';
 
@@ -272,41 +278,38 @@ export class ReadOperation implements Timed {
     });
   }
 
-  /**
-   * Evaluates expiry once, using the coordinator's clock, which has merged the timestamps of all
-   * replies.
-   */
+  /** Evaluates expiry once, by this node's clock and the watermarks of the replicas that replied. */
   #judgeExpiry(attempt: ReadAttempt, agreed: Agreed): void {
-    const { digest } = agreed;
-    const now = this.#context.hlc.read();
-    if (attempt.route.namespace.mode === 'siblings') {
-      this.#judgeSiblings(attempt, agreed, now);
-      return;
-    }
-    const found = digest !== undefined && effectiveView(digest, now) === 'found';
-    if (found && isExpiredHere(this.#context, attempt, digest)) {
-      this.#answer(attempt, { found: false, route: attempt.route, ...agreed });
-      return;
-    }
-    const result: ReadResult = { found, route: attempt.route, ...agreed };
-    const { key } = this.#task.question;
-    const expiresAtMs = found || digest?.tombstone === true ? undefined : digest?.expiresAtMs;
-    this.#answerAfter(attempt, result, clockWriteBack(attempt, { expiresAtMs, key, now }));
-  }
-
-  /** Like `#judgeExpiry`, for each value of a sibling set. */
-  #judgeSiblings(attempt: ReadAttempt, agreed: Agreed, now: Stamp): void {
-    const { dataKey, key, route } = attempt;
+    const { dataKey, route } = attempt;
     const { digest, record } = agreed;
-    const isLocal = digest !== undefined && isExpiredHere(this.#context, attempt, digest);
-    const nowMs = isLocal ? Math.max(now.ms, this.#context.hlc.ownMs()) : now.ms;
-    const siblings = siblingViewOf(dataKey, record, nowMs);
-    const result = { found: siblings.values.length > 0, siblings, route, ...agreed };
-    const expiresAtMs = lastExpiryMs(record, now.ms);
-    this.#answerAfter(attempt, result, clockWriteBack(attempt, { expiresAtMs, key, now }));
+    const mayExpire = digest?.expiresAtMs !== undefined && !digest.tombstone;
+    const nowMs = mayExpire ? expiryTimeOf(this.#context, attempt) : 0;
+    const shownMs = mayExpire ? Math.max(nowMs, isolatedTimeOf(this.#context, attempt)) : 0;
+    if (route.namespace.mode === 'siblings') {
+      const siblings = siblingViewOf(dataKey, record, shownMs);
+      const result = { found: siblings.values.length > 0, siblings, route, ...agreed };
+      this.#answerAfter(attempt, result, lastExpiryMs(record, nowMs));
+      return;
+    }
+    const found = digest !== undefined && effectiveView(digest, shownMs) === 'found';
+    const hasExpired = mayExpire && digest.expiresAtMs <= nowMs;
+    this.#answerAfter(
+      attempt,
+      { found, route, ...agreed },
+      hasExpired ? digest.expiresAtMs : undefined,
+    );
   }
 
-  #answerAfter(attempt: ReadAttempt, result: ReadResult, clock: WriteBack | undefined): void {
+  /** Responds once no later read can miss the expiry at `expiredMs`. */
+  #answerAfter(attempt: ReadAttempt, result: ReadResult, expiredMs: number | undefined): void {
+    const clock =
+      expiredMs === undefined
+        ? undefined
+        : expiryWriteBack(attempt, {
+            expiredMs,
+            key: attempt.key,
+            stamp: this.#context.hlc.read(),
+          });
     if (clock === undefined) this.#answer(attempt, result);
     else
       this.#spreadOut(attempt, clock, () => {
@@ -506,17 +509,18 @@ export function noteOfRead(verified: VerifiedReply): string {
   return reply.kind === 'failed' ? `${reply.code}: ${reply.message}` : reply.kind;
 }
 
+/** The time at which a read evaluates expiry. */
+function expiryTimeOf({ expiry }: OperationContext, { replies }: ReadAttempt): number {
+  return Math.max(expiry.earliestMs(), ...replies.map((one) => expiryWatermarkOf(one?.reply)));
+}
+
 /**
- * Whether a record that only the local replica returned has expired by the local clock. This
- * matters while the node may not publish its time, so that time is not sent to peers.
+ * The local time if it is not verified and only the local replica replied, otherwise 0. An isolated
+ * node expires values by that time, but neither stores it nor sends it to peers.
  */
-function isExpiredHere(
-  { hlc, router }: Pick<OperationContext, 'hlc' | 'router'>,
-  { plan, quorum }: Pick<ReadAttempt, 'plan' | 'quorum'>,
-  digest: RecordDigest,
-): boolean {
-  if (effectiveView(digest, { ms: hlc.ownMs(), logical: 0 }) === 'found') return false;
-  return plan.replicas.every(
+function isolatedTimeOf({ hlc, router }: OperationContext, { plan, quorum }: ReadAttempt): number {
+  const isAlone = plan.replicas.every(
     ({ nodeId }, i) => nodeId === router.ownId || quorum.answerOf(i) === undefined,
   );
+  return isAlone && !hlc.isCompared() ? hlc.ownMs() : 0;
 }

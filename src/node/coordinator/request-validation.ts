@@ -1,5 +1,4 @@
 import { KvError } from '../../core/errors.js';
-import { LIMITS } from '../../core/limits.js';
 import type { Namespace } from '../../core/metadata/cluster-metadata.js';
 import { modeRefusal } from '../../core/mode-rules.js';
 import {
@@ -11,23 +10,18 @@ import {
 import type { ClusterSettings } from '../../core/settings.js';
 import { keyRefusal, valueRefusal } from '../../core/size-refusals.js';
 import { transactionRefusal } from '../../core/transaction.js';
-import { highestOf } from '../../core/version/hlc.js';
 import { ttlRefusal } from '../../core/version/time-to-live.js';
 import type { Clock } from '../../env/clock.js';
 import { formatDuration } from '../../stdx/duration.js';
 import { REQUEST_OVERHEAD_BYTES } from '../admission/byte-budget.js';
-import type { HlcService, LivenessService, MetadataService, Readiness } from '../services.js';
+import type { LivenessService, MetadataService, Readiness } from '../services.js';
 
 export interface RequestValidatorParts {
   readonly clock: Clock;
-  readonly hlc: Pick<HlcService, 'read'>;
   readonly metadata: MetadataService;
   readonly liveness: LivenessService;
   readonly readiness: Readiness;
 }
-
-/** The fraction of its TTL that a value may lose to an old timestamp. */
-const LOST_LIFE_MAX = 1 / 10;
 
 /** Validates client requests before anything is planned or sent. */
 export class RequestValidator {
@@ -60,8 +54,7 @@ export class RequestValidator {
         ? this.#transactionRefusal(request, settings)
         : keyRefusal(request.key)) ??
       (namespace === undefined ? undefined : modeRefusal(namespace, request)) ??
-      this.#writeRefusal(request, settings) ??
-      this.#shortLifeRefusal(request, namespace)
+      this.#writeRefusal(request, settings)
     );
   }
 
@@ -106,32 +99,6 @@ export class RequestValidator {
     return new KvError(
       'KV_CLOCK_SKEW',
       `the write's version is ${formatDuration(aheadMs)} ahead of the clock of this node, the limit is ${formatDuration(clockSkewMaxMs)}; correct the client's clock`,
-    );
-  }
-
-  /**
-   * Rejects a put whose timestamp is old enough to shorten its TTL significantly.
-   *
-   * A TTL counts from the write's timestamp, so with a slow client clock the value could expire
-   * before it is acknowledged. The error carries the current time so that the client can restamp.
-   * A slightly old timestamp is accepted, because a client that retries an unanswered write must
-   * keep the original one.
-   */
-  #shortLifeRefusal(request: ClientRequest, namespace: Namespace | undefined): KvError | undefined {
-    if (request.kind !== 'put' || request.version === undefined) return undefined;
-    // In the other modes the TTL counts from a version that the cluster chooses.
-    if (namespace !== undefined && namespace.mode !== 'lww') return undefined;
-    const lifeMs = request.ttlMs ?? namespace?.defaultTtlMs;
-    if (lifeMs === undefined) return undefined;
-    // The wall clock may not have been compared with peers yet, so use the HLC. Cap it at the wall
-    // clock, against which the restamped write is validated.
-    const nowMs = Math.min(this.#parts.hlc.read().ms, this.#parts.clock.wallMs());
-    const behindMs = nowMs - request.version.ms;
-    if (behindMs <= Math.max(LIMITS.clientTotalMs, lifeMs * LOST_LIFE_MAX)) return undefined;
-    return new KvError(
-      'KV_SUPERSEDED',
-      `the write's version is ${formatDuration(behindMs)} behind the clock of this node, so its value would expire that much too early; it was not applied`,
-      { supersededBy: highestOf(nowMs - 1) },
     );
   }
 

@@ -7,6 +7,7 @@ import { tokenOf } from '../../core/ring/token.js';
 import { encodeDataKey } from '../../core/version/data-key.js';
 import { encodeRecord } from '../../core/version/record-codec.js';
 import type { StoredRecord } from '../../core/version/record.js';
+import { expiryOf } from '../../core/version/time-to-live.js';
 import { compareVersions, formatVersion, type Version } from '../../core/version/version.js';
 import { filled } from '../../stdx/filled.js';
 import { transientBytes } from '../../stdx/transient-bytes.js';
@@ -72,6 +73,7 @@ export class WriteOperation implements Timed, AttemptOwner {
   readonly #timer = new OperationTimer(this);
   readonly #token: number;
   #version: Version | undefined;
+  #expiresAtMs: number | undefined;
   #attempt: WriteAttempt | undefined;
   /** An earlier attempt may have applied on some replica. */
   #earlierMayApply: boolean;
@@ -137,7 +139,21 @@ export class WriteOperation implements Timed, AttemptOwner {
     }
     this.#version = version;
     const { request, assigned } = this.#task;
-    const attempt = beginWriteAttempt(route, { request, assigned, token: this.#token, version });
+    const ttlMs =
+      request.kind === 'put' ? (request.ttlMs ?? route.namespace.defaultTtlMs) : undefined;
+    // A slow client clock must not shorten the value's life.
+    if (ttlMs !== undefined)
+      this.#expiresAtMs ??= expiryOf(
+        ttlMs,
+        Math.max(this.context.expiry.latestMs(), request.version?.ms ?? 0),
+      );
+    const attempt = beginWriteAttempt(route, {
+      request,
+      assigned,
+      token: this.#token,
+      version,
+      expiresAtMs: this.#expiresAtMs,
+    });
     this.#send(this.#task.restoresInto === undefined ? attempt : asRestore(attempt));
   }
 
@@ -444,6 +460,7 @@ interface Stamped extends Pick<WriteTask, 'assigned'> {
   readonly request: WriteClientRequest;
   readonly token: number;
   readonly version: Version;
+  readonly expiresAtMs: number | undefined;
 }
 
 /**
@@ -480,13 +497,15 @@ function beginWriteAttempt(route: Route, stamped: Stamped): WriteAttempt {
 
 const NO_VALUE = new Uint8Array(0);
 
-function recordOf(namespace: Namespace, { request, token, version }: Stamped): Uint8Array {
+function recordOf(
+  namespace: Namespace,
+  { request, token, version, expiresAtMs }: Stamped,
+): Uint8Array {
   const dataKey = encodeDataKey({ namespace: namespace.id, token, key: request.key });
-  const ttlMs = request.kind === 'put' ? (request.ttlMs ?? namespace.defaultTtlMs) : undefined;
   const content = {
     version,
     tombstone: request.kind === 'delete',
-    expiresAtMs: ttlMs === undefined ? undefined : version.ms + ttlMs,
+    expiresAtMs,
     value: request.kind === 'put' ? request.value : NO_VALUE,
   };
   return encodeRecord(dataKey, content, transientBytes);

@@ -25,6 +25,7 @@ import type { Clock } from '../../env/clock.js';
 import { forgottenAgeMs } from '../repair/forgotten-age.js';
 import type { ClusterView, HlcService, MetadataService, ReplicaService } from '../services.js';
 import { assignDot, type AssigningStore } from '../siblings/assign-dot.js';
+import type { ExpiryClock } from '../store/expiry-clock.js';
 import type { ApplyOutcome, Mutation, ReadOutcome, RecordQuery, Swap } from '../store/mutation.js';
 import type { SerialRequest } from '../../core/serial/serial-messages.js';
 
@@ -41,6 +42,7 @@ export interface ReplicaParts {
   readonly clock: Clock;
   readonly store: RecordStore;
   readonly hlc: HlcService;
+  readonly expiry: ExpiryClock;
   readonly metadata: MetadataService;
   /** Serves the requests of serial namespaces, which have their own fencing. */
   readonly serial?: ((request: SerialRequest, deadlineMs: number, done: Done) => void) | undefined;
@@ -279,9 +281,17 @@ export class Replica implements ReplicaService {
     }
   }
 
-  #read(request: ReadRequest, { view, token, deadlineMs }: Admitted, done: Done): void {
-    const { hlc, store } = this.#parts;
+  #read(request: ReadRequest, admitted: Admitted, done: Done): void {
+    const { hlc, expiry, store } = this.#parts;
+    const { view, token, deadlineMs } = admitted;
     hlc.observe(request.stamp);
+    if (request.expiredMs !== undefined && request.expiredMs > expiry.watermarkMs()) {
+      void expiry.raiseWatermark(request.expiredMs).then((error) => {
+        if (error === undefined) this.#read(request, admitted, done);
+        else done(failure(error));
+      });
+      return;
+    }
     if (!view.metadata.opened) {
       done(this.#answer(request, { kind: 'missing' }));
       return;
@@ -304,19 +314,21 @@ export class Replica implements ReplicaService {
   }
 
   #answer({ mode }: ReadRequest, outcome: ReadOutcome<StoredRecord | RecordHead>): DataReply {
-    const { hlc } = this.#parts;
+    const { hlc, expiry } = this.#parts;
+    const expiredMs = expiry.watermarkMs();
     switch (outcome.kind) {
       case 'found': {
         const { record } = outcome;
         hlc.observe(record.version);
         if (mode !== 'value' || !('encoded' in record))
-          return { kind: 'digest', digest: digestOf(record), stamp: hlc.read() };
+          return { kind: 'digest', digest: digestOf(record), stamp: hlc.read(), expiredMs };
         this.#countBytes(record.encoded);
-        return { kind: 'value', record: record.encoded, stamp: hlc.read() };
+        return { kind: 'value', record: record.encoded, stamp: hlc.read(), expiredMs };
       }
       case 'missing':
-        if (mode === 'value') return { kind: 'value', record: undefined, stamp: hlc.read() };
-        return { kind: 'digest', digest: undefined, stamp: hlc.read() };
+        if (mode === 'value')
+          return { kind: 'value', record: undefined, stamp: hlc.read(), expiredMs };
+        return { kind: 'digest', digest: undefined, stamp: hlc.read(), expiredMs };
       case 'corrupt':
         return { kind: 'corrupt' };
       case 'overloaded':

@@ -62,7 +62,7 @@ function isSet(record: Copy['record']): record is StoredRecord {
 /** Returns what a client sees of a merged record, or undefined if it is deleted or expired. */
 export function entryOf({ dataKey, record }: Copy, viewing: Viewing): ScannedKey | undefined {
   if ('encoded' in record && isSetRecord(record)) return entryOfSet(dataKey, record, viewing);
-  if (effectiveView(record, { ms: viewing.nowMs, logical: 0 }) !== 'found') return undefined;
+  if (effectiveView(record, viewing.nowMs) !== 'found') return undefined;
   return {
     key: dataKey.subarray(DATA_KEY_HEADER),
     value: 'encoded' in record && !viewing.keysOnly ? record.value : NO_VALUE,

@@ -36,7 +36,7 @@ interface GatherTask {
 }
 
 /** The winning record of every matching key below `until`. */
-export interface Gathered extends Pick<PageReply, 'until' | 'restMs'> {
+export interface Gathered extends Pick<PageReply, 'until' | 'restMs' | 'clockMs'> {
   readonly copies: readonly Copy[];
 }
 
@@ -116,6 +116,7 @@ export class PageGather {
       copies: replies.map((reply) => copiesOf(reply, until)).reduce(mergeCopies, decided.flat()),
       until,
       restMs: Math.max(0, ...replies.map(({ restMs }) => restMs)),
+      clockMs: Math.max(0, ...replies.map(({ clockMs }) => clockMs)),
     };
   }
 
@@ -133,7 +134,7 @@ export class PageGather {
   }
 
   async #ask(nodeId: NodeId, request: PageRequest): Promise<PageReply | undefined> {
-    const { clock, router, hlc } = this.#parts.context;
+    const { clock, router } = this.#parts.context;
     // Leave time to ask another replica.
     const timeoutMs = this.#remainingMs() / 2;
     try {
@@ -141,7 +142,6 @@ export class PageGather {
       if (reply === undefined) throw new KvError('KV_READ_TIMEOUT', 'no reply in time');
       if (reply.kind !== 'paged')
         throw new KvError('KV_INTERNAL', `unexpected reply: ${reply.kind}`);
-      hlc.observe({ ms: reply.clockMs, logical: 0 });
       return reply;
     } catch (error) {
       if (!(error instanceof KvError)) throw error;

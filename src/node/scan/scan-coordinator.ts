@@ -116,7 +116,7 @@ export class ScanCoordinator {
     const first = {
       scope: scopeChecksum(clusterId, namespace.id),
       filter: filterChecksum(filter),
-      startedMs: this.#nowMs(),
+      startedMs: context.hlc.read().ms,
       ...START,
     };
     const cursor = request.cursor === '' ? first : resumed(request.cursor, first);
@@ -166,7 +166,8 @@ export class ScanCoordinator {
         question: questionOf(scan),
         deadlineMs,
       }).run();
-      const filled = fill(scan, gathered, this.#nowMs());
+      const nowMs = Math.max(this.#parts.context.expiry.earliestMs(), gathered.clockMs);
+      const filled = fill(scan, gathered, nowMs);
       if (!scan.isFirst) this.#rest(gathered.restMs);
       return filled;
     } finally {
@@ -180,11 +181,6 @@ export class ScanCoordinator {
       nowMs + SCAN_LIMITS.restMs,
       Math.max(nowMs, this.#restUntilMs) + restMs,
     );
-  }
-
-  /** The hybrid clock has merged those of the replicas, as in a read. */
-  #nowMs(): number {
-    return this.#parts.hlc.read().ms;
   }
 }
 

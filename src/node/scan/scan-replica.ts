@@ -6,8 +6,9 @@ import type { PageQuestion, PageReply } from '../../core/scan/scan-messages.js';
 import type { Clock } from '../../env/clock.js';
 import type { Recovery } from '../repair/recovery.js';
 import type { SerialServices } from '../serial/wire-serial.js';
-import type { HlcService, MetadataService } from '../services.js';
+import type { MetadataService } from '../services.js';
 import { dataOfSlots } from '../store/data-range.js';
+import type { ExpiryClock } from '../store/expiry-clock.js';
 import type { Store } from '../store/store.js';
 import { listOpenKeys } from './open-keys.js';
 import { PageRead, type LocalPage, type PageReadParts } from './page-read.js';
@@ -17,7 +18,7 @@ import { SlotChecks } from './slot-checks.js';
 
 export interface ScanReplicaParts extends Pick<PageReadParts, 'hashTree' | 'heal'> {
   readonly clock: Clock;
-  readonly hlc: HlcService;
+  readonly expiry: ExpiryClock;
   readonly store: Store;
   readonly metadata: MetadataService;
   readonly serial: Pick<SerialServices, 'unsettled'>;
@@ -46,7 +47,7 @@ export class ScanReplica {
    * @throws KvError if this replica cannot vouch for the start of the range
    */
   async answer(request: PageRequest, remainingMs: number): Promise<PageReply> {
-    const { clock, hlc, metadata, clients } = this.#parts;
+    const { clock, expiry, metadata, clients } = this.#parts;
     if (this.#running >= SCAN_LIMITS.served)
       throw new KvError('KV_OVERLOADED', 'too many scans are reading from this node');
     const startMs = clock.monotonicMs();
@@ -64,7 +65,7 @@ export class ScanReplica {
       throw new KvError('KV_EPOCH_CHANGED', 'the owners changed during the scan');
     if (obstacle !== undefined && !isBelow(request.question.gte, until)) throw obstacle;
     const restMs = (clock.monotonicMs() - startMs) * budget.restsPerWork;
-    return { kind: 'paged', copies, until, restMs, clockMs: hlc.read().ms };
+    return { kind: 'paged', copies, until, restMs, clockMs: expiry.watermarkMs() };
   }
 
   async #read(request: PageRequest, budget: PageBudget, deadlineMs: number): Promise<LocalPage> {

@@ -8,15 +8,18 @@ import {
   type TransactionWrite,
 } from '../../core/transaction.js';
 import { encodeDataKey } from '../../core/version/data-key.js';
+import { effectiveView } from '../../core/version/expiry.js';
 import { highestOf } from '../../core/version/hlc.js';
 import { decodeRecord, makeRecord } from '../../core/version/record-codec.js';
 import type { RecordContent, StoredRecord } from '../../core/version/record.js';
+import { expiryOf } from '../../core/version/time-to-live.js';
 import type { Version } from '../../core/version/version.js';
 import { byteText } from '../../stdx/byte-text.js';
 import { utf8Encode } from '../../stdx/bytes.js';
 import { formatDuration } from '../../stdx/duration.js';
 import type { Hash64 } from '../../stdx/hash64.js';
 import { transientBytes } from '../../stdx/transient-bytes.js';
+import type { ExpiryClock } from '../store/expiry-clock.js';
 import { ballotAt, higherOf, isAbove, type Survey } from './paxos-rules.js';
 import { encodeResult, isUserId, resultOf } from './receipts.js';
 import { SERIAL_LIMITS } from './serial-limits.js';
@@ -26,7 +29,8 @@ export interface Write extends Transaction {
   readonly kind: 'write';
   readonly id: Uint8Array;
   readonly hash: Hash64;
-  readonly firstAttemptMs: number;
+  /** The version of the call's first attempt. Its retries share it; a repeat has another. */
+  readonly call: Version;
   /** Another attempt may still be running, so even a refusal must be stored under the id. */
   readonly isRetry: boolean;
 }
@@ -64,13 +68,14 @@ export interface DraftBasis {
   readonly keys: readonly Uint8Array[];
   readonly states: readonly (PartitionState | undefined)[];
   readonly survey: Survey;
-  /** The highest clock reading among the replies and the coordinator. */
+  /** The highest hybrid clock among the replies and the coordinator. It may be seconds ahead. */
   readonly nowMs: number;
+  readonly expiry: Pick<ExpiryClock, 'earliestMs' | 'latestMs'>;
 }
 
-/** The last expiry that a record can hold. A TTL is validated before its ballot is issued. */
-const LAST_MS = 2 ** 48 - 1;
 const NO_VALUE = new Uint8Array(0);
+/** Marks the tombstone of a decided expiry. The sweeper's tombstone keeps the value's writer. */
+const EXPIRY_WRITER = { writerHi: 0, writerLo: 0 } as const;
 
 /** Returns the keys whose records a command needs. A plain put or delete needs none. */
 export function keysReadBy(command: Command): readonly Uint8Array[] {
@@ -88,8 +93,13 @@ export class Draft {
   readonly #records = new Map<string, StoredRecord>();
   readonly #written = new Map<string, KeyValue>();
   readonly #receipts = new Map<string, Receipt>();
+  /** The expiry times of keys that still need a decided tombstone. */
+  readonly #expired: { readonly key: Uint8Array; readonly expiresAtMs: number }[] = [];
   #newest: Version;
   #needsDecision: boolean;
+  /** The clock is read once, so that the values of one transaction expire together. */
+  #passedMs: number | undefined;
+  #fromMs: number | undefined;
 
   /** @throws KvError KV_CORRUPT if a record was damaged in transit */
   constructor(basis: DraftBasis) {
@@ -108,7 +118,7 @@ export class Draft {
     }
   }
 
-  /** New versions must be above this one. It covers every record and expiry that was seen. */
+  /** New versions must be above this one. It covers every record that was seen. */
   get newest(): Version {
     return this.#newest;
   }
@@ -125,6 +135,16 @@ export class Draft {
 
   recordOf(key: Uint8Array): StoredRecord | undefined {
     return this.#records.get(byteText(key));
+  }
+
+  /**
+   * Replaces the expired values that the commands read with tombstones just below `first`, the
+   * lowest version of the ballot. Call it before `run`.
+   */
+  expire(first: Version): void {
+    const version = { ...first, ...EXPIRY_WRITER };
+    for (const { key, expiresAtMs } of this.#expired)
+      this.#put(key, { version, tombstone: true, expiresAtMs, value: NO_VALUE });
   }
 
   /** Runs a command. A write gives `version` to its records. */
@@ -165,10 +185,24 @@ export class Draft {
     this.#records.set(byteText(key), winner);
     // Repair can deliver a record ahead of the rest of its decision.
     this.#dependOn(winner.version);
-    // A proposal in flight may have seen the value alive. Only a later decision rules that out.
-    const { expiresAtMs, tombstone } = winner;
-    if (expiresAtMs !== undefined && (tombstone || expiresAtMs <= this.#basis.nowMs))
-      this.#dependOn(ballotAt(expiresAtMs));
+    this.#noteExpiry(key, winner);
+  }
+
+  /** Expiry is a write, so a proposal in flight or a slower clock cannot see the value again. */
+  #noteExpiry(key: Uint8Array, record: StoredRecord): void {
+    const { survey, expiry } = this.#basis;
+    const { expiresAtMs, version } = record;
+    if (expiresAtMs === undefined || expiresAtMs <= survey.watermarkMs) return;
+    if (
+      isDecidedExpiry(record) ||
+      effectiveView(record, (this.#passedMs ??= expiry.earliestMs())) === 'found'
+    )
+      return;
+    this.#expired.push({ key, expiresAtMs });
+    this.#needsDecision = true;
+    // The tombstone has the lowest writer, so it needs a later timestamp than the value.
+    const highest = { ...highestOf(version.ms), logical: version.logical };
+    this.#newest = higherOf(highest, this.#newest);
   }
 
   /** Requires a decision at or above `version`, unless the partition already has one. */
@@ -181,32 +215,31 @@ export class Draft {
 
   #liveOf(key: Uint8Array): StoredRecord | undefined {
     const record = this.recordOf(key);
-    if (record === undefined || record.tombstone) return undefined;
-    // What this draft wrote cannot expire before the draft is decided.
-    const isExpired =
-      (record.expiresAtMs ?? Infinity) <= this.#basis.nowMs && !this.#written.has(byteText(key));
-    return isExpired ? undefined : record;
+    // Below the purge watermark, every clock has passed the expiry.
+    const { watermarkMs } = this.#basis.survey;
+    return record && effectiveView(record, watermarkMs) === 'found' ? record : undefined;
   }
 
   #write(write: Write, version: Version): Effect {
-    const { id, hash, firstAttemptMs } = write;
-    const { nowMs } = this.#basis;
+    const { id, hash, call } = write;
+    const { nowMs, expiry } = this.#basis;
     const name = byteText(id);
     const known = this.#receipts.get(name);
-    if (known !== undefined && (!isUserId(id) || nowMs < known.untilMs))
+    if (known !== undefined && (!isUserId(id) || expiry.earliestMs() < known.untilMs))
       return repeatOf(write, known);
     // The receipt of so old a request may be gone, so running it could apply it twice.
-    if (firstAttemptMs + SERIAL_LIMITS.retryMs <= nowMs)
-      return { kind: 'refused', error: tooOld(firstAttemptMs, nowMs) };
+    if (call.ms + SERIAL_LIMITS.retryMs <= nowMs)
+      return { kind: 'refused', error: tooOld(call.ms, nowMs) };
     const result =
       conditionsRefusal(write.conditions, (key) => this.#liveOf(key)) ??
       this.#apply(write.writes, version);
     const untilMs = isUserId(id)
-      ? nowMs + SERIAL_LIMITS.userIdMs
-      : firstAttemptMs + SERIAL_LIMITS.retryMs;
+      ? expiry.latestMs() + SERIAL_LIMITS.userIdMs
+      : call.ms + SERIAL_LIMITS.retryMs;
     const isRefused = result instanceof KvError;
     if (isUserId(id) || (write.writes.length > 0 && (write.isRetry || !isRefused))) {
-      const receipt = { id, version, hash, untilMs, result: encodeResult(result) };
+      const encoded = encodeResult(result, isUserId(id) ? call : undefined);
+      const receipt = { id, version, hash, untilMs, result: encoded };
       this.#receipts.set(name, receipt);
       this.receipts.push(receipt);
       this.#needsDecision = true;
@@ -221,7 +254,7 @@ export class Draft {
     const sums: bigint[] = [];
     const contents: RecordContent[] = [];
     for (const write of writes) {
-      const expiresAtMs = this.#expiryOf(write, version);
+      const expiresAtMs = this.#expiryOf(write);
       let value = write.kind === 'put' ? write.value : NO_VALUE;
       if (write.kind === 'add') {
         const sum = sumOf(write, this.#liveOf(write.key)?.value);
@@ -231,22 +264,25 @@ export class Draft {
       }
       contents.push({ version, tombstone: write.kind === 'delete', expiresAtMs, value });
     }
-    for (const [at, { key }] of writes.entries()) {
-      const record = makeRecord(this.#dataKey(key), contents[at]!, transientBytes);
-      const name = byteText(key);
-      this.#records.set(name, record);
-      this.#written.set(name, { key, value: record.encoded });
-    }
+    for (const [at, { key }] of writes.entries()) this.#put(key, contents[at]!);
     return sums;
   }
 
-  #expiryOf(write: TransactionWrite, { ms }: Version): number | undefined {
+  #put(key: Uint8Array, content: RecordContent): void {
+    const record = makeRecord(this.#dataKey(key), content, transientBytes);
+    const name = byteText(key);
+    this.#records.set(name, record);
+    this.#written.set(name, { key, value: record.encoded });
+  }
+
+  #expiryOf(write: TransactionWrite): number | undefined {
     if (write.kind === 'delete') return undefined;
-    if (write.ttlMs !== undefined) return Math.min(ms + write.ttlMs, LAST_MS);
     const counter = write.kind === 'add' ? this.#liveOf(write.key) : undefined;
-    if (counter !== undefined) return counter.expiresAtMs;
-    const { defaultTtlMs } = this.#basis;
-    return defaultTtlMs === undefined ? undefined : ms + defaultTtlMs;
+    if (counter !== undefined && write.ttlMs === undefined) return counter.expiresAtMs;
+    const ttlMs = write.ttlMs ?? this.#basis.defaultTtlMs;
+    return ttlMs === undefined
+      ? undefined
+      : expiryOf(ttlMs, (this.#fromMs ??= this.#basis.expiry.latestMs()));
   }
 
   #dataKey(key: Uint8Array): Uint8Array {
@@ -255,20 +291,28 @@ export class Draft {
   }
 }
 
-function repeatOf({ hash }: Write, receipt: Receipt): Effect {
+function isDecidedExpiry({ tombstone, version }: StoredRecord): boolean {
+  return (
+    tombstone &&
+    version.writerHi === EXPIRY_WRITER.writerHi &&
+    version.writerLo === EXPIRY_WRITER.writerLo
+  );
+}
+
+function repeatOf({ hash, call }: Write, receipt: Receipt): Effect {
   if (hash.hi !== receipt.hash.hi || hash.lo !== receipt.hash.lo) {
     const message =
       'the id was already used for a different request: repeat that request exactly, or choose a new id';
     return { kind: 'refused', error: new KvError('KV_ID_REUSED', message) };
   }
-  const result = resultOf(receipt);
+  const { result, isRepeat } = resultOf(receipt, call);
   if (result instanceof KvError) return { kind: 'refused', error: result };
   return {
     kind: 'written',
     version: receipt.version,
     sums: result,
     untilMs: receipt.untilMs,
-    isRepeat: true,
+    isRepeat,
   };
 }
 

@@ -16,7 +16,7 @@ import {
   type Effect,
   type Fallback,
 } from './draft.js';
-import { finishing, higherOf, isAbove } from './paxos-rules.js';
+import { finishing, higherOf, isAbove, isSame } from './paxos-rules.js';
 import { failureOf, isRefusedByAll, timeoutOf, withOutcome } from './round-failure.js';
 import { Round, type ProposerParts } from './round.js';
 import { SERIAL_LIMITS } from './serial-limits.js';
@@ -42,6 +42,8 @@ interface Waiting {
   readonly timer: OperationTimer;
   /** A proposal with this write has left, and may be decided whatever happens to its ballot. */
   mayApply: boolean;
+  /** The versions that this write had in such proposals. */
+  proposed: readonly Version[];
   /** Its batch failed for a reason that may concern only one of the commands. */
   runsAlone: boolean;
   inspections: number;
@@ -50,6 +52,7 @@ interface Waiting {
 
 /** A read that meets a write in flight inspects once more before it competes with a ballot. */
 const INSPECTIONS = 2;
+const NO_VERSIONS: readonly Version[] = [];
 
 /**
  * Runs the commands that wait for one partition on this node, one ballot at a time. Commands that
@@ -80,6 +83,7 @@ export class Proposer {
       sinceMs: clock.monotonicMs(),
       timer: new OperationTimer({ onTimer }),
       mayApply: false,
+      proposed: NO_VERSIONS,
       runsAlone: false,
       inspections: 0,
       failures: 0,
@@ -214,6 +218,7 @@ export class Proposer {
       return true;
     }
     round.repair(basis, draft);
+    draft.expire(versions[0]!);
     // A command that timed out during the prepare was reported as not applied.
     const live = batch.filter((waiting) => this.#waiting.has(waiting));
     const effects = live.map(({ submission: { command }, mayApply }, at) =>
@@ -234,7 +239,11 @@ export class Proposer {
       });
       if (isDecided || isRefusedByAll(round.poll))
         for (const waiting of fresh) waiting.mayApply = false;
-      if (!isDecided) return false;
+      if (!isDecided) {
+        for (const [at, waiting] of live.entries())
+          waiting.proposed = [...waiting.proposed, versions[at]!];
+        return false;
+      }
     }
     this.#losses = 0;
     for (const [at, waiting] of live.entries()) this.#complete(waiting, effects[at]!, round);
@@ -309,7 +318,11 @@ export class Proposer {
     // An expired id says nothing about an earlier ballot of this command.
     if (effect.kind === 'refused' && effect.error.code === 'KV_SUPERSEDED')
       this.#fail(waiting, effect.error);
-    else if (effect.kind === 'written' && waiting.mayApply)
+    // A rival may have finished this command's own proposal.
+    else if (
+      effect.kind === 'written' &&
+      waiting.proposed.some((own) => isSame(own, effect.version))
+    )
       this.#end(waiting, { effect: { ...effect, isRepeat: false }, round });
     else this.#end(waiting, { effect, round });
   }

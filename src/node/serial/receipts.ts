@@ -5,7 +5,7 @@ import type { Condition, Transaction, TransactionWrite } from '../../core/transa
 import type { Version } from '../../core/version/version.js';
 import { utf8Decode, utf8Encode } from '../../stdx/bytes.js';
 import { hash64, type Hash64 } from '../../stdx/hash64.js';
-import { ballotAt } from './paxos-rules.js';
+import { ballotAt, isSame } from './paxos-rules.js';
 
 const ID = { generated: 0, user: 1 } as const;
 const RESULT = { applied: 0, refused: 1, damaged: 2 } as const;
@@ -52,16 +52,19 @@ export function hashOf({ conditions, writes }: Transaction): Hash64 {
   return hash64(fields.list(conditions, write).list(writes, write).view(), HASH_KEY);
 }
 
-/** Encodes the sums of an applied request, or the error that refused it. */
-export function encodeResult(result: readonly bigint[] | KvError): Uint8Array {
+/**
+ * Encodes the sums of an applied request, or the error that refused it. `call` identifies the call
+ * that got the result. Only a user's id needs it, because several calls can share that.
+ */
+export function encodeResult(result: readonly bigint[] | KvError, call?: Version): Uint8Array {
+  if (call === undefined && !(result instanceof KvError) && result.length === 0) return NO_SUMS;
   const fields = new FieldWriter();
-  if (!(result instanceof KvError)) {
-    if (result.length === 0) return NO_SUMS;
-    return fields
-      .u8(RESULT.applied)
-      .list(result, (sum) => fields.bytes(utf8Encode(`${sum}`)))
-      .copy();
-  }
+  if (result instanceof KvError) writeRefusal(fields, result);
+  else fields.u8(RESULT.applied).list(result, (sum) => fields.bytes(utf8Encode(`${sum}`)));
+  return (call === undefined ? fields : fields.version(call)).copy();
+}
+
+function writeRefusal(fields: FieldWriter, result: KvError): void {
   fields.u8(RESULT.refused).bytes(utf8Encode(result.code)).bytes(utf8Encode(result.message));
   fields.optional(result.condition, ({ index, key, found, value, version }) => {
     fields.u16(index).bytes(key).u8(Number(found));
@@ -69,14 +72,22 @@ export function encodeResult(result: readonly bigint[] | KvError): Uint8Array {
       .optional(value, (one) => fields.bytes(one))
       .optional(version, (one) => fields.version(one));
   });
-  return fields.copy();
 }
 
-/** Reverses `encodeResult`. A refusal under a user's id says that it is a repeat. */
-export function resultOf({ id, result }: Receipt): readonly bigint[] | KvError {
+/** A stored result, as one call receives it. */
+export interface StoredResult {
+  readonly result: readonly bigint[] | KvError;
+  /** False if the receipt names this call, which is then retrying. */
+  readonly isRepeat: boolean;
+}
+
+/** Reverses `encodeResult`. A repeated refusal says so in its message. */
+export function resultOf({ id, result }: Receipt, call: Version): StoredResult {
   const fields = new FieldReader(result);
   const text = (): string => utf8Decode(fields.bytes());
-  if (fields.u8() === RESULT.applied) return fields.list(() => BigInt(text()));
+  const readIsRepeat = (): boolean => fields.isDone || !isSame(fields.version(), call);
+  if (fields.u8() === RESULT.applied)
+    return { result: fields.list(() => BigInt(text())), isRepeat: readIsRepeat() };
   const [code, message] = [text(), text()];
   const condition = fields.optional(() => ({
     index: fields.u16(),
@@ -85,8 +96,13 @@ export function resultOf({ id, result }: Receipt): readonly bigint[] | KvError {
     value: fields.optional(() => fields.bytes()),
     version: fields.optional(() => fields.version()),
   }));
-  const note = isUserId(id) ? ' (the stored result of this id; use a new id to try again)' : '';
-  return new KvError(isErrorCode(code) ? code : 'KV_INTERNAL', message + note, { condition });
+  const isRepeat = readIsRepeat();
+  const note =
+    isRepeat && isUserId(id) ? ' (the stored result of this id; use a new id to try again)' : '';
+  const error = new KvError(isErrorCode(code) ? code : 'KV_INTERNAL', message + note, {
+    condition,
+  });
+  return { result: error, isRepeat };
 }
 
 /** Replaces a corrupt receipt. Deleting it would let this replica claim that the id is unused. */

@@ -210,7 +210,7 @@ export class Round implements Electorate {
   #basisOf(keys: readonly Uint8Array[]): DraftBasis {
     const states = statesOf(this.poll);
     const survey = surveyOf(states, this.voters.isQuorum);
-    const { hlc } = this.context;
+    const { hlc, expiry } = this.context;
     if (survey.version !== undefined) hlc.observe(survey.version);
     this.#states = states;
     return {
@@ -220,6 +220,7 @@ export class Round implements Electorate {
       states,
       survey,
       nowMs: hlc.read().ms,
+      expiry,
     };
   }
 

@@ -193,7 +193,7 @@ export class SerialCoordinator {
       writes,
       id,
       hash: hashOf(transaction),
-      firstAttemptMs: first.ms,
+      call: first,
       isRetry,
     };
   }

@@ -24,7 +24,7 @@ export function serialMetrics(metrics: Metrics, lanes: Lanes): SerialMetrics {
     ),
     repeated: counter(
       'kv_serial_repeated_total',
-      'Retries that received the stored result of their id.',
+      'Repeated requests that received the stored result of their id.',
     ),
     forwarded: counter(
       'kv_serial_forwarded_total',

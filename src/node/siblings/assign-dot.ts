@@ -4,6 +4,7 @@ import { decodeSiblingWrite } from '../../core/siblings/set-codec.js';
 import type { RecordHead, StoredRecord } from '../../core/version/record.js';
 import { assert } from '../../stdx/assert.js';
 import type { ClusterView, HlcService } from '../services.js';
+import type { ExpiryClock } from '../store/expiry-clock.js';
 import type { ApplyOutcome, ReadOutcome, RecordQuery, Update } from '../store/mutation.js';
 import { DotAssignment } from './set-changes.js';
 import type { ShardSiblings } from './shard-siblings.js';
@@ -18,6 +19,7 @@ export interface AssigningStore {
 interface AssignParts {
   readonly store: AssigningStore;
   readonly hlc: Pick<HlcService, 'issue'>;
+  readonly expiry: ExpiryClock;
   readonly isReadElsewhere?: ((namespace: number, token: number) => boolean) | undefined;
 }
 
@@ -35,7 +37,7 @@ type AssignOutcome =
 
 /** Applies a client's write on this owner. Reports the whole set only once it is durable. */
 export function assignDot(
-  { store, hlc, isReadElsewhere }: AssignParts,
+  { store, hlc, expiry, isReadElsewhere }: AssignParts,
   { request, view, token, deadlineMs }: AssignTask,
   done: (outcome: AssignOutcome) => void,
 ): void {
@@ -54,6 +56,7 @@ export function assignDot(
   }
   const update = new DotAssignment({
     write,
+    expiry,
     owners: view.ownersOf(found, token).read.length,
     nextDot: () => store.siblings.dotOf(hlc.issue(), token),
   });

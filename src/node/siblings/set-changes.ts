@@ -19,6 +19,7 @@ import type { StoredRecord } from '../../core/version/record.js';
 import { compareVersions, type Version, compareStamps } from '../../core/version/version.js';
 import { equalBytes } from '../../stdx/bytes.js';
 import { formatSize } from '../../stdx/size.js';
+import type { ExpiryClock } from '../store/expiry-clock.js';
 import type { ApplyOutcome, HeldRecord, RecordUpdate } from '../store/mutation.js';
 
 /** Limits on clients' writes. Merges ignore them, because a refused merge would lose values. */
@@ -80,6 +81,7 @@ interface AssignmentParts {
   readonly write: SiblingWrite;
   /** The number of owners that may assign dots. Each may fill its share of the largest message. */
   readonly owners: number;
+  readonly expiry: Pick<ExpiryClock, 'earliestMs' | 'latestMs'>;
   /** @throws KvError if the clock cannot issue a timestamp */
   readonly nextDot: () => Version;
 }
@@ -119,13 +121,15 @@ export class DotAssignment implements RecordUpdate {
 
   /** @throws KvError if the write is refused */
   #apply(dataKey: Uint8Array, before: SiblingSet): StoredRecord {
-    const { write, owners, nextDot } = this.#parts;
+    const { write, owners, expiry, nextDot } = this.#parts;
     const dot = nextDot();
     if (covers(write.context, dot)) throw invalidContext('names a write that has not happened');
     // Other replicas would take a value under such a dot for one that was already replaced.
     if (covers(before.clock, dot))
       throw new KvError('KV_NOT_READY', "this node's clock is behind the key's; retry");
-    const after = applyWrite(before, write, dot);
+    const nowMs = expiry.earliestMs();
+    const timed = { fromMs: expiry.latestMs(), ...write };
+    const after = applyWrite(withoutExpired(before, nowMs), timed, dot);
     if (after.clock.length > Math.max(SIBLING_LIMITS.writers, countWriters([...before.clock, dot])))
       throw invalidContext('names too many writers');
     // Such an entry would cover writes yet to come, and push every replica's clock forward.
@@ -133,7 +137,7 @@ export class DotAssignment implements RecordUpdate {
       throw new KvError('KV_CLOCK_SKEW', "the context is ahead of this replica's clock; retry");
     const record = recordOfSet(dataKey, after);
     if (write.value === undefined) return record;
-    const count = visibleValues(after, dot.ms).length;
+    const count = visibleValues(after, nowMs).length;
     if (count > SIBLING_LIMITS.values)
       throw tooMany(`the key would have ${count} siblings, the limit is ${SIBLING_LIMITS.values}`);
     const mostBytes = Math.floor(LIMITS.valueBytesHard / owners);

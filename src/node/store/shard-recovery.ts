@@ -7,6 +7,7 @@ import { INDEXES } from './indexes/index-builder.js';
 import { damaged, readMarkers, SequenceMarkers, type MarkerWindow } from './sequence-markers.js';
 import {
   CEILING_KEY,
+  EXPIRED_KEY,
   INDEXED_KEY,
   LOSS_KEY,
   seal,
@@ -33,6 +34,8 @@ export interface RecoveredShard {
   readonly writerId: WriterId;
   /** Zero when no ceiling was ever reserved. */
   readonly ceilingMs: number;
+  /** The expiry watermark, unless it is missing or damaged. Only a wrong clock needs it. */
+  readonly expiredMs?: number | undefined;
   /** When an unrepaired data loss was accepted, in Unix ms. Undefined if there is none. */
   readonly lossMs: number | undefined;
   readonly siblings?: StoredSiblingState | undefined;
@@ -49,12 +52,13 @@ export async function recoverShard(
   isExpected = false,
 ): Promise<RecoveredShard> {
   const markers = await readMarkers(storage);
-  const [writer, ceiling, loss, salts, count] = await storage.getMany([
+  const [writer, ceiling, loss, salts, count, expired] = await storage.getMany([
     WRITER_KEY,
     CEILING_KEY,
     LOSS_KEY,
     DOT_SALTS_KEY,
     SIBLING_COUNT_KEY,
+    EXPIRED_KEY,
   ]);
   if (markers.last === 0 && writer === undefined) {
     // Batch 1 is durable before a node asks to join.
@@ -73,6 +77,7 @@ export async function recoverShard(
     markers,
     writerId: { hi: readU32be(body, 0), lo: readU32be(body, 4) },
     ceilingMs,
+    expiredMs: expired && unsealU48(EXPIRED_KEY, expired),
     lossMs,
     siblings: (salts ?? count) && { salts, count },
   };

@@ -379,6 +379,11 @@ export class Store {
     return this.#recovered.ceilingMs;
   }
 
+  /** The expiry watermark when the shard was opened. */
+  expiredMs(): number {
+    return this.#recovered.expiredMs ?? 0;
+  }
+
   /**
    * When a data loss was accepted, in Unix ms, if it was still unrepaired when the shard was
    * opened.

@@ -14,6 +14,8 @@ export const SYSTEM_KEYS = {
 /** System keys have the form `m | kind`. See docs/storage-format.md. */
 export const WRITER_KEY = Uint8Array.of(PREFIX, 0x77);
 export const CEILING_KEY = Uint8Array.of(PREFIX, 0x63);
+/** The expiry watermark, in Unix ms. */
+export const EXPIRED_KEY = Uint8Array.of(PREFIX, 0x65);
 export const INDEXED_KEY = Uint8Array.of(PREFIX, 0x69);
 export const SCRUB_KEY = Uint8Array.of(PREFIX, 0x73);
 /** The salts of the writer ids in dots, and the number of keys with siblings. */

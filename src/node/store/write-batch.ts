@@ -334,7 +334,7 @@ function merge(slot: Slot, { record, repair }: PendingMerge, floorMs: number): A
   if (held === 'corrupt' && !repair) return { kind: 'corrupt' };
   if (typeof held === 'object') {
     const order = 'encoded' in held ? compareRecords(record, held) : compareHeads(record, held);
-    if (order < 0 && !repair && !isSweptFrom(held, record))
+    if (order < 0 && !repair && !isSameWrite(held, record))
       return { kind: 'superseded', version: held.version };
     if (order <= 0) return WRITTEN;
   }
@@ -349,14 +349,12 @@ function merge(slot: Slot, { record, repair }: PendingMerge, floorMs: number): A
 }
 
 /**
- * Whether `held` is the swept form of this record. A late retry of the write then counts as already
- * applied.
+ * Whether `held` is the swept form of this record, or another attempt at its write. A retry of the
+ * write then counts as already applied.
  */
-function isSweptFrom(held: RecordHead, { version, expiresAtMs }: StoredRecord): boolean {
-  const isSwept = held.tombstone && expiresAtMs !== undefined;
-  return (
-    isSwept && held.expiresAtMs === expiresAtMs && compareVersions(held.version, version) === 0
-  );
+function isSameWrite(held: RecordHead, { version, expiresAtMs }: StoredRecord): boolean {
+  if (held.expiresAtMs === undefined || compareVersions(held.version, version) !== 0) return false;
+  return held.tombstone || held.expiresAtMs !== expiresAtMs;
 }
 
 function update(slot: Slot, pending: PendingUpdate, watermarkMs: number): ApplyOutcome {

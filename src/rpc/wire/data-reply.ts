@@ -42,9 +42,11 @@ export function writeDataReply(writer: ProtoWriter, { id, reply }: NumberedReply
       break;
     case 'value':
       if (reply.record !== undefined) writer.bytesAlways(5, reply.record);
+      if (reply.expiredMs !== undefined) writer.uintAlways(13, reply.expiredMs);
       break;
     case 'digest':
       if (reply.digest !== undefined) writeDigest(writer, reply.digest);
+      if (reply.expiredMs !== undefined) writer.uintAlways(13, reply.expiredMs);
       break;
     case 'serial':
       writer.bytes(5, encodeAnswer(reply.answer));
@@ -88,6 +90,7 @@ export function readDataReply(reader: ProtoReader): NumberedReply<DataReply> {
     code: '',
     message: '',
     expiresAtMs: undefined,
+    expiredMs: undefined,
   };
   for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) readField(reader, tag, fields);
   return { id: fields.id, reply: replyOf(fields) };
@@ -106,6 +109,7 @@ interface ReplyFields {
   code: string;
   message: string;
   expiresAtMs: number | undefined;
+  expiredMs: number | undefined;
 }
 
 function readField(reader: ProtoReader, tag: number, fields: ReplyFields): void {
@@ -146,6 +150,9 @@ function readField(reader: ProtoReader, tag: number, fields: ReplyFields): void 
     case 96:
       fields.expiresAtMs = reader.uint();
       return;
+    case 104:
+      fields.expiredMs = reader.uint();
+      return;
     default:
       reader.skip(tag);
   }
@@ -159,9 +166,14 @@ function replyOf(fields: ReplyFields): DataReply {
     case 'superseded':
       return { kind, version: versionOf(fields), stamp: stampOf(fields) };
     case 'value':
-      return { kind, record: fields.record, stamp: stampOf(fields) };
+      return { kind, record: fields.record, stamp: stampOf(fields), expiredMs: fields.expiredMs };
     case 'digest':
-      return { kind, digest: digestOf(fields), stamp: stampOf(fields) };
+      return {
+        kind,
+        digest: digestOf(fields),
+        stamp: stampOf(fields),
+        expiredMs: fields.expiredMs,
+      };
     case 'corrupt':
       return { kind };
     case 'fenced':

@@ -46,6 +46,7 @@ export function writeDataRequest(
   if (request.kind === 'read') {
     writer.stamp(8, request.stamp);
     writer.bool(9, request.skipsCache === true);
+    if (request.expiredMs !== undefined) writer.uintAlways(10, request.expiredMs);
   }
   writer.end(start);
 }
@@ -62,6 +63,7 @@ export function readDataRequest(reader: ProtoReader): NumberedRequest<DataReques
     record: EMPTY,
     stamp: undefined,
     skipsCache: undefined,
+    expiredMs: undefined,
   };
   for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) readField(reader, tag, fields);
   return { id: fields.id, remainingMs: fields.remainingMs, request: requestOf(fields) };
@@ -90,6 +92,7 @@ interface OpFields {
   record: Uint8Array;
   stamp: Stamp | undefined;
   skipsCache: true | undefined;
+  expiredMs: number | undefined;
 }
 
 function readField(reader: ProtoReader, tag: number, fields: OpFields): void {
@@ -121,13 +124,16 @@ function readField(reader: ProtoReader, tag: number, fields: OpFields): void {
     case 72:
       fields.skipsCache = reader.bool() || undefined;
       return;
+    case 80:
+      fields.expiredMs = reader.uint();
+      return;
     default:
       reader.skip(tag);
   }
 }
 
 function requestOf(fields: OpFields): DataRequest {
-  const { kind, epoch, namespace, key, record, stamp } = fields;
+  const { kind, epoch, namespace, key, record, stamp, skipsCache, expiredMs } = fields;
   if (kind === REPAIR && record.length === 0) return { kind: 'discard', epoch, namespace, key };
   if (kind === ASSIGN) return { kind: 'assign', epoch, namespace, key, write: record };
   if (kind === SERIAL)
@@ -144,5 +150,5 @@ function requestOf(fields: OpFields): DataRequest {
     throw new BadFrame(`a request of unknown kind ${kind}`);
   if (stamp === undefined) throw new BadFrame('a read without a timestamp');
   const mode = kind === READ_VALUE ? 'value' : 'digest';
-  return { kind: 'read', epoch, namespace, key, mode, stamp, skipsCache: fields.skipsCache };
+  return { kind: 'read', epoch, namespace, key, mode, stamp, skipsCache, expiredMs };
 }

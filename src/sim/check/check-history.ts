@@ -2,7 +2,7 @@ import type { HistoryOperation, Violation } from '../workload/history.js';
 import { byKey, type KeyHistory } from './key-history.js';
 import { checkLinearizable } from './linearizability/linearizable.js';
 import { lostWrites } from './lost-writes.js';
-import { expiredValues, neverWritten } from './read-values.js';
+import { earlyExpiries, expiredValues, neverWritten } from './read-values.js';
 import { versionsBack } from './versions-back.js';
 
 /** Maximum violations reported per rule and key. The first few are enough to show the problem. */
@@ -26,6 +26,7 @@ export interface HistoryCheck {
 const RULES: readonly ((key: KeyHistory) => Generator<Violation>)[] = [
   neverWritten,
   expiredValues,
+  earlyExpiries,
   lostWrites,
   versionsBack,
 ];

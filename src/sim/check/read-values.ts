@@ -36,16 +36,37 @@ export function* expiredValues(key: KeyHistory): Generator<Violation> {
   for (const read of key.reads) {
     const { operation, end, answer } = read;
     const put = answer.value === undefined ? undefined : puts.get(answer.value);
-    const expiresAtMs = Math.min(
-      answer.expiresAtMs ?? Infinity,
-      (answer.version?.ms ?? Infinity) + (put?.ttlMs ?? Infinity),
-    );
+    const expiresAtMs =
+      answer.expiresAtMs ?? (answer.version?.ms ?? Infinity) + (put?.ttlMs ?? Infinity);
     if (!answer.found || expiresAtMs > operation.lowestWallMs) continue;
     yield {
       rule: 'expired-value-returned',
       message: `${describeAnswer(read)}, which expired at ${expiresAtMs}, and no clock was below ${operation.lowestWallMs}`,
       key: operation.key,
       operations: [...(put === undefined ? [] : [put.id]), operation.id],
+      atMs: end.ms,
+    };
+  }
+}
+
+/**
+ * Finds reads, at any level, that miss a value before its TTL has passed on the nodes' clocks
+ * (`expired-early`). The clocks of clients excuse nothing.
+ */
+export function* earlyExpiries(key: KeyHistory): Generator<Violation> {
+  const versions = writersByVersion(key);
+  for (const read of key.reads) {
+    const { operation, end, answer } = read;
+    if (answer.found || answer.version === undefined) continue;
+    const put = versions.get(formatVersion(answer.version))?.[0]?.operation;
+    if (put?.ttlMs === undefined) continue;
+    const earlyMs = put.lowestWallMs + put.ttlMs - end.highestWallMs;
+    if (earlyMs <= 0) continue;
+    yield {
+      rule: 'expired-early',
+      message: `${describeAnswer(read)}, but ${describeOperation(put)} had ${earlyMs} ms left to live`,
+      key: operation.key,
+      operations: [put.id, operation.id],
       atMs: end.ms,
     };
   }
@@ -62,11 +83,10 @@ function impossibleValue(
 }
 
 /** Whether the read's result is possible if this write was the latest. */
-function leaves({ operation, outcome }: AttemptedWrite, { answer, end }: AnsweredRead): boolean {
+function leaves({ operation, outcome }: AttemptedWrite, { answer }: AnsweredRead): boolean {
   if (outcome === 'not_applied') return false;
   if (operation.kind === 'delete' || answer.version === undefined) return !answer.found;
-  const expiresAtMs = answer.version.ms + (operation.ttlMs ?? Infinity);
-  return answer.found || expiresAtMs <= end.highestWallMs;
+  return answer.found || operation.ttlMs !== undefined;
 }
 
 function unwritten(

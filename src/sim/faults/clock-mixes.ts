@@ -6,7 +6,8 @@ import type { SchedulePlan } from './schedule-plan.js';
  */
 const NODE_STEP_MS = 4_000;
 const HOUR_MS = 3_600_000;
-const CLIENT_STEP_MS = 2_000;
+/** Within the skew bound, and more than most TTLs of the workloads. */
+const CLIENT_STEP_MS = 5_000;
 /** Exceeds the skew bound, so these writes must be rejected. */
 const CLIENT_FAR_MS = 30_000;
 const DRIFT_PPM = 500;
@@ -24,7 +25,7 @@ export function nodeClockHourAhead(plan: SchedulePlan, atMs: number): boolean {
   return true;
 }
 
-/** Skews a client's clock by up to two seconds in either direction. */
+/** Skews a client's clock by up to five seconds in either direction. */
 export function clientClockOff(plan: SchedulePlan, atMs: number): boolean {
   return step(plan, { among: plan.clients, atMs, byMs: eitherWay(plan, [20, CLIENT_STEP_MS]) });
 }

@@ -62,6 +62,7 @@ export class FaultInjector {
     for (const { process } of cluster.processes()) if (process.paused()) process.resume();
     for (const process of clients.values()) if (process.paused()) process.resume();
     for (const { clock } of [...cluster.machines(), ...clients.values()]) clock.setRight();
+    clocks.look();
     for (const { name } of cluster.machines()) supervisor.ensure(name);
   }
 

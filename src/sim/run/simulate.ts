@@ -8,7 +8,7 @@ import type { NetworkOptions } from '../network.js';
 import { Scheduler } from '../scheduler.js';
 import { SimCluster } from '../sim-cluster.js';
 import type { SimProcess } from '../sim-process.js';
-import { ClockWatch } from '../workload/clock-watch.js';
+import { watchClocks } from '../workload/clock-watch.js';
 import type { HistoryOperation } from '../workload/history.js';
 import { KeySpace } from '../workload/key-space.js';
 import { HistoryRecorder } from '../workload/recorder.js';
@@ -110,14 +110,7 @@ class Simulation {
     this.#buggifier = new Buggifier(chanceOf(seed, 'buggify'));
     const processes = new Map<string, SimProcess>();
     const cluster = this.#cluster;
-    const clocks = new ClockWatch({
-      nodes: () => cluster.machines().map(({ clock }) => clock.wallMs()),
-      all: () => [...cluster.machines(), ...processes.values()].map(({ clock }) => clock.wallMs()),
-      lonely: () =>
-        cluster
-          .running()
-          .flatMap(({ node, machine }) => (node.hasComparedClock() ? [] : machine.clock.wallMs())),
-    });
+    const clocks = watchClocks(cluster, processes);
     const supervisor = new Supervisor(cluster);
     this.#world = { cluster, supervisor, clocks, clients: processes, chronicle: this.#chronicle };
     const names = Array.from({ length: clients }, (_, i) => `c${i + 1}`);

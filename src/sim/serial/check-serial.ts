@@ -32,12 +32,21 @@ export interface SerialCall extends SerialIntent {
   readonly client: string;
   readonly startMs: number;
   endMs: number;
+  /** The lowest node clock since the start, and the highest until the end. They bound expiry. */
+  readonly lowestWallMs?: number;
+  highestWallMs?: number;
   outcome: SerialOutcome;
 }
 
-type Step = SerialIntent & { readonly outcome?: SerialOutcome };
+type Step = SerialIntent & {
+  readonly outcome?: SerialOutcome;
+  /** Set for an expiry: the value's TTL. */
+  readonly afterMs?: number;
+};
 
 const STEPS_MAX = 300_000;
+/** Less than the time between any two events. */
+const TICK_MS = 1e-6;
 
 /** The sequential specification. It shares no code with the node, so that it can judge it. */
 const PARTITION: Model<string, Step> = {
@@ -93,16 +102,28 @@ export function checkPartition(
     startAt: operation.startMs,
     endAt: operation.endMs,
   }));
-  const effects = history.flatMap((call) =>
-    possibleSteps(call).map((operation) => ({
-      operation,
-      startsAt: [call.startMs],
-      endAt: Infinity,
-    })),
+  const search = (
+    startOf: (call: SerialCall, step: Step) => number,
+  ): ReturnType<typeof linearize> => {
+    const effects = history.flatMap((call) =>
+      possibleSteps(call).map((operation) => ({
+        operation,
+        startsAt: [startOf(call, operation)],
+        endAt: Infinity,
+      })),
+    );
+    return linearize<string, Step>(PARTITION, { calls, effects }, STEPS_MAX);
+  };
+  const verdict = search((call, { afterMs }) =>
+    afterMs === undefined ? call.startMs : earliestExpiryMs(history, call, afterMs),
   );
-  const verdict = linearize<string, Step>(PARTITION, { calls, effects }, STEPS_MAX);
   if (verdict.kind !== 'not-linearizable')
     return verdict.kind === 'undecided' ? 'undecided' : undefined;
+  if (search(({ startMs }) => startMs).kind === 'linearizable')
+    return {
+      ...violation(known[verdict.stuck]!, `a value of ${key} had not expired yet`),
+      rule: 'expired-early',
+    };
   const before = verdict.before.map((call) => describeCall(known[call]!)).join('; ');
   return violation(
     known[verdict.stuck]!,
@@ -119,8 +140,16 @@ function possibleSteps({ tests, changes = [], outcome }: SerialCall): readonly S
       steps.push({
         tests: [{ cell: change.cell, is: change.set }],
         changes: [{ cell: change.cell, set: '' }],
+        afterMs: change.ttlMs,
       });
   return steps;
+}
+
+/** The last virtual time at which no node's clock is known to have reached the end of a TTL. */
+function earliestExpiryMs(history: readonly SerialCall[], put: SerialCall, ttlMs: number): number {
+  const expiresAtMs = (put.lowestWallMs ?? -Infinity) + ttlMs;
+  const before = history.filter(({ highestWallMs = Infinity }) => highestWallMs < expiresAtMs);
+  return Math.max(put.startMs, ...before.map(({ endMs }) => endMs + TICK_MS));
 }
 
 function findRestamped(history: readonly SerialCall[]): SerialCall | undefined {

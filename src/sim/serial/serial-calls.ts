@@ -19,6 +19,8 @@ export interface SerialOrder extends SerialIntent {
   readonly id?: string | undefined;
   /** Called when a read returns a record that has an expiry. */
   readonly onExpiry?: ((expiresAtMs: number, found: boolean) => void) | undefined;
+  /** Called when a write is acknowledged. */
+  readonly onWritten?: ((repeated: boolean) => void) | undefined;
 }
 
 /** Creates the serial namespace of a simulated cluster. */
@@ -53,7 +55,11 @@ export function keyOf(partition: string, cell: Cell): string {
 /** Runs an order through the client library. */
 export async function perform(client: KvClient, order: SerialOrder): Promise<SerialOutcome> {
   try {
-    if (order.get === undefined) return outcomeOf(order, await write(client, order));
+    if (order.get === undefined) {
+      const written = await write(client, order);
+      order.onWritten?.(written.repeated === true);
+      return outcomeOf(order, written);
+    }
     const read = await client.get(keyOf(order.partition, order.get), { namespace: NAMESPACE });
     if (read.expiresAtMs !== undefined) order.onExpiry?.(read.expiresAtMs, read.found);
     return outcomeOf(order, read);
@@ -67,6 +73,7 @@ interface Result {
   readonly value?: Uint8Array | undefined;
   readonly version: Version | undefined;
   readonly sums?: readonly bigint[] | undefined;
+  readonly repeated?: boolean | undefined;
 }
 
 /** Translates the result of a client or a coordinator for the checker. */

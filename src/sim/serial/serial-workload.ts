@@ -14,7 +14,8 @@ import {
   type SerialIntent,
   type SerialOutcome,
 } from './check-serial.js';
-import { createNamespace, keyOf, NAMESPACE, perform, type SerialOrder } from './serial-calls.js';
+import { IdCalls } from './id-calls.js';
+import { createNamespace, keyOf, NAMESPACE, type SerialOrder } from './serial-calls.js';
 
 /** Partitions that rest long enough to be purged, or moved while nobody uses them. */
 const COLD = 30;
@@ -38,6 +39,8 @@ export class SerialWorkload implements ModeWorkload {
   readonly #histories = new Map<string, SerialCall[]>();
   /** Requests with a user's id and a known outcome, which every repeat must return. */
   readonly #answered: { readonly order: SerialOrder; readonly outcome: SerialOutcome }[] = [];
+  readonly #ids = new IdCalls();
+  #clients: readonly ModeClient[] = [];
   readonly #hasHome: boolean;
   #count = 0;
   #stopped = false;
@@ -64,7 +67,8 @@ export class SerialWorkload implements ModeWorkload {
         ...cluster.client(name, { endpoints: [clientAddressOf(`n${i + 1}`)], routing: 'any' }),
       };
     });
-    for (const client of [...clients, ...rivals])
+    this.#clients = [...clients, ...rivals];
+    for (const client of this.#clients)
       this.#next(client, chanceOf(this.#parts.options.seed, `serial ${client.name}`));
   }
 
@@ -91,7 +95,7 @@ export class SerialWorkload implements ModeWorkload {
     const keys = partitions.flatMap((partition) => CELLS.map((cell) => keyOf(partition, cell)));
     await awaitRepair(world, { namespace: NAMESPACE, keys }, findings);
     for (const { order, outcome } of this.#answered) {
-      const again = await scheduler.settle(perform(auditor.client, order), SETTLE_MS);
+      const again = await scheduler.settle(this.#ids.perform(auditor.client, order), SETTLE_MS);
       if ('version' in again && JSON.stringify(again) !== JSON.stringify(outcome))
         findings.add(
           'not-linearizable',
@@ -110,6 +114,8 @@ export class SerialWorkload implements ModeWorkload {
       if (verdict === 'undecided') undecided += 1;
       else if (verdict !== undefined) this.#parts.findings.take(verdict);
     }
+    for (const { id, key, problem } of this.#ids.problems())
+      this.#parts.findings.add('wrong-repeat-mark', `id ${id}: ${problem}`, { key });
     const calls = this.#calls();
     const count = (kind: SerialOutcome['kind']): number =>
       calls.filter(({ outcome }) => outcome.kind === kind).length;
@@ -155,20 +161,29 @@ export class SerialWorkload implements ModeWorkload {
         const intent = chooseIntent(name, this.#histories.get(partition) ?? [], random);
         const id = intent.changes !== undefined && random.nextFloat() < 0.15 ? name : undefined;
         // `perform` handles KvError. Any other error is a bug and stops the simulation.
-        void this.#run(client, { partition, id, ...intent }).then(() => {
+        const twin =
+          id !== undefined && random.nextFloat() < 0.3 ? pick(this.#clients, random) : undefined;
+        void this.#run(client, { partition, id, ...intent }, twin).then(() => {
           this.#next(client, random);
         });
       },
     );
   }
 
-  async #run({ name, client }: ModeClient, order: SerialOrder): Promise<SerialOutcome> {
+  /** `twin` sends the same order at the same time, as a second worker with the same job would. */
+  async #run(
+    { name, client }: ModeClient,
+    order: SerialOrder,
+    twin?: ModeClient,
+  ): Promise<SerialOutcome> {
     const {
       cluster: { scheduler },
+      clocks,
       chronicle,
     } = this.#parts.world;
     const { partition, id } = order;
-    const call: SerialCall = {
+    const call: SerialCall & { lowestWallMs: number } = {
+      lowestWallMs: clocks.lowestMs(),
       client: name,
       startMs: scheduler.nowMs(),
       endMs: Infinity,
@@ -176,12 +191,19 @@ export class SerialWorkload implements ModeWorkload {
       ...order,
     };
     this.#histories.set(partition, [...(this.#histories.get(partition) ?? []), call]);
-    call.outcome = await perform(client, { onExpiry: this.#expiryCheck(partition), ...order });
+    if (order.changes?.some((change) => 'ttlMs' in change) === true) clocks.follow(call);
+    const [own, other] = await Promise.all([
+      this.#ids.perform(client, { onExpiry: this.#expiryCheck(partition), ...order }),
+      twin && this.#ids.perform(twin.client, order),
+    ]);
+    call.outcome =
+      other === undefined || 'version' in own || other.kind === 'not_applied' ? own : other;
     if (id !== undefined && call.outcome.kind === 'unknown') {
-      const again = await perform(client, order);
+      const again = await this.#ids.perform(client, order);
       if ('version' in again) call.outcome = again;
     }
     call.endMs = scheduler.nowMs();
+    call.highestWallMs = clocks.highest().expiryMs;
     if (id !== undefined && 'version' in call.outcome)
       this.#answered.push({ order, outcome: call.outcome });
     const text = describeCall(call);
@@ -190,7 +212,7 @@ export class SerialWorkload implements ModeWorkload {
     return call.outcome;
   }
 
-  /** The model lets a value expire at any time, so this checks the time against all clocks. */
+  /** Checks the expiry time that a read reports against the nodes' clocks. */
   #expiryCheck(key: string): SerialOrder['onExpiry'] {
     const {
       world: { clocks },
@@ -205,7 +227,7 @@ export class SerialWorkload implements ModeWorkload {
           { key },
         );
       if (!found && expiresAtMs > clocks.highest().expiryMs)
-        findings.add('acknowledged-write-lost', `${key} expired before its time on every clock`, {
+        findings.add('expired-early', `${key} expired before its time on every clock`, {
           key,
         });
     };

@@ -106,7 +106,9 @@ function fateOf(put: SiblingOperation, key: KeyHistory): Problem[] {
     const mayHaveExpired = put.lowestWallMs + ttlMs <= read.highestWallMs;
     if (!mayHaveExpired && !replacers.some(({ startMs }) => startMs <= read.endMs))
       return [
-        ['acknowledged-write-lost', read, `without ${name}, but no write had seen that value`],
+        ttlMs === Infinity
+          ? ['acknowledged-write-lost', read, `without ${name}, but no write had seen that value`]
+          : ['expired-early', read, `without ${name}, which no write had seen and had not expired`],
       ];
     removals.push(read);
   }

@@ -192,6 +192,7 @@ export class SiblingsWorkload implements ModeWorkload {
       values: [],
     };
     this.#history.push(operation);
+    if (ttlMs !== undefined) clocks.follow(operation);
     let result: string;
     try {
       const { values, context } = await send(session.client, intent, name ?? '');

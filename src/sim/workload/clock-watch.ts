@@ -1,6 +1,9 @@
+import type { SimCluster } from '../sim-cluster.js';
+import type { SimProcess } from '../sim-process.js';
+
 /**
- * How far a hybrid clock can be ahead of every wall clock. A crashed node restarts above its
- * persisted ceiling, and a burst of timestamps carries over into the milliseconds.
+ * How far a hybrid clock can be ahead of every wall clock. A node whose wall clock is far off may
+ * expire values by it.
  */
 const HYBRID_AHEAD_MS = 15_000;
 
@@ -27,23 +30,48 @@ export interface WatchedClocks {
    * that they serve alone.
    */
   readonly lonely: () => readonly number[];
+  /** The median time as estimated by each node that finds its own clock ahead of it. */
+  readonly medians: () => readonly number[];
+}
+
+/** A put with a TTL. */
+interface Followed {
+  lowestWallMs: number;
 }
 
 /** Tracks the range of clock readings, which bounds when the checkers allow a value to expire. */
 export class ClockWatch {
   readonly #clocks: WatchedClocks;
+  readonly #followed: Followed[] = [];
   #highestMs = 0;
+  #expiryMs = 0;
+  #lowestMs = 0;
 
   constructor(clocks: WatchedClocks) {
     this.#clocks = clocks;
   }
 
-  /** Samples all clocks. Call this before stepping one back. */
+  /** Samples all clocks. Call this before and after stepping one. */
   look(): void {
     const clocks = Float64Array.from(this.#clocks.all()).sort();
     const middleMs = clocks[clocks.length >> 1] ?? 0;
     const followedMs = clocks.findLast((wallMs) => wallMs - middleMs <= FOLLOWED_MS) ?? 0;
     this.#highestMs = Math.max(this.#highestMs, followedMs, ...this.#clocks.lonely());
+    const nodes = this.#clocks.nodes();
+    const [lowestMs, highestMs] = [Math.min(...nodes), Math.max(...nodes)];
+    const isFarOff = highestMs - lowestMs > FOLLOWED_MS;
+    this.#expiryMs = Math.max(
+      this.#expiryMs,
+      isFarOff ? this.#highestMs + HYBRID_AHEAD_MS : highestMs,
+    );
+    if (lowestMs < this.#lowestMs)
+      for (const put of this.#followed) put.lowestWallMs = Math.min(put.lowestWallMs, lowestMs);
+    this.#lowestMs = lowestMs;
+  }
+
+  /** Lowers a put's `lowestWallMs` whenever a clock goes back, because a late attempt may use it. */
+  follow(put: Followed): void {
+    this.#followed.push(put);
   }
 
   /**
@@ -51,20 +79,36 @@ export class ClockWatch {
    * back.
    */
   lowestMs(): number {
-    return this.#clocks
-      .nodes()
-      .reduce((lowest, wallMs) => Math.min(lowest, wallMs), Number.MAX_SAFE_INTEGER);
+    return Math.min(...this.#clocks.nodes(), ...this.#clocks.medians());
   }
 
   /**
-   * Upper bounds on the times that any node has used so far. `expiryMs` covers expiry checks, and
-   * `wallMs` covers local and peer wall clock readings.
+   * Upper bounds on the times that any node has used so far. `expiryMs` covers expiry checks: it is
+   * the highest node clock, unless one is far off. `wallMs` covers local and peer wall clock
+   * readings.
    */
   highest(): { readonly expiryMs: number; readonly wallMs: number } {
     this.look();
-    return {
-      expiryMs: this.#highestMs + HYBRID_AHEAD_MS,
-      wallMs: this.#highestMs + ESTIMATE_MS,
-    };
+    return { expiryMs: this.#expiryMs, wallMs: this.#highestMs + ESTIMATE_MS };
   }
+}
+
+/** Watches the clocks of a cluster and its clients. */
+export function watchClocks(
+  cluster: SimCluster,
+  clients: ReadonlyMap<string, SimProcess>,
+): ClockWatch {
+  return new ClockWatch({
+    nodes: () => cluster.machines().map(({ clock }) => clock.wallMs()),
+    all: () => [...cluster.machines(), ...clients.values()].map(({ clock }) => clock.wallMs()),
+    lonely: () =>
+      cluster
+        .running()
+        .flatMap(({ node, machine }) => (node.hasComparedClock() ? [] : machine.clock.wallMs())),
+    medians: () =>
+      cluster.running().flatMap(({ node, machine }) => {
+        const medianMs = node.commonWallMs() ?? Infinity;
+        return machine.clock.wallMs() - medianMs > cluster.settings.clockSkewWarnMs ? medianMs : [];
+      }),
+  });
 }

@@ -9,7 +9,6 @@ export interface HistoryOperation {
   readonly level: string;
   /** A put's value, which is unique in the history. */
   readonly value: string | undefined;
-  /** A put's TTL, counted from its timestamp. */
   readonly ttlMs: number | undefined;
   /**
    * The first version that the client gave a write. A different version in the response means that
@@ -24,7 +23,7 @@ export interface HistoryOperation {
   readonly startMs: number;
   /**
    * Lowest node wall clock at the start. The operation must not read a value that had expired by
-   * then.
+   * then, and a put's TTL must not count from an earlier time.
    */
   readonly lowestWallMs: number;
   /** Undefined while pending, including when the run ends first. */
@@ -36,7 +35,7 @@ export interface HistoryEnd {
   readonly at: number;
   readonly ms: number;
   /**
-   * Upper bound on node and client clocks so far. A value that expires later must not be missing.
+   * Upper bound on node clocks so far. A value that expires later must not be missing.
    */
   readonly highestWallMs: number;
   /** Only tombstones and expired values up to this timestamp may have been purged. */
@@ -92,7 +91,9 @@ export type RuleName =
   | 'read-went-back'
   | 'value-never-written'
   | 'expired-value-returned'
+  | 'expired-early'
   | 'not-linearizable'
+  | 'wrong-repeat-mark'
   | 'not-converged'
   /** A node still holds unowned data long after a ring change. */
   | 'left-over'

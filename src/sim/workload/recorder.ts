@@ -9,7 +9,11 @@ export type Intent = Pick<
 >;
 
 /** An operation that is being recorded. */
-export interface OpenOperation extends Omit<HistoryOperation, 'stamped' | 'lastStamped' | 'end'> {
+export interface OpenOperation extends Omit<
+  HistoryOperation,
+  'stamped' | 'lastStamped' | 'lowestWallMs' | 'end'
+> {
+  lowestWallMs: number;
   stamped: HistoryVersion | undefined;
   lastStamped: HistoryVersion | undefined;
   end: HistoryEnd | undefined;
@@ -46,11 +50,13 @@ export class HistoryRecorder {
       end: undefined,
     };
     this.#operations.push(operation);
+    if (intent.ttlMs !== undefined) this.#clocks.follow(operation);
     return operation;
   }
 
   end(operation: OpenOperation, result: HistoryResult): void {
     const { expiryMs, wallMs } = this.#clocks.highest();
+    operation.lowestWallMs = Math.min(operation.lowestWallMs, this.#clocks.lowestMs());
     operation.end = {
       at: this.#at++,
       ms: this.#scheduler.nowMs(),

@@ -232,7 +232,10 @@ export interface WriteResponse {
 export interface SerialResult {
   /** The counter after each addition, in decimal, in the order of the writes. */
   readonly sums: readonly string[];
-  /** The id had already been applied, and this is the first result. */
+  /**
+   * The id had already been applied, and this is the first result. With `Transaction.id`, the
+   * retries of the call that applied it are not marked, if they send the same `version`.
+   */
   readonly repeated: boolean;
   /** When the transaction's id is forgotten. Unix time in milliseconds. */
   readonly idExpiresAtMs?: number | undefined;

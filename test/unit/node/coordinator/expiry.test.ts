@@ -14,12 +14,12 @@ beforeEach(async () => {
 });
 
 describe('expiry', () => {
-  it('uses the highest clock among the replies, so that no later read resurrects the value', async () => {
-    // n2 is five seconds ahead of the others.
-    n2.process.jumpClock(5_000);
+  it('uses the highest watermark among the replies, so that no later read resurrects the value', async () => {
     written(await cluster.run('n1', put('k', 'v', { ttlMs: 3_000, level: 'all' })));
+    // n2 is five seconds ahead of the others, and does not know it.
+    n2.process.jumpClock(5_000);
     expect(read(await cluster.run('n2', get('k'))).found).toBe(false);
-    // n1's clock has not reached the expiry time, but n1 has observed a clock that has.
+    // n1's clock has not reached the expiry time, but a quorum has stored that it passed.
     expect(n1.process.wallMs()).toBeLessThan(
       read(await cluster.run('n2', get('k'))).expiresAtMs ?? 0,
     );
@@ -30,12 +30,12 @@ describe('expiry', () => {
         );
   });
 
-  it("by one replica's clock is propagated to the others before the response", async () => {
+  it("by the coordinator's clock is propagated to the others before the response", async () => {
     written(await cluster.run('n1', put('k', 'v', { ttlMs: 3_000, level: 'all' })));
     n3.process.jumpClock(5_000);
     // The quorum of n1 and n3 finds the value expired by n3's clock alone.
-    n1.believes.set(n2.id, 'suspect');
-    const first = read(await cluster.run('n1', get('k', 'quorum', { trace: true })));
+    n3.believes.set(n2.id, 'suspect');
+    const first = read(await cluster.run('n3', get('k', 'quorum', { trace: true })));
     expect(first.found).toBe(false);
     expect(first.trace?.steps.map(({ node, what }) => `${node} ${what}`)).toContain('n1 clock');
     // The quorum of n1 and n2 must not find it, although the coordinator n2 took no part in the
@@ -47,15 +47,26 @@ describe('expiry', () => {
   it('fails the read if it cannot be propagated to enough replicas', async () => {
     written(await cluster.run('n1', put('k', 'v', { ttlMs: 3_000, level: 'all' })));
     n3.process.jumpClock(5_000);
-    n1.believes.set(n2.id, 'down');
+    n3.believes.set(n2.id, 'down');
     let asked = 0;
     n1.intercept = () => {
       asked += 1;
       return asked > 1;
     };
-    const error = failed(await cluster.run('n1', get('k'), 300));
+    const error = failed(await cluster.run('n3', get('k'), 300));
     expect(error.code).toBe('KV_READ_TIMEOUT');
     expect(error.message).toContain('the value has expired by one clock');
+  });
+
+  it('needs one write-back for all values that have expired by then', async () => {
+    for (const key of ['a', 'b'])
+      written(await cluster.run('n1', put(key, 'v', { ttlMs: 1_000, level: 'all' })));
+    await cluster.scheduler.advance(1_100);
+    const writesBack = async (key: string): Promise<boolean | undefined> => {
+      const { trace } = read(await cluster.run('n1', get(key, 'quorum', { trace: true })));
+      return trace?.steps.some(({ what }) => what === 'clock');
+    };
+    expect([await writesBack('a'), await writesBack('b')]).toEqual([true, false]);
   });
 
   it('also applies to `exists`, and causes no digest mismatch', async () => {

@@ -104,14 +104,15 @@ describe('a client with its clock two minutes behind', () => {
   async function isFoundFor(request: WriteRequest): Promise<void> {
     const { version: last } = await write(cluster, 'n1', request);
     expect(last.ms).toBeLessThanOrEqual(cluster.node('n1').process.wallMs());
+    await cluster.scheduler.advance(ttlMs - 100);
     expect(read(await cluster.run('n2', get('k'))).found).toBe(true);
-    await cluster.scheduler.advance(ttlMs);
+    await cluster.scheduler.advance(100);
     expect(read(await cluster.run('n2', get('k'))).found).toBe(false);
   }
 
   it('gets the full time to live for its value', async () => {
     await isFoundFor(put('k', 'v', { version: stamp, ttlMs }));
-    expect(cluster.node('n1').metrics.value('kv_write_superseded_total')).toBe(1);
+    expect(cluster.node('n1').metrics.value('kv_write_superseded_total')).toBe(0);
   });
 
   it("gets the namespace's full default time to live", async () => {
@@ -125,19 +126,6 @@ describe('a client with its clock two minutes behind', () => {
       expect(written(await cluster.run('n1', { ...request, version: stamp }))).toMatchObject({
         version: stamp,
       });
-  });
-
-  it('keeps its version if the value loses less than a tenth of its time to live', async () => {
-    const request = put('k', 'v', { version: stamp, ttlMs: 11 * behindMs });
-    expect(written(await cluster.run('n1', request)).version).toEqual(stamp);
-    const { code } = failed(await cluster.run('n1', { ...request, ttlMs: 9 * behindMs }));
-    expect(code).toBe('KV_SUPERSEDED');
-  });
-
-  it('is not corrected by a node that does not know the time', async () => {
-    const n1 = cluster.node('n1');
-    n1.hlc.read = () => ({ ms: 0, logical: 0 });
-    written(await cluster.run('n1', put('k', 'v', { version: stamp, ttlMs })));
   });
 });
 

@@ -2,6 +2,7 @@ import { KvError } from '../../../../src/core/errors.js';
 import { LIMITS } from '../../../../src/core/limits.js';
 import type { DataReply, DataRequest, Hello } from '../../../../src/core/messages.js';
 import type { ClusterMetadata } from '../../../../src/core/metadata/cluster-metadata.js';
+import { DEFAULT_SETTINGS } from '../../../../src/core/settings.js';
 import { Hlc } from '../../../../src/core/version/hlc.js';
 import type { Stamp, Version } from '../../../../src/core/version/version.js';
 import type { LivenessState } from '../../../../src/core/views/node-views.js';
@@ -18,6 +19,7 @@ import type {
   Readiness,
   ReplicaService,
 } from '../../../../src/node/services.js';
+import { ExpiryClock } from '../../../../src/node/store/expiry-clock.js';
 import { Store } from '../../../../src/node/store/store.js';
 import { MemoryDisk } from '../../../../src/sim/memory-disk.js';
 import type { SimNetwork } from '../../../../src/sim/network.js';
@@ -123,6 +125,7 @@ export class TestNode {
   notReady: KvError | undefined;
   clockOffsetMs: number | undefined;
   replica!: ReplicaService;
+  expiry!: ExpiryClock;
   store!: Store;
   coordinator!: Coordinator;
 
@@ -163,7 +166,17 @@ export class TestNode {
       },
     };
     this.store = await Store.open({ env, readiness });
+    const expiry = new ExpiryClock({
+      clock: process,
+      hlc,
+      store: this.store,
+      settings: () => DEFAULT_SETTINGS,
+      clockOffsetMs: () => undefined,
+      commonWallMs: () => undefined,
+    });
+    this.expiry = expiry;
     const replica = new Replica({
+      expiry,
       ownId: this.id,
       clock: process,
       store: this.store,
@@ -185,6 +198,7 @@ export class TestNode {
       metrics,
       metadata,
       hlc,
+      expiry,
       readiness,
       replica: this.replica,
       hints: {

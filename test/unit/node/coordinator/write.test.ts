@@ -167,7 +167,7 @@ describe('a superseded write', () => {
     expect(compareVersions(result.version, newer)).toBeGreaterThan(0);
     const found = read(await cluster.run('n2', get('k')));
     expect(text(found.value)).toBe('b');
-    expect(found.expiresAtMs).toBe(result.version.ms + 1_000);
+    expect(found.expiresAtMs).toBe(newer.ms - 400 + 1_000);
     expect(n1.metrics.value('kv_write_restamps_total')).toBe(1);
   });
 

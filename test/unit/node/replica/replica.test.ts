@@ -70,8 +70,16 @@ describe('a write with a version as old as the tombstone purge age', () => {
   });
 
   async function write(at: number, rest: Partial<WriteRequest> = {}): Promise<DataReply> {
-    const { id: ownId, process: clock, store, hlc, metadata } = n1;
-    const replica = new Replica({ ownId, clock, store, hlc, metadata, nowMs: () => knownMs });
+    const { id: ownId, process: clock, store, hlc, expiry, metadata } = n1;
+    const replica = new Replica({
+      ownId,
+      clock,
+      store,
+      hlc,
+      expiry,
+      metadata,
+      nowMs: () => knownMs,
+    });
     const record = recordOf(version(at));
     return await ask({ kind: 'write', record, ...rest }, 1_000, replica);
   }

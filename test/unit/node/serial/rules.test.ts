@@ -151,8 +151,11 @@ describe('a draft', () => {
       states,
       survey: surveyOf(states, isQuorum),
       nowMs,
+      expiry: { earliestMs: () => nowMs, latestMs: () => nowMs },
     });
   }
+
+  let calls = 0;
 
   function write(id: string, ...writes: readonly TransactionWrite[]): Write {
     const transaction = { conditions: [], writes };
@@ -160,7 +163,7 @@ describe('a draft', () => {
       kind: 'write',
       id: encodeId(id),
       hash: hashOf(transaction),
-      firstAttemptMs: SERIAL_LIMITS.userIdMs,
+      call: { ...ballotAt(SERIAL_LIMITS.userIdMs), logical: calls++ },
       isRetry: false,
       ...transaction,
     };

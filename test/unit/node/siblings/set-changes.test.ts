@@ -91,15 +91,20 @@ describe('merging a set', () => {
 });
 
 describe('assigning a dot', () => {
+  const expiry = { earliestMs: () => 9, latestMs: () => 9 };
   const assign = (sizeBytes: number, state: Partial<HeldRecord>): unknown =>
-    new DotAssignment({ write: writeOf(9, sizeBytes), owners: 16, nextDot: () => dotOf(9) }).decide(
-      { ...STATE, ...state },
-    );
+    new DotAssignment({
+      write: writeOf(9, sizeBytes),
+      owners: 16,
+      expiry,
+      nextDot: () => dotOf(9),
+    }).decide({ ...STATE, ...state });
 
   const assignWith = (write: Partial<SiblingWrite>, held?: StoredRecord): unknown =>
     new DotAssignment({
       write: { ...writeOf(99), ...write },
       owners: 3,
+      expiry,
       nextDot: () => ({ ...dotOf(1), ms: 9 }),
     }).decide({ ...STATE, held });
 

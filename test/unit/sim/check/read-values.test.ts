@@ -1,11 +1,19 @@
 import { describe, expect, it } from 'vitest';
 import { byKey } from '../../../../src/sim/check/key-history.js';
-import { expiredValues, neverWritten } from '../../../../src/sim/check/read-values.js';
+import {
+  earlyExpiries,
+  expiredValues,
+  neverWritten,
+} from '../../../../src/sim/check/read-values.js';
 import type { HistoryOperation, Violation } from '../../../../src/sim/workload/history.js';
 import { del, exists, get, historyOf, put } from './history-of.js';
 
 function check(history: readonly HistoryOperation[]): readonly Violation[] {
-  return byKey(history).flatMap((key) => [...neverWritten(key), ...expiredValues(key)]);
+  return byKey(history).flatMap((key) => [
+    ...neverWritten(key),
+    ...expiredValues(key),
+    ...earlyExpiries(key),
+  ]);
 }
 
 const a = put([0, 10], 'a', { version: 1 });
@@ -56,12 +64,6 @@ describe('value-never-written is reported when a read at any level finds', () =>
 
   it('nothing at the version of a put without a TTL', () => {
     expect(check(historyOf(a, get([20, 30], undefined, { version: 1 })))).toHaveLength(1);
-  });
-
-  it('nothing at the version of a put that has not expired', () => {
-    const expiring = put([0, 10], 'b', { version: 2, ttlMs: 100 });
-    const read = get([20, 30], undefined, { version: 2, highestWallMs: 101 });
-    expect(check(historyOf(expiring, read))).toHaveLength(1);
   });
 
   it('nothing at a version where another read found a value', () => {
@@ -148,5 +150,22 @@ describe('expired-value-returned', () => {
     const restamped = put([0, 10], 'a', { stamped: 1, version: 12, ttlMs: 20 });
     const read = get([30, 40], 'a', { version: 12, expiresAtMs: 32 });
     expect(check(historyOf(restamped, read))).toEqual([]);
+  });
+});
+
+describe('expired-early', () => {
+  // The client's clock is far behind, which must not shorten the TTL.
+  const expiring = put([50, 60], 'b', { version: 2, ttlMs: 100 });
+  const rules = (highestWallMs: number): readonly string[] =>
+    check(historyOf(expiring, get([70, 80], undefined, { version: 2, highestWallMs }))).map(
+      ({ rule }) => rule,
+    );
+
+  it("is reported if a value is missing before any node's clock has reached its expiry", () => {
+    expect(rules(149)).toEqual(['expired-early']);
+  });
+
+  it('is not reported from then on', () => {
+    expect(rules(150)).toEqual([]);
   });
 });

@@ -176,7 +176,11 @@ export interface DataOp {
   /** For a read: the coordinator's clock, 8 bytes. */
   readonly stamp: Uint8Array;
   /** For a read: bypass the record cache. */
-  readonly skipsCache?: boolean | undefined;
+  readonly skipsCache?:
+    | boolean
+    | undefined;
+  /** For a read: raise the expiry watermark to this Unix time in milliseconds, then reply. */
+  readonly expiredMs?: number | undefined;
 }
 
 export interface DataReply {
@@ -193,7 +197,11 @@ export interface DataReply {
   readonly code: string;
   readonly message: string;
   /** Unix time in milliseconds. */
-  readonly expiresAtMs?: number | undefined;
+  readonly expiresAtMs?:
+    | number
+    | undefined;
+  /** For a read: the replica's expiry watermark, as Unix time in milliseconds. */
+  readonly expiredMs?: number | undefined;
 }
 
 /** Has the same structure as DataFrame. */
@@ -1093,6 +1101,7 @@ function createBaseDataOp(): DataOp {
     record: new Uint8Array(0),
     stamp: new Uint8Array(0),
     skipsCache: undefined,
+    expiredMs: undefined,
   };
 }
 
@@ -1124,6 +1133,9 @@ export const DataOp: MessageFns<DataOp> = {
     }
     if (message.skipsCache !== undefined) {
       writer.uint32(72).bool(message.skipsCache);
+    }
+    if (message.expiredMs !== undefined) {
+      writer.uint32(80).uint64(message.expiredMs);
     }
     return writer;
   },
@@ -1213,6 +1225,14 @@ export const DataOp: MessageFns<DataOp> = {
             message.skipsCache = reader.bool();
             continue;
           }
+          case 10: {
+            if (tag !== 80) {
+              break;
+            }
+
+            message.expiredMs = longToNumber(reader.uint64());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1240,6 +1260,7 @@ function createBaseDataReply(): DataReply {
     code: "",
     message: "",
     expiresAtMs: undefined,
+    expiredMs: undefined,
   };
 }
 
@@ -1280,6 +1301,9 @@ export const DataReply: MessageFns<DataReply> = {
     }
     if (message.expiresAtMs !== undefined) {
       writer.uint32(96).uint64(message.expiresAtMs);
+    }
+    if (message.expiredMs !== undefined) {
+      writer.uint32(104).uint64(message.expiredMs);
     }
     return writer;
   },
@@ -1391,6 +1415,14 @@ export const DataReply: MessageFns<DataReply> = {
             }
 
             message.expiresAtMs = longToNumber(reader.uint64());
+            continue;
+          }
+          case 13: {
+            if (tag !== 104) {
+              break;
+            }
+
+            message.expiredMs = longToNumber(reader.uint64());
             continue;
           }
         }
