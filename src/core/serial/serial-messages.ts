@@ -1,6 +1,7 @@
 import type { KvError } from '../errors.js';
 import type { ClientRequest, ClientResult } from '../operations.js';
 import type { SlotRun } from '../repair/slot-map.js';
+import type { PageQuestion, PageReply } from '../scan/scan-messages.js';
 import type { Stamp, Version } from '../version/version.js';
 import type { Hash64 } from '../../stdx/hash64.js';
 
@@ -52,6 +53,13 @@ export interface AcceptorState {
   readonly open: OpenProposal | undefined;
 }
 
+/** The keys of a partition that a scan reads: those with the prefix, and a data key in [gte, lt). */
+export interface PartitionRange extends Pick<PageQuestion, 'gte' | 'lt' | 'prefix'> {
+  readonly wantsValues: boolean;
+}
+
+export type PartitionPage = Pick<PageReply, 'copies' | 'until'>;
+
 /** A replica's reply to `inspect` or `prepare`. */
 export interface PartitionState extends AcceptorState {
   readonly kind: 'state';
@@ -60,6 +68,8 @@ export interface PartitionState extends AcceptorState {
   readonly copies: readonly (Uint8Array | Version | undefined)[];
   /** The receipts that exist for the requested ids. */
   readonly receipts: readonly Receipt[];
+  /** The records in the requested range. Release 0.2.0 ignores the range. */
+  readonly page?: PartitionPage | undefined;
 }
 
 /** A step of Paxos in one partition. */
@@ -73,6 +83,7 @@ type PartitionStep =
       readonly kind: 'inspect';
       readonly keys: readonly Uint8Array[];
       readonly wantsValues: boolean;
+      readonly range?: PartitionRange | undefined;
     }
   | {
       readonly kind: 'prepare';
@@ -81,6 +92,7 @@ type PartitionStep =
       readonly ids: readonly Uint8Array[];
       /** The requests with these ids only delete, so they may use part of the disk reserve. */
       readonly onlyDeletes?: boolean | undefined;
+      readonly range?: PartitionRange | undefined;
     }
   | ({ readonly kind: 'accept' } & OpenProposal)
   /** `proposal` is set for a replica that has not accepted it. */
@@ -170,9 +182,14 @@ export function proposalBytes(proposal: Proposal | undefined): number {
 export function questionBytes(question: SerialQuestion): number {
   switch (question.kind) {
     case 'inspect':
-      return PART_BYTES + listBytes(question.keys);
+      return PART_BYTES + listBytes(question.keys) + rangeBytes(question.range);
     case 'prepare':
-      return 2 * PART_BYTES + listBytes(question.keys) + listBytes(question.ids);
+      return (
+        2 * PART_BYTES +
+        listBytes(question.keys) +
+        listBytes(question.ids) +
+        rangeBytes(question.range)
+      );
     case 'accept':
     case 'commit':
       return PART_BYTES + proposalBytes(question.proposal);
@@ -192,9 +209,13 @@ export function questionBytes(question: SerialQuestion): number {
 /** Estimates the size of an answer. It is an upper bound except for a forwarded result. */
 export function answerBytes(answer: SerialAnswer): number {
   if (answer.kind === 'state') {
-    const { open, copies, receipts } = answer;
+    const { open, copies, receipts, page } = answer;
     return (
-      2 * PART_BYTES + proposalBytes(open?.proposal) + listBytes(copies) + receiptBytes(receipts)
+      2 * PART_BYTES +
+      proposalBytes(open?.proposal) +
+      listBytes(copies) +
+      receiptBytes(receipts) +
+      pageBytes(page)
     );
   }
   if (answer.kind === 'decision') return proposalBytes(answer.proposal);
@@ -208,6 +229,16 @@ function listBytes(items: PartitionState['copies']): number {
   let bytes = 0;
   for (const item of items) bytes += PART_BYTES + (item instanceof Uint8Array ? item.length : 0);
   return bytes;
+}
+
+function rangeBytes(range: PartitionRange | undefined): number {
+  return range === undefined ? 0 : listBytes([range.gte, range.lt, range.prefix]);
+}
+
+function pageBytes(page: PartitionPage | undefined): number {
+  if (page === undefined) return 0;
+  const entries = page.copies.map(({ dataKey, bytes }) => ({ key: dataKey, value: bytes }));
+  return PART_BYTES + page.until.length + entryBytes(entries);
 }
 
 function entryBytes(entries: readonly KeyValue[]): number {

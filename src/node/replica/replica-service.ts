@@ -287,7 +287,7 @@ export class Replica implements ReplicaService {
     hlc.observe(request.stamp);
     if (request.expiredMs !== undefined && request.expiredMs > expiry.watermarkMs()) {
       void expiry.raiseWatermark(request.expiredMs).then((error) => {
-        if (error === undefined) this.#read(request, admitted, done);
+        if (error === undefined) this.#read({ ...request, expiredMs: undefined }, admitted, done);
         else done(failure(error));
       });
       return;

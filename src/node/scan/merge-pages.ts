@@ -10,12 +10,17 @@ import { compareBytes, readU32be } from '../../stdx/bytes.js';
 import { oversizedError } from '../siblings/oversized-set.js';
 import { siblingViewOf, unionOf } from '../siblings/sibling-read.js';
 import { decodeHead } from '../store/read-many.js';
-import { isBelow } from './scan-range.js';
+import { isBelow, lower } from './scan-range.js';
 
 /** A key's record, or only its head. */
 export interface Copy {
   readonly dataKey: Uint8Array;
   readonly record: StoredRecord | RecordHead;
+}
+
+/** The winning record of every matching key below `until`. */
+export interface Page extends Pick<PageReply, 'until' | 'restMs' | 'clockMs'> {
+  readonly copies: readonly Copy[];
 }
 
 interface Viewing {
@@ -25,8 +30,29 @@ interface Viewing {
 
 const NO_VALUE = new Uint8Array(0);
 
+/**
+ * Merges the replies of replicas. The page ends where the shortest ends: beyond that, a replica may
+ * hold a tombstone that it has not sent. @throws KvError KV_CORRUPT
+ */
+export function pageOf(replies: readonly PageReply[], lt: Uint8Array): Page {
+  const until = coveredBy(replies, lt);
+  return {
+    copies: replies.map((reply) => copiesOf(reply, until)).reduce(mergeCopies, []),
+    until,
+    restMs: Math.max(0, ...replies.map(({ restMs }) => restMs)),
+    clockMs: Math.max(0, ...replies.map(({ clockMs }) => clockMs)),
+  };
+}
+
+export function coveredBy(parts: readonly Pick<Page, 'until'>[], lt: Uint8Array): Uint8Array {
+  return parts.map(({ until }) => until).reduce(lower, lt);
+}
+
 /** Verifies and decodes a reply's records below `until`. @throws KvError KV_CORRUPT */
-export function copiesOf({ copies }: PageReply, until: Uint8Array): readonly Copy[] {
+export function copiesOf(
+  { copies }: Pick<PageReply, 'copies'>,
+  until: Uint8Array,
+): readonly Copy[] {
   const count = copies.findLastIndex(({ dataKey }) => isBelow(dataKey, until)) + 1;
   return copies.slice(0, count).map((copy) => {
     const record = decodeHead(copy.dataKey, copy);

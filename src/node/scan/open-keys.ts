@@ -42,8 +42,8 @@ export function listOpenKeys(
   return { copies, until: first.until, obstacle };
 }
 
-/** Returns as many distinct keys below `lt` as one page resolves, and where that page must end. */
-export function firstKeys(
+/** Returns as many distinct keys below `lt` as one reply lists, and where that reply ends. */
+function firstKeys(
   all: readonly Uint8Array[],
   lt: Uint8Array,
 ): { readonly keys: readonly Uint8Array[]; readonly until: Uint8Array } {

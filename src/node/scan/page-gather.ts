@@ -5,7 +5,6 @@ import type { Namespace, NodeId } from '../../core/metadata/cluster-metadata.js'
 import type { RepairReply } from '../../core/repair/repair-messages.js';
 import { SLOT_SIZE } from '../../core/ring/token.js';
 import type { PageQuestion, PageReply } from '../../core/scan/scan-messages.js';
-import { decodeDataKey } from '../../core/version/data-key.js';
 import { assert } from '../../stdx/assert.js';
 import type { OperationContext } from '../coordinator/operation-context.js';
 import type { ReplicaPlanCache } from '../coordinator/replica-plan-cache.js';
@@ -13,11 +12,11 @@ import type { RepairReplica } from '../repair/repair-replica.js';
 import type { SerialServices } from '../serial/wire-serial.js';
 import type { PeerDirectory } from '../services.js';
 import { dataBound } from '../store/data-range.js';
-import { copiesOf, mergeCopies, type Copy } from './merge-pages.js';
-import { firstKeys } from './open-keys.js';
+import { pageOf, type Page } from './merge-pages.js';
 import { planPage, type PagePlan } from './page-plan.js';
-import { isBelow, lower, slotsOf } from './scan-range.js';
+import { lower, slotsOf } from './scan-range.js';
 import type { PageRequest } from './scan-replica.js';
+import { SerialPage } from './serial-page.js';
 import { within } from './within.js';
 
 export interface PageGatherParts {
@@ -35,19 +34,11 @@ interface GatherTask {
   readonly deadlineMs: number;
 }
 
-/** The winning record of every matching key below `until`. */
-export interface Gathered extends Pick<PageReply, 'until' | 'restMs' | 'clockMs'> {
-  readonly copies: readonly Copy[];
-}
-
 interface Round extends PagePlan {
   readonly epoch: number;
 }
 
-/**
- * Collects one page from enough replicas for its level, replacing those that fail. The page ends
- * where the shortest reply ends: beyond that, a replica may hold a tombstone that it has not sent.
- */
+/** Collects one page from enough replicas for its level, replacing those that fail. */
 export class PageGather {
   readonly #parts: PageGatherParts;
   readonly #task: GatherTask;
@@ -59,7 +50,7 @@ export class PageGather {
   }
 
   /** @throws KvError */
-  async run(): Promise<Gathered> {
+  async run(): Promise<Page> {
     const { router } = this.#parts.context;
     const { level, question } = this.#task;
     // Each turn either rules out a node or uses up a replan.
@@ -90,34 +81,24 @@ export class PageGather {
     throw new KvError('KV_NAMESPACE_UNKNOWN', `namespace ${name} was dropped during the scan`);
   }
 
-  /**
-   * Returns undefined if a replica failed. Open proposals are listed before any record is read,
-   * and by the same replicas; SERIAL.md gives the reason.
-   */
-  async #gather(round: Round): Promise<Gathered | undefined> {
-    const { namespace, question } = this.#task;
-    const lt = lower(question.lt, dataBound(namespace.id, round.endSlot * SLOT_SIZE));
-    const listed =
-      namespace.mode === 'serial'
-        ? await this.#askAll(round, { ...question, lt, content: 'open' })
-        : [];
-    if (listed === undefined) return undefined;
-    const open = firstKeys(
-      listed.flatMap(({ copies }) => copies.map(({ dataKey }) => dataKey)),
-      coveredBy(listed, lt),
-    );
-    const replies = await this.#askAll(round, { ...question, lt: open.until });
-    if (replies === undefined) return undefined;
-    const until = coveredBy(replies, open.until);
-    const decided = await Promise.all(
-      open.keys.filter((key) => isBelow(key, until)).map((key) => this.#readDecided(key)),
-    );
-    return {
-      copies: replies.map((reply) => copiesOf(reply, until)).reduce(mergeCopies, decided.flat()),
-      until,
-      restMs: Math.max(0, ...replies.map(({ restMs }) => restMs)),
-      clockMs: Math.max(0, ...replies.map(({ clockMs }) => clockMs)),
+  /** Returns undefined if a replica failed. */
+  async #gather(round: Round): Promise<Page | undefined> {
+    const { namespace, deadlineMs } = this.#task;
+    const lt = lower(this.#task.question.lt, dataBound(namespace.id, round.endSlot * SLOT_SIZE));
+    const question = { ...this.#task.question, lt };
+    if (namespace.mode !== 'serial') {
+      const replies = await this.#askAll(round, question);
+      return replies && pageOf(replies, lt);
+    }
+    const spareMs = this.#remainingMs() / 2;
+    const parts = {
+      namespace: namespace.id,
+      coordinator: this.#parts.serial.coordinator,
+      ask: (asked: GatherTask['question']) => this.#askAll(round, asked),
+      deadlineMs,
+      hasTime: () => this.#remainingMs() > spareMs,
     };
+    return await new SerialPage(parts, question).read();
   }
 
   async #askAll(
@@ -165,21 +146,7 @@ export class PageGather {
     return await link.repair(request, timeoutMs);
   }
 
-  #readDecided(dataKey: Uint8Array): Promise<readonly Copy[]> {
-    const query = { deadlineMs: this.#task.deadlineMs, ...decodeDataKey(dataKey) };
-    return new Promise((resolve, reject) => {
-      this.#parts.serial.coordinator.readRecord(query, (result) => {
-        if (result instanceof KvError) reject(result);
-        else resolve(result.record === undefined ? [] : [{ dataKey, record: result.record }]);
-      });
-    });
-  }
-
   #remainingMs(): number {
     return this.#task.deadlineMs - this.#parts.context.clock.monotonicMs();
   }
-}
-
-function coveredBy(replies: readonly PageReply[], lt: Uint8Array): Uint8Array {
-  return replies.map(({ until }) => until).reduce(lower, lt);
 }

@@ -21,8 +21,9 @@ import type { SlotChecks } from './slot-checks.js';
 
 export interface PageReadParts {
   readonly store: Pick<Store, 'scanHeads' | 'readSystem' | 'read'>;
-  readonly hashTree: Pick<HashTree, 'roots' | 'leaves'>;
-  readonly checks: SlotChecks;
+  /** Without these, the read does not notice records that a damaged index hides. */
+  readonly hashTree?: Pick<HashTree, 'roots' | 'leaves'>;
+  readonly checks?: SlotChecks;
   /** Starts healing an unreadable record from a quorum of the other owners. */
   readonly heal: (copy: DataKey) => void;
 }
@@ -67,15 +68,16 @@ export class PageRead {
   /** @throws KvError if the store has failed or is closing */
   async run(): Promise<LocalPage> {
     const { namespace, question } = this.#task;
+    const { hashTree } = this.#parts;
     const differing: number[] = [];
     for (const run of question.runs) {
       const range = intersect(dataOfSlots(namespace, run), { gte: question.gte, lt: this.#until });
       if (!isBelow(range.gte, range.lt)) continue;
       const seen = await this.#walk(range);
       if (!isBelow(range.gte, this.#until)) break;
+      if (hashTree === undefined) continue;
       const walked = slotsOf({ gte: range.gte, lt: lower(range.lt, this.#until) });
-      for (const slot of await seen.differing(this.#parts.hashTree, namespace, walked))
-        differing.push(slot);
+      for (const slot of await seen.differing(hashTree, namespace, walked)) differing.push(slot);
     }
     await this.#verify(differing);
     await this.#loadValues();
@@ -115,7 +117,7 @@ export class PageRead {
 
   async #verify(slots: readonly number[]): Promise<void> {
     const { namespace } = this.#task;
-    const doubt = await this.#parts.checks.firstInDoubt(namespace, slots);
+    const doubt = await this.#parts.checks?.firstInDoubt(namespace, slots);
     if (doubt === undefined) return;
     const token = doubt.slot * SLOT_SIZE;
     // An unreadable record could mask hidden ones, so its whole slot is in doubt.

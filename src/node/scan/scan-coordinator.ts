@@ -2,7 +2,7 @@ import { KvError } from '../../core/errors.js';
 import { FEATURES, waitsForUpgrade } from '../../core/features.js';
 import type { Member, Namespace } from '../../core/metadata/cluster-metadata.js';
 import { levelRefusal } from '../../core/mode-rules.js';
-import { RING_SIZE, SLOT_COUNT, SLOT_SIZE, slotOf } from '../../core/ring/token.js';
+import { RING_SIZE, SLOT_COUNT, SLOT_SIZE, slotOf, tokenOf } from '../../core/ring/token.js';
 import {
   decodeCursor,
   encodeCursor,
@@ -25,8 +25,8 @@ import { Semaphore } from '../../stdx/semaphore.js';
 import { RequestValidator, type RequestValidatorParts } from '../coordinator/request-validation.js';
 import { anyRead } from '../coordinator/route.js';
 import { dataBound } from '../store/data-range.js';
-import { entryOf } from './merge-pages.js';
-import { PageGather, type Gathered, type PageGatherParts } from './page-gather.js';
+import { entryOf, type Page } from './merge-pages.js';
+import { PageGather, type PageGatherParts } from './page-gather.js';
 import { SCAN_LIMITS } from './scan-limits.js';
 import { higher, isBelow, lower, rangeOf, type DataRange } from './scan-range.js';
 
@@ -228,8 +228,8 @@ function questionOf({
 
 /** Takes the live keys that pass the age filter, until the page is full. */
 function fill(
-  { filter, cursor, keysOnly, limit }: Admitted,
-  { copies, until }: Gathered,
+  { namespace, filter, cursor, keysOnly, limit }: Admitted,
+  { copies, until }: Page,
   nowMs: number,
 ): Filled {
   const entries: ScannedKey[] = [];
@@ -243,11 +243,22 @@ function fill(
     // A replica's last record may exceed its budget. Allowing for that avoids reading it twice.
     const isFull =
       bytes >= SCAN_LIMITS.pageBytes || (bytes > 0 && bytes + size > 2 * SCAN_LIMITS.pageBytes);
-    if (entries.length === limit || isFull) return { entries, until: copy.dataKey };
+    if (entries.length === limit || isFull)
+      return namespace.mode === 'serial'
+        ? beforeToken(entries, copy.dataKey)
+        : { entries, until: copy.dataKey };
     bytes += size;
     entries.push(entry);
   }
   return { entries, until };
+}
+
+/** Leaves the keys that share the token of `next` to the next page, unless they are all there is. */
+function beforeToken(entries: readonly ScannedKey[], next: Uint8Array): Filled {
+  const { namespace, token } = decodeDataKey(next);
+  const count = entries.findLastIndex(({ key }) => tokenOf(key) !== token) + 1;
+  if (count === 0) return { entries, until: next };
+  return { entries: entries.slice(0, count), until: dataBound(namespace, token) };
 }
 
 function resultOf(

@@ -12,8 +12,12 @@ export const SCAN_LIMITS = {
   spanSlots: SLOT_COUNT / 8,
   nodes: 8,
   runs: 64,
-  /** Keys with an open Paxos proposal in one page. Each takes a serial read. */
-  openKeys: 32,
+  /** Keys with an open Paxos proposal in one reply. */
+  openKeys: 256,
+  /** Partitions of one page that are being written. Each takes a serial read. */
+  snapshots: 32,
+  /** The most records, tombstones included, that a page reads to keep a serial partition whole. */
+  partitionRecords: 10_000,
   /** Pages that a node coordinates at a time, and how many more may wait. */
   coordinated: { permits: 16, maxWaiting: 256 },
   /** Pages that a node reads at a time as a replica. */

@@ -16,7 +16,7 @@ import { pageBudget, SCAN_LIMITS, type PageBudget } from './scan-limits.js';
 import { isBelow, lower } from './scan-range.js';
 import { SlotChecks } from './slot-checks.js';
 
-export interface ScanReplicaParts extends Pick<PageReadParts, 'hashTree' | 'heal'> {
+export interface ScanReplicaParts extends Required<Pick<PageReadParts, 'hashTree' | 'heal'>> {
   readonly clock: Clock;
   readonly expiry: ExpiryClock;
   readonly store: Store;

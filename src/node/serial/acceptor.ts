@@ -3,7 +3,9 @@ import {
   answerBytes,
   proposalBytes,
   type OpenProposal,
+  type PartitionPage,
   type PartitionQuestion,
+  type PartitionRange,
   type PartitionState,
   type Proposal,
   type Receipt,
@@ -62,6 +64,7 @@ export interface AcceptorParts {
   readonly lanes: Lanes;
   readonly gate: BallotGate;
   readonly filter: ReceiptFilter;
+  readonly readRange: (address: PartitionAddress, range: PartitionRange) => Promise<PartitionPage>;
   readonly isOwned: (address: PartitionAddress) => boolean;
 }
 
@@ -76,7 +79,7 @@ const NO_IDS: readonly Uint8Array[] = [];
 export type Answered = (answer: SerialAnswer | KvError) => void;
 
 /** What a reply to `inspect` or `prepare` needs from the store. */
-type Read = Pick<PartitionState, 'copies' | 'receipts'>;
+type Read = Pick<PartitionState, 'copies' | 'receipts' | 'page'>;
 
 /** A decided change. Submit its write before any await, and call `applied` when it is durable. */
 interface Change {
@@ -229,9 +232,14 @@ export class Acceptor {
     const { filter } = this.#parts;
     const isPrepare = question.kind === 'prepare';
     const ids = isPrepare ? question.ids.filter((id) => !filter.isAbsent(id)) : NO_IDS;
-    const { keys } = question;
-    if (lane.isLoaded && keys.length + ids.length === 0) return undefined;
-    return this.#readAll(lane, { keys, ids, wantsValues: isPrepare || question.wantsValues });
+    const { keys, range } = question;
+    if (lane.isLoaded && keys.length + ids.length === 0 && range === undefined) return undefined;
+    return this.#readAll(lane, {
+      keys,
+      ids,
+      range,
+      wantsValues: isPrepare || question.wantsValues,
+    });
   }
 
   async #readAll(
@@ -239,6 +247,7 @@ export class Acceptor {
     {
       keys,
       ids,
+      range,
       wantsValues,
     }: Omit<Question<'inspect'>, 'kind'> & Pick<Question<'prepare'>, 'ids'>,
   ): Promise<Read> {
@@ -249,16 +258,19 @@ export class Acceptor {
     if (keys.length > 0)
       reads.push(this.#readCopies(address, keys, wantsValues).then((read) => copies.push(...read)));
     for (const id of ids) reads.push(this.#findReceipt(address, id, receipts));
+    let page: PartitionPage | undefined;
+    if (range !== undefined)
+      reads.push(this.#parts.readRange(address, range).then((read) => (page = read)));
     // Wait even after a failure: a load that outlived its turn could overwrite a newer head.
     for (const read of await Promise.allSettled(reads))
       if (read.status === 'rejected') throw read.reason;
-    return { copies, receipts };
+    return { copies, receipts, page };
   }
 
   #report(
     lane: Lane,
     question: Question<'inspect' | 'prepare'>,
-    { copies, receipts }: Read,
+    { copies, receipts, page }: Read,
   ): SerialAnswer {
     const { state, gate } = this.#parts;
     const { address } = lane;
@@ -275,6 +287,7 @@ export class Acceptor {
       watermarkMs: state.watermarkOf(address),
       copies,
       receipts,
+      page,
     };
     checkSize(answerBytes(answer) - proposalBytes(open?.proposal));
     if (!isPrepare) return answer;

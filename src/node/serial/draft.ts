@@ -1,5 +1,10 @@
 import { KvError } from '../../core/errors.js';
-import type { KeyValue, PartitionState, Receipt } from '../../core/serial/serial-messages.js';
+import type {
+  KeyValue,
+  PartitionRange,
+  PartitionState,
+  Receipt,
+} from '../../core/serial/serial-messages.js';
 import type { PartitionAddress } from '../../core/serial/state-format.js';
 import {
   conditionsRefusal,
@@ -23,6 +28,7 @@ import type { ExpiryClock } from '../store/expiry-clock.js';
 import { ballotAt, higherOf, isAbove, type Survey } from './paxos-rules.js';
 import { encodeResult, isUserId, resultOf } from './receipts.js';
 import { SERIAL_LIMITS } from './serial-limits.js';
+import { snapshotOf, type Snapshot } from './snapshot.js';
 
 /** A transaction and the identity that makes its retries safe. */
 export interface Write extends Transaction {
@@ -39,6 +45,7 @@ export interface Write extends Transaction {
 export type Command =
   | Write
   | { readonly kind: 'read'; readonly key: Uint8Array }
+  | { readonly kind: 'scan'; readonly range: PartitionRange }
   /** Decides a proposal, so that every earlier one is committed on a quorum or can never apply. */
   | { readonly kind: 'settle'; readonly fallback?: Fallback | undefined };
 
@@ -58,6 +65,7 @@ export type Effect =
       readonly untilMs: number;
       readonly isRepeat: boolean;
     }
+  | { readonly kind: 'scanned'; readonly snapshot: Snapshot | undefined }
   | { readonly kind: 'settled' }
   | { readonly kind: 'refused'; readonly error: KvError };
 
@@ -66,6 +74,7 @@ export interface DraftBasis {
   readonly address: PartitionAddress;
   readonly defaultTtlMs: number | undefined;
   readonly keys: readonly Uint8Array[];
+  readonly range?: PartitionRange | undefined;
   readonly states: readonly (PartitionState | undefined)[];
   readonly survey: Survey;
   /** The highest hybrid clock among the replies and the coordinator. It may be seconds ahead. */
@@ -95,6 +104,7 @@ export class Draft {
   readonly #receipts = new Map<string, Receipt>();
   /** The expiry times of keys that still need a decided tombstone. */
   readonly #expired: { readonly key: Uint8Array; readonly expiresAtMs: number }[] = [];
+  readonly #snapshot: Snapshot | undefined;
   #newest: Version;
   #needsDecision: boolean;
   /** The clock is read once, so that the values of one transaction expire together. */
@@ -109,6 +119,8 @@ export class Draft {
     this.#needsDecision = !survey.isAgreed;
     for (const state of states) if (state !== undefined) this.#learn(state.receipts);
     if (survey.proposal !== undefined) this.#learn(survey.proposal.receipts);
+    this.#snapshot = basis.range && snapshotOf(basis, basis.range);
+    for (const { record } of this.#snapshot?.copies ?? []) this.#dependOn(record.version);
     if (keys.length === 0) return;
     const open = new Map(survey.proposal?.records.map(({ key, value }) => [byteText(key), value]));
     for (const [at, key] of keys.entries()) {
@@ -150,6 +162,7 @@ export class Draft {
   /** Runs a command. A write gives `version` to its records. */
   run(command: Command, version: Version): Effect {
     if (command.kind === 'write') return this.#write(command, version);
+    if (command.kind === 'scan') return { kind: 'scanned', snapshot: this.#snapshot };
     if (command.kind === 'read')
       return {
         kind: 'read',

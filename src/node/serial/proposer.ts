@@ -1,4 +1,5 @@
 import { KvError } from '../../core/errors.js';
+import type { PartitionRange } from '../../core/serial/serial-messages.js';
 import type { PartitionAddress } from '../../core/serial/state-format.js';
 import { transactionBytes } from '../../core/transaction.js';
 import type { Version } from '../../core/version/version.js';
@@ -44,7 +45,7 @@ interface Waiting {
   mayApply: boolean;
   /** The versions that this write had in such proposals. */
   proposed: readonly Version[];
-  /** Its batch failed for a reason that may concern only one of the commands. */
+  /** It ends its batch, for example after a failure that may concern only one of the commands. */
   runsAlone: boolean;
   inspections: number;
   failures: number;
@@ -84,7 +85,8 @@ export class Proposer {
       timer: new OperationTimer({ onTimer }),
       mayApply: false,
       proposed: NO_VERSIONS,
-      runsAlone: false,
+      // A ballot reads one range.
+      runsAlone: submission.command.kind === 'scan',
       inspections: 0,
       failures: 0,
     };
@@ -154,7 +156,7 @@ export class Proposer {
       traces,
     });
     const isRead = batch.every(
-      (one) => one.submission.command.kind === 'read' && one.inspections < INSPECTIONS,
+      (one) => operationOf(one) === 'read' && one.inspections < INSPECTIONS,
     );
     const hasQuorum = await (isRead
       ? this.#inspect(round, batch)
@@ -165,7 +167,7 @@ export class Proposer {
   /** Serves reads in one round trip if the partition is at rest. Returns whether a quorum replied. */
   async #inspect(round: Round, batch: readonly Waiting[]): Promise<boolean> {
     this.#round = round;
-    const basis = await round.inspect(keysOf(batch));
+    const basis = await round.inspect(keysOf(batch), rangeOf(batch));
     if (basis === undefined) return false;
     const { isDecided, isAgreed } = basis.survey;
     const draft = isDecided && isAgreed ? new Draft(basis) : undefined;
@@ -189,7 +191,8 @@ export class Proposer {
     this.#round = round;
     const onlyDeletes = ids.length > 0 && !batch.some(addsValue);
     const keys = keysOf(batch);
-    const basis = await round.prepare({ kind: 'prepare', ballot, keys, ids, onlyDeletes });
+    const range = rangeOf(batch);
+    const basis = await round.prepare({ kind: 'prepare', ballot, keys, ids, onlyDeletes, range });
     if (basis === undefined) return false;
     const { isDecided, proposal, watermarkMs } = basis.survey;
     if (fallbackOf(batch[0]!) === 'carry') {
@@ -363,7 +366,13 @@ function addsValue({ submission: { command } }: Waiting): boolean {
 }
 
 function operationOf({ submission }: Waiting): OperationKind {
-  return submission.command.kind === 'read' ? 'read' : 'write';
+  const { kind } = submission.command;
+  return kind === 'read' || kind === 'scan' ? 'read' : 'write';
+}
+
+function rangeOf(batch: readonly Waiting[]): PartitionRange | undefined {
+  const { command } = batch.at(-1)!.submission;
+  return command.kind === 'scan' ? command.range : undefined;
 }
 
 function keysOf(batch: readonly Waiting[]): readonly Uint8Array[] {

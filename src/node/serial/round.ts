@@ -7,6 +7,7 @@ import {
   proposalBytes,
   type OpenProposal,
   type PartitionQuestion,
+  type PartitionRange,
   type PartitionState,
   type Proposal,
 } from '../../core/serial/serial-messages.js';
@@ -97,7 +98,10 @@ export class Round implements Electorate {
   }
 
   /** Reads a quorum without a promise. Returns undefined if no quorum replies. */
-  async inspect(keys: readonly Uint8Array[]): Promise<DraftBasis | undefined> {
+  async inspect(
+    keys: readonly Uint8Array[],
+    range?: PartitionRange,
+  ): Promise<DraftBasis | undefined> {
     const { order, voters } = this;
     const hasQuorum = await this.#run({
       wanted: 'state',
@@ -106,14 +110,14 @@ export class Round implements Electorate {
         const wantsValues =
           replica === order[0] ||
           voters.isQuorum((other) => other !== replica && this.poll.askedAtMs[other] !== undefined);
-        this.#send(replica, { kind: 'inspect', keys, wantsValues }, done);
+        this.#send(replica, { kind: 'inspect', keys, wantsValues, range }, done);
       },
       isEnough: (poll) => {
         const { isDecided, isAgreed } = surveyOf(statesOf(poll), voters.isQuorum);
         return isDecided && isAgreed;
       },
     });
-    return hasQuorum ? this.#basisOf(keys) : undefined;
+    return hasQuorum ? this.#basisOf(keys, range) : undefined;
   }
 
   /** Collects promises. Returns undefined if no quorum gives one. */
@@ -127,7 +131,7 @@ export class Round implements Electorate {
         this.#send(replica, question, done);
       },
     });
-    return hasQuorum ? this.#basisOf(question.keys) : undefined;
+    return hasQuorum ? this.#basisOf(question.keys, question.range) : undefined;
   }
 
   /** Proposes to all voters and returns whether a quorum accepted. Commits follow in the background. */
@@ -207,7 +211,7 @@ export class Round implements Electorate {
     return this.#poll.run();
   }
 
-  #basisOf(keys: readonly Uint8Array[]): DraftBasis {
+  #basisOf(keys: readonly Uint8Array[], range: PartitionRange | undefined): DraftBasis {
     const states = statesOf(this.poll);
     const survey = surveyOf(states, this.voters.isQuorum);
     const { hlc, expiry } = this.context;
@@ -217,6 +221,7 @@ export class Round implements Electorate {
       address: this.#task.address,
       defaultTtlMs: this.voters.namespace.defaultTtlMs,
       keys,
+      range,
       states,
       survey,
       nowMs: hlc.read().ms,

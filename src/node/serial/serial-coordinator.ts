@@ -8,6 +8,7 @@ import {
   type WriteRequest,
 } from '../../core/operations.js';
 import { partitionOf, tokenOf } from '../../core/ring/token.js';
+import type { PartitionRange } from '../../core/serial/serial-messages.js';
 import type { PartitionAddress } from '../../core/serial/state-format.js';
 import { valueRefusal } from '../../core/size-refusals.js';
 import type { Transaction } from '../../core/transaction.js';
@@ -25,6 +26,7 @@ import { Proposer, type Completed, type Submission } from './proposer.js';
 import { encodeId, hashOf } from './receipts.js';
 import type { ProposerParts, Round } from './round.js';
 import { SERIAL_LIMITS } from './serial-limits.js';
+import type { Snapshot } from './snapshot.js';
 
 /** A validated client request. Times are monotonic. */
 export interface SerialOperation {
@@ -38,6 +40,13 @@ export interface SerialOperation {
 export interface HealingRead {
   readonly record: StoredRecord | undefined;
   readonly route: { readonly plan: ReplicaPlan };
+}
+
+interface SnapshotQuery {
+  readonly namespace: number;
+  readonly key: Uint8Array;
+  readonly range: PartitionRange;
+  readonly deadlineMs: number;
 }
 
 type Done = (result: ClientResult | KvError) => void;
@@ -153,6 +162,25 @@ export class SerialCoordinator {
         }
       },
     });
+  }
+
+  /**
+   * Reads a range of the partition of `key` at one instant. Returns undefined if a voter is too old
+   * for that. @throws KvError
+   */
+  async readSnapshot({
+    namespace,
+    key,
+    range,
+    deadlineMs,
+  }: SnapshotQuery): Promise<Snapshot | undefined> {
+    const result = await new Promise<Completed | KvError>((done) => {
+      const command = { kind: 'scan', range } as const;
+      this.#submit(addressOf(namespace, key), { command, deadlineMs, trace: undefined, done });
+    });
+    if (result instanceof KvError) throw result;
+    assert(result.effect.kind === 'scanned', 'a scan has the effect of a scan');
+    return result.effect.snapshot;
   }
 
   /** Fails the operations in progress. Abort `stopping` first. */

@@ -19,6 +19,7 @@ import { CommitQueue } from './commit-queue.js';
 import { ReceiptFilter } from './receipt-filter.js';
 import { serialMetrics } from './serial-metrics.js';
 import { SerialReplica, type SerialReplicaParts } from './serial-replica.js';
+import { readRange } from './snapshot.js';
 import { StateStore } from './state-store.js';
 import { Upkeep } from './upkeep.js';
 
@@ -69,7 +70,10 @@ export function wireSerial(foundation: NodeFoundation, parts: SerialParts): Seri
     state: new StateStore(store, parts.heal),
     gate: new BallotGate({ ...foundation, settings }),
   };
-  const acceptor = new Acceptor(shared);
+  const acceptor = new Acceptor({
+    ...shared,
+    readRange: (address, range) => readRange(shared, address, range),
+  });
   const replica = new SerialReplica({
     ...shared,
     acceptor,

@@ -4,10 +4,13 @@ import { FieldReader, FieldWriter, MalformedFields } from '../../core/serial/fie
 import {
   answerBytes,
   questionBytes,
+  type PartitionPage,
+  type PartitionRange,
   type PartitionState,
   type SerialAnswer,
   type SerialQuestion,
 } from '../../core/serial/serial-messages.js';
+import { DATA_KEY_HEADER } from '../../core/version/data-key.js';
 import { BadFrame } from './bad-frame.js';
 import { clientOpBytes, decodeClientFrame, writeClientOp } from './client-frame.js';
 import { ProtoWriter } from './proto-writer.js';
@@ -68,10 +71,12 @@ function writeQuestion(fields: FieldWriter, question: SerialQuestion): FieldWrit
   const bytes = (value: Uint8Array): FieldWriter => fields.bytes(value);
   switch (question.kind) {
     case 'inspect':
-      return fields.list(question.keys, bytes).u8(Number(question.wantsValues));
+      fields.list(question.keys, bytes).u8(Number(question.wantsValues));
+      return writeRange(fields, question.range);
     case 'prepare': {
       const ids = question.onlyDeletes === true ? [...question.ids, ONLY_DELETES] : question.ids;
-      return fields.version(question.ballot).list(question.keys, bytes).list(ids, bytes);
+      fields.version(question.ballot).list(question.keys, bytes).list(ids, bytes);
+      return writeRange(fields, question.range);
     }
     case 'accept':
       return fields.version(question.ballot).proposal(question.proposal);
@@ -108,11 +113,17 @@ function readQuestion(fields: FieldReader): SerialQuestion {
   if (kind === undefined) throw new MalformedFields('an unknown kind');
   switch (kind) {
     case 'inspect':
-      return { kind, keys: fields.list(bytes), wantsValues: fields.u8() !== 0 };
+      return {
+        kind,
+        keys: fields.list(bytes),
+        wantsValues: fields.u8() !== 0,
+        range: readRange(fields),
+      };
     case 'prepare': {
       const [ballot, keys, ids] = [fields.version(), fields.list(bytes), fields.list(bytes)];
-      if (ids.at(-1)?.length !== 0) return { kind, ballot, keys, ids };
-      return { kind, ballot, keys, ids: ids.slice(0, -1), onlyDeletes: true };
+      const range = readRange(fields);
+      if (ids.at(-1)?.length !== 0) return { kind, ballot, keys, ids, range };
+      return { kind, ballot, keys, ids: ids.slice(0, -1), onlyDeletes: true, range };
     }
     case 'accept':
       return { kind, ballot: fields.version(), proposal: fields.proposal() };
@@ -141,6 +152,19 @@ function readQuestion(fields: FieldReader): SerialQuestion {
     case 'forward':
       return { kind, request: only(decodeClientFrame(fields.raw()).ops).request };
   }
+}
+
+function writeRange(fields: FieldWriter, range: PartitionRange | undefined): FieldWriter {
+  if (range === undefined) return fields;
+  return fields.bytes(range.gte).bytes(range.lt).bytes(range.prefix).u8(Number(range.wantsValues));
+}
+
+function readRange(fields: FieldReader): PartitionRange | undefined {
+  if (fields.isDone) return undefined;
+  const [gte, lt, prefix] = [fields.bytes(), fields.bytes(), fields.bytes()];
+  if (Math.min(gte.length, lt.length) < DATA_KEY_HEADER)
+    throw new MalformedFields('an invalid range');
+  return { gte, lt, prefix, wantsValues: fields.u8() !== 0 };
 }
 
 function readRun(fields: FieldReader): SlotRun {
@@ -187,7 +211,13 @@ function writeState(fields: FieldWriter, state: PartitionState): FieldWriter {
     else if (copy instanceof Uint8Array) fields.u8(COPY.record).bytes(copy);
     else fields.u8(COPY.version).version(copy);
   });
-  return fields.receipts(state.receipts);
+  fields.receipts(state.receipts);
+  if (state.page === undefined) return fields;
+  return fields
+    .list(state.page.copies, ({ dataKey, bytes, length }) =>
+      fields.bytes(dataKey).bytes(bytes).u32(length),
+    )
+    .bytes(state.page.until);
 }
 
 /** @throws BadFrame if the answer is malformed */
@@ -231,6 +261,18 @@ function readState(fields: FieldReader): PartitionState {
       return tag === COPY.record ? fields.bytes() : fields.version();
     }),
     receipts: fields.receipts(),
+    page: fields.isDone ? undefined : readPage(fields),
+  };
+}
+
+function readPage(fields: FieldReader): PartitionPage {
+  return {
+    copies: fields.list(() => ({
+      dataKey: fields.bytes(),
+      bytes: fields.bytes(),
+      length: fields.u32(),
+    })),
+    until: fields.bytes(),
   };
 }
 

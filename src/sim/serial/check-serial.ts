@@ -14,9 +14,10 @@ export type Change = { readonly cell: Cell } &
   /** An empty value deletes the key. */
   ({ readonly set: string; readonly ttlMs?: number | undefined } | { readonly add: number });
 
-/** A read of one cell, or a transaction. */
+/** A read of one cell, a scan of all, or a transaction. */
 export interface SerialIntent {
   readonly get?: Cell | undefined;
+  readonly isScan?: boolean | undefined;
   readonly tests?: readonly Test[] | undefined;
   readonly changes?: readonly Change[] | undefined;
 }
@@ -24,6 +25,8 @@ export interface SerialIntent {
 export type SerialOutcome =
   /** A read, or a failed condition, which shows its key. */
   | { readonly kind: 'saw'; readonly cell: Cell; readonly value: string; readonly version: string }
+  /** The counters that a scan returned. It skips the register, because it stores no expiry. */
+  | { readonly kind: 'scanned'; readonly a: string; readonly b: string; readonly version: '' }
   | { readonly kind: 'applied'; readonly sums: readonly number[]; readonly version: string }
   | { readonly kind: 'not_applied' | 'unknown'; readonly code: string };
 
@@ -55,6 +58,8 @@ const PARTITION: Model<string, Step> = {
   step: (state, { get, tests = [], changes = [], outcome }) => {
     const values = state.split(',');
     const valueOf = (cell: Cell): string => values[CELLS.indexOf(cell)]!;
+    if (outcome?.kind === 'scanned')
+      return valueOf('a') === outcome.a && valueOf('b') === outcome.b ? state : undefined;
     const failed = tests.find((test) => !holds(test, valueOf(test.cell)));
     if (outcome?.kind === 'saw')
       return (get ?? failed?.cell) === outcome.cell && valueOf(outcome.cell) === outcome.value
@@ -182,6 +187,7 @@ export function noteOf({
 export function describeCall({
   client,
   get,
+  isScan = false,
   tests = [],
   changes = [],
   startMs,
@@ -190,6 +196,7 @@ export function describeCall({
 }: SerialCall): string {
   const parts = [
     ...(get === undefined ? [] : [`get ${get}`]),
+    ...(isScan ? ['scan'] : []),
     ...tests.map(
       (test) => `if ${test.cell}${'is' in test ? `="${test.is}"` : `>=${test.atLeast}`}`,
     ),
@@ -197,17 +204,17 @@ export function describeCall({
       (change) => `${change.cell}${'set' in change ? `:="${change.set}"` : `+=${change.add}`}`,
     ),
   ];
-  const details =
-    outcome.kind === 'saw'
-      ? [`${outcome.cell}="${outcome.value}"`]
-      : outcome.kind === 'applied'
-        ? outcome.sums
-        : [outcome.code];
   return [
     client,
     ...parts,
     `(${Math.floor(startMs)}-${Math.ceil(endMs)} ms) ->`,
     outcome.kind,
-    ...details,
+    ...detailsOf(outcome),
   ].join(' ');
+}
+
+function detailsOf(outcome: SerialOutcome): readonly (string | number)[] {
+  if (outcome.kind === 'saw') return [`${outcome.cell}="${outcome.value}"`];
+  if (outcome.kind === 'scanned') return [`a="${outcome.a}"`, `b="${outcome.b}"`];
+  return outcome.kind === 'applied' ? outcome.sums : [outcome.code];
 }

@@ -17,7 +17,7 @@ export class IdCalls {
 
   /** Runs an order, and counts its result. An order without an id must never be marked. */
   async perform(client: KvClient, order: SerialOrder): Promise<SerialOutcome> {
-    if (order.get !== undefined) return await perform(client, order);
+    if (order.get !== undefined || order.isScan === true) return await perform(client, order);
     const id = order.id ?? `(generated) ${this.#tallies.size}`;
     const tally = this.#tallies.get(id) ?? {
       key: order.partition,

@@ -55,6 +55,7 @@ export function keyOf(partition: string, cell: Cell): string {
 /** Runs an order through the client library. */
 export async function perform(client: KvClient, order: SerialOrder): Promise<SerialOutcome> {
   try {
+    if (order.isScan === true) return await scan(client, order.partition);
     if (order.get === undefined) {
       const written = await write(client, order);
       order.onWritten?.(written.repeated === true);
@@ -67,6 +68,17 @@ export async function perform(client: KvClient, order: SerialOrder): Promise<Ser
     if (!(error instanceof KvError)) throw error;
     return outcomeOf(order, error);
   }
+}
+
+async function scan(client: KvClient, tag: string): Promise<SerialOutcome> {
+  const values = new Map<string, string>();
+  for await (const { entries } of client.scan({ tag, namespace: NAMESPACE }).pages()) {
+    // Only one page is a snapshot, and a slow one may end early.
+    if (values.size > 0 && entries.length > 0) return { kind: 'not_applied', code: 'two pages' };
+    for (const entry of entries) values.set(entry.keyText(), entry.text());
+  }
+  const [a = '', b = ''] = [values.get(keyOf(tag, 'a')), values.get(keyOf(tag, 'b'))];
+  return { kind: 'scanned', a, b, version: '' };
 }
 
 interface Result {

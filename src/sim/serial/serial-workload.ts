@@ -33,7 +33,7 @@ const SETTLE_MS = 6 * LIMITS.clientTotalMs;
 const READS = 5;
 const READ_AGAIN_MS = 3_000;
 
-/** Reads, conditional writes, additions and transfers, checked for linearizability. */
+/** Reads, scans, conditional writes, additions and transfers, checked for linearizability. */
 export class SerialWorkload implements ModeWorkload {
   readonly #parts: ModeParts;
   readonly #histories = new Map<string, SerialCall[]>();
@@ -119,7 +119,7 @@ export class SerialWorkload implements ModeWorkload {
     const calls = this.#calls();
     const count = (kind: SerialOutcome['kind']): number =>
       calls.filter(({ outcome }) => outcome.kind === kind).length;
-    const acknowledged = count('saw') + count('applied');
+    const acknowledged = count('saw') + count('scanned') + count('applied');
     return {
       operations: {
         total: calls.length,
@@ -235,7 +235,8 @@ export class SerialWorkload implements ModeWorkload {
 }
 
 function chooseIntent(name: string, history: readonly SerialCall[], random: Random): SerialIntent {
-  if (random.nextFloat() < 0.4) return { get: pick(CELLS, random) };
+  const share = random.nextFloat();
+  if (share < 0.4) return share < 0.1 ? { isScan: true } : { get: pick(CELLS, random) };
   const note = history.map(noteOf).findLast((one) => one !== undefined) ?? { is: '' };
   const [from, to] = pick(
     [

@@ -1,5 +1,4 @@
 import { expect, it } from 'vitest';
-import { SCAN_LIMITS } from '../../../src/node/scan/scan-limits.js';
 import { NAMESPACE } from '../../../src/sim/serial/serial-calls.js';
 import { clientAddressOf } from '../../../src/sim/sim-machine.js';
 import { utf8Decode } from '../../../src/stdx/bytes.js';
@@ -36,7 +35,7 @@ it('a scan shows a serial transaction that was acknowledged but never committed'
   const through = (name: string) =>
     stage.client(`c-${name}`, { endpoints: [clientAddressOf(name)], routing: 'any' }).client;
   const [writer, where] = [through(X), { namespace: NAMESPACE }];
-  const [gone = '', ...keys] = keysOf(SCAN_LIMITS.openKeys + 5, `{${stage.partition}}`);
+  const [gone = '', ...keys] = keysOf(100, `{${stage.partition}}`);
   await stage.run(writer.put(gone, 'v', where));
   await stage.scheduler.advance(100);
   stage.muteOwners();

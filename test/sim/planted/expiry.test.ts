@@ -15,12 +15,12 @@ const CRASHES = [4_000, 8_000, 12_000, 16_000].map((atMs, i): ScheduledFault => 
   atMs,
   fault: { kind: 'crash', node: NODES[i % 3]!, forMs: 100, underWay: 'lost' },
 }));
-/** All clocks jump ahead together, and back a second later. */
-const SWINGS = [4_000, 8_000, 12_000, 16_000]
+/** All clocks jump ahead together, and back soon after. */
+const SWINGS = [10_000, 19_000, 28_000, 37_000]
   .flatMap((atMs) =>
     NODES.flatMap((machine): ScheduledFault[] => [
-      { atMs, fault: { kind: 'clock-jump', machine, byMs: 4_000 } },
-      { atMs: atMs + 1_500, fault: { kind: 'clock-jump', machine, byMs: -4_000 } },
+      { atMs, fault: { kind: 'clock-jump', machine, byMs: 9_000 } },
+      { atMs: atMs + 3_000, fault: { kind: 'clock-jump', machine, byMs: -9_000 } },
     ]),
   )
   .sort((a, b) => a.atMs - b.atMs);
@@ -44,24 +44,14 @@ function byHybridClock(): () => void {
 }
 
 describe('the simulator catches an early expiry when the hybrid clock decides', () => {
-  it.each(['lww', 'siblings'] as const)('and a client is fast, in %s mode', async (mode) => {
-    await expectCaught({
-      ...HUNT,
-      mode,
-      plant: byHybridClock,
-      rule: 'expired-early',
-      faults: FAST_CLIENT,
-    });
+  const hunt = { ...HUNT, plant: byHybridClock, rule: 'expired-early' } as const;
+
+  it('and a client is fast', async () => {
+    await expectCaught({ ...hunt, faults: FAST_CLIENT });
   });
 
-  it('and a node restarts, in serial mode', async () => {
-    await expectCaught({
-      ...HUNT,
-      mode: 'serial',
-      plant: byHybridClock,
-      rule: 'expired-early',
-      faults: CRASHES,
-    });
+  it.each(['serial', 'siblings'] as const)('and a node restarts, in %s mode', async (mode) => {
+    await expectCaught({ ...hunt, mode, faults: CRASHES });
   });
 });
 
@@ -78,7 +68,14 @@ describe('the simulator catches a value that comes back with the clocks when', (
           },
       ),
     );
-    await expectCaught({ ...HUNT, plant, rule: 'read-went-back', faults: SWINGS });
+    await expectCaught({
+      ...HUNT,
+      minutes: 0.8,
+      clients: 12,
+      plant,
+      rule: 'read-went-back',
+      faults: SWINGS,
+    });
   });
 });
 

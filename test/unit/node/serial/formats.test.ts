@@ -110,6 +110,27 @@ describe('serial messages', () => {
       expect(() => decodeAnswer(bytes.subarray(0, end))).toThrow(BadFrame);
   });
 
+  it('append a range and its page, so that release 0.2.0 can ignore them', () => {
+    const range = {
+      gte: new Uint8Array(9),
+      lt: new Uint8Array(12),
+      prefix: key,
+      wantsValues: true,
+    };
+    for (const plain of QUESTIONS.filter(({ kind }) => kind === 'inspect' || kind === 'prepare')) {
+      const before = encodeQuestion(plain).slice();
+      const question = { range, ...plain };
+      const bytes = encodeQuestion(question).slice();
+      expect(decodeQuestion(bytes)).toEqual(question);
+      expect(bytes.subarray(0, before.length)).toEqual(before);
+      expect(bytes.length).toBeLessThanOrEqual(serialQuestionBytes(question));
+    }
+    const page = { copies: [{ dataKey: range.gte, bytes: key, length: 70_000 }], until: range.lt };
+    const answer = { page, ...ANSWERS[0]! };
+    expect(decodeAnswer(encodeAnswer(answer).slice())).toEqual(answer);
+    expect(encodeAnswer(answer).length).toBeLessThanOrEqual(serialAnswerBytes(answer));
+  });
+
   it('carry more than the shared buffer holds', () => {
     const question = {
       kind: 'adopt',

@@ -1,0 +1,64 @@
+import { slotOf } from '../../core/ring/token.js';
+import { matchesKey } from '../../core/scan/scan-filter.js';
+import type { PartitionPage, PartitionRange } from '../../core/serial/serial-messages.js';
+import type { PartitionAddress } from '../../core/serial/state-format.js';
+import { DATA_KEY_HEADER } from '../../core/version/data-key.js';
+import { compareBytes } from '../../stdx/bytes.js';
+import { copiesOf, coveredBy, mergeCopies, type Page } from '../scan/merge-pages.js';
+import { PageRead, type PageReadParts } from '../scan/page-read.js';
+import { SCAN_LIMITS } from '../scan/scan-limits.js';
+import { isBelow } from '../scan/scan-range.js';
+import type { DraftBasis } from './draft.js';
+import { verified } from './state-store.js';
+
+/** The records of a partition after one decision, complete below `until`. */
+export type Snapshot = Pick<Page, 'copies' | 'until'>;
+
+/** Room for a whole page, and for what was written since the scan first read it. */
+const BUDGET = { records: 2 * SCAN_LIMITS.partitionRecords, bytes: 2 * SCAN_LIMITS.pageBytes };
+
+/**
+ * Reads a replica's records in a range. The caller holds the lane's turn, so the read skips the hash
+ * tree, which may take long. The scan has already checked the range against it.
+ * @throws KvError if a record is unreadable
+ */
+export async function readRange(
+  { store, heal }: Pick<PageReadParts, 'store' | 'heal'>,
+  { namespace, token, partition }: PartitionAddress,
+  { gte, lt, prefix, wantsValues }: PartitionRange,
+): Promise<PartitionPage> {
+  const slot = slotOf(token);
+  const question = {
+    kind: 'page',
+    runs: [{ from: slot, to: slot + 1 }],
+    gte,
+    lt,
+    prefix,
+    tag: partition,
+    content: wantsValues ? 'values' : 'heads',
+    limit: Infinity,
+  } as const;
+  const task = { namespace, question, budget: BUDGET, deadlineMs: Infinity };
+  const { copies, until, obstacle } = await new PageRead({ store, heal }, task).run();
+  if (obstacle !== undefined) throw obstacle;
+  return { copies, until };
+}
+
+/**
+ * Merges a quorum's records with its newest decision. Returns undefined if a replica is too old to
+ * have sent any. @throws KvError KV_CORRUPT
+ */
+export function snapshotOf(
+  { address, states, survey }: DraftBasis,
+  range: PartitionRange,
+): Snapshot | undefined {
+  const pages = states.filter((state) => state !== undefined).map(({ page }) => page);
+  if (!pages.every((page) => page !== undefined)) return undefined;
+  const until = coveredBy(pages, range.lt);
+  const filter = { prefix: range.prefix, tag: address.partition };
+  const open = verified(address, survey.proposal?.records ?? [])
+    .filter(({ dataKey }) => !isBelow(dataKey, range.gte) && isBelow(dataKey, until))
+    .filter(({ dataKey }) => matchesKey(filter, dataKey.subarray(DATA_KEY_HEADER)))
+    .sort((a, b) => compareBytes(a.dataKey, b.dataKey));
+  return { copies: pages.map((page) => copiesOf(page, until)).reduce(mergeCopies, open), until };
+}
