@@ -893,9 +893,11 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"nodes","number":10,"label":"LABEL_REPEATED","type":"TYPE_MESSAGE","typeName":".kv.v1.DescribedNode","jsonName":"nodes"},
             {"name":"namespaces","number":11,"label":"LABEL_REPEATED","type":"TYPE_MESSAGE","typeName":".kv.v1.DescribedNamespace","jsonName":"namespaces"},
             {"name":"formats","number":12,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.Formats","oneofIndex":0,"jsonName":"formats","proto3Optional":true},
+            {"name":"at_ms","number":13,"label":"LABEL_OPTIONAL","type":"TYPE_UINT64","oneofIndex":1,"jsonName":"atMs","proto3Optional":true},
           ],
           oneofDecl: [
             {"name":"_formats"},
+            {"name":"_at_ms"},
           ],
         },
         {

@@ -78,6 +78,24 @@ async function interrupt(path: string): Promise<void> {
 const texts = async (key: string, namespace = 'default'): Promise<string[]> =>
   (await client.get(key, { namespace })).values.map((value) => value.text());
 
+it.each(['import', 'batch'])(
+  '%s keeps an expiry time although the local clock is fast',
+  async (how) => {
+    const expiresAtMs = Date.now() + 3_600_000;
+    const line = JSON.stringify({ key: how, value: 'v', expiresAt: new Date(expiresAtMs) });
+    const options = { namespace: 'serial' };
+    const nowMs = (): number => Date.now() + 2 * 3_600_000;
+    if (how === 'import') await load(await file('fast.jsonl', line), { nowMs, ...options }, {});
+    else
+      await new Batch(
+        { kind: 'put', encoding: 'utf8', options },
+        { client, signal, write: ignore, nowMs },
+      ).run(piped(line, 5));
+    expect((await client.get(how, options)).expiresAtMs).toBeGreaterThanOrEqual(expiresAtMs - 1);
+    await client.delete(how, options);
+  },
+);
+
 describe('import', () => {
   it.each(['lww', 'serial', 'siblings'])(
     'leaves the last row of a key in %s mode',

@@ -3,6 +3,7 @@ import type { PutOptions } from '../../client/options.js';
 import { KvError } from '../../core/errors.js';
 import { parseVersion } from '../../core/version/version.js';
 import { assert } from '../../stdx/assert.js';
+import { clusterClock } from '../cluster-clock.js';
 import { fromHex } from '../../stdx/bytes.js';
 import { countOf } from '../../stdx/wording.js';
 import { deleteKey } from '../delete-key.js';
@@ -70,6 +71,7 @@ export class Batch {
   /** The keys of rows in flight, for their error lines. */
   readonly #keys = new Map<Row, Uint8Array>();
   #source: BatchSource | undefined;
+  #clock: Promise<() => number> | undefined;
   #lines = 0;
   #failed = 0;
   #firstFailure: string | undefined;
@@ -139,14 +141,25 @@ export class Batch {
     return { item: warnings.length === 0 ? item : { ...item, warnings }, exit: EXIT.done };
   }
 
-  #put(key: Uint8Array, fields: Fields, options: PutOptions): ReturnType<KvClient['put']> {
+  async #put(key: Uint8Array, fields: Fields, options: PutOptions): ReturnType<KvClient['put']> {
     // A table has an empty `value` beside its siblings, where JSON has none.
     if (fields.isText('siblings') && fields.text('siblings') !== '')
       throw new RowError('the key has several siblings: use kv import');
     const { value, expiresAtMs, ttlMs: ownMs = options.ttlMs } = recordValue(fields);
-    const ttlMs = expiresAtMs === undefined ? ownMs : expiresAtMs - this.#env.nowMs();
+    const ttlMs = expiresAtMs === undefined ? ownMs : expiresAtMs - (await this.#clusterMs());
     if (ttlMs !== undefined && ttlMs <= 0) throw new RowError('expiresAt is in the past');
-    return this.#env.client.put(key, value, { ...options, ttlMs });
+    return await this.#env.client.put(key, value, { ...options, ttlMs });
+  }
+
+  async #clusterMs(): Promise<number> {
+    const { client, nowMs } = this.#env;
+    this.#clock ??= client.describe().then((described) => clusterClock(described, nowMs));
+    try {
+      return (await this.#clock)();
+    } catch (error) {
+      this.#clock = undefined;
+      throw error;
+    }
   }
 
   #lineOf(settled: Settled<Answer>): string {

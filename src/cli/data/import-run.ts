@@ -9,6 +9,7 @@ import { countOf } from '../../stdx/wording.js';
 import { Interrupted } from '../exit-codes.js';
 import { cleanText } from '../show-key.js';
 import { fileError, RowError, unlessMissing } from './file-errors.js';
+import { clusterClock } from '../cluster-clock.js';
 import { ImportJournal, noCounts, type ImportCounts } from './import-journal.js';
 import type { ImportSource } from './import-source.js';
 import { Pipeline, type Settled, type Task } from './pipeline.js';
@@ -89,10 +90,9 @@ export async function runImport(
   });
   if (earlier !== undefined && source.input.reads(earlier))
     throw new KvError('KV_USAGE', '--rejected names the file to import: choose another');
-  const [{ clusterId, valueBytesMax }, { namespaces }] = await Promise.all([
-    client.describe(),
-    client.namespaces(),
-  ]);
+  const [described, { namespaces }] = await Promise.all([client.describe(), client.namespaces()]);
+  const { clusterId, valueBytesMax } = described;
+  const nowMs = clusterClock(described, options.nowMs);
   const { id, mode } = namespaceNamed(namespaces, options.namespace);
   // A device such as /dev/null has no directory worth writing to.
   const beside = earlier?.isFile() === false ? name : rejectedPath;
@@ -108,7 +108,7 @@ export async function runImport(
   });
   try {
     const target = { client, journal, valueBytesMax, hasSiblings: mode === 'siblings' };
-    const report = await new ImportRun(source, target, options).run();
+    const report = await new ImportRun(source, target, { ...options, nowMs }).run();
     if (report.rejected > 0) return { ...report, rejectedFile: journal.rejected.path };
     if (earlier?.isFile() === true) await options.note(`${rejectedPath} is from an earlier import`);
     return report;

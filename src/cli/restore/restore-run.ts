@@ -120,8 +120,8 @@ export class RestoreRun {
   async #run(): Promise<RestoreReport> {
     const { source, dryRun, onProgress } = this.#order;
     // Reading can take hours, so check the target before and after.
-    await this.#inspect();
-    const merged = await source.read(this.#env.clock.wallMs(), onProgress);
+    const { atMs = this.#env.clock.wallMs() } = (await this.#inspect()).cluster.described;
+    const merged = await source.read(atMs, onProgress);
     const damage = damageOf(merged, this.#order);
     const { cluster, earlier } = await this.#inspect();
     const jobs = merged.namespaces.map((snapshot) => ({
@@ -242,7 +242,7 @@ export class RestoreRun {
     return rows;
   }
 
-  /** This machine's clock decides what has expired, and versions must not go back in time. */
+  /** Versions must not go back in time. With an older node, this machine's clock decides expiry. */
   #checkClocks(clusterMs: number): void {
     const clocks = [
       ['this machine', this.#env.clock.wallMs()],

@@ -10,6 +10,7 @@ import { writeWarnings, writtenItem } from '../../cli/results.js';
 import { keyCommand, showKey } from '../../cli/show-key.js';
 import { readSiblings, siblingCount } from '../../cli/siblings.js';
 import { readValue } from '../../cli/value-input.js';
+import type { KvClient } from '../../client/client.js';
 import type { GetResult } from '../../client/get-result.js';
 import { KvError } from '../../core/errors.js';
 import { equalBytes } from '../../stdx/bytes.js';
@@ -69,9 +70,10 @@ If others may be writing the key, pass the context from \`kv siblings show\` as 
     const items = await this.withClient(flags, (client) =>
       this.runAll([key], flags.consistency, async () => {
         const read = await readSiblings(client, key, options);
-        const { value, ttlMs } = this.#chosen(key, read, { choice, seen });
+        const { value, expiresAtMs } = this.#chosen(key, read, { choice, seen });
+        const ttlMs = flags.ttl ?? (await timeLeftMs(client, expiresAtMs));
         const context = seen ?? read.context;
-        return await client.put(key, value, { ...options, ttlMs: flags.ttl ?? ttlMs, context });
+        return await client.put(key, value, { ...options, ttlMs, context });
       }),
     );
     const { result } = items[0]!;
@@ -86,7 +88,7 @@ If others may be writing the key, pass the context from \`kv siblings show\` as 
     key: Uint8Array,
     read: GetResult,
     { choice, seen }: { readonly choice: Choice; readonly seen: Uint8Array | undefined },
-  ): { readonly value: Uint8Array; readonly ttlMs?: number } {
+  ): { readonly value: Uint8Array; readonly expiresAtMs?: number | undefined } {
     const hints = [keyCommand('kv siblings show', key, { flags: readFlags(this.given) })];
     if (!read.found)
       throw new KvError('KV_USAGE', `${showKey(key)} does not exist: there is nothing to resolve`);
@@ -102,9 +104,16 @@ If others may be writing the key, pass the context from \`kv siblings show\` as 
       throw new KvError('KV_USAGE', `there is no sibling ${choice}: ${siblingCount(key, read)}`, {
         hints,
       });
-    const { value, expiresAtMs } = kept;
-    return expiresAtMs === undefined
-      ? { value }
-      : { value, ttlMs: Math.max(1, expiresAtMs - Date.now()) };
+    return kept;
   }
+}
+
+/** Measures by the cluster's clock, because the local one may be fast. */
+async function timeLeftMs(
+  client: KvClient,
+  expiresAtMs: number | undefined,
+): Promise<number | undefined> {
+  if (expiresAtMs === undefined) return undefined;
+  const { atMs = Date.now() } = await client.describe();
+  return Math.max(1, expiresAtMs - atMs);
 }

@@ -17,6 +17,8 @@ export interface DescribeView {
   readonly namespaces: readonly DescribedNamespace[];
   /** Absent before metadata format 6. */
   readonly formats?: Formats | undefined;
+  /** The node's time, in ms since 1970. Absent before release 0.3.0. */
+  readonly atMs?: number | undefined;
 }
 
 /** The formats that decide which versions of kv a node can work with. */

@@ -105,9 +105,10 @@ export class AdminService {
    * so it contacts no peers and builds no report.
    */
   describe(): DescribeView {
-    const { ownId, name, facts } = this.#parts;
+    const { ownId, name, facts, clock } = this.#parts;
     const { metadata } = this.#view();
     return {
+      atMs: clock.wallMs(),
       clusterId: metadata.clusterId,
       cluster: metadata.clusterName,
       nodeId: ownId,

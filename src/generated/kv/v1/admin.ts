@@ -83,7 +83,11 @@ export interface DescribeResponse {
   readonly nodes: readonly DescribedNode[];
   readonly namespaces: readonly DescribedNamespace[];
   /** Absent before metadata format 6. */
-  readonly formats?: Formats | undefined;
+  readonly formats?:
+    | Formats
+    | undefined;
+  /** The node's clock, as Unix time in milliseconds. Absent before release 0.3.0. */
+  readonly atMs?: number | undefined;
 }
 
 export interface Formats {
@@ -1577,6 +1581,7 @@ function createBaseDescribeResponse(): DescribeResponse {
     nodes: [],
     namespaces: [],
     formats: undefined,
+    atMs: undefined,
   };
 }
 
@@ -1617,6 +1622,9 @@ export const DescribeResponse: MessageFns<DescribeResponse> = {
     }
     if (message.formats !== undefined) {
       Formats.encode(message.formats, writer.uint32(98).fork()).join();
+    }
+    if (message.atMs !== undefined) {
+      writer.uint32(104).uint64(message.atMs);
     }
     return writer;
   },
@@ -1728,6 +1736,14 @@ export const DescribeResponse: MessageFns<DescribeResponse> = {
             }
 
             message.formats = Formats.decode(reader, reader.uint32());
+            continue;
+          }
+          case 13: {
+            if (tag !== 104) {
+              break;
+            }
+
+            message.atMs = longToNumber(reader.uint64());
             continue;
           }
         }
