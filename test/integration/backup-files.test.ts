@@ -257,7 +257,8 @@ it('retains manual backups, the newest ones, and those that the cluster knows to
 
 it('retention counts and deletes only the backups that its namespaces replace', async () => {
   const [first] = metadata.namespaces;
-  const all = [first!, ...['a', 'b'].map((name, id) => ({ ...first!, name, id: id + 2 }))];
+  assert(first !== undefined);
+  const all = [first, ...['a', 'b'].map((name, id) => ({ ...first, name, id: id + 2 }))];
   const of = [['a'], ['b'], ['default', 'a', 'b'], ['a'], ['b'], ['a']];
   for (const [at, namespaces] of of.entries()) {
     const { summary, ...rest } = manifestOf(at + 1, [1], { namespaces });

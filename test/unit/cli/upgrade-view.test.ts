@@ -60,7 +60,7 @@ describe('the progress of an upgrade', () => {
     const members = ['0.10.0', '0.9.0'].map((release) => ({
       ...node,
       nodeId: release,
-      report: { ...node.report!, release },
+      report: node.report && { ...node.report, release },
     }));
     const { nodes } = upgradeView(
       members,
