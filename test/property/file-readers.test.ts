@@ -87,7 +87,9 @@ describe('CSV', () => {
         const lines = await readAndWarn(input, {
           value: 'v',
           columns: header ? undefined : columns,
-        }).catch((error: unknown) => void expect(String(error)).toContain('--separator'));
+        }).catch((error: unknown) => {
+          expect(String(error)).toContain('--separator');
+        });
         if (lines !== undefined && input.warnings.length === 0)
           expect(lines).toEqual(rows.map((row) => row.join(' ')));
       }),

@@ -22,7 +22,6 @@ import {
   recordKey,
   recordValue,
   requiredText,
-  requireKnown,
   unknownField,
 } from './records.js';
 import type { Fields, Row } from './rows.js';
@@ -198,14 +197,14 @@ export class Batch {
 
 /** A put ignores no field. A get or delete ignores those that cannot change its meaning. */
 function checkNames(fields: Fields, kind: BatchJob['kind']): void {
-  if (kind === 'put') return requireKnown(fields, LINE_FIELDS);
   for (const name of fields.names) {
     if (LINE_FIELDS.has(name)) continue;
-    const isOption =
+    const matters =
+      kind === 'put' ||
       name.toLowerCase() === 'namespace' ||
       meantField(name, OPTION_FIELDS[kind]) !== undefined ||
       (kind === 'delete' && /^(?:if|ttl)/i.test(name));
-    if (isOption) throw unknownField(name, LINE_FIELDS);
+    if (matters) throw unknownField(name, LINE_FIELDS);
   }
 }
 

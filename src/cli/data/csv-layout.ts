@@ -9,8 +9,10 @@ const SEPARATORS = [',', ';', '\t', '|'];
 const SAMPLE_ROWS = 60;
 /** The amount of text whose quotes are examined. */
 const SAMPLE_CHARACTERS = 64 * 1024;
-/** A title, a header and a row are read however long they are. */
+/** Enough for a title, a header and a row. */
 const SAMPLE_ROWS_MIN = 3;
+/** The first two rows are read however long they are. A later one of this size ends the sample. */
+const LONG_ROW_BYTES = 1024 * 1024;
 /** A separator is a rival if it fits this share of the rows that the best one fits. */
 const RIVAL_SHARE = 0.8;
 
@@ -167,7 +169,9 @@ async function sampleRows(
   let count = 0;
   let strays = 0;
   let characters = 0;
-  const problem = await peekRows(input, new CsvSplitter(dialect, firstLine), (row) => {
+  const splitter = new CsvSplitter(dialect, firstLine);
+  const problem = await peekRows(input, splitter, (row) => {
+    if (row === undefined) return rows.length < 2 || splitter.pending.sizeBytes < LONG_ROW_BYTES;
     if (rows.length < SAMPLE_ROWS && filledCells(row) > 0) rows.push(row);
     if (row.hasStrayQuote === true) strays += 1;
     characters += row.text.length + 1;

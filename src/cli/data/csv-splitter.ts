@@ -96,7 +96,8 @@ export class CsvSplitter implements Splitter {
         this.#isEscaped = hasEscapes && code === BACKSLASH;
         this.#advance(code);
         const isInside = this.#state === 'plain' || this.#state === 'quoted';
-        if (isInside && !this.#isEscaped) at = nextMatch(chunk, at + 1, this.#special) - 1;
+        const isOrdinary = code > CR && code !== this.#quoteCode && !this.#isEscaped;
+        if (isInside && isOrdinary) at = nextMatch(chunk, at + 1, this.#special) - 1;
       }
     }
     return this.#problem;

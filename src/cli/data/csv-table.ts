@@ -101,6 +101,7 @@ function csvLine(texts: readonly string[], { separator, quote, hasEscapes }: Dia
 
 /** Replaces a character piece by piece, because `replaceAll` needs memory for every match. */
 function replaced(text: string, character: string, by: string): string {
+  if (!text.includes(character)) return text;
   const pieces = text.match(/[^]{1,65536}/gu) ?? [];
   return pieces.map((piece) => piece.split(character).join(by)).join('');
 }

@@ -27,7 +27,10 @@ export async function* unpacked(
       yield chunk;
     }
   }
-  if (!start.subarray(0, SIGNATURE.length).equals(SIGNATURE)) return yield* bytes();
+  if (!start.subarray(0, SIGNATURE.length).equals(SIGNATURE)) {
+    yield* bytes();
+    return;
+  }
   onGzip?.();
   const gunzip = createGunzip({ chunkSize: CHUNK_BYTES });
   // An error of either stream reaches the reader of `gunzip`.

@@ -32,7 +32,8 @@ function significant(head: string): string {
 /** Whether text is too short to tell if it is an envelope. */
 function mayBecomeEnvelope(head: string): boolean {
   const start = significant(head).replaceAll(/\s/g, '').replace(/:\d+/, ':');
-  return '{"schemaVersion":,"command"'.startsWith(start);
+  const isInComment = start.startsWith('#') || start.startsWith('/');
+  return isInComment || '{"schemaVersion":,"command"'.startsWith(start);
 }
 
 /** Returns the JSON format that text starts with, if any. `{user:1}:cart` is not JSON. */
@@ -147,7 +148,7 @@ async function firstObjects(
   const rows: Row[] = [];
   let characters = 0;
   await peekRows(input, splitter, (row) => {
-    if (row.text.startsWith('//')) return true;
+    if (row === undefined || row.text.startsWith('//')) return true;
     rows.push(row);
     characters += row.text.length;
     return rows.length < count && (rows.length < 2 || characters < SAMPLE_CHARACTERS);

@@ -129,28 +129,18 @@ export class JsonSplitter implements Splitter {
   }
 
   #take(code: number, offset: number): void {
-    switch (this.#state) {
-      case 'between':
-        return this.#begin(code, offset);
-      case 'object':
-        return this.#inObject(code, offset);
-      case 'closed':
-        if (code === COMMA) return;
-        if (code !== OPEN_OBJECT && code !== OPEN_ARRAY) return this.#beginJunk();
-        this.#endRow(this.#object.end, 'between');
-        return this.#begin(code, offset);
-      case 'bracket':
-        if (code !== OPEN_OBJECT) return this.#beginJunk();
-        this.#state = 'array';
-        return this.#inArray(code, offset);
-      case 'wrapper':
-        return this.#inWrapper(code, offset);
-      case 'array':
-      case 'element':
-        return this.#inArray(code, offset);
-      case 'comment':
-      case 'junk':
-    }
+    const state = this.#state;
+    if (state === 'object') this.#inObject(code, offset);
+    else if (state === 'element' || state === 'array') this.#inArray(code, offset);
+    else if (state === 'between') this.#begin(code, offset);
+    else if (state === 'wrapper') this.#inWrapper(code, offset);
+    else if (state === 'closed' && (code === OPEN_OBJECT || code === OPEN_ARRAY)) {
+      this.#endRow(this.#object.end, 'between');
+      this.#begin(code, offset);
+    } else if (state === 'bracket' && code === OPEN_OBJECT) {
+      this.#state = 'array';
+      this.#inArray(code, offset);
+    } else if (state === 'bracket' || (state === 'closed' && code !== COMMA)) this.#beginJunk();
   }
 
   #begin(code: number, offset: number): void {
@@ -215,7 +205,8 @@ export class JsonSplitter implements Splitter {
     const mayBegin = this.#isLineStart && this.#indent <= object.indent && !CONTINUING.has(code);
     if (mayBegin && (code === HASH || !EXPECTING.has(this.#last))) {
       this.#breakObject(offset);
-      return this.#begin(code, offset);
+      this.#begin(code, offset);
+      return;
     }
     if (!this.#follow(code)) object.isDamaged ||= !SYNTAX.has(code);
     if (this.#depth > 0) return;

@@ -80,7 +80,8 @@ export class RejectedFile {
       const file = (this.#file = await open(path, 'a'));
       await file.truncate(rejectedBytes);
       [this.#number, this.#hash, this.#sizeBytes] = [rejectedNumber, hash, rejectedBytes];
-      return await this.#seal(file);
+      await this.#seal(file);
+      return;
     }
     // What follows those rows may be someone's addition, so the rows move to another file.
     for await (const chunk of createReadStream(path, { end: rejectedBytes - 1 }))

@@ -3,7 +3,7 @@ import { invalidInput } from './file-errors.js';
 import type { Input } from './input.js';
 
 /** Holds the largest value in base64, and bounds what an unclosed quote can swallow. */
-export const ROW_BYTES_MAX = 32 * 1024 * 1024;
+const ROW_BYTES_MAX = 32 * 1024 * 1024;
 /** A field takes far more memory than its separator does, so a row's size alone is no bound. */
 export const FIELDS_MAX = 200_000;
 export const TOO_MANY_FIELDS = `the row has more than ${FIELDS_MAX} fields`;
@@ -131,19 +131,19 @@ export async function* splitRows(input: Input, splitter: Splitter): AsyncGenerat
 }
 
 /**
- * Gives whole rows to `take`, without consuming the input, until it returns false. Returns the
- * splitter's problem, if it came first.
+ * Gives whole rows to `take`, without consuming the input, until it returns false. It is called
+ * without a row after each chunk. Returns the splitter's problem, if that came first.
  */
 export async function peekRows(
   input: Input,
   splitter: Splitter,
-  take: (row: Row) => boolean,
+  take: (row?: Row) => boolean,
 ): Promise<string | undefined> {
   const source = rowsOf(input.ahead(), splitter);
   while (splitter.pending.end <= 2 * ROW_BYTES_MAX) {
     const next = await source.next();
     if (next.done === true) return next.value;
-    if (!next.value.every(take)) break;
+    if (!next.value.every((row) => take(row)) || !take()) break;
   }
   return undefined;
 }
