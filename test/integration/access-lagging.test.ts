@@ -22,8 +22,8 @@ let requesters: (Requester | undefined)[];
 beforeEach(async () => {
   [forwarded, requesters] = [[], []];
   port = await openSecuredPort({
-    forward: (_, call) => {
-      forwarded.push(call);
+    forward: (_, sent) => {
+      forwarded.push(sent);
       return Promise.reject(REACHED);
     },
     admin: {

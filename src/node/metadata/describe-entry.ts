@@ -1,6 +1,7 @@
 import { describeBackupChange } from '../../core/backup/schedule.js';
 import { LIMITS } from '../../core/limits.js';
 import type {
+  ChangeOf,
   ClusterMetadata,
   MetadataEntry,
   NodeId,
@@ -60,16 +61,10 @@ export function describeChange(state: ClusterMetadata, { change, epoch }: Metada
     case 'begin-plan':
       return `plan ${epoch} starts: ${describePlan(state)}`;
     case 'step-plan':
-      return `plan ${change.plan}: ${describeStep(change.to)}`;
-    case 'pause-plan': {
-      const why =
-        change.pausedFor === undefined ? '' : `: joining node ${nameOf(change.pausedFor)} is down`;
-      return `plan ${change.plan} ${change.paused ? 'is paused' : 'resumes'}${why}`;
-    }
+    case 'pause-plan':
     case 'forget':
-      return `plan ${change.plan} is final: it forgets ${change.nodeIds.map(nameOf).join(' ')}`;
     case 'revise-plan':
-      return `plan ${change.plan} gives the ranges of ${nameOf(change.without)} to other nodes`;
+      return describePlanChange(change, nameOf);
     case 'recover':
       return `recovered from a lost voter majority: the voters are ${change.voters.map(nameOf).join(', ')}`;
     case 'maintain':
@@ -87,6 +82,27 @@ export function describeChange(state: ClusterMetadata, { change, epoch }: Metada
     case 'delete-user':
     case 'revoke-certs':
       return describeSecurity(change);
+    default:
+      return unreachable(change);
+  }
+}
+
+function describePlanChange(
+  change: ChangeOf<'step-plan' | 'pause-plan' | 'forget' | 'revise-plan'>,
+  nameOf: (nodeId: string) => string,
+): string {
+  switch (change.kind) {
+    case 'step-plan':
+      return `plan ${change.plan}: ${describeStep(change.to)}`;
+    case 'pause-plan': {
+      const why =
+        change.pausedFor === undefined ? '' : `: joining node ${nameOf(change.pausedFor)} is down`;
+      return `plan ${change.plan} ${change.paused ? 'is paused' : 'resumes'}${why}`;
+    }
+    case 'forget':
+      return `plan ${change.plan} is final: it forgets ${change.nodeIds.map(nameOf).join(' ')}`;
+    case 'revise-plan':
+      return `plan ${change.plan} gives the ranges of ${nameOf(change.without)} to other nodes`;
     default:
       return unreachable(change);
   }

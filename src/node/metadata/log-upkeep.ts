@@ -3,7 +3,6 @@ import { LIMITS } from '../../core/limits.js';
 import { canonicalJson } from '../../core/metadata/canonical-json.js';
 import type {
   ClusterMetadata,
-  Member,
   MetadataChange,
   NodeDescriptor,
   NodeId,

@@ -118,7 +118,7 @@ describe('a rolling upgrade from the first release under load', () => {
     await stop('n1');
     await start('n1');
     for (const view of await Promise.all([progress('n1'), progress('n2')])) {
-      expect(formats(view)).toEqual(['6/2', '4/1', '4/1']);
+      expect(formats(view)).toEqual(['7/2', '4/1', '4/1']);
       expect(view.features.map(({ waitsFor }) => waitsFor.join())).toEqual(Array(4).fill('n2,n3'));
       expect(view.downgrades.map(({ possible }) => possible)).toEqual(['yes', 'no']);
       expect(view.code).toBe(5);
@@ -155,14 +155,14 @@ describe('a rolling upgrade from the first release under load', () => {
     await stop('n2');
     const view = await progress('n3');
     await start('n2');
-    expect(formats(view)).toEqual(['6/2', '?/?', '4/1']);
+    expect(formats(view)).toEqual(['7/2', '?/?', '4/1']);
     expect(view.features[0]).toMatchObject({ waitsFor: ['n3'], unconfirmed: ['n2'] });
   });
 
   it('lets a node go back to metadata format 5 while no newer entry exists', async () => {
     await stop('n2');
     await start('n2', await earlierBuild(PREVIOUS));
-    expect(formats(await progress('n2'))).toEqual(['6/2', '5/2', '4/1']);
+    expect(formats(await progress('n2'))).toEqual(['7/2', '5/2', '4/1']);
     await stop('n2');
     await start('n2');
   });

@@ -15,7 +15,7 @@ const FINAL = /^plan \d+ can no longer be cancelled: it forgets n2 n3/;
 let cluster: ChangingCluster;
 
 function planId(): number {
-  return cluster.view('n1').metadata.plan!.id;
+  return cluster.view('n1').metadata.plan?.id ?? 0;
 }
 
 function about(action: 'cancel' | 'pause' | 'resume'): TopologyChange {

@@ -92,7 +92,7 @@ describe('a node that has missed an epoch', () => {
     await expectRefused(CHANGES[what]!(await lagging(DISABLE), by), 'user ana is disabled');
   });
 
-  it.each([
+  it.for([
     ['a lost role', LOGIN, putUser('ana', { password }), 'missing role'],
     ['an old password', LOGIN, putUser('ana', { grants }), 'password of user ana has changed'],
     [
@@ -101,7 +101,7 @@ describe('a node that has missed an epoch', () => {
       { kind: 'set-stage', stage: 'required' },
       'requires a login',
     ],
-  ] as const)('refuses a change with %s', async (_, proof, missed, why) => {
+  ] as const)('refuses a change with %s', async ([, proof, missed, why]) => {
     const by = requester(proof, 'change-cluster');
     await expectRefused(createNamespace(await lagging(missed), by), why);
   });

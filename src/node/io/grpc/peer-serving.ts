@@ -138,7 +138,7 @@ async function answerMeta(
     asked.kind === 'join'
       ? { ...asked, authenticate: () => node.authenticate(call, asked.member) }
       : asked;
-  const unproven = request.kind === 'join' ? request.authenticate?.() : undefined;
+  const unproven = request.kind === 'join' ? request.authenticate() : undefined;
   if (unproven !== undefined) throw unproven;
   const reply = await node.handler.meta(remote, request, remainingMs);
   return { hello: node.hello(), body: metaReplyBody(reply) };

@@ -22,11 +22,11 @@ function begun(cluster: ClusterMetadata, ...staged: readonly MetadataChange[]): 
 }
 
 function step(state: ClusterMetadata, to: 'write-both' | 'cancelled'): ClusterMetadata {
-  return after(state, { kind: 'step-plan', plan: state.plan!.id, to });
+  return after(state, { kind: 'step-plan', plan: state.plan?.id ?? 0, to });
 }
 
 function forget(state: ClusterMetadata, ...nodes: readonly number[]): ClusterMetadata {
-  return after(state, { kind: 'forget', plan: state.plan!.id, nodeIds: nodes.map(idOf) });
+  return after(state, { kind: 'forget', plan: state.plan?.id ?? 0, nodeIds: nodes.map(idOf) });
 }
 
 describe('a plan that forgets nodes', () => {

@@ -60,6 +60,6 @@ it('a key with forgotten owners counts its quorum among the remaining owners', (
   for (const nodeId of lost)
     views.change({ kind: 'stage-leave', nodeId, isDead: true, isForgotten: true });
   views.change({ kind: 'begin-plan' });
-  views.change({ kind: 'forget', plan: views.current()!.metadata.plan!.id, nodeIds: lost });
+  views.change({ kind: 'forget', plan: views.now.metadata.epoch, nodeIds: lost });
   expect(seen(views, keyOf(views, 'old', lost), lost)).toEqual([1, 1, 3]);
 });
