@@ -12,6 +12,7 @@ const root = fileURLToPath(new URL('..', import.meta.url));
  * Sample values for the placeholders in commands. Any other placeholder is an address or a name.
  */
 const VALUES: Readonly<Record<string, string>> = {
+  wanted: '3',
   action: 'resume',
   at: '-e 127.0.0.1:7400',
   changes: '',

@@ -94,8 +94,11 @@ function hintsFor(error: KvError, operation: Operation): readonly string[] {
     ];
   // A serial write has no lower level, and the suggestion would lose its conditions.
   if (operation.id !== undefined || kind === 'txn') return error.hints;
+  // A cluster that waits for its initial nodes names no replicas, and refuses every level.
   const tooFew =
-    error.code === 'KV_UNAVAILABLE' || error.code.endsWith('_TIMEOUT') || fewDisksFull(error);
+    (error.code === 'KV_UNAVAILABLE' && error.replicas.length > 0) ||
+    error.code.endsWith('_TIMEOUT') ||
+    fewDisksFull(error);
   if (!tooFew || level === undefined || !STRICT.has(level)) return error.hints;
   // Users paste suggested commands, so never suggest a delete.
   if (operands === undefined || kind === 'delete') return error.hints;

@@ -1,5 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { KvError } from '../core/errors.js';
+import { voterCountFor } from '../core/metadata/voters.js';
 import type { Health, StatusView } from '../core/views/status-views.js';
 import { pollOnce } from './poll.js';
 
@@ -21,11 +22,28 @@ function rankOf(name: HealthName): number {
   return { healthy: RANK.HEALTHY, degraded: RANK.DEGRADED, critical: RANK.CRITICAL }[name];
 }
 
+/**
+ * Returns what the cluster lacks to have `wanted` nodes, or undefined if nothing. A node that is
+ * still joining does not count, because it owns no data.
+ */
+export function lackOfNodes(view: StatusView, wanted: number | undefined): string | undefined {
+  if (wanted === undefined) return undefined;
+  const owners = view.nodes.filter(({ membership }) => membership === 'normal');
+  const serving = owners.filter(({ report }) => report?.ready === true).length;
+  if (serving < wanted) return `${serving} of ${wanted} nodes are up and have joined`;
+  // The first write needs the voters, so it would fail if the only one stopped now.
+  const voters = voterCountFor(wanted);
+  if (view.voters.total < voters) return `${view.voters.total} of ${voters} voters are chosen`;
+  return undefined;
+}
+
 export interface StatusWatch {
   readonly ask: () => Promise<StatusView>;
   readonly intervalMs: number;
   /** Stop when health reaches this state. Undefined watches indefinitely. */
   readonly until: HealthName | undefined;
+  /** The nodes that `until` also waits for. */
+  readonly nodes?: number | undefined;
   /** How long to wait for `until`. */
   readonly timeoutMs: number;
   readonly seen: (view: StatusView) => Promise<void>;
@@ -54,7 +72,8 @@ export async function watchStatus(watch: StatusWatch, signal: AbortSignal): Prom
       await watch.lost(last);
     } else {
       await watch.seen(last);
-      if (until !== undefined && isAtLeast(last.health, until))
+      const hasNodes = lackOfNodes(last, watch.nodes) === undefined;
+      if (until !== undefined && isAtLeast(last.health, until) && hasNodes)
         return { kind: 'reached', view: last };
     }
     if (performance.now() >= deadlineMs) return { kind: 'timeout', last };

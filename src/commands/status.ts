@@ -6,12 +6,19 @@ import {
   type ConnectionFlags,
 } from '../cli/client-command.js';
 import type { ClusterOptions } from '../cli/connect.js';
+import type { Warning } from '../cli/envelope.js';
 import { EXIT, ExitWith } from '../cli/exit-codes.js';
 import { durationFlag } from '../cli/flags.js';
 import { renderStatus } from '../cli/render/status.js';
 import { otherClusters, statusFacts } from '../cli/results.js';
 import { RoamingClient } from '../cli/roaming-client.js';
-import { isAtMost, watchStatus, type HealthName, type WatchEnd } from '../cli/status-watch.js';
+import {
+  isAtMost,
+  lackOfNodes,
+  watchStatus,
+  type HealthName,
+  type WatchEnd,
+} from '../cli/status-watch.js';
 import { WatchText } from '../cli/watch-text.js';
 import type { KvClient } from '../client/client.js';
 import { KvError } from '../core/errors.js';
@@ -27,6 +34,7 @@ interface ShowOptions {
   readonly exit?: number | undefined;
   /** The cluster that each given endpoint belongs to. */
   readonly clusters?: readonly EndpointCluster[];
+  readonly warnings?: readonly Warning[];
   readonly place?: (text: string) => string;
 }
 
@@ -38,12 +46,14 @@ export default class Status extends ClientCommand {
 
 Exit code 0 means that the status was retrieved, not that the cluster is healthy. Use --fail-on to exit with 5 if it is unhealthy.
 
+--until judges only the nodes that have joined so far. Add --nodes to wait until that many are up and own data.
+
 With --until, --timeout sets how long to wait (default: 10m). The command exits with 124 if that time expires.`;
 
   static override readonly examples = [
     '<%= config.bin %> <%= command.id %>',
     '<%= config.bin %> <%= command.id %> -w --interval 1s',
-    '<%= config.bin %> <%= command.id %> --until healthy --timeout 2m',
+    '<%= config.bin %> <%= command.id %> --until healthy --nodes 3 --timeout 2m',
     '<%= config.bin %> <%= command.id %> --fail-on degraded -q --json',
   ];
 
@@ -54,6 +64,13 @@ With --until, --timeout sets how long to wait (default: 10m). The command exits 
       summary: 'wait for this health state',
       options: ['healthy', 'degraded'] as const,
     })(),
+    nodes: Flags.integer({
+      summary: 'with --until, also wait for this many nodes',
+      helpValue: 'N',
+      min: 1,
+      max: LIMITS.initialNodesMax,
+      dependsOn: ['until'],
+    }),
     'fail-on': Flags.option({
       summary: 'exit with 5 if health is at this state or worse',
       options: ['degraded', 'critical'] as const,
@@ -73,12 +90,13 @@ With --until, --timeout sets how long to wait (default: 10m). The command exits 
     }
     const end = await this.#watch(flags);
     if (end.kind === 'timeout') {
-      await this.#timedOut(end, flags.watch);
+      await this.#timedOut(end, flags);
       return;
     }
     if (flags.watch) return;
     const clusters = await this.withClient(flags, (client) => this.#clusters(client));
-    await this.#show(end.view, { exit: exitOf(end.view, failOn), clusters });
+    const warnings = flags.nodes === undefined ? stillJoining(end.view) : [];
+    await this.#show(end.view, { exit: exitOf(end.view, failOn), clusters, warnings });
   }
 
   /** The status is how an operator looks into a mismatch, so it does not fail on one. */
@@ -98,6 +116,7 @@ With --until, --timeout sets how long to wait (default: 10m). The command exits 
       readonly watch: boolean;
       readonly interval: number | undefined;
       readonly until: HealthName | undefined;
+      readonly nodes: number | undefined;
     },
   ): Promise<WatchEnd> {
     const { until } = flags;
@@ -122,6 +141,7 @@ With --until, --timeout sets how long to wait (default: 10m). The command exits 
             ask: () => client.status(),
             intervalMs: flags.interval ?? INTERVAL_MS,
             until,
+            nodes: flags.nodes,
             timeoutMs,
             seen: flags.watch ? seen : async () => undefined,
             lost: (error) => this.note(`${error.message}; retrying`),
@@ -136,14 +156,14 @@ With --until, --timeout sets how long to wait (default: 10m). The command exits 
 
   async #show(
     view: StatusView,
-    { exit, clusters = [], place = (text): string => text }: ShowOptions,
+    { exit, clusters = [], warnings = [], place = (text): string => text }: ShowOptions,
   ): Promise<void> {
     const facts = statusFacts(view);
     // Text output already lists the alerts below the table.
     const alerts = this.wantsJson ? (facts.warnings ?? []) : [];
     await this.print({
       ...facts,
-      warnings: [...alerts, ...otherClusters(view, clusters)],
+      warnings: [...alerts, ...otherClusters(view, clusters), ...warnings],
       text: (look) => place(renderStatus(view, look)),
       exit,
     });
@@ -152,17 +172,26 @@ With --until, --timeout sets how long to wait (default: 10m). The command exits 
   /** Handles a timeout: prints the last known status and exits with 124. */
   async #timedOut(
     { last }: Extract<WatchEnd, { kind: 'timeout' }>,
-    watched: boolean,
+    { watch, nodes }: { readonly watch: boolean; readonly nodes: number | undefined },
   ): Promise<void> {
     if (last === undefined || last instanceof KvError)
       throw new ExitWith(
         EXIT.deadline,
         last ?? new KvError('KV_UNREACHABLE', 'no node responded in time'),
       );
-    if (!watched) await this.#show(last, { exit: EXIT.deadline });
+    if (!watch) await this.#show(last, { exit: EXIT.deadline });
     process.exitCode = EXIT.deadline;
-    await this.note(`timed out: the cluster is still ${last.health}`);
+    const why = lackOfNodes(last, nodes) ?? `the cluster is still ${last.health}`;
+    await this.note(`timed out: ${why}`);
   }
+}
+
+/** A wait does not include joins, which may need an operator or take days. */
+function stillJoining({ nodes }: StatusView): readonly Warning[] {
+  const names = nodes.filter(({ membership }) => membership === 'joining').map(({ name }) => name);
+  if (names.length === 0) return [];
+  const message = `still joining: ${names.join(' ')}; to wait until a node owns data, add --nodes with the size of the cluster`;
+  return [{ code: 'KV_NOT_READY', message }];
 }
 
 function exitOf(view: StatusView, failOn: 'degraded' | 'critical' | undefined): number | undefined {

@@ -44,6 +44,10 @@ export const ALERTS = {
     means: 'The nodes run different versions of kv.',
     next: 'Finish the upgrade, one node at a time.',
   },
+  KV_AWAITING_NODES: {
+    means: 'A new cluster refuses writes until the number of nodes in --initial-nodes has joined.',
+    next: 'Start the other nodes, or restart any node with the right --initial-nodes.',
+  },
   KV_FEWER_COPIES: {
     means: 'A data centre has fewer nodes than its replication factor.',
     next: 'Add nodes with --join; until then every node in that data centre stores every key.',

@@ -201,7 +201,7 @@ export const ERRORS = {
   ),
   KV_UNAVAILABLE: row(
     [75, 'UNAVAILABLE', true],
-    'Too few replicas are alive for the level; nothing was sent.',
+    'Too few replicas are alive for the level, or a new cluster still waits for nodes; nothing was sent.',
     'Retry, or use a lower level if the data allows it.',
   ),
   KV_OVERLOADED: row(

@@ -19,6 +19,8 @@ export const LIMITS = {
   namespaceSpreadMs: 3_000,
   vnodesMin: 1,
   vnodesMax: 256,
+  /** Maximum number of nodes that a new cluster, or a script, can wait for. */
+  initialNodesMax: 1_000,
 
   /** Bytes queued towards one peer before `overloaded`. */
   peerQueueBytes: 16 * 1024 * 1024,

@@ -974,11 +974,13 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"stream_bytes_per_second","number":19,"label":"LABEL_OPTIONAL","type":"TYPE_UINT64","jsonName":"streamBytesPerSecond"},
             {"name":"usage","number":20,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.Usage","oneofIndex":1,"jsonName":"usage","proto3Optional":true},
             {"name":"backup","number":21,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.ScheduledBackups","oneofIndex":2,"jsonName":"backup","proto3Optional":true},
+            {"name":"initial_nodes","number":22,"label":"LABEL_OPTIONAL","type":"TYPE_UINT32","oneofIndex":3,"jsonName":"initialNodes","proto3Optional":true},
           ],
           oneofDecl: [
             {"name":"_plan"},
             {"name":"_usage"},
             {"name":"_backup"},
+            {"name":"_initial_nodes"},
           ],
         },
         {

@@ -24,6 +24,7 @@ export interface Entering {
   readonly intent: NodeIntent;
   readonly descriptor: NodeDescriptor;
   readonly vnodes: number;
+  readonly initialNodes: number | undefined;
 }
 
 /**
@@ -52,11 +53,12 @@ async function begin({
   intent,
   descriptor,
   vnodes,
+  initialNodes,
 }: Entering): Promise<string> {
   if (intent.kind !== 'init') throw new KvError('KV_INTERNAL', 'only --init creates a cluster');
   const { clusterName = DEFAULT_CLUSTER_NAME, settings } = intent;
   const stage = (env.tls?.generation() ?? 0) > 0 ? 'required' : undefined;
-  const cluster = { clusterName, settings, descriptor, vnodes, stage } as const;
+  const cluster = { clusterName, settings, descriptor, vnodes, stage, initialNodes } as const;
   const view = await initCluster(metadata, cluster, env.random);
   const { clusterId } = view.metadata;
   // Epoch 1 must be durable first, because a directory with an identity is never initialised again.

@@ -19,6 +19,8 @@ export interface NodeOptions {
   readonly addresses: NodeAddresses;
   readonly vnodes: number;
   readonly intent: NodeIntent;
+  /** The members that a cluster without data needs before it accepts writes. */
+  readonly initialNodes?: number | undefined;
   /** Opens a store that has lost data instead of refusing to start. */
   readonly acceptLoss?: boolean | undefined;
   readonly storage?: StorageOptions | undefined;

@@ -238,7 +238,7 @@ export class KvNode {
   }
 
   async #enter(): Promise<void> {
-    const { env, addresses, intent, vnodes } = this.#options;
+    const { env, addresses, intent, vnodes, initialNodes } = this.#options;
     const { dispatch, hello, membership, metadata } = this.#services;
     env.transport.start(dispatch, hello);
     const descriptor = this.#descriptor();
@@ -250,6 +250,7 @@ export class KvNode {
       intent,
       descriptor,
       vnodes,
+      initialNodes,
     });
     const view = metadata.current();
     if (view === undefined)
@@ -263,7 +264,12 @@ export class KvNode {
     membership.setFact(FACT.address, formatAddresses(addresses));
     membership.setFact(FACT.release, env.facts.release);
     membership.start();
-    metadata.start(descriptor);
+    // Only a restart corrects the number downwards, so that one newcomer cannot end the wait early.
+    const isLower = (initialNodes ?? 0) < (view.metadata.initialNodes ?? 0);
+    metadata.start(
+      descriptor,
+      isLower && directory.plan.kind === 'join' ? undefined : initialNodes,
+    );
     this.#keepHouse();
     await this.#startClock(view.metadata.settings);
     this.#services.clients.start();

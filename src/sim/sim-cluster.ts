@@ -85,6 +85,7 @@ export class SimCluster {
       | 'measurePinned'
       | 'cacheBytes'
       | 'countsKeys'
+      | 'initialNodes'
       | 'repairCycleMs'
       | 'scrubCycleMs'
       | 'vnodes'

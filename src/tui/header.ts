@@ -53,7 +53,7 @@ function headerLine(state: State, width: number): Line {
   const room = width - lineWidth(end) - 1;
   const { tick } = shownFacts(state);
   if (tick === undefined) return spread([span(' kv', 'bold')], end, width);
-  const { cluster, health, ranges, viewedFrom, reads, writes } = tick.status;
+  const { cluster, health, viewedFrom, reads, writes } = tick.status;
   const change = changeSpan(tick.status);
   // On narrow screens, plan progress replaces the latencies. Fixed thresholds keep fields from
   // flickering as the numbers change width.
@@ -71,7 +71,7 @@ function headerLine(state: State, width: number): Line {
   const parts = [
     name,
     [healthSpan(health)],
-    [span(refusedWritesText(ranges), 'bad')],
+    [span(refusedWritesText(tick.status), 'bad')],
     change === undefined ? [] : [change],
     operation('r', reads),
     operation('w', writes),

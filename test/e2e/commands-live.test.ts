@@ -36,7 +36,7 @@ describe('commands against three nodes', () => {
   beforeAll(async () => {
     folder = await mkdtemp(join(tmpdir(), 'kv-commands-'));
     running = await nodes.start(3);
-    const ready = await kv('status', '--until', 'healthy', '--timeout', '30s');
+    const ready = await kv('status', '--until', 'healthy', '--nodes', '3', '--timeout', '30s');
     expect(ready).toMatchObject({ code: 0, stderr: '' });
   });
 

@@ -130,7 +130,7 @@ export class Supervisor {
     // A node that exited on its own may have left the cluster. Restarting it reveals that.
     this.#refuseFewer(wanted, known.filter(({ state }) => state !== 'exited').length);
     await this.#make(known.map(({ name }) => name));
-    const left = await this.#startMembers();
+    const left = await this.#startMembers(wanted);
     const members = this.#nodes.length;
     this.#refuseFewer(wanted, members);
     const usual = old.length === 0 ? DEFAULT_NODES : old.length - left;
@@ -223,12 +223,14 @@ export class Supervisor {
    * Restarts the previous members, drops those that have left the cluster, and returns the number
    * dropped.
    */
-  async #startMembers(): Promise<number> {
+  async #startMembers(wanted: number): Promise<number> {
+    // An earlier start with more nodes may have failed, and left the cluster waiting for them.
+    const extra = wanted === 0 ? [] : ['--initial-nodes', String(wanted)];
     const refusals = new Map<NodeProcess, KvError>();
     await Promise.all(
       this.#nodes.map(async (node) => {
         try {
-          await this.#start(node, []);
+          await this.#start(node, extra);
         } catch (error) {
           if (!(error instanceof KvError && error.code === 'KV_IDENTITY_REMOVED')) throw error;
           refusals.set(node, error);
@@ -245,8 +247,9 @@ export class Supervisor {
   async #add(newcomers: readonly NodeProcess[]): Promise<void> {
     const [first, ...rest] = newcomers;
     if (first === undefined) return;
+    const initial = ['--initial-nodes', String(newcomers.length)];
     if (this.endpoints().length === 0)
-      await this.#start(first, ['--init', '--cluster-name', DEV_CLUSTER]);
+      await this.#start(first, ['--init', ...initial, '--cluster-name', DEV_CLUSTER]);
     else rest.unshift(first);
     const seeds = this.endpoints().join(',');
     await Promise.all(rest.map((node) => this.#start(node, ['--join', seeds])));

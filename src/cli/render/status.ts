@@ -42,9 +42,9 @@ const HEALTH_ROLE: Readonly<Record<StatusView['health'], Role>> = {
 
 function verdictLines(view: StatusView, look: Look): readonly string[] {
   const { paint, width } = look;
-  const { ring, ranges } = view;
+  const { ring } = view;
   const agreed = `agreed by ${ring.agreed} of ${ring.asked} reachable ${ring.asked === 1 ? 'node' : 'nodes'}`;
-  const refused = refusedWritesText(ranges);
+  const refused = refusedWritesText(view);
   const verdict = refused === '' ? view.health : `${view.health}: ${refused}`;
   const disagrees = ring.agreed < ring.asked;
   return [
@@ -135,9 +135,10 @@ function rangesText({ ranges }: StatusView, paint: Look['paint']): string {
   return `ranges ${total}: ${full} full, ${degraded} degraded, ${unserved}`;
 }
 
-function quorumText({ ranges }: StatusView, paint: Look['paint']): string {
+function quorumText({ ranges, initialNodes }: StatusView, paint: Look['paint']): string {
   const { noQuorum, noQuorumIn, total } = ranges;
-  if (noQuorum === 0) return paint('ok', ranges.readOnly === 0 ? 'reads OK writes OK' : 'reads OK');
+  const takesWrites = ranges.readOnly === 0 && initialNodes === undefined;
+  if (noQuorum === 0) return paint('ok', takesWrites ? 'reads OK writes OK' : 'reads OK');
   const where = noQuorum === total ? 'no quorum in any range' : 'no quorum in some ranges';
   return paint('bad', noQuorumIn.length === 0 ? where : `${where} of ${namesText(noQuorumIn)}`);
 }

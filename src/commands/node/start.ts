@@ -13,6 +13,8 @@ export default class NodeStart extends BaseCommand {
 
 To use the same command on every node, pass both --init and --join. The nodes form one cluster once all nodes listed in --join are up. If one of them is already in a cluster, a node with an empty directory joins that cluster.
 
+The first write fixes which nodes own data, so pass --initial-nodes to refuse writes until that many have joined. To correct the number, restart any node with the right one.
+
 A node that joins a cluster with data waits for a plan to admit it. See \`kv cluster plan\`, or pass --commit.
 
 Each setting can be a flag, an environment variable (such as KV_NODE_NAME) or a key in the --config TOML file. Flags override variables, and variables override the file.
@@ -20,10 +22,10 @@ Each setting can be a flag, an environment variable (such as KV_NODE_NAME) or a 
 SIGTERM or SIGINT drains and stops the node; a second signal stops it immediately. SIGHUP reloads the log level.`;
 
   static override readonly examples = [
-    '<%= config.bin %> <%= command.id %> --init --name n1 --listen 127.0.0.1:7401 --data-dir ./n1',
+    '<%= config.bin %> <%= command.id %> --init --initial-nodes 3 --name n1 --listen 127.0.0.1:7401 --data-dir ./n1',
     '<%= config.bin %> <%= command.id %> --join 127.0.0.1:7401 --name n2 --listen 127.0.0.1:7402 --data-dir ./n2',
     '<%= config.bin %> <%= command.id %> --join 127.0.0.1:7401 --commit --name n4 --listen 127.0.0.1:7404 --data-dir ./n4',
-    '<%= config.bin %> <%= command.id %> --init --join n1:7400,n2:7400,n3:7400 --name n1 --listen 0.0.0.0:7400 --advertise n1',
+    '<%= config.bin %> <%= command.id %> --init --join n1:7400,n2:7400,n3:7400 --initial-nodes 3 --name n1 --listen 0.0.0.0:7400 --advertise n1',
     '<%= config.bin %> <%= command.id %> --config /etc/kv/n1.toml',
   ];
 

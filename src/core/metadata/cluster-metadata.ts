@@ -9,7 +9,8 @@ export type NodeId = string;
 /**
  * The newest supported metadata format. Format 2 adds namespace changes, 3 adds plans, 4 adds
  * plan extensions, maintenance and recoveries, 5 adds the modes `serial` and `siblings`, 6 adds
- * security, scheduled backups, and the author and time of each entry, and 7 adds final plans.
+ * security, scheduled backups, and the author and time of each entry, and 7 adds final plans
+ * and the wait for initial nodes.
  */
 export const METADATA_FORMAT = 7;
 
@@ -81,6 +82,8 @@ export interface ClusterMetadata {
   readonly voters: readonly NodeId[];
   /** False until the first write. While no node can hold data, nodes join without streaming. */
   readonly opened: boolean;
+  /** The members that the cluster needs before it opens; absent for any number, and once open. */
+  readonly initialNodes?: number | undefined;
   readonly settings: ClusterSettings;
   readonly namespaces: readonly Namespace[];
   /** The last epoch that changed ownership. Older replica plans are fenced. */
@@ -134,6 +137,8 @@ export type MetadataChange =
       readonly kind: 'init';
       /** Absent for a cluster that starts without certificates. */
       readonly stage?: SecurityStage | undefined;
+      /** Absent for a cluster that may open with one member. */
+      readonly initialNodes?: number | undefined;
       readonly clusterId: string;
       readonly clusterName: string;
       readonly settings: ClusterSettings;
@@ -144,6 +149,7 @@ export type MetadataChange =
   | { readonly kind: 'update'; readonly member: NodeDescriptor }
   | { readonly kind: 'remove'; readonly nodeId: NodeId }
   | { readonly kind: 'voters'; readonly voters: readonly NodeId[] }
+  | { readonly kind: 'await-nodes'; readonly count: number }
   | { readonly kind: 'open' }
   | { readonly kind: 'create-namespace'; readonly namespace: NamespaceSpec }
   /** Replaces all defaults. */

@@ -129,6 +129,7 @@ const KINDS = [
   'update',
   'remove',
   'voters',
+  'await-nodes',
   'open',
   'create-namespace',
   'alter-namespace',
@@ -156,6 +157,8 @@ function readChange(reader: JsonReader): MetadataChange {
       return { kind, nodeId: reader.object(['kind', 'nodeId']).nodeId.text() };
     case 'voters':
       return { kind, voters: readIds(reader.object(['kind', 'voters']).voters) };
+    case 'await-nodes':
+      return { kind, count: reader.object(['kind', 'count']).count.count() };
     case 'open':
       reader.object(['kind']);
       return { kind };
@@ -183,6 +186,7 @@ function readInit(reader: JsonReader): MetadataChange {
     'member',
     'tokens',
     'stage',
+    'initialNodes',
   ]);
   return {
     kind: 'init',
@@ -191,6 +195,7 @@ function readInit(reader: JsonReader): MetadataChange {
     settings: readSettings(fields.settings),
     member: readNode(fields.member),
     tokens: readTokens(fields.tokens),
+    ...fields.initialNodes.optional((item) => ({ initialNodes: item.count() })),
     ...fields.stage.optional((item) => ({ stage: item.oneOf(SECURITY_STAGES) })),
   };
 }
@@ -277,6 +282,7 @@ function readState(reader: JsonReader): ClusterMetadata {
     'members',
     'voters',
     'opened',
+    'initialNodes',
     'settings',
     'namespaces',
     'placementEpoch',
@@ -312,6 +318,7 @@ function readState(reader: JsonReader): ClusterMetadata {
     ...(recoveries === undefined ? {} : { recoveries }),
     ...(maintenance === undefined ? {} : { maintenance }),
     ...(streamBytesPerSecond === undefined ? {} : { streamBytesPerSecond }),
+    ...fields.initialNodes.optional((item) => ({ initialNodes: item.count() })),
     ...fields.backup.optional((item) => ({ backup: readScheduleState(item) })),
     ...fields.security.optional((item) => ({ security: readSecurity(item) })),
   };

@@ -6,6 +6,7 @@ const FORMATS: Readonly<Record<MetadataChange['kind'], number>> = {
   update: 1,
   remove: 1,
   voters: 1,
+  'await-nodes': 7,
   open: 1,
   'create-namespace': 2,
   'alter-namespace': 2,
@@ -39,6 +40,7 @@ const FORMATS: Readonly<Record<MetadataChange['kind'], number>> = {
  * the cluster makes such a change.
  */
 export function formatOf(change: MetadataChange): number {
+  if (change.kind === 'init' && change.initialNodes !== undefined) return 7;
   if (change.kind === 'init' && change.stage !== undefined) return 6;
   if (change.kind === 'create-namespace' && change.namespace.mode !== 'lww') return 5;
   if (change.kind === 'stage-replication' && change.home !== undefined) return 5;

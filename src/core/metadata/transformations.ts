@@ -21,6 +21,7 @@ import type {
   MetadataEntry,
   NodeId,
 } from './cluster-metadata.js';
+import { awaitNodes, openCluster } from './initial-nodes.js';
 import {
   checkNewcomer,
   joinAtOnce,
@@ -44,6 +45,7 @@ const KINDS: ReadonlySet<string> = new Set([
   'update',
   'remove',
   'voters',
+  'await-nodes',
   'open',
   'create-namespace',
   'alter-namespace',
@@ -107,8 +109,10 @@ function applyChange(
       return removeMember(state, change.nodeId);
     case 'voters':
       return replaceVoters(state, change.voters);
+    case 'await-nodes':
+      return awaitNodes(state, change.count);
     case 'open':
-      return open(state);
+      return openCluster(state);
     case 'create-namespace':
       return createNamespace(state, change.namespace);
     case 'alter-namespace':
@@ -170,8 +174,8 @@ function init(state: ClusterMetadata | undefined, change: ChangeOf<'init'>): Clu
   checkName('cluster name', change.clusterName);
   checkDescriptor(change.member);
   checkTokens(change.tokens, []);
-  const { stage } = change;
-  return {
+  const { stage, initialNodes } = change;
+  const created: ClusterMetadata = {
     epoch: 1,
     clusterId: change.clusterId,
     clusterName: change.clusterName,
@@ -184,11 +188,7 @@ function init(state: ClusterMetadata | undefined, change: ChangeOf<'init'>): Clu
     placementEpoch: 1,
     ...(stage === undefined ? {} : { security: { ...securityOf(undefined), stage } }),
   };
-}
-
-function open(state: ClusterMetadata): ClusterMetadata {
-  if (state.opened) throw new KvError('KV_EPOCH_CHANGED', 'the cluster is already open');
-  return { ...state, opened: true };
+  return initialNodes === undefined ? created : awaitNodes(created, initialNodes);
 }
 
 function unknownKind(kind: string, epoch: number): KvError {

@@ -1,7 +1,9 @@
-import type { RangesView } from './status-views.js';
+import type { StatusView } from './status-views.js';
 
-/** Describes whether full disks block all or some writes. Empty if they block none. */
-export function refusedWritesText({ readOnly, total }: RangesView): string {
+/** Describes whether missing initial nodes or full disks block writes. Empty if they do not. */
+export function refusedWritesText({ ranges, initialNodes }: StatusView): string {
+  const { readOnly, total } = ranges;
+  if (initialNodes !== undefined) return `waiting for ${initialNodes} nodes`;
   if (readOnly === 0) return '';
   return readOnly === total ? 'writes refused' : 'some writes refused';
 }

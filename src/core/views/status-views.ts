@@ -37,6 +37,8 @@ export interface StatusView {
   readonly viewedFrom: string;
   readonly atMs: number;
   readonly opened: boolean;
+  /** Present while a new cluster refuses writes because it has fewer nodes than this. */
+  readonly initialNodes?: number | undefined;
   /**
    * Replication factor of the `default` namespace in the data centre with the largest shortfall.
    */

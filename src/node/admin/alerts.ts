@@ -1,5 +1,6 @@
 import { LIMITS } from '../../core/limits.js';
 import type { ClusterMetadata, NodeId } from '../../core/metadata/cluster-metadata.js';
+import { awaitingNodes } from '../../core/metadata/initial-nodes.js';
 import { DEFAULT_NAMESPACE, namespaceNamed } from '../../core/metadata/namespaces.js';
 import { copiesByCentre } from '../../core/metadata/replication.js';
 import { majority } from '../../core/metadata/voters.js';
@@ -172,7 +173,10 @@ function clusterAlerts(context: ViewContext, nodes: readonly NodeView[]): AlertV
       }),
     );
   }
-  return [...alerts, ...copiesAlerts(metadata)];
+  const waiting = awaitingNodes(metadata);
+  if (waiting === undefined) return [...alerts, ...copiesAlerts(metadata)];
+  const { message, hints } = waiting;
+  return [...alerts, alert('bad', 'KV_AWAITING_NODES', { node: undefined, message, hints })];
 }
 
 /**

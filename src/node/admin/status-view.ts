@@ -1,4 +1,5 @@
 import type { ClusterMetadata, Member } from '../../core/metadata/cluster-metadata.js';
+import { missingNodes } from '../../core/metadata/initial-nodes.js';
 import { DEFAULT_NAMESPACE, namespaceNamed } from '../../core/metadata/namespaces.js';
 import { copiesByCentre, type CentreCopies } from '../../core/metadata/replication.js';
 import type { NodeReport, NodeView, OperationView } from '../../core/views/node-views.js';
@@ -20,13 +21,15 @@ export function statusView(context: ViewContext): StatusView {
   const alerts = alertsOf(context, nodes);
   const reports = nodes.flatMap((node) => node.report ?? []);
   const copies = fewestCopies(metadata);
+  const isWaiting = missingNodes(metadata) > 0;
   return {
     clusterId: metadata.clusterId,
     cluster: metadata.clusterName,
-    health: healthOf(ranges, !alerts.every(isRemark)),
+    health: isWaiting ? 'CRITICAL' : healthOf(ranges, !alerts.every(isRemark)),
     viewedFrom: nameOf(context, context.ownId),
     atMs: context.atMs,
     opened: metadata.opened,
+    initialNodes: isWaiting ? metadata.initialNodes : undefined,
     replicationFactor: copies.wanted,
     effectiveReplication: copies.kept,
     ring: { hash: ring.hash, epoch: metadata.epoch, ...agreement(context) },

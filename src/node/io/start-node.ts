@@ -118,6 +118,7 @@ export async function startNode(given: NodeConfig, context: StartContext): Promi
       name: config.name ?? (known === undefined ? config.defaultName : undefined),
       location: { host: config.host, rack: config.rack, dc: config.dc },
       addresses: listeners.addresses,
+      initialNodes: config.initialNodes,
       ...tuningOf(config),
       storage: config.storage,
       measurePinned: new PinnedFiles(config.dataDir).measure,

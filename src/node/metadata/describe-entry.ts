@@ -9,6 +9,7 @@ import type {
 import { describePlan, describeStep } from '../../core/topology/describe-plan.js';
 import { formatSize } from '../../stdx/size.js';
 import { unreachable } from '../../stdx/unreachable.js';
+import { countOf } from '../../stdx/wording.js';
 import { describeSecurity } from './describe-security.js';
 
 /** Returns a one-line description of the entry that produced `state`. */
@@ -37,6 +38,8 @@ export function describeChange(state: ClusterMetadata, { change, epoch }: Metada
       return `${nameOf(change.nodeId)} is removed`;
     case 'voters':
       return `the voters are ${change.voters.map(nameOf).join(', ')}`;
+    case 'await-nodes':
+      return `the cluster accepts writes once it has ${countOf(change.count, 'node')}`;
     case 'open':
       return 'the cluster is open for data: ring changes now require a plan';
     case 'create-namespace':

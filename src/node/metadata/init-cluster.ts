@@ -14,6 +14,8 @@ export interface NewCluster {
   readonly descriptor: NodeDescriptor;
   readonly vnodes: number;
   readonly settings: ClusterSettings;
+  /** The members that the cluster needs before it accepts writes. */
+  readonly initialNodes?: number | undefined;
   /** Absent for a cluster that starts without certificates. */
   readonly stage?: SecurityStage | undefined;
 }
@@ -29,7 +31,7 @@ export async function initCluster(
 ): Promise<ClusterView> {
   if (service.current() !== undefined)
     throw new KvError('KV_ALREADY_INITIALIZED', 'this data directory already belongs to a cluster');
-  const { clusterName, descriptor, vnodes, settings, stage } = cluster;
+  const { clusterName, descriptor, vnodes, settings, stage, initialNodes = 1 } = cluster;
   checkVnodes(vnodes);
   const newId = (): string => toHex(random.bytes(8));
   const entry = {
@@ -42,6 +44,7 @@ export async function initCluster(
       settings,
       member: descriptor,
       tokens: chooseTokens({ state: undefined, settings, member: descriptor, vnodes }, random),
+      ...(initialNodes === 1 ? {} : { initialNodes }),
       ...(stage === undefined ? {} : { stage }),
     },
   } as const;

@@ -6,6 +6,7 @@ import type {
   MetadataEntry,
   NodeId,
 } from '../../core/metadata/cluster-metadata.js';
+import { missingNodes } from '../../core/metadata/initial-nodes.js';
 import {
   entryAt,
   epochOf,
@@ -63,6 +64,16 @@ export class LogReplica {
     metrics.gaugeFrom(
       { name: 'kv_metadata_epoch', help: 'Last epoch of cluster metadata that this node applied.' },
       () => this.epoch(),
+    );
+    metrics.gaugeFrom(
+      {
+        name: 'kv_metadata_awaited_nodes',
+        help: 'Nodes that must still join a new cluster before it accepts writes.',
+      },
+      () => {
+        const state = this.state();
+        return state === undefined ? 0 : missingNodes(state);
+      },
     );
   }
 

@@ -7,6 +7,7 @@ import type {
   NodeDescriptor,
   NodeId,
 } from '../../core/metadata/cluster-metadata.js';
+import { changesWait } from '../../core/metadata/initial-nodes.js';
 import { refuseRetired, sameLocation } from '../../core/metadata/member-changes.js';
 import { memberOf } from '../../core/metadata/member-of.js';
 import { nextVoters } from '../../core/metadata/voters.js';
@@ -41,13 +42,15 @@ const AFTER_FAILURE_MS = 5_000;
 const UNTIL_UP_MS = 1_000;
 
 /**
- * Keeps the voter set in line with the membership, and this node's descriptor up to date. The first
- * live voter proposes a voter change immediately. Other nodes do so only if it does not.
+ * Keeps the voter set in line with the membership, and the log in line with this node's settings.
+ * The first live voter proposes a voter change immediately. Other nodes do so only if it does not.
  */
 export class LogUpkeep {
   readonly #options: LogUpkeepOptions;
   readonly #unsubscribe: () => void;
   #descriptor: NodeDescriptor | undefined;
+  /** This node's setting, until the log has agreed with it once. Later nodes may change it. */
+  #initialNodes: number | undefined;
   #timer: Timer | undefined;
   #running = false;
   #stopped = false;
@@ -60,10 +63,19 @@ export class LogUpkeep {
     });
   }
 
-  /** Starts the upkeep with this node's descriptor for the current boot. */
-  start(descriptor: NodeDescriptor): void {
+  /** Starts the upkeep with this node's descriptor and setting for the current boot. */
+  start(descriptor: NodeDescriptor, initialNodes: number | undefined): void {
     this.#descriptor = descriptor;
+    this.#initialNodes = initialNodes;
     this.#plan();
+  }
+
+  /** Returns the change that makes the cluster wait for this node's number of initial nodes. */
+  waitChange(metadata: ClusterMetadata): MetadataChange | undefined {
+    const count = this.#initialNodes;
+    if (count !== undefined && changesWait(metadata, count)) return { kind: 'await-nodes', count };
+    this.#initialNodes = undefined;
+    return undefined;
   }
 
   /** Schedules the work that was deferred until this node could vote. */
@@ -84,7 +96,8 @@ export class LogUpkeep {
     if (this.#options.readiness.refusesToVote() !== undefined) return;
     this.#timer?.cancel();
     this.#timer = undefined;
-    if (this.#ownUpdate(view.metadata) !== undefined) this.#after(0);
+    const own = this.waitChange(view.metadata) ?? this.#ownUpdate(view.metadata);
+    if (own !== undefined) this.#after(0);
     else if (nextVoters(view.metadata) !== undefined) this.#after(this.#turnMs(view.metadata));
   }
 
@@ -132,7 +145,7 @@ export class LogUpkeep {
     const member = this.#ownUpdate(metadata);
     if (member !== undefined) return { kind: 'update', member };
     const voters = this.#nextLiveVoters(metadata);
-    return voters === undefined ? undefined : { kind: 'voters', voters };
+    return voters === undefined ? this.waitChange(metadata) : { kind: 'voters', voters };
   }
 
   /** Adds only nodes that can vote now. Adding any other node could cost the log its majority. */

@@ -23,7 +23,7 @@ import type {
   Readiness,
 } from '../services.js';
 import { admitMember } from './admit-member.js';
-import { ChangeDriver } from './change-driver.js';
+import { ChangeDriver, type Decide } from './change-driver.js';
 import { CommitBroadcaster } from './commit-broadcaster.js';
 import { LogPuller } from './log-puller.js';
 import { recoverLog, type LogRecoveryParts, type RecoveryOrder } from './log-recovery.js';
@@ -82,9 +82,9 @@ export class LogService implements MetadataService {
     this.#upkeep = new LogUpkeep({ ...parts, driver: this.#driver });
   }
 
-  /** Starts background upkeep with this node's descriptor for the current boot. */
-  start(descriptor: NodeDescriptor): void {
-    this.#upkeep.start(descriptor);
+  /** Starts background upkeep with this node's descriptor and setting for the current boot. */
+  start(descriptor: NodeDescriptor, initialNodes?: number): void {
+    this.#upkeep.start(descriptor, initialNodes);
   }
 
   /**
@@ -226,6 +226,10 @@ export class LogService implements MetadataService {
 
   async #openOnce(): Promise<ClusterView> {
     try {
+      // This node's own setting must be in the log before it opens the cluster.
+      const wait: Decide = ({ metadata }) => this.#upkeep.waitChange(metadata);
+      const view = this.#keeper.view();
+      if (view && wait(view)) await this.#driver.change(wait, LIMITS.requestMs);
       return await this.#driver.change(
         ({ metadata }) => (metadata.opened ? undefined : { kind: 'open' }),
         LIMITS.requestMs,

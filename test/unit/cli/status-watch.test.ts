@@ -7,6 +7,7 @@ import {
 } from '../../../src/cli/status-watch.js';
 import { WatchText } from '../../../src/cli/watch-text.js';
 import { KvError } from '../../../src/core/errors.js';
+import type { NodeView } from '../../../src/core/views/node-views.js';
 import type { Health, StatusView } from '../../../src/core/views/status-views.js';
 import { exampleStatus } from './example-views.js';
 
@@ -44,6 +45,28 @@ describe('waiting for a healthy cluster', () => {
 
     await expect(watchStatus(watch, never)).resolves.toMatchObject({ kind: 'reached' });
     expect(said).toEqual(['CRITICAL', 'DEGRADED', 'HEALTHY']);
+  });
+
+  it('waits for nodes that have not joined, are joining or are starting, and for the voters', async () => {
+    const up = exampleStatus.nodes.find(({ report }) => report?.ready === true)!;
+    const normal = { ...up, membership: 'normal' } as const;
+    const withThird = (third: readonly NodeView[], voters = 3): StatusView => ({
+      ...exampleStatus,
+      health: 'HEALTHY',
+      nodes: [normal, normal, ...third],
+      voters: { total: voters, alive: voters },
+    });
+    const views = [
+      withThird([]),
+      withThird([{ ...up, membership: 'joining' }]),
+      withThird([{ ...normal, report: undefined }]),
+      withThird([normal], 1),
+      withThird([normal]),
+    ];
+    const { watch, said } = watchOf([], { nodes: 3, ask: async () => views.shift()! });
+
+    await expect(watchStatus(watch, never)).resolves.toMatchObject({ kind: 'reached' });
+    expect(said).toHaveLength(5);
   });
 
   it('keeps polling while no node responds, even at the start', async () => {

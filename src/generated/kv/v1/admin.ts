@@ -168,7 +168,11 @@ export interface StatusResponse {
     | Usage
     | undefined;
   /** Absent if no backups are scheduled. */
-  readonly backup?: ScheduledBackups | undefined;
+  readonly backup?:
+    | ScheduledBackups
+    | undefined;
+  /** Present while a new cluster refuses writes because it has fewer nodes than this. */
+  readonly initialNodes?: number | undefined;
 }
 
 /** How many of the queried nodes have the same ring as the responding node. */
@@ -2244,6 +2248,7 @@ function createBaseStatusResponse(): StatusResponse {
     streamBytesPerSecond: 0,
     usage: undefined,
     backup: undefined,
+    initialNodes: undefined,
   };
 }
 
@@ -2311,6 +2316,9 @@ export const StatusResponse: MessageFns<StatusResponse> = {
     }
     if (message.backup !== undefined) {
       ScheduledBackups.encode(message.backup, writer.uint32(170).fork()).join();
+    }
+    if (message.initialNodes !== undefined) {
+      writer.uint32(176).uint32(message.initialNodes);
     }
     return writer;
   },
@@ -2494,6 +2502,14 @@ export const StatusResponse: MessageFns<StatusResponse> = {
             }
 
             message.backup = ScheduledBackups.decode(reader, reader.uint32());
+            continue;
+          }
+          case 22: {
+            if (tag !== 176) {
+              break;
+            }
+
+            message.initialNodes = reader.uint32();
             continue;
           }
         }

@@ -24,6 +24,7 @@ export async function describeSettings(raw: RawSettings): Promise<readonly Descr
   const values: Readonly<Record<NodeSettingName, string>> = {
     init: String(config.init),
     join: config.join.map(formatAddress).join(','),
+    'initial-nodes': String(config.initialNodes ?? (known === undefined ? 1 : '')),
     name: config.name ?? known?.name ?? config.defaultName,
     'cluster-name': config.clusterName ?? (known === undefined ? 'kv' : ''),
     'data-dir': resolve(config.dataDir),

@@ -14,6 +14,8 @@ import { isName, type LogLevel } from './setting-values.js';
 export interface NodeConfig {
   readonly init: boolean;
   readonly join: readonly HostPort[];
+  /** If undefined, a cluster keeps the number that it has, and a new one waits for no node. */
+  readonly initialNodes: number | undefined;
   /** If undefined, the name stored in the data directory is used. */
   readonly name: string | undefined;
   /** Used for a new node without an explicit name. */
@@ -59,6 +61,7 @@ export function nodeConfig(raw: RawSettings): NodeConfig {
   return {
     init: raw.init?.value ?? false,
     join: raw.join?.value ?? [],
+    initialNodes: raw['initial-nodes']?.value,
     name,
     defaultName,
     clusterName: raw['cluster-name']?.value,

@@ -23,6 +23,13 @@ export const NODE_SETTINGS = [
     help: 'join the cluster at these client addresses',
   },
   {
+    name: 'initial-nodes',
+    value: 'text',
+    helpValue: 'N',
+    fallback: '1',
+    help: 'nodes that must join a new cluster before it accepts writes',
+  },
+  {
     name: 'name',
     value: 'text',
     helpValue: 'NAME',

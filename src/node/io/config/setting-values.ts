@@ -54,13 +54,13 @@ const parseBoolean: Parse<boolean> = (text) => {
   return OFF.has(word) ? false : { wanted: 'use true or false' };
 };
 
-const parseVnodes: Parse<number> = (text) => {
-  const count = Number(text);
-  const valid = Number.isInteger(count) && count >= LIMITS.vnodesMin && count <= LIMITS.vnodesMax;
-  return valid
-    ? count
-    : { wanted: `use a whole number from ${LIMITS.vnodesMin} to ${LIMITS.vnodesMax}` };
-};
+function wholeNumber(min: number, max: number): Parse<number> {
+  return (text) => {
+    const count = Number(text);
+    const valid = Number.isInteger(count) && count >= min && count <= max;
+    return valid ? count : { wanted: `use a whole number from ${min} to ${max}` };
+  };
+}
 
 const parseBytes: Parse<number> = (text) => {
   const bytes = parseSize(text) ?? -1;
@@ -104,7 +104,8 @@ const PARSERS = {
   host: parseName,
   rack: parseName,
   dc: parseName,
-  vnodes: parseVnodes,
+  'initial-nodes': wholeNumber(1, LIMITS.initialNodesMax),
+  vnodes: wholeNumber(LIMITS.vnodesMin, LIMITS.vnodesMax),
   'disk-reserve': parseBytes,
   'cache-size': parseCacheSize,
   'gossip-interval': parseGossipInterval,
