@@ -42,8 +42,9 @@ export class ClientPressure {
     const requested = ((this.#last.served - last.served) * LIMITS.clientRequestMs) / spanMs;
     const { from, to } = LIMITS.clientBusyShare;
     const level = (Math.min(requested, this.#utilisation) - from) / (to - from);
+    const bounded = Math.min(1, Math.max(0, level));
     // Squared, because queueing delay also grows slowly at first.
-    this.#pressure = Math.min(1, Math.max(0, level)) ** 2;
+    this.#pressure = bounded * bounded;
     return this.#pressure;
   }
 }

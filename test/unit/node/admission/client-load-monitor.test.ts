@@ -118,7 +118,7 @@ describe('client pressure', () => {
   it('rises with the load, up to 1', () => {
     const [low, middle, high] = [200, 500, 2_000].map((rate) => pressureAfter(5_000, rate, 0.6));
     expect(low).toBeGreaterThan(0);
-    expect(middle).toBeGreaterThan(4 * low!);
+    expect(middle).toBeGreaterThan(4 * (low ?? 1));
     expect(high).toBe(1);
   });
 
