@@ -187,7 +187,8 @@ export class NodeCalls {
       tried = new TriedWays(order);
       return this.#openWatch(target, (calls) => calls.watch(options, signal), tried);
     };
-    const isFinal = (): boolean => tried.isReportedDown || signal.aborted;
+    // The commands that watch move on to another endpoint themselves.
+    const isFinal = (): boolean => persistence.failsFast || tried.isReportedDown || signal.aborted;
     const opened = await persistence
       .repeat(round, options.timeoutMs, isFinal)
       .catch((error: unknown) => {

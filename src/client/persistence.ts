@@ -17,6 +17,10 @@ export class Persistence {
     this.#options = options;
   }
 
+  get failsFast(): boolean {
+    return this.#options.failFast === true;
+  }
+
   /** Whether waiting may cure an error, or any of the errors that it merges. */
   mayPass(error: KvError): boolean {
     const { code, cause } = error;
@@ -25,7 +29,7 @@ export class Persistence {
     if (error instanceof HandshakeError || cause instanceof HandshakeError) return false;
     if (error instanceof NoResponse || cause instanceof NoResponse) return true;
     if (code === 'KV_READ_TIMEOUT') return true;
-    if (this.#options.failFast === true) return false;
+    if (this.failsFast) return false;
     return code === 'KV_UNREACHABLE' || code === 'KV_NOT_READY' || code === 'KV_OVERLOADED';
   }
 

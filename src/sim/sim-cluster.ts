@@ -37,7 +37,10 @@ export interface ClusterObserver {
 }
 
 export interface SimClientOptions extends Partial<
-  Pick<ClientOptions, 'endpoints' | 'routing' | 'timeoutMs' | 'clusterChoice' | 'onWarning'>
+  Pick<
+    ClientOptions,
+    'endpoints' | 'routing' | 'timeoutMs' | 'failFast' | 'clusterChoice' | 'onWarning'
+  >
 > {
   /** Called before each request is sent. */
   readonly onRequest?: ((request: ClientRequest) => void) | undefined;

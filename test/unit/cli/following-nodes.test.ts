@@ -17,7 +17,7 @@ async function threeNodes(seed: number) {
   await cluster.boot(3);
   let clients = 0;
   const connect = (endpoints: readonly Endpoint[]) =>
-    cluster.client(`c${++clients}`, { endpoints, routing: 'any' }).client;
+    cluster.client(`c${++clients}`, { endpoints, routing: 'any', failFast: true }).client;
   return {
     cluster,
     scheduler,
