@@ -3,14 +3,17 @@ import Module from 'node:module';
 
 // `require` skips the ES module wrappers, which evaluate every lazy export.
 const require = Module.createRequire(import.meta.url);
-const { existsSync, readFileSync } = require('node:fs');
+const { readFileSync } = require('node:fs');
 const { fileURLToPath } = require('node:url');
 const { Script } = require('node:vm');
+const { crc32 } = require('node:zlib'); // not in Node 21 to 22.1
 
 export const KEY_COMMANDS = ['add', 'delete', 'exists', 'get', 'put', 'txn'];
 export const BUNDLE = 'key-commands.cjs';
 /** V8's compiled code for the bundle. It fits one Node.js release, so packages leave it out. */
 export const CODE_CACHE = `.key-commands-${process.version}.cache`;
+/** V8 would copy code that is not aligned to 8 bytes. */
+const CHECKSUM_BYTES = 8;
 
 /** Whether the bundle can run a command line, given its words before any `--`. */
 export function isKeyCommand(words) {
@@ -26,13 +29,39 @@ export async function runKeyCommand(args) {
   const [file, cache] = [`${root}dist/${BUNDLE}`, `${root}dist/${CODE_CACHE}`];
   Module.enableCompileCache?.(); // since Node 22.8
   const module = { exports: {} };
-  if (existsSync(cache)) compile(file, readFileSync(cache)).runInThisContext()(module, require);
-  else module.exports = require(file);
+  const script = loadCompiled(file, cache);
+  if (script === undefined) module.exports = require(file);
+  else script.runInThisContext()(module, require);
   await module.exports.run(args, root);
 }
 
-/** V8 ignores a cache that it cannot use. The bundle is ASCII, which is faster to read as Latin-1. */
-export function compile(file, cachedData) {
-  const source = `(function (module, require) {${readFileSync(file, 'latin1')}\n})`;
-  return new Script(source, { filename: BUNDLE, cachedData });
+/** Returns the bundle with its compiled code, or undefined unless that code is intact. */
+export function loadCompiled(file, cache) {
+  let saved;
+  try {
+    saved = readFileSync(cache);
+  } catch {
+    // The code is missing or unreadable, which only makes the start slower.
+    return undefined;
+  }
+  const [source, code] = [readFileSync(file), saved.subarray(CHECKSUM_BYTES)];
+  const isIntact = checksum(source, code)?.equals(saved.subarray(0, CHECKSUM_BYTES));
+  return isIntact ? compile(source, code) : undefined;
+}
+
+/** V8 ignores code of another release. The bundle is ASCII, which is faster to read as Latin-1. */
+export function compile(source, cachedData) {
+  const text = `(function (module, require) {${source.toString('latin1')}\n})`;
+  return new Script(text, { filename: BUNDLE, cachedData });
+}
+
+/**
+ * Returns the first bytes of the cache file. V8 aborts on damaged code, and compares only the length
+ * of the source.
+ */
+export function checksum(source, code) {
+  if (crc32 === undefined) return undefined;
+  const bytes = Buffer.alloc(CHECKSUM_BYTES);
+  bytes.writeUInt32LE(crc32(code, crc32(source)));
+  return bytes;
 }

@@ -3,7 +3,7 @@ import { resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import v8 from 'node:v8';
 import { build } from 'esbuild';
-import { BUNDLE, CODE_CACHE, compile, KEY_COMMANDS } from '../bin/key-commands.js';
+import { BUNDLE, checksum, CODE_CACHE, compile, KEY_COMMANDS } from '../bin/key-commands.js';
 
 /**
  * Bundles the commands that scripts call in a loop, together with oclif and gRPC, and compiles the
@@ -49,11 +49,14 @@ await build({
 const escape = (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`;
 writeFileSync(file, readFileSync(file, 'utf8').replace(/[\u0080-\uffff]/g, escape));
 
-// V8 compares only the length of the source, so another release's old cache could pass as current.
+// The caches of other Node.js releases belong to the previous bundle.
 for (const name of readdirSync(dist)) if (name.endsWith('.cache')) rmSync(resolve(dist, name));
 
 // Compile every function, then restore the flag: V8 rejects a cache that was made with other flags.
+const source = readFileSync(file);
 v8.setFlagsFromString('--no-lazy');
-const script = compile(file);
+const script = compile(source);
 v8.setFlagsFromString('--lazy');
-writeFileSync(resolve(dist, CODE_CACHE), script.createCachedData());
+const code = script.createCachedData();
+const sum = checksum(source, code);
+if (sum !== undefined) writeFileSync(resolve(dist, CODE_CACHE), Buffer.concat([sum, code]));

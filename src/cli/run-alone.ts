@@ -1,4 +1,4 @@
-import { existsSync, readFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Config, settings } from '@oclif/core';
 import type { KnownCommand } from './advice.js';
@@ -38,8 +38,11 @@ export async function runAlone(
 }
 
 function commandsOf(root: string): readonly KnownCommand[] {
-  const file = join(root, 'oclif.manifest.json');
-  // Advice without the user's flags is better than hiding the error that it belongs to.
-  if (!existsSync(file)) return [];
-  return Object.values((JSON.parse(readFileSync(file, 'utf8')) as Manifest).commands);
+  try {
+    const text = readFileSync(join(root, 'oclif.manifest.json'), 'utf8');
+    return Object.values((JSON.parse(text) as Manifest).commands);
+  } catch {
+    // Advice without the user's flags is better than hiding the error that it belongs to.
+    return [];
+  }
 }

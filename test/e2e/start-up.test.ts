@@ -1,5 +1,5 @@
 import { spawnSync } from 'node:child_process';
-import { cpSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -49,15 +49,38 @@ describe('a key command', () => {
     return spawnSync(process.execPath, args, { cwd: folder, env: cleanEnv(), encoding: 'utf8' });
   }
 
+  function zeroBlock(file: string, at: number): void {
+    writeFileSync(file, readFileSync(file).fill(0, at, at + 4096));
+  }
+
+  function makeUnreadable(file: string): void {
+    rmSync(file);
+    mkdirSync(file);
+  }
+
   it.each([
     ['with its compiled code', () => undefined],
     ['without compiled code', (file: string) => rmSync(file)],
     ['with compiled code that V8 rejects', (file: string) => writeFileSync(file, 'not code')],
+    ['with an empty file of compiled code', (file: string) => writeFileSync(file, '')],
+    ['with a damaged block in its compiled code', (file: string) => zeroBlock(file, 4096)],
+    ['with compiled code that cannot be read', (file: string) => makeUnreadable(file)],
   ])('runs from its bundle alone, %s', (_, change) => {
     const folder = bareCopy();
     change(join(folder, CACHE));
 
     expect(get(folder)).toMatchObject({ status: 0, stdout: 'grün', stderr: '' });
+  });
+
+  it('does not run the compiled code of another bundle of the same length', () => {
+    const folder = bareCopy();
+    const file = join(folder, 'dist/key-commands.cjs');
+    writeFileSync(
+      file,
+      readFileSync(file, 'utf8').replaceAll('kv namespace list', 'kv namespace LIST'),
+    );
+
+    expect(get(folder, '-n', 'missing').stderr).toContain('kv namespace LIST');
   });
 
   it('adds the endpoint to advice that names a command outside the bundle', () => {
@@ -66,9 +89,12 @@ describe('a key command', () => {
     expect(stderr).toContain(`kv namespace list -e ${endpoint}`);
   });
 
-  it('still reports its error if the manifest is missing', () => {
+  it.each([
+    ['missing', (file: string) => rmSync(file)],
+    ['damaged', (file: string) => zeroBlock(file, 4096)],
+  ])('still reports its error if the manifest is %s', (_, change) => {
     const folder = bareCopy();
-    rmSync(join(folder, 'oclif.manifest.json'));
+    change(join(folder, 'oclif.manifest.json'));
 
     expect(get(folder, '-n', 'missing').stderr).toContain('KV_NAMESPACE_UNKNOWN');
   });
@@ -81,9 +107,8 @@ describe('a key command', () => {
 
   it('is built with compiled code that V8 accepts', () => {
     const check = `
-      import { readFileSync } from 'node:fs';
-      import { compile } from './bin/key-commands.js';
-      console.log(compile('dist/key-commands.cjs', readFileSync('${CACHE}')).cachedDataRejected);`;
+      import { loadCompiled } from './bin/key-commands.js';
+      console.log(loadCompiled('dist/key-commands.cjs', '${CACHE}').cachedDataRejected);`;
     const args = ['--input-type=module', '-e', check];
 
     expect(spawnSync(process.execPath, args, { cwd: root }).stdout.toString()).toBe('false\n');
