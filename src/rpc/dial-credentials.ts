@@ -1,5 +1,11 @@
+import { X509Certificate } from 'node:crypto';
 import { isIP, type Socket } from 'node:net';
-import { connect, type DetailedPeerCertificate, type TLSSocket } from 'node:tls';
+import {
+  connect,
+  type DetailedPeerCertificate,
+  type PeerCertificate,
+  type TLSSocket,
+} from 'node:tls';
 import { ChannelCredentials } from '@grpc/grpc-js';
 import { HandshakeError } from '../core/access/handshake-error.js';
 import type { Clock } from '../env/clock.js';
@@ -106,9 +112,19 @@ function startTls(socket: Socket, { tls, host }: SecureDial): TLSSocket {
     ALPNProtocols: ['h2'],
     // `verdictOn` refuses instead, while it can still read the certificate for its message.
     rejectUnauthorized: false,
-    ...(isIP(host) === 0 && { servername: host }),
+    ...(isIP(host) === 0 ? { servername: host } : { checkServerIdentity: checkAddress }),
     ...(checkServer && { checkServerIdentity: () => undefined }),
   });
+}
+
+/** Replaces the host check of Node.js, which matches no IPv6 address in 22.23 and 24.17. */
+function checkAddress(host: string, { raw }: PeerCertificate): Error | undefined {
+  // Given DER, the parser would prefer any PEM text inside it.
+  const pem = `-----BEGIN CERTIFICATE-----\n${raw.toString('base64')}\n-----END CERTIFICATE-----\n`;
+  // A zone, as in fe80::1%eth0, names a local interface and is not part of the address.
+  if (new X509Certificate(pem).checkIP(host.replace(/%.*/, '')) !== undefined) return undefined;
+  const error = new Error(`the certificate does not cover ${host}`);
+  return Object.assign(error, { code: 'ERR_TLS_CERT_ALTNAME_INVALID' });
 }
 
 /** Waits for the handshake, and returns undefined if the server is trusted. */

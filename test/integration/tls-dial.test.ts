@@ -11,7 +11,9 @@ import {
   type Server,
   type Socket,
 } from 'node:net';
-import { describe, expect, it, onTestFinished } from 'vitest';
+import tls from 'node:tls';
+import { Client } from '@grpc/grpc-js';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { KvClient } from '../../src/client/client.js';
 import type { SecurityOptions } from '../../src/client/credentials.js';
 import { connect } from '../../src/client/grpc/connect.js';
@@ -21,8 +23,10 @@ import { TLS_REQUIRED_MESSAGE } from '../../src/core/access/tls-required.js';
 import { KvError } from '../../src/core/errors.js';
 import { AdminService } from '../../src/generated/kv/v1/admin.js';
 import { Connection } from '../../src/rpc/connection.js';
+import { DialCredentials } from '../../src/rpc/dial-credentials.js';
 import { encodeError, ERROR_TRAILER } from '../../src/rpc/wire/error-message.js';
 import { EXPIRED, NOT_YET_VALID, testAuthority } from '../fixtures/certificates.js';
+import { rawCall } from './secured-port.js';
 
 const authority = await testAuthority('prod');
 const { ca } = authority;
@@ -123,6 +127,30 @@ describe('a client that dials with TLS', () => {
       message: `127.1:${port}: the certificate covers n1.example.org, not 127.1. Use that name, or add 127.1: kv cert node n1 HOST...`,
       cause: { tlsCode: 'ERR_TLS_CERT_ALTNAME_INVALID' },
     });
+  });
+
+  it.each([
+    ['::1', undefined],
+    ['FD00:0::0:11', undefined],
+    ['fe80::11%eth0', undefined],
+    ['10.0.0.11', undefined],
+    ['fd00::12', 'ERR_TLS_CERT_ALTNAME_INVALID'],
+    ['10.0.0.12', 'ERR_TLS_CERT_ALTNAME_INVALID'],
+  ])('checks the address %s without the help of Node.js', async (host, code) => {
+    // Node.js 22.23 and 24.17 match no IPv6 address.
+    vi.spyOn(tls, 'checkServerIdentity').mockReturnValue(new Error('no DNS name'));
+    const hosts = ['fd00::11', 'fe80::11', '10.0.0.11'];
+    const node = await serve(createSecureServer(await authority.node('n1', { hosts })));
+    // The socket goes to loopback, whatever host the certificate must cover.
+    const address = `127.0.0.1:${node.port}`;
+    const dial = new DialCredentials({ tls: { ca }, host, address, clock: systemEnv().clock });
+    const client = new Client(address, dial, { 'grpc.enable_http_proxy': 0 });
+    onTestFinished(() => client.close());
+
+    await rawCall(client, { path: AdminService.status.path });
+
+    expect(dial.failure?.tlsCode).toBe(code);
+    expect(node.calls).toHaveLength(code === undefined ? 1 : 0);
   });
 
   it('uses the next node when one has a bad certificate', async () => {

@@ -10,9 +10,12 @@ import {
   readCertificates,
   readPrivateKey,
 } from '../../node/io/certificates/pem-files.js';
+import { isAuthority, pathOf } from '../../node/io/tls/chain.js';
 import { asError } from '../../stdx/as-error.js';
-import { certificateView, type CertificateView } from './certificate-view.js';
+import { certificateView, fieldOf, type CertificateView } from './certificate-view.js';
 import { saveFile } from './save-file.js';
+
+const TIME_ERRORS = ['CERT_HAS_EXPIRED', 'CERT_NOT_YET_VALID'];
 
 export type Holder = Pick<CertificateRequest, 'kind' | 'name'>;
 
@@ -31,11 +34,18 @@ export class Authority {
   readonly trusted: readonly X509Certificate[];
   /** The trusted authority whose key is `ca.key`. */
   readonly signer: X509Certificate;
+  /** The signer, then the authorities above it if it is an intermediate. */
+  readonly chain: readonly X509Certificate[];
   readonly pair: KeyPair;
   readonly view: CertificateView;
+  /** The cluster that new certificates name. */
+  readonly cluster: string;
 
-  /** @throws KvError KV_CONFIG_INVALID */
-  constructor(dir: string) {
+  /**
+   * @param cluster applies to an operator's own authority that has issued nothing yet
+   * @throws KvError KV_CONFIG_INVALID, KV_USAGE if the cluster is unknown
+   */
+  constructor(dir: string, cluster?: string) {
     const [file, keyFile] = [join(dir, 'ca.crt'), join(dir, 'ca.key')];
     const key = readPrivateKey(keyFile);
     this.dir = dir;
@@ -46,14 +56,21 @@ export class Authority {
         'KV_CONFIG_INVALID',
         `${keyFile} is not the key of ${file}: restore both from a backup`,
       );
-    if (key.asymmetricKeyDetails?.namedCurve !== 'prime256v1')
-      throw new KvError(
-        'KV_CONFIG_INVALID',
-        `${keyFile} is not a P-256 key: issue certificates with the tool that created it`,
-      );
     this.signer = signer;
+    this.chain = pathOf(signer, this.trusted);
     this.pair = { cert: signer.toString(), key: keyPem(key) };
     this.view = certificateView(signer, file);
+    this.cluster = this.#servedCluster() ?? cluster ?? this.view.cluster;
+    if (this.cluster === '')
+      throw new KvError('KV_USAGE', `${file} names no cluster: add --cluster NAME`);
+  }
+
+  /** What an operator must still do before the issued certificates work. */
+  get warnings(): readonly string[] {
+    if (this.chain.some(isRoot)) return [];
+    return [
+      `${this.view.file} has no root certificate, which nodes and clients need: append it, and issue again`,
+    ];
   }
 
   /** @throws KvError KV_USAGE if the directory already holds an authority */
@@ -78,19 +95,11 @@ export class Authority {
 
   /** Issues a certificate in place of the holder's previous one, and copies the files to `out`. */
   async issue(request: CertificateRequest, out?: string): Promise<Issued> {
-    const { state, expires } = this.view;
-    if (state === 'expired')
-      throw new KvError(
-        'KV_CONFIG_INVALID',
-        `the authority in ${this.dir} expired on ${expires.slice(0, 10)}: rotate it`,
-        { hints: ['kv help cert rotate'] },
-      );
     const isNode = request.kind === 'node';
     const kept = stemOf(this.dir, request);
     const stem = out === undefined ? kept : join(out, isNode ? 'node' : request.name);
     if (out !== undefined) refuseOverwrite(out, stem);
-    const { issueCertificate } = await import('../../node/io/certificates/issue.js');
-    const { cert, key } = await issueCertificate(this.pair, request);
+    const { cert, key } = await this.#sign(request);
     let caFile = this.view.file;
     for (const place of new Set([kept, stem])) {
       if (isNode || place !== kept) {
@@ -102,6 +111,45 @@ export class Authority {
     }
     const file = `${stem}.crt`;
     return { ...certificateView(readCertificates(file)[0], file), keyFile: `${stem}.key`, caFile };
+  }
+
+  /** Returns a new certificate, followed by any intermediates, once it has passed a handshake. */
+  async #sign(request: CertificateRequest): Promise<KeyPair> {
+    const endMs = Math.min(...this.chain.map(({ validTo }) => Date.parse(validTo)));
+    if (endMs <= Date.now())
+      throw new KvError(
+        'KV_CONFIG_INVALID',
+        `the authority in ${this.dir} expired on ${new Date(endMs).toISOString().slice(0, 10)}: rotate it`,
+        { hints: ['kv help cert rotate'] },
+      );
+    if (!isAuthority(this.signer)) throw this.#unusable('may not sign certificates');
+    const { issueCertificate } = await import('../../node/io/certificates/issue.js');
+    const { trialHandshake } = await import('../../node/io/certificates/trial-handshake.js');
+    const issued = await issueCertificate(this.pair, { ...request, cluster: this.cluster, endMs });
+    const cert = issued.cert + certificatesPem(this.chain.filter((one) => !isRoot(one)));
+    const files = { ca: certificatesPem(this.trusted), cert, key: issued.key };
+    const code = this.chain.some(isRoot) ? await trialHandshake(files, request.kind) : undefined;
+    // The operator chooses the times, and the certificate's view reports them.
+    if (code === undefined || TIME_ERRORS.includes(code)) return files;
+    // Node.js has no code for these two objections.
+    const why = code === 'UNSPECIFIED' ? 'name constraints, or explicit curve parameters' : code;
+    throw this.#unusable(`does not allow this certificate (${why})`);
+  }
+
+  #unusable(problem: string): KvError {
+    return new KvError(
+      'KV_CONFIG_INVALID',
+      `the authority in ${this.view.file} ${problem}: check its key usages and constraints, or use another`,
+      { hints: ['kv help cert init'] },
+    );
+  }
+
+  /** kv's authorities name their cluster. Any other serves the cluster of what it has issued. */
+  #servedCluster(): string | undefined {
+    const { subject } = this.signer.toLegacyObject();
+    if (fieldOf(subject, 'OU') === 'authority') return this.view.cluster;
+    const issued = certificatesIn(this.dir).filter(({ kind }) => ['node', 'user'].includes(kind));
+    return issued.find(({ cluster }) => cluster !== '')?.cluster;
   }
 }
 
@@ -140,6 +188,10 @@ export function pathsIn(dir: string): readonly string[] {
   } catch (cause) {
     throw new KvError('KV_IO_FAILED', `cannot list ${dir}: ${asError(cause).message}`, { cause });
   }
+}
+
+function isRoot({ subject, issuer }: X509Certificate): boolean {
+  return subject === issuer;
 }
 
 function stemOf(dir: string, { kind, name }: Holder): string {

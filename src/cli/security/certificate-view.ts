@@ -1,5 +1,8 @@
 import type { X509Certificate } from 'node:crypto';
+// In Node.js 20, `toLegacyObject` leaves this module half loaded unless it was loaded before.
+import 'node:tls';
 import { hostsIn } from '../../core/access/certificate-hosts.js';
+import { isAuthority } from '../../node/io/tls/chain.js';
 
 /** What a certificate says, and where it is stored. */
 export interface CertificateView {
@@ -25,7 +28,7 @@ export function certificateView(certificate: X509Certificate, file: string): Cer
   return {
     file,
     cluster: fieldOf(subject, 'O'),
-    kind: certificate.ca ? 'authority' : fieldOf(subject, 'OU'),
+    kind: isAuthority(certificate) ? 'authority' : fieldOf(subject, 'OU'),
     name: fieldOf(subject, 'CN'),
     hosts: hostsIn(certificate.subjectAltName),
     authority: fieldOf(issuer, 'CN'),
@@ -43,8 +46,8 @@ function stateOf({ validFrom, validTo, ca }: X509Certificate): CertificateView['
   return leftMs < (ca ? 180 : 30) * DAY_MS ? 'expires soon' : 'valid';
 }
 
-/** A repeated field is an array, and an empty name is absent. */
-function fieldOf(name: object | undefined, field: string): string {
-  const value: unknown = Reflect.get(name ?? {}, field);
+/** Returns the first value of a field. A repeated field is an array, and an empty name is absent. */
+export function fieldOf(name: object | undefined, field: string): string {
+  const [value]: unknown[] = [Reflect.get(name ?? {}, field)].flat();
   return typeof value === 'string' ? value : '';
 }

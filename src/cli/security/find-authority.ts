@@ -5,15 +5,15 @@ import { KvError } from '../../core/errors.js';
 import { shellQuote } from '../../stdx/shell-words.js';
 import { DEV_CLUSTER, devDir, devPaths, isSecure } from '../dev/dev-dir.js';
 import { durationFlag, pathFlag } from '../flags.js';
-import { pathsIn } from './authority.js';
+import { Authority, pathsIn } from './authority.js';
 import { configDir } from './config-dir.js';
+import { checkedName } from './names.js';
 
 /** Selects an authority. */
 export const AUTHORITY_FLAGS = {
   cluster: Flags.string({
     helpValue: 'NAME',
-    summary: 'cluster whose authority to use [default: the only one]',
-    exclusive: ['authority'],
+    summary: 'cluster whose authority to use [default: the only one]; with --authority, its name',
   }),
   authority: pathFlag({
     helpValue: 'DIR',
@@ -28,7 +28,7 @@ export const ISSUE_FLAGS = {
   lifetime: durationFlag({ summary: 'how long the certificate is valid [default: 365d]' }),
 };
 
-export interface AuthorityChoice {
+interface AuthorityChoice {
   readonly cluster?: string | undefined;
   readonly authority?: string | undefined;
 }
@@ -55,5 +55,21 @@ export function findAuthority({ cluster, authority }: AuthorityChoice): string {
     'KV_USAGE',
     `there is no authority${whose} in ${authoritiesDir()}: create one, or pass --authority DIR`,
     { hints: ['kv help cert init'] },
+  );
+}
+
+/** Reads the chosen authority. @throws KvError */
+export function openAuthority(choice: AuthorityChoice): Authority {
+  const { cluster } = choice;
+  const authority = new Authority(
+    findAuthority(choice),
+    cluster && checkedName('cluster', cluster),
+  );
+  // Without --authority, the name only selects a directory.
+  if (choice.authority === undefined || (cluster ?? authority.cluster) === authority.cluster)
+    return authority;
+  throw new KvError(
+    'KV_USAGE',
+    `the authority in ${authority.dir} serves cluster ${authority.cluster}, not ${cluster ?? ''}: use one directory for each cluster`,
   );
 }

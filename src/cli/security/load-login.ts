@@ -9,6 +9,7 @@ import {
   readPrivateKey,
 } from '../../node/io/certificates/pem-files.js';
 import { readTextFile } from '../../node/io/files/secret-file.js';
+import { isAuthority } from '../../node/io/tls/chain.js';
 import type { Variables } from '../../stdx/variables.js';
 import { hasUser } from '../confirm.js';
 import type { Login } from './login-flags.js';
@@ -34,7 +35,7 @@ export function loadTls(login: Login): TlsOptions | undefined {
   checkComplete(login);
   if (login.ca === undefined) return undefined;
   const trusted = readCertificates(login.ca);
-  if (!trusted.some((one) => one.ca))
+  if (!trusted.some(isAuthority))
     throw invalid(`${login.ca} is not an authority's certificate: pass ca.crt to --ca`);
   const ca = certificatesPem(trusted);
   if (login.cert === undefined) return { ca };

@@ -15,16 +15,16 @@ const NEXT_KEY = 'ca-next.key';
 
 /** Reads the progress from the files alone, so an interrupted step is simply run again. */
 export function nextStep(authority: Authority): RotationStep {
-  if (authority.trusted.length === 1) return 'start';
+  if (authority.trusted.length === authority.chain.length) return 'start';
   return isSwitched(authority) && outdated(authority).length === 0 ? 'finish' : 'switch';
 }
 
 /** Runs the next step of the rotation. @throws KvError */
 export async function advanceRotation(authority: Authority): Promise<void> {
-  const { dir, trusted, pair, view } = authority;
+  const { dir, trusted, chain, cluster } = authority;
   switch (nextStep(authority)) {
     case 'start': {
-      const { cert, key } = await newAuthority(view.cluster);
+      const { cert, key } = await newAuthority(cluster);
       await saveFile(join(dir, NEXT_KEY), key);
       await trust(dir, certificatesPem(trusted) + cert);
       break;
@@ -34,13 +34,13 @@ export async function advanceRotation(authority: Authority): Promise<void> {
       await reissue(new Authority(dir));
       break;
     case 'finish':
-      await trust(dir, pair.cert);
+      await trust(dir, certificatesPem(chain));
       break;
   }
 }
 
-function isSwitched({ trusted, signer }: Authority): boolean {
-  return signer === trusted.at(-1);
+function isSwitched({ trusted, chain }: Authority): boolean {
+  return chain.some((one) => one === trusted.at(-1));
 }
 
 /** Lists what the old authority issued. Other files, such as renamed copies, are left alone. */
@@ -60,7 +60,7 @@ async function trust(dir: string, pem: string): Promise<void> {
 }
 
 /** Keeps the old authority in `retired/`, so that no step destroys a key. */
-async function switchKey({ dir, trusted, signer, pair }: Authority): Promise<void> {
+async function switchKey({ dir, trusted, signer, chain, pair }: Authority): Promise<void> {
   const file = join(dir, NEXT_KEY);
   const key = readPrivateKey(file);
   if (trusted.at(-1)?.checkPrivateKey(key) !== true)
@@ -70,7 +70,7 @@ async function switchKey({ dir, trusted, signer, pair }: Authority): Promise<voi
     );
   const retired = join(dir, 'retired', signer.serialNumber);
   await saveFile(join(retired, 'ca.key'), pair.key);
-  await saveFile(join(retired, 'ca.crt'), pair.cert);
+  await saveFile(join(retired, 'ca.crt'), certificatesPem(chain));
   await saveFile(join(dir, 'ca.key'), keyPem(key));
   await rm(file);
 }

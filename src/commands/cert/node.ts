@@ -2,10 +2,11 @@ import { Args } from '@oclif/core';
 import { BaseCommand } from '../../cli/base-command.js';
 import { issuedLines } from '../../cli/render/certificates.js';
 import { document } from '../../cli/render/lines.js';
-import { Authority, issueTime } from '../../cli/security/authority.js';
+import { issueTime, type Authority } from '../../cli/security/authority.js';
 import { Contexts } from '../../cli/security/contexts.js';
-import { findAuthority, ISSUE_FLAGS } from '../../cli/security/find-authority.js';
+import { ISSUE_FLAGS, openAuthority } from '../../cli/security/find-authority.js';
 import { certificateHost, checkedName } from '../../cli/security/names.js';
+import { cleanText } from '../../cli/show-key.js';
 import { formatAddress, splitList } from '../../node/io/config/host-port.js';
 
 /** Issues a node's certificate. */
@@ -36,7 +37,7 @@ Copy ca.crt, node.crt and node.key to the node's --tls-dir. A running node loads
     const { args, flags } = await this.parse(CertNode);
     const holder = { kind: 'node', name: checkedName('node', args.name) } as const;
     const given = (args.host ?? []).flatMap(splitList).map(certificateHost);
-    const authority = new Authority(findAuthority(flags));
+    const authority = openAuthority(flags);
     const contexts = new Contexts(process.env);
     const before = authority.latest(holder)?.hosts ?? [];
     const hosts = given.length > 0 ? given : before.map(certificateHost);
@@ -50,6 +51,7 @@ Copy ca.crt, node.crt and node.key to the node's --tls-dir. A running node loads
       result: issued,
       text: () => document(issuedLines(issued)),
     });
+    for (const warning of authority.warnings) await this.note(cleanText(warning));
     const dropped = before.filter((host) => !issued.hosts.includes(host));
     if (dropped.length > 0) await this.note(`it no longer covers ${dropped.join(', ')}`);
     if (hosts.length === 0)
@@ -61,13 +63,13 @@ Copy ca.crt, node.crt and node.key to the node's --tls-dir. A running node loads
 /** Adds the node to the context that came with the authority, so that commands can find it. */
 async function learnHost(
   contexts: Contexts,
-  { view }: Authority,
+  { cluster, view }: Authority,
   hosts: readonly string[],
 ): Promise<void> {
-  const context = contexts.all.get(view.cluster);
+  const context = contexts.all.get(cluster);
   const host = hosts.find((one) => !one.startsWith('*'));
   if (context?.automatic !== true || context.ca !== view.file || host === undefined) return;
   const endpoints = [...new Set([...context.endpoints, formatAddress({ host, port: 7400 })])];
-  contexts.all.set(view.cluster, { ...context, endpoints });
+  contexts.all.set(cluster, { ...context, endpoints });
   await contexts.save();
 }

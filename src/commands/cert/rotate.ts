@@ -3,8 +3,8 @@ import { BaseCommand } from '../../cli/base-command.js';
 import { confirmYes, hasUser } from '../../cli/confirm.js';
 import { certificateTable } from '../../cli/render/certificates.js';
 import { adviceLines, document } from '../../cli/render/lines.js';
-import { Authority, certificatesIn } from '../../cli/security/authority.js';
-import { AUTHORITY_FLAGS, findAuthority } from '../../cli/security/find-authority.js';
+import { certificatesIn, type Authority } from '../../cli/security/authority.js';
+import { AUTHORITY_FLAGS, openAuthority } from '../../cli/security/find-authority.js';
 import { advanceRotation, nextStep, ROTATION_STEPS } from '../../cli/security/rotation.js';
 import { cleanText } from '../../cli/show-key.js';
 import { KvError } from '../../core/errors.js';
@@ -69,14 +69,14 @@ finish: removes the old authority from ca.crt. Install ca.crt again.`;
 
   async run(): Promise<void> {
     const { args, flags } = await this.parse(CertRotate);
-    const dir = findAuthority(flags);
-    if (args.step !== undefined) await takeStep(new Authority(dir), args.step, flags.yes);
-    const authority = new Authority(dir);
+    if (args.step !== undefined) await takeStep(openAuthority(flags), args.step, flags.yes);
+    const authority = openAuthority(flags);
+    const { dir } = authority;
     const next = nextStep(authority);
     const certificates = certificatesIn(dir);
     const state = args.step === 'finish' ? FINISHED : BEFORE[next];
     await this.print({
-      cluster: authority.view.cluster,
+      cluster: authority.cluster,
       result: { dir, next, signer: authority.view.name, certificates },
       text: (look) =>
         document([

@@ -2,8 +2,10 @@ import { Args } from '@oclif/core';
 import { BaseCommand } from '../../cli/base-command.js';
 import { issuedLines } from '../../cli/render/certificates.js';
 import { document } from '../../cli/render/lines.js';
-import { ISSUE_FLAGS } from '../../cli/security/find-authority.js';
-import { issueUserFiles } from '../../cli/security/issue-user.js';
+import { issueTime } from '../../cli/security/authority.js';
+import { ISSUE_FLAGS, openAuthority } from '../../cli/security/find-authority.js';
+import { cleanText } from '../../cli/show-key.js';
+import { checkUserName } from '../../core/metadata/security-changes.js';
 
 /** Issues a user's certificate. */
 export default class CertUser extends BaseCommand {
@@ -24,11 +26,17 @@ export default class CertUser extends BaseCommand {
 
   async run(): Promise<void> {
     const { args, flags } = await this.parse(CertUser);
-    const issued = await issueUserFiles({ ...flags, name: args.name });
+    checkUserName(args.name);
+    const authority = openAuthority(flags);
+    const issued = await authority.issue(
+      { kind: 'user', name: args.name, lifetimeMs: flags.lifetime, nowMs: await issueTime() },
+      flags.out,
+    );
     await this.print({
       cluster: issued.cluster,
       result: issued,
       text: () => document(issuedLines(issued)),
     });
+    for (const warning of authority.warnings) await this.note(cleanText(warning));
   }
 }

@@ -77,6 +77,7 @@ export default class UserCreate extends UserCommand {
       text: document(issuedLines(certificate)),
     };
     await this.printChanged(change, changed, more);
+    for (const warning of authority?.warnings ?? []) await this.note(cleanText(warning));
   }
 
   /** A role needs an existing namespace. Returns the missing ones, if the user wants them created. */
@@ -127,8 +128,8 @@ function separateLoginCert(argv: readonly string[]): string[] {
 
 /** @throws KvError if this machine does not have the key of the cluster's authority */
 function authorityOf(cluster: string, dir: string | undefined): Authority {
-  const authority = new Authority(findAuthority({ cluster, authority: dir }));
-  if (authority.view.cluster === cluster) return authority;
+  const authority = new Authority(findAuthority({ cluster, authority: dir }), cluster);
+  if (authority.cluster === cluster) return authority;
   throw new KvError(
     'KV_USAGE',
     `${authority.dir} is not the authority of cluster ${cluster}: check --authority`,

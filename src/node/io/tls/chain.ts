@@ -4,19 +4,33 @@ import type { DetailedPeerCertificate } from 'node:tls';
 const LONGEST_CHAIN = 8;
 const BEGIN = '-----BEGIN CERTIFICATE-----';
 
+/** Whether a certificate can sign others. A root of X.509 version 1 has no extension to say so. */
+export function isAuthority(certificate: X509Certificate): boolean {
+  return certificate.ca || certificate.checkIssued(certificate);
+}
+
+/** Returns a certificate and then its issuers, as far as they are known. */
+export function pathOf(
+  first: X509Certificate,
+  issuers: readonly X509Certificate[],
+): X509Certificate[] {
+  const path = [first];
+  for (const last of path) {
+    const issuer = issuers.find((one) => last.checkIssued(one) && last.verify(one.publicKey));
+    if (issuer !== undefined && !path.includes(issuer) && path.length < LONGEST_CHAIN)
+      path.push(issuer);
+  }
+  return path;
+}
+
 /** Follows the signatures from the first certificate of a chain to a trusted root, if there is one. */
 export function rootOf(
   chain: readonly X509Certificate[],
   trusted: readonly X509Certificate[],
 ): X509Certificate | undefined {
-  const issuers = [...trusted, ...chain.slice(1)];
-  const path = chain.slice(0, 1);
-  for (const last of path) {
-    if (trusted.includes(last) && last.checkIssued(last)) return last;
-    const issuer = issuers.find((one) => last.checkIssued(one) && last.verify(one.publicKey));
-    if (issuer !== undefined && path.length < LONGEST_CHAIN) path.push(issuer);
-  }
-  return undefined;
+  const [first, ...sent] = chain;
+  const path = first === undefined ? [] : pathOf(first, [...trusted, ...sent]);
+  return path.find((one) => trusted.includes(one) && one.checkIssued(one));
 }
 
 /**
