@@ -9,7 +9,8 @@ process.env.NODE_ENV = 'production';
 for (const stream of [process.stdout, process.stderr]) {
   stream.on('error', (error) => {
     // Defer the exit: the command also sees the error and may set an exit code.
-    if (error.code === 'EPIPE') return void setImmediate(() => process.exit());
+    if (error.code === 'EPIPE' || error.code === 'EOF')
+      return void setImmediate(() => process.exit());
     if (stream === process.stdout) console.error(`Error: standard output: ${error.message}`);
     process.exit(74);
   });
@@ -20,6 +21,7 @@ const end = args.indexOf('--');
 const flags = end === -1 ? args : args.slice(0, end);
 
 settleColour(process.env);
+if (process.env.HOME === undefined) await settleHome();
 
 if (args.length === 1 && (args[0] === '--version' || args[0] === '-V')) {
   await printVersion();
@@ -78,6 +80,17 @@ function settleColour(env) {
   } else if (never) {
     env.NO_COLOR = '1';
     env.FORCE_COLOR = '0';
+  }
+}
+
+/** A container's user may have no home directory, and a dependency asks for it while it loads. */
+async function settleHome() {
+  const { homedir } = await import('node:os');
+  try {
+    homedir();
+  } catch {
+    // `homedir` now returns this, and the commands that need a home say so.
+    process.env.HOME = '';
   }
 }
 

@@ -41,8 +41,8 @@ export class Output {
   }
 }
 
-/** ERR_STREAM_DESTROYED means that an earlier write already hit EPIPE. */
-const GONE: ReadonlySet<unknown> = new Set(['EPIPE', 'ERR_STREAM_DESTROYED']);
+/** Windows may report EOF. ERR_STREAM_DESTROYED means that an earlier write already failed so. */
+const GONE: ReadonlySet<unknown> = new Set(['EPIPE', 'EOF', 'ERR_STREAM_DESTROYED']);
 
 function write(sink: Sink, name: string, chunk: string | Uint8Array): Promise<void> {
   return new Promise((resolve, reject) => {

@@ -82,7 +82,8 @@ export async function runDashboard(source: TickSource, options: DashboardOptions
   }
   if (end.kind === 'quit') options.onQuit?.();
   if (end.kind === 'signal' && process.listenerCount(end.signal) === 0) {
-    process.kill(process.pid, end.signal);
+    // Windows reports a closed console as SIGHUP, but cannot send that signal.
+    process.kill(process.pid, process.platform === 'win32' ? 'SIGTERM' : end.signal);
   }
 }
 

@@ -68,6 +68,8 @@ export class Terminal {
 
   /** Restores the terminal, suspends the process, and takes over the terminal again on resume. */
   suspend(): void {
+    // Windows has no job control.
+    if (process.platform === 'win32') return;
     const { stdin } = this.#streams;
     const wasRaw = stdin.isRaw;
     this.leave();

@@ -56,6 +56,16 @@ describe('the program', () => {
     expect(fast.status).toBe(0);
   });
 
+  it('runs for a user who has no home directory', () => {
+    const withoutAccount = `import os from 'node:os';
+      import assert from 'node:assert';
+      os.homedir = () => process.env.HOME ?? assert.fail('uv_os_homedir returned ENOENT');
+      (await import('node:module')).syncBuiltinESMExports();`;
+    const NODE_OPTIONS = `--import data:text/javascript,${encodeURIComponent(withoutAccount)}`;
+
+    expect(kv(['version'], { HOME: undefined, NODE_OPTIONS })).toMatchObject({ status: 0 });
+  });
+
   it('prints no warnings about an unusable home directory', () => {
     // A file is an unusable home for every user. Directory permissions would not stop root.
     const home = { HOME: fileURLToPath(import.meta.url), XDG_CACHE_HOME: '', XDG_DATA_HOME: '' };

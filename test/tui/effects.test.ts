@@ -66,6 +66,16 @@ describe('the dashboard', () => {
     expect(tty.written()).toContain(`\x1b]52;c;${Buffer.from('n2').toString('base64')}\x07`);
   });
 
+  it('ignores ctrl-z on Windows, which cannot suspend a process', async () => {
+    const { tty, see } = open();
+    await see('alerts');
+    const platform = vi.spyOn(process, 'platform', 'get').mockReturnValue('win32');
+    const kill = vi.spyOn(process, 'kill').mockReturnValue(true);
+    tty.type('\x1a');
+    platform.mockRestore();
+    expect(kill).not.toHaveBeenCalled();
+  });
+
   it('restores the terminal on ctrl-z, stops the process group and redraws on resume', async () => {
     const { tty, see } = open();
     await see('alerts');

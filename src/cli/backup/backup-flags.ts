@@ -1,4 +1,4 @@
-import { resolve } from 'node:path';
+import { posix, resolve } from 'node:path';
 import { Args, Flags, type Interfaces } from '@oclif/core';
 import { BACKUP_LIMITS, checkOrder, type BackupOrder } from '../../core/backup/backup-order.js';
 import { KvError } from '../../core/errors.js';
@@ -6,15 +6,14 @@ import { parsePath } from '../../node/io/config/paths.js';
 import { formatSize, parseSize } from '../../stdx/size.js';
 import { pathFlag } from '../flags.js';
 
-/** A backup directory, as an absolute path. */
+/** A backup directory on this machine, as an absolute path. */
 export const dirArg = Args.custom({
   ignoreStdin: true,
-  parse: async (text) => {
-    const path = parsePath(text);
-    if (typeof path === 'string') return localPath(path);
-    throw new KvError('KV_USAGE', `DIR: ${JSON.stringify(text)}: ${path.wanted}`);
-  },
+  parse: async (text) => localPath(expanded(text)),
 });
+
+/** A backup directory on each node, for `orderOf`. */
+export const nodeDirArg = Args.custom({ ignoreStdin: true, parse: async (text) => expanded(text) });
 
 /** The flags that manual and scheduled backups share. */
 export const ORDER_FLAGS = {
@@ -47,8 +46,8 @@ export function orderOf(
   flags: Pick<Interfaces.InferredFlags<typeof ORDER_FLAGS>, keyof typeof ORDER_FLAGS>,
 ): BackupOrder {
   const order = {
-    dir,
-    to: flags.to === undefined ? undefined : localPath(flags.to),
+    dir: nodePath(dir),
+    to: flags.to === undefined ? undefined : nodePath(flags.to),
     namespaces: [...new Set(flags.namespace)],
     bytesPerSecond: flags.rate ?? BACKUP_LIMITS.bytesPerSecond.usual,
   };
@@ -56,9 +55,26 @@ export function orderOf(
   return order;
 }
 
+function expanded(text: string): string {
+  const path = parsePath(text);
+  if (typeof path === 'string') return path;
+  throw new KvError('KV_USAGE', `DIR: ${JSON.stringify(text)}: ${path.wanted}`);
+}
+
+/** No node runs on Windows, so a path there says nothing about a node's directories. */
+function nodePath(path: string): string {
+  if (process.platform !== 'win32') return localPath(path);
+  if (posix.isAbsolute(path)) return posix.resolve(path);
+  throw new KvError(
+    'KV_USAGE',
+    `${JSON.stringify(path)} is not an absolute path on the nodes: use one such as /var/backups/kv`,
+  );
+}
+
 /** Refuses `s3://bucket` and `host:/path`, which would otherwise become local folders. */
 function localPath(path: string): string {
-  if (!/^[^/]+:\//.test(path)) return resolve(path);
+  const hasDrive = process.platform === 'win32' && /^[a-z]:/i.test(path);
+  if (hasDrive || !/^[^/]+:\//.test(path)) return resolve(path);
   throw new KvError(
     'KV_USAGE',
     `${JSON.stringify(path)} is not a directory: mount the remote storage and use its path`,

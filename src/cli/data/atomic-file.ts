@@ -1,5 +1,6 @@
 import { randomBytes } from 'node:crypto';
-import { open, realpath, rename, rm, stat } from 'node:fs/promises';
+import { open, realpath, rm, stat } from 'node:fs/promises';
+import { closeDraft, replaceWith } from '../draft-file.js';
 import { ReaderGone } from '../output.js';
 import { fileError, unlessMissing } from './file-errors.js';
 
@@ -25,11 +26,13 @@ export async function writeAtomically<T>(
   try {
     const result = await fill((text) => file.appendFile(text).catch(fail));
     if (isDirect) return result;
-    await file.sync().catch(fail);
-    await rename(draft, target).catch(fail);
+    await closeDraft(file).catch(fail);
+    await replaceWith(draft, target).catch(fail);
     return result;
   } finally {
-    await file.close().catch(fail);
-    if (!isDirect) await rm(draft, { force: true }).catch(fail);
+    await file
+      .close()
+      .finally(() => (isDirect ? undefined : rm(draft, { force: true })))
+      .catch(fail);
   }
 }

@@ -50,6 +50,15 @@ function roleOf({ state }: DevNode): 'ok' | 'warn' | 'bad' {
 
 /** A command that acts on the local cluster in a directory. */
 export abstract class DevCommand extends BaseCommand {
+  protected override async init(): Promise<void> {
+    await super.init();
+    if (process.platform === 'win32')
+      throw new KvError(
+        'KV_USAGE',
+        'nodes do not run on Windows: start the local cluster in WSL 2',
+      );
+  }
+
   /** Sends a request to the supervisor. @throws KvError KV_UNREACHABLE if none is running */
   protected async ask(dirFlag: string | undefined, request: ControlRequest): Promise<DevState> {
     const { dir, socket } = devPaths(devDir(dirFlag, process.env));

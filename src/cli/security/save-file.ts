@@ -1,14 +1,17 @@
+import { randomBytes } from 'node:crypto';
 import { statSync } from 'node:fs';
-import { link, open, rename, rm, type FileHandle } from 'node:fs/promises';
+import { open, rm, type FileHandle } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { KvError } from '../../core/errors.js';
-import { makeDirectory, syncDirectory } from '../../node/io/files/directories.js';
-import { isPrivate } from '../../node/io/files/secret-file.js';
+import { makeDirectory, trySyncDirectory } from '../../node/io/files/directories.js';
+import { isExposed, isPrivate } from '../../node/io/files/secret-file.js';
 import { asError } from '../../stdx/as-error.js';
+import { closeDraft, createFrom, replaceWith } from '../draft-file.js';
 
 /**
- * Writes a file durably and atomically. Only certificates are readable by others.
- * @param how `create` fails if the file exists
+ * Writes a file atomically, and as durably as the system allows. Only certificates are readable by
+ * others.
+ * @param how `create` fails if the file exists, or if it is a key that others could read
  * @throws KvError KV_IO_FAILED
  */
 export async function saveFile(
@@ -16,20 +19,24 @@ export async function saveFile(
   text: string,
   how: 'create' | 'replace' = 'replace',
 ): Promise<void> {
-  const temporary = `${path}.${process.pid}.new`;
+  const draft = `${path}.${randomBytes(4).toString('hex')}.new`;
+  const isPublic = path.endsWith('.crt');
   try {
-    await makeDirectory(dirname(path));
-    const file = await open(temporary, 'wx', path.endsWith('.crt') ? 0o644 : 0o600);
+    await makeDirectory(dirname(path), trySyncDirectory);
+    const file = await open(draft, 'wx', isPublic ? 0o644 : 0o600);
     try {
+      if (how === 'create' && !isPublic && isExposed(await file.stat()))
+        throw new Error(
+          'this file system lets other users read it: mount it with umask=077, or choose another directory',
+        );
       await file.writeFile(text);
       await keepOwner(file, path);
-      await file.sync();
-      await (how === 'create' ? link : rename)(temporary, path);
+      await closeDraft(file);
+      await (how === 'create' ? createFrom : replaceWith)(draft, path);
     } finally {
-      await file.close();
-      await rm(temporary, { force: true });
+      await file.close().finally(() => rm(draft, { force: true }));
     }
-    await syncDirectory(dirname(path));
+    await trySyncDirectory(dirname(path));
   } catch (cause) {
     throw new KvError('KV_IO_FAILED', `cannot write ${path}: ${asError(cause).message}`, { cause });
   }
@@ -39,6 +46,8 @@ export async function saveFile(
 async function keepOwner(file: FileHandle, path: string): Promise<void> {
   const old = process.getuid?.() === 0 ? statSync(path, { throwIfNoEntry: false }) : undefined;
   if (old === undefined) return;
-  await file.chown(old.uid, old.gid);
-  if (isPrivate(old, [old.gid])) await file.chmod(old.mode & 0o777);
+  // A mount with a fixed owner and mode may refuse even a change that changes nothing.
+  const { uid, gid, mode } = await file.stat();
+  if (uid !== old.uid || gid !== old.gid) await file.chown(old.uid, old.gid);
+  if (mode !== old.mode && isPrivate(old, [old.gid])) await file.chmod(old.mode & 0o777);
 }

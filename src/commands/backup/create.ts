@@ -1,6 +1,6 @@
 import { Flags } from '@oclif/core';
 import { askViewer, followBackup, throwIfFailed } from '../../cli/backup/backup-calls.js';
-import { dirArg, ORDER_FLAGS, orderOf } from '../../cli/backup/backup-flags.js';
+import { nodeDirArg, ORDER_FLAGS, orderOf } from '../../cli/backup/backup-flags.js';
 import { absenceWarnings, jobLines, progressText } from '../../cli/backup/render-backup.js';
 import { ClientCommand } from '../../cli/client-command.js';
 import { Interrupted } from '../../cli/exit-codes.js';
@@ -26,7 +26,7 @@ Ctrl-C detaches; the backup continues.`;
   ];
 
   static override readonly args = {
-    dir: dirArg({ description: 'backup directory on each node', required: true }),
+    dir: nodeDirArg({ description: 'backup directory on each node', required: true }),
   };
 
   static override readonly flags = {

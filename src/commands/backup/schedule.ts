@@ -1,7 +1,7 @@
 import { basename } from 'node:path';
 import { Flags, type Interfaces } from '@oclif/core';
 import { askViewer } from '../../cli/backup/backup-calls.js';
-import { dirArg, ORDER_FLAGS, orderOf, timeOfDayFlag } from '../../cli/backup/backup-flags.js';
+import { nodeDirArg, ORDER_FLAGS, orderOf, timeOfDayFlag } from '../../cli/backup/backup-flags.js';
 import { scheduleLines } from '../../cli/backup/render-backup.js';
 import { ClientCommand } from '../../cli/client-command.js';
 import { durationFlag } from '../../cli/flags.js';
@@ -38,7 +38,9 @@ Without arguments, prints the schedule.`;
     '<%= config.bin %> <%= command.id %> --off',
   ];
 
-  static override readonly args = { dir: dirArg({ description: 'backup directory on each node' }) };
+  static override readonly args = {
+    dir: nodeDirArg({ description: 'backup directory on each node' }),
+  };
 
   static override readonly flags = FLAGS;
 

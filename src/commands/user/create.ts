@@ -121,7 +121,8 @@ export default class UserCreate extends UserCommand {
 /** `--cert FILE` is the caller's own login, as in every other command. */
 function separateLoginCert(argv: readonly string[]): string[] {
   return argv.map((word, at) => {
-    const hasFile = word === '--cert' && /^(?!-).*(\/|\.(crt|cer|pem)$)/.test(argv[at + 1] ?? '');
+    const hasFile =
+      word === '--cert' && /^(?!-).*([/\\]|\.(crt|cer|pem)$)/.test(argv[at + 1] ?? '');
     return hasFile || word.startsWith('--cert=') ? word.replace('cert', 'login-cert') : word;
   });
 }

@@ -1,7 +1,7 @@
 import { lstat, readdir, rename, unlink } from 'node:fs/promises';
 import { join } from 'node:path';
 import { KvError } from '../../../core/errors.js';
-import { syncDirectory } from '../files/directories.js';
+import { trySyncDirectory } from '../files/directories.js';
 import { fileFailure, unlessMissing } from './file-errors.js';
 import { manifestPath, segmentFileOf, segmentPath, segmentsFolder } from './layout.js';
 import { readManifests } from './read-backups.js';
@@ -28,7 +28,8 @@ export async function deleteParts(folder: string, ids: readonly string[]): Promi
         await unlessMissing(
           rename(manifestPath(folder, id, stage), manifestPath(folder, id, 'deleting')),
         );
-    await syncDirectory(folder);
+    // Commands delete too, on any system. A node writes no backup where it cannot sync.
+    await trySyncDirectory(folder);
     const deleted = await sweep(folder);
     for (const id of ids) await unlessMissing(unlink(manifestPath(folder, id, 'deleting')));
     return deleted;

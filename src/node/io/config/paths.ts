@@ -13,7 +13,8 @@ export function parsePath(text: string, home = homedir()): string | { readonly w
   if (text.includes('\0')) return { wanted: 'a path cannot contain a NUL byte' };
   if (text.includes(REPLACEMENT))
     return { wanted: 'some characters could not be decoded: write the path in UTF-8' };
-  const [, name, rest] = /^~([^/]*)(.*)$/s.exec(text) ?? [];
+  const tilde = process.platform === 'win32' ? /^~([^/\\]*)(.*)$/s : /^~([^/]*)(.*)$/s;
+  const [, name, rest] = tilde.exec(text) ?? [];
   if (name === undefined || rest === undefined) return text;
   if (name !== '')
     return {

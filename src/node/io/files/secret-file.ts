@@ -12,9 +12,7 @@ const FILE_BYTES = 1024 * 1024;
  */
 export function readSecretFile(path: string): string {
   return readText(path, (stats) => {
-    // Windows has no permission bits, and a pipe or terminal stores nothing.
-    if (process.getgroups === undefined || !stats.isFile()) return;
-    if (isPrivate(stats, process.getgroups())) return;
+    if (!isExposed(stats)) return;
     const mode = (stats.mode & 0o777).toString(8);
     throw invalid(
       `other users have access to ${path} (mode ${mode}). Restrict it: chmod 600 ${shellQuote(path)}`,
@@ -28,6 +26,13 @@ export function readSecretFile(path: string): string {
  */
 export function readTextFile(path: string): string {
   return readText(path, () => undefined);
+}
+
+/** Whether other users have access to a file, so that it must not hold a secret. */
+export function isExposed(stats: Stats): boolean {
+  // Windows has no permission bits, and a pipe or terminal stores nothing.
+  if (process.getgroups === undefined || !stats.isFile()) return false;
+  return !isPrivate(stats, process.getgroups());
 }
 
 /**

@@ -4,7 +4,7 @@ import { ClassicLevel } from 'classic-level';
 import { KvError } from '../../../core/errors.js';
 import type { Disk, LogFolder, Storage, StorageOptions, TableCheck } from '../../../env/storage.js';
 import { StoreDamage } from '../../../env/store-damage.js';
-import { makeDirectory, syncDirectory } from '../files/directories.js';
+import { makeDirectory, syncDirectory, SyncUnsupported } from '../files/directories.js';
 import { FileLogFolder } from '../files/file-log-folder.js';
 import { fullDiskAdvice } from '../files/full-disk.js';
 import { volumeOf } from '../files/volume.js';
@@ -43,6 +43,8 @@ export class LevelDisk implements Disk {
     const folder = join(this.#path, LOCK);
     try {
       await makeDirectory(folder);
+      // A directory that already exists may have been copied to a system that cannot sync it.
+      await syncDirectory(this.#path);
       this.#lock = await LevelStorage.open(folder, LOCK_OPTIONS);
     } catch (error) {
       throw await this.#lockError(error);
@@ -163,7 +165,11 @@ async function replace(path: string, content: Uint8Array): Promise<void> {
 
 function unusable(what: string, error: unknown): KvError {
   const cause = error instanceof KvError ? (error.cause ?? error) : error;
-  const advice = fullDiskAdvice(cause) ?? 'Set --data-dir to a writable directory.';
+  const wanted =
+    cause instanceof SyncUnsupported
+      ? 'a local file system on Linux or macOS'
+      : 'a writable directory';
+  const advice = fullDiskAdvice(cause) ?? `Set --data-dir to ${wanted}.`;
   const message = `${what}: ${textOf(cause)}. ${advice}`;
   return new KvError('KV_DATA_DIR_UNUSABLE', message, { cause });
 }
