@@ -25,7 +25,8 @@ export async function closeDraft(file: FileHandle): Promise<void> {
 export async function replaceWith(draft: string, path: string): Promise<void> {
   for (const waitMs of process.platform === 'win32' ? RENAME_WAITS_MS : []) {
     try {
-      return await rename(draft, path);
+      await rename(draft, path);
+      return;
     } catch (error) {
       if (!IN_USE.includes(systemCode(error))) throw error;
     }
@@ -37,7 +38,8 @@ export async function replaceWith(draft: string, path: string): Promise<void> {
 /** Puts a closed file in its place, or fails with EEXIST. The caller then removes `draft`. */
 export async function createFrom(draft: string, path: string): Promise<void> {
   try {
-    return await link(draft, path);
+    await link(draft, path);
+    return;
   } catch (error) {
     if (!NO_LINKS.includes(systemCode(error))) throw error;
   }

@@ -77,10 +77,10 @@ describe('a key command', () => {
     const file = join(folder, 'dist/key-commands.cjs');
     writeFileSync(
       file,
-      readFileSync(file, 'utf8').replaceAll('kv namespace list', 'kv namespace LIST'),
+      readFileSync(file, 'utf8').replaceAll('an existing namespace', 'an EXISTING namespace'),
     );
 
-    expect(get(folder, '-n', 'missing').stderr).toContain('kv namespace LIST');
+    expect(get(folder, '-n', 'missing').stderr).toContain('an EXISTING namespace');
   });
 
   it('adds the endpoint to advice that names a command outside the bundle', () => {

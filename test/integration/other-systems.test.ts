@@ -137,7 +137,12 @@ describe.each(WRITERS)('%s', (_, write) => {
   it('waits for a virus scanner on Windows', async () => {
     onWindows();
     const codes = ['EPERM', 'EBUSY'];
-    replace({ rename: (from, to) => (codes[0] ? refuse(codes.pop()!)() : real.rename(from, to)) });
+    replace({
+      rename: (from, to) => {
+        const code = codes.pop();
+        return code === undefined ? real.rename(from, to) : refuse(code)();
+      },
+    });
     expect(await overwritten()).toEqual(['new']);
   });
 

@@ -9,6 +9,7 @@ import { loadTls } from '../../src/cli/security/load-login.js';
 import { advanceRotation, nextStep } from '../../src/cli/security/rotation.js';
 import { readCertificates } from '../../src/node/io/certificates/pem-files.js';
 import { checkNodeFiles, readNodeFiles } from '../../src/node/io/tls/node-files.js';
+import { assert } from '../../src/stdx/assert.js';
 import { temporaryDir } from '../fixtures/temporary-dir.js';
 
 const DAY_MS = 86_400_000;
@@ -69,7 +70,9 @@ function install(signer: Made, trusted = [signer], type: 'pkcs8' | 'pkcs1' | 'se
 function load(dir: string, cluster = 'prod') {
   const directory = join(dir, 'nodes', 'n1');
   const expected = { directory, name: 'n1', cluster, nowMs: Date.now() };
-  return checkNodeFiles(readNodeFiles(directory)!, expected);
+  const files = readNodeFiles(directory);
+  assert(files !== undefined, 'n1 has a certificate');
+  return checkNodeFiles(files, expected);
 }
 
 describe("an operator's own authority", () => {
@@ -164,7 +167,8 @@ describe("an operator's own authority", () => {
   });
 
   it('is refused with a kind of key that kv cannot sign with', async () => {
-    const dir = install(await make({ algorithm: { ...RSA, modulusLength: 1024 } as typeof RSA }));
-    await expect(new Authority(dir).issue(N1)).rejects.toThrow('kv signs with');
+    const algorithm = { ...RSA, modulusLength: 1024 };
+    const dir = install(await make({ algorithm }));
+    await expect(new Authority(dir).issue(N1)).rejects.toThrow('at least 2048 bits');
   });
 });

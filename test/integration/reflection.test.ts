@@ -22,6 +22,7 @@ import { Client, credentials, status as codes, type ServiceDefinition } from '@g
 import { loadSync } from '@grpc/proto-loader';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { ACCESS_RULES } from '../../src/node/io/grpc/access-rules.js';
+import { assert } from '../../src/stdx/assert.js';
 import { openClientPort, type ClientPort } from './grpc-fixtures.js';
 
 const PROTO = fileURLToPath(new URL('../../proto', import.meta.url));
@@ -94,13 +95,17 @@ describe.each(['v1', 'v1alpha'])('reflection %s', (version) => {
   async function describeService(name: string) {
     const files = filesIn((await ask({ fileContainingSymbol: name }))[0]);
     const find = (path: string) => files.find((file) => file.name === path);
-    return createFileRegistry(files[0]!, find).getService(name)!;
+    const service = createFileRegistry(files[0]!, find).getService(name);
+    assert(service !== undefined, 'the first file declares the service');
+    return service;
   }
 
   /** Calls a unary method with nothing but what reflection says about it. */
   async function invoke(service: string, method: string, request: JsonValue): Promise<unknown> {
     const { methods } = await describeService(service);
-    const { input, output } = methods.find(({ name }) => name === method)!;
+    const found = methods.find(({ name }) => name === method);
+    assert(found !== undefined, 'the service has the method');
+    const { input, output } = found;
     return await new Promise((resolve, reject) => {
       client.makeUnaryRequest(
         `/${service}/${method}`,

@@ -48,6 +48,7 @@ function stateOf({ validFrom, validTo, ca }: X509Certificate): CertificateView['
 
 /** Returns the first value of a field. A repeated field is an array, and an empty name is absent. */
 export function fieldOf(name: object | undefined, field: string): string {
-  const [value]: unknown[] = [Reflect.get(name ?? {}, field)].flat();
+  const values: unknown = Reflect.get(name ?? {}, field);
+  const value: unknown = Array.isArray(values) ? values[0] : values;
   return typeof value === 'string' ? value : '';
 }

@@ -108,7 +108,7 @@ function algorithmOf(key: KeyObject): { readonly name: string; readonly hash?: s
   if (curve !== undefined) return curve;
   throw new KvError(
     'KV_CONFIG_INVALID',
-    `kv signs with P-256, P-384, P-521, Ed25519 and RSA keys of at least ${MIN_RSA_BITS} bits, but ca.key is none of these: issue certificates with the tool that created it`,
+    `ca.key is not a P-256, P-384, P-521 or Ed25519 key, or an RSA key of at least ${MIN_RSA_BITS} bits: issue certificates with the tool that created it`,
   );
 }
 
