@@ -94,9 +94,8 @@ export class ClusterPin {
     if (!this.#hasChoice || timeoutMs <= 0 || signal?.aborted === true) return timeoutMs;
     const { clock } = this.#parts.options;
     const beganMs = clock.monotonicMs();
-    if (this.#isStale(this.isSettled ? freshMs : RETRY_MS)) this.#startPoll();
-    const poll = this.#poll!;
-    const isSettled = this.#deciding === undefined || (await this.#within(timeoutMs, signal));
+    const poll = this.#freshPoll(this.isSettled ? freshMs : RETRY_MS);
+    const isSettled = this.#deciding === undefined || (await this.#within(poll, timeoutMs, signal));
     if (this.#refusal !== undefined) throw copyOf(this.#refusal);
     // A poll takes longer than its own timeout only if this process was busy.
     const tookMs = Math.min(clock.monotonicMs() - beganMs, LIMITS.requestMs);
@@ -151,11 +150,11 @@ export class ClusterPin {
    */
   async confirmAbsence(): Promise<void> {
     if (this.#endpoints.length < 2) return;
-    if (this.#isStale(this.#hasConfirmedAbsence ? FRESH_MS : RETRY_MS)) this.#startPoll();
+    const poll = this.#freshPoll(this.#hasConfirmedAbsence ? FRESH_MS : RETRY_MS);
     if (this.#hasConfirmedAbsence) return;
-    await this.#poll!.settled({ graceMs: 0, tieMs: LIMITS.silentNodeAskMs });
-    const doubt = this.#doubt(this.#poll!);
-    if (doubt !== undefined) throw mismatch(`the key was not found, but ${doubt}`, this.#poll!);
+    await poll.settled({ graceMs: 0, tieMs: LIMITS.silentNodeAskMs });
+    const doubt = this.#doubt(poll);
+    if (doubt !== undefined) throw mismatch(`the key was not found, but ${doubt}`, poll);
     this.#hasConfirmedAbsence = true;
   }
 
@@ -182,7 +181,9 @@ export class ClusterPin {
     return this.#parts.options.clock.monotonicMs() - poll.beganMs >= freshMs;
   }
 
-  #startPoll(): void {
+  /** Returns the last poll, or starts another if it is stale. */
+  #freshPoll(freshMs: number): EndpointPoll {
+    if (this.#poll !== undefined && !this.#isStale(freshMs)) return this.#poll;
     const { options, connect } = this.#parts;
     const connections = [...new Set(options.endpoints.map(connect))].slice(0, POLLED_MAX);
     const poll = new EndpointPoll(options.clock, connections, (vote) => {
@@ -195,6 +196,7 @@ export class ClusterPin {
       this.#deciding = undefined;
       this.#judge(poll);
     });
+    return poll;
   }
 
   async #decide(poll: EndpointPoll): Promise<void> {
@@ -204,12 +206,16 @@ export class ClusterPin {
   }
 
   /** Waits for the decision or the signal, and resolves to false if the timeout comes first. */
-  #within(timeoutMs: number, signal: AbortSignal | undefined): Promise<boolean> {
+  #within(
+    poll: EndpointPoll,
+    timeoutMs: number,
+    signal: AbortSignal | undefined,
+  ): Promise<boolean> {
     return new Promise((resolve, reject) => {
       const forget = signal && onAbort(signal, () => resolve(true));
       const expire = (): void => {
         // Do without the endpoints that cannot change the result.
-        if (!this.#poll!.isUndecided()) this.#judge(this.#poll!);
+        if (!poll.isUndecided()) this.#judge(poll);
         resolve(false);
       };
       // The poll ends by itself well within the default timeout.

@@ -118,7 +118,6 @@ export async function startNode(given: NodeConfig, context: StartContext): Promi
       name: config.name ?? (known === undefined ? config.defaultName : undefined),
       location: { host: config.host, rack: config.rack, dc: config.dc },
       addresses: listeners.addresses,
-      initialNodes: config.initialNodes,
       ...tuningOf(config),
       storage: config.storage,
       measurePinned: new PinnedFiles(config.dataDir).measure,
@@ -152,10 +151,19 @@ export async function startNode(given: NodeConfig, context: StartContext): Promi
   }
 }
 
-type Tuning = Pick<NodeConfig, 'vnodes' | 'diskReserveBytes' | 'cacheBytes' | 'gossipIntervalMs'>;
+type Tuning = Pick<
+  NodeConfig,
+  'initialNodes' | 'vnodes' | 'diskReserveBytes' | 'cacheBytes' | 'gossipIntervalMs'
+>;
 
-function tuningOf({ vnodes, diskReserveBytes, cacheBytes, gossipIntervalMs }: Tuning): Tuning {
-  return { vnodes, diskReserveBytes, cacheBytes, gossipIntervalMs };
+function tuningOf({
+  initialNodes,
+  vnodes,
+  diskReserveBytes,
+  cacheBytes,
+  gossipIntervalMs,
+}: Tuning): Tuning {
+  return { initialNodes, vnodes, diskReserveBytes, cacheBytes, gossipIntervalMs };
 }
 
 function serve(parts: {

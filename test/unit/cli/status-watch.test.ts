@@ -9,6 +9,7 @@ import { WatchText } from '../../../src/cli/watch-text.js';
 import { KvError } from '../../../src/core/errors.js';
 import type { NodeView } from '../../../src/core/views/node-views.js';
 import type { Health, StatusView } from '../../../src/core/views/status-views.js';
+import { assert } from '../../../src/stdx/assert.js';
 import { exampleStatus } from './example-views.js';
 
 const lost = new KvError('KV_UNREACHABLE', 'n1: connection refused');
@@ -48,7 +49,8 @@ describe('waiting for a healthy cluster', () => {
   });
 
   it('waits for nodes that have not joined, are joining or are starting, and for the voters', async () => {
-    const up = exampleStatus.nodes.find(({ report }) => report?.ready === true)!;
+    const up = exampleStatus.nodes.find(({ report }) => report?.ready === true);
+    assert(up !== undefined, 'the example has a ready node');
     const normal = { ...up, membership: 'normal' } as const;
     const withThird = (third: readonly NodeView[], voters = 3): StatusView => ({
       ...exampleStatus,
@@ -63,7 +65,10 @@ describe('waiting for a healthy cluster', () => {
       withThird([normal], 1),
       withThird([normal]),
     ];
-    const { watch, said } = watchOf([], { nodes: 3, ask: async () => views.shift()! });
+    const { watch, said } = watchOf([], {
+      nodes: 3,
+      ask: async () => views.shift() ?? exampleStatus,
+    });
 
     await expect(watchStatus(watch, never)).resolves.toMatchObject({ kind: 'reached' });
     expect(said).toHaveLength(5);
