@@ -1,6 +1,6 @@
 import { createHash, type Hash } from 'node:crypto';
 import { createReadStream, type Stats } from 'node:fs';
-import { open, stat, type FileHandle } from 'node:fs/promises';
+import { open, stat, truncate, type FileHandle } from 'node:fs/promises';
 import { fileError, unlessMissing } from './file-errors.js';
 import { candidatePaths, numberedPath } from './numbered-paths.js';
 
@@ -77,8 +77,9 @@ export class RejectedFile {
     if (!isSame) throw new Error(`${path} was edited`);
     const isExact = rejectedSha256 !== undefined && stats.size === rejectedBytes;
     if (isExact || (await isSealed(path, stats))) {
+      // Windows cannot truncate a file through a handle that only appends.
+      await truncate(path, rejectedBytes);
       const file = (this.#file = await open(path, 'a'));
-      await file.truncate(rejectedBytes);
       [this.#number, this.#hash, this.#sizeBytes] = [rejectedNumber, hash, rejectedBytes];
       await this.#seal(file);
       return;
