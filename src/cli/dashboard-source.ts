@@ -1,5 +1,4 @@
 import type { KvClient } from '../client/client.js';
-import { addressOf } from '../client/connections.js';
 import { isRefusal } from '../client/merge-errors.js';
 import type { NodeEndpoint } from '../client/node-calls.js';
 import type { Endpoint } from '../client/transport.js';
@@ -11,6 +10,7 @@ import type { RepairAnswer, RepairCall, RepairJobView } from '../core/views/repa
 import type { OwnersView } from '../core/views/ring-views.js';
 import type { TopologyView } from '../core/views/topology-views.js';
 import { parseAddress } from '../node/io/config/host-port.js';
+import { formatAddress } from '../stdx/address.js';
 import type { PlanChange, SourceNode, TickOptions, TickSource } from '../tui/source.js';
 import { askOwners } from './ring/ask-owners.js';
 
@@ -114,7 +114,7 @@ export class DashboardSource implements TickSource {
   /** Returns the addresses of the endpoints that may belong to the cluster. @throws KvError */
   async #usable(): Promise<ReadonlySet<string>> {
     try {
-      return new Set((await this.#client().usableEndpoints()).map(addressOf));
+      return new Set((await this.#client().usableEndpoints()).map(formatAddress));
     } catch (error) {
       if (!(error instanceof KvError) || error.code !== 'KV_CLUSTER_MISMATCH') throw error;
       if (!this.#wasAdmitted) this.#refusal.abort(error);
@@ -144,7 +144,7 @@ export class DashboardSource implements TickSource {
       // Retry the endpoint that was interrupted, since it may have had little time, unless it was
       // first in the round.
       this.#first = (first + Math.max(1, i)) % round.length;
-      if (usable.has(addressOf(endpoint))) yield endpoint;
+      if (usable.has(formatAddress(endpoint))) yield endpoint;
     }
   }
 

@@ -15,6 +15,7 @@ import type { NodeDetailView } from '../core/views/node-views.js';
 import type { RepairAnswer } from '../core/views/repair-views.js';
 import type { OwnersQuery, OwnersView, RingView } from '../core/views/ring-views.js';
 import type { StatusView } from '../core/views/status-views.js';
+import { formatAddress } from '../stdx/address.js';
 import { readU32be } from '../stdx/bytes.js';
 import { AnswerOrder } from './answer-order.js';
 import {
@@ -29,7 +30,7 @@ import {
   type OptionChecks,
 } from './arguments.js';
 import { ClusterPin } from './cluster-pin.js';
-import { addressOf, Connections } from './connections.js';
+import { Connections } from './connections.js';
 import { getResult, type GetResult } from './get-result.js';
 import { entriesOf, keysOf, runMany, type GivenKey } from './many-keys.js';
 import type { Merge } from './merges.js';
@@ -323,7 +324,7 @@ export class KvClient {
     this.#nodes.learn(
       view.nodes.map(({ nodeId, addressHost: host, clientPort: port }) => ({
         nodeId,
-        address: addressOf({ host, port }),
+        address: formatAddress({ host, port }),
       })),
     );
     return view;
@@ -573,7 +574,7 @@ export class KvClient {
       taken: ({ nodes }) => {
         if (this.#calls.isClosed) return;
         this.#nodes.learn(
-          nodes.map(({ nodeId, endpoint }) => ({ nodeId, address: addressOf(endpoint) })),
+          nodes.map(({ nodeId, endpoint }) => ({ nodeId, address: formatAddress(endpoint) })),
         );
         this.#connections.retain([...nodes.map((node) => node.endpoint), ...endpoints]);
       },

@@ -1,8 +1,8 @@
 import { KvError } from '../core/errors.js';
 import { LIMITS } from '../core/limits.js';
 import { clustersText, type EndpointCluster } from '../core/views/describe-views.js';
+import { formatAddress } from '../stdx/address.js';
 import { onAbort } from '../stdx/on-abort.js';
-import { addressOf } from './connections.js';
 import { describe, EndpointPoll, isNew, majorityOf } from './endpoint-poll.js';
 import type { ClientOptions } from './options.js';
 import type { ClientConnection, Endpoint } from './transport.js';
@@ -59,7 +59,7 @@ export class ClusterPin {
     const { endpoints, clusterChoice } = parts.options;
     this.#parts = parts;
     this.#endpoints = endpoints;
-    this.#hasChoice = clusterChoice !== 'first' && new Set(endpoints.map(addressOf)).size > 1;
+    this.#hasChoice = clusterChoice !== 'first' && new Set(endpoints.map(formatAddress)).size > 1;
   }
 
   /** The configured endpoints. Those that did not reply, or belong to another cluster, come last. */
@@ -81,7 +81,7 @@ export class ClusterPin {
 
   /** Whether a node of another cluster was last seen at this endpoint. */
   isStranger(endpoint: Endpoint): boolean {
-    const seen = this.#seen.get(addressOf(endpoint));
+    const seen = this.#seen.get(formatAddress(endpoint));
     return seen !== undefined && this.#clusterId !== undefined && seen !== this.#clusterId;
   }
 
@@ -129,7 +129,7 @@ export class ClusterPin {
     const { clusterId } = reply;
     if (this.#clusterId !== undefined && clusterId !== this.#clusterId)
       await this.#follow(clusterId);
-    const refusal = this.admit(addressOf(from), clusterId);
+    const refusal = this.admit(formatAddress(from), clusterId);
     if (refusal === undefined) return reply;
     throw new KvError('KV_UNREACHABLE', refusal.message, { cause: refusal });
   }
@@ -164,7 +164,7 @@ export class ClusterPin {
     const found = await Promise.all(
       options.endpoints.map(async (endpoint) => {
         const view = await describe(connect(endpoint), LIMITS.silentNodeAskMs);
-        const address = addressOf(endpoint);
+        const address = formatAddress(endpoint);
         return view === undefined
           ? []
           : [{ address, clusterId: view.clusterId, cluster: view.cluster }];
@@ -242,7 +242,7 @@ export class ClusterPin {
     const missing = poll.missing();
     this.#isProvisional = missing.length > votes.length && newCluster(poll) !== undefined;
     const rank = (endpoint: Endpoint): number =>
-      this.isStranger(endpoint) ? 2 : Number(missing.includes(addressOf(endpoint)));
+      this.isStranger(endpoint) ? 2 : Number(missing.includes(formatAddress(endpoint)));
     this.#endpoints = this.#parts.options.endpoints.toSorted((a, b) => rank(a) - rank(b));
     this.#warn(poll);
   }

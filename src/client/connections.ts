@@ -1,5 +1,6 @@
 import { LIMITS } from '../core/limits.js';
 import type { Clock } from '../env/clock.js';
+import { formatAddress } from '../stdx/address.js';
 import { NodeHealth } from './node-health.js';
 import { clientClosed } from './open-calls.js';
 import type { AdmitsCluster, ClientConnection, ClientTransport, Endpoint } from './transport.js';
@@ -38,7 +39,7 @@ export class Connections {
     if (this.#closed) throw clientClosed();
     const known = this.#byObject.get(endpoint);
     if (known !== undefined) return known;
-    const address = addressOf(endpoint);
+    const address = formatAddress(endpoint);
     const connection =
       this.#byAddress.get(address) ??
       this.#transport.connect(endpoint, (clusterId) => this.#admits(address, clusterId));
@@ -79,7 +80,7 @@ export class Connections {
 
   /** Closes the connections to all endpoints not in `wanted`. */
   retain(wanted: readonly Endpoint[]): void {
-    const keep = new Set(wanted.map(addressOf));
+    const keep = new Set(wanted.map(formatAddress));
     for (const [address, connection] of this.#byAddress) {
       if (keep.has(address)) continue;
       connection.close();
@@ -111,11 +112,4 @@ export class Connections {
       },
     );
   }
-}
-
-/** Formats an endpoint as a unique string. */
-export function addressOf(endpoint: Endpoint): string {
-  return endpoint.host.includes(':')
-    ? `[${endpoint.host}]:${endpoint.port}`
-    : `${endpoint.host}:${endpoint.port}`;
 }

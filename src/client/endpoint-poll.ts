@@ -2,7 +2,7 @@ import { KvError } from '../core/errors.js';
 import { LIMITS } from '../core/limits.js';
 import type { DescribeView, EndpointCluster } from '../core/views/describe-views.js';
 import type { Clock, Timer } from '../env/clock.js';
-import { addressOf } from './connections.js';
+import { formatAddress } from '../stdx/address.js';
 import type { ClientConnection } from './transport.js';
 
 /** What one endpoint says about its cluster. */
@@ -33,7 +33,7 @@ export class EndpointPoll {
   ) {
     this.#clock = clock;
     this.beganMs = clock.monotonicMs();
-    this.addresses = connections.map(({ endpoint }) => addressOf(endpoint));
+    this.addresses = connections.map(({ endpoint }) => formatAddress(endpoint));
     for (const connection of connections) void this.#ask(connection, heard);
   }
 
@@ -104,7 +104,7 @@ export class EndpointPoll {
   }
 
   async #ask(connection: ClientConnection, heard: (vote: Vote | undefined) => void): Promise<void> {
-    const address = addressOf(connection.endpoint);
+    const address = formatAddress(connection.endpoint);
     const view = await describe(connection, LIMITS.requestMs);
     const vote = view && voteOf(address, view);
     const isSilent = this.#clock.monotonicMs() - this.beganMs >= LIMITS.silentNodeAskMs;
@@ -157,6 +157,6 @@ function voteOf(address: string, view: DescribeView): Vote {
   const { clusterId, cluster, nodeId, opened } = view;
   const members = view.nodes
     .filter(({ membership }) => membership !== 'removed')
-    .map(({ addressHost: host, clientPort: port }) => addressOf({ host, port }));
+    .map(({ addressHost: host, clientPort: port }) => formatAddress({ host, port }));
   return { address, clusterId, cluster, nodeId, opened, members };
 }

@@ -3,9 +3,10 @@ import { expected, KvError } from '../core/errors.js';
 import { LIMITS } from '../core/limits.js';
 import type { WatchTick } from '../core/views/event-views.js';
 import type { Clock } from '../env/clock.js';
+import { formatAddress } from '../stdx/address.js';
 import type { AnswerOrder } from './answer-order.js';
 import type { ClusterPin } from './cluster-pin.js';
-import { addressOf, type Connections } from './connections.js';
+import type { Connections } from './connections.js';
 import { isRefusal, mergeErrors } from './merge-errors.js';
 import type { Persistence } from './persistence.js';
 import { NotForwarded, type ClientConnection, type Endpoint } from './transport.js';
@@ -257,7 +258,7 @@ export class NodeCalls {
     if ('node' in target) return target.node;
     const { connections } = this.#parts;
     const direct = connections.to(target);
-    return connections.isReady(direct) ? undefined : this.#idByAddress.get(addressOf(target));
+    return connections.isReady(direct) ? undefined : this.#idByAddress.get(formatAddress(target));
   }
 }
 

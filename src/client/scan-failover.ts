@@ -3,11 +3,11 @@ import { LIMITS } from '../core/limits.js';
 import type { ScanRequest, ScanResult } from '../core/scan/scan-messages.js';
 import type { Version } from '../core/version/version.js';
 import { pause } from '../env/pause.js';
+import { formatAddress } from '../stdx/address.js';
 import { Backoff } from '../stdx/backoff.js';
 import { onAbort } from '../stdx/on-abort.js';
 import type { AnswerOrder } from './answer-order.js';
 import type { ClusterPin } from './cluster-pin.js';
-import { addressOf } from './connections.js';
 import { mergeErrors } from './merge-errors.js';
 import type { ClientOptions, ReadOptions } from './options.js';
 import type { Persistence } from './persistence.js';
@@ -125,7 +125,7 @@ async function attempt(
   order.asked(node);
   try {
     const page = await node.scan(request, ms);
-    const stranger = pin.admit(addressOf(node.endpoint), page.clusterId);
+    const stranger = pin.admit(formatAddress(node.endpoint), page.clusterId);
     if (stranger !== undefined) return stranger;
     order.answered(node);
     for (const { version } of page.entries) observe(version);

@@ -2,7 +2,7 @@ import { Placement } from '../core/ring/placement.js';
 import { Ring } from '../core/ring/ring.js';
 import { tokenOf } from '../core/ring/token.js';
 import type { DescribedNode, DescribeView } from '../core/views/describe-views.js';
-import { addressOf } from './connections.js';
+import { formatAddress } from '../stdx/address.js';
 import type { Endpoint } from './transport.js';
 
 /** Routing information for one node. */
@@ -50,7 +50,7 @@ export class TokenMap {
     const serving = view.nodes.filter((node) => node.membership !== 'removed');
     this.nodes = serving.map(routed);
     this.#byId = new Map(this.nodes.map((node) => [node.nodeId, node]));
-    this.#dcByAddress = new Map(this.nodes.map((node) => [addressOf(node.endpoint), node.dc]));
+    this.#dcByAddress = new Map(this.nodes.map((node) => [formatAddress(node.endpoint), node.dc]));
     const [dc, ...others] = new Set(this.#dcByAddress.values());
     this.onlyDc = others.length === 0 ? dc : undefined;
     if (before?.epoch === view.epoch && before.#clusterId === view.clusterId) {
@@ -76,7 +76,7 @@ export class TokenMap {
    * Returns the data centre of the node at an endpoint, or undefined if no node has that address.
    */
   dcOf(endpoint: Endpoint): string | undefined {
-    return this.#dcByAddress.get(addressOf(endpoint));
+    return this.#dcByAddress.get(formatAddress(endpoint));
   }
 
   /** Returns a key's replicas in preference order; empty if no node owns tokens yet. */

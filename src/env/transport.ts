@@ -9,6 +9,7 @@ import type {
   MetaRequest,
 } from '../core/messages.js';
 import type { RepairReply, RepairRequest } from '../core/repair/repair-messages.js';
+import { formatAddress } from '../stdx/address.js';
 
 /** The address of a node's peer listener. */
 export interface PeerAddress {
@@ -27,7 +28,10 @@ export function refuseOtherNode(
   remote: Hello | undefined,
 ): KvError | undefined {
   if (nodeId === undefined || remote === undefined || remote.nodeId === nodeId) return undefined;
-  return new KvError('KV_UNREACHABLE', `${host}:${port}: ${remote.name} has this address now`);
+  return new KvError(
+    'KV_UNREACHABLE',
+    `${formatAddress({ host, port })}: ${remote.name} has this address now`,
+  );
 }
 
 /**

@@ -10,6 +10,7 @@ import type {
 import type { RepairReply, RepairRequest } from '../core/repair/repair-messages.js';
 import type { NodeReport } from '../core/views/node-views.js';
 import type { DataCall, PeerAddress, PeerHandler } from '../env/transport.js';
+import { formatAddress } from '../stdx/address.js';
 import type { Departure } from './identity/departure.js';
 import type { OtherClusters } from './identity/other-clusters.js';
 import type { PeerAdmission } from './identity/peer-admission.js';
@@ -89,7 +90,7 @@ export class Dispatch implements PeerHandler {
 
   refused(address: PeerAddress, error: KvError, by?: Hello): void {
     const { others, departure, events, onRefused } = this.#parts;
-    const where = `${address.host}:${address.port}`;
+    const where = formatAddress(address);
     const isOfOther = by !== undefined && this.#isOfOther(by);
     // A link to a node of another cluster redials every second, so emit only one event.
     const isNews = isOfOther ? others.note(by, address) : true;

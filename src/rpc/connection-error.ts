@@ -1,6 +1,7 @@
 import { status as codes, type StatusObject } from '@grpc/grpc-js';
 import { isTlsRequired, tlsRequiredAt } from '../core/access/tls-required.js';
 import { KvError } from '../core/errors.js';
+import { formatAddress } from '../stdx/address.js';
 import { decodeError, ERROR_TRAILER } from './wire/error-message.js';
 
 /** Maps gRPC dial errors to readable reasons. */
@@ -34,7 +35,7 @@ export function connectionError(
   { code, details, metadata }: StatusObject,
 ): KvError {
   const trailer = metadata.get(ERROR_TRAILER)[0];
-  const address = `${target.host}:${target.port}`;
+  const address = formatAddress(target);
   if (trailer instanceof Buffer) return serverError(trailer, address);
   if (code === codes.UNIMPLEMENTED)
     return new KvError('KV_NOT_A_KV_NODE', `${address} responds, but does not serve this kv API`);

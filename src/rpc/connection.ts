@@ -13,6 +13,7 @@ import { KvError } from '../core/errors.js';
 import { LIMITS } from '../core/limits.js';
 import { NoResponse } from '../core/no-response.js';
 import type { Clock } from '../env/clock.js';
+import { formatAddress } from '../stdx/address.js';
 import { CHANNEL_OPTIONS } from './channel-options.js';
 import {
   ConnectionDropped,
@@ -117,7 +118,7 @@ export class Connection {
 
   /** The error for a dial that timed out. A caller that chose the timeout wants to wait no longer. */
   dialTimeout(why: string): KvError {
-    const message = `${addressOf(this.target)}: ${why}`;
+    const message = `${formatAddress(this.target)}: ${why}`;
     return this.#isDialLimitChosen
       ? new KvError('KV_UNREACHABLE', message)
       : new NoResponse(message);
@@ -237,7 +238,7 @@ export class Connection {
     this.#endLostDial();
     if (this.#client !== undefined) return this.#client;
     const { tls, login } = this.#security?.() ?? {};
-    const address = addressOf(this.target);
+    const address = formatAddress(this.target);
     this.#credentials = new DialCredentials(
       tls && { tls, address, host: this.target.host, clock: this.#clock },
     );
@@ -293,15 +294,10 @@ export class Connection {
     if (reached && error.code === codes.DEADLINE_EXCEEDED)
       return new KvError(
         'KV_READ_TIMEOUT',
-        `${addressOf(this.target)}: timed out waiting for a response`,
+        `${formatAddress(this.target)}: timed out waiting for a response`,
       );
     return this.errorOf(call, error);
   }
-}
-
-/** `host:port`, with brackets around an IPv6 address. */
-export function addressOf({ host, port }: Target): string {
-  return host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`;
 }
 
 function isReady(client: Client): boolean {

@@ -30,7 +30,8 @@ import type {
 import type { TopologyOrder, TopologyView } from '../core/views/topology-views.js';
 import type { Clock } from '../env/clock.js';
 import { AdminService } from '../generated/kv/v1/admin.js';
-import { addressOf, Connection, type ConnectionBounds, type Target } from './connection.js';
+import { formatAddress } from '../stdx/address.js';
+import { Connection, type ConnectionBounds, type Target } from './connection.js';
 import { watchTicks } from './watch-ticks.js';
 import { backupAnswerFromMessage } from './wire/backup-message.js';
 import { BadFrame } from './wire/bad-frame.js';
@@ -219,7 +220,7 @@ export class GrpcAdminCalls implements AdminCalls {
       return view(message);
     } catch (cause) {
       if (!(cause instanceof BadFrame)) throw cause;
-      const address = addressOf(this.#caller.target);
+      const address = formatAddress(this.#caller.target);
       throw new KvError(
         'KV_NOT_A_KV_NODE',
         `${address} sent a response that this version does not understand: ${cause.message}`,

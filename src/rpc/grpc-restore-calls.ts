@@ -1,12 +1,13 @@
 import { explainMissingMethod } from '../core/features.js';
 import type { RestoreCalls } from '../core/restore/restore-calls.js';
-import { addressOf, type Connection } from './connection.js';
+import { formatAddress } from '../stdx/address.js';
+import type { Connection } from './connection.js';
 import { versionToBytes } from './wire/version-bytes.js';
 
 /** Implements RestoreCalls over kv.v1.Restore, whose codecs are loaded at the first call. */
 export function grpcRestoreCalls(caller: Pick<Connection, 'target' | 'unary'>): RestoreCalls {
   const explain = (error: unknown): never => {
-    throw explainMissingMethod(error, addressOf(caller.target), 'backup');
+    throw explainMissingMethod(error, formatAddress(caller.target), 'backup');
   };
   return {
     mark: async (mark, timeoutMs) => {

@@ -1,12 +1,13 @@
 import { explainMissingMethod } from '../core/features.js';
 import type { SecurityCalls } from '../core/views/security-views.js';
 import { SecurityService } from '../generated/kv/v1/security.js';
-import { addressOf, type Connection } from './connection.js';
+import { formatAddress } from '../stdx/address.js';
+import type { Connection } from './connection.js';
 
 /** Implements SecurityCalls over kv.v1.Security. */
 export function securityCalls(connection: Connection): SecurityCalls {
   const explained = (error: unknown): never => {
-    throw explainMissingMethod(error, addressOf(connection.target), 'security');
+    throw explainMissingMethod(error, formatAddress(connection.target), 'security');
   };
   return {
     setStage: (order, ms) => connection.order(SecurityService.setStage, order, ms).catch(explained),

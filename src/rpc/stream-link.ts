@@ -2,9 +2,10 @@ import type { Metadata, StatusObject } from '@grpc/grpc-js';
 import { KvError } from '../core/errors.js';
 import type { Clock, Timer } from '../env/clock.js';
 import type { Random } from '../env/random.js';
+import { formatAddress } from '../stdx/address.js';
 import { Backoff } from '../stdx/backoff.js';
 import { isConnectionLost } from './connection-error.js';
-import { addressOf, type Connection, type FrameCall } from './connection.js';
+import type { Connection, FrameCall } from './connection.js';
 import { FrameChannel } from './frame-channel.js';
 import { BadFrame } from './wire/bad-frame.js';
 
@@ -179,6 +180,6 @@ export class StreamLink {
   }
 
   #unreachable(why: string): KvError {
-    return new KvError('KV_UNREACHABLE', `${addressOf(this.#connection.target)}: ${why}`);
+    return new KvError('KV_UNREACHABLE', `${formatAddress(this.#connection.target)}: ${why}`);
   }
 }

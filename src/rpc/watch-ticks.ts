@@ -2,7 +2,8 @@ import type { ServiceError } from '@grpc/grpc-js';
 import { KvError } from '../core/errors.js';
 import type { WatchTick } from '../core/views/event-views.js';
 import { AdminService, type WatchTick as TickMessage } from '../generated/kv/v1/admin.js';
-import { addressOf, type Connection } from './connection.js';
+import { formatAddress } from '../stdx/address.js';
+import type { Connection } from './connection.js';
 import { BadFrame } from './wire/bad-frame.js';
 import { tickFromMessage } from './wire/gossip-message.js';
 
@@ -49,7 +50,7 @@ function watchError(connection: Connection, call: object, error: unknown): unkno
 }
 
 function unreachable(connection: Connection, why: string): KvError {
-  return new KvError('KV_UNREACHABLE', `${addressOf(connection.target)}: ${why}`);
+  return new KvError('KV_UNREACHABLE', `${formatAddress(connection.target)}: ${why}`);
 }
 
 function isServiceError(error: unknown): error is ServiceError {

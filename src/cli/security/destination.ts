@@ -1,7 +1,7 @@
 import { parseEndpoints } from '../../client/parse-endpoints.js';
 import type { Endpoint } from '../../client/transport.js';
-import { formatAddress } from '../../node/io/config/host-port.js';
 import { parsePath } from '../../node/io/config/paths.js';
+import { formatAddress } from '../../stdx/address.js';
 import { readVariable, type Variables } from '../../stdx/variables.js';
 import { devDir, devLogin } from '../dev/dev-dir.js';
 import { devEndpoints } from '../endpoints.js';

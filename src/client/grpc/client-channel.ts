@@ -4,10 +4,11 @@ import { LIMITS } from '../../core/limits.js';
 import type { WatchTick } from '../../core/views/event-views.js';
 import type { Clock } from '../../env/clock.js';
 import { ConnectionDropped } from '../../rpc/connection-error.js';
-import { addressOf, Connection, type Target } from '../../rpc/connection.js';
+import { Connection, type Target } from '../../rpc/connection.js';
 import type { DialSecurity } from '../../rpc/dial-credentials.js';
 import type { AdminCaller } from '../../rpc/grpc-admin-calls.js';
 import { watchTicks } from '../../rpc/watch-ticks.js';
+import { formatAddress } from '../../stdx/address.js';
 import { clientClosed } from '../open-calls.js';
 import { pollTicks, type TickPosition } from './poll-ticks.js';
 import { StaleWatch } from './stale-watch.js';
@@ -179,7 +180,7 @@ export class ClientChannel extends Connection implements AdminCaller {
 
   #unsent(reply: Buffer | KvError): KvError {
     if (reply instanceof KvError && reply.code === 'KV_UNREACHABLE') return reply;
-    const message = `${addressOf(this.target)}: no response; the command was not sent`;
+    const message = `${formatAddress(this.target)}: no response; the command was not sent`;
     return new KvError('KV_UNREACHABLE', message);
   }
 

@@ -3,9 +3,10 @@ import { KvError } from '../../core/errors.js';
 import type { WatchTick } from '../../core/views/event-views.js';
 import type { Clock } from '../../env/clock.js';
 import { AdminService, type ForwardResponse } from '../../generated/kv/v1/admin.js';
-import { addressOf, type Connection, type Target } from '../../rpc/connection.js';
+import type { Connection, Target } from '../../rpc/connection.js';
 import type { AdminCaller } from '../../rpc/grpc-admin-calls.js';
 import { errorFromMessage } from '../../rpc/wire/error-message.js';
+import { formatAddress } from '../../stdx/address.js';
 import { NotForwarded } from '../transport.js';
 import { pollTicks } from './poll-ticks.js';
 
@@ -90,12 +91,12 @@ export class ForwardingCaller implements AdminCaller {
       case undefined:
         throw new KvError(
           'KV_NOT_A_KV_NODE',
-          `${addressOf(this.target)} sent a response that this version does not understand`,
+          `${formatAddress(this.target)} sent a response that this version does not understand`,
         );
     }
   }
 
   #unreachable(why: string): KvError {
-    return new KvError('KV_UNREACHABLE', `${addressOf(this.target)}: ${why}`);
+    return new KvError('KV_UNREACHABLE', `${formatAddress(this.target)}: ${why}`);
   }
 }

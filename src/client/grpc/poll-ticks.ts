@@ -4,11 +4,11 @@ import type { WatchTick } from '../../core/views/event-views.js';
 import type { Clock } from '../../env/clock.js';
 import { pause } from '../../env/pause.js';
 import { AdminService, type TickResponse } from '../../generated/kv/v1/admin.js';
-import { addressOf } from '../../rpc/connection.js';
 import type { AdminCaller } from '../../rpc/grpc-admin-calls.js';
 import { BadFrame } from '../../rpc/wire/bad-frame.js';
 import { tickFromMessage } from '../../rpc/wire/gossip-message.js';
 import { required } from '../../rpc/wire/required.js';
+import { formatAddress } from '../../stdx/address.js';
 
 /** Minimum interval between ticks, the same as for a streamed watch. */
 const LEAST_INTERVAL_MS = 100;
@@ -46,7 +46,7 @@ function parsed({ tick }: TickResponse, { target }: AdminCaller): WatchTick {
     return tickFromMessage(required(tick));
   } catch (cause) {
     if (!(cause instanceof BadFrame)) throw cause;
-    throw new KvError('KV_UNREACHABLE', `${addressOf(target)}: ${cause.message}`);
+    throw new KvError('KV_UNREACHABLE', `${formatAddress(target)}: ${cause.message}`);
   }
 }
 

@@ -1,4 +1,5 @@
-import { addressOf, type Connections } from '../connections.js';
+import { formatAddress } from '../../stdx/address.js';
+import type { Connections } from '../connections.js';
 import type { RoutedNode, TokenMap } from '../token-map.js';
 import type { ClientConnection, Endpoint } from '../transport.js';
 
@@ -123,8 +124,8 @@ function routesAnywhere(
   ];
   const living = endpointsOf(ranked.filter((node) => node.alive));
   const dead = endpointsOf(ranked.filter((node) => !node.alive));
-  const deadAddresses = new Set(dead.map(addressOf));
-  const given = endpoints.filter((endpoint) => !deadAddresses.has(addressOf(endpoint)));
+  const deadAddresses = new Set(dead.map(formatAddress));
+  const given = endpoints.filter((endpoint) => !deadAddresses.has(formatAddress(endpoint)));
   return workingFirst([...living, ...given, ...dead], sources);
 }
 

@@ -7,7 +7,8 @@ import { Contexts } from '../../cli/security/contexts.js';
 import { ISSUE_FLAGS, openAuthority } from '../../cli/security/find-authority.js';
 import { certificateHost, checkedName } from '../../cli/security/names.js';
 import { cleanText } from '../../cli/show-key.js';
-import { formatAddress, splitList } from '../../node/io/config/host-port.js';
+import { splitList } from '../../node/io/config/host-port.js';
+import { formatAddress } from '../../stdx/address.js';
 
 /** Issues a node's certificate. */
 export default class CertNode extends BaseCommand {

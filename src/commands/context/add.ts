@@ -10,7 +10,7 @@ import { checkedName } from '../../cli/security/names.js';
 import { readPasswordFile } from '../../cli/security/password.js';
 import { parseEndpoints } from '../../client/parse-endpoints.js';
 import { KvError } from '../../core/errors.js';
-import { formatAddress } from '../../node/io/config/host-port.js';
+import { formatAddress } from '../../stdx/address.js';
 
 /** Saves a context. */
 export default class ContextAdd extends BaseCommand {

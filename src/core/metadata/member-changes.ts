@@ -1,3 +1,4 @@
+import { formatAddress } from '../../stdx/address.js';
 import { KvError } from '../errors.js';
 import type {
   ChangeOf,
@@ -49,7 +50,7 @@ export function checkAdmission(state: ClusterMetadata, joiner: NodeDescriptor): 
   if (taken !== undefined && taken.nodeId !== joiner.nodeId)
     throw new KvError(
       'KV_JOIN_REFUSED',
-      `the name ${joiner.name} belongs to the member at ${taken.addresses.host}:${taken.addresses.clientPort}: ` +
+      `the name ${joiner.name} belongs to the member at ${formatAddress({ host: taken.addresses.host, port: taken.addresses.clientPort })}: ` +
         `give the new node another --name; if that member has lost its directory, remove ${taken.name} first`,
       { hints: ['kv node list', 'kv help node remove'] },
     );

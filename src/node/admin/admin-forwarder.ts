@@ -5,6 +5,7 @@ import { ADMIN_CALLS_SINCE, type AdminCall, type Hello } from '../../core/messag
 import type { Member, NodeId } from '../../core/metadata/cluster-metadata.js';
 import { unknownNode } from '../../core/metadata/unknown-node.js';
 import type { PeerLink } from '../../env/transport.js';
+import { formatAddress } from '../../stdx/address.js';
 import type {
   AnswerAdminCall,
   LivenessService,
@@ -113,8 +114,5 @@ async function helloOf(link: PeerLink): Promise<Hello> {
   await link.control({ kind: 'probe' }, GOSSIP_LIMITS.probeMs);
   const hello = link.remote();
   if (hello !== undefined) return hello;
-  throw new KvError(
-    'KV_UNREACHABLE',
-    `${link.address.host}:${link.address.port}: no hello received`,
-  );
+  throw new KvError('KV_UNREACHABLE', `${formatAddress(link.address)}: no hello received`);
 }

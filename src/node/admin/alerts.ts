@@ -15,6 +15,7 @@ import type { RepairReport } from '../../core/views/repair-views.js';
 import { securityReports } from '../../core/views/security-summary.js';
 import type { AlertView } from '../../core/views/status-views.js';
 import type { PeerAddress } from '../../env/transport.js';
+import { formatAddress } from '../../stdx/address.js';
 import { formatDuration } from '../../stdx/duration.js';
 import { backupAlerts } from '../backup/schedule-status.js';
 import type { OtherNode } from '../identity/other-clusters.js';
@@ -367,8 +368,11 @@ function strangerAt(
       state !== 'removed' && addresses.host === host && addresses.peerPort === port,
   );
   const whose = member === undefined ? '' : `, the address of ${member.name},`;
-  const message = `${host}:${port}${whose} belongs to cluster ${clusterId}, not to ${clusterName} (${ownId}): was a node started there with --init on an empty directory? ${CLIENTS}`;
-  const hints = member === undefined ? [] : [`kv status -e ${host}:${member.addresses.clientPort}`];
+  const message = `${formatAddress({ host, port })}${whose} belongs to cluster ${clusterId}, not to ${clusterName} (${ownId}): was a node started there with --init on an empty directory? ${CLIENTS}`;
+  const hints =
+    member === undefined
+      ? []
+      : [`kv status -e ${formatAddress({ host, port: member.addresses.clientPort })}`];
   return bad({ node: member?.name, message, hints });
 }
 

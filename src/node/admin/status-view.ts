@@ -5,6 +5,7 @@ import { copiesByCentre, type CentreCopies } from '../../core/metadata/replicati
 import type { NodeReport, NodeView, OperationView } from '../../core/views/node-views.js';
 import { SECURITY_ALERTS } from '../../core/views/security-summary.js';
 import type { AlertView, Health, RangesView, StatusView } from '../../core/views/status-views.js';
+import { formatAddress } from '../../stdx/address.js';
 import { scheduleView } from '../backup/schedule-status.js';
 import { plannedViews } from '../rebalance/planned-views.js';
 import { alertsOf } from './alerts.js';
@@ -131,7 +132,7 @@ function nodeView(context: ViewContext, member: Member, shares: Shares): NodeVie
   const sighting = context.sightingOf(member.nodeId);
   const liveness = context.stateOf(member.nodeId);
   const addresses = context.addressesOf(member.nodeId) ?? member.addresses;
-  const at = (port: number): string => addressOf(addresses.host, port);
+  const at = (port: number): string => formatAddress({ host: addresses.host, port: port });
   return {
     nodeId: member.nodeId,
     name: member.name,
@@ -157,8 +158,4 @@ function nodeView(context: ViewContext, member: Member, shares: Shares): NodeVie
     error: answer?.error,
     maintenance: context.view.metadata.maintenance?.includes(member.nodeId) === true,
   };
-}
-
-function addressOf(host: string, port: number): string {
-  return host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`;
 }

@@ -7,6 +7,7 @@ import type {
   NodeId,
 } from '../../core/metadata/cluster-metadata.js';
 import { describePlan, describeStep } from '../../core/topology/describe-plan.js';
+import { formatAddress } from '../../stdx/address.js';
 import { formatSize } from '../../stdx/size.js';
 import { unreachable } from '../../stdx/unreachable.js';
 import { countOf } from '../../stdx/wording.js';
@@ -32,7 +33,7 @@ export function describeChange(state: ClusterMetadata, { change, epoch }: Metada
       return `${change.member.name} joins with ${change.tokens.length} vnodes`;
     case 'update': {
       const { name, addresses, release } = change.member;
-      return `${name} is at ${addresses.host}:${addresses.clientPort}, release ${release}`;
+      return `${name} is at ${formatAddress({ host: addresses.host, port: addresses.clientPort })}, release ${release}`;
     }
     case 'remove':
       return `${nameOf(change.nodeId)} is removed`;

@@ -5,6 +5,7 @@ import { memberOf } from '../../core/metadata/member-of.js';
 import type { Clock } from '../../env/clock.js';
 import type { Random } from '../../env/random.js';
 import type { PeerLink } from '../../env/transport.js';
+import { formatAddress } from '../../stdx/address.js';
 import { Backoff } from '../../stdx/backoff.js';
 import type { ClusterView } from '../services.js';
 import type { LogService } from './metadata-service.js';
@@ -59,7 +60,7 @@ async function askToJoin(request: JoinRequest, remainingMs: number): Promise<voi
   if (reply.clusterId !== clusterId)
     throw new KvError(
       'KV_CLUSTER_MISMATCH',
-      `the node at ${link.address.host}:${link.address.port} belongs to cluster ${reply.clusterId}, not ${clusterId}`,
+      `the node at ${formatAddress(link.address)} belongs to cluster ${reply.clusterId}, not ${clusterId}`,
     );
 }
 

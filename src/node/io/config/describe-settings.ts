@@ -1,9 +1,9 @@
 import { resolve } from 'node:path';
+import { formatAddress } from '../../../stdx/address.js';
 import { formatSize } from '../../../stdx/size.js';
 import { readIdentity } from '../../identity/identity-file.js';
 import { LevelDisk } from '../level/level-disk.js';
 import type { RawSettings } from './gather-settings.js';
-import { formatAddress } from './host-port.js';
 import { nodeConfig, tlsDirOf } from './node-config.js';
 import { NODE_SETTINGS, type NodeSettingName } from './node-settings.js';
 import { sizesFor } from './volume-sizes.js';

@@ -1,3 +1,5 @@
+import { formatAddress } from '../../../stdx/address.js';
+
 /** A host and a TCP port; port 0 asks the system for a free one. */
 export interface HostPort {
   readonly host: string;
@@ -25,12 +27,6 @@ export function splitList(text: string): readonly string[] {
 export function parsePort(text: string): number | undefined {
   const port = Number(text);
   return /^\d{1,5}$/.test(text) && port <= 65_535 ? port : undefined;
-}
-
-/** Formats an address, with brackets around an IPv6 host. */
-export function formatAddress(address: HostPort): string {
-  const host = address.host.includes(':') ? `[${address.host}]` : address.host;
-  return `${host}:${address.port}`;
 }
 
 /**

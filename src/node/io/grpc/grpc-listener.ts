@@ -6,6 +6,7 @@ import { LIMITS } from '../../../core/limits.js';
 import type { Logger } from '../../../env/log.js';
 import type { Counter, Metrics } from '../../../env/metrics.js';
 import { COMMON_OPTIONS } from '../../../rpc/channel-options.js';
+import { formatAddress } from '../../../stdx/address.js';
 import { Acceptor, type TlsSource } from '../tls/acceptor.js';
 import type { Inbound } from '../tls/inbound.js';
 
@@ -162,10 +163,16 @@ export class GrpcListener {
 function listenError({ host, port }: ListenAddress, error: NodeJS.ErrnoException): KvError {
   const cause = error;
   if (error.code === 'EADDRINUSE')
-    return new KvError('KV_ADDRESS_IN_USE', `${host}:${port} is already in use`, { cause });
-  return new KvError('KV_CONFIG_INVALID', `cannot listen on ${host}:${port}: ${error.message}`, {
-    cause,
-  });
+    return new KvError('KV_ADDRESS_IN_USE', `${formatAddress({ host, port })} is already in use`, {
+      cause,
+    });
+  return new KvError(
+    'KV_CONFIG_INVALID',
+    `cannot listen on ${formatAddress({ host, port })}: ${error.message}`,
+    {
+      cause,
+    },
+  );
 }
 
 /**

@@ -8,7 +8,7 @@ import type { Random } from '../../../env/random.js';
 import type { LinkOptions, ReplaceableLink } from '../../../env/tls.js';
 import type { PeerAddress, PeerHandler, PeerLink, Transport } from '../../../env/transport.js';
 import { WINDOW_BYTES } from '../../../rpc/channel-options.js';
-import { addressOf } from '../../../rpc/connection.js';
+import { formatAddress } from '../../../stdx/address.js';
 import { assert } from '../../../stdx/assert.js';
 import type { Inbound } from '../tls/inbound.js';
 import type { PeerGate } from '../tls/peer-gate.js';
@@ -83,7 +83,7 @@ export class GrpcTransport implements Transport {
       },
       broken: (error: KvError) => {
         if (error instanceof HandshakeError || error.code === 'KV_FORBIDDEN')
-          gate?.dialFailed(addressOf(address), error);
+          gate?.dialFailed(formatAddress(address), error);
       },
       dial: () => gate?.dial(options.tls),
     };

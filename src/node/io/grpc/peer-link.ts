@@ -36,6 +36,7 @@ import {
 import type { ProtoWriter } from '../../../rpc/wire/proto-writer.js';
 import { repairReplyOf, repairRequestBody } from '../../../rpc/wire/repair-message.js';
 import { required } from '../../../rpc/wire/required.js';
+import { formatAddress } from '../../../stdx/address.js';
 import type { PeerDial } from '../tls/peer-gate.js';
 
 export interface PeerLinkEnv extends PeerStreamEnv {
@@ -226,7 +227,9 @@ export class GrpcPeerLink implements ReplaceableLink {
       this.#env.badFrames.inc();
       connection.discard();
       const { host, port } = this.address;
-      throw new KvError('KV_UNREACHABLE', `${host}:${port}: ${cause.message}`, { cause });
+      throw new KvError('KV_UNREACHABLE', `${formatAddress({ host, port })}: ${cause.message}`, {
+        cause,
+      });
     }
   }
 

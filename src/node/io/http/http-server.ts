@@ -1,6 +1,7 @@
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
 import type { AddressInfo, Socket } from 'node:net';
 import { KvError } from '../../../core/errors.js';
+import { formatAddress } from '../../../stdx/address.js';
 import { Acceptor, type TlsSource } from '../tls/acceptor.js';
 import { remoteOf, type Inbound } from '../tls/inbound.js';
 
@@ -98,7 +99,7 @@ function bindError(
   error: NodeJS.ErrnoException,
   address: { readonly host: string; readonly port: number },
 ): KvError {
-  const where = `${address.host}:${address.port}`;
+  const where = formatAddress(address);
   if (error.code === 'EADDRINUSE')
     return new KvError('KV_ADDRESS_IN_USE', `cannot listen on ${where}: the port is in use`, {
       cause: error,
