@@ -54,7 +54,7 @@ function tableSeparator(input: Input, line: string): string | undefined {
     names.every((name) => /^[\p{L}_][\p{L}\w -]*$/u.test(name));
   if (separator === undefined || !(isNamedTable || isHeader)) return undefined;
   throw invalidInput(
-    `${input.name} looks like a table that starts with ${listColumns(names)}, but a batch reads only the columns of kv export: list one key per line, or ${AS_JSON}`,
+    `${input.name} looks like a table that starts with ${listColumns(names)}, but a batch reads only the columns of an export: list one key per line, or ${AS_JSON}`,
   );
 }
 
@@ -87,7 +87,7 @@ function keyFields({ text }: Row): Fields {
   if (/^\s*\{\s*"/.test(text) && /"key"\s*:/.test(text))
     throw new RowError('the line is JSON, but the first line is a plain key: use one form for all');
   if (EXPORTED_ROW.test(text))
-    throw new RowError('the line is a row of kv export without its header: keep the header');
+    throw new RowError('the line is a row of an export without its header: keep the header');
   return {
     names: ['key'],
     text: (name) => (name === 'key' ? text : undefined),

@@ -143,7 +143,9 @@ export class Batch {
   async #put(key: Uint8Array, fields: Fields, options: PutOptions): ReturnType<KvClient['put']> {
     // A table has an empty `value` beside its siblings, where JSON has none.
     if (fields.isText('siblings') && fields.text('siblings') !== '')
-      throw new RowError('the key has several siblings: use kv import');
+      throw new RowError(
+        'the key has several siblings, which a batch cannot write: import the file instead',
+      );
     const { value, expiresAtMs, ttlMs: ownMs = options.ttlMs } = recordValue(fields);
     const ttlMs = expiresAtMs === undefined ? ownMs : expiresAtMs - (await this.#clusterMs());
     if (ttlMs !== undefined && ttlMs <= 0) throw new RowError('expiresAt is in the past');

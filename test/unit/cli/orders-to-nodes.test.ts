@@ -13,6 +13,7 @@ import type { RepairAnswer } from '../../../src/core/views/repair-views.js';
 import type { StorageJobView } from '../../../src/core/views/storage-views.js';
 import { NO_JOB } from '../../../src/node/store/upkeep/storage-job.js';
 import { utf8Encode } from '../../../src/stdx/bytes.js';
+import { DESCRIBE } from '../../integration/example-views.js';
 import { repairJob } from './example-repair.js';
 import { exampleStatus, healthyStatus } from './example-views.js';
 import { runCommand } from './run-command.js';
@@ -21,7 +22,10 @@ const done: StorageJobView = { ...NO_JOB, node: 'n1', kind: 'compact', state: 'd
 const failing = (code: ErrorCode) => async (): Promise<never> => {
   throw new KvError(code, 'not now');
 };
-const healthy = { status: async () => healthyStatus };
+const healthy = {
+  status: async () => healthyStatus,
+  describe: async () => ({ ...DESCRIBE, clusterId: healthyStatus.clusterId }),
+};
 
 describe('a command that nodes reject', () => {
   it.each([
@@ -40,7 +44,7 @@ describe('a command that nodes reject', () => {
     ['KV_OVERLOADED', 75],
     ['KV_ANSWER_LOST', 76],
   ] as const)('maps %s from a hint purge to exit code %i', async (code, exit) => {
-    const nodes = { status: async () => exampleStatus, hints: failing(code) };
+    const nodes = { ...healthy, status: async () => exampleStatus, hints: failing(code) };
     const run = await runCommand(HintsPurge, ['n4', '--confirm', 'n4'], { nodes });
     expect(run).toMatchObject({ exit, stdout: '0 hints purged\n' });
   });
@@ -87,7 +91,7 @@ it('kv repair status names unreachable nodes, which may have a newer repair', as
     plan: undefined,
     jobs: [repairJob('r-1', 'done')],
   });
-  const nodes = { status: async () => exampleStatus, repair };
+  const nodes = { ...healthy, status: async () => exampleStatus, repair };
   const run = await runCommand(RepairStatus, [], { nodes });
   expect(run.stderr).toContain('n4');
   const named = await runCommand(RepairStatus, ['r-1'], { nodes });

@@ -5,7 +5,9 @@ import { settledError } from '../../../src/cli/operation-command.js';
 import { KvError } from '../../../src/core/errors.js';
 import { utf8Encode } from '../../../src/stdx/bytes.js';
 
-const refused = new KvError('KV_UNAVAILABLE', 'all needs 3 of 3 replicas, 2 are alive');
+const refused = new KvError('KV_UNAVAILABLE', 'all needs 3 of 3 replicas, 2 are alive', {
+  replicas: [{ node: 'n3', state: 'down' }],
+});
 const late = new KvError('KV_WRITE_TIMEOUT', 'no response', { outcome: 'unknown' });
 
 const done = (key: string): Settled<string> => ({

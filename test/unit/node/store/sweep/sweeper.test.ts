@@ -56,9 +56,9 @@ describe('an expired value', () => {
     await under.apply({ ms: 5, expiresAtMs });
     await store.advance(MARGIN_MS + SWEPT_MS);
     expect(await under.apply({ ms: 5, expiresAtMs })).toEqual({ kind: 'written' });
-    expect(await under.apply({ ms: 5, expiresAtMs: expiresAtMs + 1 })).toMatchObject({
-      kind: 'superseded',
-    });
+    // Another coordinator computes a later expiry for the same write.
+    expect(await under.apply({ ms: 5, expiresAtMs: expiresAtMs + 1 })).toEqual({ kind: 'written' });
+    expect(await under.apply({ ms: 4, expiresAtMs })).toMatchObject({ kind: 'superseded' });
     expect(await copy()).toMatchObject({ tombstone: true });
   });
 
