@@ -57,6 +57,11 @@ describe('connect', () => {
     });
   });
 
+  it('does not wait for its timeout with failFast, if nothing listens', async () => {
+    const failed = connect(await unusedAddress(), { failFast: true, timeoutMs: 3_600_000 });
+    await expect(failed).rejects.toMatchObject({ code: 'KV_UNREACHABLE' });
+  });
+
   it('times out on an address that accepts connections but never responds', async () => {
     const sockets: Socket[] = [];
     const silent = createServer((socket) => sockets.push(socket));

@@ -19,7 +19,7 @@ export type Endpoints = string | readonly (string | Endpoint)[];
 export interface ConnectOptions
   extends
     SecurityOptions,
-    Pick<ClientOptions, 'timeoutMs' | 'dc' | 'level' | 'namespace' | 'onWarning'> {
+    Pick<ClientOptions, 'timeoutMs' | 'dc' | 'level' | 'namespace' | 'onWarning' | 'failFast'> {
   /** Initial nodes to contact. The client discovers the rest from them. */
   readonly endpoints?: Endpoints | undefined;
 }
@@ -36,7 +36,7 @@ const ADDRESSES = arrayOf((name, given) => {
 const ENDPOINTS: Check = (name, given) => {
   (Array.isArray(given) ? ADDRESSES : ADDRESS)(name, given);
 };
-const { timeoutMs, dc, level, namespace, onWarning } = CLIENT_OPTIONS;
+const { timeoutMs, dc, level, namespace, onWarning, failFast } = CLIENT_OPTIONS;
 const CONNECT_OPTIONS: OptionChecks<ConnectOptions> = {
   endpoints: ENDPOINTS,
   timeoutMs,
@@ -44,6 +44,7 @@ const CONNECT_OPTIONS: OptionChecks<ConnectOptions> = {
   level,
   namespace,
   onWarning,
+  failFast,
   ...SECURITY_OPTIONS,
 };
 
@@ -59,8 +60,8 @@ const CONNECT_OPTIONS: OptionChecks<ConnectOptions> = {
  * await kv.close();
  *
  * @throws KvError KV_UNREACHABLE, with a reason per address, if no node replies within `timeoutMs`
- * (5 s); KV_TLS_FAILED; KV_CLUSTER_MISMATCH if the endpoints belong to
- * different clusters and none has a majority; the node's error if it refuses the login
+ * (5 s); KV_TLS_FAILED; KV_CLUSTER_MISMATCH if the endpoints belong to different clusters and none
+ * has a majority; the node's error if it refuses the login
  */
 export async function connect(
   to?: Endpoints | ConnectOptions,
