@@ -78,7 +78,8 @@ export class DiskReserve {
 
   /** Records are rejected below this many free bytes. */
   get reserveBytes(): number {
-    return this.#parts.reserveBytes;
+    // Clients cannot decode a larger number, and one such node would break everyone's status.
+    return Math.min(this.#parts.reserveBytes, Number.MAX_SAFE_INTEGER);
   }
 
   /** Free bytes at the last check, or undefined if the disk does not report them. */
