@@ -4,7 +4,7 @@ export const FILE_FORMATS = ['csv', 'tsv', 'json', 'jsonl'] as const;
 export type FileFormat = (typeof FILE_FORMATS)[number];
 
 /** How a file is written, as detected or given. */
-export interface Layout {
+interface Layout {
   readonly format: FileFormat;
   readonly separator?: string;
   readonly quote?: string;

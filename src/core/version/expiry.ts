@@ -1,5 +1,13 @@
 import type { StoredRecord } from './record.js';
 
+/** Bounds on the current time. They differ while a node's clock disagrees with its peers'. */
+export interface ExpiryTimes {
+  /** Values that expire by this time have expired. */
+  earliestMs(): number;
+  /** A time to live counts from this time. */
+  latestMs(): number;
+}
+
 /** How a stored record appears to a reader. */
 export type EffectiveView = 'found' | 'tombstone';
 

@@ -132,7 +132,7 @@ function nodeView(context: ViewContext, member: Member, shares: Shares): NodeVie
   const sighting = context.sightingOf(member.nodeId);
   const liveness = context.stateOf(member.nodeId);
   const addresses = context.addressesOf(member.nodeId) ?? member.addresses;
-  const at = (port: number): string => formatAddress({ host: addresses.host, port: port });
+  const at = (port: number): string => formatAddress({ host: addresses.host, port });
   return {
     nodeId: member.nodeId,
     name: member.name,

@@ -191,7 +191,7 @@ function firstPartitions(
     const own = partitions.get(name);
     if (own === undefined && partitions.size === SCAN_LIMITS.snapshots) until = key;
     else if (own === undefined) partitions.set(name, [key]);
-    else if (isBelow(own.at(-1)!, key)) own.push(key);
+    else if (isBelow(own[own.length - 1]!, key)) own.push(key);
   }
   return { partitions: [...partitions.values()], until };
 }

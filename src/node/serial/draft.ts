@@ -13,7 +13,7 @@ import {
   type TransactionWrite,
 } from '../../core/transaction.js';
 import { encodeDataKey } from '../../core/version/data-key.js';
-import { effectiveView } from '../../core/version/expiry.js';
+import { effectiveView, type ExpiryTimes } from '../../core/version/expiry.js';
 import { highestOf } from '../../core/version/hlc.js';
 import { decodeRecord, makeRecord } from '../../core/version/record-codec.js';
 import type { RecordContent, StoredRecord } from '../../core/version/record.js';
@@ -24,7 +24,6 @@ import { utf8Encode } from '../../stdx/bytes.js';
 import { formatDuration } from '../../stdx/duration.js';
 import type { Hash64 } from '../../stdx/hash64.js';
 import { transientBytes } from '../../stdx/transient-bytes.js';
-import type { ExpiryClock } from '../store/expiry-clock.js';
 import { ballotAt, higherOf, isAbove, type Survey } from './paxos-rules.js';
 import { encodeResult, isUserId, resultOf } from './receipts.js';
 import { SERIAL_LIMITS } from './serial-limits.js';
@@ -79,7 +78,7 @@ export interface DraftBasis {
   readonly survey: Survey;
   /** The highest hybrid clock among the replies and the coordinator. It may be seconds ahead. */
   readonly nowMs: number;
-  readonly expiry: Pick<ExpiryClock, 'earliestMs' | 'latestMs'>;
+  readonly expiry: ExpiryTimes;
 }
 
 const NO_VALUE = new Uint8Array(0);

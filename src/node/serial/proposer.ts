@@ -371,7 +371,7 @@ function operationOf({ submission }: Waiting): OperationKind {
 }
 
 function rangeOf(batch: readonly Waiting[]): PartitionRange | undefined {
-  const { command } = batch.at(-1)!.submission;
+  const { command } = batch[batch.length - 1]!.submission;
   return command.kind === 'scan' ? command.range : undefined;
 }
 

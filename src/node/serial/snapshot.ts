@@ -1,6 +1,10 @@
 import { slotOf } from '../../core/ring/token.js';
 import { matchesKey } from '../../core/scan/scan-filter.js';
-import type { PartitionPage, PartitionRange } from '../../core/serial/serial-messages.js';
+import type {
+  PartitionPage,
+  PartitionRange,
+  PartitionState,
+} from '../../core/serial/serial-messages.js';
 import type { PartitionAddress } from '../../core/serial/state-format.js';
 import { DATA_KEY_HEADER } from '../../core/version/data-key.js';
 import { compareBytes } from '../../stdx/bytes.js';
@@ -8,11 +12,17 @@ import { copiesOf, coveredBy, mergeCopies, type Page } from '../scan/merge-pages
 import { PageRead, type PageReadParts } from '../scan/page-read.js';
 import { SCAN_LIMITS } from '../scan/scan-limits.js';
 import { isBelow } from '../scan/scan-range.js';
-import type { DraftBasis } from './draft.js';
+import type { Survey } from './paxos-rules.js';
 import { verified } from './state-store.js';
 
 /** The records of a partition after one decision, complete below `until`. */
 export type Snapshot = Pick<Page, 'copies' | 'until'>;
+
+interface Replies {
+  readonly address: PartitionAddress;
+  readonly states: readonly (PartitionState | undefined)[];
+  readonly survey: Survey;
+}
 
 /** Room for a whole page, and for what was written since the scan first read it. */
 const BUDGET = { records: 2 * SCAN_LIMITS.partitionRecords, bytes: 2 * SCAN_LIMITS.pageBytes };
@@ -49,7 +59,7 @@ export async function readRange(
  * have sent any. @throws KvError KV_CORRUPT
  */
 export function snapshotOf(
-  { address, states, survey }: DraftBasis,
+  { address, states, survey }: Replies,
   range: PartitionRange,
 ): Snapshot | undefined {
   const pages = states.filter((state) => state !== undefined).map(({ page }) => page);

@@ -13,13 +13,13 @@ import {
   type SiblingWrite,
   countWriters,
 } from '../../core/siblings/sibling-set.js';
+import type { ExpiryTimes } from '../../core/version/expiry.js';
 import { highestOf } from '../../core/version/hlc.js';
 import { isSetRecord } from '../../core/version/record-codec.js';
 import type { StoredRecord } from '../../core/version/record.js';
 import { compareVersions, type Version, compareStamps } from '../../core/version/version.js';
 import { equalBytes } from '../../stdx/bytes.js';
 import { formatSize } from '../../stdx/size.js';
-import type { ExpiryClock } from '../store/expiry-clock.js';
 import type { ApplyOutcome, HeldRecord, RecordUpdate } from '../store/mutation.js';
 
 /** Limits on clients' writes. Merges ignore them, because a refused merge would lose values. */
@@ -81,7 +81,7 @@ interface AssignmentParts {
   readonly write: SiblingWrite;
   /** The number of owners that may assign dots. Each may fill its share of the largest message. */
   readonly owners: number;
-  readonly expiry: Pick<ExpiryClock, 'earliestMs' | 'latestMs'>;
+  readonly expiry: ExpiryTimes;
   /** @throws KvError if the clock cannot issue a timestamp */
   readonly nextDot: () => Version;
 }

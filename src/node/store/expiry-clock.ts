@@ -1,6 +1,7 @@
 import { expected, KvError } from '../../core/errors.js';
 import { LIMITS } from '../../core/limits.js';
 import type { ClusterSettings } from '../../core/settings.js';
+import type { ExpiryTimes } from '../../core/version/expiry.js';
 import type { Clock } from '../../env/clock.js';
 import type { HlcService } from '../services.js';
 import { writeBeside } from './background-store.js';
@@ -22,7 +23,7 @@ export interface ExpiryClockParts extends Pick<HlcParts, 'clockOffsetMs' | 'comm
  * A wall clock can go back, and another node's can be slower. A read therefore reports an expiry
  * only once enough replicas have stored an **expiry watermark** at or after it.
  */
-export class ExpiryClock {
+export class ExpiryClock implements ExpiryTimes {
   readonly #parts: ExpiryClockParts;
   #watermarkMs: number;
   #writing: Promise<void> | undefined;
@@ -32,7 +33,6 @@ export class ExpiryClock {
     this.#watermarkMs = parts.store.expiredMs();
   }
 
-  /** A time that has passed. Values that expire by then have expired. */
   earliestMs(): number {
     const { clock, hlc, settings } = this.#parts;
     const wallMs = clock.wallMs();
@@ -42,7 +42,6 @@ export class ExpiryClock {
     return Math.min(ms, Math.max(wallMs, ms - settings().clockSkewMaxMs - LIMITS.hlcReserveMs));
   }
 
-  /** A time that has not passed yet. A time to live counts from it. */
   latestMs(): number {
     const wallMs = this.#parts.clock.wallMs();
     return Math.max(wallMs, this.#medianMs() ?? wallMs);
