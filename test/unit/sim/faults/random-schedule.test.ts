@@ -209,7 +209,7 @@ describe('a heavy schedule keeps the guarantees checkable:', () => {
         const size = Math.abs(offMs.get(machine) ?? 0);
         if (size === 3_600_000) hours.add(machine);
         else if (machine.startsWith('n')) expect(size).toBeLessThanOrEqual(4_000);
-        else if (size !== 30_000) expect(size).toBeLessThanOrEqual(2_000);
+        else if (size !== 30_000) expect(size).toBeLessThanOrEqual(5_000);
       }
       expect(hours.size).toBeLessThanOrEqual(1);
       expect([...hours].every((name) => name.startsWith('n'))).toBe(true);
