@@ -1,8 +1,9 @@
 import { describe, it, vi } from 'vitest';
 import type * as PeerMemoryModule from '../../../src/node/identity/peer-memory.js';
 import type * as PeerAdmissionModule from '../../../src/node/identity/peer-admission.js';
+import { PeerSearch } from '../../../src/node/membership/peer-search.js';
 import type { Fault, ScheduledFault } from '../../../src/sim/faults/fault.js';
-import { expectCaught, named } from './find-violation.js';
+import { both, expectCaught, inMethod, named } from './find-violation.js';
 
 type Mistake = 'every start is plausible';
 
@@ -45,7 +46,11 @@ const RESTARTS = [16_000, 20_000, 24_000].map((atMs): ScheduledFault => ({
 describe('the simulator detects a vote from a copied disk when', { timeout: 120_000 }, () => {
   it.each(FAULTS)('peers do not check the boot record of a node: $kind', async (fault) => {
     await expectCaught({
-      plant: named(planted, 'every start is plausible'),
+      plant: both(
+        named(planted, 'every start is plausible'),
+        // A clone that searches its earlier address would meet the original there, and exit.
+        inMethod(PeerSearch.prototype, 'runRound', () => () => undefined),
+      ),
       rule: 'impostor-voted',
       seeds: 5,
       nodes: 3,
