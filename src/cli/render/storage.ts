@@ -43,8 +43,11 @@ export function renderStorage(views: readonly StorageView[], look: Look, nowMs: 
   ]);
 }
 
+const NOTABLE_BYTES = 1024 * 1024;
+
 function pinnedLines({ node, pinned }: StorageView, { width }: Look): readonly string[] {
-  if (pinned.length === 0) return [];
+  // Every node has a few audit records, which are not worth a line.
+  if (pinnedBytes(pinned) < NOTABLE_BYTES) return [];
   const text = `${node} also holds ${formatSize(pinnedBytes(pinned))}: ${pinnedTexts(pinned).join(', ')}`;
   return wrapText(cleanText(text), width - 2).map((line, at) => (at === 0 ? line : `  ${line}`));
 }
