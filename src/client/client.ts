@@ -34,7 +34,7 @@ import { Connections } from './connections.js';
 import { getResult, type GetResult } from './get-result.js';
 import { entriesOf, keysOf, runMany, type GivenKey } from './many-keys.js';
 import type { Merge } from './merges.js';
-import { NodeCalls, type NodeEndpoint, type Question } from './node-calls.js';
+import { NodeCalls, type NodeEndpoint, type NodeRequest } from './node-calls.js';
 import { clientClosed, OpenCalls } from './open-calls.js';
 import { OperationWindow } from './operation-window.js';
 import { runOperation, type OperationContext } from './operation.js';
@@ -452,8 +452,8 @@ export class KvClient {
   }
 
   /** Like `askAny`, for a question whose answer names its cluster. */
-  #askOwn<T extends { readonly clusterId: string }>(question: Question<T>): Promise<T> {
-    const admitted: Question<T> = async (node, ms) =>
+  #askOwn<T extends { readonly clusterId: string }>(question: NodeRequest<T>): Promise<T> {
+    const admitted: NodeRequest<T> = async (node, ms) =>
       await this.#pin.admitReply(node.endpoint, await question(node, ms));
     return this.#calls.run(() => this.#nodes.askAny(admitted, this.#timeoutMs));
   }

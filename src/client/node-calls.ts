@@ -48,7 +48,7 @@ const FORWARD_SHARE = 0.8;
 const ATTEMPT_MS = LIMITS.requestMs + LIMITS.dialMs;
 
 /** An admin request to whichever node is tried. */
-export type Question<T> = (node: ClientConnection, timeoutMs: number) => Promise<T>;
+export type NodeRequest<T> = (node: ClientConnection, timeoutMs: number) => Promise<T>;
 
 /**
  * Calls specific nodes through any reachable node, because the client may not be able to reach
@@ -96,7 +96,7 @@ export class NodeCalls {
   }
 
   /** Tries the nodes of the client's cluster in turn until one replies. @throws KvError */
-  askAny<T>(question: Question<T>, timeoutMs: number): Promise<T> {
+  askAny<T>(question: NodeRequest<T>, timeoutMs: number): Promise<T> {
     return this.#parts.persistence.repeat(
       (leftMs, round) => this.askEachOnce(question, leftMs, ATTEMPT_MS * 2 ** round),
       timeoutMs,
@@ -105,7 +105,7 @@ export class NodeCalls {
 
   /** Like `askAny`, but tries each node once. While there are others, one gets `attemptMs`. */
   async askEachOnce<T>(
-    question: Question<T>,
+    question: NodeRequest<T>,
     timeoutMs: number,
     attemptMs = ATTEMPT_MS,
   ): Promise<T> {

@@ -92,7 +92,7 @@ function dataTexts({ usage }: StatusView, { wide }: Look): readonly string[] {
 }
 
 /** Less pinned space than this, over all nodes, is not worth a line. */
-const PINNED_TOLD_BYTES = 1024 * 1024;
+const PINNED_REPORTED_BYTES = 1024 * 1024;
 
 function pinnedSpaceTexts({ nodes }: StatusView): readonly string[] {
   const all = nodes.flatMap(({ report }) => report?.pinned ?? []);
@@ -103,8 +103,12 @@ function pinnedSpaceTexts({ nodes }: StatusView): readonly string[] {
     bytes: pinnedBytes(all, kind),
     sharedBytes: all.reduce((sum, one) => sum + (one.kind === kind ? one.sharedBytes : 0), 0),
   }));
-  const told = sums.filter(({ bytes, sharedBytes }) => bytes + sharedBytes >= PINNED_TOLD_BYTES);
-  return pinnedTexts(told).map((text, at) => cleanText(at === 0 ? `also on disk: ${text}` : text));
+  const reported = sums.filter(
+    ({ bytes, sharedBytes }) => bytes + sharedBytes >= PINNED_REPORTED_BYTES,
+  );
+  return pinnedTexts(reported).map((text, at) =>
+    cleanText(at === 0 ? `also on disk: ${text}` : text),
+  );
 }
 
 function backupLines({ backup, atMs }: StatusView, paint: Look['paint']): readonly string[] {
@@ -147,8 +151,8 @@ function quorumText({ ranges, initialNodes }: StatusView, paint: Look['paint']):
 const NAMES_TOLD = 3;
 
 function namesText(names: readonly string[]): string {
-  const told = names.slice(0, NAMES_TOLD).map(cleanText).join(', ');
-  return names.length > NAMES_TOLD ? `${told} and ${names.length - NAMES_TOLD} more` : told;
+  const reported = names.slice(0, NAMES_TOLD).map(cleanText).join(', ');
+  return names.length > NAMES_TOLD ? `${reported} and ${names.length - NAMES_TOLD} more` : reported;
 }
 
 function operationText(name: string, { perSecond, p99Ms }: OperationView): string {

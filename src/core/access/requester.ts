@@ -5,7 +5,7 @@ import { authorizeNeed, type Need } from './authorize.js';
 import { authorOf, type Caller } from './caller.js';
 
 /**
- * Whoever asks for a metadata change. The node that admitted the call may have been behind, so the
+ * The caller of a metadata change. The node that admitted the call may have been behind, so the
  * proposer checks the right again against the state that each entry would apply to.
  */
 export interface Requester {

@@ -23,7 +23,7 @@ const IN_CONTACT_ROUNDS = 10;
 /**
  * Looks for missing members at the addresses that any member has had before, because nodes may swap
  * or reuse addresses. Gossip itself dials only each member's latest address. One exchange with
- * whoever answers tells both sides where the other is.
+ * any member gives both sides the address of the other.
  */
 export class PeerSearch {
   readonly #options: PeerSearchOptions;

@@ -11,13 +11,13 @@ import { coveredBy, mergeCopies, pageOf, type Copy, type Page } from './merge-pa
 import { SCAN_LIMITS } from './scan-limits.js';
 import { higher, intersect, isBelow, lower } from './scan-range.js';
 
-type Question = Omit<PageQuestion, 'runs'>;
+type PageQuery = Omit<PageQuestion, 'runs'>;
 
 interface SerialPageParts {
   readonly namespace: number;
   readonly coordinator: Pick<SerialCoordinator, 'readRecord' | 'readSnapshot'>;
   /** Asks the same quorum of voters each time. Returns undefined if one of them failed. */
-  readonly ask: (question: Question) => Promise<readonly PageReply[] | undefined>;
+  readonly ask: (question: PageQuery) => Promise<readonly PageReply[] | undefined>;
   /** Monotonic time. */
   readonly deadlineMs: number;
   /** Whether there is time to make the page longer. */
@@ -36,9 +36,9 @@ interface Keys {
  */
 export class SerialPage {
   readonly #parts: SerialPageParts;
-  readonly #question: Question;
+  readonly #question: PageQuery;
 
-  constructor(parts: SerialPageParts, question: Question) {
+  constructor(parts: SerialPageParts, question: PageQuery) {
     this.#parts = parts;
     this.#question = question;
   }
@@ -65,7 +65,10 @@ export class SerialPage {
   }
 
   /** Asks again where the replicas stopped, until the range ends or the page is enough. */
-  async #records(question: Question, isEnough: (page: Page) => boolean): Promise<Page | undefined> {
+  async #records(
+    question: PageQuery,
+    isEnough: (page: Page) => boolean,
+  ): Promise<Page | undefined> {
     let page: Page = { copies: [], until: question.gte, restMs: 0, clockMs: 0 };
     while (isBelow(page.until, question.lt)) {
       const replies = await this.#parts.ask({ ...question, gte: page.until });

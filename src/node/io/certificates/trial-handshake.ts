@@ -26,7 +26,7 @@ export async function trialHandshake(
   server.emit('connection', Duplex.from({ readable: up, writable: down }));
   // Neither end holds anything of the system, so neither needs to be closed.
   const [[accepted]] = await ends;
-  const judges = kind === 'node' ? [accepted, client] : [accepted];
-  const objection = judges.find(({ authorized }) => !authorized)?.authorizationError;
+  const verifiers = kind === 'node' ? [accepted, client] : [accepted];
+  const objection = verifiers.find(({ authorized }) => !authorized)?.authorizationError;
   return objection === undefined ? undefined : String(objection);
 }
