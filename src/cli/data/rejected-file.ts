@@ -22,7 +22,7 @@ export interface RejectedOptions {
 }
 
 /**
- * Writes the rejected rows. It replaces only a file that an import wrote and nobody has changed
+ * Writes the rejected rows. It replaces only a file that an import wrote and that has not changed
  * since; otherwise it takes the next number.
  *
  * The file must stay plain CSV or JSON, so the proof is a seal outside its content: the microseconds

@@ -278,7 +278,7 @@ export class WriteBatch implements BatchLoad {
 
   /**
    * Gives up a batch whose records could not be read. Callers of system writes take a failure to be
-   * final, so they are told to try again.
+   * final, so they must retry.
    */
   abandon(error: KvError): void {
     const all = this.#decided.map(({ pending }) => pending);
