@@ -63,6 +63,7 @@ const PROJECTS: readonly (readonly [name: string, options: Options, ...files: st
     'unit/node/store/log/{log-collection,log-lives,log-space}',
     'unit/node/repair/{bulk-copy,repair-cycle}',
     'printed-advice',
+    'size/**/*',
   ],
   ['quick', SHARED, '**/*'],
 ];
