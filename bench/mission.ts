@@ -1,7 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import type { KvClient } from '../src/client/client.js';
-import { STORE_LIMITS } from '../src/core/store-limits.js';
 import { letHeapGrow } from '../src/node/io/process/heap.js';
 import { STORE_OPTIONS } from '../src/node/store/store-options.js';
 import { utf8Encode } from '../src/stdx/bytes.js';
@@ -36,7 +35,8 @@ const USAGE = `npm run bench -- mission [--minutes 30] [--warm-up SECONDS] [--wr
  * Minimum data size as a multiple of a node's caches, so that reads are not all cache hits.
  */
 const DATA_PER_CACHE = 4;
-const CACHE_BYTES = STORE_OPTIONS.cacheBytes + STORE_LIMITS.recordCacheBytes;
+const RECORD_CACHE_BYTES = 96 * 1024 * 1024;
+const CACHE_BYTES = STORE_OPTIONS.cacheBytes + RECORD_CACHE_BYTES;
 /** Maximum operations in flight. Further operations count as failed. */
 const IN_FLIGHT = 50_000;
 const LOAD_IN_FLIGHT = 64;
@@ -247,6 +247,7 @@ function showProgress({ minutes }: Mission): NodeJS.Timeout {
 
 async function measure(options: Options): Promise<void> {
   if (!options.defaultHeap) letHeapGrow();
+  process.env['KV_NODE_CACHE_SIZE'] = String(RECORD_CACHE_BYTES);
   const cluster = await startRealCluster(3);
   const client = cluster.client();
   try {

@@ -1,5 +1,8 @@
 #!/usr/bin/env node
 // This setup must run before any other module loads, so every import below is dynamic.
+'use strict';
+
+const { launch } = require('./launch.js');
 
 // In development mode, React leaks a measurement per render and oclif looks for sources to compile.
 process.env.NODE_ENV = 'production';
@@ -21,13 +24,17 @@ const end = args.indexOf('--');
 const flags = end === -1 ? args : args.slice(0, end);
 
 settleColour(process.env);
-if (process.env.HOME === undefined) await settleHome();
+launch(main);
 
-if (args.length === 1 && (args[0] === '--version' || args[0] === '-V')) {
-  await printVersion();
-} else {
-  const { isKeyCommand, runKeyCommand } = await import('./key-commands.js');
-  await (isKeyCommand(flags) ? runKeyCommand(args) : dispatch());
+async function main() {
+  if (process.env.HOME === undefined) await settleHome();
+
+  if (args.length === 1 && (args[0] === '--version' || args[0] === '-V')) {
+    printVersion();
+  } else {
+    const { isKeyCommand, runKeyCommand } = await import('./key-commands.mjs');
+    await (isKeyCommand(flags) ? runKeyCommand(args) : dispatch());
+  }
 }
 
 /** Lets oclif find and run the command. */
@@ -35,13 +42,12 @@ async function dispatch() {
   await leaveInputAlone();
   const { enableCompileCache } = await import('node:module');
   enableCompileCache?.(); // since Node 22.8
-  const { fileURLToPath } = await import('node:url');
   const { run, settings } = await import('@oclif/core');
   settings.enableAutoTranspile = false;
   try {
     // User plugins are unsupported, and looking for them would read a home directory that may
     // belong to another user.
-    await run(args, { root: fileURLToPath(import.meta.url), userPlugins: false });
+    await run(args, { root: require('node:path').dirname(__dirname), userPlugins: false });
   } catch (error) {
     const { reportEscaped } = await import('../dist/cli/escaped-error.js');
     process.exit(reportEscaped(error, args));
@@ -100,9 +106,8 @@ function valueOf(flag) {
 }
 
 /** Prints oclif's version line without loading oclif, because scripts often check the version. */
-async function printVersion() {
-  const { readFileSync } = await import('node:fs');
-  const { name, version } = JSON.parse(readFileSync(new URL('../package.json', import.meta.url)));
+function printVersion() {
+  const { name, version } = require('../package.json');
   process.stdout.write(
     `${name}/${version} ${process.platform}-${process.arch} node-${process.version}\n`,
   );

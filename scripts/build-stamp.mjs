@@ -10,7 +10,7 @@ import { join } from 'node:path';
 const STAMP = '.stamp.json';
 const MANIFEST = 'oclif.manifest.json';
 const BUILDERS = [
-  'bin/key-commands.js',
+  'bin/key-commands.mjs',
   'scripts/build.mjs',
   'scripts/build-stamp.mjs',
   'scripts/build-tui.mjs',

@@ -3,7 +3,7 @@ import { resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import v8 from 'node:v8';
 import { build } from 'esbuild';
-import { BUNDLE, checksum, CODE_CACHE, compile, KEY_COMMANDS } from '../bin/key-commands.js';
+import { BUNDLE, checksum, CODE_CACHE, compile, KEY_COMMANDS } from '../bin/key-commands.mjs';
 
 /**
  * Bundles the commands that scripts call in a loop, together with oclif and gRPC, and compiles the

@@ -109,17 +109,14 @@ export const STORE_LIMITS = {
    * - About 50 MiB can arrive between two checks.
    */
   diskReserveBytes: 512 * 1024 * 1024,
-  /** The default and maximum sizes of the record cache. */
-  recordCacheBytes: 96 * 1024 * 1024,
+  /** The smallest `--memory`, and the largest record cache. */
+  memoryBytesMin: 256 * 1024 * 1024,
   recordCacheBytesMax: 32 * 1024 * 1024 * 1024,
   diskLookMs: 2_000,
   /** Reads gathered into one `getMany`. */
   readBatchKeys: 512,
   /** Reads waiting for the store before `overloaded`. */
   readQueueKeys: 65_536,
-  /**
-   * Concurrent `getMany` calls for reads. Each uses a pool thread; of the default 4, one is left
-   * for writes.
-   */
+  /** Concurrent `getMany` calls for reads, unless the storage options say otherwise. */
   readBatches: 3,
 } as const;

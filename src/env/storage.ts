@@ -167,9 +167,14 @@ export interface LevelFigures {
 
 /** Tuning options for an ordered map. */
 export interface StorageOptions {
+  /** All memory for reads: Bloom filters, table indexes and blocks. It fills only as it is used. */
   readonly cacheBytes: number;
   readonly writeBufferBytes: number;
   readonly maxFileBytes: number;
+  /** The most descriptors that the map's tables may keep open. */
+  readonly openFiles?: number | undefined;
+  /** How many `getMany` calls the store may run at once. Each uses a pool thread. */
+  readonly readBatches?: number | undefined;
   /** Free space that background work must not use up. */
   readonly reserveBytes?: number | undefined;
   /** Treats a missing map as damage instead of creating it. */

@@ -34,6 +34,8 @@ export interface NodeOptions {
   readonly diskReserveBytes?: number | undefined;
   /** Size of the record cache. 0 or undefined disables it. */
   readonly cacheBytes?: number | undefined;
+  /** Size of the cache for hash tree pages. */
+  readonly treeCacheBytes?: number | undefined;
   /** Counts the keys of each namespace, which takes one slow walk of the index after the start. */
   readonly countsKeys?: boolean | undefined;
   /** Returns the number of open client sessions. */

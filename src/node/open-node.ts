@@ -48,6 +48,7 @@ export async function openNode(
       ...{ env, readiness, refuses },
       options: { ...(options.storage ?? STORE_OPTIONS), reserveBytes },
       cacheBytes: options.cacheBytes,
+      treeCacheBytes: options.treeCacheBytes,
       isExpected: directory.plan.kind === 'member',
       acceptLoss: options.acceptLoss === true ? (what): void => tellLoss(events, what) : undefined,
     });

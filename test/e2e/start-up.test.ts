@@ -107,7 +107,7 @@ describe('a key command', () => {
 
   it('is built with compiled code that V8 accepts', () => {
     const check = `
-      import { loadCompiled } from './bin/key-commands.js';
+      import { loadCompiled } from './bin/key-commands.mjs';
       console.log(loadCompiled('dist/key-commands.cjs', '${CACHE}').cachedDataRejected);`;
     const args = ['--input-type=module', '-e', check];
 

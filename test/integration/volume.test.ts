@@ -2,7 +2,6 @@ import { statfsSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { scaledSizes } from '../../src/node/io/config/volume-sizes.js';
 import { askFragmentSize, sizesOf, volumeFor } from '../../src/node/io/files/volume.js';
 
 const MIB = 1024 * 1024;
@@ -27,14 +26,4 @@ it('the volume of a directory that does not exist yet is that of its parent', as
   expect(await volumeFor(join(tmpdir(), 'kv-none', 'data'))).toMatchObject({
     totalBytes: blocks * unit,
   });
-});
-
-it.each([
-  { totalBytes: 500 * MIB, isDiskReserveSet: false, reserveBytes: 125 * MIB },
-  { totalBytes: 500 * MIB, isDiskReserveSet: true, reserveBytes: 512 * MIB },
-  { totalBytes: 1e12, isDiskReserveSet: false, reserveBytes: 512 * MIB },
-  { totalBytes: 0, isDiskReserveSet: false, reserveBytes: 512 * MIB },
-])('only the default reserve follows a small volume: %j', (row) => {
-  const sizes = scaledSizes({ diskReserveBytes: 512 * MIB, ...row }, row.totalBytes);
-  expect(sizes.diskReserveBytes).toBe(row.reserveBytes);
 });

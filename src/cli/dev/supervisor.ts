@@ -2,6 +2,8 @@ import { KvError } from '../../core/errors.js';
 import { unknownNode } from '../../core/metadata/unknown-node.js';
 import type { StatusView } from '../../core/views/status-views.js';
 import { shellQuote } from '../../stdx/shell-words.js';
+import { sharedMemoryBytes } from '../../node/io/config/node-sizes.js';
+import { machineMemoryBytes } from '../../node/io/process/machine-limits.js';
 import { claim, type Claim } from './claim.js';
 import type { ControlRequest } from './control-socket.js';
 import { prepareCertificates, requireSecure, tlsFlags } from './dev-certificates.js';
@@ -261,7 +263,8 @@ export class Supervisor {
    */
   async #start(node: NodeProcess, extra: readonly string[]): Promise<void> {
     if (this.#stopping) throw new KvError('KV_NOT_READY', 'this local cluster is stopping');
-    await node.start([...extra, ...tlsFlags(this.#options.dir, node.name)]);
+    const memory = String(sharedMemoryBytes(this.#nodes.length, machineMemoryBytes()));
+    await node.start([...extra, '--memory', memory, ...tlsFlags(this.#options.dir, node.name)]);
   }
 
   /** Waits until all running nodes are serving. Other members may be down. */

@@ -8,8 +8,8 @@ interface Row {
   readonly from: string;
 }
 
-const COLUMNS: readonly Column<Row>[] = [
-  { title: 'SETTING', cell: ({ name }) => name },
+const columns = (title: string): readonly Column<Row>[] => [
+  { title, cell: ({ name }) => name },
   { title: 'VALUE', cell: ({ value }) => (value === '' ? '-' : value) },
   { title: 'FROM', cell: ({ from }) => from },
 ];
@@ -18,7 +18,7 @@ const COLUMNS: readonly Column<Row>[] = [
 export default class NodeConfig extends BaseCommand {
   static override readonly summary = 'validate node settings and show where each comes from';
 
-  static override readonly description = `Takes the same flags, environment variables and file as \`kv node start\`, but does not start a node. Exits with 78 if a setting is invalid.`;
+  static override readonly description = `Takes the same flags, environment variables and file as \`kv node start\`, but does not start a node. Also shows the cache sizes and limits that the node would derive on this machine. Exits with 78 if a setting is invalid.`;
 
   static override readonly examples = [
     '<%= config.bin %> <%= command.id %> --config /etc/kv/n1.toml',
@@ -29,10 +29,11 @@ export default class NodeConfig extends BaseCommand {
   async run(): Promise<void> {
     const { flags } = await this.parse(NodeConfig);
     const { describeSettings } = await import('../../node/io/config/describe-settings.js');
-    const settings = await describeSettings(settingsOf(flags, process.env));
+    const { settings, derived } = await describeSettings(settingsOf(flags, process.env));
     await this.print({
-      result: { settings },
-      text: (look) => `${[...renderTable(COLUMNS, settings, look)].join('\n')}\n`,
+      result: { settings, derived },
+      text: (look) =>
+        `${[...renderTable(columns('SETTING'), settings, look), '', ...renderTable(columns('DERIVED'), derived, look)].join('\n')}\n`,
     });
   }
 }

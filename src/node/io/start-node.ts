@@ -20,7 +20,8 @@ import { AuditLog } from './audit/audit-log.js';
 import { DiskBackupFiles } from './backup/disk-backup-files.js';
 import type { HostPort } from './config/host-port.js';
 import { tlsDirOf, type NodeConfig } from './config/node-config.js';
-import { sizesFor } from './config/volume-sizes.js';
+import type { NodeSizes } from './config/node-sizes.js';
+import { memoryWarning, sizeNode, sizesText } from './config/size-node.js';
 import { Ballast } from './files/ballast.js';
 import { PinnedFiles } from './files/pinned-files.js';
 import { beginOrJoin, foundersOf, waitsToBegin } from './first-start.js';
@@ -82,7 +83,7 @@ const CLIENT_DRAIN_MS = 10_000;
  * left open
  */
 export async function startNode(given: NodeConfig, context: StartContext): Promise<RunningNode> {
-  const config = { ...given, ...(await sizesFor(given)) };
+  const config = await withSizes(given, context.log);
   const metrics = new PrometheusMetrics();
   collectDefaultMetrics({ register: metrics.registry });
   const { log } = context;
@@ -99,7 +100,7 @@ export async function startNode(given: NodeConfig, context: StartContext): Promi
     node: () => node,
     starting: () => starting,
   });
-  const disk = new LogDisk({ ...base, disk: new LevelDisk(config.dataDir) });
+  const disk = new LogDisk({ ...base, disk: new LevelDisk(config.dataDir, config.openSegments) });
   const ballast = new Ballast({ ...base, disk }, config);
   try {
     clearReadyFile(config.readyFile);
@@ -120,7 +121,6 @@ export async function startNode(given: NodeConfig, context: StartContext): Promi
       location: { host: config.host, rack: config.rack, dc: config.dc },
       addresses: listeners.addresses,
       ...tuningOf(config),
-      storage: config.storage,
       measurePinned: new PinnedFiles(config.dataDir).measure,
       countsKeys: true,
       acceptLoss: context.acceptLoss,
@@ -152,19 +152,23 @@ export async function startNode(given: NodeConfig, context: StartContext): Promi
   }
 }
 
-type Tuning = Pick<
-  NodeConfig,
-  'initialNodes' | 'vnodes' | 'diskReserveBytes' | 'cacheBytes' | 'gossipIntervalMs'
->;
+/** @throws KvError KV_CONFIG_INVALID */
+async function withSizes(config: NodeConfig, log: PinoLogger): Promise<NodeConfig & NodeSizes> {
+  const sized = await sizeNode(config);
+  log.info(sizesText(sized));
+  const warning = memoryWarning(config, sized);
+  if (warning !== undefined) log.warn(warning);
+  return { ...config, ...sized.sizes };
+}
 
-function tuningOf({
-  initialNodes,
-  vnodes,
-  diskReserveBytes,
-  cacheBytes,
-  gossipIntervalMs,
-}: Tuning): Tuning {
-  return { initialNodes, vnodes, diskReserveBytes, cacheBytes, gossipIntervalMs };
+type Tuning = Pick<NodeConfig, 'initialNodes' | 'vnodes' | 'gossipIntervalMs'> &
+  Pick<NodeSizes, 'diskReserveBytes' | 'cacheBytes' | 'treeCacheBytes' | 'storage'>;
+
+function tuningOf(config: Tuning): Tuning {
+  const { initialNodes, vnodes, gossipIntervalMs } = config;
+  const { diskReserveBytes, cacheBytes, treeCacheBytes, storage } = config;
+  const sizes = { diskReserveBytes, cacheBytes, treeCacheBytes, storage };
+  return { initialNodes, vnodes, gossipIntervalMs, ...sizes };
 }
 
 function serve(parts: {

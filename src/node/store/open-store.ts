@@ -13,14 +13,16 @@ export interface OpenedStore {
  * Opens a shard and its hash tree. Stop the tree before closing the store.
  * @throws the same errors as `Store.open`
  */
-export async function openStore(parts: Omit<StoreParts, 'derivations'>): Promise<OpenedStore> {
-  const { env } = parts;
+export async function openStore(
+  parts: Omit<StoreParts, 'derivations'> & { readonly treeCacheBytes?: number | undefined },
+): Promise<OpenedStore> {
+  const { env, treeCacheBytes: cacheBytes } = parts;
   const log = env.log.child('grid');
   const opened: HashTree[] = [];
   const store = await Store.open({
     ...parts,
     derivations: async (storage, last) => {
-      const hashTree = await HashTree.open({ env: { ...env, log }, storage }, last);
+      const hashTree = await HashTree.open({ env: { ...env, log }, storage, cacheBytes }, last);
       opened.push(hashTree);
       return opened;
     },

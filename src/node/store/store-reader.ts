@@ -53,10 +53,12 @@ const KEYS_WORTH_A_CALL = 32;
 export class StoreReader {
   readonly #parts: ReaderParts;
   readonly #queue = new FifoQueue<Pending>();
+  readonly #batchesMax: number;
   #underWay = 0;
   #scheduled = false;
 
-  constructor(parts: ReaderParts) {
+  constructor(parts: ReaderParts, batchesMax: number = STORE_LIMITS.readBatches) {
+    this.#batchesMax = batchesMax;
     this.#parts = parts;
   }
 
@@ -68,7 +70,7 @@ export class StoreReader {
       return;
     }
     this.#queue.push(pending);
-    if (this.#scheduled || this.#underWay >= STORE_LIMITS.readBatches) return;
+    if (this.#scheduled || this.#underWay >= this.#batchesMax) return;
     this.#scheduled = true;
     queueMicrotask(() => {
       this.#scheduled = false;
@@ -90,8 +92,8 @@ export class StoreReader {
   }
 
   #advance(): void {
-    while (this.#queue.size > 0 && this.#underWay < STORE_LIMITS.readBatches) {
-      const free = STORE_LIMITS.readBatches - this.#underWay;
+    while (this.#queue.size > 0 && this.#underWay < this.#batchesMax) {
+      const free = this.#batchesMax - this.#underWay;
       const even = Math.max(KEYS_WORTH_A_CALL, Math.ceil(this.#queue.size / free));
       const most = this.#parts.buggify('store.short-read') ? 1 : STORE_LIMITS.readBatchKeys;
       this.#read(this.#take(Math.min(even, most)));

@@ -167,7 +167,8 @@ export class Store {
         this.#failed(error);
       },
     });
-    this.#reader = new StoreReader({ storage, clock, buggify, metrics, rules });
+    const { readBatches } = this.#options;
+    this.#reader = new StoreReader({ storage, clock, buggify, metrics, rules }, readBatches);
     watermarks.writeWith((operations) => writePatiently(this, operations, clock));
   }
 

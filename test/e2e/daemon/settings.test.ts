@@ -1,6 +1,7 @@
-import { mkdirSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { startNode } from '../real-node.js';
 import { Stage } from '../stage.js';
 
 let stage: Stage;
@@ -65,4 +66,16 @@ describe('kv node config', () => {
     expect(stdout).toMatch(new RegExp(`^data-dir +${old} +--data-dir$`, 'm'));
     expect(stdout).toMatch(/^name +n7 +data directory$/m);
   });
+});
+
+it('sizes a node from --memory, and its thread pool before the first use', async () => {
+  const { process, ready } = await startNode(stage, 'n1', ['--init', '--memory', '1GiB']);
+  const [, threads] = /I\/O threads (\d+)/.exec(process.stdout) ?? [];
+
+  expect(process.stdout).toContain('sized for 1.0 GiB of memory: record cache 64 MiB');
+  expect(Number(threads)).toBeGreaterThanOrEqual(12);
+  // Only Linux lists threads. Node.js has at least six besides the pool.
+  const tasks = `/proc/${ready.pid}/task`;
+  const running = existsSync(tasks) ? readdirSync(tasks).length : Infinity;
+  expect(running).toBeGreaterThanOrEqual(Number(threads) + 6);
 });

@@ -6,7 +6,7 @@ import { LevelDisk } from '../level/level-disk.js';
 import type { RawSettings } from './gather-settings.js';
 import { nodeConfig, tlsDirOf } from './node-config.js';
 import { NODE_SETTINGS, type NodeSettingName } from './node-settings.js';
-import { sizesFor } from './volume-sizes.js';
+import { describeSizes, sizeNode, type DescribedSize } from './size-node.js';
 
 /** A setting's effective value and source. */
 interface DescribedSetting {
@@ -17,9 +17,16 @@ interface DescribedSetting {
   readonly from: string;
 }
 
-/** Returns the effective value and source of every setting. @throws KvError KV_CONFIG_INVALID */
-export async function describeSettings(raw: RawSettings): Promise<readonly DescribedSetting[]> {
+/**
+ * Returns the effective value and source of every setting, and the sizes derived from them.
+ * @throws KvError KV_CONFIG_INVALID
+ */
+export async function describeSettings(raw: RawSettings): Promise<{
+  readonly settings: readonly DescribedSetting[];
+  readonly derived: readonly DescribedSize[];
+}> {
   const config = nodeConfig(raw);
+  const sized = await sizeNode(config);
   const known = await readIdentity(new LevelDisk(config.dataDir));
   const values: Readonly<Record<NodeSettingName, string>> = {
     init: String(config.init),
@@ -38,16 +45,18 @@ export async function describeSettings(raw: RawSettings): Promise<readonly Descr
     rack: config.rack,
     dc: config.dc,
     vnodes: String(config.vnodes),
-    'disk-reserve': formatSize((await sizesFor(config)).diskReserveBytes),
-    'cache-size': formatSize(config.cacheBytes),
+    'disk-reserve': formatSize(sized.sizes.diskReserveBytes),
+    memory: formatSize(sized.sizes.memoryBytes),
+    'cache-size': formatSize(sized.sizes.cacheBytes),
     'gossip-interval': `${config.gossipIntervalMs / 1000}s`,
     'ready-file': config.readyFile === undefined ? '' : resolve(config.readyFile),
     'log-level': config.logLevel,
     'log-format': config.logFormat,
   };
-  return NODE_SETTINGS.map(({ name }) => {
+  const settings = NODE_SETTINGS.map(({ name }) => {
     const isStored = name === 'name' && config.name === undefined && known !== undefined;
     const from = raw[name]?.origin ?? (isStored ? 'data directory' : 'default');
     return { name, value: values[name], from };
   });
+  return { settings, derived: describeSizes(sized) };
 }

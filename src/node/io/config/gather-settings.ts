@@ -56,6 +56,9 @@ const OTHER_WORDS: Readonly<Record<string, NodeSettingName>> = {
   'data-directory': 'data-dir',
   datacenter: 'dc',
   zone: 'rack',
+  maxmemory: 'memory',
+  'max-memory': 'memory',
+  'memory-limit': 'memory',
 };
 
 /**

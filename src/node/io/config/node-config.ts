@@ -8,7 +8,7 @@ import { IDENTITY_FILE } from '../../identity/identity-file.js';
 import type { RawSettings } from './gather-settings.js';
 import { isWildcard, parsePort, type HostPort } from './host-port.js';
 import type { NodeSettingName } from './node-settings.js';
-import { isName, type LogLevel } from './setting-values.js';
+import { isName, type LogLevel, type SettingValue } from './setting-values.js';
 
 /** The validated configuration of `kv node start`. */
 export interface NodeConfig {
@@ -40,7 +40,10 @@ export interface NodeConfig {
   readonly diskReserveBytes: number;
   /** If not, a small volume lowers the reserve. */
   readonly isDiskReserveSet: boolean;
-  readonly cacheBytes: number;
+  /** Bytes, or a share of the machine's memory. If undefined, `nodeSizes` chooses. */
+  readonly memory: SettingValue<'memory'> | undefined;
+  /** The record cache. If undefined, it follows the memory. */
+  readonly cacheBytes: number | undefined;
   readonly gossipIntervalMs: number;
   readonly readyFile: string | undefined;
   readonly logLevel: LogLevel;
@@ -78,7 +81,8 @@ export function nodeConfig(raw: RawSettings): NodeConfig {
     vnodes: raw.vnodes?.value ?? 128,
     diskReserveBytes: raw['disk-reserve']?.value ?? STORE_LIMITS.diskReserveBytes,
     isDiskReserveSet: raw['disk-reserve'] !== undefined,
-    cacheBytes: raw['cache-size']?.value ?? STORE_LIMITS.recordCacheBytes,
+    memory: raw.memory?.value,
+    cacheBytes: raw['cache-size']?.value,
     gossipIntervalMs: raw['gossip-interval']?.value ?? GOSSIP_LIMITS.intervalMs,
     readyFile: raw['ready-file']?.value,
     logLevel: raw['log-level']?.value ?? 'info',

@@ -128,10 +128,17 @@ export const NODE_SETTINGS = [
     help: 'reject writes when free disk space falls below this; 0 disables; by default at most a quarter of the volume',
   },
   {
+    name: 'memory',
+    value: 'text',
+    helpValue: 'SIZE',
+    fallback: '50%',
+    help: "memory for this node, from 256MiB, or a percentage of the machine's; sizes the caches",
+  },
+  {
     name: 'cache-size',
     value: 'text',
     helpValue: 'SIZE',
-    fallback: '96MiB',
+    fallback: '1/16 of --memory',
     help: 'memory for frequently read records, up to 32GiB; 0 disables',
   },
   {

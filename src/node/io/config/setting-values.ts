@@ -107,6 +107,7 @@ const PARSERS = {
   'initial-nodes': wholeNumber(1, LIMITS.initialNodesMax),
   vnodes: wholeNumber(LIMITS.vnodesMin, LIMITS.vnodesMax),
   'disk-reserve': parseBytes,
+  memory: parseMemory,
   'cache-size': parseCacheSize,
   'gossip-interval': parseGossipInterval,
   'ready-file': parsePath,
@@ -127,6 +128,20 @@ export function parseSetting<N extends NodeSettingName>(
   // TypeScript infers the union of all parsers, not the one for this setting.
   const parse = PARSERS[name] as Parse<SettingValue<N>>;
   return parse(text);
+}
+
+function parseMemory(text: string): number | { readonly share: number } | Wrong {
+  const { memoryBytesMin } = STORE_LIMITS;
+  const [, percent] = /^(\d+(?:\.\d+)?) ?%$/.exec(text.trim()) ?? [];
+  if (percent !== undefined) {
+    const share = Number(percent) / 100;
+    return share > 0 && share <= 1 ? { share } : { wanted: 'use more than 0% and at most 100%' };
+  }
+  const bytes = parseSize(text);
+  if (bytes === undefined) return { wanted: 'use a size such as 8GiB, or a share such as 25%' };
+  if (bytes >= memoryBytesMin) return bytes;
+  const least = `at least ${memoryBytesMin / 2 ** 20}MiB`;
+  return { wanted: /^[\d.]+$/.test(text) ? `add a unit or %, for ${least}` : `use ${least}` };
 }
 
 function parseCacheSize(text: string): ReturnType<typeof parseBytes> {

@@ -11,12 +11,6 @@ import { withLimitAdvice } from './full-disk.js';
 import { InlineReads } from './inline-reads.js';
 import { OpenFiles, WRITES_ARE_SYNCED } from './open-files.js';
 
-/**
- * Maximum files open for reading; two more are open for writing. 1,024 segments of 256 MiB hold 256
- * GiB.
- */
-const READ_FILES = 1022;
-
 /** Longer reads are background work or large values, and always use the thread pool. */
 const INLINE_BYTES = 64 * 1024;
 
@@ -38,18 +32,18 @@ export class FileLogFolder implements LogFolder {
   /** The last requested change to each file. */
   readonly #changing = new Map<string, Promise<void>>();
 
-  private constructor(path: string, closed: () => void) {
+  private constructor(path: string, closed: () => void, readFiles: number) {
     this.#path = path;
     this.#closed = closed;
-    this.#files = new OpenFiles(path, READ_FILES);
+    this.#files = new OpenFiles(path, readFiles);
   }
 
   /**
    * Opens a folder, creating it if necessary. Calls `closed` when the folder closes or fails to
-   * open.
+   * open. At most `readFiles` files stay open for reading.
    * @throws KvError KV_STORE_FAILED
    */
-  static async open(path: string, closed: () => void): Promise<FileLogFolder> {
+  static async open(path: string, closed: () => void, readFiles: number): Promise<FileLogFolder> {
     try {
       await makeDirectory(path);
       // A previous process may have been killed before it synced the directory entries.
@@ -59,7 +53,7 @@ export class FileLogFolder implements LogFolder {
       closed();
       throw failure(`The log folder ${path} cannot be opened`, error);
     }
-    return new FileLogFolder(path, closed);
+    return new FileLogFolder(path, closed, readFiles);
   }
 
   async list(): Promise<readonly LogFile[]> {

@@ -21,6 +21,8 @@ const LOCK_OPTIONS: StorageOptions = {
   maxFileBytes: 1024 * 1024,
 };
 
+const OPEN_SEGMENTS = 1022;
+
 /**
  * A data directory on the file system, used by one process at a time.
  *
@@ -30,12 +32,15 @@ const LOCK_OPTIONS: StorageOptions = {
  */
 export class LevelDisk implements Disk {
   readonly #path: string;
+  readonly #openSegments: number;
   #lock: LevelStorage | undefined;
   /** Open log folders. */
   readonly #logs = new Set<string>();
   #replaced: Promise<void> = Promise.resolve();
 
-  constructor(path: string) {
+  /** `openSegments` is the most files of a log folder that stay open for reading. */
+  constructor(path: string, openSegments = OPEN_SEGMENTS) {
+    this.#openSegments = openSegments;
     this.#path = resolve(path);
   }
 
@@ -114,7 +119,7 @@ export class LevelDisk implements Disk {
       throw new KvError('KV_DATA_DIR_LOCKED', `${join(this.#path, folder)} is already open`);
     this.#logs.add(folder);
     const closed = (): void => void this.#logs.delete(folder);
-    return await FileLogFolder.open(join(this.#path, folder), closed);
+    return await FileLogFolder.open(join(this.#path, folder), closed, this.#openSegments);
   }
 
   async clearStorage(folder: string): Promise<void> {

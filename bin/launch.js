@@ -1,0 +1,26 @@
+// What both launchers do around their work. They are CommonJS because loading an ES module starts
+// libuv's thread pool, after which its size is fixed.
+'use strict';
+
+/** Node.js exits with this code if a top-level await never settles. */
+const UNSETTLED = 13;
+/** The threads mostly wait for the disk, so there are more of them than cores. */
+const THREADS = { perCore: 4, min: 12, max: 64 };
+
+/** Runs `main` like the top level of an ES module. */
+exports.launch = function launch(main) {
+  if (process.argv.some((word) => /^(?:node[: ])?(?:start|config)$/.test(word)))
+    sizeThreadPool(process);
+  const unsettled = () => {
+    process.exitCode ??= UNSETTLED;
+  };
+  process.once('beforeExit', unsettled);
+  void main().then(() => process.off('beforeExit', unsettled));
+};
+
+function sizeThreadPool({ env, execArgv }) {
+  // A preloaded ES module has already started the pool, and the node must not count on more threads.
+  if (/--(?:import|(?:experimental-)?loader)\b/.test(`${execArgv} ${env.NODE_OPTIONS}`)) return;
+  const threads = THREADS.perCore * require('node:os').availableParallelism();
+  env.UV_THREADPOOL_SIZE ||= String(Math.min(THREADS.max, Math.max(THREADS.min, threads)));
+}

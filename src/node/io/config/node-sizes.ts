@@ -1,0 +1,116 @@
+import { STORE_LIMITS } from '../../../core/store-limits.js';
+import type { StorageOptions } from '../../../env/storage.js';
+import { STORE_OPTIONS } from '../../store/store-options.js';
+import type { NodeConfig } from './node-config.js';
+
+const MIB = 1024 * 1024;
+
+/** The other half is left to the page cache, which serves the record log. */
+const DEFAULT_MEMORY_SHARE = 1 / 2;
+/** Node.js, the code and the heap of a node without caches. */
+const RUNTIME_BYTES = 160 * MIB;
+/** The default reserve is at most this share of the volume. */
+const RESERVE_SHARE = 1 / 4;
+/** The default reserve holds this many tables, because a compaction deletes its inputs last. */
+const RESERVE_TABLES = 32;
+/** An index entry takes 56 bytes for a record of 10 KB. */
+const INDEX_SHARE = 56 / 10_000;
+/** Tables grow to keep their number below this. Each compaction lists them all. */
+const TABLES = 4096;
+const TABLE_BYTES_MAX = 32 * MIB;
+/** Threads that reads leave to log writes, index writes, flushes and password hashing. */
+const OTHER_THREADS = 4;
+/** Up to half of the descriptors are left to connections, but no more than this. */
+const SOCKETS_MAX = 16_384;
+const OPEN_SEGMENTS_MAX = 131_072;
+
+/** What a node has to work with. */
+export interface Machine {
+  /** The physical memory, or the container's limit if that is lower. */
+  readonly memoryBytes: number;
+  /** The size of libuv's pool, which the launcher derives from the cores. */
+  readonly threads: number;
+  /** The limit on open files. */
+  readonly descriptors: number;
+  /** The size of the data volume, or 0 if it is unknown. */
+  readonly volumeBytes: number;
+  /** The approximate size of the existing index. */
+  readonly indexBytes: number;
+}
+
+export type SizeSettings = Pick<
+  NodeConfig,
+  'memory' | 'cacheBytes' | 'diskReserveBytes' | 'isDiskReserveSet'
+>;
+
+/** The sizes that follow the machine. */
+export interface NodeSizes {
+  readonly memoryBytes: number;
+  readonly diskReserveBytes: number;
+  /** The record cache. */
+  readonly cacheBytes: number;
+  readonly treeCacheBytes: number;
+  readonly openSegments: number;
+  readonly storage: StorageOptions & { readonly openFiles: number; readonly readBatches: number };
+}
+
+/** Shares out a node's memory, threads and descriptors. Every cache fills only as it is used. */
+export function nodeSizes(settings: SizeSettings, machine: Machine): NodeSizes {
+  const memoryBytes = Math.max(
+    STORE_LIMITS.memoryBytesMin,
+    memoryOf(settings, machine.memoryBytes),
+  );
+  const share = (parts: number, maxBytes: number): number =>
+    Math.min(maxBytes, Math.floor(memoryBytes / parts));
+  const volumeScale =
+    Math.min(1, (machine.volumeBytes * RESERVE_SHARE) / STORE_LIMITS.diskReserveBytes) || 1;
+  // The reserve must cover the buffers, so they shrink with it on a small volume.
+  const writeBufferBytes = share(16, Math.ceil(STORE_OPTIONS.writeBufferBytes * volumeScale));
+  const cacheBytes = settings.cacheBytes ?? share(16, STORE_LIMITS.recordCacheBytesMax);
+  const treeCacheBytes = share(32, 256 * MIB);
+  const leftBytes =
+    memoryBytes - RUNTIME_BYTES - 2 * writeBufferBytes - cacheBytes - treeCacheBytes;
+  const indexBytes = Math.max(machine.indexBytes, machine.volumeBytes * INDEX_SHARE);
+  const maxFileBytes = tableBytesFor(indexBytes);
+  const files = machine.descriptors - Math.min(SOCKETS_MAX, Math.ceil(machine.descriptors / 2));
+  const openFiles = Math.ceil(
+    Math.min(files / 4, 2 * Math.max(TABLES, indexBytes / TABLE_BYTES_MAX)),
+  );
+  const reserveBytes = Math.max(settings.diskReserveBytes, RESERVE_TABLES * maxFileBytes);
+  return {
+    memoryBytes,
+    diskReserveBytes: settings.isDiskReserveSet
+      ? settings.diskReserveBytes
+      : Math.ceil(reserveBytes * volumeScale),
+    cacheBytes,
+    treeCacheBytes,
+    openSegments: Math.min(OPEN_SEGMENTS_MAX, files - openFiles),
+    storage: {
+      // The other half is for requests, their queues and garbage on the heap.
+      cacheBytes: Math.max(share(16, Infinity), Math.floor(leftBytes / 2)),
+      writeBufferBytes,
+      maxFileBytes,
+      openFiles,
+      readBatches: Math.max(2, machine.threads - OTHER_THREADS),
+    },
+  };
+}
+
+/** Returns the bytes that `--memory` stands for. It is never more than the machine has. */
+export function memoryOf({ memory }: Pick<NodeConfig, 'memory'>, machineBytes: number): number {
+  if (typeof memory === 'number') return Math.min(memory, machineBytes);
+  return Math.floor(machineBytes * (memory?.share ?? DEFAULT_MEMORY_SHARE));
+}
+
+/** Returns the `--memory` of each of several nodes that together use what one would by default. */
+export function sharedMemoryBytes(nodes: number, machineBytes: number): number {
+  return Math.max(
+    STORE_LIMITS.memoryBytesMin,
+    Math.floor((machineBytes * DEFAULT_MEMORY_SHARE) / nodes),
+  );
+}
+
+function tableBytesFor(indexBytes: number): number {
+  const bytes = 2 ** Math.ceil(Math.log2(indexBytes / TABLES));
+  return Math.min(TABLE_BYTES_MAX, Math.max(STORE_OPTIONS.maxFileBytes, bytes));
+}

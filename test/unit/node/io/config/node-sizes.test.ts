@@ -1,0 +1,93 @@
+import { expect, it } from 'vitest';
+import { gatherSettings } from '../../../../../src/node/io/config/gather-settings.js';
+import { nodeConfig } from '../../../../../src/node/io/config/node-config.js';
+import {
+  nodeSizes,
+  sharedMemoryBytes,
+  type Machine,
+  type NodeSizes,
+} from '../../../../../src/node/io/config/node-sizes.js';
+
+const MIB = 1024 * 1024;
+const GIB = 1024 * MIB;
+const LARGE: Machine = {
+  memoryBytes: 64 * GIB,
+  threads: 64,
+  descriptors: 65_536,
+  volumeBytes: 10e12,
+  indexBytes: 0,
+};
+
+function sizes(flags: Record<string, string>, machine: Partial<Machine> = {}): NodeSizes {
+  const config = nodeConfig(gatherSettings({ flags, env: {}, file: undefined }));
+  return nodeSizes(config, { ...LARGE, ...machine });
+}
+
+it('keeps the filters, tables and segments of a billion records at hand', () => {
+  const { storage, openSegments, cacheBytes } = sizes({});
+  expect(storage).toMatchObject({ maxFileBytes: 16 * MIB, openFiles: 8192, readBatches: 60 });
+  expect(storage.cacheBytes).toBeGreaterThan(2.2e9);
+  expect(openSegments).toBe(40_960);
+  expect(cacheBytes).toBe(2 * GIB);
+});
+
+it.each([
+  ['25%', 16 * GIB],
+  ['12.5 %', 8 * GIB],
+  ['3GiB', 3 * GIB],
+  ['1TiB', 64 * GIB],
+])('takes --memory %s of 64 GiB', (memory, bytes) => {
+  expect(sizes({ memory }).memoryBytes).toBe(bytes);
+});
+
+it.each([
+  ['255MiB', /use at least 256MiB$/],
+  ['0', /at least 256MiB$/],
+  ['8', /add a unit or %/],
+  ['0%', /more than 0%/],
+  ['101%', /at most 100%/],
+  ['8GB', /such as 8GiB/],
+])('refuses --memory %s', (memory, advice) => {
+  expect(() => sizes({ memory })).toThrow(advice);
+});
+
+it('stays within any memory and any descriptor limit', () => {
+  for (let memoryBytes = 128 * MIB; memoryBytes < 2048 * GIB; memoryBytes *= 1.7)
+    for (const descriptors of [64, 1024, 20_000, 2 ** 20, 2 ** 30]) {
+      const { storage, ...node } = sizes({}, { memoryBytes, descriptors });
+      const caches = node.cacheBytes + node.treeCacheBytes + storage.cacheBytes;
+      expect(caches + 2 * storage.writeBufferBytes + 160 * MIB).toBeLessThan(node.memoryBytes);
+      expect(node.openSegments + storage.openFiles).toBeLessThan(descriptors - 31);
+      expect(Math.min(node.openSegments, storage.openFiles)).toBeGreaterThan(0);
+    }
+});
+
+it('lets --cache-size win, at the cost of the index cache', () => {
+  const given = sizes({ 'cache-size': '10GiB' });
+  expect(given.cacheBytes).toBe(10 * GIB);
+  expect(given.storage.cacheBytes).toBe(sizes({}).storage.cacheBytes - 4 * GIB);
+  expect(sizes({ 'cache-size': '0' }).cacheBytes).toBe(0);
+});
+
+it('uses larger tables for a large index of small values', () => {
+  expect(sizes({}, { volumeBytes: 1e12 }).storage.maxFileBytes).toBe(4 * MIB);
+  const { storage, diskReserveBytes } = sizes({}, { volumeBytes: 1e12, indexBytes: 300e9 });
+  expect([storage.maxFileBytes, diskReserveBytes]).toEqual([32 * MIB, GIB]);
+});
+
+it.each([
+  { volumeBytes: 500 * MIB, flags: {}, reserveBytes: 125 * MIB },
+  { volumeBytes: 500 * MIB, flags: { 'disk-reserve': '512MiB' }, reserveBytes: 512 * MIB },
+  { volumeBytes: 1e12, flags: {}, reserveBytes: 512 * MIB },
+  { volumeBytes: 0, flags: {}, reserveBytes: 512 * MIB },
+])(
+  'only the default reserve follows a small volume: %j',
+  ({ flags, volumeBytes, reserveBytes }) => {
+    expect(sizes(flags, { volumeBytes }).diskReserveBytes).toBe(reserveBytes);
+  },
+);
+
+it('shares the default among the nodes of a local cluster', () => {
+  expect(sharedMemoryBytes(4, 16 * GIB)).toBe(2 * GIB);
+  expect(sharedMemoryBytes(9, GIB)).toBe(256 * MIB);
+});
