@@ -1,6 +1,14 @@
+const FEW = 10;
+
 /** Formats a count with its noun: `1 slot`, `2 slots`. */
 export function countOf(count: number, one: string, many = `${one}s`): string {
   return `${count} ${count === 1 ? one : many}`;
+}
+
+/** Joins the first ten items, and counts the rest: `a, b and 290 more`. */
+export function firstFew(items: readonly string[], separator = ', '): string {
+  const rest = items.length - FEW;
+  return `${items.slice(0, FEW).join(separator)}${rest > 0 ? ` and ${rest} more` : ''}`;
 }
 
 /** Lowers the capital that starts a sentence, to quote it inside another. Acronyms are unchanged. */

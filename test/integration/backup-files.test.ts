@@ -13,8 +13,13 @@ import {
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, assert, beforeAll, beforeEach, describe, expect, it } from 'vitest';
+import { backupRows } from '../../src/cli/backup/backup-list.js';
 import { verifyBackups } from '../../src/cli/backup/verify-backups.js';
-import type { BackupSegment, Manifest } from '../../src/core/backup/manifest.js';
+import {
+  encodeManifest,
+  type BackupSegment,
+  type Manifest,
+} from '../../src/core/backup/manifest.js';
 import type { ClusterMetadata } from '../../src/core/metadata/cluster-metadata.js';
 import type { BackupPlace, Transfer } from '../../src/env/backup-files.js';
 import { deleteParts } from '../../src/node/io/backup/delete-parts.js';
@@ -96,7 +101,7 @@ function manifestOf(
   const parts = nodes.map((node) => ({
     sealedAtMs: 0,
     segments: numbers.length,
-    bytes: 0,
+    bytes: numbers.reduce((sum, number) => sum + segments[number - 1]!.bytes, 0),
     ...node,
   }));
   return {
@@ -255,6 +260,41 @@ it('retains manual backups, the newest ones, and those that the cluster knows to
   expect(await verdicts()).toEqual([1, 2, 4].map(idOf));
 });
 
+it('verifies the other backups if retention deletes one meanwhile', async () => {
+  await backUp(manifestOf(1, [1, 2, 3]));
+  await backUp(manifestOf(2, [1]));
+  let pruned: Promise<unknown> | undefined;
+  const verified = await verifyBackups(await readBackups(place.dir), {
+    allowsPartial: false,
+    progress: async () => {
+      await (pruned ??= files.prune(place, { keep: 1, kept: [] }, SCOPE));
+    },
+  });
+  expect(verified).toMatchObject([{ id: idOf(2), problems: [] }]);
+});
+
+it('counts the bytes that each backup adds to the one before it, whichever that is', async () => {
+  const lists = [[1], [1, 2], [2], [2], [2, 3]];
+  for (const [at, numbers] of lists.entries()) await backUp(manifestOf(at + 1, numbers));
+  const added = async () =>
+    (await backupRows(await readBackups(place.dir))).map((row) => row.addedBytes);
+  const [a, b, c] = segments.map(({ bytes }) => bytes);
+  expect(await added()).toEqual([a, b, 0, 0, c]);
+  await deleteParts(folder, [2, 3, 4].map(idOf));
+  expect(await added()).toEqual([a, b! + c!]);
+});
+
+it('names only the first of many missing segments', async () => {
+  const many = Array.from({ length: 50 }, (_, number) => ({ number, seed: 1, bytes: 100 }));
+  await files.prepare(place);
+  const content = encodeManifest({ ...manifestOf(1, []), segments: many });
+  writeFileSync(manifestPath(folder, idOf(1), 'manifest'), content);
+  const options = { allowsPartial: false, progress: () => Promise.resolve() };
+  const [verified] = await verifyBackups(await readBackups(place.dir), options);
+  expect(verified?.problems).toHaveLength(21);
+  expect(verified?.problems.at(-1)?.message).toContain('30 more segments');
+});
+
 it('retention counts and deletes only the backups that its namespaces replace', async () => {
   const [first] = metadata.namespaces;
   assert(first !== undefined);
@@ -301,6 +341,13 @@ describe('a backup of two nodes, followed by a newer one', () => {
     expect(await states()).toEqual(['complete', 'complete']);
   });
 
+  it('is expired, not partial, while the nodes prune it one after another', async () => {
+    await backUpOn(1, [NODE, other]);
+    await backUpOn(2, [NODE, other]);
+    await files.prune(place, retention, SCOPE);
+    expect(await states()).toEqual(['expired', 'complete']);
+  });
+
   it('is partial if a part is lost for another reason', async () => {
     await backUpOn(1, [NODE, other]);
     await backUpOn(2, [NODE, other]);
@@ -324,6 +371,7 @@ it('an uncached file gives the same bytes at any position', async () => {
 it.each([
   ['"kvBackup":1', '"kvBackup":2', 'has backup format 2'],
   ['"upToMs":1', '"upToMs":7', 'fails its checksum'],
+  ['"seed":', '"seed":1', 'fails its checksum'],
   ['{', '', 'does not start like a manifest'],
 ])('keeps the segments of a manifest in which %s became %j', async (from, to, problem) => {
   await backUp(manifestOf(1, [1]));

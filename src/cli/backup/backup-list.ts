@@ -1,4 +1,4 @@
-import { segmentPath } from '../../node/io/backup/layout.js';
+import { addedBytesOf } from '../../node/io/backup/added-bytes.js';
 import type { StoredBackup } from '../../node/io/backup/read-backups.js';
 import { UNKNOWN } from '../../stdx/figures.js';
 import { formatSize } from '../../stdx/size.js';
@@ -24,17 +24,10 @@ interface BackupRow {
   readonly problem: string | undefined;
 }
 
-/** Expects the oldest backup first. */
-export function backupRows(backups: readonly StoredBackup[]): readonly BackupRow[] {
-  const seen = new Set<string>();
+/** Expects the oldest backup first. @throws KvError KV_IO_FAILED */
+export async function backupRows(backups: readonly StoredBackup[]): Promise<readonly BackupRow[]> {
+  const added = await addedBytesOf(backups);
   return backups.map(({ id, state, summary, parts, problem }) => {
-    let addedBytes = 0;
-    for (const { folder, segments } of parts)
-      for (const segment of segments) {
-        const path = segmentPath(folder, segment);
-        if (!seen.has(path)) addedBytes += segment.bytes;
-        seen.add(path);
-      }
     return {
       id,
       state,
@@ -46,7 +39,7 @@ export function backupRows(backups: readonly StoredBackup[]): readonly BackupRow
       nodes: parts.map(({ node }) => node.name),
       members: summary === undefined ? 0 : summary.parts.length + summary.absent.length,
       bytes: parts.reduce((sum, { node }) => sum + node.bytes, 0),
-      addedBytes,
+      addedBytes: added.get(id) ?? 0,
       problem: problem?.message,
     };
   });

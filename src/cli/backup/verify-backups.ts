@@ -1,12 +1,29 @@
+import { stat } from 'node:fs/promises';
 import type { BackupSegment } from '../../core/backup/manifest.js';
 import { KvError } from '../../core/errors.js';
-import { segmentPath } from '../../node/io/backup/layout.js';
-import type { StoredBackup } from '../../node/io/backup/read-backups.js';
+import { addedBytesOf } from '../../node/io/backup/added-bytes.js';
+import { fileFailure, unlessMissing } from '../../node/io/backup/file-errors.js';
+import { manifestPath, segmentFileName, segmentPath } from '../../node/io/backup/layout.js';
+import { readSegmentList } from '../../node/io/backup/manifest-files.js';
+import {
+  backupCalled,
+  partsByFolder,
+  type StoredBackup,
+  type StoredPart,
+} from '../../node/io/backup/read-backups.js';
 import { verifySegment } from '../../node/io/backup/verify-segment.js';
+import { eachAtOnce } from '../../stdx/at-once.js';
+import { shortened } from '../../stdx/nearest.js';
+import { shellQuote } from '../../stdx/shell-words.js';
 import { formatSize } from '../../stdx/size.js';
 import { countOf } from '../../stdx/wording.js';
 import type { Look } from '../look.js';
 import { cleanText } from '../show-key.js';
+
+const FOLDERS_AT_ONCE = 4;
+const SEGMENTS_AT_ONCE = 2;
+/** The damaged segments that are named for one part. The others are counted. */
+const PROBLEMS_SHOWN = 20;
 
 interface Verified {
   readonly id: string;
@@ -23,39 +40,117 @@ interface VerifyOptions {
   readonly progress: (doneBytes: number, totalBytes: number) => Promise<void>;
 }
 
-/** Verifies backups, reading a shared segment once. @throws KvError KV_IO_FAILED */
+interface FolderCheck {
+  /** The damage of each segment that was read, by file name; undefined if it is intact. */
+  readonly damage: Map<string, string | undefined>;
+  readonly advance: (bytes: number) => Promise<void>;
+}
+
+/** What the user asked to verify. */
+interface VerifyChoice {
+  readonly dir: string;
+  readonly id: string | undefined;
+  /** Empty for all. */
+  readonly nodes: readonly string[];
+}
+
+/** Returns the chosen backups, with the parts of the chosen nodes. @throws KvError */
+export function partsToVerify(
+  all: readonly StoredBackup[],
+  { dir, id, nodes }: VerifyChoice,
+): readonly StoredBackup[] {
+  const chosen =
+    id === undefined
+      ? all.filter(({ state }) => state !== 'unfinished' && state !== 'expired')
+      : [backupCalled(all, id, dir)];
+  const hints = [`kv backup list ${shellQuote(dir)}`];
+  if (chosen.length === 0)
+    throw new KvError('KV_BACKUP_DAMAGED', `${dir} has no finished backup`, { hints });
+  if (nodes.length === 0) return chosen;
+  const namesIn = ({ summary }: StoredBackup): readonly string[] =>
+    summary?.parts.map(({ name }) => name).filter((name) => nodes.includes(name)) ?? [];
+  const known = new Set(chosen.flatMap(namesIn));
+  const unknown = nodes.find((name) => !known.has(name));
+  if (unknown !== undefined) {
+    const message = `--node: ${dir} has no backup with a part from ${JSON.stringify(shortened(unknown))}`;
+    throw new KvError('KV_USAGE', message, { hints });
+  }
+  return chosen.flatMap((backup) => {
+    const parts = backup.parts.filter(({ node }) => nodes.includes(node.name));
+    const wanted = namesIn(backup).length;
+    if (wanted === 0 && backup.summary !== undefined) return [];
+    const isPresent = backup.state === 'partial' && parts.length === wanted;
+    return { ...backup, parts, problem: isPresent ? undefined : backup.problem };
+  });
+}
+
+/**
+ * Verifies backups folder by folder, reading a shared segment once. The result leaves out a backup
+ * that was deleted meanwhile.
+ * @throws KvError KV_IO_FAILED
+ */
 export async function verifyBackups(
   backups: readonly StoredBackup[],
   { allowsPartial, progress }: VerifyOptions,
 ): Promise<readonly Verified[]> {
-  const files = new Map(backups.flatMap(filesOf));
-  const totalBytes = [...files.values()].reduce((sum, { bytes }) => sum + bytes, 0);
-  const damaged = new Map<string, KvError>();
+  const totalBytes = [...(await addedBytesOf(backups)).values()].reduce((a, b) => a + b, 0);
   let doneBytes = 0;
-  for (const [path, segment] of files) {
-    await progress(doneBytes, totalBytes);
-    const damage = await verifySegment(path, segment);
-    if (damage !== undefined)
-      damaged.set(path, new KvError('KV_BACKUP_DAMAGED', `${path} ${damage}`));
-    doneBytes += segment.bytes;
-  }
-  return backups.map((backup) => {
-    const own = filesOf(backup);
-    const problem = allowsPartial && backup.state === 'partial' ? undefined : backup.problem;
-    return {
-      id: backup.id,
-      nodes: backup.parts.map(({ node }) => node.name),
-      segments: own.length,
-      bytes: own.reduce((sum, [, { bytes }]) => sum + bytes, 0),
-      problems: [problem, ...own.map(([path]) => damaged.get(path))].flatMap((one) => one ?? []),
-    };
+  const advance = (bytes: number): Promise<void> => progress((doneBytes += bytes), totalBytes);
+  const found = new Map<StoredPart, readonly KvError[]>();
+  const deleted = new Set<string>();
+  await eachAtOnce(partsByFolder(backups), FOLDERS_AT_ONCE, async (parts) => {
+    const check: FolderCheck = { damage: new Map(), advance };
+    for (const part of parts) {
+      const problems = deleted.has(part.head.id) ? undefined : await verifyPart(part, check);
+      if (problems === undefined) deleted.add(part.head.id);
+      else found.set(part, problems);
+    }
   });
+  return backups
+    .filter(({ id }) => !deleted.has(id))
+    .map(({ id, state, parts, problem }) => ({
+      id,
+      nodes: parts.map(({ node }) => node.name),
+      segments: parts.reduce((sum, { node }) => sum + node.segments, 0),
+      bytes: parts.reduce((sum, { node }) => sum + node.bytes, 0),
+      problems: [
+        ...(problem === undefined || (allowsPartial && state === 'partial') ? [] : [problem]),
+        ...parts.flatMap((part) => found.get(part) ?? []),
+      ],
+    }));
 }
 
-function filesOf({ parts }: StoredBackup): readonly (readonly [string, BackupSegment])[] {
-  return parts.flatMap(({ folder, segments }) =>
-    segments.map((segment) => [segmentPath(folder, segment), segment] as const),
-  );
+/** Returns a part's problems, or undefined if it has been deleted. */
+async function verifyPart(
+  { folder, head: { id } }: StoredPart,
+  { damage, advance }: FolderCheck,
+): Promise<readonly KvError[] | undefined> {
+  const segments = await readSegmentList({ folder, id, stage: 'manifest' });
+  if (segments === undefined || segments instanceof KvError) return segments && [segments];
+  await eachAtOnce(segments, SEGMENTS_AT_ONCE, async (segment) => {
+    const name = segmentFileName(segment);
+    if (damage.has(name)) return;
+    damage.set(name, await verifySegment(segmentPath(folder, segment), segment));
+    await advance(segment.bytes);
+  });
+  const damageOf = (segment: BackupSegment): string | undefined =>
+    damage.get(segmentFileName(segment));
+  const bad = segments.filter((segment) => damageOf(segment) !== undefined);
+  if (bad.length === 0) return [];
+  // A deletion renames the manifest before it removes any segment.
+  const path = manifestPath(folder, id, 'manifest');
+  const manifest = await unlessMissing(stat(path)).catch((error: unknown) => {
+    throw fileFailure(`read ${path}`, error);
+  });
+  if (manifest === undefined) return undefined;
+  const messages = bad
+    .slice(0, PROBLEMS_SHOWN)
+    .map((segment) => `${segmentPath(folder, segment)} ${damageOf(segment) ?? ''}`);
+  if (bad.length > PROBLEMS_SHOWN) {
+    const more = countOf(bad.length - PROBLEMS_SHOWN, 'more segment');
+    messages.push(`${folder} has ${more} missing or damaged`);
+  }
+  return messages.map((message) => new KvError('KV_BACKUP_DAMAGED', message));
 }
 
 export function verifiedLines(

@@ -3,8 +3,9 @@ import { dirArg } from '../../cli/backup/backup-flags.js';
 import { BaseCommand } from '../../cli/base-command.js';
 import { confirmYes, hasUser } from '../../cli/confirm.js';
 import type { Warning } from '../../cli/envelope.js';
-import { deleteParts } from '../../node/io/backup/delete-parts.js';
-import { backupCalled, readBackups } from '../../node/io/backup/read-backups.js';
+import { deleteParts, markDeleting } from '../../node/io/backup/delete-parts.js';
+import { backupCalled, FOLDERS_AT_ONCE, readBackups } from '../../node/io/backup/read-backups.js';
+import { eachAtOnce } from '../../stdx/at-once.js';
 import { formatSize } from '../../stdx/size.js';
 import { countOf } from '../../stdx/wording.js';
 
@@ -46,7 +47,9 @@ export default class BackupDelete extends BaseCommand {
     const folders = [...new Set(files.map(({ folder }) => folder))];
     const warnings: Warning[] = [];
     let freedBytes = 0;
-    for (const folder of folders) {
+    // A command that lists the directory meanwhile must not find a backup that only lacks some parts.
+    await eachAtOnce(folders, FOLDERS_AT_ONCE, (folder) => markDeleting(folder, [id]));
+    await eachAtOnce(folders, FOLDERS_AT_ONCE, async (folder) => {
       const { blockedBy, freedBytes: freed } = await deleteParts(folder, [id]);
       freedBytes += freed;
       if (blockedBy !== undefined)
@@ -54,7 +57,7 @@ export default class BackupDelete extends BaseCommand {
           code: blockedBy.code,
           message: `${blockedBy.message}, so all segments in its folder were kept`,
         });
-    }
+    });
     await this.print({
       result: { dir, id, folders, freedBytes },
       warnings,

@@ -9,7 +9,7 @@ import { readBackups } from '../../node/io/backup/read-backups.js';
 export default class BackupList extends BaseCommand {
   static override readonly summary = 'list the backups in a directory';
 
-  static override readonly description = `Reads only the manifests, and needs no cluster. A backup is complete, partial (some nodes' folders are elsewhere), expired (retention deleted all but the parts of absent nodes), unfinished or unreadable. ADDED is the data that no older backup holds.`;
+  static override readonly description = `Reads only the manifests' summaries, and needs no cluster. A backup is complete, partial (some nodes' folders are elsewhere), expired (retention deleted all but the parts of absent nodes), unfinished or unreadable. ADDED is the data that no older backup holds.`;
 
   static override readonly examples = [
     '<%= config.bin %> <%= command.id %> /mnt/nfs/kv',
@@ -23,7 +23,7 @@ export default class BackupList extends BaseCommand {
   async run(): Promise<void> {
     const { dir } = (await this.parse(BackupList)).args;
     const backups = await readBackups(dir);
-    const rows = backupRows(backups);
+    const rows = await backupRows(backups);
     // On one of several hosts every backup is partial, so each state is explained once.
     const problems = new Map(backups.map(({ state, problem }) => [state, problem]));
     problems.delete('expired');

@@ -1,11 +1,12 @@
 import { Args, Flags } from '@oclif/core';
 import { dirArg } from '../../cli/backup/backup-flags.js';
-import { verifiedLines, verifyBackups } from '../../cli/backup/verify-backups.js';
+import { partsToVerify, verifiedLines, verifyBackups } from '../../cli/backup/verify-backups.js';
 import { BaseCommand } from '../../cli/base-command.js';
 import { document } from '../../cli/render/lines.js';
 import { Progress } from '../../cli/sim/progress.js';
 import { KvError } from '../../core/errors.js';
-import { backupCalled, readBackups } from '../../node/io/backup/read-backups.js';
+import { readBackups } from '../../node/io/backup/read-backups.js';
+import { loadNativeChecksum } from '../../node/io/process/native-checksum.js';
 import { shellQuote } from '../../stdx/shell-words.js';
 import { formatSize } from '../../stdx/size.js';
 
@@ -13,12 +14,15 @@ import { formatSize } from '../../stdx/size.js';
 export default class BackupVerify extends BaseCommand {
   static override readonly summary = 'check every byte of the backups in a directory';
 
-  static override readonly description = `Checks that all nodes' parts are there, and verifies the checksum of every frame and record. Needs no cluster. Exits with 74 if a backup is damaged or incomplete. Skips what is left of expired backups.`;
+  static override readonly description = `Checks that all nodes' parts are there, and verifies the checksum of every frame and record. Needs no cluster. Exits with 74 if a backup is damaged or incomplete. Skips expired backups, and those that are deleted while it runs.
+
+One command uses one core. To verify a large backup sooner, run one for each node or host with --node.`;
 
   static override readonly examples = [
     '<%= config.bin %> <%= command.id %> /mnt/nfs/kv',
     '<%= config.bin %> <%= command.id %> /mnt/nfs/kv 20260301-023000-9f3a',
     '<%= config.bin %> <%= command.id %> /var/backups/kv --partial',
+    '<%= config.bin %> <%= command.id %> /mnt/nfs/kv --node n1 --node n2',
   ];
 
   static override readonly args = {
@@ -31,20 +35,20 @@ export default class BackupVerify extends BaseCommand {
 
   static override readonly flags = {
     partial: Flags.boolean({ summary: "check only the nodes' folders that are here" }),
+    node: Flags.string({
+      summary: "check only this node's part; repeat it for several nodes",
+      helpValue: 'NAME',
+      multiple: true,
+      multipleNonGreedy: true,
+    }),
   };
 
   async run(): Promise<void> {
     const { args, flags } = await this.parse(BackupVerify);
     const { dir, id } = args;
     const all = await readBackups(dir);
-    const chosen =
-      id === undefined
-        ? all.filter(({ state }) => state !== 'unfinished' && state !== 'expired')
-        : [backupCalled(all, id, dir)];
-    if (chosen.length === 0)
-      throw new KvError('KV_BACKUP_DAMAGED', `${dir} has no finished backup`, {
-        hints: [`kv backup list ${shellQuote(dir)}`],
-      });
+    const chosen = partsToVerify(all, { dir, id, nodes: flags.node ?? [] });
+    await loadNativeChecksum(undefined);
     const progress = new Progress(
       process.stderr,
       () => performance.now(),
@@ -55,6 +59,11 @@ export default class BackupVerify extends BaseCommand {
       progress: (done, total) =>
         progress.say(() => `verified ${formatSize(done)} of ${formatSize(total)}`),
     }).finally(() => progress.end());
+    const deleted = chosen.filter((one) => !verified.some((kept) => kept.id === one.id));
+    if (verified.length === 0)
+      throw new KvError('KV_BACKUP_DAMAGED', `backup ${deleted[0]!.id} was deleted meanwhile`, {
+        hints: [`kv backup list ${shellQuote(dir)}`],
+      });
     const backups = verified.map(({ problems, ...rest }) => ({
       ...rest,
       intact: problems.length === 0,
@@ -62,7 +71,9 @@ export default class BackupVerify extends BaseCommand {
     }));
     const skipped = id === undefined ? all.filter(({ state }) => state === 'unfinished') : [];
     const expired = all.flatMap((one) =>
-      one.state === 'expired' && id === undefined ? one.id : [],
+      (one.state === 'expired' && id === undefined) || deleted.some((gone) => gone.id === one.id)
+        ? one.id
+        : [],
     );
     await this.print({
       result: { dir, backups, expired },

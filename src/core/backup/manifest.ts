@@ -1,24 +1,26 @@
-import { utf8Decode, utf8Encode } from '../../stdx/bytes.js';
+import { concatBytes, utf8Encode } from '../../stdx/bytes.js';
 import { crc32c } from '../../stdx/crc32c.js';
+import { allSteps, type Steps } from '../../stdx/steps.js';
 import { KvError } from '../errors.js';
 import { canonicalJson } from '../metadata/canonical-json.js';
 import type { ClusterMetadata, NodeId } from '../metadata/cluster-metadata.js';
 import { JsonReader } from '../metadata/json-reader.js';
 import { decodeSnapshot, encodeSnapshot } from '../metadata/metadata-codec.js';
+import { decodeSegmentList, encodeSegmentList, type ListedSegment } from './segment-list.js';
 
 /** The version of the directory layout and the manifest. */
 const BACKUP_FORMAT = 1;
 const BACKUP_ID = /^\d{8}-\d{6}-[0-9a-f]{4}$/;
+
 const NEWLINE = 0x0a;
+const OPEN_BRACE = 0x7b;
+/** Precedes the segment list. No text before it can contain this, because JSON escapes quotes. */
+const LIST_KEY = utf8Encode(',"segments":');
+const LIST_END = '}}\n';
+const CHECKSUM_STEP_BYTES = 512 * 1024;
 
 /** A sealed segment of a node's record log. */
-export interface BackupSegment {
-  readonly number: number;
-  /** The checksum of the segment's salt. */
-  readonly seed: number;
-  /** Only this many bytes of the file belong to the backup. */
-  readonly bytes: number;
-}
+export type BackupSegment = ListedSegment;
 
 /** One node's share of a backup. */
 export interface PartSummary {
@@ -38,7 +40,7 @@ export interface AbsentNode {
   readonly reason: string;
 }
 
-/** Describes a whole backup. Every part repeats it. */
+/** Describes a whole backup. Every part repeats it; if they differ, the one with the fewest parts is the latest. */
 export interface BackupSummary {
   /** The UTC start time and four random hex digits, such as `20260301-020000-9f3a`. */
   readonly id: string;
@@ -67,14 +69,67 @@ export function isBackupId(text: string): boolean {
   return BACKUP_ID.test(text);
 }
 
-/** Encodes a manifest as three lines of JSON: format and checksum, the part, and the metadata. */
-export function encodeManifest({ summary, nodeId, segments }: Manifest): Uint8Array {
+/** What a backup can restore. */
+export interface BackupScope {
+  readonly namespaces: readonly string[];
+  /** Whether these were all the namespaces of the cluster. */
+  readonly hasAllNamespaces: boolean;
+}
+
+export function scopeOf({ namespaces, metadata }: BackupSummary): BackupScope {
+  return { namespaces, hasAllNamespaces: namespaces.length === metadata.namespaces.length };
+}
+
+/** Whether a backup can restore these namespaces. An empty list asks for all that existed then. */
+export function coversNamespaces(scope: BackupScope, wanted: readonly string[]): boolean {
+  if (scope.hasAllNamespaces) return true;
+  return wanted.length > 0 && wanted.every((name) => scope.namespaces.includes(name));
+}
+
+/** What listing and retention need of a manifest. Its size does not depend on segments or members. */
+export interface ManifestHead extends BackupScope {
+  readonly id: string;
+  readonly nodeId: NodeId;
+  readonly upToMs: number;
+  readonly isScheduled: boolean;
+  /** The number of parts in the backup. */
+  readonly parts: number;
+  /** For some older backups in the folder, by id: the bytes of this part that they lack. */
+  readonly addedBytes: Readonly<Record<string, number>>;
+}
+
+/** A manifest that has passed its checksum. Each piece is decoded on request. */
+export interface ManifestText {
+  readonly head: () => ManifestHead;
+  readonly summary: () => BackupSummary;
+  readonly segments: () => Steps<readonly BackupSegment[]>;
+}
+
+/** Encodes a manifest as three lines of JSON: format, checksum and head; the part; the metadata. */
+export function encodeManifest(manifest: Manifest): Uint8Array {
+  return allSteps(encodeManifestInSteps(manifest, {}));
+}
+
+export function* encodeManifestInSteps(
+  { summary, nodeId, segments }: Manifest,
+  addedBytes: ManifestHead['addedBytes'],
+): Steps<Uint8Array> {
   const { metadata, ...backup } = summary;
-  const byNumber = Object.fromEntries(segments.map(({ number, ...rest }) => [number, rest]));
-  const part = canonicalJson({ backup, nodeId, segments: byNumber });
-  const body = `${part}\n${utf8Decode(encodeSnapshot(metadata))}\n`;
-  const head = canonicalJson({ checksum: crc32c(utf8Encode(body)), kvBackup: BACKUP_FORMAT });
-  return utf8Encode(`${head}\n${body}`);
+  const snapshot = encodeSnapshot(metadata);
+  yield;
+  const body = concatBytes(
+    utf8Encode(canonicalJson({ backup, nodeId }).slice(0, -1)),
+    LIST_KEY,
+    Uint8Array.of(OPEN_BRACE),
+    ...(yield* encodeSegmentList(segments)),
+    utf8Encode(LIST_END),
+    snapshot,
+    Uint8Array.of(NEWLINE),
+  );
+  const checksum = yield* checksumOf(body);
+  const signed = { bodyBytes: body.length, checksum, head: headOf(summary, nodeId, addedBytes) };
+  const line = { headChecksum: headChecksumOf(signed), kvBackup: BACKUP_FORMAT, ...signed };
+  return concatBytes(utf8Encode(`${canonicalJson(line)}\n`), body);
 }
 
 /**
@@ -82,19 +137,73 @@ export function encodeManifest({ summary, nodeId, segments }: Manifest): Uint8Ar
  * @throws KvError KV_BACKUP_DAMAGED, KV_FORMAT_UNKNOWN
  */
 export function decodeManifest(bytes: Uint8Array, what: string): Manifest {
-  const [head, body] = splitLine(bytes);
-  checkHead(head, body, what);
+  const { head, summary, segments } = allSteps(checkManifest(bytes, what));
+  return { summary: summary(), nodeId: head().nodeId, segments: allSteps(segments()) };
+}
+
+/**
+ * Reads the head from the start of a manifest. Returns undefined if the whole file is needed: the
+ * first line is longer or has no head, or the file does not have the length that it states.
+ * @throws KvError KV_BACKUP_DAMAGED, KV_FORMAT_UNKNOWN
+ */
+export function decodeManifestHead(
+  start: Uint8Array,
+  fileBytes: number,
+  what: string,
+): ManifestHead | undefined {
+  const [line] = splitLine(start);
+  if (line.length === 0) return undefined;
+  const { head, bodyBytes } = readFirstLine(line, what);
+  return bodyBytes === fileBytes - line.length ? head : undefined;
+}
+
+/** @throws KvError KV_BACKUP_DAMAGED, KV_FORMAT_UNKNOWN; so do the functions that it returns */
+export function* checkManifest(bytes: Uint8Array, what: string): Steps<ManifestText> {
+  const [line, body] = splitLine(bytes);
+  const { checksum, head } = readFirstLine(line, what);
+  if (checksum !== (yield* checksumOf(body)))
+    throw new KvError('KV_BACKUP_DAMAGED', `${what} fails its checksum`);
   const [part, snapshot] = splitLine(body);
-  const fields = JsonReader.parse(part, what).object(['backup', 'nodeId', 'segments']);
-  const byNumber = fields.segments.map((item) => item.object(['seed', 'bytes']));
+  const keyAt = listKeyAt(part, what);
+  const start = concatBytes(part.subarray(0, keyAt), utf8Encode('}'));
+  const fields = (): Readonly<Record<'backup' | 'nodeId', JsonReader>> =>
+    JsonReader.parse(start, what).object(['backup', 'nodeId']);
+  const summary = (): BackupSummary => readSummary(fields().backup, decodeSnapshot(snapshot));
   return {
-    summary: readSummary(fields.backup, decodeSnapshot(snapshot)),
-    nodeId: fields.nodeId.text(),
-    segments: Object.entries(byNumber).map(([number, segment]) => ({
-      number: new JsonReader(Number(number), `a segment number in ${what}`).count(),
-      seed: segment.seed.count(),
-      bytes: segment.bytes.count(),
-    })),
+    summary,
+    head: () => head ?? headWithoutLine(fields(), snapshot, what),
+    segments: () =>
+      decodeSegmentList(part.subarray(keyAt + LIST_KEY.length + 1, -LIST_END.length), what),
+  };
+}
+
+function headOf(
+  summary: BackupSummary,
+  nodeId: NodeId,
+  addedBytes: ManifestHead['addedBytes'],
+): ManifestHead {
+  const { id, upToMs, isScheduled, parts } = summary;
+  return { id, nodeId, upToMs, isScheduled, parts: parts.length, addedBytes, ...scopeOf(summary) };
+}
+
+/** Release 0.2.0 writes no head. Only the metadata's namespaces are counted; the rest is not checked. */
+function headWithoutLine(
+  { backup, nodeId }: Readonly<Record<'backup' | 'nodeId', JsonReader>>,
+  snapshot: Uint8Array,
+  what: string,
+): ManifestHead {
+  const countOf = (list: JsonReader): number => list.list((item) => item).length;
+  const namespaces = backup.field('namespaces').list((item) => item.text());
+  const all = JsonReader.parse(snapshot, what).field('snapshot').field('namespaces');
+  return {
+    id: backup.field('id').text(),
+    nodeId: nodeId.text(),
+    upToMs: backup.field('upToMs').count(),
+    isScheduled: backup.field('isScheduled').flag(),
+    parts: countOf(backup.field('parts')),
+    addedBytes: {},
+    namespaces,
+    hasAllNamespaces: namespaces.length === countOf(all),
   };
 }
 
@@ -103,23 +212,72 @@ function splitLine(bytes: Uint8Array): readonly [Uint8Array, Uint8Array] {
   return [bytes.subarray(0, end), bytes.subarray(end)];
 }
 
-function checkHead(line: Uint8Array, body: Uint8Array, what: string): void {
+function listKeyAt(part: Uint8Array, what: string): number {
+  for (let at = part.indexOf(OPEN_BRACE); at >= 0; at = part.indexOf(OPEN_BRACE, at + 1)) {
+    const keyAt = at - LIST_KEY.length;
+    if (LIST_KEY.every((byte, offset) => part[keyAt + offset] === byte)) return keyAt;
+  }
+  throw new KvError('KV_FORMAT_UNKNOWN', `${what} has no list of segments`);
+}
+
+function* checksumOf(body: Uint8Array): Steps<number> {
+  let checksum = 0;
+  for (let at = 0; at < body.length; at += CHECKSUM_STEP_BYTES) {
+    checksum = crc32c(body.subarray(at, at + CHECKSUM_STEP_BYTES), checksum);
+    yield;
+  }
+  return checksum;
+}
+
+interface FirstLine {
+  readonly checksum: number;
+  readonly bodyBytes?: number | undefined;
+  readonly head?: ManifestHead | undefined;
+}
+
+function headChecksumOf(line: FirstLine): number {
+  return crc32c(utf8Encode(canonicalJson(line)));
+}
+
+function readFirstLine(bytes: Uint8Array, what: string): FirstLine {
   let format: number;
-  let checksum: number | undefined;
+  let line: FirstLine | undefined;
+  let headChecksum: number | undefined;
   try {
-    const head = JsonReader.parse(line, what);
-    format = head.field('kvBackup').count();
-    if (format === BACKUP_FORMAT) checksum = head.field('checksum').count();
+    const reader = JsonReader.parse(bytes, what);
+    format = reader.field('kvBackup').count();
+    if (format === BACKUP_FORMAT) {
+      line = {
+        checksum: reader.field('checksum').count(),
+        bodyBytes: reader.field('bodyBytes').optional((item) => item.count()),
+        head: reader.field('head').optional(readHead),
+      };
+      headChecksum = reader.field('headChecksum').optional((item) => item.count());
+    }
   } catch (cause) {
     throw new KvError('KV_BACKUP_DAMAGED', `${what} does not start like a manifest`, { cause });
   }
-  if (format !== BACKUP_FORMAT)
+  if (line === undefined)
     throw new KvError(
       'KV_FORMAT_UNKNOWN',
       `${what} has backup format ${format}, but this version of kv reads format ${BACKUP_FORMAT}`,
     );
-  if (checksum !== crc32c(body))
+  if ((line.head ?? headChecksum) !== undefined && headChecksum !== headChecksumOf(line))
     throw new KvError('KV_BACKUP_DAMAGED', `${what} fails its checksum`);
+  return line;
+}
+
+function readHead(reader: JsonReader): ManifestHead {
+  return {
+    id: reader.field('id').text(),
+    nodeId: reader.field('nodeId').text(),
+    upToMs: reader.field('upToMs').count(),
+    isScheduled: reader.field('isScheduled').flag(),
+    parts: reader.field('parts').count(),
+    addedBytes: reader.field('addedBytes').map((item) => item.count()),
+    namespaces: reader.field('namespaces').list((item) => item.text()),
+    hasAllNamespaces: reader.field('hasAllNamespaces').flag(),
+  };
 }
 
 function readSummary(reader: JsonReader, metadata: ClusterMetadata): BackupSummary {
@@ -147,13 +305,4 @@ function readPart(reader: JsonReader): PartSummary {
     segments: fields.segments.count(),
     bytes: fields.bytes.count(),
   };
-}
-
-/** Whether a backup can restore these namespaces. An empty list asks for all that existed then. */
-export function coversNamespaces(
-  { namespaces, metadata }: BackupSummary,
-  wanted: readonly string[],
-): boolean {
-  if (namespaces.length === metadata.namespaces.length) return true;
-  return wanted.length > 0 && wanted.every((name) => namespaces.includes(name));
 }

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import type { BackupJobView } from '../../../src/core/views/backup-views.js';
 import { segmentPath } from '../../../src/node/io/backup/layout.js';
-import { readBackups } from '../../../src/node/io/backup/read-backups.js';
+import { readBackups, readSegments } from '../../../src/node/io/backup/read-backups.js';
 import { RealCluster } from '../real-cluster.js';
 import { Stage, type CommandEnd } from '../stage.js';
 
@@ -76,8 +76,8 @@ it('lists, deletes and verifies backups when the cluster and its disks are gone'
     new RegExp(`^${newer.id} +complete .* 3/3 .*\n$`),
   );
   expect((await offline('verify', copies)).code).toBe(0);
-  const { folder, segments } = newer.parts[0]!;
-  const path = segmentPath(folder, segments[0]!);
+  const part = newer.parts[0]!;
+  const path = segmentPath(part.folder, (await readSegments(part))[0]!);
   writeFileSync(path, readFileSync(path).fill(0, 500_000, 500_100));
   const { code, stdout } = await offline('verify', copies);
   expect(stdout).toContain(`${path} has a corrupt record`);

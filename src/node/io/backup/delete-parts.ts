@@ -1,10 +1,11 @@
-import { lstat, readdir, rename, unlink } from 'node:fs/promises';
+import { lstat, rename, unlink } from 'node:fs/promises';
 import { join } from 'node:path';
 import { KvError } from '../../../core/errors.js';
 import { trySyncDirectory } from '../files/directories.js';
 import { fileFailure, unlessMissing } from './file-errors.js';
-import { manifestPath, segmentFileOf, segmentPath, segmentsFolder } from './layout.js';
-import { readManifests } from './read-backups.js';
+import { COPY_SUFFIX, manifestPath, segmentFileOf, segmentsFolder } from './layout.js';
+import { readManifests, readSegmentList } from './manifest-files.js';
+import { eachFileName, poolNames } from './segment-pool.js';
 
 export interface Deleted {
   /** Leaves out files that have another hard link, such as one in a data directory. */
@@ -22,14 +23,8 @@ export interface Deleted {
  * @throws KvError KV_IO_FAILED
  */
 export async function deleteParts(folder: string, ids: readonly string[]): Promise<Deleted> {
+  await markDeleting(folder, ids);
   try {
-    for (const id of ids)
-      for (const stage of ['pending', 'manifest'] as const)
-        await unlessMissing(
-          rename(manifestPath(folder, id, stage), manifestPath(folder, id, 'deleting')),
-        );
-    // Commands delete too, on any system. A node writes no backup where it cannot sync.
-    await trySyncDirectory(folder);
     const deleted = await sweep(folder);
     for (const id of ids) await unlessMissing(unlink(manifestPath(folder, id, 'deleting')));
     return deleted;
@@ -38,24 +33,58 @@ export async function deleteParts(folder: string, ids: readonly string[]): Promi
   }
 }
 
-async function sweep(folder: string): Promise<Deleted> {
-  const pool = segmentsFolder(folder);
-  // List the files first, so that none can be newer than the manifests.
-  const names = (await unlessMissing(readdir(pool))) ?? [];
-  const needed = new Set<string>();
-  for (const { stage, content } of await readManifests(folder)) {
-    if (stage === 'deleting') continue;
-    if (!(content instanceof KvError))
-      for (const segment of content.segments) needed.add(segmentPath(folder, segment));
-    else if (stage === 'manifest') return { freedBytes: 0, blockedBy: content };
+/** Takes the first step of `deleteParts`, which is quick. @throws KvError KV_IO_FAILED */
+export async function markDeleting(folder: string, ids: readonly string[]): Promise<void> {
+  try {
+    for (const id of ids)
+      for (const stage of ['pending', 'manifest'] as const)
+        await unlessMissing(
+          rename(manifestPath(folder, id, stage), manifestPath(folder, id, 'deleting')),
+        );
+    // Commands delete too, on any system. A node writes no backup where it cannot sync.
+    await trySyncDirectory(folder);
+  } catch (error) {
+    throw fileFailure(`delete from ${folder}`, error);
   }
+}
+
+/**
+ * Returns the segment files that no manifest lists, or the damage of a finished manifest, which may
+ * need any of them. It reads one manifest at a time.
+ * @param ignoredId a backup whose unfinished manifest does not count
+ */
+export async function unlistedFiles(
+  folder: string,
+  ignoredId?: string,
+): Promise<readonly string[] | KvError> {
+  // List the files first, so that none can be newer than the manifests.
+  const names = await poolNames(folder);
+  for (const file of await readManifests(folder)) {
+    if (file.stage === 'deleting' || (file.stage === 'pending' && file.id === ignoredId)) continue;
+    const segments =
+      file.head instanceof KvError
+        ? file.head
+        : ((await readSegmentList(file)) ??
+          (await readSegmentList({ ...file, stage: 'manifest' })));
+    if (!(segments instanceof KvError))
+      await eachFileName(segments ?? [], (name) => {
+        names.delete(name);
+        if (file.stage === 'pending') names.delete(`${name}${COPY_SUFFIX}`);
+      });
+    else if (file.stage === 'manifest') return segments;
+  }
+  return [...names].filter((name) => segmentFileOf(name) !== undefined);
+}
+
+async function sweep(folder: string): Promise<Deleted> {
+  const names = await unlistedFiles(folder);
+  if (names instanceof KvError) return { freedBytes: 0, blockedBy: names };
   let freedBytes = 0;
   for (const name of names) {
-    const segment = segmentFileOf(name);
-    if (segment === undefined || needed.has(join(pool, segment))) continue;
-    const found = await unlessMissing(lstat(join(pool, name)));
+    const path = join(segmentsFolder(folder), name);
+    const found = await unlessMissing(lstat(path));
     if (found?.isFile() !== true) continue;
-    await unlessMissing(unlink(join(pool, name)));
+    await unlessMissing(unlink(path));
     if (found.nlink === 1) freedBytes += found.size;
   }
   return { freedBytes, blockedBy: undefined };

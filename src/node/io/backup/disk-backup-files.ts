@@ -1,10 +1,6 @@
-import { access, constants, link, mkdir, open, readdir, rename, stat } from 'node:fs/promises';
+import { access, constants, link, mkdir, readdir, rename, stat } from 'node:fs/promises';
 import { join, relative, sep } from 'node:path';
-import {
-  encodeManifest,
-  type BackupSegment,
-  type Manifest,
-} from '../../../core/backup/manifest.js';
+import { type BackupSegment, type Manifest } from '../../../core/backup/manifest.js';
 import { KvError } from '../../../core/errors.js';
 import type {
   BackupFiles,
@@ -30,12 +26,13 @@ import {
   manifestPath,
   nodeFolder,
   parseManifestName,
-  PRIVATE_FILE,
   PRIVATE_FOLDER,
   segmentPath,
   segmentsFolder,
 } from './layout.js';
+import { writeManifest } from './manifest-files.js';
 import { pruneBackups } from './prune-backups.js';
+import { eachFileName, poolNames } from './segment-pool.js';
 
 /** Errors of `link` after which a copy may work. */
 const NOT_LINKABLE = ['EXDEV', 'EPERM', 'EMLINK', 'ENOTSUP', 'ENOSYS', 'EEXIST'];
@@ -84,13 +81,7 @@ export class DiskBackupFiles implements BackupFiles {
   async store(place: BackupPlace, manifest: Manifest, transfer: Transfer): Promise<void> {
     const { id } = manifest.summary;
     await writing(place, async (folder) => {
-      const file = await open(manifestPath(folder, id, 'pending'), 'wx', PRIVATE_FILE);
-      try {
-        await file.writeFile(encodeManifest(manifest));
-        await file.sync();
-      } finally {
-        await file.close();
-      }
+      await writeManifest(folder, manifest, 'pending');
       await this.#removeLeftovers(folder, id, transfer.signal);
       for (const segment of manifest.segments) {
         transfer.signal.throwIfAborted();
@@ -102,13 +93,12 @@ export class DiskBackupFiles implements BackupFiles {
 
   async commit(place: BackupPlace, { summary: { id }, segments }: Manifest): Promise<void> {
     await writing(place, async (folder) => {
-      const pool = segmentsFolder(folder);
-      const present = new Set((await readdir(pool)).map((name) => join(pool, name)));
-      const gone = segments
-        .map((segment) => segmentPath(folder, segment))
-        .find((path) => !present.has(path));
-      if (gone !== undefined)
-        throw new KvError('KV_IO_FAILED', `${gone} was deleted during the backup`);
+      const present = await poolNames(folder);
+      await eachFileName(segments, (name) => {
+        if (present.has(name)) return;
+        const path = join(segmentsFolder(folder), name);
+        throw new KvError('KV_IO_FAILED', `${path} was deleted during the backup`);
+      });
       await rename(manifestPath(folder, id, 'pending'), manifestPath(folder, id, 'manifest'));
       await syncDirectory(folder);
     });

@@ -25,12 +25,17 @@ export function fileFailure(action: string, cause: unknown): KvError {
   return new KvError('KV_IO_FAILED', `cannot ${action}: ${why}`, { cause });
 }
 
+/** Whether a file does not exist. NFS reports ESTALE for one that another host has just deleted. */
+export function isMissing(error: unknown): boolean {
+  return ['ENOENT', 'ESTALE'].includes(systemCode(error));
+}
+
 /** Resolves to undefined if the operation fails because its file does not exist. */
 export async function unlessMissing<T>(operation: Promise<T>): Promise<T | undefined> {
   try {
     return await operation;
   } catch (error) {
-    if (systemCode(error) === 'ENOENT') return undefined;
+    if (isMissing(error)) return undefined;
     throw error;
   }
 }

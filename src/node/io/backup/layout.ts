@@ -23,6 +23,16 @@ export function manifestPath(folder: string, id: string, stage: ManifestStage): 
   return join(folder, `${id}.${stage}`);
 }
 
+/** Names a manifest until it is whole. A node writes one at a time. */
+export function draftPath(folder: string): string {
+  return join(folder, 'manifest.new');
+}
+
+/** Names the file that lists the backups which retention deleted last, one id on each line. */
+export function expiredPath(folder: string): string {
+  return join(folder, 'EXPIRED');
+}
+
 /** Returns undefined for any file that is not a manifest. */
 export function parseManifestName(name: string): { id: string; stage: ManifestStage } | undefined {
   const stage = STAGES.find((one) => name.endsWith(`.${one}`));
@@ -35,9 +45,12 @@ export function segmentsFolder(folder: string): string {
 }
 
 /** Equal names mean equal content, even if a node that lost its log has reused a number. */
-export function segmentPath(folder: string, { number, seed, bytes }: BackupSegment): string {
-  const name = `${number}-${seed.toString(16).padStart(8, '0')}-${bytes}.seg`;
-  return join(segmentsFolder(folder), name);
+export function segmentFileName({ number, seed, bytes }: BackupSegment): string {
+  return `${number}-${seed.toString(16).padStart(8, '0')}-${bytes}.seg`;
+}
+
+export function segmentPath(folder: string, segment: BackupSegment): string {
+  return join(segmentsFolder(folder), segmentFileName(segment));
 }
 
 /** Returns the name of the segment that a file is or will be, or undefined for any other file. */

@@ -1,34 +1,35 @@
-import { readdir, readFile, stat } from 'node:fs/promises';
+import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { isDeepStrictEqual } from 'node:util';
 import {
   coversNamespaces,
-  decodeManifest,
+  scopeOf,
   type BackupSegment,
   type BackupSummary,
-  type Manifest,
+  type ManifestHead,
   type PartSummary,
 } from '../../../core/backup/manifest.js';
 import { KvError } from '../../../core/errors.js';
+import { eachAtOnce } from '../../../stdx/at-once.js';
 import { shellQuote } from '../../../stdx/shell-words.js';
+import { firstFew } from '../../../stdx/wording.js';
 import { fileFailure, unlessMissing } from './file-errors.js';
-import { isNodeFolderName, manifestPath, parseManifestName, type ManifestStage } from './layout.js';
+import { expiredPath, isNodeFolderName } from './layout.js';
+import {
+  readManifests,
+  readSegmentList,
+  readSummary,
+  type ManifestFile,
+} from './manifest-files.js';
 
-/** Far above the manifest of a node with 100 TB in a cluster of 10,000. */
-const MANIFEST_BYTES = 64 * 1024 * 1024;
+/** Hides the latency of a network mount. */
+export const FOLDERS_AT_ONCE = 8;
 
-/** A manifest file in a node's folder. */
-interface ManifestFile {
-  readonly folder: string;
-  readonly id: string;
-  readonly stage: ManifestStage;
-  readonly content: Manifest | KvError;
-}
-
-/** A finished part. `segmentPath(folder, segment)` locates its files. */
+/** A finished part. `readSegments` lists its segments, and `segmentPath` locates their files. */
 export interface StoredPart {
   readonly node: PartSummary;
   readonly folder: string;
-  readonly segments: readonly BackupSegment[];
+  readonly head: ManifestHead;
 }
 
 /** What a directory holds of one backup, judged by its manifests alone. */
@@ -47,28 +48,124 @@ export interface StoredBackup {
   readonly problem: KvError | undefined;
 }
 
-/** Lists the backups in a directory, oldest first. @throws KvError KV_IO_FAILED */
+/**
+ * Lists the backups in a directory, oldest first. It reads the head of each manifest, and one
+ * summary for each backup.
+ * @throws KvError KV_IO_FAILED
+ */
 export async function readBackups(dir: string): Promise<readonly StoredBackup[]> {
-  const byId = new Map<string, ManifestFile[]>();
   const entries = await readdir(dir, { withFileTypes: true }).catch((error: unknown) => {
     throw fileFailure(`read the backup directory ${dir}`, error);
   });
-  const folders = entries.filter((entry) => !entry.isFile() && isNodeFolderName(entry.name));
-  for (const name of folders.map((entry) => entry.name).sort())
-    for (const file of await readManifests(join(dir, name))) {
-      const files = byId.get(file.id) ?? [];
-      files.push(sharingSummary(file, files[0]));
-      byId.set(file.id, files);
-    }
-  const backups = [...byId].map(([id, files]) => assemble(dir, id, files)).sort(oldestFirst);
+  const folders = entries
+    .filter((entry) => !entry.isFile() && isNodeFolderName(entry.name))
+    .map(({ name }) => join(dir, name))
+    .sort();
+  const backups: StoredBackup[] = [];
+  for (const [id, files] of await manifestsById(folders)) {
+    const found = await withSummary(files);
+    if (found.files.length === 0) continue;
+    const summary = found.summary && sharingMembers(found.summary, backups.at(-1)?.summary);
+    backups.push(assemble(dir, { id, summary, files: found.files }));
+  }
+  backups.sort(oldestFirst);
+  // Retention writes its note before it deletes, so the notes are read after the manifests.
+  const isWhole = backups.every(({ state }) => state === 'complete');
+  const expired = isWhole ? new Set<string>() : await expiredIn(folders);
   return backups.map((backup, at) => {
-    if (!isRemnant(backup, backups.slice(at + 1))) return backup;
-    const names = backup.parts.map(({ node }) => node.name).join(' ');
-    const problem = damaged(
-      `backup ${backup.id} has expired: retention deleted all but the data of ${names}`,
+    const isNoted = expired.has(backup.id) && ['partial', 'unfinished'].includes(backup.state);
+    if (!isNoted && !isRemnant(backup, backups.slice(at + 1))) return backup;
+    const names = firstFew(
+      backup.parts.map(({ node }) => node.name),
+      ' ',
     );
+    const what = names === '' ? 'is deleting it' : `deleted all but the data of ${names}`;
+    const problem = damaged(`backup ${backup.id} has expired: retention ${what}`);
     return { ...backup, state: 'expired', problem };
   });
+}
+
+/**
+ * Reads the segments of one part, oldest first, and checks its whole manifest.
+ * @throws KvError KV_BACKUP_DAMAGED, KV_FORMAT_UNKNOWN, KV_IO_FAILED
+ */
+export async function readSegments({
+  folder,
+  head,
+}: StoredPart): Promise<readonly BackupSegment[]> {
+  const segments = await readSegmentList({ folder, id: head.id, stage: 'manifest' });
+  if (segments instanceof KvError) throw segments;
+  if (segments !== undefined) return segments;
+  throw damaged(`backup ${head.id} has just been deleted from ${folder}`);
+}
+
+/** Groups the parts by folder, each group in the order of the backups. */
+export function partsByFolder(
+  backups: readonly StoredBackup[],
+): readonly (readonly StoredPart[])[] {
+  const byFolder = new Map<string, StoredPart[]>();
+  for (const part of backups.flatMap(({ parts }) => parts)) {
+    if (!byFolder.has(part.folder)) byFolder.set(part.folder, []);
+    byFolder.get(part.folder)?.push(part);
+  }
+  return [...byFolder.values()];
+}
+
+async function manifestsById(
+  folders: readonly string[],
+): Promise<readonly (readonly [string, readonly ManifestFile[]])[]> {
+  const byFolder = new Map<string, readonly ManifestFile[]>();
+  await eachAtOnce(folders, FOLDERS_AT_ONCE, async (folder) => {
+    byFolder.set(folder, await readManifests(folder));
+  });
+  const byId = new Map<string, ManifestFile[]>();
+  for (const file of folders.flatMap((folder) => byFolder.get(folder) ?? [])) {
+    if (!byId.has(file.id)) byId.set(file.id, []);
+    byId.get(file.id)?.push(file);
+  }
+  return [...byId].sort(([a], [b]) => (a < b ? -1 : 1));
+}
+
+/** Reads the latest summary that is intact, and updates the files that it tried on the way. */
+async function withSummary(
+  listed: readonly ManifestFile[],
+): Promise<Pick<StoredBackup, 'summary' | 'files'>> {
+  const files = new Set(listed);
+  const rank = ({ stage }: ManifestFile): number => Number(stage !== 'manifest');
+  const partsOf = ({ head }: ManifestFile): number => (head instanceof KvError ? 0 : head.parts);
+  const candidates = listed
+    .filter(({ head }) => !(head instanceof KvError))
+    .sort((a, b) => rank(a) - rank(b) || partsOf(a) - partsOf(b));
+  for (const file of candidates) {
+    let found = await readSummary(file);
+    if (found === undefined && file.stage === 'pending')
+      found = await readSummary({ ...file, stage: 'manifest' });
+    if (found !== undefined && !(found instanceof KvError))
+      return { summary: found, files: [...files] };
+    files.delete(file);
+    if (found !== undefined) files.add({ ...file, head: found });
+  }
+  return { summary: undefined, files: [...files] };
+}
+
+/** The members' tokens are most of a summary, and seldom change between backups. */
+function sharingMembers(summary: BackupSummary, older: BackupSummary | undefined): BackupSummary {
+  const members = older?.metadata.members;
+  if (members === undefined || !isDeepStrictEqual(members, summary.metadata.members))
+    return summary;
+  return { ...summary, metadata: { ...summary.metadata, members } };
+}
+
+async function expiredIn(folders: readonly string[]): Promise<ReadonlySet<string>> {
+  const ids = new Set<string>();
+  await eachAtOnce(folders, FOLDERS_AT_ONCE, async (folder) => {
+    const path = expiredPath(folder);
+    const text = await unlessMissing(readFile(path, 'utf8')).catch((error: unknown) => {
+      throw fileFailure(`read ${path}`, error);
+    });
+    for (const id of text?.split('\n') ?? []) ids.add(id);
+  });
+  return ids;
 }
 
 /**
@@ -85,7 +182,7 @@ function isRemnant(
   const latest = newer.findLast(
     (one) =>
       one.summary?.isScheduled === true &&
-      coversNamespaces(one.summary, summary.namespaces) &&
+      coversNamespaces(scopeOf(one.summary), summary.namespaces) &&
       one.parts.some(({ node }) => owners.has(node.nodeId) && !holders.has(node.nodeId)),
   );
   return latest?.summary?.parts.every(({ nodeId }) => !holders.has(nodeId)) === true;
@@ -104,56 +201,16 @@ export function backupCalled(
   });
 }
 
-/** Reads the manifests in one node's folder. @throws KvError KV_IO_FAILED */
-export async function readManifests(folder: string): Promise<readonly ManifestFile[]> {
-  const files: ManifestFile[] = [];
-  try {
-    for (const name of (await unlessMissing(readdir(folder))) ?? []) {
-      const parsed = parseManifestName(name);
-      if (parsed === undefined) continue;
-      // A running backup may have finished since the listing.
-      for (const stage of new Set([parsed.stage, 'manifest'] as const)) {
-        const path = manifestPath(folder, parsed.id, stage);
-        const content = await unlessMissing(readManifest(path, parsed.id));
-        if (content === undefined) continue;
-        files.push({ folder, id: parsed.id, stage, content });
-        break;
-      }
-    }
-  } catch (error) {
-    throw fileFailure(`read ${folder}`, error);
-  }
-  return files;
-}
-
-async function readManifest(path: string, id: string): Promise<Manifest | KvError> {
-  const found = await stat(path);
-  if (!found.isFile() || found.size > MANIFEST_BYTES) return damaged(`${path} is not a manifest`);
-  try {
-    const manifest = decodeManifest(await readFile(path), path);
-    return manifest.summary.id === id ? manifest : damaged(`${path} belongs to another backup`);
-  } catch (error) {
-    if (error instanceof KvError) return error;
-    throw error;
-  }
-}
-
-/** Every part repeats the metadata, so keeping each copy would take memory quadratic in the nodes. */
-function sharingSummary(file: ManifestFile, first: ManifestFile | undefined): ManifestFile {
-  if (first === undefined || first.content instanceof KvError) return file;
-  if (file.content instanceof KvError) return file;
-  return { ...file, content: { ...file.content, summary: first.content.summary } };
-}
-
-function assemble(dir: string, id: string, files: readonly ManifestFile[]): StoredBackup {
-  let summary: BackupSummary | undefined;
+function assemble(
+  dir: string,
+  { id, summary, files }: Pick<StoredBackup, 'id' | 'summary' | 'files'>,
+): StoredBackup {
   let unreadable: KvError | undefined;
   const finished = new Map<string, Omit<StoredPart, 'node'>>();
-  for (const { folder, stage, content } of files) {
-    if (!(content instanceof KvError)) summary = content.summary;
+  for (const { folder, stage, head } of files) {
     if (stage !== 'manifest') continue;
-    if (content instanceof KvError) unreadable ??= content;
-    else finished.set(content.nodeId, { folder, segments: content.segments });
+    if (head instanceof KvError) unreadable ??= head;
+    else finished.set(head.nodeId, { folder, head });
   }
   const nodes = summary?.parts ?? [];
   const parts = nodes.flatMap((node) => {
@@ -164,13 +221,16 @@ function assemble(dir: string, id: string, files: readonly ManifestFile[]): Stor
   if (unreadable !== undefined) return { state: 'unreadable', problem: unreadable, ...found };
   if (parts.length > 0 && parts.length === nodes.length)
     return { state: 'complete', problem: undefined, ...found };
-  if (parts.length < files.length) {
+  // A node that the backup went on without may have left its manifest behind.
+  const absent = new Set(summary?.absent.map(({ nodeId }) => nodeId));
+  const expected = files.filter(({ head }) => head instanceof KvError || !absent.has(head.nodeId));
+  if (parts.length === 0 || parts.length < expected.length) {
     const problem = damaged(`backup ${id} is unfinished: it is still running, or was interrupted`);
     return { state: 'unfinished', problem, ...found };
   }
   const missing = nodes.filter(({ nodeId }) => !finished.has(nodeId)).map(({ name }) => name);
   const problem = damaged(
-    `backup ${id} lacks the data of ${missing.join(' ')}: copy every node's folder into ${dir}`,
+    `backup ${id} lacks the data of ${firstFew(missing, ' ')}: copy every node's folder into ${dir}`,
   );
   return { state: 'partial', problem, ...found };
 }

@@ -3,7 +3,7 @@ import { frameEntries } from '../../store/log/frame.js';
 import { isWholeValue } from '../../store/log/record-keys.js';
 import { SegmentReader } from '../../store/log/segment-reader.js';
 import { decodeSegmentHeader, SEGMENT_HEADER } from '../../store/log/segment.js';
-import { fileFailure, systemCode } from './file-errors.js';
+import { fileFailure, isMissing, systemCode } from './file-errors.js';
 import { UncachedFile } from './uncached-file.js';
 
 /**
@@ -20,7 +20,7 @@ export async function verifySegment(
     file = await UncachedFile.open(path);
     return await damageIn(file, segment);
   } catch (error) {
-    if (systemCode(error) === 'ENOENT') return 'is missing';
+    if (isMissing(error)) return 'is missing';
     if (systemCode(error) === 'EIO') return 'has an unreadable block';
     throw fileFailure(`read ${path}`, error);
   } finally {

@@ -4,7 +4,7 @@ import type { NamespaceSnapshot, RestoreSource } from '../../../core/restore/sna
 import { formatShare } from '../../../stdx/figures.js';
 import { shellQuote } from '../../../stdx/shell-words.js';
 import { BackupHistory } from '../../restore/backup-history.js';
-import type { BackupLogs } from '../../restore/backup-log.js';
+import type { BackupLog, BackupLogs } from '../../restore/backup-log.js';
 import { BackupOwners } from '../../restore/backup-owners.js';
 import { mergeLogs } from '../../restore/merge-logs.js';
 import { readBackups, type StoredBackup } from '../backup/read-backups.js';
@@ -43,13 +43,16 @@ async function openBackup(request: BackupRequest, files: RestoreFiles): Promise<
   const all = await readBackups(dir);
   const { chosen, series } = chooseBackup(all, request);
   const namespaces = chooseNamespaces({ chosen, series }, request);
-  const backups = series.map(({ id, summary: { upToMs, metadata }, parts }) => {
-    const logs = parts
-      .filter(({ node }) => !without.includes(node.name))
-      .map((part) => files.logOf(part));
-    return { id, upToMs, metadata, logs };
-  });
-  const index = series.indexOf(chosen);
+  const backups: BackupLogs[] = [];
+  // Only an earlier moment needs the segments of other backups.
+  const needed = atMs === undefined ? [chosen] : series;
+  for (const { id, summary, parts } of needed) {
+    const logs: BackupLog[] = [];
+    for (const part of parts)
+      if (!without.includes(part.node.name)) logs.push(await files.logOf(part));
+    backups.push({ id, upToMs: summary.upToMs, metadata: summary.metadata, logs });
+  }
+  const index = needed.indexOf(chosen);
   const losses = checkCoverage(backups[index]!, namespaces, request);
   // A backup's own moment needs no history, and includes acknowledged writes with later versions.
   const earlierMs = atMs === chosen.summary.upToMs ? undefined : atMs;

@@ -8,7 +8,7 @@ import { damagedPart, type BackupLog } from '../../restore/backup-log.js';
 import type { ScratchFile } from '../../restore/spool.js';
 import { fileFailure, systemCode } from '../backup/file-errors.js';
 import { segmentPath } from '../backup/layout.js';
-import type { StoredPart } from '../backup/read-backups.js';
+import { readSegments, type StoredPart } from '../backup/read-backups.js';
 import { OpenFiles } from '../files/open-files.js';
 
 const readAt = promisify(read);
@@ -24,7 +24,13 @@ export class RestoreFiles {
     this.#tempDir = tempDir;
   }
 
-  logOf({ node: { nodeId, name }, folder, segments }: StoredPart): BackupLog {
+  async logOf(part: StoredPart): Promise<BackupLog> {
+    const { folder, node } = part;
+    const { nodeId, name } = node;
+    const segments = await readSegments(part).catch((error: unknown) => {
+      const isDamage = error instanceof KvError && error.code === 'KV_BACKUP_DAMAGED';
+      throw isDamage ? damagedPart(name, error.message) : error;
+    });
     return {
       nodeId,
       name,
