@@ -22,6 +22,7 @@ import type { HostPort } from './config/host-port.js';
 import { tlsDirOf, type NodeConfig } from './config/node-config.js';
 import type { NodeSizes } from './config/node-sizes.js';
 import { memoryWarning, sizeNode, sizesText } from './config/size-node.js';
+import { watchDescriptors } from './descriptor-watch.js';
 import { Ballast } from './files/ballast.js';
 import { PinnedFiles } from './files/pinned-files.js';
 import { beginOrJoin, foundersOf, waitsToBegin } from './first-start.js';
@@ -203,6 +204,9 @@ function serve(parts: {
   const draining = new AbortController();
   keepMetadataPrivate(node.metadata, config.dataDir, log);
   serveRecoveries({ dataDir: config.dataDir, users: node.admin.users, log }, draining.signal);
+  const members = (): number => node.metadata.current()?.metadata.members.length ?? 1;
+  const watched = { clock: new SystemClock(), events: node.events, dataDir: config.dataDir };
+  void watchDescriptors({ members, ...watched }, draining.signal);
   const filled = ballast.fill(draining.signal);
   return {
     facts: ready,

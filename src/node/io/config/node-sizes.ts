@@ -22,7 +22,9 @@ const TABLE_BYTES_MAX = 32 * MIB;
 const OTHER_THREADS = 4;
 /** Up to half of the descriptors are left to connections, but no more than this. */
 const SOCKETS_MAX = 16_384;
-const OPEN_SEGMENTS_MAX = 131_072;
+const SOCKETS_PER_MEMBER = 8;
+/** A few clients, and what Node.js itself has open. */
+const OTHER_SOCKETS = 96;
 
 /** What a node has to work with. */
 export interface Machine {
@@ -72,9 +74,9 @@ export function nodeSizes(settings: SizeSettings, machine: Machine): NodeSizes {
     memoryBytes - RUNTIME_BYTES - 2 * writeBufferBytes - cacheBytes - treeCacheBytes;
   const indexBytes = Math.max(machine.indexBytes, machine.volumeBytes * INDEX_SHARE);
   const maxFileBytes = tableBytesFor(indexBytes);
-  const files = machine.descriptors - Math.min(SOCKETS_MAX, Math.ceil(machine.descriptors / 2));
-  const openFiles = Math.ceil(
-    Math.min(files / 4, 2 * Math.max(TABLES, indexBytes / TABLE_BYTES_MAX)),
+  const { openFiles, openSegments } = shareDescriptors(
+    machine.descriptors,
+    indexBytes / maxFileBytes,
   );
   const reserveBytes = Math.max(settings.diskReserveBytes, RESERVE_TABLES * maxFileBytes);
   return {
@@ -84,7 +86,7 @@ export function nodeSizes(settings: SizeSettings, machine: Machine): NodeSizes {
       : Math.ceil(reserveBytes * volumeScale),
     cacheBytes,
     treeCacheBytes,
-    openSegments: Math.min(OPEN_SEGMENTS_MAX, files - openFiles),
+    openSegments,
     storage: {
       // The other half is for requests, their queues and garbage on the heap.
       cacheBytes: Math.max(share(16, Infinity), Math.floor(leftBytes / 2)),
@@ -108,6 +110,28 @@ export function sharedMemoryBytes(nodes: number, machineBytes: number): number {
     STORE_LIMITS.memoryBytesMin,
     Math.floor((machineBytes * DEFAULT_MEMORY_SHARE) / nodes),
   );
+}
+
+/** Returns `limit` if it keeps all files and connections open, and otherwise a multiple that does. */
+export function descriptorsFor(
+  load: { readonly segments: number; readonly tables: number; readonly members: number },
+  limit: number,
+): number {
+  const { sockets, openFiles, openSegments } = shareDescriptors(limit, load.tables);
+  const isEnough =
+    sockets >= Math.min(SOCKETS_MAX, SOCKETS_PER_MEMBER * load.members + OTHER_SOCKETS) &&
+    openFiles >= load.tables &&
+    openSegments >= load.segments;
+  return isEnough ? limit : descriptorsFor(load, 2 * limit);
+}
+
+function shareDescriptors(
+  limit: number,
+  tables: number,
+): { readonly sockets: number; readonly openFiles: number; readonly openSegments: number } {
+  const sockets = Math.min(SOCKETS_MAX, Math.ceil(limit / 2));
+  const openFiles = Math.ceil(Math.min((limit - sockets) / 4, 2 * Math.max(TABLES, tables)));
+  return { sockets, openFiles, openSegments: limit - sockets - openFiles };
 }
 
 function tableBytesFor(indexBytes: number): number {

@@ -6,6 +6,7 @@ import { promisify } from 'node:util';
 import { KvError } from '../../../core/errors.js';
 import type { LogFile, LogFolder } from '../../../env/storage.js';
 import { StoreDamage } from '../../../env/store-damage.js';
+import { withDescriptor } from './descriptors.js';
 import { makeDirectory, syncDirectory } from './directories.js';
 import { withLimitAdvice } from './full-disk.js';
 import { InlineReads } from './inline-reads.js';
@@ -74,14 +75,14 @@ export class FileLogFolder implements LogFolder {
 
   create(name: string, content: Uint8Array): Promise<void> {
     return this.#change('create', name, async () => {
-      const file = await open(join(this.#path, name), 'wx');
+      const file = await openToChange(join(this.#path, name), 'wx');
       try {
         await file.writeFile(content);
         await file.sync();
       } finally {
         await file.close();
       }
-      await syncDirectory(this.#path);
+      await withDescriptor('change', () => syncDirectory(this.#path));
     });
   }
 
@@ -139,7 +140,7 @@ export class FileLogFolder implements LogFolder {
 
   cut(name: string, bytes: number): Promise<void> {
     return this.#change('shorten', name, async () => {
-      const file = await open(join(this.#path, name), 'r+');
+      const file = await openToChange(join(this.#path, name), 'r+');
       try {
         await file.truncate(bytes);
         await file.sync();
@@ -152,13 +153,13 @@ export class FileLogFolder implements LogFolder {
   remove(name: string): Promise<void> {
     return this.#change('remove', name, async () => {
       const path = join(this.#path, name);
-      const file = await open(path, 'r+');
+      const file = await openToChange(path, 'r+');
       // Let reads that have already started open the file before it is unlinked.
       await this.#files.opened(name);
       await unlink(path).finally(() => {
         void this.#removed.add(file, this.#files.forget(name));
       });
-      await syncDirectory(this.#path);
+      await withDescriptor('change', () => syncDirectory(this.#path));
     });
   }
 
@@ -201,6 +202,10 @@ export class FileLogFolder implements LogFolder {
     if (!this.#open)
       throw new KvError('KV_STORE_FAILED', `The log folder ${this.#path} is closed.`);
   }
+}
+
+function openToChange(path: string, flags: string): Promise<FileHandle> {
+  return withDescriptor('change', () => open(path, flags));
 }
 
 /** Writes at a position and returns the byte count, which may be short. */

@@ -14,7 +14,7 @@ export function fullDiskAdvice(error: unknown): string | undefined {
 
 /** Adds what to do to the message of an error that a full disk or the descriptor limit caused. */
 export function withLimitAdvice(message: string, error: unknown): string {
-  const advice = /too many open files/i.test(message)
+  const advice = /too many open files|file table overflow/i.test(message)
     ? 'The data is not damaged: raise `ulimit -n` for the node.'
     : fullDiskAdvice(error);
   return advice === undefined ? message : `${message}. ${advice}`;

@@ -1,6 +1,7 @@
 import { close, constants, open } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
+import { isSpare, lendDescriptors, withDescriptor } from './descriptors.js';
 
 const openFile = promisify(open);
 const closeFile = promisify(close);
@@ -21,6 +22,8 @@ type Use = keyof typeof FLAGS;
  * Maximum files open for writing: the log's current file and the next, which is created in advance.
  */
 const WRITTEN = 2;
+/** Files closed each time the process runs out of descriptors. */
+const SHRINK_BY = 16;
 
 interface OpenFile {
   readonly name: string;
@@ -43,6 +46,7 @@ export class OpenFiles {
   };
 
   readonly #latest: Partial<Record<Use, OpenFile>> = {};
+  readonly #stopLending = lendDescriptors(this);
 
   /** At most `read` files are kept open for reading. */
   constructor(folder: string, read: number) {
@@ -60,7 +64,8 @@ export class OpenFiles {
     } finally {
       file.users -= 1;
       if (file.closed !== undefined) closeUnused(file);
-      else this.#trim(use);
+      else if (use === 'read' && isSpare(file.opened ?? 0)) void retire(this.#kept.read, file);
+      else this.#trim(use, this.#most[use]);
     }
   }
 
@@ -81,8 +86,14 @@ export class OpenFiles {
     await Promise.all(Object.values(this.#kept).map((kept) => retire(kept, kept.get(name))));
   }
 
+  /** Closes the least recently read files. */
+  shrink(): void {
+    this.#trim('read', Math.max(0, this.#kept.read.size - SHRINK_BY));
+  }
+
   /** Closes all files and resolves when their last users have finished. */
   async close(): Promise<void> {
+    this.#stopLending();
     const all = Object.values(this.#kept).flatMap((kept) =>
       [...kept.values()].map((file) => retire(kept, file)),
     );
@@ -97,7 +108,9 @@ export class OpenFiles {
   }
 
   #open(name: string, use: Use): OpenFile {
-    const descriptor = openFile(join(this.#folder, name), FLAGS[use]);
+    const descriptor = withDescriptor(use === 'read' ? use : 'change', () =>
+      openFile(join(this.#folder, name), FLAGS[use]),
+    );
     const file: OpenFile = { name, descriptor, opened: undefined, users: 0, closed: undefined };
     // Current users get the error. The next user retries the open.
     descriptor.then(
@@ -111,13 +124,13 @@ export class OpenFiles {
     return file;
   }
 
-  #trim(use: Use): void {
+  #trim(use: Use, max: number): void {
     const kept = this.#kept[use];
-    if (kept.size <= this.#most[use]) return;
+    if (kept.size <= max) return;
     for (const file of kept.values()) {
       if (file.users > 0) continue;
       void retire(kept, file);
-      if (kept.size <= this.#most[use]) return;
+      if (kept.size <= max) return;
     }
   }
 }

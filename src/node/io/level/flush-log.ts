@@ -1,6 +1,7 @@
 import { readdir } from 'node:fs/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { KvError } from '../../../core/errors.js';
+import { withDescriptor } from '../files/descriptors.js';
 
 export interface FlushSteps {
   /**
@@ -73,7 +74,9 @@ async function newLog(path: string, known: readonly string[]): Promise<void> {
 
 async function logsIn(path: string): Promise<readonly string[]> {
   try {
-    return (await readdir(path)).filter((name) => LOG_FILE.test(name));
+    return (await withDescriptor('change', () => readdir(path))).filter((name) =>
+      LOG_FILE.test(name),
+    );
   } catch (cause) {
     throw unproven(path, cause instanceof Error ? cause.message : String(cause), cause);
   }

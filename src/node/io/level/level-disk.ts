@@ -4,6 +4,7 @@ import { ClassicLevel } from 'classic-level';
 import { KvError } from '../../../core/errors.js';
 import type { Disk, LogFolder, Storage, StorageOptions, TableCheck } from '../../../env/storage.js';
 import { StoreDamage } from '../../../env/store-damage.js';
+import { withDescriptor } from '../files/descriptors.js';
 import { makeDirectory, syncDirectory, SyncUnsupported } from '../files/directories.js';
 import { FileLogFolder } from '../files/file-log-folder.js';
 import { fullDiskAdvice } from '../files/full-disk.js';
@@ -75,7 +76,9 @@ export class LevelDisk implements Disk {
   async replaceFile(name: string, content: Uint8Array): Promise<void> {
     const path = join(this.#path, name);
     // Serialise replacements, because two for the same file would share a temporary file.
-    const replaced = this.#replaced.then(() => replace(path, content));
+    const replaced = this.#replaced.then(() =>
+      withDescriptor('change', () => replace(path, content)),
+    );
     // The caller gets the error below. The next replacement still runs.
     this.#replaced = replaced.catch(() => undefined);
     try {

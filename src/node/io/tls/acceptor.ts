@@ -1,6 +1,7 @@
 import { constants } from 'node:crypto';
 import type { Socket } from 'node:net';
 import { createServer, type Server } from 'node:tls';
+import { hasRoomForConnection } from '../files/descriptors.js';
 import { inboundOf, remoteOf, type Inbound } from './inbound.js';
 
 /** The trusted authorities, a certificate and its key, as PEM text. */
@@ -54,7 +55,7 @@ export class Acceptor {
     socket.on('error', () => undefined);
     // Calls find their identity by remote address. One remote address can connect to two local
     // ones, and the two connections must not be confused.
-    if (this.#accepted.has(address)) {
+    if (this.#accepted.has(address) || !hasRoomForConnection()) {
       socket.destroy();
       return;
     }

@@ -24,6 +24,8 @@ const SEGMENT_SHARE = 1 / 32;
 const FIRST_FRAMES = 32;
 /** The next segment is created when the active one reaches this share of its target size. */
 const NEXT_AT = 0.5;
+/** At this length, writes wait for the next segment, because positions have 32 bits. */
+const OVERGROWN_BYTES = 1024 * 1024 * 1024;
 
 /** Where the log ends. */
 export interface LogEnd {
@@ -145,6 +147,7 @@ export class RecordLog {
     this.#number += 1;
     this.#writtenBytes += frame.length;
     if (active.bytes >= this.#mostBytes() * NEXT_AT) this.#makeNext();
+    if (active.bytes >= OVERGROWN_BYTES) await this.#making;
   }
 
   #mostBytes(): number {

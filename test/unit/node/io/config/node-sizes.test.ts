@@ -2,6 +2,7 @@ import { expect, it } from 'vitest';
 import { gatherSettings } from '../../../../../src/node/io/config/gather-settings.js';
 import { nodeConfig } from '../../../../../src/node/io/config/node-config.js';
 import {
+  descriptorsFor,
   nodeSizes,
   sharedMemoryBytes,
   type Machine,
@@ -90,4 +91,13 @@ it.each([
 it('shares the default among the nodes of a local cluster', () => {
   expect(sharedMemoryBytes(4, 16 * GIB)).toBe(2 * GIB);
   expect(sharedMemoryBytes(9, GIB)).toBe(256 * MIB);
+});
+
+it.each([
+  { segments: 30, tables: 10, members: 3, limit: 1024, wanted: 1024 },
+  { segments: 30, tables: 10, members: 300, limit: 1024, wanted: 8192 },
+  { segments: 37_000, tables: 3500, members: 300, limit: 4096, wanted: 65_536 },
+  { segments: 55_000, tables: 15_000, members: 1200, limit: 131_072, wanted: 131_072 },
+])('names a limit on open files that is enough: %j', ({ limit, wanted, ...load }) => {
+  expect(descriptorsFor(load, limit)).toBe(wanted);
 });

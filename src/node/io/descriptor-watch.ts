@@ -1,0 +1,61 @@
+import { readdir } from 'node:fs/promises';
+import { join } from 'node:path';
+import type { NodeEnv } from '../../env/env.js';
+import { pause } from '../../env/pause.js';
+import type { EventLog } from '../admin/event-log.js';
+import { LOG_FOLDER } from '../store/log/log-disk.js';
+import { SHARD_FOLDER } from '../store/store.js';
+import { descriptorsFor } from './config/node-sizes.js';
+import { descriptorShortages } from './files/descriptors.js';
+import { descriptorLimit } from './process/machine-limits.js';
+
+const LOOK_MS = 10_000;
+/** How often the files are counted, and a warning is repeated. */
+const COUNT_MS = 3_600_000;
+
+export interface DescriptorWatchParts {
+  readonly clock: NodeEnv['clock'];
+  readonly events: Pick<EventLog, 'emit'>;
+  readonly dataDir: string;
+  readonly members: () => number;
+}
+
+/** Warns while the limit on open files is too low for the data, the members or the clients. */
+export async function watchDescriptors(
+  { clock, events, dataDir, members }: DescriptorWatchParts,
+  signal: AbortSignal,
+): Promise<void> {
+  const limit = descriptorLimit();
+  let shortages = 0;
+  while (!signal.aborted) {
+    const segments = await countFiles(join(dataDir, LOG_FOLDER), '.seg');
+    const tables = await countFiles(join(dataDir, SHARD_FOLDER), '.ldb');
+    let told = 0;
+    for (let ms = 0; ms < COUNT_MS && !isOver(signal); ms += LOOK_MS) {
+      const load = { segments, tables, members: members() };
+      const wanted = descriptorsFor(load, limit);
+      const isShort = descriptorShortages() > shortages;
+      shortages = descriptorShortages();
+      const urgency = isShort ? 2 : Number(wanted > limit);
+      if (urgency > told) {
+        told = urgency;
+        const why = isShort
+          ? 'was reached, so connections or reads may have failed'
+          : `is too low for its data and cluster (segments: ${segments}, tables: ${tables}, members: ${load.members})`;
+        const message = `this node's limit of ${limit} open files ${why}: raise \`ulimit -n\` or LimitNOFILE to ${Math.max(wanted, 2 * limit)}`;
+        events.emit({ kind: 'store', severity: 'warn', message });
+      }
+      await pause(clock, LOOK_MS, signal);
+    }
+  }
+}
+
+function isOver(signal: AbortSignal): boolean {
+  return signal.aborted;
+}
+
+/** A folder that cannot be listed counts as empty until the next count. The store reports why. */
+async function countFiles(folder: string, ending: string): Promise<number> {
+  const names = await readdir(folder).catch(() => []);
+  return names.filter((name) => name.endsWith(ending)).length;
+}
