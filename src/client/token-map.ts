@@ -64,7 +64,7 @@ export class TokenMap {
     this.#placements = new Map();
     this.#copies = new Map(view.namespaces.map(({ name, copies }) => [name, copies]));
     this.#usualCopies = Object.fromEntries(owners.map((node) => [node.dc, view.replicationFactor]));
-    if (owners.length > 0) this.#ring = Ring.of(owners);
+    if (owners.length > 0) this.#ring = Ring.of(owners, [before && before.#ring]);
   }
 
   /** True when the view shows the same cluster at an earlier epoch. */

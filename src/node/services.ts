@@ -11,7 +11,7 @@ import type {
 import type { Placement } from '../core/ring/placement.js';
 import type { Ring } from '../core/ring/ring.js';
 import type { Token } from '../core/ring/token.js';
-import type { Owners } from '../core/topology/owners.js';
+import type { OwnerMap, Owners } from '../core/topology/owners.js';
 import type { Stamp, Version } from '../core/version/version.js';
 import type { EventView } from '../core/views/event-views.js';
 import type { LivenessState, SightingView } from '../core/views/node-views.js';
@@ -31,6 +31,8 @@ export interface ClusterView {
   readonly ring: Ring;
   /** Returns a namespace's replica sets on the current ring, built once per epoch and namespace. */
   placementOf(namespace: Namespace): Placement;
+  /** Returns a namespace's owners. Namespaces with equal replication share the object. */
+  ownerMapOf(namespace: Namespace): OwnerMap;
   /** Returns a token's owners, both now and after the running plan. */
   ownersOf(namespace: Namespace, token: Token): Owners;
   /**

@@ -21,7 +21,7 @@ it('the search for unowned ranges finds every unowned record and no owned range'
       // A record in another namespace, which sorts after all the others.
       await under.put({ namespace: 2, token: 0 });
       const ring = Ring.of(members);
-      const owners = new OwnerMap(Placement.of(ring, replication), undefined);
+      const owners = OwnerMap.of(Placement.of(ring, replication), undefined);
       const view = { ring, ownersOf: (_: unknown, token: number) => owners.ownersOf(token) };
       // A range with no owners at all must be kept.
       const isOwn = (token: number): boolean => {

@@ -1,6 +1,5 @@
 import { Placement, type Replication } from './placement.js';
 import type { Ring, RingMember } from './ring.js';
-import { distanceBetween, RING_SIZE } from './token.js';
 
 /** The fractions of all tokens for which a node is the primary, and any replica. */
 export interface NodeOwnership {
@@ -13,19 +12,11 @@ export interface NodeOwnership {
  * Computes each node's ownership, in the order of `ring.members`. Nodes without tokens own nothing.
  */
 export function ownershipOf(ring: Ring, replication: Replication): readonly NodeOwnership[] {
-  const placement = Placement.of(ring, replication);
-  const primary = new Map<string, number>();
-  const replicated = new Map<string, number>();
-  for (const { index, start, end } of ring.ranges()) {
-    const share = distanceBetween(start, end) / RING_SIZE;
-    const nodeIds = placement.replicaSetAt(index);
-    if (nodeIds[0] !== undefined) add(primary, nodeIds[0], share);
-    for (const nodeId of nodeIds) add(replicated, nodeId, share);
-  }
+  const { primary, holds } = Placement.of(ring, replication).shares();
   return ring.members.map((member) => ({
     member,
     primary: primary.get(member.nodeId) ?? 0,
-    replicated: replicated.get(member.nodeId) ?? 0,
+    replicated: holds.get(member.nodeId) ?? 0,
   }));
 }
 
@@ -51,8 +42,4 @@ export function imbalanceWithinRacks(owners: readonly NodeOwnership[]): number {
     shares.push(replicated);
   }
   return Math.max(1, ...[...byRack.values()].map(imbalanceOf));
-}
-
-function add(sums: Map<string, number>, nodeId: string, share: number): void {
-  sums.set(nodeId, (sums.get(nodeId) ?? 0) + share);
 }

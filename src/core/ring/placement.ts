@@ -1,10 +1,17 @@
-import { ReplicaWalk } from './replica-walk.js';
-import type { Ring } from './ring.js';
-import type { Token } from './token.js';
-import { type DataCentre, dataCentresOf } from './topology.js';
+import { replicaTableOf } from './replica-table.js';
+import type { Ring, TokenRange } from './ring.js';
+import { distanceBetween, RING_SIZE, type Token } from './token.js';
 
 /** Replication factor by data centre name. An unlisted data centre has no replicas. */
 export type Replication = Readonly<Record<string, number>>;
+
+/** The share of all tokens, 0..1, for which each node is the primary, and any replica. */
+export interface PlacedShares {
+  readonly primary: ReadonlyMap<string, number>;
+  readonly holds: ReadonlyMap<string, number>;
+}
+
+const byRing = new WeakMap<Ring, Map<string, Placement>>();
 
 /**
  * Maps tokens to replicas, for one ring and one replication setting.
@@ -24,108 +31,97 @@ export type Replication = Readonly<Record<string, number>>;
  * the same array.
  */
 export class Placement {
-  readonly #ring: Ring;
-  readonly #nodeIds: readonly string[];
-  readonly #centres: readonly CentreWalk[];
-  // Computed lazily, so that a new epoch has no up-front cost in a large cluster.
+  readonly ring: Ring;
+  /** The number of replicas of each range. */
+  readonly width: number;
+  readonly #cells: Uint16Array;
+  // A large ring has as many sets as ranges, so each is built when it is first needed.
   readonly #byRange: (readonly string[] | undefined)[];
   readonly #interned = new Map<string, readonly string[]>();
+  #shares: PlacedShares | undefined;
 
   private constructor(ring: Ring, replication: Replication) {
-    this.#ring = ring;
-    this.#nodeIds = ring.members.map((member) => member.nodeId);
+    const { width, cells } = replicaTableOf(ring, (dc) => replication[dc] ?? 0);
+    this.ring = ring;
+    this.width = width;
+    this.#cells = cells;
     this.#byRange = new Array<undefined>(ring.size).fill(undefined);
-    // Only nodes with tokens are eligible, because no walk reaches the others.
-    const eligible = [...ring.members.keys()].filter((i) => ring.members[i]!.tokens.length > 0);
-    const places = eligible.map((i) => ring.members[i]!);
-    this.#centres = dataCentresOf(places)
-      .filter((dc) => (replication[dc.name] ?? 0) > 0)
-      .map((dc) =>
-        centreWalk(ring, { ...dc, members: dc.members.map((i) => eligible[i]!) }, replication),
-      );
   }
 
+  /** Returns the same object for the same ring and equal replication. */
   static of(ring: Ring, replication: Replication): Placement {
-    return new Placement(ring, replication);
+    const known = byRing.get(ring) ?? new Map<string, Placement>();
+    const key = JSON.stringify(replication, Object.keys(replication).sort());
+    const placement = known.get(key) ?? new Placement(ring, replication);
+    byRing.set(ring, known.set(key, placement));
+    return placement;
   }
 
   /** The replicas of a token, in order of preference: min(factor, eligible nodes) of each data centre. */
   replicaSetOf(token: Token): readonly string[] {
-    return this.replicaSetAt(this.#ring.rangeIndexOf(token));
+    return this.replicaSetAt(this.ring.rangeIndexOf(token));
   }
 
   /** The replicas of the range with this index. */
   replicaSetAt(rangeIndex: number): readonly string[] {
-    this.#byRange[rangeIndex] ??= this.#intern(this.#choose(rangeIndex));
+    this.#byRange[rangeIndex] ??= this.#intern(rangeIndex);
     return this.#byRange[rangeIndex];
   }
 
-  #choose(rangeIndex: number): readonly number[] {
-    const chosen: number[] = [];
-    for (const { dc, walk, firstEntry } of this.#byDistance(rangeIndex)) {
-      walk.from(firstEntry[rangeIndex]!);
-      for (const node of walk.nodes) chosen.push(dc.members[node]!);
+  /** The index, in `ring.members`, of a range's replica. Use it to go through all ranges. */
+  memberAt(rangeIndex: number, replica: number): number {
+    return this.#cells[rangeIndex * this.width + replica]!;
+  }
+
+  /** Whether the member with this index is a replica of the range. */
+  holds(rangeIndex: number, member: number): boolean {
+    for (let i = 0; i < this.width; i++) if (this.memberAt(rangeIndex, i) === member) return true;
+    return false;
+  }
+
+  /** The ranges of which a node is a replica, sorted by start. */
+  rangesOf(nodeId: string): readonly TokenRange[] {
+    const member = this.ring.indexOf(nodeId);
+    const ranges: TokenRange[] = [];
+    for (let at = this.#cells.indexOf(member); at >= 0; at = this.#cells.indexOf(member, at + 1))
+      ranges.push(this.ring.rangeAt(Math.floor(at / this.width)));
+    return ranges;
+  }
+
+  /** Each node's share of the ring. A node without a share has no entry. */
+  shares(): PlacedShares {
+    this.#shares ??= { primary: this.#sum(Math.min(1, this.width)), holds: this.#sum(this.width) };
+    return this.#shares;
+  }
+
+  /** Adds each range's share to its first `replicas` replicas. */
+  #sum(replicas: number): ReadonlyMap<string, number> {
+    const { ring } = this;
+    const sums = new Float64Array(ring.members.length);
+    for (let range = 0; range < ring.size; range++) {
+      const tokens = distanceBetween(ring.tokenAt(range), ring.tokenAt((range + 1) % ring.size));
+      for (let i = 0; i < replicas; i++) sums[this.memberAt(range, i)]! += tokens;
     }
-    return chosen;
+    const shares = ring.members.map(({ nodeId }, i) => [nodeId, sums[i]! / RING_SIZE] as const);
+    return new Map(shares.filter(([, share]) => share > 0));
   }
 
-  #byDistance(rangeIndex: number): readonly CentreWalk[] {
-    if (this.#centres.length < 2) return this.#centres;
-    const steps = ({ ringIndexOf, firstEntry }: CentreWalk): number => {
-      const distance = ringIndexOf[firstEntry[rangeIndex]!]! - rangeIndex;
-      return distance < 0 ? distance + this.#ring.size : distance;
-    };
-    return this.#centres.toSorted((a, b) => steps(a) - steps(b));
-  }
-
-  #intern(chosen: readonly number[]): readonly string[] {
-    const key = chosen.join();
+  #intern(rangeIndex: number): readonly string[] {
+    let key = '';
+    for (let i = 0; i < this.width; i++) key += String.fromCharCode(this.memberAt(rangeIndex, i));
     let set = this.#interned.get(key);
     if (set === undefined) {
-      set = Object.freeze(chosen.map((member) => this.#nodeIds[member]!));
+      const nodeIds = new Array<string>(this.width);
+      for (let i = 0; i < this.width; i++)
+        nodeIds[i] = this.ring.members[this.memberAt(rangeIndex, i)]!.nodeId;
+      set = Object.freeze(nodeIds);
       this.#interned.set(key, set);
     }
     return set;
   }
 }
 
-/** Returns the replicas of one token. For many lookups, reuse a `Placement`. */
+/** Returns the replicas of one token. */
 export function replicasOf(ring: Ring, token: Token, replication: Replication): readonly string[] {
   return Placement.of(ring, replication).replicaSetOf(token);
-}
-
-/** One data centre, indexed so that a walk can start from any range of the ring. */
-interface CentreWalk {
-  readonly dc: DataCentre;
-  readonly walk: ReplicaWalk;
-  /** For each entry of the centre's circle, the index of the range that it owns. */
-  readonly ringIndexOf: Int32Array;
-  /** For each range of the ring, the first entry of the circle at or after its owner. */
-  readonly firstEntry: Int32Array;
-}
-
-function centreWalk(ring: Ring, dc: DataCentre, replication: Replication): CentreWalk {
-  const numberOf = new Map(dc.members.map((member, number) => [member, number]));
-  const firstEntry = new Int32Array(ring.size);
-  const ringIndexes: number[] = [];
-  const owners: number[] = [];
-  for (let index = 0; index < ring.size; index++) {
-    firstEntry[index] = owners.length;
-    const number = numberOf.get(ring.ownerOfRange(index));
-    if (number === undefined) continue;
-    ringIndexes.push(index);
-    owners.push(number);
-  }
-  const next = Int32Array.from(owners, (_, i) => (i + 1) % owners.length);
-  for (let i = ring.size - 1; i >= 0 && firstEntry[i] === owners.length; i--) firstEntry[i] = 0;
-  return {
-    dc,
-    walk: new ReplicaWalk(
-      dc,
-      { owners: Uint16Array.from(owners), next },
-      replication[dc.name] ?? 0,
-    ),
-    ringIndexOf: Int32Array.from(ringIndexes),
-    firstEntry,
-  };
 }

@@ -1,6 +1,7 @@
 import { Placement, type Replication } from './placement.js';
+import { changedPieces } from './ring-pieces.js';
 import type { Ring } from './ring.js';
-import { distanceBetween, RING_SIZE, type Token } from './token.js';
+import { distanceBetween, RING_SIZE } from './token.js';
 
 /**
  * The data stored after a change, and the part that is new to its node. A value of 1 is one copy of
@@ -18,28 +19,11 @@ export interface Movement {
 export function movementBetween(before: Ring, after: Ring, replication: Replication): Movement {
   const old = Placement.of(before, replication);
   const now = Placement.of(after, replication);
-  let copies = 0;
   let moved = 0;
-  for (const { start, end } of piecesOf(before, after)) {
-    const share = distanceBetween(start, end) / RING_SIZE;
+  for (const { start, end } of changedPieces(old, now)) {
     const had = old.replicaSetOf(start);
-    const has = now.replicaSetOf(start);
-    copies += share * has.length;
-    moved += share * has.filter((nodeId) => !had.includes(nodeId)).length;
+    const gained = now.replicaSetOf(start).filter((nodeId) => !had.includes(nodeId));
+    moved += (distanceBetween(start, end) / RING_SIZE) * gained.length;
   }
-  return { copies, moved };
-}
-
-interface Piece {
-  readonly start: Token;
-  readonly end: Token;
-}
-
-/**
- * Splits the token space at the tokens of both rings, so that each piece lies in one range of each.
- */
-function piecesOf(a: Ring, b: Ring): readonly Piece[] {
-  const starts = [...a.ranges(), ...b.ranges()].map((range) => range.start);
-  const cuts = [...new Set(starts)].sort((x, y) => x - y);
-  return cuts.map((start, i) => ({ start, end: cuts[(i + 1) % cuts.length]! }));
+  return { copies: now.width, moved };
 }

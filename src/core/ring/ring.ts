@@ -28,6 +28,7 @@ export class Ring {
   readonly members: readonly RingMember[];
   readonly #tokens: Uint32Array;
   readonly #owners: Uint16Array;
+  #indexes: ReadonlyMap<string, number> | undefined;
   #hash: string | undefined;
   #ranges: readonly TokenRange[] | undefined;
 
@@ -41,10 +42,14 @@ export class Ring {
 
   /**
    * Builds a ring. Node ids and tokens must be distinct, and tokens must be multiples of the slot
-   * size.
+   * size. Returns one of `known` if it is equal, because placements are cached by ring.
    */
-  static of(members: readonly RingMember[]): Ring {
-    return new Ring(members.toSorted((a, b) => compareText(a.nodeId, b.nodeId)));
+  static of(members: readonly RingMember[], known: readonly (Ring | undefined)[] = []): Ring {
+    const sorted = members.toSorted((a, b) => compareText(a.nodeId, b.nodeId));
+    const isEqual = (ring: Ring | undefined): boolean =>
+      ring?.members.length === sorted.length &&
+      ring.members.every((member, i) => isSameMember(member, sorted[i]!));
+    return known.find(isEqual) ?? new Ring(sorted);
   }
 
   /** The number of ranges, which is the number of tokens. */
@@ -73,8 +78,17 @@ export class Ring {
 
   /** Finds the range that contains a token, in O(log n). */
   rangeOf(token: Token): TokenRange {
-    const index = this.rangeIndexOf(token);
+    return this.rangeAt(this.rangeIndexOf(token));
+  }
+
+  rangeAt(index: number): TokenRange {
     return { index, start: this.#tokens[index]!, end: this.#end(index) };
+  }
+
+  /** A node's index in `members`, or -1. */
+  indexOf(nodeId: string): number {
+    this.#indexes ??= new Map(this.members.map((member, index) => [member.nodeId, index]));
+    return this.#indexes.get(nodeId) ?? -1;
   }
 
   /** Finds the index of the range that contains a token, in O(log n). */
@@ -139,6 +153,13 @@ export class Ring {
       assert(i === 0 || this.#tokens[i] !== this.#tokens[i - 1], 'a token has one owner');
     }
   }
+}
+
+function isSameMember(a: RingMember, b: RingMember): boolean {
+  if (a.nodeId !== b.nodeId || a.host !== b.host || a.rack !== b.rack || a.dc !== b.dc)
+    return false;
+  if (a.tokens === b.tokens) return true;
+  return a.tokens.length === b.tokens.length && a.tokens.every((one, i) => one === b.tokens[i]);
 }
 
 function hashOf(members: readonly RingMember[]): string {

@@ -1,40 +1,78 @@
-import type { Namespace } from '../metadata/cluster-metadata.js';
+import type { Namespace, NodeId } from '../metadata/cluster-metadata.js';
+import { changedPieces, RingPieces, type RingPiece } from '../ring/ring-pieces.js';
 import type { Ring } from '../ring/ring.js';
 import type { Token } from '../ring/token.js';
-import type { Owners } from './owners.js';
-import { perView } from './per-view.js';
+import type { OwnerMap, Owners } from './owners.js';
 
 /** A token range with uniform owners, both now and after the plan. It may wrap. */
-export interface OwnedRange {
-  readonly start: Token;
-  /** Exclusive. Equal to `start` for the whole ring. */
-  readonly end: Token;
+export interface OwnedRange extends RingPiece {
   readonly owners: Owners;
 }
 
 /** The inputs for splitting a ring into owned ranges. */
 export interface RangeView {
-  readonly ring: Ring;
-  readonly planned: { readonly ring: Ring } | undefined;
-  readonly ownersOf: (namespace: Namespace, token: Token) => Owners;
+  readonly ownerMapOf: (namespace: Namespace) => OwnerMap;
 }
 
-/** Splits the ring at the current and planned tokens. Ranges are sorted by start. */
-export const ownedRanges = perView((view: RangeView, namespace): readonly OwnedRange[] =>
-  cutsOf(view).map(([start, end]) => ({
-    start,
-    end,
-    owners: view.ownersOf(namespace, start),
-  })),
-);
+const allRanges = new WeakMap<OwnerMap, readonly OwnedRange[]>();
+const allMoving = new WeakMap<OwnerMap, readonly OwnedRange[]>();
+
+/**
+ * Splits the ring at the current and planned tokens. Ranges are sorted by start, here and below.
+ * This takes half a second for 1,200 members, so a node uses the narrower functions.
+ */
+export function ownedRanges(view: RangeView, namespace: Namespace): readonly OwnedRange[] {
+  const map = view.ownerMapOf(namespace);
+  const ranges = allRanges.get(map) ?? withOwners(map, map.pieces().all());
+  allRanges.set(map, ranges);
+  return ranges;
+}
+
+/** Returns the ranges that overlap any of the spans. */
+export function rangesWithin(
+  view: RangeView,
+  namespace: Namespace,
+  spans: readonly RingPiece[],
+): readonly OwnedRange[] {
+  const map = view.ownerMapOf(namespace);
+  return withOwners(map, map.pieces().within(spans));
+}
+
+/** Returns the ranges for which a node receives writes. */
+export function rangesOfOwner(
+  view: RangeView,
+  namespace: Namespace,
+  nodeId: NodeId,
+): readonly OwnedRange[] {
+  const { now, planned } = view.ownerMapOf(namespace);
+  const gained = planned?.placement.rangesOf(nodeId) ?? [];
+  return rangesWithin(view, namespace, [...now.rangesOf(nodeId), ...gained]);
+}
+
+/** Returns the ranges that are moving. There are none during `prepare`. */
+export function movingRanges(view: RangeView, namespace: Namespace): readonly OwnedRange[] {
+  const map = view.ownerMapOf(namespace);
+  const { now, planned } = map;
+  if (planned === undefined) return [];
+  if (planned.movesHome === true) return ownedRanges(view, namespace);
+  const ranges = allMoving.get(map) ?? withOwners(map, changedPieces(now, planned.placement));
+  allMoving.set(map, ranges);
+  return ranges;
+}
 
 /** Returns pieces [start, end) that each lie within one range of both rings. */
 export function cutsOf({
   ring,
   planned,
-}: Pick<RangeView, 'ring' | 'planned'>): readonly (readonly [Token, Token])[] {
-  const starts = ring.ranges().map(({ start }) => start);
-  if (planned !== undefined) starts.push(...planned.ring.ranges().map(({ start }) => start));
-  const cuts = planned === undefined ? starts : [...new Set(starts)].sort((a, b) => a - b);
-  return cuts.map((start, i) => [start, cuts[(i + 1) % cuts.length]!]);
+}: {
+  readonly ring: Ring;
+  readonly planned: { readonly ring: Ring } | undefined;
+}): readonly (readonly [Token, Token])[] {
+  return RingPieces.of(ring, planned?.ring)
+    .all()
+    .map(({ start, end }) => [start, end]);
+}
+
+function withOwners(map: OwnerMap, pieces: readonly RingPiece[]): readonly OwnedRange[] {
+  return pieces.map(({ start, end }) => ({ start, end, owners: map.ownersOf(start) }));
 }

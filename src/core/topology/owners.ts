@@ -1,5 +1,7 @@
+import { perPair } from '../../stdx/per-pair.js';
 import type { NodeId } from '../metadata/cluster-metadata.js';
 import type { Placement } from '../ring/placement.js';
+import { RingPieces } from '../ring/ring-pieces.js';
 import type { Token } from '../ring/token.js';
 import type { PlanStep } from './topology-plan.js';
 
@@ -28,27 +30,53 @@ export interface PlannedPlacement {
   readonly movesHome?: boolean | undefined;
 }
 
+const mapsOf = perPair((_now: Placement, _next: Placement) => new Map<string, OwnerMap>());
+
 /** Maps a namespace's tokens to their owners, now and after the running plan. */
 export class OwnerMap {
-  readonly #now: Placement;
-  readonly #planned: PlannedPlacement | undefined;
+  readonly now: Placement;
+  /** Undefined during `prepare`, when the plan has no effect yet. */
+  readonly planned: PlannedPlacement | undefined;
+  readonly #next: Placement;
   // A placement interns its replica sets, so array identity works as the key.
-  readonly #pairs = new WeakMap<readonly NodeId[], WeakMap<readonly NodeId[], Owners>>();
+  readonly #settled = new Map<readonly NodeId[], Owners>();
+  readonly #pairs = new Map<readonly NodeId[], Map<readonly NodeId[], Owners>>();
 
-  constructor(now: Placement, planned: PlannedPlacement | undefined) {
-    this.#now = now;
-    this.#planned = planned?.step === 'prepare' ? undefined : planned;
+  private constructor(now: Placement, planned: PlannedPlacement | undefined) {
+    this.now = now;
+    this.planned = planned?.step === 'prepare' ? undefined : planned;
+    this.#next = planned?.placement ?? now;
+  }
+
+  /** Returns the same object for equal arguments, so that namespaces and epochs share it. */
+  static of(now: Placement, planned: PlannedPlacement | undefined): OwnerMap {
+    const known = mapsOf(now, planned?.placement ?? now);
+    const key = planned === undefined ? '' : `${planned.step} ${planned.movesHome === true}`;
+    const map = known.get(key) ?? new OwnerMap(now, planned);
+    known.set(key, map);
+    return map;
+  }
+
+  /** The ring, cut at its current and planned tokens. Each piece has uniform owners. */
+  pieces(): RingPieces {
+    return RingPieces.of(this.now.ring, this.#next.ring);
   }
 
   ownersOf(token: Token): Owners {
-    const old = this.#now.replicaSetOf(token);
-    return this.#pair(old, this.#planned?.placement.replicaSetOf(token) ?? old);
+    const old = this.now.replicaSetOf(token);
+    if (this.planned !== undefined) return this.#pair(old, this.#next.replicaSetOf(token));
+    let owners = this.#settled.get(old);
+    if (owners === undefined) {
+      owners = this.#make(old, old);
+      this.#settled.set(old, owners);
+    }
+    return owners;
   }
 
   #pair(old: readonly NodeId[], next: readonly NodeId[]): Owners {
     let known = this.#pairs.get(old);
     if (known === undefined) {
-      known = new WeakMap();
+      known = new Map();
       this.#pairs.set(old, known);
     }
     let owners = known.get(next);
@@ -60,14 +88,14 @@ export class OwnerMap {
   }
 
   #make(old: readonly NodeId[], planned: readonly NodeId[]): Owners {
-    const movesHome = this.#planned?.movesHome === true;
+    const movesHome = this.planned?.movesHome === true;
     const next = movesHome ? Object.freeze([...planned]) : planned;
     // A change in preference order alone is not a move.
     const gained = next.filter((nodeId) => !old.includes(nodeId));
     if (!movesHome && gained.length === 0 && old.length === next.length)
       return Object.freeze({ old, next: old, write: old, read: old });
     const write = Object.freeze([...old, ...gained]);
-    const read = this.#planned?.step === 'read-new' ? next : old;
+    const read = this.planned?.step === 'read-new' ? next : old;
     return Object.freeze({ old, next, write, read });
   }
 }

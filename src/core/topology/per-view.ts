@@ -1,3 +1,4 @@
+import { perPair } from '../../stdx/per-pair.js';
 import type { Namespace } from '../metadata/cluster-metadata.js';
 
 /**
@@ -7,11 +8,5 @@ import type { Namespace } from '../metadata/cluster-metadata.js';
 export function perView<View extends object, T extends object>(
   make: (view: View, namespace: Namespace) => T,
 ): (view: View, namespace: Namespace) => T {
-  const known = new WeakMap<View, WeakMap<Namespace, T>>();
-  return (view, namespace) => {
-    const ofView = known.get(view) ?? new WeakMap<Namespace, T>();
-    const made = ofView.get(namespace) ?? make(view, namespace);
-    known.set(view, ofView.set(namespace, made));
-    return made;
-  };
+  return perPair(make);
 }

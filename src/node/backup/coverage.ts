@@ -2,7 +2,7 @@ import type { AbsentNode } from '../../core/backup/manifest.js';
 import { KvError } from '../../core/errors.js';
 import type { Namespace } from '../../core/metadata/cluster-metadata.js';
 import { ownerQuorums } from '../../core/topology/owner-quorums.js';
-import { ownedRanges } from '../../core/topology/owner-ranges.js';
+import { rangesOfOwner } from '../../core/topology/owner-ranges.js';
 import type { ClusterView } from '../services.js';
 
 /**
@@ -19,11 +19,13 @@ export function checkCoverage(
   const ids = new Set(absent.map(({ nodeId }) => nodeId));
   const quorumsOf = ownerQuorums(view.metadata);
   const uncovered = namespaces.filter((namespace) =>
-    ownedRanges(view, namespace).some(({ owners }) =>
-      quorumsOf(namespace, owners).some(
-        (quorum) =>
-          quorum.owners === owners.read &&
-          quorum.nodeIds.filter((nodeId) => ids.has(nodeId)).length >= quorum.needed,
+    [...ids].some((absentId) =>
+      rangesOfOwner(view, namespace, absentId).some(({ owners }) =>
+        quorumsOf(namespace, owners).some(
+          (quorum) =>
+            quorum.owners === owners.read &&
+            quorum.nodeIds.filter((nodeId) => ids.has(nodeId)).length >= quorum.needed,
+        ),
       ),
     ),
   );

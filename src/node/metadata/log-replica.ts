@@ -26,7 +26,7 @@ import type { Storage } from '../../env/storage.js';
 import { assert } from '../../stdx/assert.js';
 import { Deferred } from '../../stdx/deferred.js';
 import type { ClusterView, EventSink } from '../services.js';
-import { clusterViewOf, type DerivedView } from './cluster-view.js';
+import { clusterViewOf } from './cluster-view.js';
 import { describeChange, describeEntry } from './describe-entry.js';
 import { MetadataJournal, type JournalStep } from './metadata-journal.js';
 
@@ -54,7 +54,7 @@ export class LogReplica {
   readonly #journal: MetadataJournal;
   readonly #waiters: EpochWaiters;
   readonly #listeners = new Set<(view: ClusterView) => void>();
-  #view: DerivedView | undefined;
+  #view: ClusterView | undefined;
 
   constructor(options: LogReplicaOptions) {
     const { clock, metrics } = options;
@@ -101,7 +101,7 @@ export class LogReplica {
    * Returns the current view. It is built lazily, so a long catch-up builds one ring instead of
    * hundreds.
    */
-  view(): DerivedView | undefined {
+  view(): ClusterView | undefined {
     const state = this.state();
     if (state !== undefined && this.#view?.metadata.epoch !== state.epoch)
       this.#view = clusterViewOf(state, this.#view);

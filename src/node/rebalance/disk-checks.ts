@@ -5,7 +5,7 @@ import type { NodeReport } from '../../core/views/node-views.js';
 import type { PlanCheck } from '../../core/views/topology-views.js';
 import { formatSize } from '../../stdx/size.js';
 import type { ClusterView } from '../services.js';
-import type { MovedPiece } from './plan-preview.js';
+import { gainedShares, type MovedPiece } from './plan-preview.js';
 
 type DiskReports = ReadonlyMap<
   NodeId,
@@ -26,12 +26,13 @@ const WARNS = 'nodes';
  * overflow only when another namespace holds the data, it warns without blocking the plan.
  */
 export function diskChecks(
-  { metadata }: ClusterView,
+  view: ClusterView,
   pieces: readonly MovedPiece[],
   reports: DiskReports,
 ): readonly PlanCheck[] {
+  const { metadata } = view;
   // An unopened cluster has no data to move, only store overhead.
-  const gains = metadata.opened ? gainsOf(pieces, reports) : [];
+  const gains = metadata.opened ? gainsOf(view, pieces, reports) : [];
   const gainers = metadata.members.flatMap(({ nodeId, name }) => {
     const own = gains.filter((gain) => gain.nodeId === nodeId);
     const { diskFreeBytes: free, diskReserveBytes: reserve = 0 } = reports.get(nodeId) ?? {};
@@ -70,8 +71,14 @@ interface Gain {
  * Estimates the bytes that each node gains per namespace, assuming that the namespace holds all
  * data. Sorted largest first.
  */
-function gainsOf(pieces: readonly MovedPiece[], reports: DiskReports): readonly Gain[] {
-  const gained = [...sharesByNamespace(pieces)].flatMap(([namespace, { holds, gains }]) => {
+function gainsOf(
+  view: ClusterView,
+  pieces: readonly MovedPiece[],
+  reports: DiskReports,
+): readonly Gain[] {
+  const gained = view.metadata.namespaces.flatMap((namespace) => {
+    const { holds } = view.placementOf(namespace).shares();
+    const gains = gainedShares(pieces.filter((piece) => piece.namespace === namespace));
     const kept = [...reports].map(([nodeId, { loadBytes, diskBytes }]) => ({
       holds: holds.get(nodeId) ?? 0,
       loadBytes: diskBytes ?? loadBytes,
@@ -82,23 +89,4 @@ function gainsOf(pieces: readonly MovedPiece[], reports: DiskReports): readonly 
     });
   });
   return gained.sort((a, b) => b.bytes - a.bytes);
-}
-
-/** The share of one namespace's keys that each node holds now, and the share that it gains. */
-interface NodeShares {
-  readonly holds: Map<NodeId, number>;
-  readonly gains: Map<NodeId, number>;
-}
-
-function sharesByNamespace(pieces: readonly MovedPiece[]): ReadonlyMap<Namespace, NodeShares> {
-  const shares = new Map<Namespace, NodeShares>();
-  for (const { namespace, share, old, next } of pieces) {
-    const known = shares.get(namespace);
-    const { holds, gains }: NodeShares = known ?? { holds: new Map(), gains: new Map() };
-    shares.set(namespace, { holds, gains });
-    for (const nodeId of old) holds.set(nodeId, (holds.get(nodeId) ?? 0) + share);
-    for (const nodeId of next)
-      if (!old.includes(nodeId)) gains.set(nodeId, (gains.get(nodeId) ?? 0) + share);
-  }
-  return shares;
 }

@@ -1,8 +1,9 @@
 import { leafRunsOf, type LeafRun } from '../../core/hash-tree/leaf-runs.js';
 import type { Namespace, NodeId } from '../../core/metadata/cluster-metadata.js';
 import type { Placement } from '../../core/ring/placement.js';
+import { changedPieces } from '../../core/ring/ring-pieces.js';
 import type { Ring } from '../../core/ring/ring.js';
-import { cutsOf } from '../../core/topology/owner-ranges.js';
+import { perPair } from '../../stdx/per-pair.js';
 
 /** The current and planned rings, with their replica placements. */
 export interface GainView {
@@ -23,10 +24,19 @@ export function gainedRuns(
 ): readonly LeafRun[] {
   const { planned } = view;
   if (planned === undefined) return [];
-  const [now, next] = [view.placementOf(namespace), planned.placementOf(namespace)];
-  return cutsOf(view).flatMap(([start, end]) => {
-    const gains =
-      next.replicaSetOf(start).includes(nodeId) && !now.replicaSetOf(start).includes(nodeId);
-    return gains ? leafRunsOf(start, end) : [];
-  });
+  return (
+    runsByGainer(view.placementOf(namespace), planned.placementOf(namespace)).get(nodeId) ?? []
+  );
 }
+
+const runsByGainer = perPair((now: Placement, next: Placement) => {
+  const runs = new Map<NodeId, LeafRun[]>();
+  for (const { start, end } of changedPieces(now, next))
+    for (const nodeId of next.replicaSetOf(start)) {
+      if (now.replicaSetOf(start).includes(nodeId)) continue;
+      const own = runs.get(nodeId) ?? [];
+      own.push(...leafRunsOf(start, end));
+      runs.set(nodeId, own);
+    }
+  return runs;
+});

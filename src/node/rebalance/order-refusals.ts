@@ -6,7 +6,7 @@ import type {
 } from '../../core/metadata/cluster-metadata.js';
 import { describePlanned } from '../../core/topology/describe-plan.js';
 import { ownerQuorums, type OwnerQuorum } from '../../core/topology/owner-quorums.js';
-import { ownedRanges } from '../../core/topology/owner-ranges.js';
+import { rangesOfOwner } from '../../core/topology/owner-ranges.js';
 import { jobOf, type PlannedChange } from '../../core/topology/topology-plan.js';
 import type { TopologyChange } from '../../core/views/topology-views.js';
 import type { ClusterView } from '../services.js';
@@ -44,7 +44,7 @@ export function refuseOutage(view: ClusterView, name: string, { stateOf }: PlanK
     nodeIds.includes(nodeId) && nodeIds.filter(serves).length < needed;
   const quorumsOf = ownerQuorums(metadata);
   const short = metadata.namespaces.flatMap((namespace) => {
-    const count = ownedRanges(view, namespace).filter(({ owners }) =>
+    const count = rangesOfOwner(view, namespace, nodeId).filter(({ owners }) =>
       quorumsOf(namespace, owners).some(isShort),
     ).length;
     return count === 0 ? [] : [`${count} ranges of ${namespace.name}`];

@@ -7,7 +7,7 @@ import type { PlannedChange } from '../../core/topology/topology-plan.js';
 import type { PlanCheck } from '../../core/views/topology-views.js';
 import type { ClusterView } from '../services.js';
 import { diskChecks } from './disk-checks.js';
-import { moves, piecesOf, type MovedPiece, type PlanKnowledge } from './plan-preview.js';
+import { piecesOf, type MovedPiece, type PlanKnowledge } from './plan-preview.js';
 
 /** The input to the checks that run before a plan starts. */
 export interface CheckedPlan {
@@ -28,7 +28,7 @@ export function checksOf(plan: CheckedPlan, knowledge: PlanKnowledge): readonly 
     ...deadChecks(plan, knowledge),
     ...leaverChecks(plan, knowledge),
     ...maintenanceChecks(plan),
-    quorumCheck(plan, pieces.filter(moves), knowledge),
+    quorumCheck(plan, pieces, knowledge),
     upCheck(plan, knowledge),
     copiesCheck(plan),
     ...nodesChecks(plan),

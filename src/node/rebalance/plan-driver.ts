@@ -8,8 +8,7 @@ import type {
 } from '../../core/metadata/cluster-metadata.js';
 import { isFenced } from '../../core/topology/fencing.js';
 import { forgottenBy, forgottenMembers } from '../../core/topology/forgotten.js';
-import { ownedRanges } from '../../core/topology/owner-ranges.js';
-import { isMovingToken } from '../../core/topology/owners.js';
+import { movingRanges } from '../../core/topology/owner-ranges.js';
 import type { TopologyPlan } from '../../core/topology/topology-plan.js';
 import type { NodeReport } from '../../core/views/node-views.js';
 import type { PlanReport } from '../../core/views/plan-views.js';
@@ -357,8 +356,8 @@ function unfencedOwners(view: ClusterView, does: (nodeId: NodeId) => boolean): r
   const isForgotten = (nodeId: NodeId): boolean => forgotten.has(nodeId);
   const facts = { does, isForgotten, dcOf: (nodeId: NodeId): string => dcs.get(nodeId) ?? '' };
   const lacking = namespaces
-    .flatMap((namespace) => ownedRanges(view, namespace))
-    .filter(({ owners }) => isMovingToken(owners) && !isFenced(owners, facts))
+    .flatMap((namespace) => movingRanges(view, namespace))
+    .filter(({ owners }) => !isFenced(owners, facts))
     .flatMap(({ owners }) => owners.write.filter((id) => !does(id) && !isForgotten(id)));
   return [...new Set(lacking)];
 }

@@ -5,7 +5,7 @@ import type { NodeId } from '../../core/metadata/cluster-metadata.js';
 import type { SlotRun } from '../../core/repair/slot-map.js';
 import { isCovered, isFenced } from '../../core/topology/fencing.js';
 import { forgottenMembers } from '../../core/topology/forgotten.js';
-import { ownedRanges, type OwnedRange } from '../../core/topology/owner-ranges.js';
+import { movingRanges, type OwnedRange } from '../../core/topology/owner-ranges.js';
 import type { Owners } from '../../core/topology/owners.js';
 import type { TopologyPlan } from '../../core/topology/topology-plan.js';
 import type { PlanReport } from '../../core/views/plan-views.js';
@@ -184,7 +184,7 @@ export class PlanFollower {
     const { ownId } = this.#parts;
     const forgotten = forgottenMembers(view.metadata);
     return view.metadata.namespaces
-      .flatMap((namespace) => movingGroups(namespace.id, ownedRanges(view, namespace)))
+      .flatMap((namespace) => movingGroups(namespace.id, movingRanges(view, namespace)))
       .filter((group) => {
         const mover = moverOf(group, forgotten);
         return mover === undefined ? isLead : mover === ownId;

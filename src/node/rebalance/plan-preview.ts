@@ -1,9 +1,8 @@
-import { leafRunsOf, leavesIn } from '../../core/hash-tree/leaf-runs.js';
 import type { Namespace, NodeId } from '../../core/metadata/cluster-metadata.js';
 import { DEFAULT_NAMESPACE } from '../../core/metadata/namespaces.js';
 import { bytesOfRing } from '../../core/ring/bytes-of-ring.js';
-import { SLOT_COUNT } from '../../core/ring/token.js';
-import { cutsOf } from '../../core/topology/owner-ranges.js';
+import { changedPieces, RingPieces } from '../../core/ring/ring-pieces.js';
+import { distanceBetween, RING_SIZE } from '../../core/ring/token.js';
 import type { LivenessState, NodeReport } from '../../core/views/node-views.js';
 import type { PlanNodeView, PlanPreview } from '../../core/views/topology-views.js';
 import type { ClusterView } from '../services.js';
@@ -19,28 +18,22 @@ export interface MovedPiece {
 }
 
 /**
- * Returns the old and new owners of every range in every namespace. The view must have a plan, in
- * any step.
+ * Returns the ranges of every namespace whose owners the plan changes. The view must have a plan,
+ * in any step.
  */
 export function piecesOf(view: ClusterView): readonly MovedPiece[] {
   const { planned } = view;
   if (planned === undefined) return [];
-  const cuts = cutsOf(view);
   return view.metadata.namespaces.flatMap((namespace) => {
     const now = view.placementOf(namespace);
     const next = planned.placementOf(namespace);
-    return cuts.map(([start, end]) => ({
+    return changedPieces(now, next).map(({ start, end }) => ({
       namespace,
-      share: leavesIn(leafRunsOf(start, end)) / SLOT_COUNT,
+      share: distanceBetween(start, end) / RING_SIZE,
       old: now.replicaSetOf(start),
       next: next.replicaSetOf(start),
     }));
   });
-}
-
-/** Whether the plan changes a range's owners. */
-export function moves({ old, next }: MovedPiece): boolean {
-  return old.length !== next.length || next.some((nodeId) => !old.includes(nodeId));
 }
 
 /** Whether a range gains an owner, so that its data must be copied. */
@@ -60,9 +53,13 @@ export function previewOf(
   { reports, stateOf }: PlanKnowledge,
 ): Omit<PlanPreview, 'checks'> {
   const pieces = piecesOf(view);
-  const own = pieces.filter(({ namespace }) => namespace.id === DEFAULT_NAMESPACE.id);
+  const { namespaces } = view.metadata;
+  const usual = namespaces.find(({ id }) => id === DEFAULT_NAMESPACE.id) ?? DEFAULT_NAMESPACE;
+  const { holds } = view.placementOf(usual).shares();
+  const after = (view.planned ?? view).placementOf(usual).shares();
+  const gained = gainedShares(pieces.filter(({ namespace }) => namespace === usual));
   const kept = [...reports].map(([nodeId, { loadBytes }]) => ({
-    holds: shareOf(own, ({ old }) => old.includes(nodeId)),
+    holds: holds.get(nodeId) ?? 0,
     loadBytes,
   }));
   // An unopened cluster has no data to move, only store overhead.
@@ -71,14 +68,14 @@ export function previewOf(
   const nodes = view.metadata.members
     .filter(({ state }) => state !== 'removed')
     .map(({ nodeId, name, state }): PlanNodeView => {
-      const gains = shareOf(own, ({ old, next }) => next.includes(nodeId) && !old.includes(nodeId));
+      const gains = gained.get(nodeId) ?? 0;
       const report = reports.get(nodeId);
       return {
         node: name,
         membership: state,
         liveness: stateOf(nodeId),
-        holds: shareOf(own, ({ old }) => old.includes(nodeId)),
-        holdsAfter: shareOf(own, ({ next }) => next.includes(nodeId)),
+        holds: holds.get(nodeId) ?? 0,
+        holdsAfter: after.holds.get(nodeId) ?? 0,
         gains,
         gainsBytes: Math.round(gains * density),
         loadBytes: report?.loadBytes,
@@ -89,8 +86,8 @@ export function previewOf(
   const movedBytes = nodes.reduce((sum, { gainsBytes }) => sum + gainsBytes, 0);
   const most = nodes.reduce((bytes, { gainsBytes }) => Math.max(bytes, gainsBytes), 0);
   return {
-    ranges: pieces.length,
-    movingRanges: pieces.filter(moves).length,
+    ranges: RingPieces.of(view.ring, view.planned?.ring).size * namespaces.length,
+    movingRanges: pieces.length,
     copiedRanges: hasData ? pieces.filter(isCopied).length : 0,
     movedBytes,
     // Nodes receive their ranges in parallel.
@@ -99,6 +96,11 @@ export function previewOf(
   };
 }
 
-function shareOf(pieces: readonly MovedPiece[], has: (piece: MovedPiece) => boolean): number {
-  return pieces.reduce((sum, piece) => (has(piece) ? sum + piece.share : sum), 0);
+/** Returns the share of the ring that each node gains through these ranges of one namespace. */
+export function gainedShares(pieces: readonly MovedPiece[]): ReadonlyMap<NodeId, number> {
+  const gains = new Map<NodeId, number>();
+  for (const { share, old, next } of pieces)
+    for (const nodeId of next)
+      if (!old.includes(nodeId)) gains.set(nodeId, (gains.get(nodeId) ?? 0) + share);
+  return gains;
 }

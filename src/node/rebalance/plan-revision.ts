@@ -1,7 +1,8 @@
 import { leafRunsOf, type LeafRun } from '../../core/hash-tree/leaf-runs.js';
 import type { ChangeOf, Namespace, NodeId } from '../../core/metadata/cluster-metadata.js';
 import { forgottenNextOwners, revisePlan } from '../../core/topology/forget-entries.js';
-import { ownedRanges } from '../../core/topology/owner-ranges.js';
+import { movingRanges, rangesWithin } from '../../core/topology/owner-ranges.js';
+import { perView } from '../../core/topology/per-view.js';
 import { clusterViewOf } from '../metadata/cluster-view.js';
 import type { ClusterView } from '../services.js';
 import { keepsReplicas } from './check-replicas-remain.js';
@@ -29,23 +30,34 @@ export function revisedRuns(
   namespace: Namespace,
   nodeId: NodeId,
 ): readonly LeafRun[] {
-  const revised = revisionOf(view)?.view;
-  if (revised === undefined) return [];
-  // A revision only removes tokens, so each current range lies within one revised range.
-  return ownedRanges(view, namespace).flatMap(({ start, end, owners }) =>
-    !owners.write.includes(nodeId) && revised.ownersOf(namespace, start).write.includes(nodeId)
-      ? leafRunsOf(start, end)
-      : [],
-  );
+  return runsByGainer(view, namespace).get(nodeId) ?? [];
 }
 
-function findRevision({ metadata }: ClusterView): Revision | undefined {
+const runsByGainer = perView((view: ClusterView, namespace) => {
+  const runs = new Map<NodeId, LeafRun[]>();
+  const revised = revisionOf(view)?.view;
+  if (revised === undefined) return runs;
+  // Only a range that moves under the revised plan can have a new writer. A revision only removes
+  // tokens, so each current range lies within one revised range.
+  const ranges = rangesWithin(view, namespace, movingRanges(revised, namespace));
+  for (const { start, end, owners } of ranges)
+    for (const nodeId of revised.ownersOf(namespace, start).write) {
+      if (owners.write.includes(nodeId)) continue;
+      const own = runs.get(nodeId) ?? [];
+      own.push(...leafRunsOf(start, end));
+      runs.set(nodeId, own);
+    }
+  return runs;
+});
+
+function findRevision(view: ClusterView): Revision | undefined {
+  const { metadata } = view;
   const { plan } = metadata;
   if (plan?.step !== 'write-both') return undefined;
   for (const without of forgottenNextOwners(metadata)) {
     const entry = { kind: 'revise-plan', plan: plan.id, without } as const;
     const after = revisePlan(metadata, entry);
-    if (keepsReplicas(after)) return { entry, view: clusterViewOf(after) };
+    if (keepsReplicas(after)) return { entry, view: clusterViewOf(after, view) };
   }
   return undefined;
 }

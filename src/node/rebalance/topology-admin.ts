@@ -231,7 +231,7 @@ export class TopologyAdmin {
     const current = this.#current();
     if (state.plan !== undefined && state === current.metadata) return current;
     const plan = { id: 0, step: 'prepare', stepEpoch: 0, changes, paused: false } as const;
-    return clusterViewOf({ ...state, plan: state.plan ?? plan });
+    return clusterViewOf({ ...state, plan: state.plan ?? plan }, current);
   }
 
   #current(): ClusterView {

@@ -1,8 +1,9 @@
 import { leafRunsOf, type LeafRun } from '../../core/hash-tree/leaf-runs.js';
 import type { ClusterMetadata, Namespace, NodeId } from '../../core/metadata/cluster-metadata.js';
-import { ownedRanges, type OwnedRange, type RangeView } from '../../core/topology/owner-ranges.js';
-import { isMovingToken, type Owners } from '../../core/topology/owners.js';
-import { perView } from '../../core/topology/per-view.js';
+import { RingPieces, type RingPiece } from '../../core/ring/ring-pieces.js';
+import { RING_SIZE, SLOT_SIZE } from '../../core/ring/token.js';
+import type { OwnedRange, RangeView } from '../../core/topology/owner-ranges.js';
+import { isMovingToken, type OwnerMap, type Owners } from '../../core/topology/owners.js';
 import { utf8Encode } from '../../stdx/bytes.js';
 import { murmur3_x86_32 } from '../../stdx/murmur3.js';
 
@@ -38,6 +39,9 @@ interface OpenGroup extends Omit<RepairGroup, 'namespace'> {
   ranges: number;
 }
 
+/** The latest groups of each owner map, which namespaces with equal replication share. */
+const latest = new WeakMap<OwnerMap, { owner: NodeId | undefined; groups: readonly OpenGroup[] }>();
+
 /**
  * Groups a namespace's slots by owners, in ring order. The owners of a moving slot are all its
  * write targets.
@@ -47,9 +51,19 @@ export function repairGroups(
   namespace: Namespace,
   { owner, within }: GroupScope,
 ): readonly RepairGroup[] {
+  const map = view.ownerMapOf(namespace);
+  const known = within === undefined ? latest.get(map) : undefined;
+  const isKnown = known !== undefined && known.owner === owner;
+  const groups = isKnown ? known.groups : groupsOf(map, { owner, within });
+  if (within === undefined) latest.set(map, { owner, groups });
+  return groups.map((group) => ({ namespace: namespace.id, ...group }));
+}
+
+function groupsOf(map: OwnerMap, { owner, within }: GroupScope): readonly OpenGroup[] {
   const open = new Map<string, OpenGroup>();
   const groups: OpenGroup[] = [];
-  for (const { start, end, owners: held } of repairRanges(view, namespace)) {
+  const parts = rangesFor(map, { owner, within }).flatMap((range) => partsOf(map, range));
+  for (const { start, end, owners: held } of parts) {
     if (owner !== undefined && !held.write.includes(owner)) continue;
     const runs = cutTo(leafRunsOf(start, end), within);
     if (runs.length === 0) continue;
@@ -65,7 +79,7 @@ export function repairGroups(
     group.runs.push(...runs);
     group.ranges += 1;
   }
-  return groups.map((group) => ({ namespace: namespace.id, ...group }));
+  return groups;
 }
 
 /**
@@ -114,25 +128,37 @@ function cutTo(
   );
 }
 
+/** Looks up the ranges of the current ring that may have slots in the scope, in ring order. */
+function rangesFor({ now, planned }: OwnerMap, scope: GroupScope): readonly RingPiece[] {
+  const { owner, within } = scope;
+  const ranges = RingPieces.of(now.ring);
+  if (within !== undefined)
+    return ranges.within(
+      within.map(({ from, to }) => ({
+        start: from * SLOT_SIZE,
+        end: (to * SLOT_SIZE) % RING_SIZE,
+      })),
+    );
+  if (owner === undefined) return ranges.all();
+  return ranges.within([...now.rangesOf(owner), ...(planned?.placement.rangesOf(owner) ?? [])]);
+}
+
 /**
- * Returns the current ring's ranges in order, split where parts of a range move differently. A
- * rebalance plan has no effect during `prepare`, or on ranges it does not change.
+ * Splits a range where its parts move differently. A plan has no effect during `prepare`, or on
+ * ranges it does not change.
  */
-const repairRanges = perView((view: RangeView, namespace): readonly OwnedRange[] => {
-  const pieces = ownedRanges(view, namespace);
-  if (view.planned === undefined) return pieces;
-  const starts = new Set(view.ring.ranges().map(({ start }) => start));
-  // Start at a range boundary, so that the parts of the wrapping range come last.
-  const first = pieces.findIndex(({ start }) => starts.has(start));
-  const ranges: OwnedRange[] = [];
-  for (const piece of [...pieces.slice(first), ...pieces.slice(0, first)]) {
-    const before = ranges.at(-1);
-    if (before === undefined || starts.has(piece.start) || !isAlike(before.owners, piece.owners))
-      ranges.push(piece);
-    else ranges[ranges.length - 1] = { ...before, end: piece.end };
+function partsOf(map: OwnerMap, range: RingPiece): readonly OwnedRange[] {
+  const pieces = map.pieces();
+  const parts: OwnedRange[] = [];
+  for (const index of pieces.overlapping(range)) {
+    const { start, end } = pieces.at(index);
+    const owners = map.ownersOf(start);
+    const before = parts.at(-1);
+    if (before === undefined || !isAlike(before.owners, owners)) parts.push({ start, end, owners });
+    else parts[parts.length - 1] = { ...before, end };
   }
-  return ranges;
-});
+  return parts;
+}
 
 /** Whether two parts of a range move in the same way, or neither moves. */
 function isAlike(a: Owners, b: Owners): boolean {

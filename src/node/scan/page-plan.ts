@@ -1,8 +1,8 @@
 import { KvError } from '../../core/errors.js';
 import type { Namespace, NodeId } from '../../core/metadata/cluster-metadata.js';
 import type { SlotRun } from '../../core/repair/slot-map.js';
+import type { RingPieces } from '../../core/ring/ring-pieces.js';
 import { SLOT_COUNT, SLOT_SIZE, slotOf } from '../../core/ring/token.js';
-import { ownedRanges, type OwnedRange } from '../../core/topology/owner-ranges.js';
 import { describeNeed, findUnavailable, unavailable } from '../coordinator/explain.js';
 import type { PlannedRequest, ReplicaPlanCache } from '../coordinator/replica-plan-cache.js';
 import type { ReplicaRouter } from '../coordinator/replica-router.js';
@@ -32,7 +32,7 @@ type Quorums = Pick<PlannedRequest, 'plan' | 'requirement' | 'preferred'>;
  * @throws KvError if the first range cannot meet the level
  */
 export function planPage(order: PlanOrder, wanted: SlotRun): PagePlan {
-  const ranges = ownedRanges(order.plans.view, order.namespace);
+  const ranges = order.plans.view.ownerMapOf(order.namespace).pieces();
   const runs = new Map<NodeId, SlotRun[]>();
   let from = wanted.from;
   while (from < wanted.to) {
@@ -61,14 +61,9 @@ function hasRoom(runs: PagePlan['runs'], chosen: readonly NodeId[]): boolean {
 }
 
 /** Returns the first slot after `slot` at which a range starts, or the end of the ring. */
-function endOfRange(ranges: readonly OwnedRange[], slot: number): number {
-  let [low, high] = [0, ranges.length];
-  while (low < high) {
-    const middle = (low + high) >>> 1;
-    if (slotOf(ranges[middle]!.start) > slot) high = middle;
-    else low = middle + 1;
-  }
-  return low === ranges.length ? SLOT_COUNT : slotOf(ranges[low]!.start);
+function endOfRange(ranges: RingPieces, slot: number): number {
+  const end = slotOf(ranges.at(ranges.indexOf(slot * SLOT_SIZE)).end);
+  return end > slot ? end : SLOT_COUNT;
 }
 
 /** Picks the nearest replicas that meet the requirement of a read of this token. */
