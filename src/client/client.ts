@@ -14,7 +14,7 @@ import type { NamespacesView } from '../core/views/namespace-views.js';
 import type { NodeDetailView } from '../core/views/node-views.js';
 import type { RepairAnswer } from '../core/views/repair-views.js';
 import type { OwnersQuery, OwnersView, RingView } from '../core/views/ring-views.js';
-import type { StatusView } from '../core/views/status-views.js';
+import type { StatusQuery, StatusView } from '../core/views/status-views.js';
 import { formatAddress } from '../stdx/address.js';
 import { readU32be } from '../stdx/bytes.js';
 import { AnswerOrder } from './answer-order.js';
@@ -347,8 +347,9 @@ export class KvClient {
     return this.#pin.endpoints.filter((endpoint) => !this.#pin.isStranger(endpoint));
   }
 
-  async status(): Promise<StatusView> {
-    const view = await this.#askOwn((node, ms) => node.status(ms));
+  async status(query: StatusQuery = {}): Promise<StatusView> {
+    this.#check(query, { complete: FLAG, about: TEXT });
+    const view = await this.#askOwn((node, ms) => node.status(ms, query));
     this.#nodes.learn(view.nodes);
     return view;
   }

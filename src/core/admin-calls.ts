@@ -2,7 +2,7 @@ import type { RestoreCalls } from './restore/restore-calls.js';
 import type { AuditChange, AuditPage, AuditQuery, AuditSettingView } from './views/audit-views.js';
 import type { BackupAnswer, BackupCall } from './views/backup-views.js';
 import type { DescribeView } from './views/describe-views.js';
-import type { EventView, WatchTick } from './views/event-views.js';
+import type { EventsQuery, EventView, WatchTick } from './views/event-views.js';
 import type { GossipView } from './views/gossip-views.js';
 import type { HintsAction, HintsDone } from './views/hint-views.js';
 import type { NamespaceChange, NamespaceChanged, NamespacesView } from './views/namespace-views.js';
@@ -10,7 +10,7 @@ import type { DrainView, NodeDetailView } from './views/node-views.js';
 import type { RepairAnswer, RepairCall } from './views/repair-views.js';
 import type { OwnersQuery, OwnersView, RingView } from './views/ring-views.js';
 import type { SecurityCalls } from './views/security-views.js';
-import type { StatusView } from './views/status-views.js';
+import type { StatusQuery, StatusView } from './views/status-views.js';
 import type {
   StorageJobRequest,
   StorageJobView,
@@ -27,14 +27,14 @@ export interface AdminCalls {
   /** Absent if the transport cannot restore backups. These calls cannot be forwarded. */
   readonly restore?: RestoreCalls;
   describe(timeoutMs: number): Promise<DescribeView>;
-  status(timeoutMs: number): Promise<StatusView>;
+  status(timeoutMs: number, query?: StatusQuery): Promise<StatusView>;
   ring(options: { readonly all: boolean }, timeoutMs: number): Promise<RingView>;
   /** Plans, starts, shows or cancels repairs driven by the receiving node. */
   repair(call: RepairCall, timeoutMs: number): Promise<RepairAnswer>;
   owners(key: Uint8Array, options: OwnersQuery, timeoutMs: number): Promise<OwnersView>;
   gossip(timeoutMs: number): Promise<GossipView>;
   node(name: string, timeoutMs: number): Promise<NodeDetailView>;
-  events(options: { readonly limit: number }, timeoutMs: number): Promise<readonly EventView[]>;
+  events(options: EventsQuery, timeoutMs: number): Promise<readonly EventView[]>;
   /**
    * Acts on the hints stored by the receiving node. An empty target selects all nodes that missed
    * writes.

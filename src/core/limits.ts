@@ -43,6 +43,8 @@ export const LIMITS = {
   frameFields: 16_384,
   /** gRPC's own receive limit, kept at its default. */
   grpcReceiveBytes: 4 * 1024 * 1024,
+  /** Receive limit for admin responses, some of which have a row per member or range. */
+  adminReceiveBytes: (16 + 2) * 1024 * 1024,
   /**
    * Receive limit of the peer listener. Repair never splits a record, and sends one that exceeds
    * the batch size alone.

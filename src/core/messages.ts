@@ -247,11 +247,19 @@ export type MetaRequest =
       readonly authenticate?: (() => KvError | undefined) | undefined;
     }
   /** Requests the receiver's report, to build a cluster-wide view. */
-  | { readonly kind: 'report' }
+  | { readonly kind: 'report'; readonly brief?: BriefRequest | undefined }
   /** Asks the receiver to dial these nodes over TLS. Requires the `security` feature. */
   | { readonly kind: 'tls-check'; readonly nodeIds: readonly NodeId[] }
   /** A forwarded admin call. Requires wire version `ADMIN_CALLS_SINCE`. */
   | { readonly kind: 'admin'; readonly call: AdminCall };
+
+/** Asks for a report whose size does not grow with the cluster. Older nodes ignore it. */
+export interface BriefRequest {
+  /** Identifies the sender's list of members. */
+  readonly membersHash: number;
+  /** Nodes whose sightings and hints the report must list. */
+  readonly about: readonly NodeId[];
+}
 
 /** An admin API call, in the encoding that clients use. */
 export interface AdminCall {
@@ -283,7 +291,12 @@ export type MetaReply =
       readonly entries: readonly MetadataEntry[];
     }
   | { readonly kind: 'joined'; readonly clusterId: string; readonly epoch: number }
-  | { readonly kind: 'report'; readonly report: NodeReport }
+  | {
+      readonly kind: 'report';
+      readonly report: NodeReport;
+      /** With a brief report: the packed liveness of each member, if both nodes have the same. */
+      readonly liveness?: Uint8Array | undefined;
+    }
   | ({ readonly kind: 'tls-checked' } & TlsCheck)
   | { readonly kind: 'admin'; readonly response: Uint8Array }
   | { readonly kind: 'ok' };

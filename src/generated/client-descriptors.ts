@@ -845,9 +845,11 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
           name: "TickRequest",
           field: [
             {"name":"after_event","number":1,"label":"LABEL_OPTIONAL","type":"TYPE_UINT64","oneofIndex":0,"jsonName":"afterEvent","proto3Optional":true},
+            {"name":"brief","number":2,"label":"LABEL_OPTIONAL","type":"TYPE_BOOL","oneofIndex":1,"jsonName":"brief","proto3Optional":true},
           ],
           oneofDecl: [
             {"name":"_after_event"},
+            {"name":"_brief"},
           ],
         },
         {
@@ -877,7 +879,17 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"body"},
           ],
         },
-        {"name":"DescribeRequest"},
+        {
+          name: "DescribeRequest",
+          field: [
+            {"name":"known_cluster_id","number":1,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","oneofIndex":0,"jsonName":"knownClusterId","proto3Optional":true},
+            {"name":"known_epoch","number":2,"label":"LABEL_OPTIONAL","type":"TYPE_UINT64","oneofIndex":1,"jsonName":"knownEpoch","proto3Optional":true},
+          ],
+          oneofDecl: [
+            {"name":"_known_cluster_id"},
+            {"name":"_known_epoch"},
+          ],
+        },
         {
           name: "DescribeResponse",
           field: [
@@ -894,10 +906,12 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"namespaces","number":11,"label":"LABEL_REPEATED","type":"TYPE_MESSAGE","typeName":".kv.v1.DescribedNamespace","jsonName":"namespaces"},
             {"name":"formats","number":12,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.Formats","oneofIndex":0,"jsonName":"formats","proto3Optional":true},
             {"name":"at_ms","number":13,"label":"LABEL_OPTIONAL","type":"TYPE_UINT64","oneofIndex":1,"jsonName":"atMs","proto3Optional":true},
+            {"name":"tokens_omitted","number":20,"label":"LABEL_OPTIONAL","type":"TYPE_BOOL","oneofIndex":2,"jsonName":"tokensOmitted","proto3Optional":true},
           ],
           oneofDecl: [
             {"name":"_formats"},
             {"name":"_at_ms"},
+            {"name":"_tokens_omitted"},
           ],
         },
         {
@@ -949,7 +963,17 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"planned_tokens","number":13,"label":"LABEL_REPEATED","type":"TYPE_UINT32","jsonName":"plannedTokens"},
           ],
         },
-        {"name":"StatusRequest"},
+        {
+          name: "StatusRequest",
+          field: [
+            {"name":"brief","number":1,"label":"LABEL_OPTIONAL","type":"TYPE_BOOL","oneofIndex":0,"jsonName":"brief","proto3Optional":true},
+            {"name":"about","number":2,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","oneofIndex":1,"jsonName":"about","proto3Optional":true},
+          ],
+          oneofDecl: [
+            {"name":"_brief"},
+            {"name":"_about"},
+          ],
+        },
         {
           name: "StatusResponse",
           field: [
@@ -1090,30 +1114,32 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"queued_bytes","number":22,"label":"LABEL_OPTIONAL","type":"TYPE_UINT64","jsonName":"queuedBytes"},
             {"name":"gossip_round","number":23,"label":"LABEL_OPTIONAL","type":"TYPE_UINT64","jsonName":"gossipRound"},
             {"name":"sightings","number":24,"label":"LABEL_REPEATED","type":"TYPE_MESSAGE","typeName":".kv.v1.Sighting","jsonName":"sightings"},
+            {"name":"unlisted","number":70,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.Unlisted","oneofIndex":2,"jsonName":"unlisted","proto3Optional":true},
             {"name":"writes_refused","number":27,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"writesRefused"},
             {"name":"hints","number":25,"label":"LABEL_REPEATED","type":"TYPE_MESSAGE","typeName":".kv.v1.KeptHints","jsonName":"hints"},
             {"name":"repair_marked_slots","number":26,"label":"LABEL_OPTIONAL","type":"TYPE_UINT64","jsonName":"repairMarkedSlots"},
-            {"name":"repair_oldest_age_ms","number":28,"label":"LABEL_OPTIONAL","type":"TYPE_DOUBLE","oneofIndex":2,"jsonName":"repairOldestAgeMs","proto3Optional":true},
+            {"name":"repair_oldest_age_ms","number":28,"label":"LABEL_OPTIONAL","type":"TYPE_DOUBLE","oneofIndex":3,"jsonName":"repairOldestAgeMs","proto3Optional":true},
             {"name":"repair_cycle_ms","number":29,"label":"LABEL_OPTIONAL","type":"TYPE_DOUBLE","jsonName":"repairCycleMs"},
-            {"name":"recovery","number":30,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.Recovery","oneofIndex":3,"jsonName":"recovery","proto3Optional":true},
-            {"name":"damage","number":31,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.Damage","oneofIndex":4,"jsonName":"damage","proto3Optional":true},
-            {"name":"plan_report","number":32,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.PlanReport","oneofIndex":5,"jsonName":"planReport","proto3Optional":true},
-            {"name":"plan_waits_for","number":33,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","oneofIndex":6,"jsonName":"planWaitsFor","proto3Optional":true},
+            {"name":"recovery","number":30,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.Recovery","oneofIndex":4,"jsonName":"recovery","proto3Optional":true},
+            {"name":"damage","number":31,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.Damage","oneofIndex":5,"jsonName":"damage","proto3Optional":true},
+            {"name":"plan_report","number":32,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.PlanReport","oneofIndex":6,"jsonName":"planReport","proto3Optional":true},
+            {"name":"plan_waits_for","number":33,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","oneofIndex":7,"jsonName":"planWaitsFor","proto3Optional":true},
             {"name":"drained","number":34,"label":"LABEL_OPTIONAL","type":"TYPE_BOOL","jsonName":"drained"},
-            {"name":"plan_stalled_ms","number":35,"label":"LABEL_OPTIONAL","type":"TYPE_DOUBLE","oneofIndex":7,"jsonName":"planStalledMs","proto3Optional":true},
-            {"name":"hints_recovered","number":36,"label":"LABEL_OPTIONAL","type":"TYPE_BOOL","oneofIndex":8,"jsonName":"hintsRecovered","proto3Optional":true},
-            {"name":"disk_bytes","number":37,"label":"LABEL_OPTIONAL","type":"TYPE_UINT64","oneofIndex":9,"jsonName":"diskBytes","proto3Optional":true},
-            {"name":"log","number":38,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.ValueLog","oneofIndex":10,"jsonName":"log","proto3Optional":true},
-            {"name":"keys_with_siblings","number":39,"label":"LABEL_OPTIONAL","type":"TYPE_UINT64","oneofIndex":11,"jsonName":"keysWithSiblings","proto3Optional":true},
-            {"name":"security","number":40,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.SecurityReport","oneofIndex":12,"jsonName":"security","proto3Optional":true},
-            {"name":"audit_problem","number":41,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","oneofIndex":13,"jsonName":"auditProblem","proto3Optional":true},
-            {"name":"usage","number":42,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.Usage","oneofIndex":14,"jsonName":"usage","proto3Optional":true},
-            {"name":"disk_reserve_bytes","number":45,"label":"LABEL_OPTIONAL","type":"TYPE_UINT64","oneofIndex":15,"jsonName":"diskReserveBytes","proto3Optional":true},
+            {"name":"plan_stalled_ms","number":35,"label":"LABEL_OPTIONAL","type":"TYPE_DOUBLE","oneofIndex":8,"jsonName":"planStalledMs","proto3Optional":true},
+            {"name":"hints_recovered","number":36,"label":"LABEL_OPTIONAL","type":"TYPE_BOOL","oneofIndex":9,"jsonName":"hintsRecovered","proto3Optional":true},
+            {"name":"disk_bytes","number":37,"label":"LABEL_OPTIONAL","type":"TYPE_UINT64","oneofIndex":10,"jsonName":"diskBytes","proto3Optional":true},
+            {"name":"log","number":38,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.ValueLog","oneofIndex":11,"jsonName":"log","proto3Optional":true},
+            {"name":"keys_with_siblings","number":39,"label":"LABEL_OPTIONAL","type":"TYPE_UINT64","oneofIndex":12,"jsonName":"keysWithSiblings","proto3Optional":true},
+            {"name":"security","number":40,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.SecurityReport","oneofIndex":13,"jsonName":"security","proto3Optional":true},
+            {"name":"audit_problem","number":41,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","oneofIndex":14,"jsonName":"auditProblem","proto3Optional":true},
+            {"name":"usage","number":42,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.Usage","oneofIndex":15,"jsonName":"usage","proto3Optional":true},
+            {"name":"disk_reserve_bytes","number":45,"label":"LABEL_OPTIONAL","type":"TYPE_UINT64","oneofIndex":16,"jsonName":"diskReserveBytes","proto3Optional":true},
             {"name":"pinned","number":46,"label":"LABEL_REPEATED","type":"TYPE_MESSAGE","typeName":".kv.v1.PinnedSpace","jsonName":"pinned"},
           ],
           oneofDecl: [
             {"name":"_clock_offset_ms"},
             {"name":"_disk_free_bytes"},
+            {"name":"_unlisted"},
             {"name":"_repair_oldest_age_ms"},
             {"name":"_recovery"},
             {"name":"_damage"},
@@ -1128,6 +1154,14 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"_audit_problem"},
             {"name":"_usage"},
             {"name":"_disk_reserve_bytes"},
+          ],
+        },
+        {
+          name: "Unlisted",
+          field: [
+            {"name":"hint_targets","number":1,"label":"LABEL_OPTIONAL","type":"TYPE_UINT32","jsonName":"hintTargets"},
+            {"name":"hints","number":2,"label":"LABEL_OPTIONAL","type":"TYPE_UINT64","jsonName":"hints"},
+            {"name":"hint_bytes","number":3,"label":"LABEL_OPTIONAL","type":"TYPE_UINT64","jsonName":"hintBytes"},
           ],
         },
         {
@@ -1282,9 +1316,18 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"node","number":3,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","oneofIndex":0,"jsonName":"node","proto3Optional":true},
             {"name":"message","number":4,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"message"},
             {"name":"hints","number":5,"label":"LABEL_REPEATED","type":"TYPE_STRING","jsonName":"hints"},
+            {"name":"host","number":6,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.AlertHost","oneofIndex":1,"jsonName":"host","proto3Optional":true},
           ],
           oneofDecl: [
             {"name":"_node"},
+            {"name":"_host"},
+          ],
+        },
+        {
+          name: "AlertHost",
+          field: [
+            {"name":"name","number":1,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","jsonName":"name"},
+            {"name":"nodes","number":2,"label":"LABEL_REPEATED","type":"TYPE_STRING","jsonName":"nodes"},
           ],
         },
         {
@@ -1408,7 +1451,15 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"_set_checksum"},
           ],
         },
-        {"name":"GossipRequest"},
+        {
+          name: "GossipRequest",
+          field: [
+            {"name":"brief","number":1,"label":"LABEL_OPTIONAL","type":"TYPE_BOOL","oneofIndex":0,"jsonName":"brief","proto3Optional":true},
+          ],
+          oneofDecl: [
+            {"name":"_brief"},
+          ],
+        },
         {
           name: "GossipResponse",
           field: [
@@ -1420,6 +1471,14 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"ring","number":6,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.GossipRing","jsonName":"ring"},
             {"name":"nodes","number":7,"label":"LABEL_REPEATED","type":"TYPE_MESSAGE","typeName":".kv.v1.GossipNode","jsonName":"nodes"},
             {"name":"observers","number":8,"label":"LABEL_REPEATED","type":"TYPE_MESSAGE","typeName":".kv.v1.Observer","jsonName":"observers"},
+            {"name":"groups","number":9,"label":"LABEL_REPEATED","type":"TYPE_MESSAGE","typeName":".kv.v1.ObserverGroup","jsonName":"groups"},
+          ],
+        },
+        {
+          name: "ObserverGroup",
+          field: [
+            {"name":"observers","number":1,"label":"LABEL_REPEATED","type":"TYPE_STRING","jsonName":"observers"},
+            {"name":"liveness","number":2,"label":"LABEL_OPTIONAL","type":"TYPE_BYTES","jsonName":"liveness"},
           ],
         },
         {
@@ -1585,11 +1644,15 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
             {"name":"liveness","number":2,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","oneofIndex":0,"jsonName":"liveness","proto3Optional":true},
             {"name":"phi","number":3,"label":"LABEL_OPTIONAL","type":"TYPE_DOUBLE","oneofIndex":1,"jsonName":"phi","proto3Optional":true},
             {"name":"heartbeat_age_ms","number":4,"label":"LABEL_OPTIONAL","type":"TYPE_DOUBLE","oneofIndex":2,"jsonName":"heartbeatAgeMs","proto3Optional":true},
+            {"name":"round_trip_ms","number":5,"label":"LABEL_OPTIONAL","type":"TYPE_DOUBLE","oneofIndex":3,"jsonName":"roundTripMs","proto3Optional":true},
+            {"name":"reason","number":6,"label":"LABEL_OPTIONAL","type":"TYPE_STRING","oneofIndex":4,"jsonName":"reason","proto3Optional":true},
           ],
           oneofDecl: [
             {"name":"_liveness"},
             {"name":"_phi"},
             {"name":"_heartbeat_age_ms"},
+            {"name":"_round_trip_ms"},
+            {"name":"_reason"},
           ],
         },
         {
@@ -1603,6 +1666,19 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
           name: "EventsRequest",
           field: [
             {"name":"limit","number":1,"label":"LABEL_OPTIONAL","type":"TYPE_UINT32","jsonName":"limit"},
+            {"name":"selection","number":2,"label":"LABEL_OPTIONAL","type":"TYPE_MESSAGE","typeName":".kv.v1.EventSelection","oneofIndex":0,"jsonName":"selection","proto3Optional":true},
+          ],
+          oneofDecl: [
+            {"name":"_selection"},
+          ],
+        },
+        {
+          name: "EventSelection",
+          field: [
+            {"name":"limit","number":1,"label":"LABEL_OPTIONAL","type":"TYPE_UINT32","jsonName":"limit"},
+            {"name":"since_ms","number":2,"label":"LABEL_OPTIONAL","type":"TYPE_DOUBLE","jsonName":"sinceMs"},
+            {"name":"severities","number":3,"label":"LABEL_REPEATED","type":"TYPE_STRING","jsonName":"severities"},
+            {"name":"kinds","number":4,"label":"LABEL_REPEATED","type":"TYPE_STRING","jsonName":"kinds"},
           ],
         },
         {
@@ -2064,6 +2140,10 @@ export const CLIENT_DESCRIPTORS: JsonValue = {
           name: "WatchRequest",
           field: [
             {"name":"interval_ms","number":1,"label":"LABEL_OPTIONAL","type":"TYPE_UINT32","jsonName":"intervalMs"},
+            {"name":"brief","number":2,"label":"LABEL_OPTIONAL","type":"TYPE_BOOL","oneofIndex":0,"jsonName":"brief","proto3Optional":true},
+          ],
+          oneofDecl: [
+            {"name":"_brief"},
           ],
         },
         {

@@ -1,5 +1,6 @@
 import { refusesIdentity, type KvError } from '../core/errors.js';
 import type {
+  BriefRequest,
   ControlReply,
   ControlRequest,
   DataReply,
@@ -8,7 +9,6 @@ import type {
   MetaRequest,
 } from '../core/messages.js';
 import type { RepairReply, RepairRequest } from '../core/repair/repair-messages.js';
-import type { NodeReport } from '../core/views/node-views.js';
 import type { DataCall, PeerAddress, PeerHandler } from '../env/transport.js';
 import { formatAddress } from '../stdx/address.js';
 import type { Departure } from './identity/departure.js';
@@ -27,7 +27,7 @@ export interface DispatchParts {
   readonly repair: RepairReplica;
   readonly readiness: Readiness;
   readonly events: EventSink;
-  readonly report: () => NodeReport;
+  readonly report: (brief: BriefRequest | undefined) => MetaReply;
   readonly security: Pick<SecurityAdmin, 'check'>;
   readonly answerAdmin: AnswerAdminCall;
   /** Validates each peer's hello and requests. */
@@ -70,7 +70,7 @@ export class Dispatch implements PeerHandler {
     const history = 'history' in request ? request.history : undefined;
     const refusal = this.#parts.admission.admitRequest(from, request.kind, history);
     if (refusal !== undefined) throw refusal;
-    if (request.kind === 'report') return { kind: 'report', report: this.#parts.report() };
+    if (request.kind === 'report') return this.#parts.report(request.brief);
     if (request.kind === 'tls-check')
       return { kind: 'tls-checked', ...(await this.#parts.security.check(request.nodeIds)) };
     if (request.kind === 'admin')

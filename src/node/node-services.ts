@@ -3,6 +3,7 @@ import type { ClientLoad } from '../core/repair/repair-messages.js';
 import type { NodeDetailView } from '../core/views/node-views.js';
 import { AdminForwarder } from './admin/admin-forwarder.js';
 import { AdminService } from './admin/admin-service.js';
+import { reportReply } from './admin/brief-report.js';
 import { reporter } from './admin/node-report.js';
 import { AdmittedReplica } from './admission/admitted-replica.js';
 import { ByteBudget } from './admission/byte-budget.js';
@@ -95,7 +96,7 @@ export function wireServices(foundation: NodeFoundation): NodeServices {
   const dispatch = new Dispatch({
     ...common,
     ...cluster,
-    report,
+    report: (brief) => reportReply({ ...parts, report }, brief),
     replica: new AdmittedReplica(replica, budget),
     repair: repair.replica,
     onRefused: end,

@@ -9,7 +9,7 @@ import type {
 } from '../core/views/audit-views.js';
 import type { BackupAnswer, BackupCall } from '../core/views/backup-views.js';
 import type { DescribeView } from '../core/views/describe-views.js';
-import type { EventView, WatchTick } from '../core/views/event-views.js';
+import type { EventsQuery, EventView, WatchTick } from '../core/views/event-views.js';
 import type { GossipView } from '../core/views/gossip-views.js';
 import type { HintsAction, HintsDone } from '../core/views/hint-views.js';
 import type {
@@ -20,7 +20,7 @@ import type {
 import type { DrainView, NodeDetailView } from '../core/views/node-views.js';
 import type { RepairAnswer, RepairCall } from '../core/views/repair-views.js';
 import type { OwnersQuery, OwnersView, RingView } from '../core/views/ring-views.js';
-import type { StatusView } from '../core/views/status-views.js';
+import type { StatusQuery, StatusView } from '../core/views/status-views.js';
 import type {
   StorageJobRequest,
   StorageJobView,
@@ -32,6 +32,7 @@ import type { Clock } from '../env/clock.js';
 import { AdminService } from '../generated/kv/v1/admin.js';
 import { formatAddress } from '../stdx/address.js';
 import { Connection, type ConnectionBounds, type Target } from './connection.js';
+import { KnownTokens } from './known-tokens.js';
 import { watchTicks } from './watch-ticks.js';
 import { backupAnswerFromMessage } from './wire/backup-message.js';
 import { BadFrame } from './wire/bad-frame.js';
@@ -92,18 +93,24 @@ export async function describeAt(
 /** Implements AdminCalls over kv.v1.Admin. */
 export class GrpcAdminCalls implements AdminCalls {
   readonly #caller: AdminCaller;
+  readonly #tokens: KnownTokens;
 
-  constructor(caller: AdminCaller) {
+  /** Connections that share `tokens` fetch those of a large cluster once per epoch. */
+  constructor(caller: AdminCaller, tokens = new KnownTokens()) {
     this.#caller = caller;
+    this.#tokens = tokens;
   }
 
   describe(timeoutMs: number): Promise<DescribeView> {
-    const answer = this.#caller.unary(AdminService.describe, {}, timeoutMs);
+    const answer = this.#tokens.describe((request) =>
+      this.#caller.unary(AdminService.describe, request, timeoutMs),
+    );
     return this.#read(answer, describeFromMessage);
   }
 
-  status(timeoutMs: number): Promise<StatusView> {
-    const answer = this.#caller.unary(AdminService.status, {}, timeoutMs);
+  status(timeoutMs: number, { complete, about }: StatusQuery = {}): Promise<StatusView> {
+    const request = { brief: complete !== true, about };
+    const answer = this.#caller.unary(AdminService.status, request, timeoutMs);
     return this.#read(answer, statusFromMessage);
   }
 
@@ -129,7 +136,7 @@ export class GrpcAdminCalls implements AdminCalls {
   }
 
   gossip(timeoutMs: number): Promise<GossipView> {
-    const answer = this.#caller.unary(AdminService.gossip, {}, timeoutMs);
+    const answer = this.#caller.unary(AdminService.gossip, { brief: true }, timeoutMs);
     return this.#read(answer, gossipFromMessage);
   }
 
@@ -138,7 +145,7 @@ export class GrpcAdminCalls implements AdminCalls {
     return this.#read(answer, nodeDetailFromMessage);
   }
 
-  events(options: { readonly limit: number }, timeoutMs: number): Promise<readonly EventView[]> {
+  events(options: EventsQuery, timeoutMs: number): Promise<readonly EventView[]> {
     const answer = this.#caller.unary(AdminService.events, options, timeoutMs);
     return this.#read(answer, ({ events }) => events.map(eventFromMessage));
   }

@@ -19,7 +19,7 @@ export async function* watchTicks(
   const aborted = (): boolean => signal.aborted;
   if (aborted()) return;
   // The field is an integer.
-  const request = { intervalMs: Math.ceil(intervalMs) };
+  const request = { intervalMs: Math.ceil(intervalMs), brief: true };
   const { call, release } = connection.serverStream(AdminService.watch, request);
   const cancel = (): void => {
     call.cancel();

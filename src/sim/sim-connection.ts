@@ -22,7 +22,7 @@ import type {
 import type { DrainView, NodeDetailView } from '../core/views/node-views.js';
 import type { RepairAnswer, RepairCall } from '../core/views/repair-views.js';
 import type { OwnersQuery, OwnersView, RingView } from '../core/views/ring-views.js';
-import type { StatusView } from '../core/views/status-views.js';
+import type { StatusQuery, StatusView } from '../core/views/status-views.js';
 import type {
   StorageJobRequest,
   StorageJobView,
@@ -142,8 +142,8 @@ export class SimConnection implements ClientConnection, Connection {
     return this.#ask(timeoutMs, async (admin) => admin.describe());
   }
 
-  status(timeoutMs: number): Promise<StatusView> {
-    return this.#ask(timeoutMs, (admin) => admin.status());
+  status(timeoutMs: number, query?: StatusQuery): Promise<StatusView> {
+    return this.#ask(timeoutMs, (admin) => admin.status(query));
   }
 
   ring(options: { readonly all: boolean }, timeoutMs: number): Promise<RingView> {

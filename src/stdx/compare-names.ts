@@ -1,7 +1,21 @@
 /** Compares names in natural order, so that n2 sorts before n10. */
 export function compareNames(a: string, b: string): number {
-  const partsA = a.split(/(\d+)/);
-  const partsB = b.split(/(\d+)/);
+  return compareParts(partsOf(a), partsOf(b));
+}
+
+/** Sorts items by name in natural order. It splits each name only once. */
+export function sortedByName<T>(items: readonly T[], nameOf: (item: T) => string): T[] {
+  return items
+    .map((item) => ({ item, parts: partsOf(nameOf(item)) }))
+    .sort((a, b) => compareParts(a.parts, b.parts))
+    .map(({ item }) => item);
+}
+
+function partsOf(name: string): readonly string[] {
+  return name.split(/(\d+)/);
+}
+
+function compareParts(partsA: readonly string[], partsB: readonly string[]): number {
   for (let i = 0; i < Math.min(partsA.length, partsB.length); i++) {
     const [x, y] = [partsA[i] ?? '', partsB[i] ?? ''];
     if (x === y) continue;

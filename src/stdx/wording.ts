@@ -15,3 +15,11 @@ export function firstFew(items: readonly string[], separator = ', '): string {
 export function midSentence(text: string): string {
   return text.replace(/^[A-Z](?=[a-z]* )/, (capital) => capital.toLowerCase());
 }
+
+const NAMES_LISTED = 8;
+
+/** Lists names with spaces between them, and counts those beyond the first few. */
+export function namesText(names: readonly string[], most = NAMES_LISTED): string {
+  const listed = names.slice(0, most).join(' ');
+  return names.length > most ? `${listed} and ${names.length - most} more` : listed;
+}

@@ -51,7 +51,11 @@ export class ClientChannel extends Connection implements AdminCaller {
 
   constructor(target: Target, parts: ChannelParts) {
     const { clock, dialMs, security, watches, hasOperations } = parts;
-    super(target, clock, { dialMs, security: () => security });
+    super(target, clock, {
+      dialMs,
+      receiveBytes: LIMITS.adminReceiveBytes,
+      security: () => security,
+    });
     this.#parts = parts;
     this.staleWatch = new StaleWatch(
       {

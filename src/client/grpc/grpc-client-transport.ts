@@ -9,6 +9,7 @@ import type { UserCalls } from '../../core/views/user-views.js';
 import type { DialSecurity } from '../../rpc/dial-credentials.js';
 import { GrpcAdminCalls } from '../../rpc/grpc-admin-calls.js';
 import { grpcRestoreCalls } from '../../rpc/grpc-restore-calls.js';
+import { KnownTokens } from '../../rpc/known-tokens.js';
 import { securityCalls } from '../../rpc/security-calls.js';
 import { userCalls } from '../../rpc/user-calls.js';
 import type { SecurityOptions } from '../credentials.js';
@@ -28,6 +29,7 @@ export class GrpcClientTransport implements ClientTransport {
   readonly #security: DialSecurity;
   readonly #group = { pending: 0 };
   readonly #watches = new Set<StaleWatch>();
+  readonly #tokens = new KnownTokens();
 
   /** `dialMs` overrides the dial timeout of 2 s, and makes it final for a client with `failFast`. */
   constructor(
@@ -45,6 +47,7 @@ export class GrpcClientTransport implements ClientTransport {
       security: this.#security,
       group: this.#group,
       watches: this.#watches,
+      tokens: this.#tokens,
       admits,
     });
   }
@@ -76,12 +79,14 @@ class GrpcClientConnection extends GrpcAdminCalls implements ClientConnection {
       admits,
       group,
       security,
+      tokens,
       watches,
     }: {
       readonly dialMs?: number | undefined;
       readonly admits?: AdmitsCluster | undefined;
       readonly group?: SessionGroup | undefined;
       readonly security: DialSecurity;
+      readonly tokens: KnownTokens;
       readonly watches: Set<StaleWatch>;
     },
   ) {
@@ -92,7 +97,7 @@ class GrpcClientConnection extends GrpcAdminCalls implements ClientConnection {
       watches,
       hasOperations: () => this.#session.isWaiting(),
     });
-    super(connection);
+    super(connection, tokens);
     this.endpoint = endpoint;
     this.restore = grpcRestoreCalls(connection);
     this.security = securityCalls(connection);

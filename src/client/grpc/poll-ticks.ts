@@ -30,7 +30,11 @@ export async function* pollTicks(
   let { afterEvent, afterMs = -Infinity } = options;
   while (!signal.aborted) {
     const askedMs = clock.monotonicMs();
-    const asked = caller.unary(AdminService.tick, { afterEvent }, LIMITS.clientTotalMs);
+    const asked = caller.unary(
+      AdminService.tick,
+      { afterEvent, brief: true },
+      LIMITS.clientTotalMs,
+    );
     const answer = await unlessAborted(asked, signal);
     if (answer === undefined) return;
     const tick = parsed(answer, caller);

@@ -1,6 +1,7 @@
 import type { GossipView } from './gossip-views.js';
 import type { RingView } from './ring-views.js';
 import type { StatusView } from './status-views.js';
+import { VIEW_LIMITS } from './view-limits.js';
 
 /** An entry in a node's event log. */
 export interface EventView {
@@ -15,6 +16,30 @@ export interface EventView {
   readonly message: string;
 }
 
+/** Which of a node's latest events to return. */
+export interface EventsQuery {
+  readonly limit: number;
+  /**
+   * Replaces `limit`, except on older nodes. The newest event of all is always included, so that a
+   * reader can continue from it.
+   */
+  readonly selection?: EventSelection | undefined;
+}
+
+/** The latest `limit` events that match. An empty list matches all. */
+interface EventSelection {
+  readonly limit: number;
+  readonly sinceMs: number;
+  readonly severities: readonly string[];
+  readonly kinds: readonly string[];
+}
+
+/** The interval of a watch, and whether it wants complete reports and observers. */
+export interface WatchQuery {
+  readonly intervalMs: number;
+  readonly complete?: boolean | undefined;
+}
+
 /**
  * One tick of the live view. It carries the full state, so a dropped tick is harmless. Events are
  * never dropped silently.
@@ -25,4 +50,12 @@ export interface WatchTick {
   readonly gossip: GossipView;
   /** Events since the previous tick. */
   readonly events: readonly EventView[];
+}
+
+/** Returns the interval between ticks. A large cluster's are costly, so they come less often. */
+export function tickIntervalMs(wantedMs: number, members: number): number {
+  return Math.max(
+    wantedMs,
+    Math.min(VIEW_LIMITS.tickSlowestMs, members * VIEW_LIMITS.tickMsPerMember),
+  );
 }

@@ -1,4 +1,5 @@
 import type { LivenessState, ShownState, SightingView } from './node-views.js';
+import { livenessAt, packLiveness } from './packed-liveness.js';
 
 export interface GossipNodeView extends SightingView {
   readonly state: ShownState;
@@ -16,11 +17,58 @@ export interface GossipView {
   readonly suspectPhi: number;
   readonly ring: { readonly hash: string; readonly agreed: number; readonly asked: number };
   readonly nodes: readonly GossipNodeView[];
-  /** Each node's liveness view. `sees` is undefined if the node did not respond. */
+  /**
+   * Each node's liveness view. `sees` is undefined if the node did not respond. Empty above 512
+   * members.
+   */
   readonly observers: readonly ObserverView[];
+  /** In a large cluster, the nodes that responded, grouped by their view. */
+  readonly groups?: readonly ObserverGroup[] | undefined;
+}
+
+/** Nodes that have the same liveness view. */
+export interface ObserverGroup {
+  readonly observers: readonly string[];
+  /** The packed state of each of the view's `nodes`. */
+  readonly liveness: Uint8Array;
 }
 
 export interface ObserverView {
   readonly node: string;
   readonly sees: Readonly<Record<string, LivenessState>> | undefined;
+}
+
+/** Groups the nodes that responded by their view, the most common view first. */
+export function observerGroups({ nodes, observers, groups }: GossipView): readonly ObserverGroup[] {
+  if (groups !== undefined) return groups;
+  const found = new Map<string, { observers: string[]; liveness: Uint8Array }>();
+  for (const { node, sees } of observers) {
+    if (sees === undefined) continue;
+    const liveness = packLiveness(
+      nodes.map(({ name }) => (Object.hasOwn(sees, name) ? sees[name]! : 'up')),
+    );
+    const group = found.get(liveness.join()) ?? { observers: [], liveness };
+    group.observers.push(node);
+    found.set(liveness.join(), group);
+  }
+  return [...found.values()].sort((a, b) => b.observers.length - a.observers.length);
+}
+
+/** Lists each node's view by name. A view is built when it is first read. */
+export function observersOf(view: GossipView): readonly ObserverView[] {
+  const { nodes, groups } = view;
+  if (groups === undefined || view.observers.length > 0) return view.observers;
+  const readers = new Map<string, () => ObserverView['sees']>();
+  for (const { observers, liveness } of groups) {
+    let sees: ObserverView['sees'];
+    const read = (): ObserverView['sees'] =>
+      (sees ??= Object.fromEntries(nodes.map(({ name }, at) => [name, livenessAt(liveness, at)])));
+    for (const name of observers) readers.set(name, read);
+  }
+  return nodes.map(({ name }) => ({
+    node: name,
+    get sees() {
+      return readers.get(name)?.();
+    },
+  }));
 }

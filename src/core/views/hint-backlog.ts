@@ -30,10 +30,12 @@ export function hintsByTarget({ nodes }: Pick<StatusView, 'nodes'>): readonly Ta
   for (const { name, report } of nodes)
     for (const { target, ...kept } of report?.hints ?? []) {
       const known = holders.get(target) ?? [];
-      holders.set(target, [...known, { node: name, ...kept }]);
+      known.push({ node: name, ...kept });
+      holders.set(target, known);
     }
+  const byId = new Map(holders.size === 0 ? [] : nodes.map((node) => [node.nodeId, node]));
   return [...holders]
-    .map(([nodeId, held]) => targetOf(nodeId, held, nodes))
+    .map(([nodeId, held]) => targetOf(nodeId, held, byId.get(nodeId)))
     .sort((a, b) => b.bytes - a.bytes || (a.target < b.target ? -1 : 1));
 }
 
@@ -45,9 +47,8 @@ export function repairMarks({ nodes }: Pick<StatusView, 'nodes'>): number {
 function targetOf(
   nodeId: string,
   holders: readonly HolderView[],
-  nodes: readonly NodeView[],
+  node: NodeView | undefined,
 ): TargetHints {
-  const node = nodes.find((one) => one.nodeId === nodeId);
   const sum = (pick: (holder: HolderView) => number): number =>
     holders.reduce((all, holder) => all + pick(holder), 0);
   return {

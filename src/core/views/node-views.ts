@@ -95,6 +95,13 @@ export interface NodeReport extends RepairReport {
   readonly queuedBytes: number;
   readonly gossipRound: number;
   readonly sightings: readonly SightingView[];
+  /**
+   * Present in a brief report, which lists only the first few peers that are not up and the largest
+   * hint targets. It counts the other hints.
+   */
+  readonly unlisted?: UnlistedHints | undefined;
+  /** With a brief report, every peer that is not up. It stays on the node that collects reports. */
+  readonly notUp?: ReadonlyMap<string, LivenessState> | undefined;
   /** Hints stored for other nodes. */
   readonly hints: readonly HintReport[];
   /**
@@ -122,6 +129,23 @@ export interface NodeReport extends RepairReport {
   readonly planWaitsFor?: string | undefined;
   /** Time since the plan last made progress. 0 unless this node is the driver. */
   readonly planStalledMs?: number | undefined;
+}
+
+/** The hints that a brief report does not list. */
+interface UnlistedHints {
+  readonly hintTargets: number;
+  readonly hints: number;
+  readonly hintBytes: number;
+}
+
+/** Returns how the author of a report sees a node. A node that it does not know counts as down. */
+export function livenessIn(
+  report: Pick<NodeReport, 'nodeId' | 'sightings' | 'notUp'>,
+  nodeId: string,
+): LivenessState {
+  if (report.nodeId === nodeId) return 'up';
+  if (report.notUp !== undefined) return report.notUp.get(nodeId) ?? 'up';
+  return report.sightings.find((one) => one.nodeId === nodeId)?.liveness ?? 'down';
 }
 
 export interface AskError {
@@ -172,6 +196,8 @@ export interface NodeDetailView {
     readonly liveness: LivenessState | undefined;
     readonly phi: number | undefined;
     readonly heartbeatAgeMs: number | undefined;
+    readonly roundTripMs?: number | undefined;
+    readonly reason?: string | undefined;
   }[];
   readonly storage: readonly { readonly name: string; readonly value: string }[];
 }

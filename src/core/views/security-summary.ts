@@ -54,16 +54,14 @@ export function anonymousHosts({ anonymousClients }: SecuritySummary): string {
 
 /** Lists the trusted authorities, the first to expire first. */
 export function authorityUses(reports: readonly NamedSecurity[]): AuthorityUse[] {
-  const uses = new Map<string, AuthorityUse>();
+  const uses = new Map<string, AuthorityReport & { trustedBy: string[]; nodes: string[] }>();
   for (const { name, authorities, certificate } of reports)
     for (const authority of authorities) {
       const { connections = 0, trustedBy = [], nodes = [] } = uses.get(authority.fingerprint) ?? {};
-      uses.set(authority.fingerprint, {
-        ...authority,
-        connections: connections + authority.connections,
-        trustedBy: [...trustedBy, name],
-        nodes: certificate?.authority === authority.fingerprint ? [...nodes, name] : nodes,
-      });
+      trustedBy.push(name);
+      if (certificate?.authority === authority.fingerprint) nodes.push(name);
+      const sum = connections + authority.connections;
+      uses.set(authority.fingerprint, { ...authority, connections: sum, trustedBy, nodes });
     }
   return [...uses.values()].sort((a, b) => a.expiresAtMs - b.expiresAtMs);
 }

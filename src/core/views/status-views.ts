@@ -13,6 +13,16 @@ export interface AlertView {
   readonly message: string;
   /** Suggested commands. */
   readonly hints: readonly string[];
+  /** Present if the alert is about a whole machine: its name, and the nodes that it stands for. */
+  readonly host?: { readonly name: string; readonly nodes: readonly string[] } | undefined;
+}
+
+/** How much the reports of a large cluster's status must list. */
+export interface StatusQuery {
+  /** Every peer and hint target, if the cluster has at most 192 members. */
+  readonly complete?: boolean | undefined;
+  /** Name or id of a node whose sightings and hints every report lists. */
+  readonly about?: string | undefined;
 }
 
 /**

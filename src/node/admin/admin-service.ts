@@ -9,16 +9,19 @@ import { DEFAULT_NAMESPACE, namespaceNamed } from '../../core/metadata/namespace
 import { effectiveReplication } from '../../core/metadata/replication.js';
 import { unknownNode } from '../../core/metadata/unknown-node.js';
 import { afterMoves } from '../../core/ring/rebalance.js';
+import { tokenOf } from '../../core/ring/token.js';
 import type { DescribedNode, DescribeView } from '../../core/views/describe-views.js';
-import type { EventView, WatchTick } from '../../core/views/event-views.js';
+import type { EventsQuery, EventView, WatchTick } from '../../core/views/event-views.js';
 import type { GossipView } from '../../core/views/gossip-views.js';
 import type { HintReport, HintsAction, HintsDone } from '../../core/views/hint-views.js';
 import { modeView } from '../../core/views/namespace-views.js';
 import type { DrainView, NodeDetailView, NodeReport } from '../../core/views/node-views.js';
 import type { RepairAnswer, RepairCall } from '../../core/views/repair-views.js';
 import type { OwnersQuery, OwnersView, RingView } from '../../core/views/ring-views.js';
-import type { StatusView } from '../../core/views/status-views.js';
+import type { StatusQuery, StatusView } from '../../core/views/status-views.js';
+import { VIEW_LIMITS } from '../../core/views/view-limits.js';
 import type { Clock } from '../../env/clock.js';
+import { inBatches, nextTurn } from '../../env/incremental.js';
 import type { ProcessFacts } from '../../env/process-facts.js';
 import { unreachable } from '../../stdx/unreachable.js';
 import type { Inspection } from '../coordinator/inspect.js';
@@ -27,15 +30,17 @@ import type { TopologyAdmin } from '../rebalance/topology-admin.js';
 import type { RepairJobs } from '../repair/repair-jobs.js';
 import type { ClusterView, LivenessService, MetadataService, PeerDirectory } from '../services.js';
 import { DATA_FORMAT_NUMBER } from '../store/format.js';
-import { ClusterReports } from './cluster-reports.js';
-import { presentMembers, viewContext, type ViewContext } from './context.js';
+import { ClusterReports, isLargeCluster, type ReportsQuery } from './cluster-reports.js';
+import { nameOf, presentMembers, viewContext, type ViewContext } from './context.js';
 import type { EventLog } from './event-log.js';
 import { gossipView } from './gossip-view.js';
 import { NamespaceAdmin } from './namespace-admin.js';
 import type { NodeReadiness } from './node-readiness.js';
 import { ownersView } from './owners-view.js';
-import { ringView } from './ring-view.js';
-import { nodeNamed, statusView } from './status-view.js';
+import { rangesView } from './ranges-view.js';
+import { allRanges, ringView } from './ring-view.js';
+import { prepareShares, sharesOf } from './shares.js';
+import { nodeView, statusView } from './status-view.js';
 import type { StorageAdmin } from './storage-admin.js';
 import { UserAdmin } from './user-admin.js';
 
@@ -48,8 +53,8 @@ export interface AdminServiceParts {
   readonly liveness: LivenessService;
   readonly peers: PeerDirectory;
   readonly events: EventLog;
-  /** Builds this node's report. */
-  readonly report: () => NodeReport;
+  /** Builds this node's report, with the sightings of these nodes or of all. */
+  readonly report: (sighted?: readonly NodeId[]) => NodeReport;
   readonly readiness: Pick<NodeReadiness, 'setDrained'>;
   /** Nodes of other clusters that this node has been in contact with. */
   readonly others: Pick<OtherClusters, 'all'>;
@@ -79,8 +84,8 @@ export class AdminService {
 
   constructor(parts: AdminServiceParts) {
     this.#parts = parts;
-    const { clock, metadata, peers, report, name, liveness } = parts;
-    this.#survey = new ClusterReports({ clock, peers, own: report });
+    const { clock, metadata, name, liveness } = parts;
+    this.#survey = new ClusterReports(parts);
     this.users = new UserAdmin({ clock, metadata, liveness, survey: this.#survey, name });
     this.namespaces = new NamespaceAdmin({
       clock,
@@ -132,16 +137,24 @@ export class AdminService {
     };
   }
 
-  async status(): Promise<StatusView> {
-    return statusView(await this.#context());
+  async status({ complete = false, about }: StatusQuery = {}): Promise<StatusView> {
+    // An unknown name is for the caller to report: a removed node can still have hints.
+    const { members } = this.#view().metadata;
+    const ids = members.filter(({ name, nodeId }) => name === about || nodeId === about);
+    const query = { complete: this.#fits(complete), about: ids.map(({ nodeId }) => nodeId) };
+    return await this.#status(await this.#context(query));
   }
 
-  async ring(options: { readonly all: boolean }): Promise<RingView> {
-    return ringView(await this.#context(), options);
+  async ring({ all }: { readonly all: boolean }): Promise<RingView> {
+    const { clock } = this.#parts;
+    const context = await this.#context();
+    await prepareShares(context.view, clock);
+    return ringView(context, all ? await inBatches(clock, allRanges(context)) : []);
   }
 
-  async gossip(): Promise<GossipView> {
-    return gossipView(await this.#context());
+  /** With `complete`, it lists each observer's view by name if that fits a message. */
+  async gossip(complete = false): Promise<GossipView> {
+    return await inBatches(this.#parts.clock, gossipView(await this.#context(), complete));
   }
 
   /** Returns the owners of a key. With `offline`, it uses only the ring and queries no replicas. */
@@ -150,36 +163,48 @@ export class AdminService {
     { offline, namespace = DEFAULT_NAMESPACE.name }: OwnersQuery,
   ): Promise<OwnersView> {
     if (key.length === 0) throw new KvError('KV_KEY_INVALID', 'a key must have at least one byte');
-    const context = await this.#context();
-    const { namespaces } = context.view.metadata;
-    const place = { key, namespace: namespaceNamed(namespaces, namespace) };
+    const view = this.#view();
+    const owners = view.ownersOf(namespaceNamed(view.metadata.namespaces, namespace), tokenOf(key));
+    const context = await this.#context({}, owners.write);
+    const place = { key, namespace: namespaceNamed(context.view.metadata.namespaces, namespace) };
     const inspections = offline ? undefined : await this.#parts.inspect(key, namespace);
     return ownersView(context, place, inspections);
   }
 
-  /** Returns the details of one node. @throws KvError KV_USAGE if no member has that name or id */
+  /**
+   * Returns the details of one node, with its complete report.
+   * @throws KvError KV_USAGE if no member has that name or id
+   */
   async node(name: string): Promise<NodeDetailView> {
-    const context = await this.#context();
-    const status = statusView(context);
-    const node = nodeNamed(status, name);
-    if (node === undefined)
+    const view = this.#view();
+    const members = presentMembers({ view });
+    const member = members.find((one) => one.name === name || one.nodeId === name);
+    if (member === undefined)
       throw unknownNode(
         name,
-        status.nodes.map((one) => one.name),
+        members.map((one) => one.name),
       );
+    const { nodeId } = member;
+    const [context, own] = await Promise.all([
+      this.#context({ about: [nodeId] }),
+      isLargeCluster(members) ? this.#survey.ask([nodeId], { complete: true }) : undefined,
+    ]);
+    await prepareShares(context.view, this.#parts.clock);
+    const answers = own ?? context.answers;
+    const node = nodeView({ ...context, answers }, member, sharesOf(context.view));
     return {
-      viewedFrom: status.viewedFrom,
-      cluster: status.cluster,
+      viewedFrom: nameOf(context, context.ownId),
+      cluster: view.metadata.clusterName,
       node,
-      seenBy: presentMembers(context)
-        .filter((member) => member.nodeId !== node.nodeId)
-        .map((member) => sightingBy(context, member, node.nodeId)),
+      seenBy: members
+        .filter((one) => one !== member)
+        .map((one) => sightingBy(context, one, nodeId)),
       storage: node.viewing ? await this.#parts.storage() : [],
     };
   }
 
-  events(options: { readonly limit: number }): readonly EventView[] {
-    return this.#parts.events.after(0, options.limit);
+  events(query: EventsQuery): readonly EventView[] {
+    return this.#parts.events.select(query);
   }
 
   /**
@@ -194,7 +219,7 @@ export class AdminService {
   /** Stops or resumes accepting clients on this node. */
   drain(drained: boolean): DrainView {
     const { readiness, report, ownId } = this.#parts;
-    const { name: node, queuedBytes } = report();
+    const { name: node, queuedBytes } = report([]);
     if (!drained && this.#view().metadata.maintenance?.includes(ownId) === true)
       throw new KvError(
         'KV_PLAN_REFUSED',
@@ -228,19 +253,36 @@ export class AdminService {
   }
 
   /** Returns a full snapshot of the cluster, with the events after sequence number `afterEvent`. */
-  async tick(afterEvent: number): Promise<WatchTick> {
-    const context = await this.#context();
-    return {
-      status: statusView(context),
-      ring: ringView(context, { all: false }),
-      gossip: gossipView(context),
-      events: this.#parts.events.after(afterEvent),
-    };
+  async tick(afterEvent: number, complete = false): Promise<WatchTick> {
+    const { clock, events } = this.#parts;
+    const context = await this.#context({ complete: this.#fits(complete), isWatch: true });
+    const status = await this.#status(context);
+    if (status.nodes.length > VIEW_LIMITS.completeMembers) await nextTurn(clock);
+    const gossip = await inBatches(clock, gossipView(context, complete));
+    return { status, ring: ringView(context), gossip, events: events.after(afterEvent) };
   }
 
-  async #context(): Promise<ViewContext> {
-    const asked = this.#view().metadata.members.filter((member) => member.state !== 'removed');
-    const answers = await this.#survey.ask(asked.map((member) => member.nodeId));
+  async #status(context: ViewContext): Promise<StatusView> {
+    const { clock } = this.#parts;
+    const ranges = rangesView(context);
+    await prepareShares(context.view, clock);
+    await ranges.prepare(clock);
+    return statusView(context, ranges.get());
+  }
+
+  /** Whether complete reports are wanted, and fit a message. */
+  #fits(complete: boolean): boolean {
+    const { length } = presentMembers({ view: this.#view() });
+    return complete && length <= VIEW_LIMITS.completeOnRequestMembers;
+  }
+
+  /** Collects the reports of `ids`, or of all members. */
+  async #context(query: ReportsQuery = {}, ids?: readonly NodeId[]): Promise<ViewContext> {
+    const present = this.#view().metadata.members.filter((member) => member.state !== 'removed');
+    const answers = await this.#survey.ask(ids ?? present.map((member) => member.nodeId), {
+      skipsDown: true,
+      ...query,
+    });
     // The epoch may have advanced while the reports were collected, so read the view again.
     const view = this.#view();
     const { clock, ownId, liveness, others } = this.#parts;
@@ -288,22 +330,18 @@ export class AdminService {
       peerPort: addresses.peerPort,
       httpPort: addresses.httpPort,
       tokens: member.tokens,
-      plannedTokens: plannedTokens(this.#view().metadata, member.nodeId),
+      plannedTokens: plannedTokens(this.#view().metadata, member),
     };
   }
 }
 
 /** Returns the tokens that the running plan, or else the staged changes, will assign to a node. */
-function plannedTokens(
-  { members, plan, staged = [] }: ClusterMetadata,
-  nodeId: NodeId,
-): readonly number[] {
+function plannedTokens({ plan, staged = [] }: ClusterMetadata, before: Member): readonly number[] {
   const changes = plan?.changes ?? staged;
-  const join = changes.find((one) => one.kind === 'join' && one.nodeId === nodeId);
+  const join = changes.find((one) => one.kind === 'join' && one.nodeId === before.nodeId);
   if (join?.kind === 'join') return join.tokens;
   const rebalance = changes.find((one) => one.kind === 'rebalance');
-  const before = members.find((member) => member.nodeId === nodeId);
-  if (rebalance === undefined || before === undefined) return [];
+  if (rebalance === undefined) return [];
   const [after] = afterMoves([before], rebalance.moves);
   return after === undefined || after === before ? [] : after.tokens;
 }
@@ -320,6 +358,8 @@ function sightingBy(
     liveness: sighting?.liveness,
     phi: sighting?.phi,
     heartbeatAgeMs: sighting?.heartbeatAgeMs,
+    roundTripMs: sighting?.roundTripMs,
+    reason: sighting?.reason,
   };
 }
 

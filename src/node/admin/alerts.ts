@@ -8,6 +8,7 @@ import { isLate } from '../../core/repair/oldest-repair.js';
 import { lostForGoodText, recoveryText } from '../../core/repair/recovery-text.js';
 import { jobOf } from '../../core/topology/topology-plan.js';
 import { corruptionText, unreadableText } from '../../core/views/damage-views.js';
+import type { HintReport } from '../../core/views/hint-views.js';
 import { stuckText } from '../../core/views/log-views.js';
 import type { NodeReport, NodeView } from '../../core/views/node-views.js';
 import { changesText } from '../../core/views/plan-words.js';
@@ -17,19 +18,32 @@ import type { AlertView } from '../../core/views/status-views.js';
 import type { PeerAddress } from '../../env/transport.js';
 import { formatAddress } from '../../stdx/address.js';
 import { formatDuration } from '../../stdx/duration.js';
+import { namesText } from '../../stdx/wording.js';
 import { backupAlerts } from '../backup/schedule-status.js';
 import type { OtherNode } from '../identity/other-clusters.js';
 import { plannedViews } from '../rebalance/planned-views.js';
 import { securityAlerts } from '../tls/security-alerts.js';
 import { agreement, nameOf, type ViewContext } from './context.js';
 import { diskAlerts } from './disk-alerts.js';
+import { hostAlerts } from './host-alerts.js';
 import { recoveredUserAlerts } from './user-admin.js';
 
 /** Returns the active alerts, most severe first. */
 export function alertsOf(context: ViewContext, nodes: readonly NodeView[]): readonly AlertView[] {
+  const reports = reportsOf(context);
+  const held = heldByTarget(reports);
+  const hintsFor = (ids: readonly NodeId[]): string =>
+    hintText(ids.flatMap((id) => held.get(id) ?? []));
+  const hosts = hostAlerts(nodes, hintsFor);
+  const covered = new Set(hosts.flatMap(({ host }) => host?.nodes ?? []));
+  const isCovered = ({ code, node = '' }: AlertView): boolean =>
+    covered.has(node) && (code === 'KV_NODE_DOWN' || code === 'KV_NODE_SUSPECT');
   const alerts = [
-    ...nodes.flatMap((node) => nodeAlerts(context, node)),
-    ...hintAlerts(reportsOf(context), nodes),
+    ...hosts,
+    ...nodes
+      .flatMap((node) => nodeAlerts(context, node, hintsFor))
+      .filter((one) => !isCovered(one)),
+    ...hintAlerts(reports, nodes, held),
     ...clusterAlerts(context, nodes),
     ...backupAlerts(context.view.metadata, context.atMs),
     ...recoveredUserAlerts(context),
@@ -41,7 +55,11 @@ export function alertsOf(context: ViewContext, nodes: readonly NodeView[]): read
   ];
 }
 
-function nodeAlerts(context: ViewContext, node: NodeView): AlertView[] {
+function nodeAlerts(
+  context: ViewContext,
+  node: NodeView,
+  hintsFor: (ids: readonly NodeId[]) => string,
+): AlertView[] {
   const show = [`kv node show ${node.name}`, 'kv gossip'];
   if (node.liveness === 'down') {
     const why = node.reason === '' ? '' : ` (${node.reason})`;
@@ -49,7 +67,7 @@ function nodeAlerts(context: ViewContext, node: NodeView): AlertView[] {
     return [
       alert('bad', 'KV_NODE_DOWN', {
         node: node.name,
-        message: `down ${formatDuration(node.forMs)}${why}${hintText(reportsOf(context), node.nodeId)}`,
+        message: `down ${formatDuration(node.forMs)}${why}${hintsFor([node.nodeId])}`,
         hints: show,
       }),
     ];
@@ -280,19 +298,29 @@ export function damageAlerts({
 /** The report fields that the hint alerts use. */
 type HolderReport = Pick<NodeReport, 'name' | 'hints' | 'repairMarkedSlots'>;
 
+/** The hints that one node stores for one target. */
+type HeldHints = HintReport & { readonly holder: string };
+
+/** Groups the reported hints by the id of their target. */
+export function heldByTarget(reports: readonly HolderReport[]): ReadonlyMap<NodeId, HeldHints[]> {
+  const held = new Map<NodeId, HeldHints[]>();
+  for (const { name, hints } of reports)
+    for (const one of hints) {
+      const known = held.get(one.target) ?? [];
+      known.push({ holder: name, ...one });
+      held.set(one.target, known);
+    }
+  return held;
+}
+
 /**
  * Describes which nodes store hints for a down node, and for how long. Returns an empty string if
  * there are none.
  */
-export function hintText(reports: readonly HolderReport[], nodeId: NodeId): string {
-  const holders = reports.flatMap((report) =>
-    report.hints
-      .filter((one) => one.target === nodeId)
-      .map(({ windowLeftMs }) => ({ node: report.name, windowLeftMs })),
-  );
-  if (holders.length === 0) return '';
-  const leftMs = Math.min(...holders.map(({ windowLeftMs }) => windowLeftMs));
-  const names = holders.map(({ node }) => node).join(' ');
+export function hintText(held: readonly HeldHints[]): string {
+  if (held.length === 0) return '';
+  const leftMs = Math.min(...held.map(({ windowLeftMs }) => windowLeftMs));
+  const names = namesText([...new Set(held.map(({ holder }) => holder))]);
   return `; missed writes are stored as hints on ${names} for another ${formatDuration(leftMs)}; after that, automatic repair delivers them`;
 }
 
@@ -300,26 +328,20 @@ export function hintText(reports: readonly HolderReport[], nodeId: NodeId): stri
 export function hintAlerts(
   reports: readonly HolderReport[],
   nodes: readonly Pick<NodeView, 'nodeId' | 'name'>[],
+  held = heldByTarget(reports),
 ): readonly AlertView[] {
   return [
-    ...nodes.flatMap((node) => pausedAlerts(reports, node)),
+    ...nodes.flatMap(({ nodeId, name }) => pausedAlerts(name, held.get(nodeId) ?? [])),
     ...reports.flatMap((report) => markAlerts(report)),
   ];
 }
 
-function pausedAlerts(
-  reports: readonly HolderReport[],
-  { nodeId, name }: Pick<NodeView, 'nodeId' | 'name'>,
-): readonly AlertView[] {
-  const paused = reports.flatMap((report) =>
-    report.hints
-      .filter(({ target, state }) => target === nodeId && state === 'paused')
-      .map(({ count, windowLeftMs }) => ({ holder: report.name, count, windowLeftMs })),
-  );
+function pausedAlerts(name: string, held: readonly HeldHints[]): readonly AlertView[] {
+  const paused = held.filter(({ state }) => state === 'paused');
   if (paused.length === 0) return [];
   const count = paused.reduce((sum, one) => sum + one.count, 0);
   const leftMs = Math.min(...paused.map(({ windowLeftMs }) => windowLeftMs));
-  const holders = paused.map(({ holder }) => holder).join(' ');
+  const holders = namesText(paused.map(({ holder }) => holder));
   const message = `${count} hints for it are paused on ${holders} and expire in ${formatDuration(leftMs)}`;
   return [
     alert('warn', 'KV_HINTS_PAUSED', { node: name, message, hints: [`kv hints resume ${name}`] }),

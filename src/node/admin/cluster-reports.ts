@@ -1,8 +1,20 @@
 import { KvError } from '../../core/errors.js';
-import type { NodeId } from '../../core/metadata/cluster-metadata.js';
-import type { AskError, NodeReport } from '../../core/views/node-views.js';
+import type { BriefRequest } from '../../core/messages.js';
+import type { Member, NodeId } from '../../core/metadata/cluster-metadata.js';
+import type { AskError, LivenessState, NodeReport } from '../../core/views/node-views.js';
+import { livenessAt, packLiveness } from '../../core/views/packed-liveness.js';
+import { VIEW_LIMITS } from '../../core/views/view-limits.js';
 import type { Clock } from '../../env/clock.js';
+import { nextTurn } from '../../env/incremental.js';
+import { byteText } from '../../stdx/byte-text.js';
 import type { PeerDirectory } from '../services.js';
+import {
+  briefReport,
+  membersHash,
+  reportReply,
+  type ReportReply,
+  type ReportReplyParts,
+} from './brief-report.js';
 
 /** One node's report, or the error from requesting it. */
 export type Answer =
@@ -19,60 +31,172 @@ const ASK_MS = 1_000;
  */
 const FRESH_MS = 100;
 
-export interface ClusterReportsOptions {
+export interface ClusterReportsOptions extends ReportReplyParts {
   readonly clock: Clock;
   readonly peers: PeerDirectory;
-  readonly own: () => NodeReport;
 }
 
+/** What a caller needs of the reports. It matters only in a large cluster. */
+export interface ReportsQuery {
+  /** Nodes whose sightings and hints every report must list. */
+  readonly about?: readonly NodeId[] | undefined;
+  /** Asks for reports that list every peer. */
+  readonly complete?: boolean | undefined;
+  /** Does not ask nodes that are down, except those in `about`. Dialling a dead rack is costly. */
+  readonly skipsDown?: boolean | undefined;
+  /** The caller is a watch. It accepts older reports while the epoch and liveness are unchanged. */
+  readonly isWatch?: boolean | undefined;
+}
+
+interface Round {
+  readonly startedMs: number;
+  /** The epoch and liveness at the start. */
+  readonly state: string;
+  readonly answers: Promise<Answers>;
+}
+
+/** What the requests of one round share. */
+interface Asking {
+  readonly members: readonly Member[];
+  readonly brief: BriefRequest | undefined;
+  readonly skipsDown: boolean;
+  /** Nodes with equal views share one map, by the packed view. */
+  readonly views: Map<string, ReadonlyMap<NodeId, LivenessState>>;
+}
+
+/** Different queries whose latest reports are kept. */
+const ROUNDS_KEPT = 4;
+
 /**
- * Requests every member's report in parallel, each with a timeout. Callers within `FRESH_MS` share
- * the result.
+ * Requests members' reports in parallel, each with a timeout. Callers within `FRESH_MS` share the
+ * result. In a large cluster the reports are brief and the requests are paced.
  */
 export class ClusterReports {
   readonly #options: ClusterReportsOptions;
-  #running: Promise<Answers> | undefined;
-  #startedMs = 0;
+  /** The latest round of each query. */
+  readonly #rounds = new Map<string, Round>();
+  /** Set while a round is still sending its requests. */
+  #sending: Promise<void> | undefined;
 
   constructor(options: ClusterReportsOptions) {
     this.#options = options;
   }
 
   /** Returns a report or an error for each id. */
-  async ask(ids: readonly NodeId[]): Promise<Answers> {
-    const { clock } = this.#options;
-    const nowMs = clock.monotonicMs();
-    if (this.#running === undefined || nowMs - this.#startedMs > FRESH_MS) {
-      this.#startedMs = nowMs;
-      this.#running = this.#askAll(ids);
+  async ask(ids: readonly NodeId[], query: ReportsQuery = {}): Promise<Answers> {
+    const { clock, metadata } = this.#options;
+    const askedMs = clock.monotonicMs();
+    const members = metadata.current()?.metadata.members ?? [];
+    const isLarge = isLargeCluster(members);
+    const {
+      about = [],
+      complete = false,
+      skipsDown = false,
+      isWatch = false,
+    } = isLarge ? query : {};
+    const brief = isLarge && !complete ? { membersHash: membersHash(members), about } : undefined;
+    const key = `${brief?.about.join() ?? 'complete'} ${String(skipsDown)} ${ids.join()}`;
+    const state = isLarge ? this.#state(members) : '';
+    const watchMs = isWatch ? (1000 * ids.length) / VIEW_LIMITS.watchReportsPerSecond : 0;
+    for (;;) {
+      const round = this.#rounds.get(key);
+      const freshMs = Math.max(FRESH_MS, round?.state === state ? watchMs : 0);
+      if (round !== undefined && askedMs - round.startedMs <= freshMs) return await round.answers;
+      if (this.#sending === undefined) break;
+      // Callers that arrive meanwhile share the next round.
+      await this.#sending;
     }
-    return await this.#running;
+    const startedMs = clock.monotonicMs();
+    const answers = this.#askAll(ids, { members, brief, skipsDown, views: new Map() });
+    this.#rounds.delete(key);
+    this.#rounds.set(key, { startedMs, state, answers });
+    for (const old of [...this.#rounds.keys()].slice(0, -ROUNDS_KEPT)) this.#rounds.delete(old);
+    return await answers;
   }
 
-  async #askAll(ids: readonly NodeId[]): Promise<Answers> {
+  #state(members: readonly Member[]): string {
+    const { metadata, liveness } = this.#options;
+    const states = members.map(({ nodeId }) =>
+      liveness.stateOf(nodeId) === 'down' ? 'down' : 'up',
+    );
+    return `${metadata.current()?.metadata.epoch ?? 0} ${byteText(packLiveness(states))}`;
+  }
+
+  async #askAll(ids: readonly NodeId[], asking: Asking): Promise<Answers> {
     // Build the local report only once, because it takes a few milliseconds.
-    const own = this.#options.own();
-    const answers = await Promise.all(ids.map((id) => this.#askOne(id, own)));
-    return new Map(ids.map((id, i) => [id, answers[i] ?? failed(new Error('not queried'))]));
+    const own = answerOf(reportReply(this.#options, asking.brief), asking);
+    const answers: Promise<Answer>[] = [];
+    const send = (count: number): void => {
+      for (const id of ids.slice(answers.length, answers.length + count))
+        answers.push(id === own.report.nodeId ? Promise.resolve(own) : this.#askOne(id, asking));
+    };
+    send(VIEW_LIMITS.completeMembers);
+    if (answers.length < ids.length) {
+      const sendRest = async (): Promise<void> => {
+        while (answers.length < ids.length) {
+          await nextTurn(this.#options.clock);
+          send(VIEW_LIMITS.reportsAtOnce);
+        }
+        this.#sending = undefined;
+      };
+      await (this.#sending = sendRest());
+    }
+    return new Map((await Promise.all(answers)).map((answer, at) => [ids[at]!, answer]));
   }
 
-  async #askOne(id: NodeId, own: NodeReport): Promise<Answer> {
-    if (id === own.nodeId) return { report: own, error: undefined };
-    const link = this.#options.peers.linkTo(id);
-    if (link === undefined)
-      return { report: undefined, error: { code: 'KV_UNREACHABLE', message: 'no known address' } };
+  async #askOne(id: NodeId, asking: Asking): Promise<Answer> {
+    const { peers, liveness } = this.#options;
+    const { brief, skipsDown } = asking;
     try {
-      const reply = await link.meta({ kind: 'report' }, ASK_MS);
+      if (skipsDown && brief?.about.includes(id) === false && liveness.stateOf(id) === 'down')
+        return unreachable('it is down');
+      const link = peers.linkTo(id);
+      if (link === undefined) return unreachable('no known address');
+      const reply = await link.meta({ kind: 'report', ...(brief && { brief }) }, ASK_MS);
       if (reply.kind !== 'report') throw new Error(`unexpected reply ${reply.kind}`);
-      return { report: reply.report, error: undefined };
+      return answerOf(reply, asking);
     } catch (error) {
-      return failed(error);
+      if (error instanceof KvError)
+        return { report: undefined, error: { code: error.code, message: error.message } };
+      return { report: undefined, error: { code: 'KV_INTERNAL', message: String(error) } };
     }
   }
 }
 
-function failed(error: unknown): Answer {
-  if (error instanceof KvError)
-    return { report: undefined, error: { code: error.code, message: error.message } };
-  return { report: undefined, error: { code: 'KV_INTERNAL', message: String(error) } };
+/** Whether the cluster has too many members for complete reports. */
+export function isLargeCluster(members: readonly Member[]): boolean {
+  return members.filter(({ state }) => state !== 'removed').length > VIEW_LIMITS.completeMembers;
+}
+
+function answerOf(reply: ReportReply, asking: Asking): Answer & { readonly error: undefined } {
+  const { members, brief, views } = asking;
+  const { report } = reply;
+  if (brief === undefined) return { report, error: undefined };
+  const packed = reply.liveness ?? packSightings(report, members);
+  const key = byteText(packed);
+  const notUp = views.get(key) ?? unpack(packed, members);
+  views.set(key, notUp);
+  return { report: { notUp, ...briefReport(report, brief.about) }, error: undefined };
+}
+
+/** A complete report omits the nodes that it does not know, and a brief one those that are up. */
+function packSightings(report: NodeReport, members: readonly Member[]): Uint8Array {
+  const seen = new Map(report.sightings.map(({ nodeId, liveness }) => [nodeId, liveness]));
+  const absent = report.unlisted === undefined ? 'down' : 'up';
+  return packLiveness(
+    members.map(({ nodeId, state }) => (state === 'removed' ? 'up' : (seen.get(nodeId) ?? absent))),
+  );
+}
+
+function unpack(packed: Uint8Array, members: readonly Member[]): Map<NodeId, LivenessState> {
+  const notUp = new Map<NodeId, LivenessState>();
+  for (const [at, { nodeId }] of members.entries()) {
+    const state = livenessAt(packed, at);
+    if (state !== 'up') notUp.set(nodeId, state);
+  }
+  return notUp;
+}
+
+function unreachable(message: string): Answer {
+  return { report: undefined, error: { code: 'KV_UNREACHABLE', message } };
 }

@@ -5,7 +5,7 @@ import {
   type ShownState,
   type SightingView,
 } from '../../core/views/node-views.js';
-import { compareNames } from '../../stdx/compare-names.js';
+import { sortedByName } from '../../stdx/compare-names.js';
 import type { OtherNode } from '../identity/other-clusters.js';
 import type { ClusterView, LivenessService } from '../services.js';
 import type { Answers } from './cluster-reports.js';
@@ -30,25 +30,45 @@ export function viewContext(
   parts: Pick<ViewContext, 'view' | 'ownId' | 'answers' | 'otherClusters' | 'atMs'>,
   liveness: LivenessService,
 ): ViewContext {
+  // The views are built over several turns of the event loop, and must agree on liveness.
+  const states = new Map(
+    presentMembers(parts).map(({ nodeId }) => [nodeId, liveness.stateOf(nodeId)]),
+  );
   return {
     ...parts,
     round: liveness.round(),
     gossipIntervalMs: liveness.intervalMs(),
-    stateOf: (id) => (id === parts.ownId ? 'up' : liveness.stateOf(id)),
+    stateOf: (id) => (id === parts.ownId ? 'up' : (states.get(id) ?? liveness.stateOf(id))),
     sightingOf: (id) => liveness.sightingOf(id),
     addressesOf: (id) => liveness.addressesOf(id),
   };
 }
 
-/** Returns the members that have not been removed, sorted by name. */
-export function presentMembers(context: ViewContext): readonly Member[] {
-  return context.view.metadata.members
-    .filter((member) => member.state !== 'removed')
-    .sort((a, b) => compareNames(a.name, b.name));
+const presentByList = new WeakMap<readonly Member[], ReadonlyMap<NodeId, Member>>();
+
+/** Returns the members that have not been removed by id, in the order of their names. */
+function presentById({ metadata: { members } }: ClusterView): ReadonlyMap<NodeId, Member> {
+  let present = presentByList.get(members);
+  if (present === undefined) {
+    const sorted = sortedByName(
+      members.filter(({ state }) => state !== 'removed'),
+      ({ name }) => name,
+    );
+    present = new Map(sorted.map((member) => [member.nodeId, member]));
+    presentByList.set(members, present);
+  }
+  return present;
 }
 
-export function nameOf(context: ViewContext, nodeId: NodeId): string {
-  return context.view.metadata.members.find((member) => member.nodeId === nodeId)?.name ?? nodeId;
+/** Returns the members that have not been removed, sorted by name. */
+export function presentMembers({ view }: Pick<ViewContext, 'view'>): readonly Member[] {
+  return [...presentById(view).values()];
+}
+
+export function nameOf({ view }: Pick<ViewContext, 'view'>, nodeId: NodeId): string {
+  const member =
+    presentById(view).get(nodeId) ?? view.metadata.members.find((one) => one.nodeId === nodeId);
+  return member?.name ?? nodeId;
 }
 
 export function shownState(member: Member, liveness: LivenessState): ShownState {

@@ -1,5 +1,5 @@
 import { LIMITS } from '../../core/limits.js';
-import type { EventView } from '../../core/views/event-views.js';
+import type { EventsQuery, EventView } from '../../core/views/event-views.js';
 import type { Clock } from '../../env/clock.js';
 import type { Logger } from '../../env/log.js';
 import { RingBuffer } from '../../stdx/ring-buffer.js';
@@ -37,6 +37,21 @@ export class EventLog implements EventSink {
   /** Returns the sequence number of the newest event, or zero if there is none. */
   sequence(): number {
     return this.#sequence;
+  }
+
+  /** Returns the latest events that a query selects, oldest first. */
+  select({ limit, selection }: EventsQuery): readonly EventView[] {
+    if (selection === undefined) return this.after(0, limit);
+    const { sinceMs, severities, kinds } = selection;
+    const all = this.#events.toArray();
+    const matching = all.filter(
+      ({ atMs, severity, kind }) =>
+        atMs >= sinceMs &&
+        (severities.length === 0 || severities.includes(severity)) &&
+        (kinds.length === 0 || kinds.includes(kind)),
+    );
+    const latest = matching.slice(Math.max(0, matching.length - selection.limit));
+    return latest.at(-1) === all.at(-1) ? latest : [...latest, ...all.slice(-1)];
   }
 
   /** Returns the newest `limit` events after `sequence`, oldest first. */

@@ -1,30 +1,60 @@
 import { GOSSIP_LIMITS } from '../../core/gossip-limits.js';
 import type { Member } from '../../core/metadata/cluster-metadata.js';
-import type { GossipNodeView, GossipView, ObserverView } from '../../core/views/gossip-views.js';
-import type { LivenessState } from '../../core/views/node-views.js';
+import {
+  observersOf,
+  type GossipNodeView,
+  type GossipView,
+  type ObserverGroup,
+} from '../../core/views/gossip-views.js';
+import { livenessIn } from '../../core/views/node-views.js';
+import { livenessAt, packLiveness } from '../../core/views/packed-liveness.js';
+import { VIEW_LIMITS } from '../../core/views/view-limits.js';
+import type { Steps } from '../../env/incremental.js';
+import { byteText } from '../../stdx/byte-text.js';
 import { agreement, nameOf, presentMembers, shownState, type ViewContext } from './context.js';
 
-/** Returns this node's gossip state and every node's liveness view. */
-export function gossipView(context: ViewContext): GossipView {
+/** Distinct views that are packed in one turn of the event loop. */
+const VIEWS_AT_ONCE = VIEW_LIMITS.completeMembers + 1;
+
+/**
+ * Returns this node's gossip state and every node's liveness view. A large cluster's views are
+ * grouped, unless the caller wants them `complete` and they fit a message.
+ */
+export function* gossipView(context: ViewContext, complete: boolean): Steps<GossipView> {
   const members = presentMembers(context);
-  return {
+  const groups = yield* groupsOf(context, members);
+  const askedIn = groups.reduce((sum, { observers }) => sum + observers.length, 0);
+  const upIn = (at: number): number =>
+    groups.reduce(
+      (sum, { observers, liveness }) =>
+        sum + (livenessAt(liveness, at) === 'up' ? observers.length : 0),
+      0,
+    );
+  const view = {
     viewedFrom: nameOf(context, context.ownId),
     round: context.round,
     intervalMs: context.gossipIntervalMs,
     fanout: GOSSIP_LIMITS.fanout,
     suspectPhi: GOSSIP_LIMITS.suspectPhi,
     ring: { hash: context.view.ring.hash, ...agreement(context) },
-    nodes: members.map((member) => gossipNode(context, member)),
-    observers: members.map((member) => observer(context, member, members)),
+    nodes: members.map((member, at) => gossipNode(context, member, { upIn: upIn(at), askedIn })),
+    observers: [],
   };
+  if (members.length > (complete ? VIEW_LIMITS.matrixMembers : VIEW_LIMITS.completeMembers))
+    return { ...view, groups };
+  const observers = observersOf({ ...view, groups }).map(({ node, sees }) => ({ node, sees }));
+  return { ...view, observers };
 }
 
-function gossipNode(context: ViewContext, member: Member): GossipNodeView {
+function gossipNode(
+  context: ViewContext,
+  member: Member,
+  seen: Pick<GossipNodeView, 'upIn' | 'askedIn'>,
+): GossipNodeView {
   const self = member.nodeId === context.ownId;
   const liveness = context.stateOf(member.nodeId);
   const report = context.answers.get(member.nodeId)?.report;
   const sighting = context.sightingOf(member.nodeId);
-  const seen = views(context, member);
   return {
     nodeId: member.nodeId,
     name: member.name,
@@ -40,37 +70,31 @@ function gossipNode(context: ViewContext, member: Member): GossipNodeView {
     release: sighting?.release ?? report?.release ?? member.release,
     state: shownState(member, liveness),
     self,
-    upIn: seen.filter((state) => state === 'up').length,
-    askedIn: seen.length,
+    ...seen,
   };
 }
 
-/**
- * Returns a member's liveness as seen by each node that responded. A node always sees itself as up.
- */
-function views(context: ViewContext, member: Member): readonly LivenessState[] {
-  const states: LivenessState[] = [];
-  for (const { report } of context.answers.values()) {
+/** Groups the members that responded by their view, the most common view first. */
+function* groupsOf(
+  context: ViewContext,
+  members: readonly Member[],
+): Steps<readonly ObserverGroup[]> {
+  const groups = new Map<string, { observers: string[]; liveness: Uint8Array }>();
+  // Brief reports with equal views share their map.
+  const packedByView = new Map<object, Uint8Array>();
+  for (const { nodeId, name } of members) {
+    const report = context.answers.get(nodeId)?.report;
     if (report === undefined) continue;
-    states.push(sees(report.nodeId, report.sightings, member.nodeId));
+    let liveness = packedByView.get(report.notUp ?? report);
+    if (liveness === undefined) {
+      liveness = packLiveness(members.map((other) => livenessIn(report, other.nodeId)));
+      packedByView.set(report.notUp ?? report, liveness);
+      if (packedByView.size % VIEWS_AT_ONCE === 0) yield;
+    }
+    const key = byteText(liveness);
+    const group = groups.get(key) ?? { observers: [], liveness };
+    group.observers.push(name);
+    groups.set(key, group);
   }
-  return states;
-}
-
-function observer(context: ViewContext, member: Member, all: readonly Member[]): ObserverView {
-  const report = context.answers.get(member.nodeId)?.report;
-  if (report === undefined) return { node: member.name, sees: undefined };
-  const pairs = all.map(
-    (other) => [other.name, sees(member.nodeId, report.sightings, other.nodeId)] as const,
-  );
-  return { node: member.name, sees: Object.fromEntries(pairs) };
-}
-
-function sees(
-  observerId: string,
-  sightings: readonly { readonly nodeId: string; readonly liveness: LivenessState }[],
-  targetId: string,
-): LivenessState {
-  if (observerId === targetId) return 'up';
-  return sightings.find((sighting) => sighting.nodeId === targetId)?.liveness ?? 'down';
+  return [...groups.values()].sort((a, b) => b.observers.length - a.observers.length);
 }

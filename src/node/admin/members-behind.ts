@@ -14,7 +14,10 @@ export async function membersBehind(
   const members = metadata.members.filter(({ state }) => state !== 'removed');
   const endMs = clock.monotonicMs() + withinMs;
   for (;;) {
-    const answers = await survey.ask(members.map(({ nodeId }) => nodeId));
+    const answers = await survey.ask(
+      members.map(({ nodeId }) => nodeId),
+      { skipsDown: true },
+    );
     const behind = members.filter(
       ({ nodeId }) => (answers.get(nodeId)?.report?.epoch ?? 0) < metadata.epoch,
     );

@@ -55,11 +55,11 @@ export interface ReportParts {
   };
 }
 
-/** Returns a function that builds this node's report, for peers and for local views. */
-export function reporter(parts: ReportParts): () => NodeReport {
+/** Returns a function that builds this node's report, with the sightings of the given nodes or of all. */
+export function reporter(parts: ReportParts): (sighted?: readonly string[]) => NodeReport {
   const startedMs = parts.clock.monotonicMs();
   const { clock, facts, metadata, liveness, readiness, store } = parts;
-  return () => {
+  return (sighted) => {
     const view = metadata.current();
     const notReady = readiness.notReady();
     const hasSiblings = view?.metadata.namespaces.some(({ mode }) => mode === 'siblings') === true;
@@ -93,7 +93,7 @@ export function reporter(parts: ReportParts): () => NodeReport {
       clientStreams: parts.clientStreams(),
       queuedBytes: parts.queuedBytes(),
       gossipRound: liveness.round(),
-      sightings: liveness.sightings(),
+      sightings: sighted?.flatMap((id) => liveness.sightingOf(id) ?? []) ?? liveness.sightings(),
       hints: parts.hints.report(),
       hintsRecovered: parts.hints.recovered,
       repairMarkedSlots: parts.hints.marks.count,

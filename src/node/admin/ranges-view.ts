@@ -1,10 +1,12 @@
-import type { Namespace } from '../../core/metadata/cluster-metadata.js';
+import type { Namespace, NodeId } from '../../core/metadata/cluster-metadata.js';
+import type { Token } from '../../core/ring/token.js';
 import { isCountedByCentre, ownerQuorums } from '../../core/topology/owner-quorums.js';
-import { cutsOf } from '../../core/topology/owner-ranges.js';
 import type { Owners } from '../../core/topology/owners.js';
 import type { RangesView } from '../../core/views/status-views.js';
+import { VIEW_LIMITS } from '../../core/views/view-limits.js';
+import { Incremental, type Steps } from '../../env/incremental.js';
 import type { ClusterView } from '../services.js';
-import { isServing, takesWrites, type ViewContext } from './context.js';
+import { isServing, presentMembers, takesWrites, type ViewContext } from './context.js';
 
 /** Ordered from worst to best. */
 const COPIES = ['noQuorum', 'degraded', 'full'] as const;
@@ -14,63 +16,94 @@ interface RangeState {
   readonly isReadOnly: boolean;
 }
 
+const FULL: RangeState = { copies: 'full', isReadOnly: false };
+
+/** The latest count for each view, and the unavailable nodes that it was made for. */
+const latest = new WeakMap<ClusterView, { key: string; counts: Incremental<RangesView> }>();
+
 /**
  * Counts ranges by replica availability, using the worst namespace for each range. During a plan,
- * the new owners count too.
+ * the new owners count too. The count is repeated only when the availability of a node changes.
  */
-export function rangesView(context: ViewContext): RangesView {
+export function rangesView(context: ViewContext): Incremental<RangesView> {
   const { view } = context;
-  const alike = servedAlike(view).map((namespaces) => ({
-    namespaces,
-    stateOf: rangeStates(context),
-  }));
+  const ids = presentMembers(context).map(({ nodeId }) => nodeId);
+  const noWrites = ids.filter((nodeId) => !takesWrites(context, nodeId));
+  const noReads = noWrites.filter((nodeId) => !isServing(context, nodeId));
+  const key = `${noWrites.join()} ${noReads.join()}`;
+  const known = latest.get(view);
+  if (known?.key === key) return known.counts;
+  const lacking = { reads: new Set(noReads), writes: new Set(noWrites) };
+  const counts = new Incremental(countRanges(view, lacking));
+  latest.set(view, { key, counts });
+  return counts;
+}
+
+/** The nodes that do not serve reads, and those that do not serve writes. */
+interface Lacking {
+  readonly reads: ReadonlySet<NodeId>;
+  readonly writes: ReadonlySet<NodeId>;
+}
+
+function* countRanges(view: ClusterView, lacking: Lacking): Steps<RangesView> {
+  const alike = lacking.writes.size === 0 ? [] : servedAlike(view);
+  const stateOf = rangeStates(view, lacking);
   const counts = { full: 0, degraded: 0, noQuorum: 0 };
-  let readOnly = 0;
-  const without = new Set<Namespace>();
-  for (const [start] of cutsOf(view)) {
-    const states = alike.map(({ namespaces, stateOf }) => {
-      const [first] = namespaces;
-      const state = stateOf(first, view.ownersOf(first, start));
-      if (state.copies === 'noQuorum') for (const namespace of namespaces) without.add(namespace);
+  let [total, readOnly, work] = [0, 0, 0];
+  const without = new Set<readonly Namespace[]>();
+  for (const start of rangeStarts(view)) {
+    if (work >= VIEW_LIMITS.rangesAtOnce) {
+      work = 0;
+      yield;
+    }
+    // A range that only needs counting is far cheaper than one whose owners are examined.
+    work += alike.length + 1 / 32;
+    const states = alike.map((namespaces) => {
+      const state = stateOf(namespaces[0], view.ownersOf(namespaces[0], start));
+      if (state.copies === 'noQuorum') without.add(namespaces);
       return state;
     });
     const worst = COPIES.find((copies) => states.some((state) => state.copies === copies));
+    total += 1;
     counts[worst ?? 'full'] += 1;
     if (worst !== 'noQuorum' && states.some(({ isReadOnly }) => isReadOnly)) readOnly += 1;
   }
-  const { namespaces } = view.metadata;
-  const isAll = without.size === namespaces.length;
-  return {
-    total: counts.full + counts.degraded + counts.noQuorum,
-    ...counts,
-    readOnly,
-    noQuorumIn: isAll ? [] : namespaces.filter((one) => without.has(one)).map(({ name }) => name),
-  };
+  const affected = new Set([...without].flat());
+  const names = view.metadata.namespaces.filter((one) => affected.has(one)).map(({ name }) => name);
+  const isAll = names.length === view.metadata.namespaces.length;
+  return { total, ...counts, readOnly, noQuorumIn: isAll ? [] : names };
 }
 
-/**
- * Returns a function that computes a range's state. It caches by owner set, because most ranges
- * share one.
- */
-function rangeStates(context: ViewContext): (namespace: Namespace, owners: Owners) => RangeState {
-  const quorumsOf = ownerQuorums(context.view.metadata);
-  const serves = (nodeId: string): boolean => isServing(context, nodeId);
-  const writes = (nodeId: string): boolean => takesWrites(context, nodeId);
-  const known = new Map<Owners, RangeState>();
+/** Yields the tokens of the current and the planned ring, in order and each once. */
+function* rangeStarts({ ring, planned }: ClusterView): Generator<Token, void, void> {
+  const next = planned?.ring ?? ring;
+  for (let [a, b] = [0, 0]; a < ring.size || b < next.size;) {
+    const now = a < ring.size ? ring.tokenAt(a) : Infinity;
+    const then = b < next.size ? next.tokenAt(b) : Infinity;
+    if (now <= then) a += 1;
+    if (then <= now) b += 1;
+    yield Math.min(now, then);
+  }
+}
+
+/** Returns a function that computes a range's state. */
+function rangeStates(
+  view: ClusterView,
+  lacking: Lacking,
+): (namespace: Namespace, owners: Owners) => RangeState {
+  const quorumsOf = ownerQuorums(view.metadata);
+  const serves = (nodeId: string): boolean => !lacking.reads.has(nodeId);
+  const writes = (nodeId: string): boolean => !lacking.writes.has(nodeId);
   return (namespace, owners) => {
-    let state = known.get(owners);
-    if (state === undefined) {
-      const quorums = quorumsOf(namespace, owners);
-      const haveQuorum = (can: (nodeId: string) => boolean): boolean =>
-        quorums.every(({ nodeIds, needed }) => nodeIds.filter(can).length >= needed);
-      const isServed = haveQuorum(serves);
-      state = {
-        copies: !isServed ? 'noQuorum' : owners.write.every(serves) ? 'full' : 'degraded',
-        isReadOnly: isServed && !haveQuorum(writes),
-      };
-      known.set(owners, state);
-    }
-    return state;
+    if (owners.write.every(writes)) return FULL;
+    const quorums = quorumsOf(namespace, owners);
+    const haveQuorum = (can: (nodeId: string) => boolean): boolean =>
+      quorums.every(({ nodeIds, needed }) => nodeIds.filter(can).length >= needed);
+    const isServed = haveQuorum(serves);
+    return {
+      copies: !isServed ? 'noQuorum' : owners.write.every(serves) ? 'full' : 'degraded',
+      isReadOnly: isServed && !haveQuorum(writes),
+    };
   };
 }
 

@@ -4,14 +4,15 @@ import type {
   RingNodeView,
   RingView,
 } from '../../core/views/ring-views.js';
+import { VIEW_LIMITS } from '../../core/views/view-limits.js';
+import type { Steps } from '../../env/incremental.js';
 import { agreement, nameOf, presentMembers, shownState, type ViewContext } from './context.js';
-import { defaultPlacement, rangesOf, rangeSize, sharesOf, stripsOf } from './shares.js';
+import { defaultNamespace, sharesOf } from './shares.js';
 
 /** Returns ring ownership, its balance, and the distribution of replicas over racks and hosts. */
-export function ringView(context: ViewContext, options: { readonly all: boolean }): RingView {
+export function ringView(context: ViewContext, ranges: readonly RangeView[] = []): RingView {
   const { metadata, ring } = context.view;
   const shares = sharesOf(context.view);
-  const strips = stripsOf(context.view);
   return {
     viewedFrom: nameOf(context, context.ownId),
     cluster: metadata.clusterName,
@@ -27,11 +28,11 @@ export function ringView(context: ViewContext, options: { readonly all: boolean 
       vnodes: member.tokens.length,
       primary: shares.primary.get(member.nodeId) ?? 0,
       holds: shares.holds.get(member.nodeId) ?? 0,
-      strip: strips.get(member.nodeId) ?? [],
+      strip: shares.strips.get(member.nodeId) ?? [],
     })),
     balance: balanceOf(context),
-    replicaSets: replicaSetsOf(context),
-    ranges: options.all ? allRanges(context) : [],
+    replicaSets: shares.replicaSets,
+    ranges,
   };
 }
 
@@ -63,33 +64,20 @@ function maxOverMean(values: readonly number[]): number {
   return sum === 0 ? 1 : (Math.max(...values) * values.length) / sum;
 }
 
-function replicaSetsOf(context: ViewContext): RingView['replicaSets'] {
-  const members = new Map(presentMembers(context).map((member) => [member.nodeId, member]));
-  const placement = defaultPlacement(context.view);
-  const distinct = new Set<string>();
-  let [spanningRacks, spanningHosts, total] = [0, 0, 0];
-  for (const range of rangesOf(context.view)) {
-    const replicas = placement.replicaSetOf(range.start);
-    distinct.add([...replicas].sort().join(' '));
-    const spread = (pick: 'rack' | 'host'): number =>
-      unique(replicas.map((id) => `${members.get(id)?.dc ?? ''}/${members.get(id)?.[pick] ?? ''}`))
-        .length;
-    if (spread('rack') === replicas.length) spanningRacks += 1;
-    if (spread('host') === replicas.length) spanningHosts += 1;
-    total += 1;
+/** Lists every range of the default namespace with its replicas. */
+export function* allRanges({ view }: ViewContext): Steps<readonly RangeView[]> {
+  const { ring } = view;
+  const placement = view.placementOf(defaultNamespace(view));
+  const ranges: RangeView[] = [];
+  for (let index = 0; index < ring.size; index++) {
+    if (index > 0 && index % VIEW_LIMITS.rangesAtOnce === 0) yield;
+    ranges.push({
+      start: ring.tokenAt(index),
+      end: ring.tokenAt((index + 1) % ring.size),
+      replicas: placement.replicaSetAt(index).map((id) => nameOf({ view }, id)),
+    });
   }
-  return { distinct: distinct.size, spanningRacks, spanningHosts, total };
-}
-
-function allRanges(context: ViewContext): readonly RangeView[] {
-  const placement = defaultPlacement(context.view);
-  return rangesOf(context.view)
-    .filter((range) => rangeSize(range) > 0)
-    .map((range) => ({
-      start: range.start,
-      end: range.end,
-      replicas: placement.replicaSetOf(range.start).map((id) => nameOf(context, id)),
-    }));
+  return ranges;
 }
 
 function unique(texts: readonly string[]): readonly string[] {

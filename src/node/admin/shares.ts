@@ -1,113 +1,110 @@
-import type { NodeId } from '../../core/metadata/cluster-metadata.js';
+import type { Namespace, NodeId } from '../../core/metadata/cluster-metadata.js';
+import { DEFAULT_NAMESPACE, namespaceNamed } from '../../core/metadata/namespaces.js';
 import type { Placement } from '../../core/ring/placement.js';
-import { assert } from '../../stdx/assert.js';
-import type { ClusterView } from '../services.js';
+import type { Ring, RingMember } from '../../core/ring/ring.js';
+import { RING_SIZE } from '../../core/ring/token.js';
+import type { RingView } from '../../core/views/ring-views.js';
+import { VIEW_LIMITS } from '../../core/views/view-limits.js';
+import type { Clock } from '../../env/clock.js';
+import { Incremental, type Steps } from '../../env/incremental.js';
+import type { ClusterView, PlannedView } from '../services.js';
 
-const RING_SIZE = 0x1_0000_0000;
 /** Width of the ring diagram in cells, chosen to fit an 80-column table. */
 const STRIP_CELLS = 40;
+const CELL_SIZE = RING_SIZE / STRIP_CELLS;
 
-interface Range {
-  readonly start: number;
-  readonly end: number;
-}
-
-/** Share of the token space per node, 0..1. */
+/** How one placement divides the ring. Shares are fractions of the token space. */
 export interface Shares {
   readonly primary: ReadonlyMap<NodeId, number>;
   readonly holds: ReadonlyMap<NodeId, number>;
-}
-
-interface Derived {
-  readonly ranges: readonly Range[];
-  readonly placement: Placement;
-  readonly shares: Shares;
+  /** Each node's share, as primary replica, of every 1/40 of the token space. */
   readonly strips: ReadonlyMap<NodeId, readonly number[]>;
+  readonly replicaSets: RingView['replicaSets'];
 }
 
-/** Views are immutable, so derived data is computed once per view. */
-const derivedByView = new WeakMap<ClusterView, Derived>();
+/** A placement is immutable, and outlives the epochs that do not change ownership. */
+const sharesByPlacement = new WeakMap<Placement, Incremental<Shares>>();
 
-/** The vnode ranges of the ring, [start, end), in token order; the last one wraps. */
-export function rangesOf(view: ClusterView): readonly Range[] {
-  return derive(view).ranges;
-}
-
-/** Returns the number of tokens in a range. */
-export function rangeSize(range: Range): number {
-  const size = range.end - range.start;
-  return size > 0 ? size : size + RING_SIZE;
-}
-
+/** Returns the shares in the default namespace. */
 export function sharesOf(view: ClusterView): Shares {
-  return derive(view).shares;
+  return sharesIn(view, defaultNamespace(view)).get();
 }
 
-/** Returns each node's share, as primary replica, of every 1/40 of the token space. */
-export function stripsOf(view: ClusterView): ReadonlyMap<NodeId, readonly number[]> {
-  return derive(view).strips;
+/** Returns the share of the ring for which each node has all data of a namespace. */
+export function readShares(view: ClusterView, namespace: Namespace): Shares['holds'] {
+  return sharesIn(readRing(view), namespace).get().holds;
 }
 
-/** Returns the replica placement of the default namespace. */
-export function defaultPlacement(view: ClusterView): Placement {
-  return derive(view).placement;
+/** Computes what `sharesOf` and `readShares` return, without blocking the event loop. */
+export async function prepareShares(view: ClusterView, clock: Clock): Promise<void> {
+  await sharesIn(view, defaultNamespace(view)).prepare(clock);
+  for (const namespace of view.metadata.namespaces)
+    await sharesIn(readRing(view), namespace).prepare(clock);
 }
 
-function derive(view: ClusterView): Derived {
-  let derived = derivedByView.get(view);
-  if (derived === undefined) {
-    const namespace = view.metadata.namespaces.find((one) => one.name === 'default');
-    assert(namespace !== undefined, 'the default namespace always exists');
-    const placement = view.placementOf(namespace);
-    const ranges = view.ring.ranges();
-    derived = {
-      ranges,
-      placement,
-      shares: computeShares(ranges, placement),
-      strips: computeStrips(ranges, placement),
-    };
-    derivedByView.set(view, derived);
-  }
-  return derived;
+export function defaultNamespace({ metadata }: ClusterView): Namespace {
+  return namespaceNamed(metadata.namespaces, DEFAULT_NAMESPACE.name);
 }
 
-function computeShares(ranges: readonly Range[], placement: Placement): Shares {
+function readRing(view: ClusterView): PlannedView {
+  return (view.metadata.plan?.step === 'read-new' ? view.planned : undefined) ?? view;
+}
+
+function sharesIn(view: PlannedView, namespace: Namespace): Incremental<Shares> {
+  const placement = view.placementOf(namespace);
+  const shares =
+    sharesByPlacement.get(placement) ?? new Incremental(computeShares(view.ring, placement));
+  sharesByPlacement.set(placement, shares);
+  return shares;
+}
+
+function* computeShares(ring: Ring, placement: Placement): Steps<Shares> {
+  const members = new Map(ring.members.map((member) => [member.nodeId, member]));
+  const positions = new Map(ring.members.map(({ nodeId }, at) => [nodeId, at]));
   const primary = new Map<NodeId, number>();
   const holds = new Map<NodeId, number>();
-  for (const range of ranges) {
-    const share = rangeSize(range) / RING_SIZE;
-    placement.replicaSetOf(range.start).forEach((id, i) => {
-      if (i === 0) add(primary, id, share);
-      add(holds, id, share);
-    });
-  }
-  return { primary, holds };
-}
-
-function computeStrips(
-  ranges: readonly Range[],
-  placement: Placement,
-): ReadonlyMap<NodeId, readonly number[]> {
-  const cellSize = RING_SIZE / STRIP_CELLS;
   const strips = new Map<NodeId, number[]>();
-  for (const range of ranges) {
-    const [primary] = placement.replicaSetOf(range.start);
-    if (primary === undefined) continue;
-    const strip = strips.get(primary) ?? new Array<number>(STRIP_CELLS).fill(0);
-    strips.set(primary, strip);
-    const end = range.start + rangeSize(range);
-    // Increment the cell index instead of recomputing it: a boundary divided by the cell size can
-    // round down to the previous cell.
-    let cell = Math.floor(range.start / cellSize);
-    for (let at = range.start; at < end; cell++) {
-      const cellEnd = Math.min(end, (cell + 1) * cellSize);
-      strip[cell % STRIP_CELLS]! += (cellEnd - at) / cellSize;
-      at = cellEnd;
-    }
+  // One set for each lowest member, because a single large set stalls when it grows.
+  const distinct = ring.members.map(() => new Set<string>());
+  let [spanningRacks, spanningHosts] = [0, 0];
+  for (let index = 0; index < ring.size; index++) {
+    if (index > 0 && index % VIEW_LIMITS.rangesAtOnce === 0) yield;
+    const start = ring.tokenAt(index);
+    const end = index + 1 < ring.size ? ring.tokenAt(index + 1) : ring.tokenAt(0) + RING_SIZE;
+    const replicas = placement.replicaSetAt(index);
+    const places = replicas.map((id) => members.get(id)!);
+    const sorted = replicas.map((id) => positions.get(id)!).sort((a, b) => a - b);
+    distinct[sorted[0] ?? 0]!.add(String.fromCharCode(...sorted));
+    if (areApart(places, 'rack')) spanningRacks += 1;
+    if (areApart(places, 'host')) spanningHosts += 1;
+    const share = (end - start) / RING_SIZE;
+    for (const id of replicas) holds.set(id, (holds.get(id) ?? 0) + share);
+    const [first] = replicas;
+    if (first === undefined) continue;
+    primary.set(first, (primary.get(first) ?? 0) + share);
+    const strip = strips.get(first) ?? new Array<number>(STRIP_CELLS).fill(0);
+    strips.set(first, strip);
+    addToStrip(strip, start, end);
   }
-  return strips;
+  const sets = distinct.reduce((sum, { size }) => sum + size, 0);
+  const replicaSets = { distinct: sets, spanningRacks, spanningHosts, total: ring.size };
+  return { primary, holds, strips, replicaSets };
 }
 
-function add(sums: Map<NodeId, number>, id: NodeId, share: number): void {
-  sums.set(id, (sums.get(id) ?? 0) + share);
+/** Whether no two of the members share a rack, or a host. */
+function areApart(members: readonly RingMember[], by: 'rack' | 'host'): boolean {
+  return members.every(
+    (one, at) => members.findIndex((other) => other.dc === one.dc && other[by] === one[by]) === at,
+  );
+}
+
+function addToStrip(strip: number[], start: number, end: number): void {
+  // Increment the cell index instead of recomputing it: a boundary divided by the cell size can
+  // round down to the previous cell.
+  let cell = Math.floor(start / CELL_SIZE);
+  for (let at = start; at < end; cell++) {
+    const cellEnd = Math.min(end, (cell + 1) * CELL_SIZE);
+    strip[cell % STRIP_CELLS]! += (cellEnd - at) / CELL_SIZE;
+    at = cellEnd;
+  }
 }

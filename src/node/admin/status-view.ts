@@ -5,6 +5,7 @@ import { copiesByCentre, type CentreCopies } from '../../core/metadata/replicati
 import type { NodeReport, NodeView, OperationView } from '../../core/views/node-views.js';
 import { SECURITY_ALERTS } from '../../core/views/security-summary.js';
 import type { AlertView, Health, RangesView, StatusView } from '../../core/views/status-views.js';
+import { VIEW_LIMITS } from '../../core/views/view-limits.js';
 import { formatAddress } from '../../stdx/address.js';
 import { scheduleView } from '../backup/schedule-status.js';
 import { plannedViews } from '../rebalance/planned-views.js';
@@ -15,12 +16,12 @@ import { sharesOf, type Shares } from './shares.js';
 import { clusterUsage } from './usage-view.js';
 
 /** Returns cluster health, cluster-wide statistics and one row per node. */
-export function statusView(context: ViewContext): StatusView {
+export function statusView(context: ViewContext, ranges = rangesView(context).get()): StatusView {
   const { metadata, ring } = context.view;
-  const nodes = nodeViews(context);
-  const ranges = rangesView(context);
+  const shares = sharesOf(context.view);
+  const nodes = presentMembers(context).map((member) => nodeView(context, member, shares));
   const alerts = alertsOf(context, nodes);
-  const reports = nodes.flatMap((node) => node.report ?? []);
+  const reports = nodes.flatMap(({ nodeId }) => context.answers.get(nodeId)?.report ?? []);
   const copies = fewestCopies(metadata);
   const isWaiting = missingNodes(metadata) > 0;
   return {
@@ -115,18 +116,8 @@ function sumOf(
   };
 }
 
-/** Finds a node by name or id. */
-export function nodeNamed(status: StatusView, name: string): NodeView | undefined {
-  return status.nodes.find((node) => node.name === name || node.nodeId === name);
-}
-
-/** Builds one row per member from the metadata, gossip and the member's report. */
-function nodeViews(context: ViewContext): readonly NodeView[] {
-  const shares = sharesOf(context.view);
-  return presentMembers(context).map((member) => nodeView(context, member, shares));
-}
-
-function nodeView(context: ViewContext, member: Member, shares: Shares): NodeView {
+/** Builds a member's row from the metadata, gossip and the member's report. */
+export function nodeView(context: ViewContext, member: Member, shares: Shares): NodeView {
   const viewing = member.nodeId === context.ownId;
   const answer = context.answers.get(member.nodeId);
   const sighting = context.sightingOf(member.nodeId);
@@ -154,8 +145,15 @@ function nodeView(context: ViewContext, member: Member, shares: Shares): NodeVie
     holds: shares.holds.get(member.nodeId) ?? 0,
     phi: viewing ? undefined : sighting?.phi,
     heartbeatAgeMs: viewing ? 0 : sighting?.heartbeatAgeMs,
-    report: answer?.report,
+    report: answer?.report && rowReport(answer.report),
     error: answer?.error,
     maintenance: context.view.metadata.maintenance?.includes(member.nodeId) === true,
   };
+}
+
+/** Drops the parts of a brief report that only the answering node needs. */
+function rowReport(report: NodeReport): NodeReport {
+  if (report.notUp === undefined) return report;
+  const hasMany = (report.usage?.namespaces.length ?? 0) > VIEW_LIMITS.briefNamespaces;
+  return { ...report, notUp: undefined, usage: hasMany ? undefined : report.usage };
 }

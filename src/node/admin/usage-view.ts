@@ -1,12 +1,9 @@
-import type { NodeId } from '../../core/metadata/cluster-metadata.js';
-import { distanceBetween, RING_SIZE } from '../../core/ring/token.js';
-import { ownedRanges } from '../../core/topology/owner-ranges.js';
-import { perView } from '../../core/topology/per-view.js';
 import type { NodeReport } from '../../core/views/node-views.js';
 import type { UsageView } from '../../core/views/usage-views.js';
 import type { Metrics } from '../../env/metrics.js';
 import type { ClusterView } from '../services.js';
 import type { KeyCounts } from '../store/key-counts.js';
+import { readShares } from './shares.js';
 
 /** Returns what this node stores of each namespace, or undefined if it has counted none. */
 export function localUsage(
@@ -44,13 +41,13 @@ export function clusterUsage(
   const sums = new Map(
     view.metadata.namespaces.map((namespace) => [
       namespace.name,
-      { namespace, keys: 0, bytes: 0, rings: 0 },
+      { shares: readShares(view, namespace), keys: 0, bytes: 0, rings: 0 },
     ]),
   );
   for (const { nodeId, usage } of reports)
     for (const { name, keys, bytes } of usage?.namespaces ?? []) {
       const sum = sums.get(name);
-      const share = sum && readShares(view, sum.namespace).get(nodeId);
+      const share = sum?.shares.get(nodeId);
       if (sum === undefined || share === undefined) continue;
       sum.keys += keys;
       sum.bytes += bytes;
@@ -65,12 +62,3 @@ export function clusterUsage(
     }));
   return namespaces.length === 0 ? undefined : { namespaces };
 }
-
-/** The share of the ring for which each node has all data. */
-const readShares = perView((view: ClusterView, namespace): ReadonlyMap<NodeId, number> => {
-  const shares = new Map<NodeId, number>();
-  for (const { start, end, owners } of ownedRanges(view, namespace))
-    for (const nodeId of owners.read)
-      shares.set(nodeId, (shares.get(nodeId) ?? 0) + distanceBetween(start, end) / RING_SIZE);
-  return shares;
-});

@@ -1,5 +1,5 @@
 import { KvError } from '../../core/errors.js';
-import type { WatchTick } from '../../core/views/event-views.js';
+import { tickIntervalMs, type WatchQuery, type WatchTick } from '../../core/views/event-views.js';
 import type { Clock } from '../../env/clock.js';
 import { pause } from '../../env/pause.js';
 import { PART_METHOD } from '../backup/part-messages.js';
@@ -31,12 +31,12 @@ export function adminFacade({
   return {
     admin: adminCalls(running, clock),
     users: () => running().admin.users,
-    tick: async (afterEvent) => {
+    tick: async (afterEvent, _, complete) => {
       const { admin, events } = running();
       const lastEvent = events.sequence();
       // A sequence number beyond the latest predates a restart, which reset the counter.
       const seen = afterEvent !== undefined && afterEvent > lastEvent ? 0 : afterEvent;
-      const tick = await admin.tick(seen ?? lastEvent);
+      const tick = await admin.tick(seen ?? lastEvent, complete);
       return { tick, lastEvent: tick.events.at(-1)?.sequence ?? lastEvent };
     },
     scan: async (request, ms) => await running().scan(request, ms),
@@ -52,10 +52,10 @@ export function adminFacade({
 function adminCalls(running: () => KvNode, clock: Clock): ServedAdminCalls {
   return {
     describe: async () => running().admin.describe(),
-    status: async () => await running().admin.status(),
+    status: async (_, query) => await running().admin.status(query),
     ring: async (options) => await running().admin.ring(options),
     owners: async (key, options) => await running().admin.owners(key, options),
-    gossip: async () => await running().admin.gossip(),
+    gossip: async (_, complete) => await running().admin.gossip(complete),
     repair: async (call) => await running().admin.repair(call),
     node: async (name) => await running().admin.node(name),
     events: async (options) => running().admin.events(options),
@@ -74,7 +74,7 @@ function adminCalls(running: () => KvNode, clock: Clock): ServedAdminCalls {
     },
     backup: async (call, ms, by) => await running().backups.call(call, ms, by),
     drain: async (drained) => running().admin.drain(drained),
-    watch: (options, signal) => ticks({ node: running, clock, signal }, options.intervalMs),
+    watch: (options, signal) => ticks({ node: running, clock, signal }, options),
   };
 }
 
@@ -88,14 +88,15 @@ interface Watching {
  * Yields one full snapshot per interval, with the events since the last. A slow reader gets fewer
  * snapshots but every event.
  */
-async function* ticks(watching: Watching, intervalMs: number): AsyncIterable<WatchTick> {
+async function* ticks(watching: Watching, query: WatchQuery): AsyncIterable<WatchTick> {
   const { node, clock, signal } = watching;
   let seen = node().events.sequence();
   while (!signal.aborted) {
     const beganMs = clock.monotonicMs();
-    const tick = await node().admin.tick(seen);
+    const tick = await node().admin.tick(seen, query.complete);
     seen = tick.events.at(-1)?.sequence ?? seen;
     yield tick;
+    const intervalMs = tickIntervalMs(query.intervalMs, tick.status.nodes.length);
     await pause(clock, intervalMs - (clock.monotonicMs() - beganMs), signal);
   }
 }

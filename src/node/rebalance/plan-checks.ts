@@ -4,7 +4,9 @@ import { isCovered } from '../../core/topology/fencing.js';
 import { forgottenBy } from '../../core/topology/forgotten.js';
 import { stateAfter } from '../../core/topology/planned-state.js';
 import type { PlannedChange } from '../../core/topology/topology-plan.js';
+import { livenessIn } from '../../core/views/node-views.js';
 import type { PlanCheck } from '../../core/views/topology-views.js';
+import { namesText } from '../../stdx/wording.js';
 import type { ClusterView } from '../services.js';
 import { diskChecks } from './disk-checks.js';
 import { piecesOf, type MovedPiece, type PlanKnowledge } from './plan-preview.js';
@@ -73,7 +75,7 @@ export function deadCheck(
   const passed = seenBy.length === 0;
   const message = passed
     ? `${name} is down`
-    : `${name} is alive according to ${seenBy.join(' ')}: decommission it, or stop it first`;
+    : `${name} is alive according to ${namesText(seenBy)}: decommission it, or stop it first`;
   return { name: 'dead', passed, message };
 }
 
@@ -120,11 +122,11 @@ const KNOWS_AFTER_MS = 20_000;
  * just started.
  */
 export function seersOf(nodeId: NodeId, reports: PlanKnowledge['reports']): readonly string[] {
-  return [...reports.values()].flatMap(({ name, nodeId: seer, uptimeMs, sightings }) => {
+  return [...reports.values()].flatMap((report) => {
+    const { name, nodeId: seer, uptimeMs } = report;
     if (seer === nodeId) return [name];
     if (uptimeMs < KNOWS_AFTER_MS) return [];
-    const sighting = sightings.find((one) => one.nodeId === nodeId);
-    return sighting !== undefined && sighting.liveness !== 'down' ? [name] : [];
+    return livenessIn(report, nodeId) === 'down' ? [] : [name];
   });
 }
 

@@ -45,11 +45,11 @@ export interface TopologyServices {
 
 /** Creates the plan follower and driver without starting them. */
 export function wireTopology(foundation: TopologyFoundation): TopologyServices {
-  const { env, liveness, peers, report } = foundation;
+  const { env, liveness, report } = foundation;
   const { clock } = env;
   const log = env.log.child('topology');
   const epochOf = (nodeId: NodeId): number => liveness.epochOf(nodeId);
-  const survey = new ClusterReports({ clock, peers, own: report });
+  const survey = new ClusterReports({ ...foundation, clock });
   // Always query every member, because concurrent callers share the result.
   const askAll = async (): Promise<ReadonlyMap<NodeId, NodeReport>> => {
     const members = foundation.metadata.current()?.metadata.members ?? [];

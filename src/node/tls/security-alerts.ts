@@ -56,8 +56,9 @@ function authorityAlerts(
     const message = `the authority ${name} ${expiryText(leftMs)}: rotate it`;
     alerts.push(expiring(undefined, message, leftMs));
   }
+  const trusting = new Set(trustedBy);
   const lacking = reports
-    .filter((report) => report.certificate !== undefined && !trustedBy.includes(report.name))
+    .filter((report) => report.certificate !== undefined && !trusting.has(report.name))
     .map((report) => report.name);
   if (nodes.length > 0 && lacking.length > 0) {
     const message = `new TLS connections to ${someOf(nodes)} fail: add the authority ${name} to ca.crt on ${someOf(lacking)}`;

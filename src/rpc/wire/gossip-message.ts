@@ -1,6 +1,7 @@
 import type { WatchTick } from '../../core/views/event-views.js';
-import type { GossipView } from '../../core/views/gossip-views.js';
+import { observersOf, type GossipView } from '../../core/views/gossip-views.js';
 import type { LivenessState } from '../../core/views/node-views.js';
+import { VIEW_LIMITS } from '../../core/views/view-limits.js';
 import type { GossipResponse, WatchTick as TickMessage } from '../../generated/kv/v1/admin.js';
 import { livenessOf, shownStateOf, sightingFromMessage } from './report-message.js';
 import { required } from './required.js';
@@ -11,6 +12,7 @@ import { eventFromMessage, statusFromMessage } from './status-message.js';
 export function gossipToMessage(view: GossipView): GossipResponse {
   return {
     ...view,
+    groups: view.groups ?? [],
     observers: view.observers.map(({ node, sees }) => ({
       node,
       sees: sees === undefined ? undefined : { liveness: sees },
@@ -20,8 +22,9 @@ export function gossipToMessage(view: GossipView): GossipResponse {
 
 /** Parses a `Gossip` response. @throws BadFrame if it is invalid */
 export function gossipFromMessage(message: GossipResponse): GossipView {
-  return {
-    ...message,
+  const { groups, ...rest } = message;
+  const view: GossipView = {
+    ...rest,
     ring: required(message.ring),
     nodes: message.nodes.map((node) => ({
       ...sightingFromMessage(node),
@@ -35,6 +38,10 @@ export function gossipFromMessage(message: GossipResponse): GossipView {
       sees: sees === undefined ? undefined : livenessByNode(sees.liveness),
     })),
   };
+  if (groups.length === 0) return view;
+  const grouped = { ...view, groups };
+  if (view.nodes.length > VIEW_LIMITS.matrixMembers) return grouped;
+  return { ...grouped, observers: observersOf(grouped) };
 }
 
 /** Converts a watch tick to its message. */

@@ -40,7 +40,7 @@ export function metaRequestBody(request: MetaRequest): NonNullable<RequestMessag
       return { $case: 'join', value: { member: encodeDescriptor(member), vnodes } };
     }
     case 'report':
-      return { $case: 'report', value: {} };
+      return { $case: 'report', value: request };
     case 'admin':
       return { $case: 'admin', value: request.call };
     case 'tls-check':
@@ -95,7 +95,7 @@ export function metaRequestOf(body: RequestMessage['body']): MetaRequest {
       return { kind: 'join', member: decodeDescriptor(member), vnodes };
     }
     case 'report':
-      return { kind: 'report' };
+      return { kind: 'report', ...(body.value.brief && { brief: body.value.brief }) };
     case 'tlsCheck':
       return { kind: 'tls-check', ...body.value };
     case 'admin':
@@ -165,8 +165,11 @@ export function metaReplyOf(body: MetaReplyBody): MetaReply {
     }
     case 'joined':
       return { kind: 'joined', ...body.value };
-    case 'report':
-      return { kind: 'report', report: reportFromMessage(required(body.value.report)) };
+    case 'report': {
+      const { report, liveness } = body.value;
+      const parsed = reportFromMessage(required(report));
+      return { kind: 'report', report: parsed, ...(liveness && { liveness }) };
+    }
     case 'admin':
       return { kind: 'admin', response: body.value.response };
     case 'tlsChecked':

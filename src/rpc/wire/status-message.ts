@@ -53,6 +53,8 @@ export function nodeDetailFromMessage(message: NodeResponse): NodeDetailView {
       liveness: seen.liveness === undefined ? undefined : livenessOf(seen.liveness),
       phi: seen.phi,
       heartbeatAgeMs: seen.heartbeatAgeMs,
+      roundTripMs: seen.roundTripMs,
+      reason: seen.reason,
     })),
   };
 }

@@ -30,7 +30,11 @@ export const protobufFileName = "kv/v1/admin.proto";
 
 export interface TickRequest {
   /** Returns events after this sequence number. Absent on the first request. */
-  readonly afterEvent?: number | undefined;
+  readonly afterEvent?:
+    | number
+    | undefined;
+  /** As in StatusRequest and GossipRequest. */
+  readonly brief?: boolean | undefined;
 }
 
 export interface TickResponse {
@@ -67,6 +71,9 @@ export interface ForwardResponse {
 }
 
 export interface DescribeRequest {
+  /** The cluster and epoch whose tokens the caller already has. */
+  readonly knownClusterId?: string | undefined;
+  readonly knownEpoch?: number | undefined;
 }
 
 export interface DescribeResponse {
@@ -87,7 +94,11 @@ export interface DescribeResponse {
     | Formats
     | undefined;
   /** The node's clock, as Unix time in milliseconds. Absent before release 0.3.0. */
-  readonly atMs?: number | undefined;
+  readonly atMs?:
+    | number
+    | undefined;
+  /** The nodes have no tokens in this response, because the caller already has them. */
+  readonly tokensOmitted?: boolean | undefined;
 }
 
 export interface Formats {
@@ -135,6 +146,12 @@ export interface DescribedNode {
 }
 
 export interface StatusRequest {
+  /** Asks for brief reports if the cluster has more than 32 members. Above 192, all are brief. */
+  readonly brief?:
+    | boolean
+    | undefined;
+  /** Name or id of a node whose sightings and hints every brief report must list. */
+  readonly about?: string | undefined;
 }
 
 export interface StatusResponse {
@@ -276,6 +293,13 @@ export interface NodeReport {
   readonly queuedBytes: number;
   readonly gossipRound: number;
   readonly sightings: readonly Sighting[];
+  /**
+   * Present in a brief report. Its `sightings` has only the first few peers that are not up, its
+   * `hints` only the largest targets, and its `usage` is absent if there are many namespaces.
+   */
+  readonly unlisted?:
+    | Unlisted
+    | undefined;
   /** Why the node is read-only, or empty. */
   readonly writesRefused: string;
   readonly hints: readonly KeptHints[];
@@ -346,6 +370,13 @@ export interface NodeReport {
   /** The free space below which the node rejects writes. Absent from older nodes. */
   readonly diskReserveBytes?: number | undefined;
   readonly pinned: readonly PinnedSpace[];
+}
+
+/** The hints that a brief report does not list. */
+export interface Unlisted {
+  readonly hintTargets: number;
+  readonly hints: number;
+  readonly hintBytes: number;
 }
 
 /** Space on a node's data disk that kv holds, but that deleting keys does not free. */
@@ -504,6 +535,14 @@ export interface Alert {
   readonly message: string;
   /** Suggested commands. */
   readonly hints: readonly string[];
+  /** Present if the alert is about a whole machine. `node` is then absent. */
+  readonly host?: AlertHost | undefined;
+}
+
+export interface AlertHost {
+  readonly name: string;
+  /** Names of the nodes that the alert stands for. */
+  readonly nodes: readonly string[];
 }
 
 export interface RingRequest {
@@ -621,6 +660,11 @@ export interface Owner {
 }
 
 export interface GossipRequest {
+  /**
+   * Asks for `groups` instead of `observers` if the cluster has more than 32 members. Above 512,
+   * there are never `observers`.
+   */
+  readonly brief?: boolean | undefined;
 }
 
 export interface GossipResponse {
@@ -632,6 +676,15 @@ export interface GossipResponse {
   readonly ring: GossipRing | undefined;
   readonly nodes: readonly GossipNode[];
   readonly observers: readonly Observer[];
+  /** The nodes that replied, grouped by their view. Empty if there are `observers`. */
+  readonly groups: readonly ObserverGroup[];
+}
+
+/** Nodes that have the same liveness view. */
+export interface ObserverGroup {
+  readonly observers: readonly string[];
+  /** Two bits for each of `nodes`, lowest bits first: 0 up, 1 suspect, 2 down. Missing bytes are 0. */
+  readonly liveness: Uint8Array;
 }
 
 /** A RingAgreement without the epoch. */
@@ -785,6 +838,8 @@ export interface SeenBy {
   readonly liveness?: string | undefined;
   readonly phi?: number | undefined;
   readonly heartbeatAgeMs?: number | undefined;
+  readonly roundTripMs?: number | undefined;
+  readonly reason?: string | undefined;
 }
 
 export interface Figure {
@@ -795,6 +850,17 @@ export interface Figure {
 export interface EventsRequest {
   /** Number of most recent events to return. 0 returns all retained events. */
   readonly limit: number;
+  /** Replaces `limit`. Releases before 0.3.0 ignore it. */
+  readonly selection?: EventSelection | undefined;
+}
+
+/** Selects the latest events that match. The newest event of all is always included. */
+export interface EventSelection {
+  readonly limit: number;
+  readonly sinceMs: number;
+  /** An empty list matches all. */
+  readonly severities: readonly string[];
+  readonly kinds: readonly string[];
 }
 
 export interface EventsResponse {
@@ -1260,6 +1326,8 @@ export interface TokenMove {
 export interface WatchRequest {
   /** At least 100, or 0 for the default of 1000. */
   readonly intervalMs: number;
+  /** As in StatusRequest and GossipRequest. */
+  readonly brief?: boolean | undefined;
 }
 
 export interface WatchTick {
@@ -1285,13 +1353,16 @@ export interface NamespaceUsage {
 }
 
 function createBaseTickRequest(): TickRequest {
-  return { afterEvent: undefined };
+  return { afterEvent: undefined, brief: undefined };
 }
 
 export const TickRequest: MessageFns<TickRequest> = {
   encode(message: TickRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.afterEvent !== undefined) {
       writer.uint32(8).uint64(message.afterEvent);
+    }
+    if (message.brief !== undefined) {
+      writer.uint32(16).bool(message.brief);
     }
     return writer;
   },
@@ -1315,6 +1386,14 @@ export const TickRequest: MessageFns<TickRequest> = {
             }
 
             message.afterEvent = longToNumber(reader.uint64());
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.brief = reader.bool();
             continue;
           }
         }
@@ -1537,11 +1616,17 @@ export const ForwardResponse: MessageFns<ForwardResponse> = {
 };
 
 function createBaseDescribeRequest(): DescribeRequest {
-  return {};
+  return { knownClusterId: undefined, knownEpoch: undefined };
 }
 
 export const DescribeRequest: MessageFns<DescribeRequest> = {
-  encode(_: DescribeRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: DescribeRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.knownClusterId !== undefined) {
+      writer.uint32(10).string(message.knownClusterId);
+    }
+    if (message.knownEpoch !== undefined) {
+      writer.uint32(16).uint64(message.knownEpoch);
+    }
     return writer;
   },
 
@@ -1558,6 +1643,22 @@ export const DescribeRequest: MessageFns<DescribeRequest> = {
       while (reader.pos < end) {
         const tag = reader.uint32();
         switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.knownClusterId = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.knownEpoch = longToNumber(reader.uint64());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1586,6 +1687,7 @@ function createBaseDescribeResponse(): DescribeResponse {
     namespaces: [],
     formats: undefined,
     atMs: undefined,
+    tokensOmitted: undefined,
   };
 }
 
@@ -1629,6 +1731,9 @@ export const DescribeResponse: MessageFns<DescribeResponse> = {
     }
     if (message.atMs !== undefined) {
       writer.uint32(104).uint64(message.atMs);
+    }
+    if (message.tokensOmitted !== undefined) {
+      writer.uint32(160).bool(message.tokensOmitted);
     }
     return writer;
   },
@@ -1748,6 +1853,14 @@ export const DescribeResponse: MessageFns<DescribeResponse> = {
             }
 
             message.atMs = longToNumber(reader.uint64());
+            continue;
+          }
+          case 20: {
+            if (tag !== 160) {
+              break;
+            }
+
+            message.tokensOmitted = reader.bool();
             continue;
           }
         }
@@ -2191,11 +2304,17 @@ export const DescribedNode: MessageFns<DescribedNode> = {
 };
 
 function createBaseStatusRequest(): StatusRequest {
-  return {};
+  return { brief: undefined, about: undefined };
 }
 
 export const StatusRequest: MessageFns<StatusRequest> = {
-  encode(_: StatusRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: StatusRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.brief !== undefined) {
+      writer.uint32(8).bool(message.brief);
+    }
+    if (message.about !== undefined) {
+      writer.uint32(18).string(message.about);
+    }
     return writer;
   },
 
@@ -2212,6 +2331,22 @@ export const StatusRequest: MessageFns<StatusRequest> = {
       while (reader.pos < end) {
         const tag = reader.uint32();
         switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.brief = reader.bool();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.about = reader.string();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -3225,6 +3360,7 @@ function createBaseNodeReport(): NodeReport {
     queuedBytes: 0,
     gossipRound: 0,
     sightings: [],
+    unlisted: undefined,
     writesRefused: "",
     hints: [],
     repairMarkedSlots: 0,
@@ -3321,6 +3457,9 @@ export const NodeReport: MessageFns<NodeReport> = {
     }
     for (const v of message.sightings) {
       Sighting.encode(v!, writer.uint32(194).fork()).join();
+    }
+    if (message.unlisted !== undefined) {
+      Unlisted.encode(message.unlisted, writer.uint32(562).fork()).join();
     }
     if (message.writesRefused !== "") {
       writer.uint32(218).string(message.writesRefused);
@@ -3590,6 +3729,14 @@ export const NodeReport: MessageFns<NodeReport> = {
             message.sightings.push(Sighting.decode(reader, reader.uint32()));
             continue;
           }
+          case 70: {
+            if (tag !== 562) {
+              break;
+            }
+
+            message.unlisted = Unlisted.decode(reader, reader.uint32());
+            continue;
+          }
           case 27: {
             if (tag !== 218) {
               break;
@@ -3748,6 +3895,74 @@ export const NodeReport: MessageFns<NodeReport> = {
             }
 
             message.pinned.push(PinnedSpace.decode(reader, reader.uint32()));
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseUnlisted(): Unlisted {
+  return { hintTargets: 0, hints: 0, hintBytes: 0 };
+}
+
+export const Unlisted: MessageFns<Unlisted> = {
+  encode(message: Unlisted, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.hintTargets !== 0) {
+      writer.uint32(8).uint32(message.hintTargets);
+    }
+    if (message.hints !== 0) {
+      writer.uint32(16).uint64(message.hints);
+    }
+    if (message.hintBytes !== 0) {
+      writer.uint32(24).uint64(message.hintBytes);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): Unlisted {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseUnlisted() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.hintTargets = reader.uint32();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.hints = longToNumber(reader.uint64());
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.hintBytes = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -5012,7 +5227,7 @@ export const Sighting: MessageFns<Sighting> = {
 };
 
 function createBaseAlert(): Alert {
-  return { severity: "", code: "", node: undefined, message: "", hints: [] };
+  return { severity: "", code: "", node: undefined, message: "", hints: [], host: undefined };
 }
 
 export const Alert: MessageFns<Alert> = {
@@ -5031,6 +5246,9 @@ export const Alert: MessageFns<Alert> = {
     }
     for (const v of message.hints) {
       writer.uint32(42).string(v!);
+    }
+    if (message.host !== undefined) {
+      AlertHost.encode(message.host, writer.uint32(50).fork()).join();
     }
     return writer;
   },
@@ -5086,6 +5304,71 @@ export const Alert: MessageFns<Alert> = {
             }
 
             message.hints.push(reader.string());
+            continue;
+          }
+          case 6: {
+            if (tag !== 50) {
+              break;
+            }
+
+            message.host = AlertHost.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseAlertHost(): AlertHost {
+  return { name: "", nodes: [] };
+}
+
+export const AlertHost: MessageFns<AlertHost> = {
+  encode(message: AlertHost, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.name !== "") {
+      writer.uint32(10).string(message.name);
+    }
+    for (const v of message.nodes) {
+      writer.uint32(18).string(v!);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): AlertHost {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseAlertHost() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.name = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.nodes.push(reader.string());
             continue;
           }
         }
@@ -6129,11 +6412,14 @@ export const Owner: MessageFns<Owner> = {
 };
 
 function createBaseGossipRequest(): GossipRequest {
-  return {};
+  return { brief: undefined };
 }
 
 export const GossipRequest: MessageFns<GossipRequest> = {
-  encode(_: GossipRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: GossipRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.brief !== undefined) {
+      writer.uint32(8).bool(message.brief);
+    }
     return writer;
   },
 
@@ -6150,6 +6436,14 @@ export const GossipRequest: MessageFns<GossipRequest> = {
       while (reader.pos < end) {
         const tag = reader.uint32();
         switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.brief = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -6173,6 +6467,7 @@ function createBaseGossipResponse(): GossipResponse {
     ring: undefined,
     nodes: [],
     observers: [],
+    groups: [],
   };
 }
 
@@ -6201,6 +6496,9 @@ export const GossipResponse: MessageFns<GossipResponse> = {
     }
     for (const v of message.observers) {
       Observer.encode(v!, writer.uint32(66).fork()).join();
+    }
+    for (const v of message.groups) {
+      ObserverGroup.encode(v!, writer.uint32(74).fork()).join();
     }
     return writer;
   },
@@ -6280,6 +6578,71 @@ export const GossipResponse: MessageFns<GossipResponse> = {
             }
 
             message.observers.push(Observer.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 9: {
+            if (tag !== 74) {
+              break;
+            }
+
+            message.groups.push(ObserverGroup.decode(reader, reader.uint32()));
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseObserverGroup(): ObserverGroup {
+  return { observers: [], liveness: new Uint8Array(0) };
+}
+
+export const ObserverGroup: MessageFns<ObserverGroup> = {
+  encode(message: ObserverGroup, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.observers) {
+      writer.uint32(10).string(v!);
+    }
+    if (message.liveness.length !== 0) {
+      writer.uint32(18).bytes(message.liveness);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ObserverGroup {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseObserverGroup() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.observers.push(reader.string());
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.liveness = reader.bytes();
             continue;
           }
         }
@@ -7553,7 +7916,14 @@ export const NodeResponse: MessageFns<NodeResponse> = {
 };
 
 function createBaseSeenBy(): SeenBy {
-  return { node: "", liveness: undefined, phi: undefined, heartbeatAgeMs: undefined };
+  return {
+    node: "",
+    liveness: undefined,
+    phi: undefined,
+    heartbeatAgeMs: undefined,
+    roundTripMs: undefined,
+    reason: undefined,
+  };
 }
 
 export const SeenBy: MessageFns<SeenBy> = {
@@ -7569,6 +7939,12 @@ export const SeenBy: MessageFns<SeenBy> = {
     }
     if (message.heartbeatAgeMs !== undefined) {
       writer.uint32(33).double(message.heartbeatAgeMs);
+    }
+    if (message.roundTripMs !== undefined) {
+      writer.uint32(41).double(message.roundTripMs);
+    }
+    if (message.reason !== undefined) {
+      writer.uint32(50).string(message.reason);
     }
     return writer;
   },
@@ -7616,6 +7992,22 @@ export const SeenBy: MessageFns<SeenBy> = {
             }
 
             message.heartbeatAgeMs = reader.double();
+            continue;
+          }
+          case 5: {
+            if (tag !== 41) {
+              break;
+            }
+
+            message.roundTripMs = reader.double();
+            continue;
+          }
+          case 6: {
+            if (tag !== 50) {
+              break;
+            }
+
+            message.reason = reader.string();
             continue;
           }
         }
@@ -7689,13 +8081,16 @@ export const Figure: MessageFns<Figure> = {
 };
 
 function createBaseEventsRequest(): EventsRequest {
-  return { limit: 0 };
+  return { limit: 0, selection: undefined };
 }
 
 export const EventsRequest: MessageFns<EventsRequest> = {
   encode(message: EventsRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.limit !== 0) {
       writer.uint32(8).uint32(message.limit);
+    }
+    if (message.selection !== undefined) {
+      EventSelection.encode(message.selection, writer.uint32(18).fork()).join();
     }
     return writer;
   },
@@ -7719,6 +8114,93 @@ export const EventsRequest: MessageFns<EventsRequest> = {
             }
 
             message.limit = reader.uint32();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.selection = EventSelection.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseEventSelection(): EventSelection {
+  return { limit: 0, sinceMs: 0, severities: [], kinds: [] };
+}
+
+export const EventSelection: MessageFns<EventSelection> = {
+  encode(message: EventSelection, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.limit !== 0) {
+      writer.uint32(8).uint32(message.limit);
+    }
+    if (message.sinceMs !== 0) {
+      writer.uint32(17).double(message.sinceMs);
+    }
+    for (const v of message.severities) {
+      writer.uint32(26).string(v!);
+    }
+    for (const v of message.kinds) {
+      writer.uint32(34).string(v!);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): EventSelection {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseEventSelection() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.limit = reader.uint32();
+            continue;
+          }
+          case 2: {
+            if (tag !== 17) {
+              break;
+            }
+
+            message.sinceMs = reader.double();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.severities.push(reader.string());
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.kinds.push(reader.string());
             continue;
           }
         }
@@ -11451,13 +11933,16 @@ export const TokenMove: MessageFns<TokenMove> = {
 };
 
 function createBaseWatchRequest(): WatchRequest {
-  return { intervalMs: 0 };
+  return { intervalMs: 0, brief: undefined };
 }
 
 export const WatchRequest: MessageFns<WatchRequest> = {
   encode(message: WatchRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.intervalMs !== 0) {
       writer.uint32(8).uint32(message.intervalMs);
+    }
+    if (message.brief !== undefined) {
+      writer.uint32(16).bool(message.brief);
     }
     return writer;
   },
@@ -11481,6 +11966,14 @@ export const WatchRequest: MessageFns<WatchRequest> = {
             }
 
             message.intervalMs = reader.uint32();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.brief = reader.bool();
             continue;
           }
         }

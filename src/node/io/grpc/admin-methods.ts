@@ -23,6 +23,7 @@ import {
   type StorageJobRequest as Message,
   type TombstonesResponse,
 } from '../../../generated/kv/v1/admin.js';
+import { withoutKnownTokens } from '../../../rpc/known-tokens.js';
 import { backupCallFromMessage } from '../../../rpc/wire/backup-message.js';
 import { gossipToMessage, tickToMessage } from '../../../rpc/wire/gossip-message.js';
 import { changeFromMessage } from '../../../rpc/wire/namespace-message.js';
@@ -37,6 +38,15 @@ import type { ClientServiceEnv } from './client-env.js';
 import type { ClientFacade } from './client-facade.js';
 import { failure, toKvError } from './failure.js';
 import { methodKey } from './forwarded-call.js';
+import {
+  preparedDescribe,
+  preparedGossip,
+  preparedNode,
+  preparedRing,
+  preparedStatus,
+  preparedTickResponse,
+  withPreparedResponses,
+} from './large-responses.js';
 
 /** A unary kv.v1.Admin method, which clients call directly or through another node. */
 export interface AdminMethod {
@@ -51,23 +61,45 @@ type MethodName = Exclude<keyof typeof AdminService, 'watch' | 'forward'>;
 export type AdminMethods = Readonly<Record<MethodName, AdminMethod>>;
 
 /** Binds the admin methods to a facade. */
-export function adminMethods({ admin, audit, tick }: ClientFacade): AdminMethods {
+export function adminMethods(facade: ClientFacade): AdminMethods {
+  return { ...viewMethods(facade), ...otherMethods(facade) };
+}
+
+type ViewName = 'describe' | 'status' | 'ring' | 'owners' | 'gossip' | 'node' | 'events' | 'tick';
+
+/** The methods that describe the whole cluster. */
+function viewMethods({ admin, tick }: ClientFacade): Pick<AdminMethods, ViewName> {
   return {
-    describe: method(AdminService.describe, (_, ms) => admin.describe(ms)),
-    status: method(AdminService.status, (_, ms) => admin.status(ms)),
-    ring: method(AdminService.ring, ({ all }, ms) => admin.ring({ all }, ms)),
+    describe: method(AdminService.describe, async (request, ms) =>
+      preparedDescribe(withoutKnownTokens(await admin.describe(ms), request)),
+    ),
+    status: method(AdminService.status, async ({ brief, about }, ms) =>
+      preparedStatus(await admin.status(ms, { complete: brief !== true, about })),
+    ),
+    ring: method(AdminService.ring, async ({ all }, ms) =>
+      preparedRing(await admin.ring({ all }, ms)),
+    ),
     owners: method(AdminService.owners, ({ key, offline, namespace }, ms) =>
       admin.owners(key, { offline, namespace: namespace === '' ? undefined : namespace }, ms),
     ),
-    gossip: method(AdminService.gossip, async (_, ms) => gossipToMessage(await admin.gossip(ms))),
-    node: method(AdminService.node, ({ name }, ms) => admin.node(name, ms)),
-    events: method(AdminService.events, async ({ limit }, ms) => ({
-      events: await admin.events({ limit: limit === 0 ? LIMITS.events : limit }, ms),
+    gossip: method(AdminService.gossip, async ({ brief }, ms) =>
+      preparedGossip(gossipToMessage(await admin.gossip(ms, brief !== true))),
+    ),
+    node: method(AdminService.node, async ({ name }, ms) =>
+      preparedNode(await admin.node(name, ms)),
+    ),
+    events: method(AdminService.events, async ({ limit, selection }, ms) => ({
+      events: await admin.events({ limit: limit === 0 ? LIMITS.events : limit, selection }, ms),
     })),
-    tick: method(AdminService.tick, async ({ afterEvent }, ms) => {
-      const answer = await tick(afterEvent, ms);
-      return { tick: tickToMessage(answer.tick), lastEvent: answer.lastEvent };
+    tick: method(AdminService.tick, async ({ afterEvent, brief }, ms) => {
+      const answer = await tick(afterEvent, ms, brief !== true);
+      return await preparedTickResponse(tickToMessage(answer.tick), answer.lastEvent);
     }),
+  };
+}
+
+function otherMethods({ admin, audit }: ClientFacade): Omit<AdminMethods, ViewName> {
+  return {
     storage: method(AdminService.storage, (_, ms) => admin.storage(ms)),
     tombstones: method(AdminService.tombstones, async (_, ms) =>
       tombstonesToMessage(await admin.tombstones(ms)),
@@ -142,12 +174,13 @@ const ANSWER_SHARE = 0.9;
 type Answer<Q, R> = (request: Q, remainingMs: number, by: AdmittedCaller) => Promise<R>;
 
 function method<Q, R>(definition: MethodDefinition<Q, R>, answer: Answer<Q, R>): AdminMethod {
+  const { responseSerialize } = withPreparedResponses(definition);
   return {
     handler: (env) => unary(env, answer),
     answer: async (bytes, remainingMs, by) => {
       try {
         const request = definition.requestDeserialize(Buffer.from(bytes));
-        return definition.responseSerialize(await answer(request, remainingMs * ANSWER_SHARE, by));
+        return responseSerialize(await answer(request, remainingMs * ANSWER_SHARE, by));
       } catch (error) {
         throw toKvError(error);
       }

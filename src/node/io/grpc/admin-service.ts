@@ -1,4 +1,8 @@
-import type { handleServerStreamingCall, UntypedHandleCall } from '@grpc/grpc-js';
+import type {
+  handleServerStreamingCall,
+  ServiceDefinition,
+  UntypedHandleCall,
+} from '@grpc/grpc-js';
 import { authorOf } from '../../../core/access/caller.js';
 import { KvError } from '../../../core/errors.js';
 import { LIMITS } from '../../../core/limits.js';
@@ -15,6 +19,7 @@ import type { Forwarded } from '../../admin/admin-forwarder.js';
 import { unary, type AdminMethods } from './admin-methods.js';
 import type { ClientServiceEnv } from './client-env.js';
 import { failure } from './failure.js';
+import { withPreparedResponses } from './large-responses.js';
 import { WatchServing } from './watch-serving.js';
 
 /** A node's open watch streams. */
@@ -29,7 +34,11 @@ export function addAdminService(env: ClientServiceEnv, methods: AdminMethods): W
   const handlers = Object.entries(methods).map(
     ([name, { handler }]): [string, UntypedHandleCall] => [name, handler(env)],
   );
-  env.listener.server.addService(AdminService, {
+  const service: ServiceDefinition = AdminService;
+  const definitions = Object.entries(service).map(
+    ([name, method]) => [name, withPreparedResponses(method)] as const,
+  );
+  env.listener.server.addService(Object.fromEntries(definitions), {
     ...Object.fromEntries(handlers),
     forward: unary(
       env,

@@ -6,7 +6,8 @@ import type { AdminCall } from '../../../core/messages.js';
 import type { ClientRequest, ClientResult } from '../../../core/operations.js';
 import type { ScanRequest, ScanResult } from '../../../core/scan/scan-messages.js';
 import type { BackupAnswer, BackupCall } from '../../../core/views/backup-views.js';
-import type { WatchTick } from '../../../core/views/event-views.js';
+import type { WatchQuery, WatchTick } from '../../../core/views/event-views.js';
+import type { GossipView } from '../../../core/views/gossip-views.js';
 import type { NamespaceChange, NamespaceChanged } from '../../../core/views/namespace-views.js';
 import type { TopologyOrder, TopologyView } from '../../../core/views/topology-views.js';
 import type { Forwarded } from '../../admin/admin-forwarder.js';
@@ -22,6 +23,9 @@ export interface CallContext {
 
 /** The admin calls as a node serves them: a change of the metadata carries its requester. */
 export interface ServedAdminCalls extends AdminCalls {
+  /** With `complete`, it lists every observer's view by name, as earlier releases expect. */
+  gossip(timeoutMs: number, complete?: boolean): Promise<GossipView>;
+  watch(query: WatchQuery, signal: AbortSignal): AsyncIterable<WatchTick>;
   changeNamespace(
     change: NamespaceChange,
     timeoutMs: number,
@@ -51,7 +55,11 @@ export interface ClientFacade {
    * Returns a snapshot with the events after `afterEvent`, or with no past events if it is
    * undefined.
    */
-  readonly tick: (afterEvent: number | undefined, remainingMs: number) => Promise<TickAnswer>;
+  readonly tick: (
+    afterEvent: number | undefined,
+    remainingMs: number,
+    complete?: boolean,
+  ) => Promise<TickAnswer>;
   /** Serves kv.v1.Security. @throws KvError while the node is starting */
   readonly security?: () => SecurityAdmin;
   readonly audit?: AuditCalls;

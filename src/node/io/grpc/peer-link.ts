@@ -87,7 +87,7 @@ export class GrpcPeerLink implements ReplaceableLink {
     this.#closed = closed;
     this.#controlConnection = this.#connection();
     this.#repairConnection = this.#connection(LIMITS.peerReceiveBytes);
-    this.#adminConnection = this.#connection();
+    this.#adminConnection = this.#connection(LIMITS.adminReceiveBytes);
     this.#data = this.#stream(this.#connection(), DATA, address);
     this.#control = this.#stream(this.#controlConnection, CONTROL);
   }

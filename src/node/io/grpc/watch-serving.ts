@@ -1,8 +1,9 @@
 import type { ServerWritableStream } from '@grpc/grpc-js';
-import type { AdminCalls } from '../../../core/admin-calls.js';
 import type { WatchRequest, WatchTick } from '../../../generated/kv/v1/admin.js';
 import { tickToMessage } from '../../../rpc/wire/gossip-message.js';
+import type { ServedAdminCalls } from './client-facade.js';
 import { failure, toKvError } from './failure.js';
+import { preparedTick } from './large-responses.js';
 
 const DEFAULT_INTERVAL_MS = 1_000;
 const LEAST_INTERVAL_MS = 100;
@@ -17,13 +18,13 @@ type WatchCall = ServerWritableStream<WatchRequest, WatchTick>;
  */
 export class WatchServing {
   readonly #call: WatchCall;
-  readonly #admin: AdminCalls;
+  readonly #admin: ServedAdminCalls;
   readonly #ended: () => void;
   readonly #abort = new AbortController();
   #wake: (() => void) | undefined;
 
   /** `ended` is called once, when the stream closes. */
-  constructor(call: WatchCall, admin: AdminCalls, ended: () => void) {
+  constructor(call: WatchCall, admin: ServedAdminCalls, ended: () => void) {
     this.#call = call;
     this.#admin = admin;
     this.#ended = ended;
@@ -62,9 +63,12 @@ export class WatchServing {
     const { signal } = this.#abort;
     const asked = this.#call.request.intervalMs || DEFAULT_INTERVAL_MS;
     const intervalMs = Math.min(Math.max(LEAST_INTERVAL_MS, asked), MOST_INTERVAL_MS);
-    for await (const tick of this.#admin.watch({ intervalMs }, signal)) {
+    const query =
+      this.#call.request.brief === true ? { intervalMs } : { intervalMs, complete: true };
+    for await (const tick of this.#admin.watch(query, signal)) {
+      const message = await preparedTick(tickToMessage(tick));
       if (signal.aborted) return;
-      if (!this.#call.write(tickToMessage(tick))) await this.#drained();
+      if (!this.#call.write(message)) await this.#drained();
     }
   }
 

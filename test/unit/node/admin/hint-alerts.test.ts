@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import type { HintReport } from '../../../../src/core/views/hint-views.js';
-import { hintAlerts, hintText } from '../../../../src/node/admin/alerts.js';
+import { heldByTarget, hintAlerts, hintText } from '../../../../src/node/admin/alerts.js';
 
 const N3 = { nodeId: 'id3', name: 'n3' };
 
@@ -52,8 +52,9 @@ describe('hint alerts', () => {
 
 describe('the alert for a down node', () => {
   it('reports which nodes store its hints, and for how long', () => {
-    const text = hintText([holder('n1', { windowLeftMs: 3_600_000 }), holder('n2', {})], 'id3');
+    const held = heldByTarget([holder('n1', { windowLeftMs: 3_600_000 }), holder('n2', {})]);
+    const text = hintText(held.get('id3') ?? []);
     expect(text).toContain('stored as hints on n1 n2 for another 1h');
-    expect(hintText([holder('n1', undefined)], 'id3')).toBe('');
+    expect(hintText([])).toBe('');
   });
 });

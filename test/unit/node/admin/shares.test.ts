@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { SLOT_COUNT, SLOT_SIZE } from '../../../../src/core/ring/token.js';
-import { sharesOf, stripsOf } from '../../../../src/node/admin/shares.js';
+import { sharesOf } from '../../../../src/node/admin/shares.js';
 import { clusterViewOf } from '../../../../src/node/metadata/cluster-view.js';
 import { after, idOf, initOf, nodeOf } from '../../core/metadata/states.js';
 
@@ -19,7 +19,7 @@ it('the ring strip covers the whole ring, wherever its few tokens are', () => {
         ),
       ),
     );
-    const strip = stripsOf(view).get(idOf(1)) ?? [];
+    const strip = sharesOf(view).strips.get(idOf(1)) ?? [];
     expect(strip).toHaveLength(40);
     expect(Math.max(...strip)).toBeCloseTo(1);
     expect(Math.min(...strip)).toBeCloseTo(1);

@@ -426,6 +426,15 @@ export interface Join {
 }
 
 export interface ReportRequest {
+  /** Asks for a brief report. Releases before 0.3.0 ignore it. */
+  readonly brief?: BriefRequest | undefined;
+}
+
+export interface BriefRequest {
+  /** CRC-32C of the ids of the sender's members, in metadata order and joined by commas. */
+  readonly membersHash: number;
+  /** Ids of the nodes whose sightings and hints the report must list. */
+  readonly about: readonly string[];
 }
 
 export interface Promised {
@@ -463,7 +472,14 @@ export interface Joined {
 }
 
 export interface Report {
-  readonly report: NodeReport | undefined;
+  readonly report:
+    | NodeReport
+    | undefined;
+  /**
+   * The liveness of each member, packed as in kv.v1.ObserverGroup. If the two nodes have different
+   * members it is absent, and a brief report lists every peer that is not up.
+   */
+  readonly liveness?: Uint8Array | undefined;
 }
 
 export interface RepairRequest {
@@ -3450,11 +3466,14 @@ export const Join: MessageFns<Join> = {
 };
 
 function createBaseReportRequest(): ReportRequest {
-  return {};
+  return { brief: undefined };
 }
 
 export const ReportRequest: MessageFns<ReportRequest> = {
-  encode(_: ReportRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: ReportRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.brief !== undefined) {
+      BriefRequest.encode(message.brief, writer.uint32(10).fork()).join();
+    }
     return writer;
   },
 
@@ -3471,6 +3490,71 @@ export const ReportRequest: MessageFns<ReportRequest> = {
       while (reader.pos < end) {
         const tag = reader.uint32();
         switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.brief = BriefRequest.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseBriefRequest(): BriefRequest {
+  return { membersHash: 0, about: [] };
+}
+
+export const BriefRequest: MessageFns<BriefRequest> = {
+  encode(message: BriefRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.membersHash !== 0) {
+      writer.uint32(13).fixed32(message.membersHash);
+    }
+    for (const v of message.about) {
+      writer.uint32(18).string(v!);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): BriefRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseBriefRequest() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 13) {
+              break;
+            }
+
+            message.membersHash = reader.fixed32();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.about.push(reader.string());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -3829,13 +3913,16 @@ export const Joined: MessageFns<Joined> = {
 };
 
 function createBaseReport(): Report {
-  return { report: undefined };
+  return { report: undefined, liveness: undefined };
 }
 
 export const Report: MessageFns<Report> = {
   encode(message: Report, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.report !== undefined) {
       NodeReport.encode(message.report, writer.uint32(10).fork()).join();
+    }
+    if (message.liveness !== undefined) {
+      writer.uint32(18).bytes(message.liveness);
     }
     return writer;
   },
@@ -3859,6 +3946,14 @@ export const Report: MessageFns<Report> = {
             }
 
             message.report = NodeReport.decode(reader, reader.uint32());
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.liveness = reader.bytes();
             continue;
           }
         }

@@ -1,0 +1,261 @@
+import { KvError } from '../../src/core/errors.js';
+import type { MetaReply, MetaRequest } from '../../src/core/messages.js';
+import type { ClusterMetadata, Member } from '../../src/core/metadata/cluster-metadata.js';
+import { applyEntry } from '../../src/core/metadata/transformations.js';
+import { SLOT_COUNT, SLOT_SIZE } from '../../src/core/ring/token.js';
+import { DEFAULT_SETTINGS } from '../../src/core/settings.js';
+import type { LivenessState, NodeReport, SightingView } from '../../src/core/views/node-views.js';
+import type { Clock } from '../../src/env/clock.js';
+import { MetaRequest as Request, MetaResponse } from '../../src/generated/kv/peer/v1/peer.js';
+import { NodeReport as ReportMessage } from '../../src/generated/kv/v1/admin.js';
+import { AdminService, type AdminServiceParts } from '../../src/node/admin/admin-service.js';
+import { reportReply } from '../../src/node/admin/brief-report.js';
+import { EventLog } from '../../src/node/admin/event-log.js';
+import { clusterViewOf } from '../../src/node/metadata/cluster-view.js';
+import type { ClusterView } from '../../src/node/services.js';
+import {
+  metaReplyBody,
+  metaReplyOf,
+  metaRequestBody,
+  metaRequestOf,
+  type MetaReplyBody,
+} from '../../src/rpc/wire/meta-message.js';
+import { reportFromMessage } from '../../src/rpc/wire/report-message.js';
+import { LogRecorder } from '../../src/sim/recorders.js';
+
+/** The shape of a `StatusCluster`. */
+export interface ClusterShape {
+  readonly members: number;
+  readonly nodesPerHost?: number;
+  readonly vnodes?: number;
+  /** How an observer sees a member. By default all are up. Observer 0 is the answering node. */
+  readonly sees?: (observer: number, member: number) => LivenessState;
+  /** Whether a member runs release 0.2.0, which always sends a complete report. */
+  readonly isOld?: (member: number) => boolean;
+}
+
+const RACKS = 3;
+const NO_REPORT = reportFromMessage(ReportMessage.decode(new Uint8Array(0)));
+
+/** Returns the liveness in a cluster whose last rack is dead. */
+export function deadRack(nodesPerHost = 1): NonNullable<ClusterShape['sees']> {
+  return (_, member) => (Math.floor(member / nodesPerHost) % RACKS === RACKS - 1 ? 'down' : 'up');
+}
+
+/**
+ * The real admin service of one node in a large cluster. Its peers are not running nodes: they
+ * answer with typical reports, through the real codecs. Each stores hints for every node that is down.
+ */
+export class StatusCluster {
+  readonly admin: AdminService;
+  readonly events: EventLog;
+  readonly view: ClusterView;
+  /** The report requests that the node has sent, and the bytes of the replies. */
+  readonly traffic = { requests: 0, bytes: 0 };
+  readonly #shape: ClusterShape;
+  readonly #positions: ReadonlyMap<string, number>;
+
+  constructor(shape: ClusterShape, clock: Clock) {
+    this.#shape = shape;
+    this.view = clusterViewOf(metadataOf(shape));
+    const { members } = this.view.metadata;
+    this.#positions = new Map(members.map(({ nodeId }, at) => [nodeId, at]));
+    this.events = new EventLog(clock, new LogRecorder().logger('node'), () => 'n1');
+    const parts = {
+      ...this.#node(0),
+      clock,
+      ownId: members[0]!.nodeId,
+      name: 'n1',
+      facts: { release: '0.3.0' },
+      peers: { linkTo: (id: string) => ({ meta: (ask: MetaRequest) => this.#answer(id, ask) }) },
+      events: this.events,
+      others: { all: () => [] },
+      storage: () => Promise.resolve([]),
+      inspect: () => Promise.resolve(new Map()),
+    };
+    // The views use no other part.
+    this.admin = new AdminService(parts as unknown as AdminServiceParts);
+  }
+
+  #node(at: number) {
+    const { members } = this.view.metadata;
+    const stateOf = (id: string): LivenessState => this.#sees(at, this.#positions.get(id)!);
+    const sightingOf = (id: string): SightingView =>
+      sighting(members[this.#positions.get(id)!]!, stateOf(id));
+    return {
+      metadata: { current: () => this.view },
+      liveness: {
+        stateOf,
+        sightingOf,
+        addressesOf: () => undefined,
+        round: () => 86_400,
+        intervalMs: () => 1_000,
+      },
+      report: (sighted: readonly string[] = members.map(({ nodeId }) => nodeId)): NodeReport => {
+        const down = members.filter((_, other) => this.#sees(at, other) === 'down');
+        return {
+          ...typicalReport(members[at]!, this.view, down),
+          sightings: sighted.map(sightingOf),
+        };
+      },
+    };
+  }
+
+  #sees(observer: number, member: number): LivenessState {
+    return observer === member ? 'up' : (this.#shape.sees?.(observer, member) ?? 'up');
+  }
+
+  async #answer(id: string, request: MetaRequest): Promise<MetaReply> {
+    const at = this.#positions.get(id)!;
+    this.traffic.requests += 1;
+    if (this.#sees(0, at) === 'down') throw new KvError('KV_UNREACHABLE', 'connection refused');
+    const sent = Request.encode({
+      hello: undefined,
+      remainingMs: 1,
+      body: metaRequestBody(request),
+    });
+    const asked = metaRequestOf(Request.decode(sent.finish()).body);
+    const brief =
+      asked.kind === 'report' && this.#shape.isOld?.(at) !== true ? asked.brief : undefined;
+    const body = metaReplyBody(reportReply(this.#node(at), brief));
+    const bytes = MetaResponse.encode({ hello: undefined, body }).finish();
+    this.traffic.bytes += bytes.length;
+    return await Promise.resolve(metaReplyOf(MetaResponse.decode(bytes).body as MetaReplyBody));
+  }
+}
+
+function metadataOf({
+  members: count,
+  nodesPerHost = 1,
+  vnodes = 128,
+}: ClusterShape): ClusterMetadata {
+  const slots = shuffledSlots(count * vnodes);
+  const members = Array.from({ length: count }, (_, at): Member => {
+    const [host, port] = [Math.floor(at / nodesPerHost), 7400 + 10 * (at % nodesPerHost)];
+    return {
+      nodeId: (at + 1).toString(16).padStart(16, '0'),
+      name: `n${at + 1}`,
+      host: `db${host + 1}`,
+      rack: `r${(host % RACKS) + 1}`,
+      dc: 'dc1',
+      // Nothing dials these addresses.
+      addresses: {
+        host: '127.0.0.1',
+        clientPort: port + 40 * host,
+        peerPort: port + 1,
+        httpPort: port + 2,
+      },
+      release: '0.3.0',
+      state: 'normal',
+      tokens: [...slots.subarray(at * vnodes, (at + 1) * vnodes).sort()].map(
+        (slot) => slot * SLOT_SIZE,
+      ),
+      joinedEpoch: at + 1,
+    };
+  });
+  const { tokens, ...member } = members[0]!;
+  const cluster = { clusterId: 'c'.repeat(16), clusterName: 'large', settings: DEFAULT_SETTINGS };
+  const change = { kind: 'init', ...cluster, member, tokens } as const;
+  const first = applyEntry(undefined, { epoch: 1, id: 'e'.repeat(16), change });
+  const voters = members.slice(0, 5).map(({ nodeId }) => nodeId);
+  return { ...first, epoch: count, opened: true, members, voters };
+}
+
+/** Returns distinct slots in a fixed, pseudo-random order. */
+function shuffledSlots(count: number): Uint32Array {
+  const slots = new Uint32Array(SLOT_COUNT).map((_, slot) => slot);
+  let seed = 1;
+  for (let at = 0; at < count; at++) {
+    seed = (seed * 48_271) % 0x7fff_ffff;
+    const other = at + (seed % (SLOT_COUNT - at));
+    [slots[at], slots[other]] = [slots[other]!, slots[at]!];
+  }
+  return slots;
+}
+
+function sighting({ nodeId, name, release }: Member, liveness: LivenessState): SightingView {
+  const reason = liveness === 'up' ? '' : 'silent for 6.1s, 3 probe rounds failed';
+  const measured = { heartbeatAgeMs: 412.5, phi: 0.2, roundTripMs: 0.4, clockOffsetMs: 1.5 };
+  return {
+    nodeId,
+    name,
+    liveness,
+    forMs: 90_000.5,
+    reason,
+    boot: 3,
+    heartbeat: 86_400,
+    release,
+    ...measured,
+  };
+}
+
+function typicalReport(
+  { nodeId, name }: Member,
+  view: ClusterView,
+  down: readonly Member[],
+): NodeReport {
+  const operations = { perSecond: 1_000.5, p50Ms: 1.5, p99Ms: 8.5 };
+  const waiting = {
+    oldestAgeMs: 90_000.5,
+    windowLeftMs: 1e7,
+    bytesPerSecond: 0,
+    state: 'waiting',
+  } as const;
+  const authority = {
+    name: 'large',
+    fingerprint: 'f'.repeat(64),
+    expiresAtMs: 4e12,
+    connections: 900,
+  };
+  return {
+    ...NO_REPORT,
+    ...{ nodeId, name, epoch: view.metadata.epoch, ringHash: view.ring.hash, boot: 3, ready: true },
+    ...{ uptimeMs: 8.64e7, loadBytes: 1e13, diskBytes: 1.2e13, diskFreeBytes: 3e12, sequence: 1e9 },
+    ...{
+      reads: operations,
+      writes: operations,
+      release: '0.3.0',
+      nodeVersion: 'v22.12.0',
+      pid: 4_242,
+    },
+    ...{
+      rssBytes: 8e9,
+      heapBytes: 1e9,
+      eventLoopDelayP99Ms: 1.5,
+      clockOffsetMs: 1.5,
+      gossipRound: 86_400,
+    },
+    ...{ repairOldestAgeMs: 4e7, repairCycleMs: 8.64e7, clientStreams: 40, diskReserveBytes: 1e9 },
+    usage: { namespaces: [{ name: 'default', keys: 1e9, bytes: 1e13 }] },
+    log: {
+      ...{
+        segments: 37_000,
+        bytes: 1.2e13,
+        neededBytes: 1e13,
+        writtenBytes: 1e12,
+        indexedBytes: 1e10,
+      },
+      ...{
+        movedBytes: 1e11,
+        freedSegments: 900,
+        freedBytes: 2e11,
+        stuckSegments: 0,
+        stuckBytes: 0,
+      },
+      ...{ migration: undefined, rebuilt: undefined },
+    },
+    security: {
+      ...{
+        stage: 'required',
+        directory: '/etc/kv/tls',
+        loadError: '',
+        exposed: [],
+        plainPeers: [],
+      },
+      ...{ clientConnections: 40, anonymousConnections: 0, anonymousClients: [] },
+      certificate: { authority: authority.fingerprint, expiresAtMs: 4e12 },
+      authorities: [authority],
+    },
+    hints: down.map((target) => ({ target: target.nodeId, count: 500, bytes: 5e6, ...waiting })),
+  };
+}

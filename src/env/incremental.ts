@@ -1,0 +1,52 @@
+import type { Clock } from './clock.js';
+
+/** A computation that yields after each batch of its work. */
+export type Steps<T> = Generator<void, T, void>;
+
+/** Resolves in a later turn of the event loop, so that waiting requests run first. */
+export function nextTurn(clock: Clock): Promise<void> {
+  return new Promise((resolve) => {
+    clock.after(0, resolve);
+  });
+}
+
+/** A result that is computed once, and that callers can wait for without blocking the event loop. */
+export class Incremental<T> {
+  readonly #steps: Steps<T>;
+  #result: { readonly value: T } | undefined;
+  #running: Promise<void> | undefined;
+
+  constructor(steps: Steps<T>) {
+    this.#steps = steps;
+  }
+
+  /** Returns the result, after doing any remaining work at once. */
+  get(): T {
+    while (this.#result === undefined) this.#step();
+    return this.#result.value;
+  }
+
+  /** Does the remaining work, one batch in each turn of the event loop. */
+  prepare(clock: Clock): Promise<void> {
+    return (this.#running ??= this.#run(clock));
+  }
+
+  async #run(clock: Clock): Promise<void> {
+    while (!this.#step()) await nextTurn(clock);
+  }
+
+  /** Runs one batch, and returns whether the result is known. */
+  #step(): boolean {
+    if (this.#result !== undefined) return true;
+    const next = this.#steps.next();
+    if (next.done === true) this.#result = { value: next.value };
+    return next.done === true;
+  }
+}
+
+/** Runs a computation, one batch in each turn of the event loop. */
+export async function inBatches<T>(clock: Clock, steps: Steps<T>): Promise<T> {
+  const result = new Incremental(steps);
+  await result.prepare(clock);
+  return result.get();
+}

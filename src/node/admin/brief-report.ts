@@ -1,0 +1,76 @@
+import type { BriefRequest, MetaReply } from '../../core/messages.js';
+import type { Member, NodeId } from '../../core/metadata/cluster-metadata.js';
+import type { HintReport } from '../../core/views/hint-views.js';
+import type { NodeReport } from '../../core/views/node-views.js';
+import { packLiveness } from '../../core/views/packed-liveness.js';
+import { VIEW_LIMITS } from '../../core/views/view-limits.js';
+import { utf8Encode } from '../../stdx/bytes.js';
+import { crc32c } from '../../stdx/crc32c.js';
+import type { LivenessService, MetadataService } from '../services.js';
+
+export type ReportReply = Extract<MetaReply, { readonly kind: 'report' }>;
+
+export interface ReportReplyParts {
+  readonly metadata: Pick<MetadataService, 'current'>;
+  readonly liveness: Pick<LivenessService, 'stateOf'>;
+  /** Builds this node's report, with the sightings of these nodes or of all. */
+  readonly report: (sighted?: readonly NodeId[]) => NodeReport;
+}
+
+/**
+ * Answers a request for this node's report. The size of a brief one does not depend on how many
+ * peers are down, except for two bits of liveness per member.
+ */
+export function reportReply(parts: ReportReplyParts, brief: BriefRequest | undefined): ReportReply {
+  const members = parts.metadata.current()?.metadata.members;
+  if (brief === undefined || members === undefined)
+    return { kind: 'report', report: parts.report() };
+  const states = members.map(({ nodeId, state }) =>
+    state === 'removed' ? 'up' : parts.liveness.stateOf(nodeId),
+  );
+  const inState = (state: string): readonly NodeId[] =>
+    members.filter((_, at) => states[at] === state).map(({ nodeId }) => nodeId);
+  const notUp = [...inState('suspect'), ...inState('down')];
+  // Positions mean nothing to a node with other members, so it gets every peer that is not up.
+  const isSameList = membersHash(members) === brief.membersHash;
+  const listed = isSameList ? notUp.slice(0, VIEW_LIMITS.briefSightings) : notUp;
+  const report = parts.report([...new Set([...brief.about, ...listed])]);
+  return {
+    kind: 'report',
+    report: withFewHints(report, brief.about),
+    liveness: isSameList ? packLiveness(states) : undefined,
+  };
+}
+
+/** Shortens a report that lists more peers than a brief one should, as those of older releases do. */
+export function briefReport(report: NodeReport, about: readonly NodeId[]): NodeReport {
+  const { sightings } = report;
+  const others = sightings.filter((one) => one.liveness !== 'up' && !about.includes(one.nodeId));
+  const asked = sightings.filter(({ nodeId }) => about.includes(nodeId));
+  const listed = [...asked, ...others.slice(0, VIEW_LIMITS.briefSightings)];
+  return { ...withFewHints(report, about), sightings: listed };
+}
+
+/** Keeps the hints for `about`, then paused ones, then the largest. It counts the others. */
+function withFewHints(report: NodeReport, about: readonly NodeId[]): NodeReport {
+  if (report.unlisted !== undefined) return report;
+  const rank = ({ target, state }: HintReport): number =>
+    about.includes(target) ? 0 : state === 'paused' ? 1 : 2;
+  const hints = report.hints.toSorted((a, b) => rank(a) - rank(b) || b.bytes - a.bytes);
+  const rest = hints.splice(Math.max(about.length, VIEW_LIMITS.briefHintTargets));
+  const unlisted = {
+    hintTargets: rest.length,
+    hints: rest.reduce((sum, { count }) => sum + count, 0),
+    hintBytes: rest.reduce((sum, { bytes }) => sum + bytes, 0),
+  };
+  return { ...report, hints, unlisted };
+}
+
+const hashes = new WeakMap<readonly Member[], number>();
+
+/** Returns a fingerprint of the members' ids and their order. */
+export function membersHash(members: readonly Member[]): number {
+  const hash = hashes.get(members) ?? crc32c(utf8Encode(members.map((one) => one.nodeId).join()));
+  hashes.set(members, hash);
+  return hash;
+}

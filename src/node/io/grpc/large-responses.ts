@@ -1,0 +1,108 @@
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import { BinaryWriter, WireType } from '@bufbuild/protobuf/wire';
+import type { MethodDefinition } from '@grpc/grpc-js';
+import {
+  DescribeResponse,
+  GossipResponse,
+  NodeResponse,
+  RingResponse,
+  StatusResponse,
+  WatchTick,
+  type MessageFns,
+  type TickResponse,
+} from '../../../generated/kv/v1/admin.js';
+
+// Encoding a row for each of 1,200 members would block the event loop for tens of milliseconds.
+// Concatenated protobuf messages decode as one, so these functions encode the rows in batches.
+
+const ROWS_AT_ONCE = 64;
+const RANGES_AT_ONCE = 1_024;
+
+const encodings = new WeakMap<object, Buffer>();
+
+/** Returns a method that sends the bytes prepared here, if there are any for a response. */
+export function withPreparedResponses<Q, R>(
+  method: MethodDefinition<Q, R>,
+): MethodDefinition<Q, R> {
+  const prepared = (response: R): Buffer | undefined =>
+    typeof response === 'object' && response !== null ? encodings.get(response) : undefined;
+  return {
+    ...method,
+    responseSerialize: (response) => prepared(response) ?? method.responseSerialize(response),
+  };
+}
+
+export function preparedStatus(message: StatusResponse): Promise<StatusResponse> {
+  return prepare(StatusResponse, message, ['nodes', 'alerts']);
+}
+
+export function preparedRing(message: RingResponse): Promise<RingResponse> {
+  return prepare(RingResponse, message, ['nodes', 'ranges']);
+}
+
+export function preparedGossip(message: GossipResponse): Promise<GossipResponse> {
+  return prepare(GossipResponse, message, ['nodes', 'observers']);
+}
+
+export function preparedDescribe(message: DescribeResponse): Promise<DescribeResponse> {
+  return prepare(DescribeResponse, message, ['nodes']);
+}
+
+export function preparedNode(message: NodeResponse): Promise<NodeResponse> {
+  return prepare(NodeResponse, message, ['seenBy']);
+}
+
+export async function preparedTick(message: WatchTick): Promise<WatchTick> {
+  const { status, ring, gossip, events } = message;
+  if (!status || !ring || !gossip || status.nodes.length <= ROWS_AT_ONCE) return message;
+  const parts = [
+    field(1, bytesOf(StatusResponse, await preparedStatus(status))),
+    field(2, bytesOf(RingResponse, await preparedRing(ring))),
+    field(3, bytesOf(GossipResponse, await preparedGossip(gossip))),
+    WatchTick.encode({ status: undefined, ring: undefined, gossip: undefined, events }).finish(),
+  ];
+  encodings.set(message, Buffer.concat(parts));
+  return message;
+}
+
+export async function preparedTickResponse(
+  tick: WatchTick,
+  lastEvent: number,
+): Promise<TickResponse> {
+  const message = { tick, lastEvent };
+  const bytes = encodings.get(await preparedTick(tick));
+  if (bytes === undefined) return message;
+  const rest = new BinaryWriter().tag(2, WireType.Varint).uint64(lastEvent).finish();
+  encodings.set(message, Buffer.concat([field(1, bytes), rest]));
+  return message;
+}
+
+async function prepare<List extends string, M extends Readonly<Record<List, readonly unknown[]>>>(
+  codec: MessageFns<M>,
+  message: M,
+  lists: readonly List[],
+): Promise<M> {
+  const long = lists.filter((list) => message[list].length > ROWS_AT_ONCE);
+  if (long.length === 0) return message;
+  const empty = codec.decode(new Uint8Array(0));
+  const head = { ...message, ...Object.fromEntries(long.map((list) => [list, []])) };
+  const parts = [codec.encode(head).finish()];
+  for (const list of long) {
+    const rows = message[list];
+    const atOnce = list === 'ranges' ? RANGES_AT_ONCE : ROWS_AT_ONCE;
+    for (let from = 0; from < rows.length; from += atOnce) {
+      await nextTurn();
+      parts.push(codec.encode({ ...empty, [list]: rows.slice(from, from + atOnce) }).finish());
+    }
+  }
+  encodings.set(message, Buffer.concat(parts));
+  return message;
+}
+
+function bytesOf<M extends object>(codec: MessageFns<M>, message: M): Uint8Array {
+  return encodings.get(message) ?? codec.encode(message).finish();
+}
+
+function field(number: number, bytes: Uint8Array): Uint8Array {
+  return new BinaryWriter().tag(number, WireType.LengthDelimited).bytes(bytes).finish();
+}
