@@ -19,8 +19,10 @@ export const LIMITS = {
   namespaceSpreadMs: 3_000,
   vnodesMin: 1,
   vnodesMax: 256,
+  /** Tokens of all members together: one for every second slot. */
+  ringTokens: 524_288,
   /** Maximum number of nodes that a new cluster, or a script, can wait for. */
-  initialNodesMax: 1_000,
+  initialNodesMax: 10_000,
 
   /** Bytes queued towards one peer before `overloaded`. */
   peerQueueBytes: 16 * 1024 * 1024,
@@ -46,7 +48,7 @@ export const LIMITS = {
   /** Receive limit for admin responses, some of which have a row per member or range. */
   adminReceiveBytes: (16 + 2) * 1024 * 1024,
   /**
-   * Receive limit of the peer listener. Repair never splits a record, and sends one that exceeds
+   * Receive limit between peers. It holds the metadata snapshot of a full ring. Repair never splits a record, and sends one that exceeds
    * the batch size alone.
    */
   peerReceiveBytes: (16 + 2) * 1024 * 1024,
@@ -109,6 +111,11 @@ export const LIMITS = {
   clientQueuedOperations: 500_000,
   clientQueuedBytes: 1024 ** 3,
   dialMs: 2_000,
+  /** Attempts to restore broken connections, across all peers of a node or nodes of a client. */
+  redialsPerSecond: 40,
+  redialBurst: 64,
+  /** Idle nodes that one operation dials while it looks for a connected one. */
+  clientDials: 5,
   /**
    * If the replica asked for the value is silent for this long, one full read goes to another
    * replica.
@@ -183,7 +190,7 @@ export const LIMITS = {
    */
   peerMemorySoonMs: 500,
   peerMemoryLaterMs: 5_000,
-  peerMemoryBatch: 1_024,
+  peerMemoryBatch: 128,
 
   /** Events kept in the ring buffer of a node. */
   events: 5_000,
@@ -194,6 +201,8 @@ export const LIMITS = {
   /** Timeouts for one pull and for sending one decided entry. */
   metadataPullMs: 1_000,
   metadataLearnMs: 1_000,
+  /** A pull may return a snapshot, so it gets at least this long for each member. */
+  metadataPullMemberMs: 5,
   /** Members to which a decided entry is sent concurrently. */
   metadataLearnsAtOnce: 32,
   /** Timeout for the first ballot. It doubles with each further ballot. */

@@ -2,6 +2,7 @@ import type { Metadata, StatusObject } from '@grpc/grpc-js';
 import { KvError } from '../core/errors.js';
 import type { Clock, Timer } from '../env/clock.js';
 import type { Random } from '../env/random.js';
+import type { RedialPacer } from '../env/redial-pacer.js';
 import { formatAddress } from '../stdx/address.js';
 import { Backoff } from '../stdx/backoff.js';
 import { isConnectionLost } from './connection-error.js';
@@ -38,16 +39,19 @@ const LOGIN_MS = 15_000;
 export interface StreamEnv {
   readonly clock: Clock;
   readonly random: Random;
+  /** Shared by the streams to all servers. */
+  readonly redials?: RedialPacer | undefined;
 }
 
 /**
  * Maintains one long-lived stream to a server. It dials on first use with a default timeout of 2 s,
- * and reconnects after every failure with a backoff of up to 1 s.
+ * and reconnects after every failure with a backoff of up to 1 s, unless many streams are broken.
  */
 export class StreamLink {
   readonly #connection: Connection;
   readonly #owner: StreamOwner;
   readonly #clock: Clock;
+  readonly #redials: Pick<Clock, 'after'>;
   readonly #backoff: Backoff;
   #state: StreamState = 'idle';
   #call: FrameCall | undefined;
@@ -60,6 +64,7 @@ export class StreamLink {
     this.#connection = connection;
     this.#owner = owner;
     this.#clock = env.clock;
+    this.#redials = env.redials ?? env.clock;
     this.#backoff = new Backoff({
       baseMs: 50,
       maxMs: 1_000,
@@ -105,7 +110,7 @@ export class StreamLink {
     this.#drop();
     this.#state = 'broken';
     this.#lastError = error;
-    this.#timer = this.#clock.after(this.#backoff.nextMs(), () => {
+    this.#timer = this.#redials.after(this.#backoff.nextMs(), () => {
       this.#dial();
     });
     this.#owner.broken(error);

@@ -1,4 +1,5 @@
 import type { Random } from '../env/random.js';
+import { RedialPacer } from '../env/redial-pacer.js';
 import type { PeerAddress, Transport } from '../env/transport.js';
 import { assert } from '../stdx/assert.js';
 import type { Scheduler } from './scheduler.js';
@@ -66,7 +67,7 @@ export class SimNetwork implements SimWire {
     return {
       start: (handler, hello) => {
         assert(this.#listenerAt(key) === undefined, `two processes listen at ${key}`);
-        listener = { process, handler, hello };
+        listener = { process, handler, hello, redials: new RedialPacer(process) };
         this.#listeners.set(key, listener);
       },
       link: (to) => {

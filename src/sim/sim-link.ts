@@ -10,6 +10,7 @@ import type {
   MetaRequest,
 } from '../core/messages.js';
 import type { RepairReply, RepairRequest } from '../core/repair/repair-messages.js';
+import type { Timer } from '../env/clock.js';
 import {
   refuseOtherNode,
   type LinkState,
@@ -50,6 +51,7 @@ export class SimLink implements PeerLink, Connection {
   #roundTripMs: number | undefined;
   #queuedBytes = 0;
   #attempt = 0;
+  #redial: Timer | undefined;
   #closed = false;
 
   constructor(network: SimWire, own: Listener, address: PeerAddress) {
@@ -150,6 +152,7 @@ export class SimLink implements PeerLink, Connection {
   close(): void {
     if (this.#closed) return;
     this.#closed = true;
+    this.#redial?.cancel();
     this.#break(this.#unreachable('the link was closed'));
     this.#network.forget(this);
   }
@@ -294,7 +297,7 @@ export class SimLink implements PeerLink, Connection {
     this.#attempt += 1;
     this.#exchanges.failAll(error);
     if (!this.#closed) {
-      this.#own.process.after(this.#backoff.nextMs(), () => {
+      this.#redial = this.#own.redials.after(this.#backoff.nextMs(), () => {
         this.#dial();
       });
     }

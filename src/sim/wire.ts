@@ -1,10 +1,12 @@
 import type { Hello } from '../core/messages.js';
 import type { Random } from '../env/random.js';
+import type { RedialPacer } from '../env/redial-pacer.js';
 import type { PeerAddress, PeerHandler } from '../env/transport.js';
 import type { SimProcess } from './sim-process.js';
 
 /** A process that accepts peers at an address. */
 export interface Listener {
+  readonly redials: RedialPacer;
   readonly process: SimProcess;
   readonly handler: PeerHandler;
   readonly hello: () => Hello;

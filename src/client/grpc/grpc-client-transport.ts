@@ -6,11 +6,13 @@ import type { RestoreCalls } from '../../core/restore/restore-calls.js';
 import type { ScanRequest, ScanResult } from '../../core/scan/scan-messages.js';
 import type { SecurityCalls } from '../../core/views/security-views.js';
 import type { UserCalls } from '../../core/views/user-views.js';
+import { RedialPacer } from '../../env/redial-pacer.js';
 import type { DialSecurity } from '../../rpc/dial-credentials.js';
 import { GrpcAdminCalls } from '../../rpc/grpc-admin-calls.js';
 import { grpcRestoreCalls } from '../../rpc/grpc-restore-calls.js';
 import { KnownTokens } from '../../rpc/known-tokens.js';
 import { securityCalls } from '../../rpc/security-calls.js';
+import type { StreamEnv } from '../../rpc/stream-link.js';
 import { userCalls } from '../../rpc/user-calls.js';
 import type { SecurityOptions } from '../credentials.js';
 import type { AdmitsCluster, ClientConnection, ClientTransport, Endpoint } from '../transport.js';
@@ -24,7 +26,7 @@ import type { SystemEnv } from './system-env.js';
 
 /** The client's gRPC transport: one connection per node, dialled on first use. */
 export class GrpcClientTransport implements ClientTransport {
-  readonly #env: SystemEnv;
+  readonly #env: StreamEnv & SystemEnv;
   readonly #dialMs: number | undefined;
   readonly #security: DialSecurity;
   readonly #group = { pending: 0 };
@@ -36,7 +38,7 @@ export class GrpcClientTransport implements ClientTransport {
     env: SystemEnv,
     options: SecurityOptions & { readonly dialMs?: number | undefined } = {},
   ) {
-    this.#env = env;
+    this.#env = { ...env, redials: new RedialPacer(env.clock) };
     this.#dialMs = options.dialMs;
     this.#security = dialSecurityOf(options);
   }
@@ -73,7 +75,7 @@ class GrpcClientConnection extends GrpcAdminCalls implements ClientConnection {
 
   constructor(
     endpoint: Endpoint,
-    env: SystemEnv,
+    env: StreamEnv & SystemEnv,
     {
       dialMs,
       admits,

@@ -7,14 +7,18 @@ import { CLUSTER_HEADER, MODES_HEADER } from '../../rpc/channel-options.js';
 import type { Connection } from '../../rpc/connection.js';
 import { FrameSender } from '../../rpc/frame-sender.js';
 import { PendingTable, type Awaited } from '../../rpc/pending-table.js';
-import { StreamLink, type StreamOwner, type StreamState } from '../../rpc/stream-link.js';
+import {
+  StreamLink,
+  type StreamEnv,
+  type StreamOwner,
+  type StreamState,
+} from '../../rpc/stream-link.js';
 import { ChunkAssembly } from '../../rpc/wire/chunk.js';
 import { clientOpBytes, SESSION_CHUNK_FIELD, writeClientOp } from '../../rpc/wire/client-frame.js';
 import type { ProtoWriter } from '../../rpc/wire/proto-writer.js';
 import { decodeServerFrame, type OpResult } from '../../rpc/wire/server-frame.js';
 import { QueueFull, type AdmitsCluster } from '../transport.js';
 import { Linger } from './linger.js';
-import type { SystemEnv } from './system-env.js';
 
 /** Throughput, in bytes per ms, at which the largest message takes half the request timeout. */
 const FAST = (2 * LIMITS.streamMessageBytes) / LIMITS.requestMs;
@@ -124,7 +128,7 @@ export class SessionStream {
 
   constructor(
     connection: Connection,
-    env: SystemEnv,
+    env: StreamEnv,
     {
       admits,
       group = { pending: 0 },

@@ -16,6 +16,7 @@ import { eachTurn } from '../../../src/node/io/turn.js';
 import type { NodeRun } from '../../../src/sim/node-run.js';
 import { delegating } from '../../../src/sim/run/handler-tap.js';
 import { Scheduler } from '../../../src/sim/scheduler.js';
+import { RedialPacer } from '../../../src/env/redial-pacer.js';
 import { SimLink } from '../../../src/sim/sim-link.js';
 import { peerAddressOf } from '../../../src/sim/sim-machine.js';
 import type { Listener } from '../../../src/sim/wire.js';
@@ -123,7 +124,9 @@ class SimTls implements NodeTls {
       start: (inner, hello) => {
         const admit = (remote: Hello): KvError | undefined =>
           this.#owner?.rules.refuse(remote, cluster.presented.get(remote)) ?? inner.admit(remote);
-        this.#own = { process: run.process, hello, handler: { ...delegating(inner), admit } };
+        const { process } = run;
+        const handler = { ...delegating(inner), admit };
+        this.#own = { process, hello, handler, redials: new RedialPacer(process) };
         this.#listen(false);
         if (this.generation() > 0) this.#listen(true);
       },

@@ -30,6 +30,8 @@ export interface ListenAddress {
 export interface ListenerBounds {
   readonly receiveBytes?: number | undefined;
   readonly windowBytes?: number | undefined;
+  /** Interval between keepalive pings, if it is not the usual one. */
+  readonly pingMs?: number | undefined;
 }
 
 /** A call that can identify its connection. */
@@ -62,10 +64,11 @@ export class GrpcListener {
   constructor(
     name: string,
     env: ListenerEnv,
-    { receiveBytes = LIMITS.grpcReceiveBytes, windowBytes }: ListenerBounds = {},
+    { receiveBytes = LIMITS.grpcReceiveBytes, windowBytes, pingMs }: ListenerBounds = {},
   ) {
     this.server = new Server({
       ...COMMON_OPTIONS,
+      ...(pingMs === undefined ? {} : { 'grpc.keepalive_time_ms': pingMs }),
       'grpc.max_receive_message_length': receiveBytes,
       'grpc.max_concurrent_streams': LIMITS.connectionCalls,
     });

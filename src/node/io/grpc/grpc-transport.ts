@@ -5,6 +5,7 @@ import { LIMITS } from '../../../core/limits.js';
 import type { Hello } from '../../../core/messages.js';
 import type { Clock } from '../../../env/clock.js';
 import type { Random } from '../../../env/random.js';
+import { RedialPacer } from '../../../env/redial-pacer.js';
 import type { LinkOptions, ReplaceableLink } from '../../../env/tls.js';
 import type { PeerAddress, PeerHandler, PeerLink, Transport } from '../../../env/transport.js';
 import { WINDOW_BYTES } from '../../../rpc/channel-options.js';
@@ -24,16 +25,28 @@ export interface GrpcTransportEnv extends ListenerEnv {
   readonly gate?: PeerGate | undefined;
 }
 
+/**
+ * The dialling side of a connection pings to detect a dead peer. The listener pings only to free the
+ * socket, and a large cluster gives it thousands.
+ */
+const PING_MS = 60_000;
+
 /** The gRPC transport between nodes: one listener, and one link per peer. */
 export class GrpcTransport implements Transport {
   readonly #env: GrpcTransportEnv;
   readonly #listener: GrpcListener;
   readonly #links = new Set<PeerLink>();
+  readonly #redials: RedialPacer;
   #node: PeerNode | undefined;
 
   constructor(env: GrpcTransportEnv) {
     this.#env = env;
-    const bounds = { receiveBytes: LIMITS.peerReceiveBytes, windowBytes: WINDOW_BYTES };
+    this.#redials = new RedialPacer(env.clock);
+    const bounds = {
+      receiveBytes: LIMITS.peerReceiveBytes,
+      windowBytes: WINDOW_BYTES,
+      pingMs: PING_MS,
+    };
     const admits = (inbound: Inbound): boolean => env.gate?.admits(inbound) ?? true;
     this.#listener = new GrpcListener('peer', { ...env, admits }, bounds);
     addPeerService({ listener: this.#listener, clock: env.clock }, () => this.#node);
@@ -73,6 +86,7 @@ export class GrpcTransport implements Transport {
     const env = {
       clock: this.#env.clock,
       random: this.#env.random,
+      redials: this.#redials,
       badFrames: this.#listener.badFrames,
       hello: node.hello,
       admit: (remote: Hello) => node.handler.admit(remote),

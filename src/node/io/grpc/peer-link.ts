@@ -13,6 +13,7 @@ import type { RepairReply, RepairRequest } from '../../../core/repair/repair-mes
 import type { Clock } from '../../../env/clock.js';
 import type { Counter } from '../../../env/metrics.js';
 import type { Random } from '../../../env/random.js';
+import type { RedialPacer } from '../../../env/redial-pacer.js';
 import type { ReplaceableLink } from '../../../env/tls.js';
 import { refuseOtherNode, type LinkState, type PeerAddress } from '../../../env/transport.js';
 import { PeerService, type MetaResponse } from '../../../generated/kv/peer/v1/peer.js';
@@ -85,7 +86,7 @@ export class GrpcPeerLink implements ReplaceableLink {
     this.address = address;
     this.#env = env;
     this.#closed = closed;
-    this.#controlConnection = this.#connection();
+    this.#controlConnection = this.#connection(LIMITS.peerReceiveBytes);
     this.#repairConnection = this.#connection(LIMITS.peerReceiveBytes);
     this.#adminConnection = this.#connection(LIMITS.adminReceiveBytes);
     this.#data = this.#stream(this.#connection(), DATA, address);
@@ -266,6 +267,7 @@ function isRefused(body: { readonly $case: string } | undefined): body is Refuse
 interface PeerStreamEnv {
   readonly clock: Clock;
   readonly random: Random;
+  readonly redials: RedialPacer;
   readonly badFrames: Counter;
   hello(): Hello;
   /** Returns an error to reject the peer. */
