@@ -40,6 +40,16 @@ export const GOSSIP_LIMITS = {
   probesForOthers: 64,
   /** Peers that a stopping node notifies directly. The rest find out through gossip. */
   stoppingTold: 64,
+  /**
+   * With more down peers than this, a link to one is closed after `downLinkRounds` without use. It
+   * would otherwise delay the reconnection of other links.
+   */
+  downLinks: 16,
+  downLinkRounds: 10,
+  /** Peers whose clocks count towards the median: those that were read last. */
+  clockPeers: 128,
+  /** A node gossips its store sequence at intervals of one second for each this many members. */
+  membersPerSequenceSecond: 128,
   /** Nodes that get their own phi gauge. */
   phiGauges: 64,
 } as const;

@@ -1,4 +1,5 @@
 import { KvError } from '../core/errors.js';
+import { GOSSIP_LIMITS } from '../core/gossip-limits.js';
 import { LIMITS } from '../core/limits.js';
 import type { ClusterMetadata, NodeDescriptor } from '../core/metadata/cluster-metadata.js';
 import type { ClientRequest, ClientResult } from '../core/operations.js';
@@ -316,13 +317,20 @@ export class KvNode {
     return { nodeId, name, ...location, addresses, release: env.facts.release };
   }
 
-  /** Periodically refreshes the facts that this node gossips. */
+  /**
+   * Periodically refreshes the facts that this node gossips. Every member merges and stores each
+   * change, so a large cluster does this less often.
+   */
   #keepHouse(): void {
     const { clock } = this.#options.env;
+    const members = this.#services.metadata.current()?.metadata.members.length ?? 1;
     this.#tellSequence();
-    this.#housekeeping = clock.after(HOUSEKEEPING_MS, () => {
-      this.#keepHouse();
-    });
+    this.#housekeeping = clock.after(
+      HOUSEKEEPING_MS * Math.ceil(members / GOSSIP_LIMITS.membersPerSequenceSecond),
+      () => {
+        this.#keepHouse();
+      },
+    );
   }
 
   /** Gossips the durable sequence so that peers can detect a rolled-back disk. */

@@ -1,3 +1,4 @@
+import { LIMITS } from '../../core/limits.js';
 import { formatAddress } from '../../stdx/address.js';
 import type { Connections } from '../connections.js';
 import type { RoutedNode, TokenMap } from '../token-map.js';
@@ -130,8 +131,8 @@ function routesAnywhere(
 }
 
 /**
- * Picks the next local, live, connected and responsive node in round-robin order. Dials skipped
- * idle nodes in the background.
+ * Picks the next local, live, connected and responsive node in round-robin order. Dials the
+ * first few skipped nodes in the background.
  */
 function nodeInTurn(
   nodes: readonly RoutedNode[],
@@ -139,12 +140,13 @@ function nodeInTurn(
   start: number,
 ): ClientConnection | undefined {
   const near = nodes.filter((node) => node.dc === dc);
+  let dials = 0;
   for (let i = 0; i < near.length; i++) {
     const node = near[(start + i) % near.length]!;
     if (!node.alive) continue;
     const connection = connections.to(node.endpoint);
     if (connections.isReady(connection)) return connection;
-    connection.connect?.();
+    if (dials++ < LIMITS.clientDials) connection.connect?.();
   }
   return undefined;
 }
@@ -173,8 +175,8 @@ function workingFirst(
   { connections }: RouteSources,
 ): readonly ClientConnection[] {
   const all = [...new Set(endpoints.map((endpoint) => connections.to(endpoint)))];
-  const ready = all.filter((connection) => connections.isReady(connection));
-  const others = all.filter((connection) => !ready.includes(connection));
-  const broken = others.filter((connection) => !connections.works(connection));
-  return [...ready, ...others.filter((connection) => !broken.includes(connection)), ...broken];
+  const ready = new Set(all.filter((connection) => connections.isReady(connection)));
+  const others = all.filter((connection) => !ready.has(connection));
+  const broken = new Set(others.filter((connection) => !connections.works(connection)));
+  return [...ready, ...others.filter((connection) => !broken.has(connection)), ...broken];
 }

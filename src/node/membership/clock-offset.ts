@@ -1,3 +1,4 @@
+import { GOSSIP_LIMITS } from '../../core/gossip-limits.js';
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
 import type { Clock } from '../../env/clock.js';
 
@@ -33,7 +34,12 @@ interface Sample {
  */
 export class ClockOffsets {
   readonly #samples = new Map<NodeId, Sample>();
-  /** All sample differences in ascending order, computed lazily. */
+  /**
+   * The differences that count towards the median, oldest first. In a large cluster, the other
+   * samples are minutes old, and would hide a step of all clocks for that long.
+   */
+  readonly #latest = new Map<NodeId, number>();
+  /** Those differences in ascending order, computed lazily. */
   #sorted: readonly number[] | undefined;
   /** The last result of `currentOffset`, and the wall time for which it holds. */
   #recent: { readonly wallMs: number; readonly offsetMs: number | undefined } | undefined;
@@ -48,11 +54,16 @@ export class ClockOffsets {
     // Assume that the peer read its clock halfway through the round trip.
     const differenceMs = reading.peerWallMs - (reading.sentMonoMs + roundTripMs / 2);
     this.#samples.set(nodeId, { differenceMs, roundTripMs, atMonoMs: reading.receivedMonoMs });
+    this.#latest.delete(nodeId);
+    this.#latest.set(nodeId, differenceMs);
+    const [oldest = nodeId] = this.#latest.keys();
+    if (this.#latest.size > GOSSIP_LIMITS.clockPeers) this.#latest.delete(oldest);
     this.#sorted = this.#recent = undefined;
   }
 
   keepOnly(nodeIds: ReadonlySet<NodeId>): void {
-    for (const id of [...this.#samples.keys()]) if (!nodeIds.has(id)) this.#samples.delete(id);
+    for (const known of [this.#samples, this.#latest])
+      for (const id of known.keys()) if (!nodeIds.has(id)) known.delete(id);
     this.#sorted = this.#recent = undefined;
   }
 
@@ -72,7 +83,7 @@ export class ClockOffsets {
    * means ahead. Undefined without peers.
    */
   ownOffset(own: OwnClocks): number | undefined {
-    if (this.#samples.size === 0) return undefined;
+    if (this.#latest.size === 0) return undefined;
     const ownMs = own.wallMs - own.monoMs;
     const [lowMs, highMs] = middlesWith(ownMs, this.#differences());
     return -((lowMs + highMs) / 2 - ownMs);
@@ -92,15 +103,13 @@ export class ClockOffsets {
    * cannot be undone.
    */
   commonWallMs(own: OwnClocks): number | undefined {
-    if (this.#samples.size === 0) return undefined;
+    if (this.#latest.size === 0) return undefined;
     const [lowMs] = middlesWith(own.wallMs - own.monoMs, this.#differences());
     return Math.floor(lowMs + own.monoMs);
   }
 
   #differences(): readonly number[] {
-    this.#sorted ??= [...this.#samples.values()]
-      .map(({ differenceMs }) => differenceMs)
-      .sort((a, b) => a - b);
+    this.#sorted ??= [...this.#latest.values()].sort((a, b) => a - b);
     return this.#sorted;
   }
 }

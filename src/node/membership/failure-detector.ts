@@ -88,6 +88,14 @@ export class FailureDetector {
     return [...this.#watched].map(([id, { belief }]) => [id, livenessOf(belief)] as const);
   }
 
+  inState(wanted: LivenessState): readonly NodeId[] {
+    const ids: NodeId[] = [];
+    this.#watched.forEach(({ belief }, id) => {
+      if (livenessOf(belief) === wanted) ids.push(id);
+    });
+    return ids;
+  }
+
   /** Returns a node's liveness. An unmonitored node counts as down. */
   stateOf(nodeId: NodeId): LivenessState {
     const watched = this.#watched.get(nodeId);

@@ -117,7 +117,7 @@ export class GossipEvents {
     if (epoch <= Math.max(this.#newest?.epoch ?? 0, this.#options.roster.epoch())) return;
     // Pull the epoch from the member that published it. For a removed or unknown node, pull from
     // the sender instead.
-    const holder = this.#options.roster.others().has(state.nodeId) ? state.nodeId : from;
+    const holder = this.#options.roster.isOther(state.nodeId) ? state.nodeId : from;
     this.#newest = { epoch, nodeId: holder };
     this.#options.onEpochSeen(epoch, holder);
   }

@@ -66,6 +66,10 @@ export class LivenessWatch {
     return this.#detector.liveness();
   }
 
+  inState(wanted: LivenessState): readonly NodeId[] {
+    return this.#detector.inState(wanted);
+  }
+
   diagnose(nodeId: NodeId): Diagnosis | undefined {
     return this.#detector.diagnose(nodeId, this.#now());
   }

@@ -271,7 +271,7 @@ export class Membership implements LivenessService, PeerDirectory {
 
   /** Whether the cluster has other members. */
   hasOthers(): boolean {
-    return this.#roster.others().size > 0;
+    return this.#roster.hasOthers();
   }
 
   /** Returns the median time of all known clocks, or undefined if no peer clock has been read. */
@@ -313,8 +313,14 @@ export class Membership implements LivenessService, PeerDirectory {
       this.#gossiper.runRound();
       this.#search.runRound();
       this.#news.remindOfEpoch();
+      if (this.round() % GOSSIP_LIMITS.downLinkRounds === 0) this.#closeDownLinks();
       if (this.round() % TOMBSTONE_ROUNDS === 0) this.#roster.dropSpentTombstones();
     });
+  }
+
+  #closeDownLinks(): void {
+    const down = this.#inState('down');
+    this.#links.closeUnused(down.length > GOSSIP_LIMITS.downLinks ? down : []);
   }
 
   #candidates(): Candidates {
@@ -325,7 +331,7 @@ export class Membership implements LivenessService, PeerDirectory {
   }
 
   #inState(wanted: LivenessState): readonly NodeId[] {
-    return this.#watch.liveness().flatMap(([id, state]) => (state === wanted ? id : []));
+    return this.#watch.inState(wanted);
   }
 
   #draw(bound: number): number {

@@ -4,6 +4,8 @@ import type { PeerAddress, PeerLink, Transport } from '../../env/transport.js';
 interface Entry {
   readonly address: PeerAddress;
   link: PeerLink | undefined;
+  /** Whether the link was asked for since the last `closeUnused`. */
+  isUsed: boolean;
 }
 
 /** Holds at most one link per node, always to its latest address. */
@@ -19,6 +21,7 @@ export class PeerLinks {
   linkTo(nodeId: NodeId): PeerLink | undefined {
     const entry = this.#entries.get(nodeId);
     if (entry === undefined) return undefined;
+    entry.isUsed = true;
     entry.link ??= this.#transport.link(entry.address);
     return entry.link;
   }
@@ -33,7 +36,18 @@ export class PeerLinks {
     const known = this.#entries.get(nodeId)?.address;
     if (known?.host === host && known.port === port) return;
     this.drop(nodeId);
-    this.#entries.set(nodeId, { address: { host, port, nodeId }, link: undefined });
+    this.#entries.set(nodeId, { address: { host, port, nodeId }, link: undefined, isUsed: false });
+  }
+
+  /** Closes those links to these nodes that nobody has asked for since the last call. */
+  closeUnused(nodeIds: readonly NodeId[]): void {
+    for (const nodeId of nodeIds) {
+      const entry = this.#entries.get(nodeId);
+      if (entry === undefined || entry.isUsed) continue;
+      entry.link?.close();
+      entry.link = undefined;
+    }
+    for (const entry of this.#entries.values()) entry.isUsed = false;
   }
 
   drop(nodeId: NodeId): void {

@@ -43,13 +43,18 @@ export class Roster {
 
   /** Returns all current members except this node. */
   others(): ReadonlySet<NodeId> {
-    const { table } = this.#options;
-    const ids = new Set<NodeId>();
-    for (const { nodeId, state } of this.#members.values()) {
-      if (nodeId !== table.selfId && state !== 'removed' && !this.isDeparted(nodeId))
-        ids.add(nodeId);
-    }
-    return ids;
+    return new Set([...this.#members.keys()].filter((id) => this.isOther(id)));
+  }
+
+  /** Whether a node is a current member other than this node. */
+  isOther(nodeId: NodeId): boolean {
+    const state = this.#members.get(nodeId)?.state ?? 'removed';
+    return nodeId !== this.#options.table.selfId && state !== 'removed' && !this.isDeparted(nodeId);
+  }
+
+  hasOthers(): boolean {
+    for (const id of this.#members.keys()) if (this.isOther(id)) return true;
+    return false;
   }
 
   /**
@@ -57,8 +62,7 @@ export class Roster {
    * alive.
    */
   seeds(): readonly NodeId[] {
-    const others = this.others();
-    return (this.#metadata?.voters ?? []).filter((id) => others.has(id));
+    return (this.#metadata?.voters ?? []).filter((id) => this.isOther(id));
   }
 
   /** Whether gossip reports the node as removed. The local metadata may not show this yet. */
@@ -70,6 +74,7 @@ export class Roster {
   /** Adopts the metadata, or returns false if its epoch is not newer. */
   update(metadata: ClusterMetadata, round: number): boolean {
     if (metadata.epoch <= this.epoch()) return false;
+    const before = this.#members;
     this.#metadata = metadata;
     this.#members = new Map(metadata.members.map((member) => [member.nodeId, member]));
     this.#admit();
@@ -78,7 +83,8 @@ export class Roster {
     this.#options.links.keepOnly(others);
     const { book, table } = this.#options;
     book.keepOnly((id) => id === table.selfId || others.has(id));
-    for (const id of [table.selfId, ...others]) this.refreshAddress(id);
+    for (const id of [table.selfId, ...others])
+      if (before.get(id) !== this.#members.get(id)) this.refreshAddress(id);
     return true;
   }
 
@@ -90,7 +96,7 @@ export class Roster {
 
   /** Sets the address to use for a node until the node gossips one. */
   tellAddress(nodeId: NodeId, address: PeerAddress): void {
-    if (!this.others().has(nodeId)) return;
+    if (!this.isOther(nodeId)) return;
     this.#options.book.learn(nodeId, address);
     this.refreshAddress(nodeId);
   }
