@@ -4,11 +4,11 @@ import type { RingPlan } from './measure-ring.js';
 import { seedRange } from './sim-flags.js';
 import { wholeWithin } from './within.js';
 
-const NODES = [1, 1_000] as const;
+const NODES = [1, 2_000] as const;
 const SEEDS_MOST = 100;
 
 export const RING_FLAGS = {
-  nodes: Flags.string({ char: 'n', summary: 'number of nodes, 1 to 1000', default: '300' }),
+  nodes: Flags.string({ char: 'n', summary: 'number of nodes, 1 to 2000', default: '300' }),
   vnodes: Flags.string({ summary: 'tokens per node, 1 to 256', default: '128' }),
   rf: Flags.string({ summary: 'replication factor, at most the number of nodes [default: 3]' }),
   racks: Flags.string({ summary: 'number of racks; nodes are distributed evenly', default: '1' }),

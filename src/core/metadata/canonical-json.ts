@@ -12,6 +12,8 @@ export function canonicalJson(value: unknown): string {
     return String(value);
   }
   assert(typeof value === 'object' && value !== null, 'metadata holds plain data only');
+  // Token lists are most of a snapshot.
+  if (Array.isArray(value) && value.every(Number.isSafeInteger)) return JSON.stringify(value);
   if (Array.isArray(value)) return `[${value.map(canonicalJson).join(',')}]`;
   const members = Object.entries(value)
     .filter(([, member]) => member !== undefined)

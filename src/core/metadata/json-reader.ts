@@ -64,8 +64,7 @@ export class JsonReader {
 
   /** Reads a non-negative integer. */
   count(): number {
-    if (typeof this.#value !== 'number' || !Number.isSafeInteger(this.#value) || this.#value < 0)
-      throw this.#wrong('a whole number');
+    if (!isCount(this.#value)) throw this.#wrong('a whole number');
     return this.#value;
   }
 
@@ -86,6 +85,13 @@ export class JsonReader {
     if (!Array.isArray(this.#value) || this.#value.length > MAX_ITEMS)
       throw this.#wrong(`a list of at most ${MAX_ITEMS} items`);
     return this.#value.map((item, i) => read(new JsonReader(item, `${this.#path}[${i}]`)));
+  }
+
+  /** Reads a list of non-negative integers. */
+  counts(): readonly number[] {
+    const value = this.#value;
+    if (Array.isArray(value) && value.length <= MAX_ITEMS && value.every(isCount)) return value;
+    return this.list((item) => item.count());
   }
 
   /** Reads an object with arbitrary keys. */
@@ -109,6 +115,10 @@ export class JsonReader {
   #wrong(wanted: string): KvError {
     return unreadable(this.#path, this.#value === undefined ? 'is missing' : `is not ${wanted}`);
   }
+}
+
+function isCount(value: unknown): value is number {
+  return typeof value === 'number' && Number.isSafeInteger(value) && value >= 0;
 }
 
 function unreadable(what: string, why: string, cause?: unknown): KvError {

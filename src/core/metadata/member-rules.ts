@@ -1,11 +1,13 @@
 import { KvError } from '../errors.js';
 import { LIMITS } from '../limits.js';
-import { RING_SIZE, SLOT_SIZE } from '../ring/token.js';
+import { RING_SIZE, SLOT_SIZE, slotOf } from '../ring/token.js';
 import type { ClusterMetadata, Member, NodeDescriptor } from './cluster-metadata.js';
 import { MAX_ITEMS } from './json-reader.js';
 import { isName, NAME_RULE } from './names.js';
 
 const ID = /^[0-9a-f]{16}$/;
+/** Cells of the filter that rules out most collisions between tokens. */
+const FILTER_SIZE = 65_536;
 
 /** Checks that a name is safe to display anywhere. @throws KvError KV_CONFIG_INVALID */
 export function checkName(what: string, name: string): void {
@@ -70,9 +72,15 @@ export function checkTokens(tokens: readonly number[], members: readonly Member[
     if (token <= before) throw bad('is unsorted or has duplicates');
     before = token;
   }
-  const taken = new Set(members.flatMap((member) => member.tokens));
-  if (tokens.some((token) => taken.has(token)))
-    throw bad('contains a token that another member owns');
+  // Every node runs this for each join, and again when it replays or trims the log.
+  const isNew = new Uint8Array(FILTER_SIZE);
+  for (const token of tokens) isNew[slotOf(token) % FILTER_SIZE] = 1;
+  for (const member of members)
+    for (let i = 0; i < member.tokens.length; i++) {
+      const taken = member.tokens[i]!;
+      if (isNew[slotOf(taken) % FILTER_SIZE] === 1 && tokens.includes(taken))
+        throw bad('contains a token that another member owns');
+    }
 }
 
 function isPort(port: number): boolean {

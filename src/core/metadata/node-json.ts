@@ -40,7 +40,7 @@ export function readNodeFields(
 
 /** @throws KvError KV_FORMAT_UNKNOWN */
 export function readTokens(reader: JsonReader): readonly number[] {
-  return reader.list((item) => item.count());
+  return reader.counts();
 }
 
 /** @throws KvError KV_FORMAT_UNKNOWN */

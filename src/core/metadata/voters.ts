@@ -25,7 +25,8 @@ export function targetVoters(members: readonly Member[]): readonly NodeId[] {
   const chosen: Member[] = [];
   while (chosen.length < count) {
     const rest = candidates.filter((member) => !chosen.includes(member));
-    chosen.push(rest.reduce((best, next) => (isBetter(next, best, chosen) ? next : best)));
+    const ranked = rest.map((member) => ({ member, rank: rankOf(member, chosen) }));
+    chosen.push(ranked.reduce((best, next) => (isBetter(next, best) ? next : best)).member);
   }
   return chosen.map((member) => member.nodeId).sort();
 }
@@ -72,15 +73,23 @@ function goingVoters(
   return [...leaving, ...surplus.filter((id) => normal.has(id)), ...away];
 }
 
-function isBetter(a: Member, b: Member, chosen: readonly Member[]): boolean {
-  const crowding = (member: Member): readonly number[] => [
-    chosen.filter((other) => other.dc === member.dc).length,
-    chosen.filter((other) => other.dc === member.dc && other.rack === member.rack).length,
-    chosen.filter((other) => other.host === member.host).length,
-    member.joinedEpoch,
-  ];
-  const [left, right] = [crowding(a), crowding(b)];
-  const at = left.findIndex((value, i) => value !== right[i]);
-  if (at === -1) return a.nodeId < b.nodeId;
-  return left[at]! < right[at]!;
+interface Ranked {
+  readonly member: Member;
+  readonly rank: readonly number[];
+}
+
+/** Counts the chosen voters in a member's data centre, rack and host. Lower is better. */
+function rankOf({ dc, rack, host, joinedEpoch }: Member, chosen: readonly Member[]): number[] {
+  const rank = [0, 0, 0, joinedEpoch];
+  for (const other of chosen) {
+    if (other.dc === dc) rank[0]! += 1;
+    if (other.dc === dc && other.rack === rack) rank[1]! += 1;
+    if (other.host === host) rank[2]! += 1;
+  }
+  return rank;
+}
+
+function isBetter(a: Ranked, b: Ranked): boolean {
+  const at = a.rank.findIndex((value, i) => value !== b.rank[i]);
+  return at === -1 ? a.member.nodeId < b.member.nodeId : a.rank[at]! < b.rank[at]!;
 }

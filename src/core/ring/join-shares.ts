@@ -9,6 +9,12 @@ import type { DataCentre } from './topology.js';
 const PRIMARY_WEIGHT = 0.25;
 
 /**
+ * The work after which allocation gives up. A ring of 1,200 members in equal racks needs a fifth of
+ * it. Walks are much longer while a rack that needs a replica has very few nodes.
+ */
+const STEPS_MAX = 10_000_000;
+
+/**
  * Tracks the slots held by each node of a data centre while candidate tokens for a new node are
  * evaluated.
  *
@@ -44,6 +50,11 @@ export class JoinShares {
     this.#countSettled();
   }
 
+  /** Whether the work limit is reached. The shares and changes are wrong from then on. */
+  isSpent(): boolean {
+    return this.#walk.steps > STEPS_MAX;
+  }
+
   /**
    * Returns the change in imbalance (a weighted sum of squared shares) if a token were placed at a
    * free slot.
@@ -74,7 +85,7 @@ export class JoinShares {
   }
 
   #countSettled(): void {
-    for (let entry = 0; entry < this.#chain.settled; entry++) {
+    for (let entry = 0; entry < this.#chain.settled && !this.isSpent(); entry++) {
       const length = this.#chain.lengthOf(entry);
       this.#walk.from(entry);
       for (let i = 0; i < this.#walk.count; i++) this.#held[this.#walk.nodes[i]!]! += length;
@@ -89,7 +100,7 @@ export class JoinShares {
   #measure(entry: number): number {
     let range = entry;
     do {
-      if (!this.#measureRange(range, entry)) break;
+      if (this.isSpent() || !this.#measureRange(range, entry)) break;
       range = this.#chain.previous(range);
     } while (range !== entry);
     let imbalance = this.#primaryChange(entry);

@@ -19,6 +19,8 @@ export class ReplicaWalk {
   readonly nodes: Uint16Array;
   readonly entries: Int32Array;
   count = 0;
+  /** Entries that all walks together have visited. */
+  steps = 0;
   readonly #dc: DataCentre;
   readonly #circle: TokenCircle;
   // An item is taken if its element equals the current walk number, so nothing needs clearing
@@ -67,6 +69,7 @@ export class ReplicaWalk {
       const node = this.#circle.owners[entry]!;
       if (this.#rackTaken[this.#dc.rackOf[node]!] !== this.#walk) this.#take(node, entry);
       entry = this.#circle.next[entry]!;
+      this.steps += 1;
     } while (entry !== start);
   }
 
@@ -77,6 +80,7 @@ export class ReplicaWalk {
       const node = this.#circle.owners[entry]!;
       if (this.#hostTaken[this.#dc.hostOf[node]!] !== this.#walk) this.#take(node, entry);
       entry = this.#circle.next[entry]!;
+      this.steps += 1;
     } while (entry !== start);
   }
 
@@ -87,6 +91,7 @@ export class ReplicaWalk {
       const node = this.#circle.owners[entry]!;
       if (this.#nodeTaken[node] !== this.#walk) this.#take(node, entry);
       entry = this.#circle.next[entry]!;
+      this.steps += 1;
     } while (entry !== start);
   }
 

@@ -1,4 +1,5 @@
 import { assert } from '../../stdx/assert.js';
+import { LIMITS } from '../limits.js';
 import { JoinShares } from './join-shares.js';
 import type { Replication } from './placement.js';
 import type { Ring } from './ring.js';
@@ -40,7 +41,10 @@ const TRIALS_PER_PASS = 2048;
  */
 export function allocateTokens(allocation: Allocation): readonly Token[] {
   const { ring, count, newcomer } = allocation;
-  assert(count > 0 && ring.size + count <= SLOT_COUNT / 2, 'there are free slots for the tokens');
+  assert(
+    count > 0 && ring.size + count <= LIMITS.ringTokens,
+    'there are free slots for the tokens',
+  );
   const free = new FreeSlots(allocation);
   const slots = drawSlots(count, free);
   const peers = [...ring.members.keys()].filter((i) => {
@@ -84,7 +88,8 @@ function drawSlots(count: number, free: FreeSlots): Int32Array {
 }
 
 /**
- * Moves each token to its best candidate slot, until a pass changes nothing or the passes run out.
+ * Moves each token to its best candidate slot, until a pass changes nothing, or the passes or the
+ * work limit run out.
  */
 function improve(slots: Int32Array, free: FreeSlots, shares: JoinShares): void {
   const trials = Math.max(1, Math.ceil(TRIALS_PER_PASS / slots.length));
@@ -95,6 +100,7 @@ function improve(slots: Int32Array, free: FreeSlots, shares: JoinShares): void {
       const before = slots[token]!;
       shares.take(token);
       const best = bestSlot(token, before, { free, shares, trials });
+      if (shares.isSpent()) return;
       shares.put(token, best);
       free.release(before);
       free.occupy(best);

@@ -35,6 +35,8 @@ export class LogPuller {
   readonly #options: LogPullerOptions;
   readonly #pulls: Readonly<Record<'ok' | 'failed', Counter>>;
   #wanted = 0;
+  /** Pulls that were sent before this node had any metadata. */
+  #firstPulls = 0;
   #holder: NodeId | undefined;
   #running = false;
   #stopped = false;
@@ -65,8 +67,9 @@ export class LogPuller {
    */
   async pullFrom(link: PeerLink, remainingMs: number): Promise<void> {
     const { keeper, buggify } = this.#options;
-    const timeoutMs = Math.min(remainingMs, LIMITS.metadataPullMs);
+    const timeoutMs = Math.min(remainingMs, this.#pullMs());
     const history = keeper.history();
+    if (keeper.epoch() === 0) this.#firstPulls += 1;
     const reply = await link.meta({ kind: 'pull', after: keeper.epoch(), history }, timeoutMs);
     if (reply.kind !== 'log') return;
     if (reply.snapshot !== undefined) await keeper.install(reply.snapshot);
@@ -85,12 +88,26 @@ export class LogPuller {
     const hasAnswered = (id: NodeId): boolean =>
       liveness.sightingOf(id)?.clockOffsetMs !== undefined;
     const order = [...known.filter(hasAnswered), ...known.filter((id) => !hasAnswered(id))];
-    await Promise.all(order.slice(0, LIMITS.metadataPullPeers).map((id) => this.#tryPull(id)));
+    await Promise.all(
+      order
+        .slice(0, LIMITS.metadataPullPeers)
+        .map((id) => this.#tryPull(id, LIMITS.metadataPullMs)),
+    );
   }
 
   stop(): void {
     this.#stopped = true;
     this.#retry?.cancel();
+  }
+
+  /**
+   * Returns enough time to transfer a snapshot. A new node does not know the cluster's size yet, so
+   * it doubles the time with each attempt.
+   */
+  #pullMs(): number {
+    const members = this.#options.keeper.state()?.members.length;
+    if (members === undefined) return LIMITS.metadataPullMs * 2 ** Math.min(this.#firstPulls, 4);
+    return Math.max(LIMITS.metadataPullMs, members * LIMITS.metadataPullMemberMs);
   }
 
   /** Rejects only on a bug. */
@@ -102,7 +119,7 @@ export class LogPuller {
       const source = this.#nextSource(useless);
       if (source === undefined || useless.size >= LIMITS.metadataPullPeers) break;
       const before = keeper.epoch();
-      await this.#tryPull(source);
+      await this.#tryPull(source, this.#pullMs());
       if (keeper.epoch() === before) useless.add(source);
     }
     this.#running = false;
@@ -111,12 +128,12 @@ export class LogPuller {
     if (!this.#stopped && keeper.awaited() > keeper.epoch()) this.#retryLater();
   }
 
-  async #tryPull(source: NodeId): Promise<void> {
+  async #tryPull(source: NodeId, timeoutMs: number): Promise<void> {
     const { directory, log } = this.#options;
     const link = directory.linkTo(source);
     if (link === undefined) return;
     try {
-      await this.pullFrom(link, LIMITS.metadataPullMs);
+      await this.pullFrom(link, timeoutMs);
       this.#pulls.ok.inc();
     } catch (error) {
       if (!(error instanceof KvError)) throw error;

@@ -1,3 +1,5 @@
+import { KvError } from '../../core/errors.js';
+import { LIMITS } from '../../core/limits.js';
 import type { ClusterMetadata, NodeDescriptor } from '../../core/metadata/cluster-metadata.js';
 import { ringMembers } from '../../core/metadata/replication.js';
 import { Ring } from '../../core/ring/ring.js';
@@ -16,11 +18,20 @@ export interface Newcomer {
   readonly vnodes: number;
 }
 
-/** Chooses a new node's tokens to balance ownership under the default replication factor. */
+/**
+ * Chooses a new node's tokens to balance ownership under the default replication factor.
+ * @throws KvError KV_JOIN_REFUSED if the ring is full
+ */
 export function chooseTokens(newcomer: Newcomer, random: Random): readonly number[] {
   const { state, taken = [], settings, member, vnodes } = newcomer;
+  const ring = Ring.of(state === undefined ? [] : ringMembers(state));
+  if (ring.size + vnodes > LIMITS.ringTokens)
+    throw new KvError(
+      'KV_JOIN_REFUSED',
+      `the ring has ${ring.size} of at most ${LIMITS.ringTokens} tokens, so ${member.name} cannot add ${vnodes}: use a lower --vnodes, or remove a node first`,
+    );
   return allocateTokens({
-    ring: Ring.of(state === undefined ? [] : ringMembers(state)),
+    ring,
     taken,
     newcomer: member,
     count: vnodes,

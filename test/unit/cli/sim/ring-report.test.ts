@@ -47,10 +47,10 @@ describe('the plan of kv sim ring', () => {
   });
 
   it.each([
-    [{ nodes: '0' }, '--nodes takes a number from 1 to 1000, not "0"'],
-    [{ nodes: 'x' }, '--nodes takes a number from 1 to 1000, not "x"'],
+    [{ nodes: '0' }, '--nodes takes a number from 1 to 2000, not "0"'],
+    [{ nodes: 'x' }, '--nodes takes a number from 1 to 2000, not "x"'],
     [{ racks: '1.5' }, '--racks takes a whole number, not 1.5'],
-    [{ nodes: '1001' }, '--nodes takes a number from 1 to 1000, not "1001"'],
+    [{ nodes: '2001' }, '--nodes takes a number from 1 to 2000, not "2001"'],
     [{ vnodes: '0' }, '--vnodes takes a number from 1 to 256, not "0"'],
     [{ vnodes: '257' }, '--vnodes takes a number from 1 to 256, not "257"'],
     [{ nodes: '3', rf: '4' }, '--rf takes a number from 1 to 3, not "4"'],
