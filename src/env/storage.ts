@@ -22,6 +22,8 @@ export interface KeyRange {
   readonly limit?: number | undefined;
 }
 
+export type KeyBounds = Pick<KeyRange, 'gte' | 'lt'>;
+
 export interface StorageEntry {
   readonly key: Uint8Array;
   readonly value: Uint8Array;

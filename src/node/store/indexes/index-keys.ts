@@ -12,6 +12,12 @@ export const TOMBSTONE_ENTRIES = {
   lt: Uint8Array.of(TOMBSTONE_PREFIX + 1),
 } as const;
 
+/** The key range of the expiry index. */
+export const EXPIRY_ENTRIES = {
+  gte: Uint8Array.of(EXPIRY_PREFIX),
+  lt: Uint8Array.of(EXPIRY_PREFIX + 1),
+} as const;
+
 const EXPIRY_HEADER = 7;
 const STAMP = 8;
 

@@ -134,11 +134,12 @@ export function decodeFrame(
   };
 }
 
+const positionBytes = new Uint8Array(4);
+
 /** Checksums a frame's header, directory and location. */
 export function checksumOf(whole: Uint8Array, seed: number, position: number): number {
-  const place = new Uint8Array(4);
-  writeU32be(place, 0, position);
-  const header = crc32c(whole.subarray(0, CHECKSUM_AT), crc32c(place, seed));
+  writeU32be(positionBytes, 0, position);
+  const header = crc32c(whole, crc32c(positionBytes, seed), CHECKSUM_AT);
   return crc32c(whole.subarray(FRAME_HEADER), header);
 }
 
@@ -154,45 +155,70 @@ const NO_VALUE = new Uint8Array(0);
 
 /** Yields the entries of a frame in order, without reading values from the body. */
 export function* frameEntries(frame: Frame): Generator<FrameEntry, void, undefined> {
-  const { directory, segment } = frame;
-  const directoryAt = frame.position + FRAME_HEADER;
-  let bodyAt = directoryAt + directory.length;
-  let at = 0;
-  while (at < directory.length) {
-    const op = directory[at]!;
-    const keyEnd = at + ENTRY + readU16be(directory, at + 2);
-    const key = directory.subarray(at + ENTRY, keyEnd);
-    at = keyEnd;
+  const cursor = new DirectoryCursor(frame);
+  while (cursor.next()) yield cursor.entry();
+}
+
+/** Steps through the entries of a frame. It allocates only for those that the caller decodes. */
+export class DirectoryCursor {
+  readonly frame: Frame;
+  /** Offsets of the current key in the directory. */
+  keyStart = 0;
+  keyEnd = 0;
+  #op = 0;
+  #end = 0;
+  /** The current value's position in the segment, and its length. */
+  #position: number;
+  #length = 0;
+
+  constructor(frame: Frame) {
+    this.frame = frame;
+    this.#position = frame.position + FRAME_HEADER + frame.directory.length;
+  }
+
+  get isRaw(): boolean {
+    return this.#op === PUT_RAW || this.#op === REMOVE_RAW;
+  }
+
+  /** Moves to the next entry. Returns false after the last. */
+  next(): boolean {
+    const { directory } = this.frame;
+    const at = this.#end;
+    if (at >= directory.length) return false;
+    const op = (this.#op = directory[at]!);
+    this.keyStart = at + ENTRY;
+    const fields = (this.keyEnd = this.keyStart + readU16be(directory, at + 2));
+    this.#position += this.#length;
+    this.#length = op === PUT || op === PUT_LARGE ? readU32be(directory, fields + 8) : 0;
+    if (op === PUT) this.#end = fields + PUT_FIELDS;
+    else if (op === PUT_LARGE) this.#end = fields + PUT_FIELDS + HEAD_BYTES;
+    else if (op === PUT_RAW) this.#end = fields + 4 + readU32be(directory, fields);
+    else if (op === REMOVE_RAW) this.#end = fields;
+    else this.#end = fields + (op === REMOVE || op === CARRIED ? 8 : 4);
+    return true;
+  }
+
+  entry(): FrameEntry {
+    const { directory, segment } = this.frame;
+    const op = this.#op;
+    const at = this.keyEnd;
+    const key = directory.subarray(this.keyStart, at);
     if (op === PUT || op === PUT_LARGE) {
-      const replaced = readReplaced(directory, at);
-      const length = readU32be(directory, at + 8);
-      at += PUT_FIELDS;
-      const head = op === PUT ? undefined : directory.subarray(at, at + HEAD_BYTES);
-      at += head?.length ?? 0;
-      const place = { segment, position: bodyAt, length, head };
-      bodyAt += length;
-      yield { operation: { kind: 'put', key, value: head ?? NO_VALUE }, replaced, place };
-    } else if (op === REMOVE) {
-      yield {
-        operation: { kind: 'remove', key },
-        replaced: readReplaced(directory, at),
-        place: undefined,
-      };
-      at += 8;
-    } else if (op === PUT_RAW) {
-      const length = readU32be(directory, at);
-      const value = directory.subarray(at + 4, at + 4 + length);
-      at += 4 + length;
-      yield plain({ kind: 'put-raw', key, value });
-    } else if (op === REMOVE_RAW) yield plain({ kind: 'remove-raw', key });
-    else if (op === CARRIED) {
-      const origin = { segment: readU32be(directory, at), position: readU32be(directory, at + 4) };
-      at += 8;
-      yield plain({ kind: 'carried', key, origin });
-    } else {
-      yield plain({ kind: 'drop', segment: readU32be(directory, at) });
-      at += 4;
+      const head = op === PUT ? undefined : directory.subarray(at + PUT_FIELDS, this.#end);
+      const place = { segment, position: this.#position, length: this.#length, head };
+      const operation = { kind: 'put', key, value: head ?? NO_VALUE } as const;
+      return { operation, replaced: readReplaced(directory, at), place };
     }
+    if (op === REMOVE) {
+      const replaced = readReplaced(directory, at);
+      return { operation: { kind: 'remove', key }, replaced, place: undefined };
+    }
+    if (op === PUT_RAW)
+      return plain({ kind: 'put-raw', key, value: directory.subarray(at + 4, this.#end) });
+    if (op === REMOVE_RAW) return plain({ kind: 'remove-raw', key });
+    if (op !== CARRIED) return plain({ kind: 'drop', segment: readU32be(directory, at) });
+    const origin = { segment: readU32be(directory, at), position: readU32be(directory, at + 4) };
+    return plain({ kind: 'carried', key, origin });
   }
 }
 

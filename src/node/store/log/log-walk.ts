@@ -7,6 +7,7 @@ import { SegmentReader } from './segment-reader.js';
 import {
   decodeSegmentHeader,
   keyFileName,
+  runFileName,
   SEGMENT_HEADER,
   segmentName,
   type SegmentId,
@@ -18,6 +19,8 @@ export class SegmentFiles {
   /** File lengths by segment number. */
   readonly lengths = new Map<number, number>();
   readonly keyFileLengths = new Map<number, number>();
+  /** The numbers of an index rebuild's temporary files. */
+  readonly runs = new Set<number>();
   readonly #acceptsLoss: boolean;
 
   constructor(files: LogFolder, list: readonly LogFile[], acceptsLoss = false) {
@@ -27,6 +30,7 @@ export class SegmentFiles {
       const number = Number.parseInt(name, 10);
       if (name === segmentName(number)) this.lengths.set(number, bytes);
       if (name === keyFileName(number)) this.keyFileLengths.set(number, bytes);
+      if (name === runFileName(number)) this.runs.add(number);
     }
   }
 
@@ -56,6 +60,15 @@ export class SegmentFiles {
   async remove(number: number): Promise<void> {
     await this.files.remove(segmentName(number));
     this.lengths.delete(number);
+  }
+
+  /** Deletes all run files but the first `count`. */
+  async keepRuns(count: number): Promise<void> {
+    for (const number of [...this.runs]) {
+      if (number < count) continue;
+      await this.files.remove(runFileName(number));
+      this.runs.delete(number);
+    }
   }
 
   /** Deletes the key files of all segments not in `sealed`. */

@@ -1,6 +1,6 @@
 import { KvError } from '../../../core/errors.js';
 import type { NodeEnv } from '../../../env/env.js';
-import type { LogFolder, Storage, StorageOptions } from '../../../env/storage.js';
+import type { KeyBounds, LogFolder, Storage, StorageOptions } from '../../../env/storage.js';
 import { StoreDamage } from '../../../env/store-damage.js';
 import { sealU48, unsealU48 } from '../system-keys.js';
 import { applyOperation } from './apply-operation.js';
@@ -17,9 +17,13 @@ import {
   CHECKPOINT_KEY,
   decodeCheckpoint,
   GAP_KEY,
+  REBUILD_KEY,
+  STORE_KEYS,
   type Checkpoint,
 } from './own-keys.js';
-import { findNewest, rebuildIndex } from './rebuild-index.js';
+import { findNewest, rebuildIndex, rebuildRanges, type RebuiltIndex } from './rebuild-index.js';
+import type { ProgressEnv } from './rebuild/progress.js';
+import type { RebuildParts } from './rebuild/rebuild.js';
 import { RECORD_RANGES } from './record-keys.js';
 import { createSegment, RecordLog, type LogEnd } from './record-log.js';
 import type { SegmentReader } from './segment-reader.js';
@@ -28,7 +32,7 @@ import { SEGMENT_HEADER } from './segment.js';
 import { isWholeInLog } from './value-reader.js';
 
 export interface OpenLogParts {
-  readonly env: Pick<NodeEnv, 'disk' | 'clock' | 'random' | 'log'>;
+  readonly env: Pick<NodeEnv, 'disk' | 'random'> & ProgressEnv;
   /** The folders of the index and of the segments. */
   readonly folder: string;
   readonly logFolder: string;
@@ -38,14 +42,11 @@ export interface OpenLogParts {
   readonly limits?: LogLimits | undefined;
   /** Whether to open the store even if it has lost data. */
   readonly acceptsLoss?: boolean | undefined;
-  /** Why the index was deleted for a rebuild. */
+  /** Why the index, or part of it, was deleted for a rebuild. */
   readonly rebuilt?: string | undefined;
+  /** The keys that the index may have lost or reverted. They are rebuilt from the log. */
+  readonly lost?: readonly KeyBounds[] | undefined;
 }
-
-/**
- * All keys except the log's internal ones, which an interrupted first startup may have left behind.
- */
-const EVERYTHING = { gte: new Uint8Array(0), lt: Uint8Array.of(0xff, 0xff) };
 
 interface OpenFolders {
   readonly index: Storage;
@@ -111,7 +112,7 @@ async function openFolders(parts: OpenLogParts, folders: OpenFolders): Promise<L
   const knownNumber = applied === undefined ? 0 : unsealU48(APPLIED_KEY, applied);
   if (checkpoint !== undefined && knownNumber !== undefined)
     return await recover(parts, folders, { checkpoint, knownNumber });
-  if (sealed !== undefined && parts.acceptsLoss !== true)
+  if ((sealed !== undefined || parts.lost !== undefined) && parts.acceptsLoss !== true)
     throw new IndexDamage('The log position stored in the index is damaged');
   if (await hasFrames(segments)) return await rebuild(parts, folders);
   if (parts.acceptsLoss !== true && !(await isEmpty(index)))
@@ -142,7 +143,7 @@ async function hasFrames(segments: SegmentFiles): Promise<boolean> {
 }
 
 async function isEmpty(index: Storage): Promise<boolean> {
-  for await (const { key } of index.iterate({ ...EVERYTHING, limit: 1 })) return key.length === 0;
+  for await (const { key } of index.iterate({ ...STORE_KEYS, limit: 1 })) return key.length === 0;
   return true;
 }
 
@@ -161,13 +162,28 @@ async function beginLog(parts: OpenLogParts, folders: OpenFolders): Promise<LogS
 }
 
 async function rebuild(parts: OpenLogParts, folders: OpenFolders): Promise<LogStorage> {
-  const { env, acceptsLoss } = parts;
-  const rebuilt = await rebuildIndex({ ...folders, env, acceptsLoss });
+  const { acceptsLoss } = parts;
+  const rebuilt = await rebuildIndex(rebuildParts(parts, folders));
   await settleFiles(folders.segments, rebuilt.table, acceptsLoss);
   if (acceptsLoss === true) return await goOnWithoutLost(parts, folders, rebuilt);
+  return await finishRebuild(parts, folders, rebuilt);
+}
+
+function rebuildParts(parts: OpenLogParts, folders: OpenFolders): RebuildParts {
+  const { env, acceptsLoss, options } = parts;
+  // The cache is nearly empty until the store serves.
+  return { ...folders, env, acceptsLoss, memoryBytes: options.cacheBytes };
+}
+
+async function finishRebuild(
+  parts: OpenLogParts,
+  folders: OpenFolders,
+  rebuilt: RebuiltIndex,
+): Promise<LogStorage> {
   const why = parts.rebuilt ?? 'The index was missing or incomplete';
   const storage = await storageOf(parts, folders, { ...rebuilt, why });
   await storage.checkpoint();
+  await folders.index.write([{ type: 'del', key: REBUILD_KEY }], { sync: true });
   return storage;
 }
 
@@ -188,6 +204,10 @@ async function recover(
   await replay.finish(end.number);
   await settleFiles(segments, table, parts.acceptsLoss);
   if (parts.acceptsLoss === true) return await goOnWithoutLost(parts, folders, { table, end });
+  if (parts.lost !== undefined) {
+    await rebuildRanges(rebuildParts(parts, folders), { table, end }, parts.lost);
+    return await finishRebuild(parts, folders, { table, end });
+  }
   const storage = await storageOf(parts, folders, { table, end });
   if (end.number > checkpoint.number) await storage.checkpoint();
   return storage;
@@ -203,9 +223,8 @@ async function goOnWithoutLost(
   const highest = Math.max(await forgetLostValues(folders, table), table.all().at(-1)?.number ?? 0);
   const id = await createSegment({ files: segments.files, random: parts.env.random }, highest + 1);
   table.add(id, SEGMENT_HEADER);
-  await index.write([{ type: 'put', key: GAP_KEY, value: sealU48(GAP_KEY, id.number) }], {
-    sync: true,
-  });
+  const gap = { type: 'put', key: GAP_KEY, value: sealU48(GAP_KEY, id.number) } as const;
+  await index.write([gap, { type: 'del', key: REBUILD_KEY }], { sync: true });
   const begun = { segment: id.number, position: SEGMENT_HEADER, number: end.number };
   const storage = await storageOf(parts, folders, { table, end: begun });
   // The index still has the small values of lost segments: the migration appends them again.
@@ -246,6 +265,7 @@ async function storageOf(
   const { table, end, why: rebuilt } = opened;
   const { files } = segments;
   await segments.keepKeyFiles(table.all().slice(0, -1));
+  await segments.keepRuns(0);
   const keyFiles = new KeyFiles({ files, limits, lengths: segments.keyFileLengths });
   const log = new RecordLog({ files, keyFiles, random: env.random, table, end, limits });
   const carried = await CarriedKeys.read(index);

@@ -1,5 +1,5 @@
 import { StoreDamage } from '../../../env/store-damage.js';
-import { readU32be, readU48be, writeU32be, writeU48be } from '../../../stdx/bytes.js';
+import { equalBytes, readU32be, readU48be, writeU32be, writeU48be } from '../../../stdx/bytes.js';
 import { seal, unseal, unsealU48 } from '../system-keys.js';
 import { SegmentTable } from './segment-table.js';
 
@@ -12,6 +12,17 @@ export const CHECKPOINT_KEY = ownKey(0x63);
 export const APPLIED_KEY = ownKey(0x6e);
 /** The segment table at the start of a segment, stored in that segment's first frame. */
 export const SEGMENTS_KEY = ownKey(0x73);
+
+/** The progress of an unfinished rebuild. */
+export const REBUILD_KEY = ownKey(0x72);
+
+/** All keys except the log's internal ones. */
+export const STORE_KEYS = { gte: new Uint8Array(0), lt: Uint8Array.of(0xff, 0xff) } as const;
+
+/** Whether the key says how far the index has followed the log. The log holds no such key. */
+export function isPositionKey(key: Uint8Array): boolean {
+  return [CHECKPOINT_KEY, APPLIED_KEY, REBUILD_KEY].some((own) => equalBytes(own, key));
+}
 
 /** Present when every record is in the log, so that the index can be rebuilt from the log alone. */
 export const WHOLE_KEY = ownKey(0x77);

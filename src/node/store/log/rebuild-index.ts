@@ -1,46 +1,32 @@
-import { decodeRecordHead } from '../../../core/version/record-codec.js';
-import type { NodeEnv } from '../../../env/env.js';
-import type { BatchOperation, Storage } from '../../../env/storage.js';
+import type { KeyBounds, Storage } from '../../../env/storage.js';
 import { StoreDamage } from '../../../env/store-damage.js';
 import { equalBytes } from '../../../stdx/bytes.js';
-import { formatDuration } from '../../../stdx/duration.js';
-import { entriesOfRecord } from '../indexes/record-indexes.js';
-import { applyOperation } from './apply-operation.js';
+import { crc32c } from '../../../stdx/crc32c.js';
+import { HINT_KEYS } from '../../hints/hint.js';
+import { EXPIRY_ENTRIES, TOMBSTONE_ENTRIES } from '../indexes/index-keys.js';
 import { CarriedKeys } from './carried-keys.js';
-import { frameEntries, logBytesOf, type Frame, type Origin } from './frame.js';
+import { frameEntries, type Frame } from './frame.js';
 import { IndexBatch } from './index-batch.js';
-import { decodeIndexEntry, headOf, type IndexEntry } from './index-entry.js';
 import { walkLog, type SegmentFiles } from './log-walk.js';
-import {
-  decodeGap,
-  decodeSegments,
-  GAP_KEY,
-  isOwnKey,
-  SEGMENTS_KEY,
-  WHOLE_KEY,
-} from './own-keys.js';
-import { isDataKey, isRecordKey, isSystemKey, RECORD_RANGES } from './record-keys.js';
+import { decodeGap, decodeSegments, GAP_KEY, SEGMENTS_KEY, WHOLE_KEY } from './own-keys.js';
+import { KeyRanges } from './rebuild/key-ranges.js';
+import { runRebuild, type RebuildParts } from './rebuild/rebuild.js';
+import { isRecordKey, isSystemKey } from './record-keys.js';
 import type { LogEnd } from './record-log.js';
-import { SegmentReader } from './segment-reader.js';
-import { SegmentTable, type Segment } from './segment-table.js';
+import type { SegmentReader } from './segment-reader.js';
+import { SegmentTable } from './segment-table.js';
 import { SEGMENT_HEADER } from './segment.js';
-
-export interface RebuildParts {
-  readonly env: Pick<NodeEnv, 'clock' | 'log'>;
-  /** An empty index, or the remains of an interrupted rebuild. */
-  readonly index: Storage;
-  readonly segments: SegmentFiles;
-  /** Whether to skip missing or damaged data. */
-  readonly acceptsLoss?: boolean | undefined;
-}
 
 export interface RebuiltIndex {
   readonly table: SegmentTable;
   readonly end: LogEnd;
 }
 
-const PROGRESS_MS = 5_000;
-const REMOVALS_AT_ONCE = 256;
+/**
+ * Restoring these keys needs a pass over the whole index. Expiries and tombstones are derived from
+ * the records. A delivered hint may come back, which changes the live bytes of its segment.
+ */
+const COUNTED = [HINT_KEYS, TOMBSTONE_ENTRIES, EXPIRY_ENTRIES];
 
 /**
  * The newest non-empty segment. Its first frame holds the state that is not moved out of older
@@ -53,24 +39,66 @@ interface Newest {
 }
 
 /**
- * Rebuilds a store's index from its log alone. An interrupted rebuild starts over.
+ * Rebuilds a store's index from its log alone. The index is empty, or holds an interrupted rebuild.
  * @throws StoreDamage when part of the log is missing or damaged, or some records are not in the
  * log
  */
 export async function rebuildIndex(parts: RebuildParts): Promise<RebuiltIndex> {
-  const { segments } = parts;
-  const newest = await findNewest(segments, parts.acceptsLoss);
-  const rebuild = new Rebuild(parts, newest);
-  for (const sealed of newest.older.all()) await rebuild.addSegment(sealed);
-  const { segment, number } = newest.first;
-  const from = { segment, position: SEGMENT_HEADER, number: number - 1 };
+  const { segments, acceptsLoss } = parts;
+  const { first, older: needed } = await findNewest(segments, acceptsLoss);
+  const from = { segment: first.segment, position: SEGMENT_HEADER, number: first.number - 1 };
   const end = await walkLog(segments, from, {
     knownNumber: 0,
-    acceptsLoss: parts.acceptsLoss,
+    acceptsLoss,
     entered: () => undefined,
-    apply: (frame, reader) => rebuild.add(frame, reader),
+    apply: async ({ segment: number, seed, end: bytes }) => {
+      if (needed.get(number) === undefined) needed.add({ number, seed }, 0);
+      needed.set(number, 'bytes', bytes);
+    },
   });
-  return { table: await rebuild.finish(), end };
+  const name = `all up to ${end.number} in ${first.seed}`;
+  const plan = { name, segments: needed.all(), newest: first.segment, counts: true };
+  return { table: await runRebuild(parts, plan), end };
+}
+
+/**
+ * Rebuilds some key ranges of an index that has been recovered up to the end of the log, and
+ * corrects the live bytes in `table`. The caller must then take a checkpoint.
+ * @throws StoreDamage when part of the log is missing or damaged
+ */
+export async function rebuildRanges(
+  parts: RebuildParts,
+  { table, end }: RebuiltIndex,
+  ranges: readonly KeyBounds[],
+): Promise<void> {
+  const lost = new KeyRanges(ranges);
+  const sum = ranges.reduce((before, { gte, lt }) => crc32c(lt, crc32c(gte, before)), 0);
+  const name = `${ranges.length} ranges (${sum}) up to ${end.number}`;
+  const counts = COUNTED.some((range) => lost.overlaps(range));
+  const plan = { name, segments: table.all(), newest: end.segment, lost, counts };
+  const counted = await runRebuild(parts, plan);
+  if (counts)
+    for (const { number } of table.all())
+      table.set(number, 'liveBytes', counted.get(number)?.liveBytes ?? 0);
+  await dropPartlyLost(parts.index, lost);
+}
+
+/** Deletes derived data that has lost a part, such as the hash tree. Its owner then builds it again. */
+async function dropPartlyLost(index: Storage, lost: KeyRanges): Promise<void> {
+  const batch = new IndexBatch(index);
+  for (let prefix = 0; prefix < 0xff; prefix++) {
+    const range = { gte: Uint8Array.of(prefix), lt: Uint8Array.of(prefix + 1) };
+    const isRestored =
+      isRecordKey(range.gte) ||
+      isSystemKey(range.gte) ||
+      COUNTED.some(({ gte }) => gte[0] === prefix);
+    if (isRestored || !lost.overlaps(range)) continue;
+    for await (const { key } of index.iterate(range)) {
+      batch.add({ type: 'del', key });
+      if (batch.isFull) await batch.write();
+    }
+  }
+  await batch.write();
 }
 
 /** @throws StoreDamage when the log has no segment table or does not hold all records */
@@ -129,138 +157,4 @@ async function notesIn(reader: SegmentReader): Promise<LogNotes> {
   }
   const isWhole = carried.get(WHOLE_KEY) !== undefined;
   return { dropped, isWhole, gapBefore: decodeGap(carried.get(GAP_KEY)) };
-}
-
-class Rebuild {
-  readonly #parts: RebuildParts;
-  readonly #newest: Newest;
-  readonly #table = new SegmentTable();
-  readonly #batch: IndexBatch;
-  readonly #progress: Progress;
-  readonly #removals: { readonly key: Uint8Array; readonly origin: Origin }[] = [];
-
-  constructor(parts: RebuildParts, newest: Newest) {
-    this.#parts = parts;
-    this.#newest = newest;
-    this.#batch = new IndexBatch(parts.index);
-    const newestBytes = parts.segments.lengthOf(newest.first.segment);
-    this.#progress = new Progress(
-      parts.env,
-      'step 1 of 2',
-      newest.older.totals.bytes + newestBytes,
-    );
-  }
-
-  /** Adds a sealed segment. Its header is not needed: the table has its seed. @throws StoreDamage */
-  async addSegment(sealed: Segment): Promise<void> {
-    const { segments, acceptsLoss = false } = this.#parts;
-    const { number, bytes } = sealed;
-    if (!segments.lengths.has(number))
-      throw new StoreDamage(`Segment ${number} of the log is missing`);
-    const reader = new SegmentReader(segments.files, sealed, { bytes, skipsBadBlocks: true });
-    for await (const frame of reader.frames(segments.keyFileLengths.get(number) ?? 0)) {
-      if (typeof frame !== 'number') await this.add(frame, reader);
-      else if (!acceptsLoss)
-        throw new StoreDamage(`Segment ${number} of the log is damaged at ${frame}`);
-    }
-  }
-
-  async add(frame: Frame, reader: SegmentReader): Promise<void> {
-    const { segment, position, end } = frame;
-    if (this.#table.get(segment) === undefined)
-      this.#table.add({ number: segment, seed: frame.seed }, SEGMENT_HEADER);
-    this.#table.set(segment, 'bytes', end);
-    for (const entry of await reader.entriesOf(frame)) {
-      const { operation } = entry;
-      const operationOfIndex = applyOperation(this.#table, segment, entry);
-      if (operation.kind === 'carried') this.#removals.push(operation);
-      else if (operationOfIndex !== undefined && this.#isWanted(operationOfIndex.key, segment))
-        this.#batch.add(operationOfIndex);
-    }
-    if (this.#batch.isFull) await this.#batch.write();
-    if (this.#removals.length >= REMOVALS_AT_ONCE) await this.#applyRemovals();
-    this.#progress.add(end - position);
-  }
-
-  /**
-   * Whether to restore a key. System keys come only from the newest segment, which has them all, so
-   * older state cannot return. Other non-record keys are derived from the records.
-   */
-  #isWanted(key: Uint8Array, segment: number): boolean {
-    if (isRecordKey(key)) return true;
-    return segment === this.#newest.first.segment && (isSystemKey(key) || isOwnKey(key));
-  }
-
-  /** A carried removal applies only to records before its origin: the key may have been written again. */
-  async #applyRemovals(): Promise<void> {
-    const removals = this.#removals.splice(0);
-    await this.#batch.write();
-    const held = await this.#parts.index.getMany(removals.map(({ key }) => key));
-    for (const [at, { key, origin }] of removals.entries()) {
-      const place = held[at] && decodeIndexEntry(key, held[at])?.place;
-      if (place !== undefined && isBefore(place, origin)) this.#batch.add({ type: 'del', key });
-    }
-  }
-
-  /** Counts the live bytes of each segment, and fills the expiry and tombstone indexes. */
-  async finish(): Promise<SegmentTable> {
-    await this.#applyRemovals();
-    await this.#batch.write();
-    const progress = new Progress(this.#parts.env, 'step 2 of 2', this.#table.totals.liveBytes);
-    for (const { number } of this.#table.all()) this.#table.set(number, 'liveBytes', 0);
-    for (const range of RECORD_RANGES)
-      for await (const { key, value } of this.#parts.index.iterate(range)) {
-        const entry = decodeIndexEntry(key, value);
-        if (entry === undefined) continue;
-        const bytes = logBytesOf(key, entry.place);
-        this.#table.count(entry.place.segment, 'liveBytes', bytes);
-        progress.add(bytes);
-        if (isDataKey(key)) for (const one of entriesOfEntry(key, entry)) this.#batch.add(one);
-        if (this.#batch.isFull) await this.#batch.write();
-      }
-    await this.#batch.write();
-    return this.#table;
-  }
-}
-
-/** Logs the progress of a rebuild step, with an estimate of the time left. */
-class Progress {
-  readonly #env: RebuildParts['env'];
-  readonly #step: string;
-  readonly #totalBytes: number;
-  readonly #startMs: number;
-  #loggedMs: number;
-  #bytes = 0;
-
-  constructor(env: RebuildParts['env'], step: string, totalBytes: number) {
-    this.#env = env;
-    this.#step = step;
-    this.#totalBytes = totalBytes;
-    this.#startMs = this.#loggedMs = env.clock.monotonicMs();
-  }
-
-  add(bytes: number): void {
-    this.#bytes += bytes;
-    const nowMs = this.#env.clock.monotonicMs();
-    if (nowMs - this.#loggedMs < PROGRESS_MS) return;
-    this.#loggedMs = nowMs;
-    const share = this.#bytes / Math.max(this.#bytes, this.#totalBytes);
-    const left = formatDuration(((nowMs - this.#startMs) * (1 - share)) / share);
-    const percent = Math.floor(share * 100);
-    this.#env.log.info(`rebuilding the index, ${this.#step}: ${percent} %, ${left} left`);
-  }
-}
-
-function isBefore(a: Origin, b: Origin): boolean {
-  return a.segment === b.segment ? a.position < b.position : a.segment < b.segment;
-}
-
-function entriesOfEntry(
-  dataKey: Uint8Array,
-  { place, value }: IndexEntry,
-): readonly BatchOperation[] {
-  const head = place.head ?? (value && headOf(value));
-  if (head === undefined) return [];
-  const after = decodeRecordHead(head, place.length);
-  return after === 'unknown-format' ? [] : entriesOfRecord({ dataKey, before: undefined, after });
 }

@@ -54,23 +54,44 @@ export class SegmentReader {
    * damaged frame, it yields the position.
    */
   async *frames(keyFileBytes: number): AsyncGenerator<Frame | number, void, undefined> {
+    for await (const group of this.frameGroups(keyFileBytes))
+      if (typeof group === 'number') yield group;
+      else yield* group;
+  }
+
+  /** Like `frames`, but yields all frames that one read has brought together. */
+  async *frameGroups(
+    keyFileBytes: number,
+  ): AsyncGenerator<readonly Frame[] | number, void, undefined> {
     const options = { bytes: keyFileBytes, skipsBadBlocks: true };
     const keys = new BufferedFile(this.#files, keyFileName(this.id.number), options);
     let position = SEGMENT_HEADER;
     for (let at = 0; at < keyFileBytes;) {
-      const frame = await this.#decode(keys, at, position);
-      if (frame === undefined || frame.end > this.#length) break;
-      yield frame;
-      at += FRAME_HEADER + frame.directory.length;
-      position = frame.end;
+      const group: Frame[] = [];
+      let frame = await this.#decode(keys, at, position);
+      for (
+        ;
+        frame !== undefined && frame.end <= this.#length;
+        frame = this.#peek(keys, at, position)
+      ) {
+        group.push(frame);
+        at += FRAME_HEADER + frame.directory.length;
+        position = frame.end;
+      }
+      if (group.length === 0) break;
+      yield group;
     }
     while (position < this.#length) {
       const next = await this.frameAt(position);
       if (next === undefined) yield position;
-      const frame = next ?? (await this.findFrame(position));
-      if (frame === undefined) return;
-      yield frame;
-      position = frame.end;
+      const group: Frame[] = [];
+      let frame = next ?? (await this.findFrame(position));
+      for (; frame !== undefined; frame = this.#peek(this.#file, position, position)) {
+        group.push(frame);
+        position = frame.end;
+      }
+      if (group.length === 0) return;
+      yield group;
     }
   }
 
@@ -80,16 +101,23 @@ export class SegmentReader {
    */
   async entriesOf(frame: Frame): Promise<readonly FrameEntry[]> {
     const entries: FrameEntry[] = [];
-    for (const entry of frameEntries(frame)) {
-      const { operation, replaced, place } = entry;
-      if (operation.kind !== 'put' || place === undefined || place.head !== undefined) {
-        entries.push(entry);
-        continue;
-      }
-      const value = await this.bytes(place.position, place.length);
-      entries.push({ operation: { kind: 'put', key: operation.key, value }, replaced, place });
-    }
+    for (const entry of frameEntries(frame))
+      entries.push(this.withBufferedValue(entry) ?? (await this.withValue(entry)));
     return entries;
+  }
+
+  /** Adds its small value to an entry. Returns undefined if that needs `withValue`. */
+  withBufferedValue(entry: FrameEntry): FrameEntry | undefined {
+    const { place } = entry;
+    if (place === undefined || place.head !== undefined) return entry;
+    const value = this.#file.peek(place.position, place.length);
+    return value && putOf(entry, value);
+  }
+
+  /** Reads the small value of an entry. */
+  async withValue(entry: FrameEntry): Promise<FrameEntry> {
+    const { place } = entry;
+    return place ? putOf(entry, await this.bytes(place.position, place.length)) : entry;
   }
 
   /** Up to `length` bytes from a position; fewer at the end of the file. The caller must not change them. */
@@ -119,6 +147,18 @@ export class SegmentReader {
     const head = await file.bytes(at, FRAME_HEADER + header.directoryBytes);
     return decodeFrame(head, { segment: this.id.number, seed: this.id.seed, position });
   }
+
+  /** Like `#decode`, but only for a frame that is in the file's buffer. */
+  #peek(file: BufferedFile, at: number, position: number): Frame | undefined {
+    const bytes = file.peekRest(at);
+    return bytes && decodeFrame(bytes, { segment: this.id.number, seed: this.id.seed, position });
+  }
+}
+
+function putOf(entry: FrameEntry, value: Uint8Array): FrameEntry {
+  const { operation, replaced, place } = entry;
+  if (operation.kind !== 'put') return entry;
+  return { operation: { kind: 'put', key: operation.key, value }, replaced, place };
 }
 
 class BufferedFile {
@@ -134,10 +174,21 @@ class BufferedFile {
     this.#options = options;
   }
 
-  async bytes(position: number, length: number): Promise<Uint8Array> {
+  /** Returns the bytes if they need no read. */
+  peek(position: number, length: number): Uint8Array | undefined {
     const at = position - this.#windowAt;
-    if (at >= 0 && at + length <= this.#window.length)
-      return this.#window.subarray(at, at + length);
+    const isHeld = at >= 0 && at + length <= this.#window.length;
+    return isHeld ? this.#window.subarray(at, at + length) : undefined;
+  }
+
+  /** Returns all bytes from a position that need no read. */
+  peekRest(position: number): Uint8Array | undefined {
+    return position < this.#windowAt ? undefined : this.#window.subarray(position - this.#windowAt);
+  }
+
+  async bytes(position: number, length: number): Promise<Uint8Array> {
+    const held = this.peek(position, length);
+    if (held !== undefined) return held;
     const left = Math.max(0, this.#options.bytes - position);
     this.#window = await this.#read(position, Math.min(left, Math.max(length, WINDOW_BYTES)));
     this.#windowAt = position;

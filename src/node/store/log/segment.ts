@@ -27,6 +27,11 @@ export function keyFileName(number: number): string {
   return `${number}.keys`;
 }
 
+/** A temporary file of an index rebuild. */
+export function runFileName(number: number): string {
+  return `${number}.run`;
+}
+
 export function encodeSegmentHeader(number: number, salt: Uint8Array): Uint8Array {
   const header = new Uint8Array(SEGMENT_HEADER);
   writeU32be(header, 0, MAGIC);

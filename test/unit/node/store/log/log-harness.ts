@@ -1,6 +1,6 @@
 import { OPEN_KEYS } from '../../../../../src/core/serial/state-format.js';
 import type { Clock } from '../../../../../src/env/clock.js';
-import type { BatchOperation, Disk, Storage } from '../../../../../src/env/storage.js';
+import type { BatchOperation, Disk, KeyBounds, Storage } from '../../../../../src/env/storage.js';
 import { logBytesOf } from '../../../../../src/node/store/log/frame.js';
 import { decodeIndexEntry, type Place } from '../../../../../src/node/store/log/index-entry.js';
 import type { LogLimits } from '../../../../../src/node/store/log/log-limits.js';
@@ -68,9 +68,11 @@ export async function openLog(
     readonly limits?: LogLimits;
     readonly log?: LogRecorder;
     readonly reserveBytes?: number;
+    readonly cacheBytes?: number;
+    readonly lost?: readonly KeyBounds[] | undefined;
   } = {},
 ): Promise<LogStorage> {
-  const { hasLog = true, isStarted = true } = options;
+  const { hasLog = true, isStarted = true, cacheBytes = INDEX_OPTIONS.cacheBytes } = options;
   const env = {
     disk,
     clock: options.clock ?? hastyClock(),
@@ -81,7 +83,8 @@ export async function openLog(
     env,
     folder: 'index',
     logFolder: 'log',
-    options: { ...INDEX_OPTIONS, reserveBytes: options.reserveBytes },
+    options: { ...INDEX_OPTIONS, cacheBytes, reserveBytes: options.reserveBytes },
+    lost: options.lost,
     hasLog,
     acceptsLoss: options.acceptsLoss,
     limits: options.limits ?? SMALL_LOG,

@@ -49,10 +49,10 @@ class LoadedLog {
     return loaded;
   }
 
-  async open(reserveBytes = 0): Promise<void> {
+  async open(reserveBytes = 0, cacheBytes = 1 << 20): Promise<void> {
     const clock = new SimProcess('log', this.scheduler);
     this.storage = await this.run(
-      openLog(this.disk, { clock, limits: LIMITS, log: this.log, reserveBytes }),
+      openLog(this.disk, { clock, limits: LIMITS, log: this.log, reserveBytes, cacheBytes }),
     );
   }
 
@@ -176,7 +176,7 @@ it('a long rebuild logs its progress and the time left', async () => {
   await loaded.run(loaded.storage.close());
   loaded.disk.loseFolder('index');
   loaded.stepMs = 500;
-  await loaded.open();
+  await loaded.open(0, 32 * 1024);
   const text = JSON.stringify(loaded.log.lines);
   expect(text).toMatch(/rebuilding the index, step 1 of 2: \d+ %, \S+ left/);
   expect(text).toMatch(/rebuilding the index, step 2 of 2: \d+ %, \S+ left/);
