@@ -60,7 +60,7 @@ const PROJECTS: readonly (readonly [name: string, options: Options, ...files: st
     WAITING,
     'scenarios/**/*',
     'property/{paxos,repair-sums,store-model,quorum/*}',
-    'unit/node/store/log/{log-collection,log-lives,log-space}',
+    'unit/node/store/log/{log-collection,log-full-disk,log-lives,log-space}',
     'unit/node/repair/{bulk-copy,repair-cycle}',
     'printed-advice',
     'size/**/*',

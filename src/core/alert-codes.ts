@@ -66,6 +66,11 @@ export const ALERTS = {
       "Part of a node's store is unreadable. A node with a damaged index stops serving; the other replicas take over.",
     next: 'Check the disk, then restart or replace the node as the alert advises.',
   },
+  KV_DISK_LOW: {
+    means:
+      'Live data takes three quarters of the space that a node can use, or little space is left.',
+    next: 'Add nodes, enlarge the disk or delete data; writes slow down as it fills, and may fail above 85 %.',
+  },
   KV_DISK_PINNED: {
     means: "Backups, hints or audit files take more of a node's data disk than is left for writes.",
     next: 'Delete or move the files that the alert names, or enlarge the disk.',

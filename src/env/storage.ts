@@ -106,6 +106,10 @@ export interface LogUpkeep {
    * @throws KvError KV_STORE_FAILED; KV_UNAVAILABLE if the log is not rebuildable
    */
   seal(): Promise<SealedLog>;
+  /** The size at which a batch should end, while writers wait for a slow garbage collector. */
+  batchBytes(): number;
+  /** Bytes that garbage collection has copied out of a segment that it is about to delete. */
+  borrowedBytes(): number;
   /** Bytes of collected segments that stay until a running backup has stored them. */
   heldBytes(): number;
   /** Whether the index can be rebuilt from the log without loss. */

@@ -91,6 +91,7 @@ export class SimCluster {
       | 'initialNodes'
       | 'repairCycleMs'
       | 'scrubCycleMs'
+      | 'diskReserveBytes'
       | 'vnodes'
     >
   > = {};

@@ -31,7 +31,7 @@ it('the ballast follows the room for writes, and is deleted only when the disk i
     return statSync(join(directory, 'ballast'), { throwIfNoEntry: false })?.size;
   };
   expect(await sizeAfterStart(130 * MIB)).toBeUndefined();
-  expect(await sizeAfterStart(448 * MIB)).toBe(20 * MIB);
+  expect(await sizeAfterStart(448 * MIB)).toBe(5 * MIB);
   expect(await sizeAfterStart(1e10)).toBe(64 * 1024 * 1024);
   expect(await sizeAfterStart(1e9)).toBe(64 * 1024 * 1024);
   expect(await sizeAfterStart(0)).toBeUndefined();

@@ -1,3 +1,4 @@
+import { STORE_LIMITS } from '../../core/store-limits.js';
 import { migrationText } from '../../core/views/log-views.js';
 import type { NodeReport } from '../../core/views/node-views.js';
 import { pinnedBytes, pinnedTexts } from '../../core/views/pinned-views.js';
@@ -5,7 +6,10 @@ import type { AlertView } from '../../core/views/status-views.js';
 import { shellQuote } from '../../stdx/shell-words.js';
 import { formatSize } from '../../stdx/size.js';
 
-/** Alerts on a full disk, on files of kv that are about to fill it, and on a blocked migration. */
+/** The share of a node's usable space from which live data raises an alert. */
+const LOW_SHARE = 0.75;
+
+/** Alerts on a disk that is full or filling up, and on a blocked migration. */
 export function diskAlerts(report: NodeReport): readonly AlertView[] {
   const { name: node, log } = report;
   const alerts = spaceAlerts(report);
@@ -33,7 +37,20 @@ function spaceAlerts(report: NodeReport): readonly AlertView[] {
     return [{ severity: 'bad', code: 'KV_DISK_FULL', node, message, hints }];
   }
   const roomBytes = Math.max(0, (diskFreeBytes ?? Infinity) - diskReserveBytes);
-  if (pinnedBytes(pinned) <= roomBytes) return [];
+  if (pinnedBytes(pinned) <= roomBytes) return lowAlerts(report, roomBytes);
   const message = `has ${formatSize(roomBytes)} left for writes, and holds ${holds}`;
   return [{ severity: 'warn', code: 'KV_DISK_PINNED', node, message, hints }];
+}
+
+/** Garbage counts as room, because the collector frees it as the disk fills. */
+function lowAlerts(report: NodeReport, roomBytes: number): readonly AlertView[] {
+  const { name: node, log, loadBytes, diskReserveBytes = 0 } = report;
+  const liveBytes = log?.neededBytes ?? loadBytes;
+  const spareBytes = roomBytes + (log?.bytes ?? liveBytes) - liveBytes;
+  // Other programs can fill the disk of a small store.
+  const leastBytes = Math.min(diskReserveBytes, STORE_LIMITS.diskReserveBytes);
+  if (spareBytes >= leastBytes && liveBytes <= (liveBytes + spareBytes) * LOW_SHARE) return [];
+  const message = `holds ${formatSize(liveBytes)} and has room for at most ${formatSize(spareBytes)} more; writes slow down as the disk fills: add nodes, enlarge the disk or delete data`;
+  const hints = [`kv storage show --node ${node}`];
+  return [{ severity: 'warn', code: 'KV_DISK_LOW', node, message, hints }];
 }

@@ -72,7 +72,7 @@ function isRemark({ code, severity }: AlertView): boolean {
   // A failed backup is retried, and degrades health only once it is overdue.
   if (code === 'KV_BACKUP_FAILED') return true;
   // Writes still work, and the disk may stay this way for good.
-  if (code === 'KV_DISK_PINNED') return true;
+  if (code === 'KV_DISK_PINNED' || code === 'KV_DISK_LOW') return true;
   return REMARKS.includes(code) || (DISK_REMARKS.includes(code) && severity === 'warn');
 }
 

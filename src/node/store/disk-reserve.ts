@@ -171,8 +171,10 @@ export class DiskReserve {
     this.#uncheckedBytes = 0;
     const { disk, log } = this.#parts.env;
     try {
+      const borrowedBytes = this.#borrowedBytes();
       this.#freeBytes = await disk.freeBytes();
-      this.#judge(this.#freeBytes ?? Infinity);
+      // The collector may have copied more, or deleted its segment, during the call.
+      this.#judge(this.#freeBytes ?? Infinity, Math.max(borrowedBytes, this.#borrowedBytes()));
     } catch (error) {
       log.warn('could not read the free disk space', { error });
       this.#uncheckedBytes = Infinity;
@@ -192,9 +194,14 @@ export class DiskReserve {
     this.#reclaiming = undefined;
   }
 
-  #judge(freeBytes: number): void {
+  #borrowedBytes(): number {
+    return this.#engine?.logUpkeep()?.borrowedBytes() ?? 0;
+  }
+
+  /** The collector may borrow up to half of the reserve without stopping writes. */
+  #judge(freeBytes: number, borrowedBytes: number): void {
     const { reserveBytes } = this.#parts;
-    if (!this.#isLow && freeBytes < reserveBytes) {
+    if (!this.#isLow && freeBytes + Math.min(borrowedBytes, reserveBytes / 2) < reserveBytes) {
       this.#isLow = true;
       this.#tell('bad', this.fullness()?.message ?? '');
     } else if (this.#isLow && freeBytes >= this.#resumeBytes()) {

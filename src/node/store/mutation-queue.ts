@@ -54,14 +54,19 @@ export class MutationQueue {
 
   /**
    * Returns the next mutation that fits a batch with this load, if any. An empty batch accepts any
-   * size.
+   * size. A lane stops once it has put `laneBytes` into the batch.
    */
-  next(load: BatchLoad): { pending: PendingMutation; priority: Mutation['priority'] } | undefined {
+  next(
+    load: BatchLoad,
+    laneBytes = Infinity,
+  ): { pending: PendingMutation; priority: Mutation['priority'] } | undefined {
     const room = load.sizeBytes === 0 ? Infinity : STORE_LIMITS.writerBatchBytes - load.sizeBytes;
-    const live = this.#largeBackgroundIsDue(load)
-      ? undefined
-      : take(this.#live, room - this.#keptBytes());
+    const live =
+      load.liveBytes >= laneBytes || this.#largeBackgroundIsDue(load)
+        ? undefined
+        : take(this.#live, room - this.#keptBytes());
     if (live !== undefined) return { pending: live, priority: 'live' };
+    if (load.sizeBytes - load.liveBytes >= laneBytes) return undefined;
     const alone = this.#live.items.size === 0 && load.liveBytes === 0;
     if (!alone && this.#creditBytes <= 0) return undefined;
     const background = take(this.#background, room);

@@ -155,10 +155,11 @@ export class StoreWriter {
   }
 
   #gather(): void {
+    const mostBytes = this.#parts.storage.logUpkeep()?.batchBytes();
     while (!this.#isShort || this.#gathering.mutations === 0) {
       const { unread, heldBytes } = this.#gathering;
       if (unread >= READ_KEYS || heldBytes >= HELD_BYTES) return;
-      const next = this.#queue.next(this.#gathering);
+      const next = this.#queue.next(this.#gathering, mostBytes);
       if (next === undefined) return;
       if (!this.#expired(next.pending)) this.#gathering.add(next, this.#syncing);
     }

@@ -138,6 +138,27 @@ describe('a node whose disk is nearly full', () => {
     expect(refused.message).toContain('delete backups on this disk (340 MiB)');
   });
 
+  it.each([
+    { what: 'its own data', reserveBytes: 0, enoughBytes: 400_000, lowBytes: 300_000 },
+    { what: 'another program', reserveBytes: 1e8, enoughBytes: 2.1e8, lowBytes: 1.9e8 },
+  ])('warns early when $what fills the disk, and stays healthy', async (row) => {
+    const cluster = new BootedCluster(new Scheduler(eachTurn), 38);
+    cluster.startOptions = { diskReserveBytes: row.reserveBytes };
+    await cluster.boot(1);
+    await cluster.run(cluster.client('c1').client.put(KEY, new Uint8Array(1_000_000)));
+    const statusAt = async (freeBytes: number) => {
+      cluster.machine('n1').disk.setFreeBytes(freeBytes);
+      await cluster.scheduler.advance(STORE_LIMITS.diskLookMs + 1);
+      const { alerts, health } = await cluster.run(cluster.at('n1').node.admin.status());
+      return { health, alerts: alerts.filter(({ code }) => code.startsWith('KV_DISK')) };
+    };
+    expect(await statusAt(row.enoughBytes)).toEqual({ health: 'HEALTHY', alerts: [] });
+    expect(await statusAt(row.lowBytes)).toMatchObject({
+      health: 'HEALTHY',
+      alerts: [{ code: 'KV_DISK_LOW', message: expect.stringContaining('add nodes') as string }],
+    });
+  });
+
   it('rejects writes from startup', async () => {
     const cluster = await BootedCluster.of(3, 34);
     const { client } = cluster.client('c1');

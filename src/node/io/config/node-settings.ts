@@ -125,7 +125,7 @@ export const NODE_SETTINGS = [
     value: 'text',
     helpValue: 'SIZE',
     fallback: '512MiB',
-    help: 'reject writes when free disk space falls below this; 0 disables; by default at most a quarter of the volume',
+    help: 'reject writes when free disk space falls below this; 0 disables; the default is lower on a small volume',
   },
   {
     name: 'memory',

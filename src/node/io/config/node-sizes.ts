@@ -9,8 +9,10 @@ const MIB = 1024 * 1024;
 const DEFAULT_MEMORY_SHARE = 1 / 2;
 /** Node.js, the code and the heap of a node without caches. */
 const RUNTIME_BYTES = 160 * MIB;
-/** The default reserve is at most this share of the volume. */
-const RESERVE_SHARE = 1 / 4;
+/** The default reserve is at most this share of the volume, so that live data can fill 85 %. */
+const RESERVE_SHARE = 1 / 25;
+/** LevelDB needs these bytes however small its buffers are, but gets no more than this share. */
+const RESERVE_MIN = { bytes: 24 * MIB, share: 1 / 4 };
 /** The default reserve holds this many tables, because a compaction deletes its inputs last. */
 const RESERVE_TABLES = 32;
 /** An index entry takes 56 bytes for a record of 10 KB. */
@@ -64,8 +66,7 @@ export function nodeSizes(settings: SizeSettings, machine: Machine): NodeSizes {
   );
   const share = (parts: number, maxBytes: number): number =>
     Math.min(maxBytes, Math.floor(memoryBytes / parts));
-  const volumeScale =
-    Math.min(1, (machine.volumeBytes * RESERVE_SHARE) / STORE_LIMITS.diskReserveBytes) || 1;
+  const volumeScale = volumeScaleOf(machine.volumeBytes);
   // The reserve must cover the buffers, so they shrink with it on a small volume.
   const writeBufferBytes = share(16, Math.ceil(STORE_OPTIONS.writeBufferBytes * volumeScale));
   const cacheBytes = settings.cacheBytes ?? share(16, STORE_LIMITS.recordCacheBytesMax);
@@ -73,17 +74,16 @@ export function nodeSizes(settings: SizeSettings, machine: Machine): NodeSizes {
   const leftBytes =
     memoryBytes - RUNTIME_BYTES - 2 * writeBufferBytes - cacheBytes - treeCacheBytes;
   const indexBytes = Math.max(machine.indexBytes, machine.volumeBytes * INDEX_SHARE);
-  const maxFileBytes = tableBytesFor(indexBytes);
+  const tableBytes = tableBytesFor(indexBytes);
   const { openFiles, openSegments } = shareDescriptors(
     machine.descriptors,
-    indexBytes / maxFileBytes,
+    indexBytes / tableBytes,
   );
-  const reserveBytes = Math.max(settings.diskReserveBytes, RESERVE_TABLES * maxFileBytes);
+  const usualBytes = Math.max(STORE_LIMITS.diskReserveBytes, RESERVE_TABLES * tableBytes);
+  const defaultBytes = Math.ceil(usualBytes * volumeScale);
   return {
     memoryBytes,
-    diskReserveBytes: settings.isDiskReserveSet
-      ? settings.diskReserveBytes
-      : Math.ceil(reserveBytes * volumeScale),
+    diskReserveBytes: settings.isDiskReserveSet ? settings.diskReserveBytes : defaultBytes,
     cacheBytes,
     treeCacheBytes,
     openSegments,
@@ -91,7 +91,7 @@ export function nodeSizes(settings: SizeSettings, machine: Machine): NodeSizes {
       // The other half is for requests, their queues and garbage on the heap.
       cacheBytes: Math.max(share(16, Infinity), Math.floor(leftBytes / 2)),
       writeBufferBytes,
-      maxFileBytes,
+      maxFileBytes: Math.max(MIB, Math.min(tableBytes, Math.ceil(defaultBytes / RESERVE_TABLES))),
       openFiles,
       readBatches: Math.max(2, machine.threads - OTHER_THREADS),
     },
@@ -132,6 +132,13 @@ function shareDescriptors(
   const sockets = Math.min(SOCKETS_MAX, Math.ceil(limit / 2));
   const openFiles = Math.ceil(Math.min((limit - sockets) / 4, 2 * Math.max(TABLES, tables)));
   return { sockets, openFiles, openSegments: limit - sockets - openFiles };
+}
+
+/** Returns the share of the usual reserve that a volume gets. */
+function volumeScaleOf(volumeBytes: number): number {
+  const leastBytes = Math.min(RESERVE_MIN.bytes, volumeBytes * RESERVE_MIN.share);
+  const mostBytes = Math.max(leastBytes, volumeBytes * RESERVE_SHARE);
+  return Math.min(1, mostBytes / STORE_LIMITS.diskReserveBytes) || 1;
 }
 
 function tableBytesFor(indexBytes: number): number {

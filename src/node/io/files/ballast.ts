@@ -8,7 +8,7 @@ import type { Disk } from '../../../env/storage.js';
 const MIB = 1024 * 1024;
 const BALLAST_BYTES = 64 * MIB;
 /** The ballast takes at most this share of the room for writes. */
-const ROOM_SHARE = 1 / 16;
+const ROOM_SHARE = 1 / 64;
 /** The file is written late and in small steps, so that it delays neither startup nor log syncs. */
 const DELAY_MS = 60_000;
 const STEP = { bytes: 256 * 1024, pauseMs: 100 };

@@ -14,13 +14,16 @@ import {
   type EvacuationStep,
 } from './evacuation.js';
 import type { FrameOperation } from './frame.js';
+import { FreeSpace } from './free-space.js';
 import type { KeyFiles } from './key-files.js';
 import type { LogLimits } from './log-limits.js';
 import { GAP_KEY } from './own-keys.js';
 import type { KnownPlace } from './place-cache.js';
 import { ReceiptAllowance } from './receipt-allowance.js';
+import type { RecordLog } from './record-log.js';
 import type { SegmentHolds } from './segment-holds.js';
 import type { Segment, SegmentTable } from './segment-table.js';
+import { WriteThrottle } from './write-throttle.js';
 
 export interface CollectorParts {
   readonly env: Pick<NodeEnv, 'clock' | 'log' | 'disk'>;
@@ -30,6 +33,7 @@ export interface CollectorParts {
   readonly index: Storage;
   readonly knownPlace: EvacuationParts['knownPlace'];
   readonly table: SegmentTable;
+  readonly log: Pick<RecordLog, 'firstBytes' | 'fitInto'>;
   readonly limits: LogLimits;
   /** The free space below which the node rejects writes. */
   readonly reserveBytes: number;
@@ -63,25 +67,27 @@ const LEAST_DUTY = 0.05;
 const RECLAIM_DUTY = 0.5;
 /** A segment with a larger live share is not worth rewriting. */
 const MOST_LIVE_SHARE = 0.95;
+/** When space is short, it is enough that a rewrite frees this share of a segment. */
+const LEAST_GAIN = 0.02;
+/** When space is short, removals may take only this part of their usual share of the log. */
+const SHORT_REMOVALS = 1 / 4;
+/** An idle collector measures the free space again when the log has taken this share of it. */
+const UNMEASURED_SHARE = 1 / 16;
 /** Moves may take this share of the free space; small values are written to the index too. */
 const FREE_SHARE = 0.5;
 /** Collection starts at the latest when garbage takes this share of the room above the reserve. */
 const GARBAGE_SHARE = 1 / 8;
 /** How often an idle collector looks for work, besides when garbage grows, and how soon it retries after an error. */
 const RETRY_MS = 10_000;
-/**
- * The longest that one batch waits for the collector, and how many steps the collector may be ahead
- * or behind.
- */
-const THROTTLE_MS = 50;
+/** How many steps the collector may be ahead of throttled writers, or behind them. */
 const CREDIT_STEPS = 8;
 /** At the limit, writers may add this share of a victim's garbage during each of its two passes, so the log shrinks. */
 const CREDIT_PER_PASS = 0.4;
 
 /**
  * Garbage-collects the log by evacuating the segment with the least live data and deleting its
- * file. The duty cycle grows with the garbage ratio. At the upper limit, writers are throttled to
- * the collector's rate, which bounds disk use under any load.
+ * file. The duty cycle grows with the garbage ratio, and as garbage takes the free space. Beyond
+ * either limit, writers are throttled to the collector's rate, which bounds disk use under any load.
  */
 export class Collector {
   readonly #parts: CollectorParts;
@@ -91,26 +97,40 @@ export class Collector {
   readonly #figures = { freedSegments: 0, movedBytes: 0, freedBytes: 0 };
   readonly #reclaims = new Set<Reclaim>();
   readonly #allowance: ReceiptAllowance;
+  readonly #space: FreeSpace;
+  readonly #throttle: WriteThrottle;
   #sleeping: Deferred<void> | undefined;
-  #wakeAt = { garbageBytes: 0, ms: 0 };
+  #wakeAt = { garbageBytes: 0, logBytes: 0, ms: 0 };
   #isCollecting = false;
   /** The room above the reserve that the log would have without garbage, at the last look. */
   #spareBytes = Infinity;
+  /** While space is short, the garbage in a backup's segments, which no collection would free. */
+  #pinnedBytes = 0;
+  /** The share of the latest moves that the heads of large values took. A rewrite does not free them. */
+  #headShare = 0;
   #evacuation: Evacuation | undefined;
-  /** Garbage scanned by the collector, minus bytes admitted, while the log is at its limit. */
-  #creditBytes = 0;
-  #throttled: Deferred<void> | undefined;
   #running: Promise<void> = Promise.resolve();
 
   constructor(parts: CollectorParts) {
     this.#parts = parts;
     this.#allowance = new ReceiptAllowance(parts.limits);
+    this.#space = new FreeSpace(parts.table, parts.reserveBytes);
+    this.#throttle = new WriteThrottle(parts.env.clock, CREDIT_STEPS * parts.limits.moveBytes);
   }
 
   get figures(): CollectorFigures {
     const stuck = this.#stuckSegments();
     const stuckBytes = stuck.reduce((sum, { bytes }) => sum + bytes, 0);
     return { stuckSegments: stuck.length, stuckBytes, ...this.#figures };
+  }
+
+  /** The size at which a batch should end, so that its wait for the collector stays short. */
+  get batchBytes(): number {
+    return this.#isCollecting ? this.#throttle.batchBytes : Infinity;
+  }
+
+  get borrowedBytes(): number {
+    return this.#space.borrowedBytes;
   }
 
   start(): void {
@@ -132,23 +152,17 @@ export class Collector {
   /** Call after each frame. */
   wake(): void {
     if (this.#sleeping === undefined) return;
-    const { garbageBytes, ms } = this.#wakeAt;
-    if (this.#garbageBytes() >= garbageBytes || this.#parts.env.clock.monotonicMs() >= ms)
-      this.#sleeping.resolve();
+    const { env, table } = this.#parts;
+    const { garbageBytes, logBytes, ms } = this.#wakeAt;
+    const hasGrown = this.#garbageBytes() >= garbageBytes || table.totals.bytes >= logBytes;
+    if (hasGrown || env.clock.monotonicMs() >= ms) this.#sleeping.resolve();
   }
 
   /** Accounts for a batch. Returns a promise when the batch must wait for the collector. */
   admit(bytes: number): Promise<void> | undefined {
-    if (!this.#isCollecting || this.#pressure() < 1) return undefined;
-    this.#credit(-bytes);
-    if (this.#creditBytes >= 0) return undefined;
-    const throttled = (this.#throttled ??= new Deferred());
-    const timer = this.#parts.env.clock.after(THROTTLE_MS, () => {
-      this.#release();
-    });
-    return throttled.promise.then(() => {
-      timer.cancel();
-    });
+    if (!this.#isCollecting) return undefined;
+    const shortage = this.#space.shortage(this.#garbageBytes());
+    return this.#throttle.admit(bytes, shortage, this.#ratioPressure() === 1);
   }
 
   /** Frees the garbage in the segments below a number, however little the log has in total. @throws KvError */
@@ -169,25 +183,17 @@ export class Collector {
   }
 
   async #run(): Promise<void> {
-    const { clock, disk, log } = this.#parts.env;
-    const { holds, table, limits, reserveBytes } = this.#parts;
+    const { clock, log } = this.#parts.env;
     while (!this.#isStopped()) {
       try {
-        const freeBytes = (await disk.freeBytes()) ?? Infinity;
-        this.#allowance.update(clock.monotonicMs(), freeBytes);
-        const aboveBytes = Math.max(0, freeBytes - reserveBytes);
-        this.#spareBytes = aboveBytes + this.#garbageBytes();
-        // Moving records out of a backup's segments only takes space, so it stays above the reserve.
-        const isShort = aboveBytes * FREE_SHARE < limits.segmentBytes.most;
-        const pinnedBelow = isShort ? await holds.pinnedBelow(table.all()) : 0;
-        const victim = this.#choose(
-          ({ number, liveBytes }) =>
-            liveBytes <= (number < pinnedBelow ? aboveBytes : freeBytes) * FREE_SHARE,
-        );
+        const fits = await this.#measure();
+        const victim = this.#choose((segment) => fits(segment) && !this.#isStuck(segment));
         if (this.#isStopped()) break;
         this.#isCollecting = victim !== undefined;
         await (victim === undefined ? this.#sleep() : this.#collect(victim));
+        this.#space.borrowedBytes = 0;
       } catch (error) {
+        this.#space.borrowedBytes = 0;
         this.#isCollecting = false;
         for (const { done } of this.#reclaims) done.reject(error);
         if (!this.#isStopped()) log.warn('garbage collection failed; will retry', { error });
@@ -198,14 +204,40 @@ export class Collector {
     for (const { done } of this.#reclaims) done.resolve();
   }
 
+  /** Measures the free space, and returns a test of whether a segment's live records fit into it. */
+  async #measure(): Promise<(segment: Segment) => boolean> {
+    const { env, holds, table, log, limits } = this.#parts;
+    const freeBytes = (await env.disk.freeBytes()) ?? Infinity;
+    this.#allowance.update(env.clock.monotonicMs(), freeBytes);
+    this.#space.measured(freeBytes);
+    const { roomBytes } = this.#space;
+    const garbageBytes = this.#garbageBytes() + this.#pinnedBytes;
+    this.#spareBytes = roomBytes + garbageBytes;
+    log.fitInto(this.#spareBytes);
+    // Moving records out of a backup's segments only takes space, so it stays above the reserve,
+    // and stops when space is short.
+    const isShort = this.#space.pressure(garbageBytes) > 0;
+    const isNearReserve = isShort || roomBytes * FREE_SHARE < limits.segmentBytes.most;
+    const pinnedBelow = isNearReserve ? await holds.pinnedBelow(table.all()) : 0;
+    const isPinned = ({ number }: Segment): boolean => number < pinnedBelow;
+    const pinned = isShort && pinnedBelow > 0 ? table.all().filter(isPinned) : [];
+    this.#pinnedBytes = garbageOf(pinned.filter((segment) => !this.#isStuck(segment)));
+    const pinnedRoomBytes = isShort ? 0 : roomBytes;
+    return (segment) =>
+      segment.liveBytes <= (isPinned(segment) ? pinnedRoomBytes : freeBytes) * FREE_SHARE;
+  }
+
   #isStopped(): boolean {
     return this.#stopped.signal.aborted;
   }
 
   async #sleep(): Promise<void> {
-    const { env, limits } = this.#parts;
+    const { env, table, limits } = this.#parts;
+    const unmeasuredBytes = Math.max(limits.moveBytes, this.#space.roomBytes * UNMEASURED_SHARE);
+    this.#throttle.release();
     this.#wakeAt = {
       garbageBytes: this.#garbageBytes() + limits.segmentBytes.least,
+      logBytes: table.totals.bytes + unmeasuredBytes,
       ms: env.clock.monotonicMs() + RETRY_MS,
     };
     this.#sleeping = new Deferred();
@@ -214,31 +246,53 @@ export class Collector {
   }
 
   /**
-   * Picks the next victim whose live records fit on the disk, and completes reclaims that have
-   * no work left.
+   * Picks the next victim among the eligible segments, and completes reclaims that have no work
+   * left. Without work to do, it looks at no segment but the oldest.
    */
-  #choose(fits: (segment: Segment) => boolean): Segment | undefined {
+  #choose(isEligible: (segment: Segment) => boolean): Segment | undefined {
     const { table, limits, gapBefore } = this.#parts;
     const all = table.all();
     const oldest = all[0]!;
-    const sealed = all.slice(0, -1).filter((one) => fits(one) && !this.#isStuck(one));
-    const reclaimed = this.#chooseForReclaims(sealed, oldest);
-    if (this.#pressure() === 0)
-      return reclaimed ?? sealed.find(({ number }) => number < gapBefore());
+    const active = all[all.length - 1]!.number;
+    let reclaimed: Segment | undefined;
+    for (const { below, done } of this.#reclaims) {
+      const least = this.#leastLive(Math.min(below, active), isEligible);
+      if (least === undefined) done.resolve();
+      reclaimed ??= least;
+    }
+    if (this.#pressure() === 0) {
+      const below = Math.min(gapBefore(), active);
+      if (reclaimed !== undefined || oldest.number >= below) return reclaimed;
+      return all.find((segment) => segment.number < below && isEligible(segment));
+    }
     // A removal can be dropped only when no older segment is left.
-    const isFullOfRemovals = table.totals.removalBytes > table.totals.bytes * limits.removals;
-    return isFullOfRemovals && sealed[0] === oldest ? oldest : leastLive(sealed, oldest);
+    const mostShare = limits.removals * (this.#isShort() ? SHORT_REMOVALS : 1);
+    const isFullOfRemovals = table.totals.removalBytes > table.totals.bytes * mostShare;
+    if (isFullOfRemovals && oldest.number < active && isEligible(oldest)) return oldest;
+    return this.#leastLive(active, isEligible);
   }
 
-  #chooseForReclaims(sealed: readonly Segment[], oldest: Segment): Segment | undefined {
-    let victim: Segment | undefined;
-    for (const { below, done } of this.#reclaims) {
-      const older = sealed.filter(({ number }) => number < below);
-      const least = leastLive(older, oldest);
-      if (least === undefined) done.resolve();
-      victim ??= least;
+  /** Returns the segment below a number whose rewrite frees the most, if that is worth the work. */
+  #leastLive(below: number, isEligible: (segment: Segment) => boolean): Segment | undefined {
+    const { table, log } = this.#parts;
+    const all = table.all();
+    const isShort = this.#isShort();
+    const shortShare = 1 - LEAST_GAIN - this.#headShare;
+    let least: Segment | undefined;
+    let leastShare = 1;
+    for (const segment of all) {
+      if (segment.number >= below) break;
+      const keptBytes = segment.liveBytes + (segment === all[0] ? 0 : segment.removalBytes);
+      const share = keptBytes / segment.bytes;
+      if (share >= leastShare) continue;
+      const isWorthIt = isShort
+        ? keptBytes + log.firstBytes < segment.bytes * shortShare
+        : share < MOST_LIVE_SHARE;
+      if (!isWorthIt || !isEligible(segment)) continue;
+      least = segment;
+      leastShare = share;
     }
-    return victim;
+    return least;
   }
 
   /** Moves records only when the index and the live count agree, and deletes the segment only when that count is zero. */
@@ -268,6 +322,7 @@ export class Collector {
     if (!evacuation.isBalanced && (evacuation.hasGap || number < gapBefore()))
       await this.#write(evacuation.markByIndex(), credit);
     if (evacuation.isBalanced) await this.#write(evacuation.move(), credit);
+    if (liveBytes > 0) this.#headShare = evacuation.headBytes / (liveBytes + evacuation.headBytes);
   }
 
   async #finish(victim: Segment, { isBalanced, hasGap, corruptKeys }: Evacuation): Promise<void> {
@@ -316,7 +371,8 @@ export class Collector {
       if (moves.length + operations.length > 0)
         writing.push(write({ moves, operations }).then(() => undefined, asError));
       this.#figures.movedBytes += movedBytes;
-      this.#credit(scannedBytes * creditPerByte);
+      this.#space.borrowedBytes += movedBytes;
+      this.#throttle.earn(scannedBytes * creditPerByte);
       await settleDownTo(WRITES_AT_ONCE - 1);
       await this.#rest(env.clock.monotonicMs() - startMs);
       startMs = env.clock.monotonicMs();
@@ -329,22 +385,17 @@ export class Collector {
     if (duty < 1) await pause(this.#parts.env.clock, workMs * (1 / duty - 1), this.#stopped.signal);
   }
 
-  #credit(bytes: number): void {
-    const most = CREDIT_STEPS * this.#parts.limits.moveBytes;
-    this.#creditBytes = Math.max(-most, Math.min(most, this.#creditBytes + bytes));
-    if (this.#creditBytes >= 0) this.#release();
-  }
-
-  #release(): void {
-    this.#throttled?.resolve();
-    this.#throttled = undefined;
-  }
-
-  /**
-   * Returns the garbage pressure, from 0 (nothing to do) to 1 (at the limit). Key files count,
-   * because the limit is on disk use.
-   */
+  /** Returns the garbage pressure, from 0 (nothing to do) to 1 (full speed). */
   #pressure(): number {
+    return Math.max(this.#ratioPressure(), this.#space.pressure(this.#garbageBytes()));
+  }
+
+  #isShort(): boolean {
+    return this.#space.pressure(this.#garbageBytes()) > 0;
+  }
+
+  /** The pressure from the garbage ratio. Key files count, because the limit is on disk use. */
+  #ratioPressure(): number {
     const { table, limits, keyFiles } = this.#parts;
     const { from, to } = limits.garbage;
     const onSmallDisk = Math.max(limits.segmentBytes.least, this.#spareBytes * GARBAGE_SHARE);
@@ -355,13 +406,10 @@ export class Collector {
     return Math.max(0, Math.min(1, bySize, (share - from) / (to - from)));
   }
 
-  /** Garbage outside stuck segments: counting theirs would rewrite nearly full segments forever. */
+  /** Garbage that collection can free: counting the rest would rewrite nearly full segments forever. */
   #garbageBytes(): number {
     const { bytes, liveBytes } = this.#parts.table.totals;
-    return this.#stuckSegments().reduce(
-      (sum, stuck) => sum - (stuck.bytes - stuck.liveBytes),
-      bytes - liveBytes,
-    );
+    return Math.max(0, bytes - liveBytes - garbageOf(this.#stuckSegments()) - this.#pinnedBytes);
   }
 
   #stuckSegments(): readonly Segment[] {
@@ -376,15 +424,6 @@ export class Collector {
   }
 }
 
-function leastLive(segments: readonly Segment[], oldest: Segment): Segment | undefined {
-  let least: Segment | undefined;
-  let leastShare = MOST_LIVE_SHARE;
-  for (const segment of segments) {
-    const removals = segment === oldest ? 0 : segment.removalBytes;
-    const share = (segment.liveBytes + removals) / segment.bytes;
-    if (share >= leastShare) continue;
-    least = segment;
-    leastShare = share;
-  }
-  return least;
+function garbageOf(segments: readonly Segment[]): number {
+  return segments.reduce((sum, { bytes, liveBytes }) => sum + bytes - liveBytes, 0);
 }

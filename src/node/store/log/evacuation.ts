@@ -71,6 +71,8 @@ const STEP_ENTRIES = 512;
 export class Evacuation {
   /** A frame was unreadable, so its removals are lost. */
   hasGap = false;
+  /** Bytes that the heads of the moved values add to the log. They do not count as live. */
+  headBytes = 0;
   /** Live records that failed their checksum and stay in place, up to `STEP_ENTRIES`. */
   readonly corruptKeys: Uint8Array[] = [];
   readonly #parts: EvacuationParts;
@@ -229,6 +231,7 @@ export class Evacuation {
         moves.push({ key, value, from: place, isUnchanged: this.#isUnchanged });
       else if (this.corruptKeys.length < STEP_ENTRIES) this.corruptKeys.push(key.slice());
       movedBytes += value?.length ?? 0;
+      this.headBytes += place.head?.length ?? 0;
     }
     return { moves, operations: removals, movedBytes, scannedBytes: bytes };
   }

@@ -293,6 +293,14 @@ export class LogStorage implements Storage, LogUpkeep {
     throw log.failure ?? new KvError('KV_UNAVAILABLE', 'the record log does not hold all data yet');
   }
 
+  batchBytes(): number {
+    return this.#collector.batchBytes;
+  }
+
+  borrowedBytes(): number {
+    return this.#collector.borrowedBytes;
+  }
+
   heldBytes(): number {
     return this.#holds.droppedBytes;
   }

@@ -22,6 +22,13 @@ import {
  */
 const SEGMENT_SHARE = 1 / 32;
 const FIRST_FRAMES = 32;
+/**
+ * On a nearly full disk, a segment takes at most this share of the spare space, because the active
+ * segment and the copy of a victim must both fit beside the garbage. It shrinks to no less than
+ * half the usual minimum, and not so far that first frames waste the space.
+ */
+const SPARE_SHARE = 1 / 32;
+const FITTED_FIRST_FRAMES = 128;
 /** The next segment is created when the active one reaches this share of its target size. */
 const NEXT_AT = 0.5;
 /** At this length, writes wait for the next segment, because positions have 32 bits. */
@@ -71,6 +78,7 @@ export class RecordLog {
   #writtenBytes = 0;
   /** Length of the most recently written first frame. */
   #firstBytes = 0;
+  #spareBytes = Infinity;
 
   constructor(parts: RecordLogParts) {
     this.#parts = parts;
@@ -86,6 +94,16 @@ export class RecordLog {
   /** Frame bytes written since startup. */
   get writtenBytes(): number {
     return this.#writtenBytes;
+  }
+
+  /** The bytes that each segment repeats in its first frame. */
+  get firstBytes(): number {
+    return this.#firstBytes;
+  }
+
+  /** Sizes segments for the room above the disk reserve that the log would have without garbage. */
+  fitInto(spareBytes: number): void {
+    this.#spareBytes = spareBytes;
   }
 
   /** Why the next segment could not be created. */
@@ -154,7 +172,12 @@ export class RecordLog {
     const { table, limits } = this.#parts;
     const { most, least } = limits.segmentBytes;
     const usual = Math.min(most, Math.max(least, table.totals.liveBytes * SEGMENT_SHARE));
-    return Math.max(usual, this.#firstBytes * FIRST_FRAMES);
+    const fitting = Math.max(
+      least / 2,
+      this.#spareBytes * SPARE_SHARE,
+      this.#firstBytes * FITTED_FIRST_FRAMES,
+    );
+    return Math.max(Math.min(usual, fitting), this.#firstBytes * FIRST_FRAMES);
   }
 
   /** Creates the next segment in the background. The active one keeps growing until it is ready. */

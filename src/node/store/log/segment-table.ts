@@ -26,6 +26,8 @@ const ROW = 20;
 export class SegmentTable {
   readonly #segments = new Map<number, Mutable<Segment>>();
   readonly #totals = { bytes: 0, liveBytes: 0, removalBytes: 0 };
+  /** The segments in log order, until one is added or dropped. */
+  #ordered: readonly Segment[] | undefined;
 
   /** Sums over all segments. */
   get totals(): Readonly<Record<SegmentCount, number>> {
@@ -36,9 +38,9 @@ export class SegmentTable {
     return this.#segments.size;
   }
 
-  /** Returns the segments in log order. */
+  /** Returns the segments in log order. The array never changes, but their counts do. */
   all(): readonly Segment[] {
-    return [...this.#segments.values()].sort((a, b) => a.number - b.number);
+    return (this.#ordered ??= [...this.#segments.values()].sort((a, b) => a.number - b.number));
   }
 
   get(number: number): Segment | undefined {
@@ -55,6 +57,7 @@ export class SegmentTable {
   add({ number, seed }: SegmentId, bytes: number): Segment {
     const segment = { number, seed, bytes: 0, liveBytes: 0, removalBytes: 0 };
     this.#segments.set(number, segment);
+    this.#ordered = undefined;
     this.count(number, 'bytes', bytes);
     return segment;
   }
@@ -64,6 +67,7 @@ export class SegmentTable {
     if (segment === undefined) return;
     for (const name of COUNTS) this.count(number, name, -segment[name]);
     this.#segments.delete(number);
+    this.#ordered = undefined;
   }
 
   /** Adjusts a counter. Does nothing if the segment has been dropped. */

@@ -77,7 +77,9 @@ it('uses larger tables for a large index of small values', () => {
 });
 
 it.each([
-  { volumeBytes: 500 * MIB, flags: {}, reserveBytes: 125 * MIB },
+  { volumeBytes: 500 * MIB, flags: {}, reserveBytes: 24 * MIB },
+  { volumeBytes: 64 * MIB, flags: {}, reserveBytes: 16 * MIB },
+  { volumeBytes: 2_000 * MIB, flags: {}, reserveBytes: 80 * MIB },
   { volumeBytes: 500 * MIB, flags: { 'disk-reserve': '512MiB' }, reserveBytes: 512 * MIB },
   { volumeBytes: 1e12, flags: {}, reserveBytes: 512 * MIB },
   { volumeBytes: 0, flags: {}, reserveBytes: 512 * MIB },

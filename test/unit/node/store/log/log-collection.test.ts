@@ -19,7 +19,7 @@ describe('a log storage under repeated overwrites', () => {
       await storage.close();
       const { counted, recounted, totalBytes } = await countsOf(disk);
       expect(counted).toEqual(recounted);
-      expect(totalBytes).toBeLessThan(64 * 1024);
+      expect(totalBytes).toBeLessThan(96 * 1024);
     }
   });
 
