@@ -1,6 +1,7 @@
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { setTimeout } from 'node:timers/promises';
 import type { RepairQuestion, RepairReply } from '../src/core/repair/repair-messages.js';
 import { SLOT_COUNT, SLOT_SIZE } from '../src/core/ring/token.js';
 import { encodeDataKey } from '../src/core/version/data-key.js';
@@ -50,11 +51,10 @@ function listFlag(name: string, usual: readonly number[]): readonly number[] {
   return one === 0 ? usual : [one];
 }
 
-/** Counts the requests to both replicas and the records they read. */
+/** Counts the requests to both replicas. */
 interface Effort {
   bytes: number;
   asks: number;
-  recordsRead: number;
   /** Whether the replicas support sums. */
   sums: boolean;
 }
@@ -93,23 +93,12 @@ class Replica {
       boot: 1,
       clients: () => ({ state: 'none', pressure: 0 }),
       hasLost: () => false,
+      hasHints: () => false,
       heal: () => {
         throw new Error('unexpected corrupt record');
       },
       clock: env.clock,
-      store: {
-        watermarks: store.watermarks,
-        checkSlot: (namespace, slot) => store.checkSlot(namespace, slot),
-        queueBytes: () => store.queueBytes(),
-        apply: (mutation, done) => store.apply(mutation, done),
-        swap: (change, done) => store.swap(change, done),
-        writeSystem: (write, done) => store.writeSystem(write, done),
-        read: (query, done) => {
-          effort.recordsRead += 1;
-          store.read(query, done);
-        },
-        scan: (range) => counted(store.scan(range), effort),
-      },
+      store,
       hashTree,
       hlc: {
         observe: () => undefined,
@@ -131,6 +120,11 @@ class Replica {
       times: new RepairTimes({ store, clock: env.clock, log: env.log }),
       mend: () => ({ nowMs: 0, beganMs: [] }),
     });
+  }
+
+  /** Index entries and records read so far. */
+  get recordsRead(): number {
+    return this.#opened.hashTree.readLimit.total.entries;
   }
 
   async ask(asked: RepairQuestion): Promise<RepairReply> {
@@ -177,13 +171,6 @@ class Replica {
 
 type Env = ReturnType<typeof benchEnv>;
 
-async function* counted<T>(entries: AsyncIterable<T>, effort: Effort): AsyncIterable<T> {
-  for await (const entry of entries) {
-    effort.recordsRead += 1;
-    yield entry;
-  }
-}
-
 interface Repaired {
   readonly ms: number;
   readonly cpuMs: number;
@@ -197,7 +184,9 @@ interface Repaired {
 
 /** Repairs the whole ring. Skips the wait for the write deadline, which only adds idle time. */
 async function repair(replicas: readonly Replica[], effort: Effort): Promise<Repaired> {
-  Object.assign(effort, { bytes: 0, asks: 0, recordsRead: 0 });
+  Object.assign(effort, { bytes: 0, asks: 0 });
+  const readSoFar = (): number => replicas.reduce((sum, one) => sum + one.recordsRead, 0);
+  const readBefore = readSoFar();
   const startMs = performance.now();
   const cpuBefore = process.cpuUsage();
   const job = new RangeRepair(
@@ -214,7 +203,7 @@ async function repair(replicas: readonly Replica[], effort: Effort): Promise<Rep
   );
   const { differing, sent, sentBytes } = await job.run();
   const cpu = process.cpuUsage(cpuBefore);
-  const { bytes, asks, recordsRead } = effort;
+  const { bytes, asks } = effort;
   return {
     ms: Math.round(performance.now() - startMs),
     cpuMs: Math.round((cpu.user + cpu.system) / 1000),
@@ -222,7 +211,7 @@ async function repair(replicas: readonly Replica[], effort: Effort): Promise<Rep
     sent,
     sentBytes,
     asks,
-    recordsRead,
+    recordsRead: readSoFar() - readBefore,
     bytes,
   };
 }
@@ -230,7 +219,7 @@ async function repair(replicas: readonly Replica[], effort: Effort): Promise<Rep
 async function measure(perLeaf: number): Promise<readonly object[]> {
   const paths = [1, 2].map(() => mkdtemp(join(tmpdir(), 'kv-bench-repair-')));
   const made = await Promise.all(paths);
-  const effort: Effort = { bytes: 0, asks: 0, recordsRead: 0, sums: true };
+  const effort: Effort = { bytes: 0, asks: 0, sums: true };
   const readiness = {
     fail: (error: Error) => {
       throw error;
@@ -257,6 +246,7 @@ async function measure(perLeaf: number): Promise<readonly object[]> {
     await close();
     opened = await open();
     replicas = replicasOf(opened);
+    for (const { hashTree } of opened) while (hashTree.isSplitting()) await setTimeout(20);
     const row = { records: RECORDS, perLeaf };
     rows.push({ ...row, what: 'equal, cold', ...(await repair(replicas, effort)) });
     rows.push({ ...row, what: 'equal, warm', ...(await repair(replicas, effort)) });

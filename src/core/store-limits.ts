@@ -98,6 +98,16 @@ export const STORE_LIMITS = {
   treeDeltaBytes: 16 * 1024 * 1024,
   /** Retry delay after failing to compute part of the hash tree from its records. */
   treeAgainMs: 5_000,
+  /** How long computing or verifying the hash tree works before it rests for as long. */
+  treeWorkMs: 20,
+  /** The most records of a slot without spans, and of a span. A full slot has 95,000. */
+  slotRecords: 4_096,
+  spanRecords: 1_024,
+  /** Retry delay after an unreadable record has prevented a split. */
+  spanAgainMs: 60_000,
+  /** What a node reads for all repairs together, and for splitting slots. */
+  repairReadEntriesPerSecond: 50_000,
+  repairReadBytesPerSecond: 32 * 1024 * 1024,
   /**
    * Free disk space below which writes stop, and how often it is checked. The reserve covers what
    * LevelDB needs to keep running:

@@ -16,6 +16,7 @@ import { Dispatch } from './dispatch.js';
 import type { HintService } from './hints/hint-service.js';
 import type { NodeFoundation } from './node-foundation.js';
 import { wireTopology, type TopologyServices } from './rebalance/wire-topology.js';
+import type { HintTraffic } from './repair/hint-wait.js';
 import { wireRepair, type RepairServices } from './repair/wire-repair.js';
 import { ScanCoordinator } from './scan/scan-coordinator.js';
 import { ScanReplica } from './scan/scan-replica.js';
@@ -45,6 +46,13 @@ function budgetOf({ env }: NodeFoundation): ByteBudget {
   return budget;
 }
 
+function hintTrafficOf({ hints, replica }: DataServices): HintTraffic {
+  return {
+    isDraining: (target) => hints.isDraining(target),
+    receivedMs: () => replica.hintReceivedMs(),
+  };
+}
+
 /** Creates a node's services without starting them. */
 export function wireServices(foundation: NodeFoundation): NodeServices {
   const { env, directory, store, hlc, expiry, readiness, end } = foundation;
@@ -58,7 +66,11 @@ export function wireServices(foundation: NodeFoundation): NodeServices {
   const { replica, coordinator, hints, serial, heal } = data;
   const watch = new ClientLoadMonitor({ ...env, served: () => replica.served() });
   const clients = (): ClientLoad => watch.load();
-  const repairing = { marks: (): HintService['marks'] => hints.marks, handover: serial.handover };
+  const repairing = {
+    marks: (): HintService['marks'] => hints.marks,
+    handover: serial.handover,
+    hintTraffic: hintTrafficOf(data),
+  };
   const common = { ...parts, ...foundation, serial, recovery, heal, clients };
   const repair = wireRepair({ ...common, ...repairing, ...boot, scans: new ScanReplica(common) });
   const report = reporter({

@@ -19,7 +19,14 @@ const runs = [
 export const REPAIR_EXAMPLES: readonly (readonly [RepairQuestion, RepairReply])[] = [
   [
     { kind: 'begin', runs },
-    { kind: 'begun', boot: 9, floors: [{ from: 0, to: 7, value: version.ms }], hasLost: true },
+    {
+      kind: 'begun',
+      boot: 9,
+      floors: [{ from: 0, to: 7, value: version.ms }],
+      hasLost: true,
+      hasSpans: true,
+      hasHints: true,
+    },
   ],
   [
     { kind: 'settle', floors: [{ from: 3, to: 7, value: version.ms }], after: undefined },
@@ -31,7 +38,23 @@ export const REPAIR_EXAMPLES: readonly (readonly [RepairQuestion, RepairReply])[
   ],
   [
     { kind: 'hashes', runs, pieces: 2 },
-    { kind: 'hashes', hashes: Uint32Array.of(1, 2, 0xffff_ffff, 0) },
+    { kind: 'hashes', hashes: Uint32Array.of(1, 2, 0xffff_ffff, 0), records: [0, 5_000_000_000] },
+  ],
+  [
+    { kind: 'spans', slot: 1, from: undefined },
+    {
+      kind: 'spans',
+      spans: [{ start: dataKey, records: 700, hash: { hi: 0xffff_ffff, lo: 1 } }],
+      next: dataKey,
+    },
+  ],
+  [
+    { kind: 'spans', slot: 1, from: dataKey },
+    { kind: 'spans', spans: [], next: undefined },
+  ],
+  [
+    { kind: 'list', slot: 1, after: undefined, parts: [], range: { gte: dataKey, lt: dataKey } },
+    { kind: 'listed', copies: [], unreadable: [], floorMs: 0, until: undefined },
   ],
   [
     { kind: 'sums', slots: [0, 1_048_575], seed: { hi: 0xffff_ffff, lo: 0 } },
@@ -44,7 +67,7 @@ export const REPAIR_EXAMPLES: readonly (readonly [RepairQuestion, RepairReply])[
   // The reply of a release that ignores the seed.
   [
     { kind: 'sums', slots: [7], seed: { hi: 0, lo: 1 } },
-    { kind: 'hashes', hashes: Uint32Array.of(1, 2) },
+    { kind: 'hashes', hashes: Uint32Array.of(1, 2), records: [] },
   ],
   [
     { kind: 'list', slot: 5, after: undefined, parts: [] },

@@ -83,7 +83,7 @@ describe('repair messages about parts of slots', () => {
     });
     const list = (from: number, to: number): RequestMessage['body'] => ({
       $case: 'list',
-      value: { slot: 1, after: undefined, parts: [{ from, to }] },
+      value: { slot: 1, after: undefined, parts: [{ from, to }], range: undefined },
     });
     const bad = [
       hashes({ sumSeed: new Uint8Array(7) }),
@@ -94,7 +94,11 @@ describe('repair messages about parts of slots', () => {
     ];
     for (const body of bad) expect(() => repairQuestionOf(body)).toThrow(BadFrame);
     for (const length of [0, 7, 24, 8 * 2 * SLOT_PARTS]) {
-      const hashed = { hashes: new Uint8Array(0), sums: [{ sums: new Uint8Array(length) }] };
+      const hashed = {
+        hashes: new Uint8Array(0),
+        sums: [{ sums: new Uint8Array(length) }],
+        records: [],
+      };
       expect(() => repairReplyOf({ $case: 'hashed', value: hashed })).toThrow(BadFrame);
     }
   });

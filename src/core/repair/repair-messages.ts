@@ -1,6 +1,7 @@
 import type { Hash64 } from '../../stdx/hash64.js';
 import type { LeafHashes } from '../hash-tree/leaf-hashes.js';
 import type { LeafRun } from '../hash-tree/leaf-runs.js';
+import type { KeyBounds, Span } from '../hash-tree/spans.js';
 import type { RecordDigest } from '../messages.js';
 import type { PageQuestion, PageReply } from '../scan/scan-messages.js';
 import type { ListedCopy } from './compare-copies.js';
@@ -46,6 +47,13 @@ export type RepairQuestion =
       /** New for each request. */
       readonly seed: Hash64;
     }
+  /** Requests a page of a slot's spans. Only for a replica that reports `hasSpans`. */
+  | {
+      readonly kind: 'spans';
+      readonly slot: number;
+      /** The `next` of the previous reply; undefined for the first request. */
+      readonly from: Uint8Array | undefined;
+    }
   /** Lists one slot's records in key order, starting after a key. */
   | {
       readonly kind: 'list';
@@ -56,6 +64,8 @@ export type RepairQuestion =
        * always lists.
        */
       readonly parts: readonly PartRun[];
+      /** Only the keys in this range. A release without spans ignores it. */
+      readonly range?: KeyBounds | undefined;
     }
   /** Fetches the records of as many leading keys as fit. */
   | { readonly kind: 'fetch'; readonly dataKeys: readonly Uint8Array[] }
@@ -137,6 +147,10 @@ export type RepairReply =
        * this.
        */
       readonly hasLost: boolean;
+      /** The replica answers `spans`, lists without reading values, and limits its own reading. */
+      readonly hasSpans: boolean;
+      /** The replica is sending hints to an owner of these slots, or is receiving hints. */
+      readonly hasHints: boolean;
     }
   | {
       readonly kind: 'settled';
@@ -144,9 +158,21 @@ export type RepairReply =
       /** Cursor at which the request's time budget ran out; undefined when finished. */
       readonly until: Uint8Array | undefined;
     }
-  | { readonly kind: 'hashes'; readonly hashes: LeafHashes }
+  | {
+      readonly kind: 'hashes';
+      readonly hashes: LeafHashes;
+      /** Per piece, the records in slots that have spans. Empty if there are none. */
+      readonly records: readonly number[];
+    }
+  | {
+      readonly kind: 'spans';
+      /** Empty while the replica is still dividing the slot. */
+      readonly spans: readonly Span[];
+      /** The start of the next span; undefined at the end of the slot. */
+      readonly next: Uint8Array | undefined;
+    }
   /**
-   * Sums for one or more leading slots. Undefined for a slot with too many records for one request.
+   * Sums for one or more leading slots. Undefined for a large slot.
    */
   | { readonly kind: 'sums'; readonly slots: readonly (LeafHashes | undefined)[] }
   | {

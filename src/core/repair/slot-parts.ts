@@ -29,18 +29,6 @@ export interface PartRun {
   readonly to: number;
 }
 
-/** All parts of a slot. */
-export const WHOLE_SLOT: PartRun = { from: 0, to: SLOT_PARTS };
-
-/** Returns the token range [start, end) of a run of parts. */
-export function tokensOfParts(
-  slot: number,
-  { from, to }: PartRun,
-): { readonly start: number; readonly end: number } {
-  const first = slot * SLOT_SIZE;
-  return { start: first + from * PART_TOKENS, end: first + to * PART_TOKENS };
-}
-
 /** Whether one of the parts contains a token, which must be in their slot. */
 export function isInParts(parts: readonly PartRun[], token: number): boolean {
   const part = partOf(token);

@@ -179,6 +179,13 @@ export class HintService implements HintKeeper {
     return gone;
   }
 
+  /** Whether hints for a target are being delivered, or will be in a moment. */
+  isDraining(target: NodeId): boolean {
+    if (this.#hints.tallies.of(target) === undefined || this.#paused.has(target)) return false;
+    const isStuck = this.#replays.get(target)?.isStuck === true;
+    return !isStuck && this.#parts.liveness.stateOf(target) === 'up';
+  }
+
   /** Reports the stored hints per target. */
   report(): readonly HintReport[] {
     return [...this.#hints.tallies.all()].map(([target, { count, bytes, oldestMs }]) => {
@@ -219,6 +226,7 @@ export class HintService implements HintKeeper {
 
   #look(target: NodeId, oldestMs: number): void {
     const replay = this.#replayOf(target);
+    if (!this.#mayReplay(target)) replay.forgetFailures();
     if (!replay.isDue()) return;
     const busy = [...this.#replays.values()].filter((one) => one.busy).length;
     if (busy >= LIMITS.hintReplays) return;

@@ -48,6 +48,8 @@ export class TargetReplay {
   #replaying = false;
   #stopped = false;
   #notBeforeMs = 0;
+  /** Consecutive replays that delivered nothing. */
+  #failures = 0;
   /** While the target's disk is full, no delete up to this hint is waiting. */
   #siftedUpTo: StoredHint | undefined;
   #pausing: { readonly timer: Timer; readonly end: () => void } | undefined;
@@ -63,6 +65,16 @@ export class TargetReplay {
 
   get replaying(): boolean {
     return this.#replaying;
+  }
+
+  /** Whether the target accepts none of the remaining hints. */
+  get isStuck(): boolean {
+    return this.#failures >= LIMITS.hintRefusals;
+  }
+
+  /** Call it while the target is away: failures before its return say nothing about it after. */
+  forgetFailures(): void {
+    this.#failures = 0;
   }
 
   /** Returns the recent delivery rate. */
@@ -96,6 +108,7 @@ export class TargetReplay {
         delivered = await this.#pass();
       } finally {
         this.#replaying = false;
+        if (delivered === 0) this.#failures += 1;
         const left = this.#parts.hints.tallies.of(this.#parts.target)?.count ?? 0;
         if (left > 0) this.#notBeforeMs = this.#parts.clock.monotonicMs() + LIMITS.hintAgainMs;
         if (delivered > 0) this.#parts.onEnded(delivered, left);
@@ -217,6 +230,7 @@ export class TargetReplay {
       this.#rate.add(clock.monotonicMs(), bytesOf(done));
     }
     const delivered = forgets ? done.length : 0;
+    if (delivered > 0) this.#failures = 0;
     // Skip a hint that an owner cannot accept now, because later hints may succeed.
     const end = (['gone', 'full', 'refused', 'later'] as const).find((one) => ends.includes(one));
     return { delivered, end: end ?? 'taken' };

@@ -3,6 +3,7 @@ import type { ValuedRun } from '../../core/repair/slot-map.js';
 import { RING_SIZE, SLOT_SIZE } from '../../core/ring/token.js';
 import type { Clock } from '../../env/clock.js';
 import { Pace } from '../store/pace.js';
+import type { ReadLimit } from '../store/read-limit.js';
 import { purgeTombstones } from '../store/tombstones/purge-tombstones.js';
 import { REPAIR_LIMITS } from './repair-limits.js';
 import type { RepairStore } from './repair-store.js';
@@ -22,13 +23,19 @@ export interface PurgeEnd {
   readonly until: Uint8Array | undefined;
 }
 
+export interface PurgeRunParts {
+  readonly store: RepairStore;
+  readonly clock: Clock;
+  readonly limit: ReadLimit;
+}
+
 export type PurgeRuns = (namespace: number, request: PurgeRequest) => Promise<PurgeEnd>;
 
 /**
  * Creates a throttled function that purges tombstones up to the given watermarks. Each call is
  * limited to fit in one repair request, and fails if the node is stopping.
  */
-export function purgeOf(store: RepairStore, clock: Clock, stopping: AbortSignal): PurgeRuns {
+export function purgeOf({ store, clock, limit }: PurgeRunParts, stopping: AbortSignal): PurgeRuns {
   const { purgeRestsPerWork: restsPerWork, purgeBytesPerSecond: bytesPerSecond } = REPAIR_LIMITS;
   const pace = new Pace(clock, { restsPerWork, bytesPerSecond });
   return async (namespace, { floors, after }) => {
@@ -42,7 +49,7 @@ export function purgeOf(store: RepairStore, clock: Clock, stopping: AbortSignal)
       let dropped = 0;
       for (const run of floors.filter(({ value }) => value > 0)) {
         const order = { namespace, range: tokensOf(run), upToMs: run.value, from: after };
-        const done = await purgeTombstones({ store, clock, pace }, order, pressed.signal);
+        const done = await purgeTombstones({ store, clock, pace, limit }, order, pressed.signal);
         // Fail, or the driver would assume that the remaining tombstones were purged.
         if (stopping.aborted) throw new KvError('KV_NOT_READY', 'the node is stopping');
         dropped += done.purged;

@@ -6,10 +6,19 @@ import {
   type LeafHashes,
 } from '../../core/hash-tree/leaf-hashes.js';
 import { joinRuns, leavesIn, splitRuns, type LeafRun } from '../../core/hash-tree/leaf-runs.js';
+import type { RepairReply } from '../../core/repair/repair-messages.js';
 import { SlotMap } from '../../core/repair/slot-map.js';
 import { BulkCopy, type BulkCopyParts, type LackedPiece } from './bulk-copy.js';
 import { REPAIR_LIMITS } from './repair-limits.js';
 import { askFor } from './repair-partner.js';
+import { spansOf } from './slot-comparison.js';
+
+export interface RangeDiffParts extends BulkCopyParts {
+  /** Whether each partner answers `spans`. */
+  readonly hasSpans: readonly boolean[];
+}
+
+type Hashed = Extract<RepairReply, { readonly kind: 'hashes' }>;
 
 /** A piece whose hash differs between partners. */
 interface DifferingPiece {
@@ -18,6 +27,8 @@ interface DifferingPiece {
   readonly behind: readonly number[];
   /** Indexes of the gainers that have no record in it. */
   readonly empty: readonly number[];
+  /** The most records that any partner has in its large slots. */
+  readonly records: number;
 }
 
 /** A sample takes the first slots of evenly spaced pieces. Fewer pieces are cheap to narrow down. */
@@ -28,12 +39,12 @@ const SAMPLE = { leastPieces: 8, runs: 32, runSlots: 32 };
  * pieces to partners that are gaining them or have lost them.
  */
 export class RangeDiff {
-  readonly #parts: BulkCopyParts;
+  readonly #parts: RangeDiffParts;
   readonly #bulk: BulkCopy;
   /** Slots that were copied in bulk. */
   readonly #filled = new SlotMap();
 
-  constructor(parts: BulkCopyParts) {
+  constructor(parts: RangeDiffParts) {
     this.#parts = parts;
     this.#bulk = new BulkCopy(parts);
   }
@@ -51,23 +62,23 @@ export class RangeDiff {
    */
   async differing(runs: readonly LeafRun[], pieces: number): Promise<readonly DifferingPiece[]> {
     const { gainers } = this.#parts;
-    const replies = await this.#hashes(runs, pieces);
+    const hashed = await this.#hashes(runs, pieces);
+    const replies = hashed.map(({ hashes }) => hashes);
     const differing = [];
     for (let place = 0; place < pieces; place++) {
       if (replies.every((hashes) => isSameAt(hashes, replies[0]!, place))) continue;
       const behind = gainers.filter((gainer) => this.#isBehind(replies, gainer, place));
       const empty = gainers.filter((gainer) => isEmptyAt(replies[gainer]!, place));
-      differing.push({ place, behind, empty });
+      differing.push({ place, behind, empty, records: recordsAt(hashed, place) });
     }
     return differing;
   }
 
   /** Returns each partner's hashes of the pieces. */
-  async #hashes(runs: readonly LeafRun[], pieces: number): Promise<readonly LeafHashes[]> {
-    const replies = await Promise.all(
+  async #hashes(runs: readonly LeafRun[], pieces: number): Promise<readonly Hashed[]> {
+    return await Promise.all(
       this.#parts.partners.map((one) => askFor(one, { kind: 'hashes', runs, pieces }, 'hashes')),
     );
-    return replies.map(({ hashes }) => hashes);
   }
 
   /** Whether a gainer's piece matches that of no complete partner. */
@@ -82,7 +93,8 @@ export class RangeDiff {
    * Returns the gainers that are behind in most of the occupied slots of these pieces, judging by a
    * sample. Under load, live writes soon reach every piece of a gainer, so a piece that is not empty
    * may still lack nearly everything. Copying such pieces whole sends about twice the differing
-   * slots at most, and saves a comparison and a scan for each slot.
+   * slots at most, and saves a comparison and a scan for each slot. Large slots save too little, and
+   * are judged one by one.
    */
   async #farBehind(pieces: readonly (readonly LeafRun[])[]): Promise<readonly number[]> {
     if (pieces.length < SAMPLE.leastPieces) return [];
@@ -92,12 +104,15 @@ export class RangeDiff {
       .map((piece) => piece[0]!)
       .map(({ from, to }) => ({ from, to: Math.min(to, from + SAMPLE.runSlots) }));
     const slots = leavesIn(runs);
-    const replies = await this.#hashes(runs, slots);
+    const hashed = await this.#hashes(runs, slots);
+    const replies = hashed.map(({ hashes }) => hashes);
     const occupied = Array.from({ length: slots }, (_, place) => place).filter((place) =>
       replies.some((hashes) => !isEmptyAt(hashes, place)),
     );
     return this.#parts.gainers.filter((gainer) => {
-      const behind = occupied.filter((place) => this.#isBehind(replies, gainer, place));
+      const behind = occupied.filter(
+        (place) => recordsAt(hashed, place) === 0 && this.#isBehind(replies, gainer, place),
+      );
       return 2 * behind.length > occupied.length;
     });
   }
@@ -121,16 +136,39 @@ export class RangeDiff {
       .filter(({ behind, empty }) => behind.some((gainer) => !empty.includes(gainer)))
       .map(({ place }) => pieces[place]!);
     const far = slots === REPAIR_LIMITS.pieceSlots[0] ? await this.#farBehind(unclear) : [];
-    // In a single slot, a gainer holds either all data or only the writes since the move started.
-    const lacking = ({ behind, empty }: DifferingPiece): readonly number[] =>
-      slots === 1
-        ? behind
-        : this.#parts.gainers.filter(
-            (one) => empty.includes(one) || (behind.includes(one) && far.includes(one)),
-          );
-    return open
-      .map((piece) => ({ runs: pieces[piece.place]!, at: lacking(piece) }))
-      .filter(({ at }) => at.length > 0);
+    const lacked: LackedPiece[] = [];
+    for (const piece of open) {
+      const runs = pieces[piece.place]!;
+      const isFar = (one: number): boolean =>
+        piece.records === 0 && piece.behind.includes(one) && far.includes(one);
+      const at =
+        slots === 1
+          ? await this.#lackingSlot(runs[0]!.from, piece)
+          : this.#parts.gainers.filter((one) => piece.empty.includes(one) || isFar(one));
+      if (at.length > 0) lacked.push({ runs, at });
+    }
+    return lacked;
+  }
+
+  /**
+   * Returns the gainers that need a copy of a whole slot. A gainer that has most of a large slot,
+   * after an interrupted copy or a small data loss, gets only the records that it lacks.
+   */
+  async #lackingSlot(
+    slot: number,
+    { behind, empty, records }: DifferingPiece,
+  ): Promise<readonly number[]> {
+    const { partners, hasSpans, checkpoint } = this.#parts;
+    if (records === 0 || hasSpans.includes(false)) return behind;
+    const lacking: number[] = [];
+    for (const gainer of behind) {
+      const spans = empty.includes(gainer)
+        ? []
+        : await spansOf(partners[gainer]!, slot, checkpoint);
+      const held = spans?.reduce((sum, span) => sum + span.records, 0) ?? records;
+      if (2 * held <= records) lacking.push(gainer);
+    }
+    return lacking;
   }
 
   /** Splits larger pieces into pieces of `slots` slots and returns those that differ. */
@@ -152,6 +190,10 @@ export class RangeDiff {
     }
     return differing;
   }
+}
+
+function recordsAt(replies: readonly Hashed[], place: number): number {
+  return Math.max(...replies.map(({ records }) => records[place] ?? 0));
 }
 
 function isEmptyAt(hashes: LeafHashes, place: number): boolean {

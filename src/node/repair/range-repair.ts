@@ -1,5 +1,6 @@
 import { KvError } from '../../core/errors.js';
 import type { LeafRun } from '../../core/hash-tree/leaf-runs.js';
+import type { KeyBounds } from '../../core/hash-tree/spans.js';
 import {
   compareCopies,
   type CopyTask,
@@ -13,17 +14,18 @@ import type {
   SentCopy,
 } from '../../core/repair/repair-messages.js';
 import { SlotMap, type ValuedRun } from '../../core/repair/slot-map.js';
-import { differingParts, isInParts, type PartRun } from '../../core/repair/slot-parts.js';
+import { isInParts } from '../../core/repair/slot-parts.js';
 import { tokenOfData } from '../../core/version/data-key.js';
-import { isTombstoneRecord } from '../../core/version/record-codec.js';
+import { isTombstoneRecord, RECORD_OVERHEAD } from '../../core/version/record-codec.js';
 import type { Random } from '../../env/random.js';
 import { eachAtOnce } from '../../stdx/at-once.js';
 import { compareBytes, equalBytes, toHex } from '../../stdx/bytes.js';
-import { Semaphore } from '../../stdx/semaphore.js';
 import { RangeDiff } from './range-diff.js';
 import { NOTHING_DONE, sumOf, type RangeRepairResult } from './range-result.js';
+import { RecordFetch } from './record-fetch.js';
 import { REPAIR_LIMITS } from './repair-limits.js';
 import { askFor, type RepairPartner } from './repair-partner.js';
+import { SlotComparison, type SlotDifference } from './slot-comparison.js';
 import type { StateHandover } from './state-handover.js';
 
 /** The slots to repair, which share one set of owners. */
@@ -51,7 +53,7 @@ export interface RangeRepairPlan {
  * The steps of a repair, which compares hashes, waits one write deadline, and transfers the
  * differences.
  */
-export type RepairStep = 'begin' | 'settle' | 'hash' | 'wait' | 'sync' | 'complete';
+export type RepairStep = 'begin' | 'settle' | 'hash' | 'wait' | 'hints' | 'sync' | 'complete';
 
 export interface RangeRepairParts {
   /** Monotonic time. */
@@ -82,16 +84,17 @@ export interface RangeRepairParts {
  *
  * - Compare the hashes of large pieces, then of slots.
  * - Wait one write deadline and compare the differing slots again, because writes in flight always
- *   cause mismatches.
- * - Narrow the remaining differences to parts of slots.
- * - List the records in those parts, several slots at a time.
+ *   cause mismatches. Also wait for hints that are being delivered, which cost much less.
+ * - Narrow the remaining differences to parts of small slots, and to spans of large ones.
+ * - List the heads of the records there.
  * - Transfer only the newer records, in both directions.
  * - If all owners took part, notify them that their data is complete up to the new purge watermark.
  */
 export class RangeRepair {
   readonly #plan: RangeRepairPlan;
   readonly #parts: RangeRepairParts;
-  readonly #comparison: PartComparison;
+  /** Whether each partner reported `hasSpans`. */
+  #hasSpans: readonly boolean[] = [];
   #tally: RangeRepairResult = NOTHING_DONE;
   readonly #unreadable = new UnreadableCopies();
   /**
@@ -108,7 +111,6 @@ export class RangeRepair {
   constructor(plan: RangeRepairPlan, parts: RangeRepairParts) {
     this.#plan = plan;
     this.#parts = parts;
-    this.#comparison = new PartComparison(plan.partners, parts.random);
     const checkpoint = this.#checkpoint.bind(this);
     this.#records = new RecordFetch({ pace: parts.pace, checkpoint });
   }
@@ -119,6 +121,7 @@ export class RangeRepair {
     const startMs = this.#parts.nowMs();
     this.#step('begin');
     const begun = await this.#askAll({ kind: 'begin', runs }, 'begun');
+    this.#hasSpans = begun.map(({ hasSpans }) => hasSpans);
     for (const run of begun.flatMap(({ floors }) => floors)) this.#blind.raise(run, run.value);
     const floors = this.#blind.runs();
     if (floors.length > 0 && !isMoving) await this.#settle(floors);
@@ -163,7 +166,7 @@ export class RangeRepair {
     const add = this.#add.bind(this);
     return new RangeDiff({
       ...this.#parts,
-      ...{ partners: this.#plan.partners, gainers, pace, add },
+      ...{ partners: this.#plan.partners, gainers, pace, add, hasSpans: this.#hasSpans },
     });
   }
 
@@ -200,27 +203,51 @@ export class RangeRepair {
     if (this.#plan.isMoving !== true) {
       this.#step('wait');
       await this.#parts.pause(REPAIR_LIMITS.settleMs);
+      await this.#awaitHints();
     }
     this.#step('sync');
+    const comparison = new SlotComparison({
+      partners: this.#plan.partners,
+      hasSpans: !this.#hasSpans.includes(false),
+      random: this.#parts.random,
+      checkpoint: () => this.#goOn(),
+    });
     for (let at = 0; at < slots.length; at += REPAIR_LIMITS.hashes) {
       const some = slots.slice(at, at + REPAIR_LIMITS.hashes);
       const runs = some.map((slot) => ({ from: slot, to: slot + 1 }));
       const differing = await search.differing(runs, runs.length);
       let left = differing.map(({ place }) => some[place]!);
       while (left.length > 0) {
-        const compared = await this.#comparison.compare(left);
-        // Most slots are small, so repairing them one at a time would be dominated by latency.
-        await eachAtOnce(compared, REPAIR_LIMITS.slots, async (one) => {
-          this.#checkpoint();
-          this.#add({ differing: 1 });
-          await this.#repairSlot(one).catch((error: unknown) => {
-            this.#failures.push(error);
-            throw error;
-          });
-        });
+        const compared = await comparison.compare(left);
+        // Repairing small slots one at a time would be dominated by latency.
+        const small = compared.filter(({ isLarge }) => !isLarge);
+        await eachAtOnce(small, REPAIR_LIMITS.slots, (one) => this.#repairDiffering(one));
+        // Hundreds of drivers may share one replica's read limit, so each asks for little at once.
+        for (const one of compared.filter(({ isLarge }) => isLarge))
+          await this.#repairDiffering({ ...one, ranges: await comparison.rangesOf(one.slot) });
         left = left.slice(compared.length);
       }
     }
+  }
+
+  /** The partners end the wait when hints are stuck or take too long. This limit is a backstop. */
+  async #awaitHints(): Promise<void> {
+    const untilMs = this.#parts.nowMs() + REPAIR_LIMITS.hintWaitMs;
+    while (this.#parts.nowMs() < untilMs) {
+      const replies = await this.#askAll({ kind: 'begin', runs: this.#plan.runs }, 'begun');
+      if (!replies.some(({ hasHints }) => hasHints)) return;
+      this.#step('hints');
+      await this.#parts.pause(REPAIR_LIMITS.settleMs);
+    }
+  }
+
+  async #repairDiffering(difference: SlotDifference): Promise<void> {
+    this.#checkpoint();
+    this.#add({ differing: 1 });
+    await this.#repairSlot(difference).catch((error: unknown) => {
+      this.#failures.push(error);
+      throw error;
+    });
   }
 
   /**
@@ -244,31 +271,58 @@ export class RangeRepair {
     }
   }
 
-  /**
-   * Compares listings page by page, each time up to the lowest key at which any partner's page
-   * ends.
-   */
-  async #repairSlot({ slot, parts }: SlotDifference): Promise<void> {
+  async #repairSlot(difference: SlotDifference): Promise<void> {
     // There may be nothing to list if a concurrent write reached the partners at different times.
-    if (parts?.length === 0) return;
-    let after: Uint8Array | undefined;
-    this.#unreadable.forget(slot);
-    do {
-      this.#checkpoint();
-      const question: RepairQuestion = { kind: 'list', slot, after, parts: parts ?? [] };
-      const lists = await this.#askAll(question, 'listed');
-      const until = lowestEnd(lists);
-      const replicas = lists.map(({ copies, unreadable, floorMs }) => ({
-        unreadable: new Set(unreadable.map(toHex)),
-        copies: upTo(copies, until).filter(
-          ({ dataKey }) => parts === undefined || isInParts(parts, tokenOfData(dataKey)),
-        ),
-        floorMs,
-      }));
-      this.#unreadable.note({ slot, parts }, replicas);
-      await this.#carryOut(compareCopies(replicas, this.#blind.at(slot), this.#plan.merges));
-      after = until;
-    } while (after !== undefined);
+    if (difference.parts?.length === 0) return;
+    this.#unreadable.forget(difference.slot);
+    for (const range of difference.ranges ?? [undefined]) {
+      let after: Uint8Array | undefined;
+      do after = await this.#repairPage(difference, { range, after });
+      while (after !== undefined);
+    }
+  }
+
+  /** Repairs up to the lowest key at which any partner's page ends, and returns that key. */
+  async #repairPage(difference: SlotDifference, page: ListedPage): Promise<Uint8Array | undefined> {
+    for (let left: number = REPAIR_LIMITS.relistings; ; left--) {
+      const { replicas, until } = await this.#list(difference, page);
+      try {
+        const blindMs = this.#blind.at(difference.slot);
+        await this.#carryOut(compareCopies(replicas, blindMs, this.#plan.merges));
+      } catch (error) {
+        // A corrupt value shows only when it is read. The next listing reports it as unreadable.
+        if (error instanceof KvError && error.code === 'KV_CORRUPT' && left > 0) continue;
+        throw error;
+      }
+      this.#unreadable.note(difference, replicas);
+      return until;
+    }
+  }
+
+  async #list(
+    { slot, parts }: SlotDifference,
+    { range, after }: ListedPage,
+  ): Promise<{ replicas: readonly ReplicaList[]; until: Uint8Array | undefined }> {
+    this.#goOn();
+    const question = { kind: 'list', slot, after, parts: parts ?? [], range } as const;
+    const lists = await this.#askAll(question, 'listed');
+    // An older release reads every value that it lists, and has no limit of its own.
+    const readBytes = Math.max(
+      ...lists.map(({ copies }, i) => (this.#hasSpans[i] === true ? 0 : valueBytesOf(copies))),
+    );
+    if (readBytes > 0) await this.#records.pay(readBytes);
+    const until = lowestEnd(lists);
+    // An older release also lists more than was requested, which the others must not seem to lack.
+    const isRequested = ({ dataKey }: ListedCopy): boolean =>
+      (parts === undefined || isInParts(parts, tokenOfData(dataKey))) &&
+      (range === undefined ||
+        (compareBytes(dataKey, range.gte) >= 0 && compareBytes(dataKey, range.lt) < 0));
+    const replicas = lists.map(({ copies, unreadable, floorMs }) => ({
+      unreadable: new Set(unreadable.map(toHex)),
+      copies: upTo(copies, until).filter(isRequested),
+      floorMs,
+    }));
+    return { replicas, until };
   }
 
   async #carryOut(tasks: readonly CopyTask[]): Promise<void> {
@@ -298,7 +352,7 @@ export class RangeRepair {
     holder: RepairPartner,
     tasks: readonly Extract<CopyTask, { kind: 'send' }>[],
   ): Promise<number> {
-    const some = tasks.slice(0, REPAIR_LIMITS.fetchKeys);
+    const some = firstBatchOf(tasks);
     const dataKeys = some.map(({ dataKey }) => dataKey);
     const records = await this.#records.next(holder, dataKeys);
     await this.#each(async (partner, replica) => {
@@ -333,6 +387,12 @@ export class RangeRepair {
     return digest.tombstone || !this.#full.has(replica);
   }
 
+  /** A checkpoint that also reports progress, because a large slot takes many requests. */
+  #goOn(): void {
+    this.#checkpoint();
+    this.#parts.onDone?.(this.#tally);
+  }
+
   #checkpoint(): void {
     this.#parts.checkpoint();
     if (this.#failures.length > 0) throw this.#failures[0];
@@ -348,6 +408,27 @@ export class RangeRepair {
   async #each(work: (partner: RepairPartner, replica: number) => Promise<void>): Promise<void> {
     await Promise.all(this.#plan.partners.map(work));
   }
+}
+
+/** The keys that one listing starts with. */
+interface ListedPage {
+  readonly range: KeyBounds | undefined;
+  readonly after: Uint8Array | undefined;
+}
+
+function valueBytesOf(copies: readonly ListedCopy[]): number {
+  return copies.reduce((sum, { digest }) => sum + digest.sizeBytes, 0);
+}
+
+/** Returns the leading records that fit in one reply, so that the holder reads none in vain. */
+function firstBatchOf<T extends ListedCopy>(copies: readonly T[]): readonly T[] {
+  const some = copies.slice(0, REPAIR_LIMITS.fetchKeys);
+  let bytes = 0;
+  const end = some.findIndex(({ digest }) => {
+    bytes += digest.sizeBytes + RECORD_OVERHEAD.expiring;
+    return bytes > REPAIR_LIMITS.batchBytes;
+  });
+  return end < 0 ? some : some.slice(0, Math.max(1, end));
 }
 
 function dropsOf(tasks: readonly CopyTask[], replica: number): readonly DroppedCopy[] {
@@ -376,59 +457,6 @@ function lowestEnd(
 function upTo(copies: readonly ListedCopy[], until: Uint8Array | undefined): readonly ListedCopy[] {
   if (until === undefined) return copies;
   return copies.filter(({ dataKey }) => compareBytes(dataKey, until) <= 0);
-}
-
-interface RecordFetchParts {
-  /** Waits until the rate limit allows `bytes` more. Rejects if the repair is aborted. */
-  readonly pace: (bytes: number) => Promise<void>;
-  /** Throws if the repair is aborted. */
-  readonly checkpoint: () => void;
-}
-
-/**
- * Fetches records for all slots being repaired concurrently, under one shared rate limit. Only a
- * few fetches run at a time, so that none times out waiting for the disk.
- */
-class RecordFetch {
-  readonly #parts: RecordFetchParts;
-  readonly #reading = new Semaphore({
-    permits: REPAIR_LIMITS.fetches,
-    maxWaiting: REPAIR_LIMITS.slots,
-  });
-  readonly #paying = new Semaphore({ permits: 1, maxWaiting: REPAIR_LIMITS.fetches });
-
-  constructor(parts: RecordFetchParts) {
-    this.#parts = parts;
-  }
-
-  /**
-   * Fetches as many of the records as fit in one reply, then waits for the rate limit. A missing
-   * record is undefined.
-   * @throws KvError
-   */
-  async next(
-    holder: RepairPartner,
-    dataKeys: readonly Uint8Array[],
-  ): Promise<readonly (Uint8Array | undefined)[]> {
-    return await inTurn(this.#reading, async () => {
-      this.#parts.checkpoint();
-      const { records } = await askFor(holder, { kind: 'fetch', dataKeys }, 'fetched');
-      if (records.length === 0)
-        throw new KvError('KV_UNREACHABLE', `${holder.name} sent no record`);
-      const bytes = records.reduce((sum, record) => sum + (record?.length ?? 0), 0);
-      await inTurn(this.#paying, () => this.#parts.pace(bytes));
-      return records;
-    });
-  }
-}
-
-async function inTurn<T>(turns: Semaphore, work: () => Promise<T>): Promise<T> {
-  await turns.acquire();
-  try {
-    return await work();
-  } finally {
-    turns.release();
-  }
 }
 
 interface Noted {
@@ -467,61 +495,5 @@ class UnreadableCopies {
   /** Whether a partner has no unreadable records. */
   hasNoneAt(place: number): boolean {
     return [...this.#slots.values()].every(({ copies }) => copies[place] === 0);
-  }
-}
-
-/**
- * The parts of a slot that differ. Undefined `parts` means unknown, so the whole slot is listed.
- */
-interface SlotDifference {
-  readonly slot: number;
-  readonly parts: readonly PartRun[] | undefined;
-}
-
-type Answer = Extract<RepairReply, { kind: 'sums' | 'hashes' }>;
-
-/**
- * Uses compact sums to find which parts of a slot differ, so that the other parts need not be
- * listed.
- */
-class PartComparison {
-  readonly #partners: readonly RepairPartner[];
-  readonly #random: Pick<Random, 'nextU32'>;
-  #isKnown = true;
-
-  constructor(partners: readonly RepairPartner[], random: Pick<Random, 'nextU32'>) {
-    this.#partners = partners;
-    this.#random = random;
-  }
-
-  /**
-   * Compares as many leading slots as every partner can sum in one request, and at least one.
-   * @throws KvError if a request to a partner fails
-   */
-  async compare(slots: readonly number[]): Promise<readonly SlotDifference[]> {
-    const some = slots.slice(0, REPAIR_LIMITS.sumSlots);
-    const answers = this.#isKnown ? await this.#ask(some) : [];
-    const sums = answers.flatMap((answer) => (answer.kind === 'sums' ? [answer.slots] : []));
-    // An older release that does not support `sums` treats it as a `hashes` request.
-    this.#isKnown = sums.length === this.#partners.length;
-    if (!this.#isKnown) return some.map((slot) => ({ slot, parts: undefined }));
-    const summed = Math.min(some.length, ...sums.map(({ length }) => length));
-    return some.slice(0, summed).map((slot, i) => {
-      const replicas = sums.flatMap((of) => of[i] ?? []);
-      const isSummed = replicas.length === this.#partners.length;
-      return { slot, parts: isSummed ? differingParts(replicas) : undefined };
-    });
-  }
-
-  async #ask(slots: readonly number[]): Promise<readonly Answer[]> {
-    const seed = { hi: this.#random.nextU32(), lo: this.#random.nextU32() };
-    return await Promise.all(
-      this.#partners.map(async (partner) => {
-        const answer = await askFor(partner, { kind: 'sums', slots, seed }, 'sums', 'hashes');
-        if (answer.kind === 'sums' && answer.slots.length === 0)
-          throw new KvError('KV_UNREACHABLE', `${partner.name} sent no slot sums`);
-        return answer;
-      }),
-    );
   }
 }

@@ -4,22 +4,35 @@ export const REPAIR_LIMITS = {
   pieceSlots: [1024, 32, 1],
   /** Per-request limits: hashes compared, records listed, records fetched, and bytes fetched. */
   hashes: 1024,
-  listKeys: 1024,
+  listKeys: 2048,
   fetchKeys: 256,
   batchBytes: 1024 * 1024,
+  /** Spans per reply, and records per page of a bulk copy. */
+  spans: 2048,
+  scanKeys: 1024,
+  /** Requests that may end while a replica still divides a slot, after about 8 s each. */
+  spanWaits: 75,
+  /** How often a page is listed again because one of its values turned out to be corrupt. */
+  relistings: 8,
   /**
    * Concurrency limits: slots being repaired, and fetches in flight or waiting for the rate limit.
    */
   slots: 16,
   fetches: 4,
   /**
-   * Limits per `sums` request: slots, records and time. A slot that exceeds them is listed instead.
+   * Limits per `sums` request: slots, records and time.
    */
   sumSlots: 64,
   sumKeys: 16_384,
   sumMs: 4_000,
   /** Delay before comparing differing slots again, long enough for writes in flight to finish. */
   settleMs: 2_500,
+  /**
+   * Repair waits for hints until none has arrived for `hintQuietMs`, and no longer than
+   * `hintWaitMs`.
+   */
+  hintQuietMs: 5_000,
+  hintWaitMs: 10 * 60_000,
   /** Interval and number of checks while waiting for unreadable records to be healed. */
   healMs: 1_000,
   healLooks: 3,

@@ -1,5 +1,6 @@
 import type { RepairReport } from '../../core/views/repair-views.js';
 import type { Counter, Metrics } from '../../env/metrics.js';
+import type { ReadLimit } from '../store/read-limit.js';
 import { REPAIR_LIMITS } from './repair-limits.js';
 import type { PaceOfNode } from './repair-pace.js';
 
@@ -17,10 +18,12 @@ export interface RepairGauges {
   readonly report: () => RepairReport;
   /** The node with the lowest rate limit. */
   readonly slowest: () => PaceOfNode | undefined;
+  readonly limit: Pick<ReadLimit, 'total'>;
 }
 
 /** Registers the repair metrics. */
-export function repairMetrics(metrics: Metrics, { report, slowest }: RepairGauges): RepairMetrics {
+export function repairMetrics(metrics: Metrics, gauges: RepairGauges): RepairMetrics {
+  const { report, slowest, limit } = gauges;
   const counter = (name: string, help: string): Counter => metrics.counter({ name, help });
   metrics.gaugeFrom(
     {
@@ -45,6 +48,20 @@ export function repairMetrics(metrics: Metrics, { report, slowest }: RepairGauge
       help: 'Lowest per-node rate limit of the repairs that this node drives; falls while a node is busy.',
     },
     () => slowest()?.bytesPerSecond ?? REPAIR_LIMITS.bytesPerSecond,
+  );
+  metrics.counterFrom(
+    {
+      name: 'kv_node_repair_read_entries_total',
+      help: 'Index entries that this node read for repairs, whoever drove them, and to split large slots.',
+    },
+    () => limit.total.entries,
+  );
+  metrics.counterFrom(
+    {
+      name: 'kv_node_repair_read_bytes_total',
+      help: 'Bytes of those entries, and of the values that repairs fetched from this node.',
+    },
+    () => limit.total.bytes,
   );
   return {
     ranges: counter('kv_node_repair_ranges_total', 'Groups of ranges compared and synchronised.'),

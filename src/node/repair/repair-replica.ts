@@ -1,5 +1,5 @@
 import { KvError } from '../../core/errors.js';
-import { emptyLeaves, xorAt, type LeafHashes } from '../../core/hash-tree/leaf-hashes.js';
+import { emptyLeaves, xorAt } from '../../core/hash-tree/leaf-hashes.js';
 import { splitRuns, type LeafRun } from '../../core/hash-tree/leaf-runs.js';
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
 import type {
@@ -17,28 +17,19 @@ import { decodeDataKey, type DataKey } from '../../core/version/data-key.js';
 import { versionOfRecord, isSetRecord } from '../../core/version/record-codec.js';
 import type { Clock } from '../../env/clock.js';
 import { assert } from '../../stdx/assert.js';
-import type { Hash64 } from '../../stdx/hash64.js';
 import type { ScanReplica } from '../scan/scan-replica.js';
 import type { HlcService, MetadataService } from '../services.js';
-import { readCopy, swapCopy } from '../store/background-store.js';
+import { swapCopy } from '../store/background-store.js';
+import type { HashTree } from '../store/hash-tree/hash-tree.js';
 import type { ApplyOutcome } from '../store/mutation.js';
 import { forgottenAgeMs } from './forgotten-age.js';
 import type { PurgeEnd, PurgeRequest, PurgeRuns } from './purge-run.js';
-import { REPAIR_LIMITS } from './repair-limits.js';
 import type { RepairStore } from './repair-store.js';
 import type { RepairTimes } from './repair-times.js';
 import { SlotReader } from './slot-reader.js';
 
-/**
- * The part of the hash tree that repair uses. `roots` returns undefined while some leaves are
- * unknown.
- */
-interface RepairTree {
-  roots(
-    namespace: number,
-    pieces: readonly (readonly LeafRun[])[],
-  ): Promise<readonly Hash64[] | undefined>;
-}
+/** The share of a request's time that it may wait, which leaves the rest for reading and replying. */
+const WAITING_SHARE = 0.8;
 
 /** When this process last repaired the slots, on its monotonic clock. */
 export type MendReply = Pick<
@@ -51,7 +42,7 @@ export interface RepairReplicaParts {
   readonly boot: number;
   readonly clock: Clock;
   readonly store: RepairStore;
-  readonly hashTree: RepairTree;
+  readonly hashTree: Pick<HashTree, 'roots' | 'spans' | 'readLimit' | 'recordsInLargeSlots'>;
   readonly hlc: HlcService;
   readonly metadata: MetadataService;
   /**
@@ -62,6 +53,8 @@ export interface RepairReplicaParts {
   readonly times: RepairTimes;
   /** Whether any of these slots lost data and has not been restored yet. */
   readonly hasLost: (namespace: number, runs: readonly SlotRun[]) => boolean;
+  /** Whether a repair of these slots should wait for hints. */
+  readonly hasHints: (namespace: number, runs: readonly SlotRun[]) => boolean;
   /** Starts healing an unreadable record from a quorum of the other owners. */
   readonly heal: (copy: DataKey) => void;
   /** Whether this node is serving clients, and whether they are delayed. */
@@ -94,26 +87,30 @@ export class RepairReplica {
    * KV_OVERLOADED
    */
   async answer(request: RepairRequest, remainingMs: number): Promise<RepairReply> {
+    const deadlineMs = this.#parts.clock.monotonicMs() + remainingMs * WAITING_SHARE;
     const isMoving = await this.#fence(request, remainingMs);
     const { namespace, question } = request;
+    const scope = { namespace, deadlineMs };
     switch (question.kind) {
-      case 'begin': {
-        const { boot, store, hasLost } = this.#parts;
-        const floors = question.runs.flatMap((run) => store.watermarks.within(namespace, run));
-        return { kind: 'begun', boot, floors, hasLost: hasLost(namespace, question.runs) };
-      }
+      case 'begin':
+        return this.#begin(namespace, question.runs);
       case 'settle':
         // Never purge moving slots: a gainer has only part of the data and no watermark.
         if (isMoving) return { kind: 'settled', dropped: 0, until: undefined };
         return { kind: 'settled', ...(await this.#settle(namespace, question)) };
       case 'hashes':
-        return { kind: 'hashes', hashes: await this.#hashes(namespace, question) };
+        return await this.#hashes(namespace, question);
       case 'sums':
-        return { kind: 'sums', slots: await this.#reader.sums(namespace, question) };
+        return { kind: 'sums', slots: await this.#reader.sums(scope, question) };
+      case 'spans':
+        return await this.#reader.spans(scope, question);
       case 'list':
-        return await this.#reader.list(namespace, question);
+        return await this.#reader.list(scope, question);
       case 'fetch':
-        return { kind: 'fetched', records: await this.#fetch(question.dataKeys, remainingMs) };
+        return {
+          kind: 'fetched',
+          records: await this.#reader.fetch(question.dataKeys, deadlineMs),
+        };
       case 'scan':
         return {
           kind: 'scanned',
@@ -136,6 +133,18 @@ export class RepairReplica {
         assert(this.#parts.scans !== undefined, 'a whole node serves scans');
         return await this.#parts.scans.answer({ ...request, question }, remainingMs);
     }
+  }
+
+  #begin(namespace: number, runs: readonly SlotRun[]): RepairReply {
+    const { boot, store, hasLost, hasHints } = this.#parts;
+    return {
+      kind: 'begun',
+      boot,
+      floors: runs.flatMap((run) => store.watermarks.within(namespace, run)),
+      hasLost: hasLost(namespace, runs),
+      hasSpans: true,
+      hasHints: hasHints(namespace, runs),
+    };
   }
 
   /**
@@ -190,36 +199,16 @@ export class RepairReplica {
   async #hashes(
     namespace: number,
     { runs, pieces }: { readonly runs: readonly LeafRun[]; readonly pieces: number },
-  ): Promise<LeafHashes> {
-    const roots = await this.#parts.hashTree.roots(namespace, splitRuns(runs, pieces));
+  ): Promise<RepairReply> {
+    const { hashTree } = this.#parts;
+    const split = splitRuns(runs, pieces);
+    const roots = await hashTree.roots(namespace, split);
     if (roots === undefined)
       throw new KvError('KV_NOT_READY', 'this node is still building its hash tree');
     const hashes = emptyLeaves(roots.length);
     for (const [i, root] of roots.entries()) xorAt(hashes, i, root);
-    return hashes;
-  }
-
-  async #fetch(
-    dataKeys: readonly Uint8Array[],
-    remainingMs: number,
-  ): Promise<readonly (Uint8Array | undefined)[]> {
-    const deadlineMs = this.#parts.clock.monotonicMs() + remainingMs;
-    const records: (Uint8Array | undefined)[] = [];
-    let bytes = 0;
-    for (const dataKey of dataKeys) {
-      const record = await this.#read(dataKey, deadlineMs);
-      bytes += record?.length ?? 0;
-      if (records.length > 0 && bytes > REPAIR_LIMITS.batchBytes) break;
-      records.push(record);
-    }
-    return records;
-  }
-
-  async #read(dataKey: Uint8Array, deadlineMs: number): Promise<Uint8Array | undefined> {
-    const outcome = await readCopy(this.#parts.store, decodeDataKey(dataKey), deadlineMs);
-    if (outcome.kind === 'failed') throw outcome.error;
-    if (outcome.kind === 'overloaded') throw overloaded();
-    return outcome.kind === 'found' ? outcome.record.encoded : undefined;
+    const records = split.map((piece) => hashTree.recordsInLargeSlots(namespace, piece));
+    return { kind: 'hashes', hashes, records: records.some((count) => count > 0) ? records : [] };
   }
 
   async #apply(
@@ -333,6 +322,7 @@ function tokensOf(question: RepairRequest['question']): readonly number[] {
       return question.runs.map(({ from }) => from * SLOT_SIZE);
     case 'sums':
       return question.slots.map((slot) => slot * SLOT_SIZE);
+    case 'spans':
     case 'list':
       return [question.slot * SLOT_SIZE];
     case 'fetch':

@@ -4,6 +4,8 @@ import type { RepairReply, RepairRequest, SentCopy } from '../../core/repair/rep
 const LISTED_BYTES = 40;
 const RUN_BYTES = 12;
 const PARTS_BYTES = 8;
+/** Size of a span, excluding its start. */
+const SPAN_BYTES = 17;
 
 /** Estimates the wire size of a request. */
 export function repairRequestBytes({ question }: RepairRequest): number {
@@ -20,6 +22,8 @@ export function repairRequestBytes({ question }: RepairRequest): number {
       return question.slots.length * RUN_BYTES;
     case 'scan':
       return question.runs.length * RUN_BYTES + (question.after?.length ?? 0);
+    case 'spans':
+      return question.from?.length ?? 0;
     case 'list':
       return (question.after?.length ?? 0) + question.parts.length * PARTS_BYTES;
     case 'fetch':
@@ -41,6 +45,8 @@ export function repairReplyBytes(reply: RepairReply): number {
       return reply.hashes.byteLength;
     case 'sums':
       return sum(reply.slots, (sums) => sums?.byteLength ?? 0);
+    case 'spans':
+      return sum(reply.spans, ({ start }) => start.length + SPAN_BYTES);
     case 'listed':
       return sum(reply.copies, ({ dataKey }) => dataKey.length + LISTED_BYTES);
     case 'fetched':

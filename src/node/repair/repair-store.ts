@@ -1,13 +1,12 @@
 import type { BackgroundStore } from '../store/background-store.js';
-import type { SlotState } from '../store/hash-tree/slot-check.js';
+import type { CorruptRecords } from '../store/corrupt-records.js';
 import type { ApplyOutcome, Mutation } from '../store/mutation.js';
 import type { PurgeWatermarks } from '../store/purge-watermarks.js';
 
 /** The store operations that repair needs. */
 export interface RepairStore extends BackgroundStore {
   readonly watermarks: PurgeWatermarks;
-  /** Checks that the index covers every record in a slot. @throws KvError if it does not */
-  checkSlot(namespace: number, slot: number): Promise<SlotState>;
+  readonly rotten: Pick<CorruptRecords, 'isSuspect'>;
   /** Bytes waiting to be written. */
   queueBytes(): number;
   apply(mutation: Mutation, done: (outcome: ApplyOutcome) => void): void;

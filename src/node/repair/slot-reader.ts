@@ -1,28 +1,29 @@
 import { KvError } from '../../core/errors.js';
 import type { LeafHashes } from '../../core/hash-tree/leaf-hashes.js';
+import type { KeyBounds, Span } from '../../core/hash-tree/spans.js';
 import { LIMITS } from '../../core/limits.js';
 import type { RecordDigest } from '../../core/messages.js';
 import type { NodeId } from '../../core/metadata/cluster-metadata.js';
 import type { ListedCopy } from '../../core/repair/compare-copies.js';
 import type { RepairQuestion, RepairReply, SentCopy } from '../../core/repair/repair-messages.js';
-import type { SlotRun } from '../../core/repair/slot-map.js';
-import { PartSums, tokensOfParts, WHOLE_SLOT, type PartRun } from '../../core/repair/slot-parts.js';
-import { RING_SIZE, slotOf } from '../../core/ring/token.js';
-import {
-  decodeDataKey,
-  encodeDataKey,
-  tokenOfData,
-  type DataKey,
-} from '../../core/version/data-key.js';
-import { digestOf, decodeRecord } from '../../core/version/record-codec.js';
+import { isInParts, PartSums } from '../../core/repair/slot-parts.js';
+import { slotOf } from '../../core/ring/token.js';
+import { decodeDataKey, tokenOfData, type DataKey } from '../../core/version/data-key.js';
+import { digestOf, decodeRecord, type DecodedHead } from '../../core/version/record-codec.js';
 import type { Clock } from '../../env/clock.js';
-import type { KeyRange } from '../../env/storage.js';
 import { compareBytes, concatBytes, utf8Encode, writeU32be } from '../../stdx/bytes.js';
 import { hash64, type Hash64 } from '../../stdx/hash64.js';
-import { keyAfter } from '../store/background-store.js';
+import { keyAfter, readCopy } from '../store/background-store.js';
+import { dataOfSlots } from '../store/data-range.js';
+import type { HashTree } from '../store/hash-tree/hash-tree.js';
+import type { HashedHead } from '../store/hash-tree/range-scan.js';
+import type { SlotState } from '../store/hash-tree/slot-check.js';
+import { slotIdOf } from '../store/hash-tree/tree-keys.js';
+import type { ReadOutcome } from '../store/mutation.js';
 import { REPAIR_LIMITS } from './repair-limits.js';
 import type { RepairStore } from './repair-store.js';
 
+type Reply<K extends RepairReply['kind']> = Extract<RepairReply, { readonly kind: K }>;
 type Question<K extends RepairQuestion['kind']> = Extract<RepairQuestion, { readonly kind: K }>;
 
 /** A page is assumed to hold records of at least this size, with their keys. */
@@ -35,15 +36,31 @@ const SPARE_RECORDS = 16;
 
 export interface SlotReaderParts {
   readonly clock: Pick<Clock, 'monotonicMs'>;
-  readonly store: Pick<RepairStore, 'scan' | 'watermarks' | 'checkSlot'>;
+  readonly store: Pick<RepairStore, 'scan' | 'read' | 'watermarks' | 'rotten'>;
+  readonly hashTree: Pick<HashTree, 'spans' | 'readLimit'>;
   readonly ownId: NodeId;
   /** Starts healing an unreadable record from a quorum of the other owners. */
   readonly heal: (copy: DataKey) => void;
 }
 
+/** What a request is about, and the monotonic time at which it stops waiting for the read limit. */
+export interface ReadScope {
+  readonly namespace: number;
+  readonly deadlineMs: number;
+}
+
+/** A listing in progress. */
+interface Listing {
+  readonly copies: ListedCopy[];
+  readonly unreadable: Uint8Array[];
+  last: Uint8Array | undefined;
+  keyBytes: number;
+}
+
 /**
- * Reads a replica's slots as sums, listings or full records. An unreadable record resets its slot's
- * watermark, and a corrupt one is healed in the background.
+ * Reads a replica's slots as sums, spans, listings or full records. Only `fetch` and `scan` read
+ * values. An unreadable record resets its slot's watermark, and a corrupt one is healed in the
+ * background.
  */
 export class SlotReader {
   readonly #parts: SlotReaderParts;
@@ -52,75 +69,106 @@ export class SlotReader {
     this.#parts = parts;
   }
 
-  /**
-   * Sums as many leading slots as fit in one request. Returns undefined for a slot that alone
-   * exceeds the limits.
-   */
+  /** Sums as many leading slots as fit in one request. Returns undefined for a large slot. */
   async sums(
-    namespace: number,
+    { namespace, deadlineMs }: ReadScope,
     { slots, seed }: Pick<Question<'sums'>, 'slots' | 'seed'>,
   ): Promise<readonly (LeafHashes | undefined)[]> {
-    const { store, clock } = this.#parts;
+    const { hashTree, clock, ownId } = this.#parts;
     const untilMs = clock.monotonicMs() + REPAIR_LIMITS.sumMs;
     const summed: (LeafHashes | undefined)[] = [];
     let left: number = REPAIR_LIMITS.sumKeys;
-    let largest = 0;
     for (const slot of slots) {
-      // Slots are similar in size, so the next one would probably not fit.
-      if (left < largest) break;
-      const before = left;
+      const heads = await hashTree.spans.smallSlot(slotIdOf(namespace, slot), deadlineMs);
       const sums = new PartSums();
-      for await (const { key, value } of store.scan({
-        ...slotKeys(namespace, slot),
-        limit: left,
-      })) {
-        left -= 1;
-        const record = decodeRecord(key, value);
-        if (typeof record === 'object') sums.add(tokenOfData(key), copyHash(key, record, seed));
-        else {
-          await this.#meet(key, record);
-          // Force a mismatch with every other replica, so that the record is listed.
-          sums.add(tokenOfData(key), unreadableHash(key, this.#parts.ownId, seed));
-        }
-        if (clock.monotonicMs() >= untilMs) left = 0;
-        if (left === 0) break;
+      for (const { key, record } of heads ?? []) {
+        if (typeof record === 'string') await this.#meet(key, record);
+        // An unreadable record forces a mismatch with every other replica, so that it is listed.
+        const hash =
+          typeof record === 'string'
+            ? unreadableHash(key, ownId, seed)
+            : copyHash(key, record, seed);
+        sums.add(tokenOfData(key), hash);
       }
-      if (left === 0) return summed.length === 0 ? [undefined] : summed;
-      await store.checkSlot(namespace, slot);
-      summed.push(sums.sums());
-      largest = Math.max(largest, before - left);
+      summed.push(heads && sums.sums());
+      left -= heads?.length ?? 0;
+      if (left <= 0 || clock.monotonicMs() >= untilMs) break;
     }
     return summed;
   }
 
-  /** Lists one page of the records in a slot, or in parts of it. */
-  async list(
-    namespace: number,
-    { slot, after, parts }: Pick<Question<'list'>, 'slot' | 'after' | 'parts'>,
-  ): Promise<Extract<RepairReply, { kind: 'listed' }>> {
-    const { store } = this.#parts;
-    const copies: ListedCopy[] = [];
-    const unreadable: Uint8Array[] = [];
-    let last: Uint8Array | undefined;
-    let left: number = REPAIR_LIMITS.listKeys;
-    for (const run of parts.length === 0 ? [WHOLE_SLOT] : parts) {
-      const range = { ...behind(slotKeys(namespace, slot, run), after), limit: left };
-      if (left === 0 || compareBytes(range.gte, range.lt) >= 0) continue;
-      for await (const { key, value } of store.scan(range)) {
-        left -= 1;
-        last = key;
-        const record = decodeRecord(key, value);
-        if (typeof record === 'object') copies.push({ dataKey: key, digest: digestOf(record) });
-        else {
-          await this.#meet(key, record);
-          unreadable.push(key);
-        }
-      }
+  /** Returns one page of a slot's spans. */
+  async spans(
+    { namespace, deadlineMs }: ReadScope,
+    { slot, from }: Omit<Question<'spans'>, 'kind'>,
+  ): Promise<Reply<'spans'>> {
+    const all = await this.#parts.hashTree.spans.spans(slotIdOf(namespace, slot), deadlineMs);
+    const spans: Span[] = [];
+    if (all === undefined) return { kind: 'spans', spans, next: undefined };
+    let bytes = 0;
+    for (let index = from === undefined ? 0 : all.indexOf(from); index < all.length; index++) {
+      const span = all.at(index);
+      if (spans.length === REPAIR_LIMITS.spans || bytes >= REPAIR_LIMITS.batchBytes)
+        return { kind: 'spans', spans, next: span.start };
+      spans.push(span);
+      bytes += span.start.length;
     }
-    await this.#vouchFor(namespace, slot);
-    const [floor] = store.watermarks.within(namespace, { from: slot, to: slot + 1 });
-    const until = left === 0 ? last : undefined;
-    return { kind: 'listed', copies, unreadable, floorMs: floor?.value ?? 0, until };
+    return { kind: 'spans', spans, next: undefined };
+  }
+
+  /** Lists one page of the records in a slot, or in some of its parts or keys. */
+  async list(scope: ReadScope, question: Omit<Question<'list'>, 'kind'>): Promise<Reply<'listed'>> {
+    const { hashTree, store } = this.#parts;
+    const { namespace, deadlineMs } = scope;
+    const { slot, parts } = question;
+    const listing: Listing = { copies: [], unreadable: [], last: undefined, keyBytes: 0 };
+    const { gte: first, lt } = boundsOf(namespace, question);
+    let gte = first;
+    let until: Uint8Array | undefined;
+    while (until === undefined && compareBytes(gte, lt) < 0) {
+      const { heads, end, state } = await hashTree.spans.around(gte, deadlineMs);
+      for (const head of heads) {
+        if (compareBytes(head.key, gte) < 0 || compareBytes(head.key, lt) >= 0) continue;
+        if (parts.length > 0 && !isInParts(parts, tokenOfData(head.key))) continue;
+        if (isFull(listing)) {
+          until = listing.last;
+          break;
+        }
+        await this.#add(listing, head, deadlineMs);
+      }
+      await this.#vouchFor(namespace, slot, state);
+      gte = end;
+    }
+    const { copies, unreadable } = listing;
+    const floorMs = store.watermarks.ofSlot(namespace, slot);
+    return { kind: 'listed', copies, unreadable, floorMs, until };
+  }
+
+  /**
+   * Reads as many leading records as fit in one reply.
+   * @throws KvError KV_CORRUPT if a value is corrupt, which the next listing then reports
+   */
+  async fetch(
+    dataKeys: readonly Uint8Array[],
+    deadlineMs: number,
+  ): Promise<readonly (Uint8Array | undefined)[]> {
+    const records: (Uint8Array | undefined)[] = [];
+    const corrupt: Uint8Array[] = [];
+    await this.#parts.hashTree.readLimit.read(deadlineMs, async (cost) => {
+      for (const dataKey of dataKeys) {
+        const outcome = await this.#read(dataKey, deadlineMs);
+        if (outcome.kind === 'corrupt') corrupt.push(dataKey);
+        const record = outcome.kind === 'found' ? outcome.record.encoded : undefined;
+        cost.entries += 1;
+        cost.bytes += record?.length ?? 0;
+        if (records.length > 0 && cost.bytes > REPAIR_LIMITS.batchBytes) break;
+        records.push(record);
+      }
+    });
+    for (const dataKey of corrupt) await this.#meet(dataKey, 'corrupt');
+    // Skipping the record would let the repair complete while other replicas lack it.
+    if (corrupt.length > 0) throw new KvError('KV_CORRUPT', 'the stored record is unreadable');
+    return records;
   }
 
   /**
@@ -136,9 +184,9 @@ export class SlotReader {
     const mostBytes = Math.min(pageBytes, REPAIR_LIMITS.batchBytes);
     const copies: SentCopy[] = [];
     let bytes = 0;
-    let left = Math.min(REPAIR_LIMITS.listKeys, Math.ceil(mostBytes / SMALL_RECORD_BYTES));
+    let left = Math.min(REPAIR_LIMITS.scanKeys, Math.ceil(mostBytes / SMALL_RECORD_BYTES));
     for (const run of runs) {
-      const range = behind(runKeys(namespace, run), after);
+      const range = behind(dataOfSlots(namespace, run), after);
       if (compareBytes(range.gte, range.lt) >= 0) continue;
       for await (const { key, value } of store.scan({ limit: left + SPARE_RECORDS, ...range })) {
         bytes += key.length + value.length;
@@ -157,17 +205,45 @@ export class SlotReader {
     return { copies, until: undefined };
   }
 
+  async #add(listing: Listing, head: HashedHead, deadlineMs: number): Promise<void> {
+    const { key } = head;
+    const record = this.#parts.store.rotten.isSuspect(key)
+      ? await this.#withValue(head, deadlineMs)
+      : head.record;
+    listing.last = key;
+    listing.keyBytes += key.length;
+    if (typeof record === 'object') listing.copies.push({ dataKey: key, digest: digestOf(record) });
+    else {
+      await this.#meet(key, record);
+      listing.unreadable.push(key);
+    }
+  }
+
+  /** An intact head does not show that its value is corrupt. */
+  async #withValue({ key, record }: HashedHead, deadlineMs: number): Promise<DecodedHead> {
+    if (typeof record === 'string') return record;
+    return await this.#parts.hashTree.readLimit.read(deadlineMs, async (cost) => {
+      cost.bytes += record.encodedBytes;
+      return (await this.#read(key, deadlineMs)).kind === 'corrupt' ? 'corrupt' : record;
+    });
+  }
+
+  async #read(dataKey: Uint8Array, deadlineMs: number): Promise<ReadOutcome> {
+    const outcome = await readCopy(this.#parts.store, decodeDataKey(dataKey), deadlineMs);
+    if (outcome.kind === 'failed') throw outcome.error;
+    if (outcome.kind !== 'overloaded') return outcome;
+    throw new KvError('KV_OVERLOADED', 'the store queue on this node is full');
+  }
+
   /**
    * Checks that a listing is complete, because the driver deletes unlisted records below this
    * watermark from other replicas.
    * @throws KvError
    */
-  async #vouchFor(namespace: number, slot: number): Promise<void> {
-    const { store } = this.#parts;
-    const state = await store.checkSlot(namespace, slot);
-    if (state === 'corrupt') await store.watermarks.reset(namespace, slot);
-    const [floor] = store.watermarks.within(namespace, { from: slot, to: slot + 1 });
-    if (state === 'unknown' && (floor?.value ?? 0) > 0)
+  async #vouchFor(namespace: number, slot: number, state: SlotState): Promise<void> {
+    const { watermarks } = this.#parts.store;
+    if (state === 'corrupt') await watermarks.reset(namespace, slot);
+    if (state !== 'intact' && watermarks.ofSlot(namespace, slot) > 0)
       throw new KvError('KV_NOT_READY', 'this node is still building its hash tree');
   }
 
@@ -179,8 +255,27 @@ export class SlotReader {
   }
 }
 
+function isFull({ copies, unreadable, keyBytes }: Listing): boolean {
+  const { listKeys, batchBytes } = REPAIR_LIMITS;
+  return copies.length + unreadable.length >= listKeys || keyBytes >= batchBytes;
+}
+
+/** Returns the keys of the slot that a listing still has to cover. */
+function boundsOf(
+  namespace: number,
+  { slot, after, range }: Omit<Question<'list'>, 'kind'>,
+): KeyBounds {
+  const whole = dataOfSlots(namespace, { from: slot, to: slot + 1 });
+  const { gte, lt } = range ?? whole;
+  const inSlot = {
+    gte: compareBytes(gte, whole.gte) > 0 ? gte : whole.gte,
+    lt: compareBytes(lt, whole.lt) < 0 ? lt : whole.lt,
+  };
+  return behind(inSlot, after);
+}
+
 /** Returns the part of a range after a key. */
-function behind(range: BoundedKeys, after: Uint8Array | undefined): BoundedKeys {
+function behind(range: KeyBounds, after: Uint8Array | undefined): KeyBounds {
   if (after === undefined || compareBytes(after, range.gte) < 0) return range;
   return { ...range, gte: keyAfter(after) };
 }
@@ -218,24 +313,4 @@ export function copyHash(
 /** Hashes an unreadable record with its holder's id, so that it matches no other replica. */
 function unreadableHash(dataKey: Uint8Array, holder: NodeId, seed: Hash64): Hash64 {
   return hash64(concatBytes(utf8Encode(holder), dataKey), seed);
-}
-
-const NO_KEY = new Uint8Array(0);
-
-/** A key range with both bounds. */
-type BoundedKeys = Required<Pick<KeyRange, 'gte' | 'lt'>>;
-
-/** Returns the key range of one slot in a namespace, or of some of its parts. */
-function slotKeys(namespace: number, slot: number, parts: PartRun = WHOLE_SLOT): BoundedKeys {
-  const first = (token: number): Uint8Array =>
-    token === RING_SIZE
-      ? encodeDataKey({ namespace: namespace + 1, token: 0, key: NO_KEY })
-      : encodeDataKey({ namespace, token, key: NO_KEY });
-  const { start, end } = tokensOfParts(slot, parts);
-  return { gte: first(start), lt: first(end) };
-}
-
-/** Returns the key range of a run of slots in a namespace. */
-function runKeys(namespace: number, { from, to }: SlotRun): BoundedKeys {
-  return { gte: slotKeys(namespace, from).gte, lt: slotKeys(namespace, to - 1).lt };
 }

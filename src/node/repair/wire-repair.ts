@@ -9,6 +9,7 @@ import type {
 } from '../services.js';
 import { DirtySlotRepair, type MarkedSlots } from './dirty-slot-repair.js';
 import { GroupRepairs, type GroupRepairParts } from './group-repair.js';
+import { HintWait, type HintTraffic } from './hint-wait.js';
 import { purgeOf } from './purge-run.js';
 import { Recovery, type RecoveryParts } from './recovery.js';
 import { RepairCycle } from './repair-cycle.js';
@@ -34,6 +35,7 @@ export interface RepairFoundation {
   readonly events: EventSink;
   /** Slots that are dirty because their hints were dropped. */
   readonly marks: () => MarkedSlots;
+  readonly hintTraffic: HintTraffic;
   readonly stopping: AbortSignal;
   /** Starts healing an unreadable record from a quorum of the other owners. */
   readonly heal: RepairReplicaParts['heal'];
@@ -68,11 +70,15 @@ export function wireRepair(foundation: RepairFoundation): RepairServices {
   const { clock, random } = env;
   const log = env.log.child('repair');
   const times = new RepairTimes({ store, clock, log });
+  const limit = foundation.hashTree.readLimit;
+  limit.yieldTo(foundation.clients);
+  const hintWait = new HintWait({ ...foundation, clock });
   const replica = new RepairReplica({
     ...foundation,
     clock,
     times,
-    purge: purgeOf(store, clock, stopping),
+    purge: purgeOf({ store, clock, limit }, stopping),
+    hasHints: (namespace, runs) => hintWait.hasHints(namespace, runs),
     hasLost: (namespace, runs) => recovery.hasLost(namespace, runs),
     mend: (namespace, runs, sinceMs) => cycle.mend(namespace, runs, sinceMs),
   });
@@ -86,6 +92,7 @@ export function wireRepair(foundation: RepairFoundation): RepairServices {
   const metrics = repairMetrics(env.metrics, {
     report: () => cycle.report(),
     slowest: () => repairs.pace.slowestOfAll(),
+    limit,
   });
   const recovery: Recovery = new Recovery({ ...foundation, clock, times });
   const cycle: RepairCycle = new RepairCycle({

@@ -77,6 +77,7 @@ interface Admitted {
 export class Replica implements ReplicaService {
   readonly #parts: ReplicaParts;
   #served = 0;
+  #hintReceivedMs = -Infinity;
   #namespaces: { readonly view: ClusterView; readonly byId: Map<number, Namespace> } | undefined;
 
   constructor(parts: ReplicaParts) {
@@ -86,6 +87,11 @@ export class Replica implements ReplicaService {
   /** Foreground requests served since startup. A large value counts as several, and a hint as none. */
   served(): number {
     return this.#served;
+  }
+
+  /** The monotonic time at which this replica last accepted a hint. */
+  hintReceivedMs(): number {
+    return this.#hintReceivedMs;
   }
 
   handle(request: DataRequest, remainingMs: number, done: Done): void {
@@ -186,6 +192,7 @@ export class Replica implements ReplicaService {
     this.#parts.store.apply(
       { namespace, token, key, record, repair, priority, deadlineMs },
       (outcome) => {
+        if (priority === 'background' && !repair) this.#noteHint(outcome, namespace);
         const moved = this.#movedSince(view);
         if (moved !== undefined) done(moved);
         else if (outcome.kind === 'superseded' && isSetRecord({ header: record }))
@@ -193,6 +200,13 @@ export class Replica implements ReplicaService {
         else done(outcome.kind === 'written' ? this.#written(record) : this.#refused(outcome));
       },
     );
+  }
+
+  #noteHint({ kind }: ApplyOutcome, namespace: number): void {
+    // The read repairs of serial mode look the same, and never end under load.
+    if (this.#namespaces?.byId.get(namespace)?.mode === 'serial') return;
+    if (kind === 'written' || kind === 'superseded')
+      this.#hintReceivedMs = this.#parts.clock.monotonicMs();
   }
 
   #countBytes({ length }: Uint8Array): void {

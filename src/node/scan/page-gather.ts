@@ -5,6 +5,7 @@ import type { Namespace, NodeId } from '../../core/metadata/cluster-metadata.js'
 import type { RepairReply } from '../../core/repair/repair-messages.js';
 import { SLOT_SIZE } from '../../core/ring/token.js';
 import type { PageQuestion, PageReply } from '../../core/scan/scan-messages.js';
+import { within } from '../../env/within.js';
 import { assert } from '../../stdx/assert.js';
 import type { OperationContext } from '../coordinator/operation-context.js';
 import type { ReplicaPlanCache } from '../coordinator/replica-plan-cache.js';
@@ -17,7 +18,6 @@ import { planPage, type PagePlan } from './page-plan.js';
 import { lower, slotsOf } from './scan-range.js';
 import type { PageRequest } from './scan-replica.js';
 import { SerialPage } from './serial-page.js';
-import { within } from './within.js';
 
 export interface PageGatherParts {
   readonly context: OperationContext;

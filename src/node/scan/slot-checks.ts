@@ -1,10 +1,10 @@
 import { SLOT_COUNT } from '../../core/ring/token.js';
 import type { Clock } from '../../env/clock.js';
+import { within } from '../../env/within.js';
 import { LruCache } from '../../stdx/lru-cache.js';
 import type { SlotState } from '../store/hash-tree/slot-check.js';
 import type { Store } from '../store/store.js';
 import { SCAN_LIMITS } from './scan-limits.js';
-import { within } from './within.js';
 
 /** How long a check that outlasted its page may serve a later one. */
 const KEPT_MS = 60_000;

@@ -35,6 +35,11 @@ export class CorruptRecords implements Derivation {
       this.#copies.set(name, { atMs: this.#clock.monotonicMs(), isHealed: false });
   }
 
+  /** Whether a record was corrupt when it was last read. A live write may since have replaced it. */
+  isSuspect(dataKey: Uint8Array): boolean {
+    return this.#copies.size > 0 && this.#copies.get(toHex(dataKey))?.isHealed === false;
+  }
+
   /** Marks a corrupt record as healed when a batch replaces it. */
   derive(changes: readonly RecordChange[]): readonly BatchOperation[] {
     if (this.#copies.size === 0) return [];

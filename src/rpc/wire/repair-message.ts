@@ -1,4 +1,5 @@
 import { emptyLeaves, hashAt, type LeafHashes } from '../../core/hash-tree/leaf-hashes.js';
+import type { Span } from '../../core/hash-tree/spans.js';
 import type { ListedCopy } from '../../core/repair/compare-copies.js';
 import type {
   ClientLoad,
@@ -10,6 +11,7 @@ import type {
 import type { SlotRun, ValuedRun } from '../../core/repair/slot-map.js';
 import { areSums, SLOT_PARTS, type PartRun } from '../../core/repair/slot-parts.js';
 import { SLOT_COUNT } from '../../core/ring/token.js';
+import { DATA_KEY_HEADER } from '../../core/version/data-key.js';
 import {
   ClientLoad as ClientLoadMessage,
   type ListedCopy as ListedMessage,
@@ -19,6 +21,7 @@ import {
   type SlotFloor,
   type SlotParts,
   type Slots,
+  type SlotSpan,
   type SlotSums,
 } from '../../generated/kv/peer/v1/peer.js';
 import type { Hash64 } from '../../stdx/hash64.js';
@@ -54,8 +57,10 @@ export function repairRequestBody(question: RepairQuestion): NonNullable<Request
       // support sums.
       return { $case: 'hashes', value: { runs, pieces: runs.length, sumSeed } };
     }
+    case 'spans':
+      return { $case: 'spans', value: question };
     case 'list':
-      return { $case: 'list', value: { ...question, parts: [...question.parts] } };
+      return { $case: 'list', value: { range: undefined, ...question } };
     case 'fetch':
       return { $case: 'fetch', value: question };
     case 'scan':
@@ -102,10 +107,12 @@ export function repairQuestionOf(body: RequestMessage['body']): RepairQuestion {
       if (sumSeed === undefined) return { kind: 'hashes', runs: runs.map(runOf), pieces };
       return { kind: 'sums', slots: runs.map(slotOf), seed: seedOf(sumSeed) };
     }
+    case 'spans':
+      return { kind: 'spans', slot: slotNumberOf(body.value), from: body.value.from };
     case 'list': {
-      const { slot, after, parts } = body.value;
-      if (slot >= SLOT_COUNT) throw new BadFrame('a slot out of range');
-      return { kind: 'list', slot, after, parts: parts.map(partsOf) };
+      const { after, parts, range } = body.value;
+      const slot = slotNumberOf(body.value);
+      return { kind: 'list', slot, after, parts: parts.map(partsOf), ...(range && { range }) };
     }
     case 'fetch':
       return { kind: 'fetch', dataKeys: body.value.dataKeys.map(dataKeyOf) };
@@ -152,11 +159,16 @@ export function repairReplyBody(reply: RepairReply): NonNullable<ResponseMessage
     case 'settled':
       return { $case: 'settled', value: reply };
     case 'hashes':
-      return { $case: 'hashed', value: { hashes: hashBytes(reply.hashes), sums: [] } };
+      return {
+        $case: 'hashed',
+        value: { hashes: hashBytes(reply.hashes), sums: [], records: [...reply.records] },
+      };
+    case 'spans':
+      return { $case: 'spans', value: { spans: reply.spans.map(spanMessage), next: reply.next } };
     case 'sums':
       return {
         $case: 'hashed',
-        value: { hashes: NO_BYTES, sums: reply.slots.map(sumsMessage) },
+        value: { hashes: NO_BYTES, sums: reply.slots.map(sumsMessage), records: [] },
       };
     case 'listed': {
       const { copies, unreadable, floorMs, until } = reply;
@@ -183,15 +195,15 @@ export function repairReplyBody(reply: RepairReply): NonNullable<ResponseMessage
 /** Parses the body of a RepairResponse. @throws BadFrame */
 export function repairReplyOf(body: ResponseMessage['body']): RepairReply {
   switch (body?.$case) {
-    case 'begun': {
-      const { boot, floors, hasLost } = body.value;
-      return { kind: 'begun', boot, floors: floors.map(watermarkOf), hasLost };
-    }
+    case 'begun':
+      return { kind: 'begun', ...body.value, floors: body.value.floors.map(watermarkOf) };
     case 'settled':
       return { kind: 'settled', dropped: body.value.dropped, until: body.value.until };
     case 'hashed':
       if (body.value.sums.length > 0) return { kind: 'sums', slots: body.value.sums.map(sumsOf) };
-      return { kind: 'hashes', hashes: hashesOf(body.value.hashes) };
+      return { kind: 'hashes', hashes: hashesOf(body.value.hashes), records: body.value.records };
+    case 'spans':
+      return { kind: 'spans', spans: body.value.spans.map(spanOf), next: body.value.next };
     case 'listed': {
       const { copies, unreadable, floorMs, until } = body.value;
       return { kind: 'listed', copies: copies.map(listedOf), unreadable, floorMs, until };
@@ -238,6 +250,21 @@ function slotOf(run: Slots): number {
   const { from, to } = runOf(run);
   if (to !== from + 1) throw new BadFrame('several slots where one was expected');
   return from;
+}
+
+function slotNumberOf({ slot }: { readonly slot: number }): number {
+  if (slot >= SLOT_COUNT) throw new BadFrame('a slot out of range');
+  return slot;
+}
+
+function spanMessage({ start, records, hash }: Span): SlotSpan {
+  return { start, records, hash: hashBytes(Uint32Array.of(hash.hi, hash.lo)) };
+}
+
+function spanOf({ start, records, hash }: SlotSpan): Span {
+  if (start.length < DATA_KEY_HEADER || hash.length !== HASH_BYTES)
+    throw new BadFrame('an invalid span');
+  return { start, records, hash: hashAt(hashesOf(hash), 0) };
 }
 
 function partsOf({ from, to }: SlotParts): PartRun {

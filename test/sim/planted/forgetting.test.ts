@@ -17,8 +17,9 @@ const GRACE_MS = 20_000;
 
 vi.mock('../../../src/node/repair/purge-run.js', async (importOriginal) => {
   const original = await importOriginal<typeof PurgeRunModule>();
-  const purgeOf: typeof original.purgeOf = (store, clock, stopping) => {
-    const purge = original.purgeOf(store, clock, stopping);
+  const purgeOf: typeof original.purgeOf = (parts, stopping) => {
+    const { clock } = parts;
+    const purge = original.purgeOf(parts, stopping);
     return async (namespace, request) => {
       if (planted.mistake !== 'purged by age') return await purge(namespace, request);
       const floors = request.floors.map((run) => ({ ...run, value: clock.wallMs() - GRACE_MS }));

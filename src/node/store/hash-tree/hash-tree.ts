@@ -6,9 +6,14 @@ import type { NodeEnv } from '../../../env/env.js';
 import type { Metrics } from '../../../env/metrics.js';
 import type { BatchOperation, Storage } from '../../../env/storage.js';
 import type { Hash64 } from '../../../stdx/hash64.js';
+import { ReadLimit } from '../read-limit.js';
 import type { Derivation, RecordChange } from '../record-change.js';
 import { PageScanner, type TreeStore } from './page-scanner.js';
 import { checkSlot, type SlotCheck } from './slot-check.js';
+import { SpanKeeper, SpanSearch } from './span-keeper.js';
+import { SpanReader } from './span-reader.js';
+import { SpanSplitter } from './span-splitter.js';
+import { SpanTable, type SpanLimits } from './span-table.js';
 import { TreeKeeper } from './tree-keeper.js';
 import type { PageId } from './tree-keys.js';
 import type { TreePages } from './tree-pages.js';
@@ -21,25 +26,50 @@ export interface HashTreeParts {
   readonly storage: Storage;
   /** Page cache size. Defaults to `STORE_LIMITS.treeCacheBytes`. */
   readonly cacheBytes?: number | undefined;
+  /** Defaults to those of `STORE_LIMITS`. */
+  readonly spanLimits?: SpanLimits | undefined;
+}
+
+/** The stored state of the tree. */
+interface OpenedTree {
+  readonly pages: TreePages;
+  readonly table: SpanTable;
+  readonly search: SpanSearch;
+}
+
+/** The parts that need the store. */
+interface StartedTree {
+  readonly scanner: PageScanner;
+  readonly splitter: SpanSplitter;
+  readonly keeper: SpanKeeper;
+  readonly reader: SpanReader;
 }
 
 /**
  * Maintains a hash of the records in each slot, per namespace, so that replicas can find
  * differences without reading records. Hashes are updated in the same batches as the records and
- * are exact after any crash.
+ * are exact after any crash. A large slot also has a hash for each span of its records.
  */
 export class HashTree implements Derivation {
+  /** The node's one limit on reading for repair. */
+  readonly readLimit: ReadLimit;
   readonly #parts: HashTreeParts;
   readonly #pages: TreePages;
+  readonly #table: SpanTable;
+  readonly #search: SpanSearch;
   readonly #reader: TreeReader;
   readonly #stopping = new AbortController();
-  #scanner: PageScanner | undefined;
-  #running: Promise<void> = Promise.resolve();
+  #started: StartedTree | undefined;
+  #running: Promise<unknown> = Promise.resolve();
 
-  private constructor(parts: HashTreeParts, pages: TreePages) {
+  private constructor(parts: HashTreeParts, { pages, table, search }: OpenedTree) {
     this.#parts = parts;
     this.#pages = pages;
+    this.#table = table;
+    this.#search = search;
     this.#reader = new TreeReader(pages);
+    this.readLimit = new ReadLimit(parts.env.clock, this.#stopping.signal);
+    pages.watch(table);
   }
 
   /**
@@ -52,25 +82,48 @@ export class HashTree implements Derivation {
     const found = { storage, buggify: env.buggify, cacheBytes };
     const { pages, isGivenUp } = await recoverTree(found, last);
     if (isGivenUp) env.log.warn('the hash tree is damaged; rebuilding it from the records');
-    treeMetrics(env.metrics, pages, (env.clock.monotonicMs() - startMs) / 1000);
-    return new HashTree(parts, pages);
+    const table = new SpanTable(parts.spanLimits ?? STORE_LIMITS);
+    await table.load(storage);
+    const opened = { pages, table, search: await SpanSearch.open(storage, pages.since) };
+    treeMetrics(env.metrics, opened, (env.clock.monotonicMs() - startMs) / 1000);
+    return new HashTree(parts, opened);
   }
 
-  /** Starts computing unknown pages in the background. */
+  /** Starts computing unknown pages and splitting large slots in the background. */
   start(store: TreeStore): void {
     const { env, storage } = this.#parts;
     const { signal } = this.#stopping;
     const { clock, log } = env;
     const pages = this.#pages;
-    const scanner = new PageScanner({ storage, store, pages, signal });
-    this.#scanner = scanner;
-    this.#running = new TreeKeeper({ pages, scanner, store, clock, log, signal }).run();
+    const scanner = new PageScanner({ clock, storage, store, pages, signal });
+    const shared = { clock, pages, scanner, store, table: this.#table, limit: this.readLimit };
+    const splitter = new SpanSplitter(shared);
+    const keeper = new SpanKeeper({ splitter, search: this.#search, log, signal, ...shared });
+    this.#started = { scanner, splitter, keeper, reader: new SpanReader({ splitter, ...shared }) };
+    this.#running = Promise.all([new TreeKeeper({ log, signal, ...shared }).run(), keeper.run()]);
   }
 
   /** Stops background work. The storage can be closed afterwards. */
   async stop(): Promise<void> {
     this.#stopping.abort();
     await this.#running;
+    await this.#started?.splitter.idle();
+  }
+
+  /** Reads the records of slots through their spans. @throws KvError before `start` */
+  get spans(): SpanReader {
+    return this.#require().reader;
+  }
+
+  /** Counts the records of those slots that have spans. */
+  recordsInLargeSlots(namespace: number, runs: readonly LeafRun[]): number {
+    return this.#table.recordsIn(namespace, runs);
+  }
+
+  /** Whether any slot is being split or waits for it. */
+  isSplitting(): boolean {
+    const { keeper, splitter } = this.#require();
+    return keeper.hasWork || splitter.isBusy;
   }
 
   /** Whether all leaves are known. */
@@ -108,8 +161,7 @@ export class HashTree implements Derivation {
    */
   async verify(range?: VerifiedRange): Promise<TreeVerdict> {
     const { env, storage } = this.#parts;
-    const scanner = this.#scanner;
-    if (scanner === undefined) throw notStarted();
+    const { scanner } = this.#require();
     const { signal } = this.#stopping;
     const parts = { pages: this.#pages, scanner, storage, clock: env.clock, signal };
     return await new TreeVerifier(parts).verify(range);
@@ -120,8 +172,7 @@ export class HashTree implements Derivation {
    * @throws KvError when the storage fails or the tree stops
    */
   async checkSlot(namespace: number, slot: number): Promise<SlotCheck> {
-    const scanner = this.#scanner;
-    if (scanner === undefined) throw notStarted();
+    const { scanner } = this.#require();
     return await checkSlot(
       { pages: this.#pages, scanner, storage: this.#parts.storage },
       namespace,
@@ -139,16 +190,23 @@ export class HashTree implements Derivation {
   }
 
   ride(sequence: number): readonly BatchOperation[] {
-    return this.#pages.ride(sequence);
+    return this.#pages
+      .ride(sequence)
+      .concat(this.#table.takeOperations(), this.#search.takeOperations());
+  }
+
+  #require(): StartedTree {
+    if (this.#started === undefined) throw new KvError('KV_NOT_READY', 'the store is not open yet');
+    return this.#started;
   }
 }
 
-function notStarted(): KvError {
-  return new KvError('KV_NOT_READY', 'the store is not open yet');
-}
-
 /** Registers the hash tree metrics of one shard. */
-function treeMetrics(metrics: Metrics, pages: TreePages, recoverySeconds: number): void {
+function treeMetrics(
+  metrics: Metrics,
+  { pages, table }: OpenedTree,
+  recoverySeconds: number,
+): void {
   const gauges: readonly (readonly [string, string, () => number])[] = [
     [
       'kv_store_grid_cache_bytes',
@@ -174,6 +232,11 @@ function treeMetrics(metrics: Metrics, pages: TreePages, recoverySeconds: number
       'kv_store_grid_unknown_pages',
       'Hash tree pages that must be recomputed from their records.',
       () => pages.unknownPages,
+    ],
+    [
+      'kv_store_grid_spans',
+      'Spans into which the hash tree divides large slots.',
+      () => table.count,
     ],
     [
       'kv_store_grid_complete',

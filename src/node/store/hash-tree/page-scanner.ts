@@ -1,7 +1,11 @@
 import { KvError } from '../../../core/errors.js';
+import { STORE_LIMITS } from '../../../core/store-limits.js';
+import type { Clock } from '../../../env/clock.js';
+import { pause } from '../../../env/pause.js';
 import type { HeadEntry, KeyRange, Storage } from '../../../env/storage.js';
 import { wholeHeads } from '../../../env/whole-head.js';
 import { asError } from '../../../stdx/as-error.js';
+import { writeBeside } from '../background-store.js';
 import type { ApplyOutcome, SystemWrite } from '../mutation.js';
 import { PageScan } from './page-scan.js';
 import { FirstPageWatch, PageWatch, type Watch } from './page-watch.js';
@@ -12,9 +16,20 @@ import type { TreePages } from './tree-pages.js';
 export interface TreeStore {
   atRest(run: (failed: KvError | undefined) => void): void;
   writeSystem(write: SystemWrite, done: (outcome: ApplyOutcome) => void): void;
+  /** @throws KvError if the store has stopped */
+  scanHeads(range: KeyRange): AsyncIterable<HeadEntry>;
+  reportIndexDamage(detail: string): void;
+}
+
+/** Asks the writer for a batch, even if no record has changed. @throws KvError */
+export async function requestBatch(store: TreeStore): Promise<void> {
+  const outcome = await writeBeside(store, { operations: [], priority: 'background' });
+  if (outcome.kind === 'failed') throw outcome.error;
+  if (outcome.kind === 'overloaded') throw new KvError('KV_OVERLOADED', 'the store queue is full');
 }
 
 export interface PageScannerParts {
+  readonly clock: Clock;
   readonly storage: Storage;
   readonly store: TreeStore;
   readonly pages: TreePages;
@@ -32,6 +47,10 @@ interface ScanScope {
    * removes the hash of the head from it.
    */
   readonly readsValues?: boolean;
+  /** Rests for as long as it works. A page can cover millions of records. */
+  readonly rests?: boolean;
+  /** Asked after each rest. True ends the scan, which is then incomplete. */
+  readonly isStopped?: (() => boolean) | undefined;
 }
 
 /** Reads the records of a page, to verify the page or to compute it. */
@@ -48,17 +67,23 @@ export class PageScanner {
    * @throws KvError when the storage fails or the tree stops
    */
   async scan<T>(
-    { id, range = dataOf(id), readsValues = false }: ScanScope,
+    { id, range = dataOf(id), readsValues = false, rests = false, isStopped }: ScanScope,
     use: (scan: PageScan) => Promise<T>,
   ): Promise<T> {
     const scan = new PageScan(new PageWatch(id));
-    const { storage } = this.#parts;
+    const { storage, clock, signal } = this.#parts;
     const snapshot = (): AsyncIterable<HeadEntry> =>
       readsValues ? wholeHeads(storage.iterate(range)) : storage.iterateHeads(range);
     return await this.#watching(scan.watch, snapshot, async (entries) => {
+      let restedMs = clock.monotonicMs();
       for await (const entry of entries) {
         this.#refuseStop();
         scan.add(entry);
+        const workMs = rests ? clock.monotonicMs() - restedMs : 0;
+        if (workMs < STORE_LIMITS.treeWorkMs) continue;
+        await pause(clock, workMs, signal);
+        restedMs = clock.monotonicMs();
+        if (isStopped?.() === true) break;
       }
       return await use(scan);
     });
@@ -81,35 +106,49 @@ export class PageScanner {
   }
 
   /**
-   * Starts the watch and takes the snapshot between batches, when every change derived so far is
-   * durable and in the snapshot.
+   * Takes a snapshot of heads between batches, and calls `onTaken` before the next one is built.
+   * @throws KvError when the storage fails or the tree stops
    */
+  snapshot(range: KeyRange, onTaken: () => void): Promise<AsyncIterable<HeadEntry>> {
+    return this.#atRest(() => {
+      const entries = this.#parts.store.scanHeads(range);
+      onTaken();
+      return entries;
+    });
+  }
+
+  /** Starts the watch at the moment of the snapshot. */
   async #watching<T>(
     watch: Watch,
     snapshot: () => AsyncIterable<HeadEntry>,
     use: (entries: AsyncIterable<HeadEntry>) => Promise<T>,
   ): Promise<T> {
-    const { pages, store } = this.#parts;
-    this.#refuseStop();
-    const entries = await new Promise<AsyncIterable<HeadEntry>>((resolve, reject) => {
-      store.atRest((failed) => {
-        if (failed !== undefined) {
-          reject(failed);
-          return;
-        }
-        try {
-          resolve(snapshot());
-          pages.watch(watch);
-        } catch (error) {
-          reject(asError(error));
-        }
-      });
+    const { pages } = this.#parts;
+    const entries = await this.#atRest(() => {
+      const taken = snapshot();
+      pages.watch(watch);
+      return taken;
     });
     try {
       return await use(entries);
     } finally {
       pages.unwatch(watch);
     }
+  }
+
+  /** Runs `take` between batches, when every change derived so far is durable and visible. */
+  async #atRest<T>(take: () => T): Promise<T> {
+    this.#refuseStop();
+    return await new Promise<T>((resolve, reject) => {
+      this.#parts.store.atRest((failed) => {
+        try {
+          if (failed === undefined) resolve(take());
+          else reject(failed);
+        } catch (error) {
+          reject(asError(error));
+        }
+      });
+    });
   }
 
   #refuseStop(): void {

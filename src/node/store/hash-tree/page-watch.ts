@@ -3,12 +3,23 @@ import { PAGE_LEAVES } from '../../../core/hash-tree/leaf.js';
 import type { Hash64 } from '../../../stdx/hash64.js';
 import type { PageId } from './tree-keys.js';
 
-/** Observes the leaf changes of all batches after it is registered. */
+/** The effect of one record's change on the hash tree. */
+export interface LeafChange {
+  readonly dataKey: Uint8Array;
+  readonly id: PageId;
+  /** The leaf's offset in its page. */
+  readonly place: number;
+  /** What is XORed into the leaf. */
+  readonly hash: Hash64;
+  /** 1 for a new record, -1 for a removed one, otherwise 0. */
+  readonly records: number;
+  /** The replaced record was unreadable, so `hash` does not remove it. */
+  readonly isBlind: boolean;
+}
+
+/** Observes the changes of all batches after it is registered. */
 export interface Watch {
-  /**
-   * Reports the hash XORed into a leaf. The hash is undefined when the replaced record was corrupt.
-   */
-  see(id: PageId, place: number, hash: Hash64 | undefined): void;
+  see(change: LeafChange): void;
 }
 
 /** Collects the changes to one page while its records are scanned. */
@@ -26,13 +37,11 @@ export class PageWatch implements Watch {
     this.id = id;
   }
 
-  see(id: PageId, place: number, hash: Hash64 | undefined): void {
+  see({ id, place, hash, isBlind }: LeafChange): void {
     if (id !== this.id) return;
-    if (hash === undefined) this.isBroken = true;
-    else {
-      this.touched.add(place);
-      xorAt(this.changes, place, hash);
-    }
+    this.isBroken ||= isBlind;
+    this.touched.add(place);
+    xorAt(this.changes, place, hash);
   }
 }
 
@@ -48,7 +57,7 @@ export class FirstPageWatch implements Watch {
     this.#from = from;
   }
 
-  see(id: PageId): void {
+  see({ id }: LeafChange): void {
     if (id >= this.#from) this.first = Math.min(this.first, id);
   }
 }

@@ -6,13 +6,15 @@ import {
   xorAt,
 } from '../../../core/hash-tree/leaf-hashes.js';
 import { PAGE_LEAVES } from '../../../core/hash-tree/leaf.js';
+import { SLOT_SIZE } from '../../../core/ring/token.js';
 import type { Storage } from '../../../env/storage.js';
+import { hex32 } from '../../../stdx/bytes.js';
 import type { Hash64 } from '../../../stdx/hash64.js';
 import { dataOfSlots } from '../data-range.js';
 import { decodeHead } from '../read-many.js';
 import { itemHash } from './item-hash.js';
 import type { PageScanner } from './page-scanner.js';
-import { pageIdOf } from './tree-keys.js';
+import { pageIdOf, slotIdOf, slotOfId, type SlotId } from './tree-keys.js';
 import type { TreePages } from './tree-pages.js';
 
 /** How a slot's records compare with its leaf. `corrupt`: a record is unreadable. `unknown`: the leaf is still being computed. */
@@ -39,7 +41,7 @@ export async function checkSlot(
   namespace: number,
   slot: number,
 ): Promise<SlotCheck> {
-  const expected = await withLeaf(parts.pages, { namespace, slot }, (leaf) => leaf);
+  const expected = await withLeaf(parts.pages, slotIdOf(namespace, slot), (leaf) => leaf);
   if (expected === undefined) return { state: 'unknown', records: 0 };
   if (sameHash(expected, NO_RECORDS)) return { state: 'intact', records: 0 };
   const range = dataOfSlots(namespace, { from: slot, to: slot + 1 });
@@ -64,7 +66,7 @@ export async function compareSlot(
   const range = dataOfSlots(namespace, { from: slot, to: slot + 1 });
   const place = slot % PAGE_LEAVES;
   const state = await scanner.scan({ id: pageIdOf(namespace, slot), range }, (scan) =>
-    withLeaf(pages, { namespace, slot }, (leaf): SlotState => {
+    withLeaf(pages, slotIdOf(namespace, slot), (leaf): SlotState => {
       if (scan.watch.isBroken) return 'unknown';
       if (scan.isBlind(place)) return 'corrupt';
       return sameHash(leaf, hashAt(scan.now(), place)) ? 'intact' : 'differs';
@@ -73,12 +75,19 @@ export async function compareSlot(
   return state ?? 'unknown';
 }
 
+/** Describes a slot whose records do not add up to its leaf. */
+export function hiddenRecordsText(id: SlotId): string {
+  const { namespace, slot } = slotOfId(id);
+  return `The index hides records of namespace ${namespace} near token ${hex32(slot * SLOT_SIZE)}`;
+}
+
 /** Calls `use` with the current leaf. Returns undefined if its page is unknown. */
-async function withLeaf<T>(
+export async function withLeaf<T>(
   pages: TreePages,
-  { namespace, slot }: { readonly namespace: number; readonly slot: number },
+  slotId: SlotId,
   use: (leaf: Hash64) => T,
 ): Promise<T | undefined> {
+  const { namespace, slot } = slotOfId(slotId);
   const id = pageIdOf(namespace, slot);
   if (!pages.isKnown(id)) return undefined;
   const loaded = await pages.loader.load([id]);

@@ -4,8 +4,7 @@ import type { Clock } from '../../../env/clock.js';
 import type { Logger } from '../../../env/log.js';
 import { pause } from '../../../env/pause.js';
 import { Deferred } from '../../../stdx/deferred.js';
-import type { ApplyOutcome } from '../mutation.js';
-import type { TreeStore, PageScanner } from './page-scanner.js';
+import { requestBatch, type PageScanner, type TreeStore } from './page-scanner.js';
 import type { PageId } from './tree-keys.js';
 import type { TreePages } from './tree-pages.js';
 
@@ -19,7 +18,7 @@ export interface TreeKeeperParts {
 }
 
 /**
- * Computes unknown pages from their records, one at a time, pausing for as long as each took. A
+ * Computes unknown pages from their records, one at a time, resting for as long as it works. A
  * failed page is retried only after all the others, because its records may be on a permanently
  * damaged part of the disk.
  */
@@ -49,7 +48,9 @@ export class TreeKeeper {
     const { clock, log, signal } = this.#parts;
     const startMs = clock.monotonicMs();
     try {
-      if (await this.#step()) return Math.max(1, clock.monotonicMs() - startMs);
+      // The scan of a large page has already rested on the way.
+      if (await this.#step())
+        return Math.max(1, Math.min(STORE_LIMITS.treeWorkMs, clock.monotonicMs() - startMs));
       await this.#sleep();
       return 0;
     } catch (error) {
@@ -102,7 +103,7 @@ export class TreeKeeper {
     });
     if (pages.next !== Infinity) await this.#compute(pages.next);
     else {
-      await this.#write();
+      await requestBatch(this.#parts.store);
       log.info('the hash tree is complete');
     }
   }
@@ -110,10 +111,10 @@ export class TreeKeeper {
   /** Computes a page, which becomes known with the batch that writes it. */
   async #compute(id: PageId): Promise<void> {
     const { pages, scanner } = this.#parts;
-    await scanner.scan({ id }, async (scan) => {
+    await scanner.scan({ id, rests: true }, async (scan) => {
       pages.offer(scan);
       try {
-        await this.#write();
+        await requestBatch(this.#parts.store);
       } finally {
         pages.withdraw();
       }
@@ -123,15 +124,5 @@ export class TreeKeeper {
         'KV_NOT_READY',
         'records changed while a page with corrupt records was scanned',
       );
-  }
-
-  /** Asks the writer for a batch, even if no record has changed. */
-  async #write(): Promise<void> {
-    const outcome = await new Promise<ApplyOutcome>((resolve) => {
-      this.#parts.store.writeSystem({ operations: [], priority: 'background' }, resolve);
-    });
-    if (outcome.kind === 'failed') throw outcome.error;
-    if (outcome.kind === 'overloaded')
-      throw new KvError('KV_OVERLOADED', 'the store queue is full');
   }
 }

@@ -1,10 +1,21 @@
 import { LEAF_COUNT, PAGE_COUNT, PAGE_LEAVES } from '../../../core/hash-tree/leaf.js';
-import { DATA_KEYS, DATA_PREFIX, decodeDataKey } from '../../../core/version/data-key.js';
+import type { KeyBounds } from '../../../core/hash-tree/spans.js';
+import { slotOf } from '../../../core/ring/token.js';
+import {
+  DATA_KEYS,
+  DATA_PREFIX,
+  decodeDataKey,
+  namespaceOfData,
+  tokenOfData,
+} from '../../../core/version/data-key.js';
 import type { KeyRange } from '../../../env/storage.js';
 import { readU32be, readU48be, writeU32be, writeU48be } from '../../../stdx/bytes.js';
+import { dataOfSlots } from '../data-range.js';
 
 const PREFIX = 0x67;
 const DELTA = 0x64;
+const SEARCH = 0x66;
+const SPAN = 0x6b;
 const PAGE = 0x70;
 const STATE = 0x73;
 const UNKNOWN = 0x75;
@@ -12,9 +23,36 @@ const UNKNOWN = 0x75;
 /** The key of the tree state, `g | s`. See docs/storage-format.md. */
 export const STATE_KEY = Uint8Array.of(PREFIX, STATE);
 
+/** The key of the position of the search for large slots, `g | f`. */
+export const SEARCH_KEY = Uint8Array.of(PREFIX, SEARCH);
+
+export const SPANS = rangeOfKind(SPAN);
 export const DELTAS = rangeOfKind(DELTA);
 export const PAGES = rangeOfKind(PAGE);
 export const UNKNOWN_PAGES = rangeOfKind(UNKNOWN);
+
+/** A namespace and a slot combined into one number. */
+export type SlotId = number;
+
+export function slotIdOf(namespace: number, slot: number): SlotId {
+  return namespace * LEAF_COUNT + slot;
+}
+
+/** Returns the slot of a data key, or of a span's start. */
+export function slotIdOfData(dataKey: Uint8Array): SlotId {
+  return slotIdOf(namespaceOfData(dataKey), slotOf(tokenOfData(dataKey)));
+}
+
+/** Reverses `slotIdOf`. */
+export function slotOfId(id: SlotId): { readonly namespace: number; readonly slot: number } {
+  return { namespace: Math.floor(id / LEAF_COUNT), slot: id % LEAF_COUNT };
+}
+
+/** Returns the key range of a slot's records. */
+export function dataOfSlot(id: SlotId): KeyBounds {
+  const { namespace, slot } = slotOfId(id);
+  return dataOfSlots(namespace, { from: slot, to: slot + 1 });
+}
 
 /** A namespace and a page number combined into one number that sorts in data key order. */
 export type PageId = number;

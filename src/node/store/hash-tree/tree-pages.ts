@@ -113,7 +113,7 @@ export class TreePages implements Derivation {
     this.#onUnknown?.();
   }
 
-  /** Registers a watch for all later batches. All earlier batches must be durable. */
+  /** Registers a watch for all later batches. */
   watch(watch: Watch): void {
     this.#watches.add(watch);
   }
@@ -196,13 +196,13 @@ export class TreePages implements Derivation {
     const leaf = leafOf(tokenOfData(dataKey));
     const id = keys.pageIdOf(namespace, leaf);
     const place = leaf % PAGE_LEAVES;
-    if (typeof before === 'string') {
-      for (const watch of this.#watches) watch.see(id, place, undefined);
-      this.lose(id);
-    }
+    const isBlind = typeof before === 'string';
+    if (isBlind) this.lose(id);
     const went = typeof before === 'object' ? itemHash(dataKey, before) : NO_RECORDS;
     const hash = after === undefined ? went : xorOf(went, itemHash(dataKey, after));
-    for (const watch of this.#watches) watch.see(id, place, hash);
+    const records = Number(after !== undefined) - Number(before !== undefined);
+    const change = { dataKey, id, place, hash, records, isBlind };
+    for (const watch of this.#watches) watch.see(change);
     delta.add(namespace, leaf, hash);
   }
 

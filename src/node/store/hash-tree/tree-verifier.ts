@@ -1,9 +1,11 @@
 import { emptyLeaves, isSameAt } from '../../../core/hash-tree/leaf-hashes.js';
 import type { LeafRun } from '../../../core/hash-tree/leaf-runs.js';
 import { PAGE_LEAVES } from '../../../core/hash-tree/leaf.js';
+import { STORE_LIMITS } from '../../../core/store-limits.js';
 import type { Clock } from '../../../env/clock.js';
 import { pause } from '../../../env/pause.js';
 import type { KeyRange, Storage } from '../../../env/storage.js';
+import { dataOfSlots } from '../data-range.js';
 import type { PageScan } from './page-scan.js';
 import type { PageScanner } from './page-scanner.js';
 import { compareSlot } from './slot-check.js';
@@ -15,6 +17,8 @@ import type { TreePages } from './tree-pages.js';
 export interface VerifiedRange {
   readonly namespace: number;
   readonly runs: readonly LeafRun[];
+  /** Asked regularly. True ends the verification with the result so far. */
+  readonly isStopped?: (() => boolean) | undefined;
 }
 
 /** The result of comparing the hash tree with the records. */
@@ -49,8 +53,8 @@ export interface TreeVerifierParts {
 }
 
 /**
- * Compares leaves with their records while batches continue to change both. After each page it
- * pauses for as long as the page took.
+ * Compares leaves with their records while batches continue to change both. It rests for as
+ * long as it works.
  */
 export class TreeVerifier {
   readonly #parts: TreeVerifierParts;
@@ -78,12 +82,15 @@ export class TreeVerifier {
     let id = first;
     for (;;) {
       id = await this.#pageFrom(id);
-      if (id >= end) return tally;
-      const page = id;
-      if (overlaps(page, range))
+      if (id >= end || range?.isStopped?.() === true) return tally;
+      const scope = { id, readsValues: true, rests: true, isStopped: range?.isStopped };
+      for (const run of runsIn(id, range))
         await this.#resting(() =>
-          this.#scanner.scan({ id: page, readsValues: true }, (scan) =>
-            this.#compare(scan, range, tally),
+          this.#scanner.scan(
+            { range: dataOfSlots(keys.namespaceOf(id), run), ...scope },
+            async (scan) => {
+              if (range?.isStopped?.() !== true) await this.#compare(scan, range, tally);
+            },
           ),
         );
       id = keys.pageAfter(id);
@@ -94,7 +101,8 @@ export class TreeVerifier {
     const { clock, signal } = this.#parts;
     const startMs = clock.monotonicMs();
     await work();
-    const workMs = clock.monotonicMs() - startMs;
+    // The scan of a large page has already rested on the way.
+    const workMs = Math.min(STORE_LIMITS.treeWorkMs, clock.monotonicMs() - startMs);
     if (workMs > 0) await pause(clock, workMs, signal);
   }
 
@@ -162,10 +170,11 @@ function pagesOf(range: VerifiedRange | undefined): {
   return { first: keys.pageIdOf(namespace, from), end: keys.pageIdOf(namespace, last) + 1 };
 }
 
-function overlaps(id: PageId, range: VerifiedRange | undefined): boolean {
-  const first = keys.firstLeafOf(id);
-  return (
-    range === undefined ||
-    range.runs.some(({ from, to }) => from < first + PAGE_LEAVES && to > first)
-  );
+/** Returns one run with all of a page's leaves that are in the range, or none. */
+function runsIn(id: PageId, range: VerifiedRange | undefined): readonly LeafRun[] {
+  const page = { from: keys.firstLeafOf(id), to: keys.firstLeafOf(id) + PAGE_LEAVES };
+  const runs = (range?.runs ?? [page]).filter(({ from, to }) => from < page.to && to > page.from);
+  if (runs.length === 0) return [];
+  const from = Math.max(page.from, Math.min(...runs.map((run) => run.from)));
+  return [{ from, to: Math.min(page.to, Math.max(...runs.map((run) => run.to))) }];
 }

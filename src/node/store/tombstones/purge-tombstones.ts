@@ -17,15 +17,20 @@ import {
 import { readStampValue, readTombstoneKey } from '../indexes/index-keys.js';
 import type { ApplyOutcome } from '../mutation.js';
 import type { Pace } from '../pace.js';
+import type { ReadLimit } from '../read-limit.js';
 import { tombstoneRanges, type TombstoneScope } from './tombstone-ranges.js';
 
 /** Index entries per page. Tombstones above the watermark cost only this index read. */
 const PAGE_ENTRIES = 256;
+/** How long a page waits for the read limit. */
+const TURN_MS = 4_000;
 
 export interface PurgeParts {
   readonly store: BackgroundStore;
   readonly clock: Clock;
   readonly pace: Pace;
+  /** Set for the purges of repair, whose pages count as its reading. */
+  readonly limit?: ReadLimit | undefined;
 }
 
 export interface PurgeOrder extends TombstoneScope {
@@ -53,7 +58,7 @@ export interface PurgeCount {
  * Purges the tombstones in a scope up to a watermark. A tombstone is removed only if it is
  * unchanged since it was read, so concurrent overwrites survive. The caller must ensure that no
  * older record can return from any source.
- * @throws KvError KV_STORE_FAILED
+ * @throws KvError KV_STORE_FAILED, KV_OVERLOADED
  */
 export async function purgeTombstones(
   parts: PurgeParts,
@@ -102,7 +107,7 @@ async function purgePage(
   range: Parameters<typeof takeEntries>[1],
   upToMs: number,
 ): Promise<PurgedPage> {
-  const entries = await takeEntries(parts.store, range);
+  const entries = await readPage(parts, range);
   const ends = await Promise.all(entries.map((entry) => purgeEntry(parts, entry, upToMs)));
   const undone = ends.indexOf('again');
   const last = entries.at(-1);
@@ -116,6 +121,19 @@ async function purgePage(
     next: undone >= 0 ? entries[undone]?.key : last && keyAfter(last.key),
     isHeldUp: undone >= 0,
   };
+}
+
+async function readPage(
+  { store, clock, limit }: PurgeParts,
+  range: Parameters<typeof takeEntries>[1],
+): Promise<readonly StorageEntry[]> {
+  if (limit === undefined) return await takeEntries(store, range);
+  return await limit.read(clock.monotonicMs() + TURN_MS, async (cost) => {
+    const entries = await takeEntries(store, range);
+    cost.entries += entries.length;
+    for (const { key, value } of entries) cost.bytes += key.length + value.length;
+    return entries;
+  });
 }
 
 async function purgeEntry(

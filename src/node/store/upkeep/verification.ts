@@ -17,7 +17,7 @@ export interface VerificationParts {
   readonly checkpoint: () => void;
 }
 
-/** The range is verified in this many parts, and the job can stop after each. */
+/** The range is verified in this many parts, and the job reports its progress after each. */
 const PARTS = 128;
 /** Maximum mismatched slots listed in the result. */
 const NAMED = 20;
@@ -45,11 +45,14 @@ export async function verify(
     pieces.length,
     pieces.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0),
   );
+  const isStopped = (): boolean => {
+    if (!job.signal.aborted) checkpoint();
+    return job.signal.aborted;
+  };
   let verdict: VerdictView = { pages: 0, differing: 0, slots: [], unreadable: 0, unknown: 0 };
   for (const { namespace, runs, sizeBytes } of pieces) {
-    if (job.signal.aborted) break;
-    checkpoint();
-    const found = await hashTree.verify({ namespace, runs });
+    if (isStopped()) break;
+    const found = await hashTree.verify({ namespace, runs, isStopped });
     verdict = {
       pages: verdict.pages + found.pages,
       differing: verdict.differing + found.differingCount,

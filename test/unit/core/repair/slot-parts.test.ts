@@ -6,7 +6,6 @@ import {
   isInParts,
   PartSums,
   SLOT_PARTS,
-  tokensOfParts,
 } from '../../../../src/core/repair/slot-parts.js';
 import { SLOT_SIZE } from '../../../../src/core/ring/token.js';
 
@@ -72,12 +71,5 @@ describe('the sums of a slot', () => {
     expect([0, 1, 2, 3, 512, 1024, 2048].filter((n) => areSums(new Uint32Array(2 * n)))).toEqual([
       1, 2, 512, 1024,
     ]);
-  });
-});
-
-it('a run of parts maps to a token range within its slot', () => {
-  expect(tokensOfParts(3, { from: 1, to: SLOT_PARTS })).toEqual({
-    start: 3 * SLOT_SIZE + 4,
-    end: 4 * SLOT_SIZE,
   });
 });

@@ -1,6 +1,7 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { SLOT_COUNT } from '../../../../src/core/ring/token.js';
 import { purgeOf, type PurgeEnd } from '../../../../src/node/repair/purge-run.js';
+import { ReadLimit } from '../../../../src/node/store/read-limit.js';
 import { REPAIR_LIMITS } from '../../../../src/node/repair/repair-limits.js';
 import { StoreUnderTest } from '../store/store-harness.js';
 
@@ -15,7 +16,11 @@ beforeEach(async () => {
 });
 
 function purging(signal: AbortSignal, after?: Uint8Array): Promise<PurgeEnd> {
-  return purgeOf(under.store, under.clock, signal)(1, { floors: [ALL], after });
+  const { store, clock } = under;
+  return purgeOf({ store, clock, limit: new ReadLimit(clock, signal) }, signal)(1, {
+    floors: [ALL],
+    after,
+  });
 }
 
 describe('a tombstone purge during repair', () => {

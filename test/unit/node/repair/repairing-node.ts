@@ -89,11 +89,12 @@ export class RepairingNode {
     };
     const replica = new RepairReplica({
       ...shared,
-      purge: purgeOf(store, clock, stopping),
+      purge: purgeOf({ store, clock, limit: hashTree.readLimit }, stopping),
       mend: (namespace, runs, sinceMs) => this.cycle.mend(namespace, runs, sinceMs),
       heal: () => undefined,
       clients: () => ({ state: 'none', pressure: 0 }),
       hasLost: () => false,
+      hasHints: () => false,
     });
     this.#answer = replica.answer.bind(replica);
     const repairs = new GroupRepairs({ ...shared, replica });
@@ -102,6 +103,7 @@ export class RepairingNode {
       metrics: repairMetrics(metrics, {
         report: () => this.cycle.report(),
         slowest: () => undefined,
+        limit: hashTree.readLimit,
       }),
       recovery: new Recovery({
         ...shared,

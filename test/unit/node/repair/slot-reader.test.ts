@@ -1,94 +1,91 @@
 import { describe, expect, it } from 'vitest';
-import { encodeDataKey } from '../../../../src/core/version/data-key.js';
-import { encodeRecord } from '../../../../src/core/version/record-codec.js';
-import type { KeyRange, StorageEntry } from '../../../../src/env/storage.js';
+import { slotOf } from '../../../../src/core/ring/token.js';
 import { REPAIR_LIMITS } from '../../../../src/node/repair/repair-limits.js';
 import { SlotReader } from '../../../../src/node/repair/slot-reader.js';
+import { SHARD_FOLDER } from '../../../../src/node/store/store.js';
 import { idOf } from '../../core/metadata/states.js';
 import { TreeUnderTest } from '../store/hash-tree/tree-harness.js';
+import { coordinates, dataKeyOf } from '../store/store-harness.js';
 
 const SEED = { hi: 1, lo: 2 };
-const KEY = encodeDataKey({ namespace: 1, token: 4096, key: Uint8Array.of(0x61) });
-const ENTRY: StorageEntry = {
-  key: KEY,
-  value: encodeRecord(KEY, {
-    version: { ms: 5, logical: 0, writerHi: 0, writerLo: 1 },
-    tombstone: false,
-    value: Uint8Array.of(1),
-  }),
-};
+const SCOPE = { namespace: 1, deadlineMs: 60_000 };
+const LIMITS = { slotRecords: 16, spanRecords: 4 };
 
 interface Scene {
+  readonly under: TreeUnderTest;
   readonly reader: SlotReader;
-  /** Number of entries read. */
-  readonly read: () => number;
+  readonly slots: readonly number[];
 }
 
-/**
- * Creates a replica whose slots hold the given record counts. Each record takes `eachMs` to read.
- */
-async function sceneOf(copies: readonly number[], eachMs = 0): Promise<Scene> {
-  const { store } = await TreeUnderTest.open();
-  let [nowMs, read] = [0, 0];
-  const left = [...copies];
-  const scan = async function* ({ limit = Infinity }: KeyRange): AsyncIterable<StorageEntry> {
-    const count = Math.min(limit, left.shift() ?? 0);
-    for (let i = 0; i < count; i++) {
-      nowMs += eachMs;
-      read += 1;
-      yield ENTRY;
-    }
-  };
+/** Fills one slot for each count. The reader's clock advances `stepMs` whenever it is read. */
+async function sceneOf(counts: readonly number[], stepMs = 0): Promise<Scene> {
+  const under = await TreeUnderTest.openWithSpans(LIMITS);
+  for (const [tag, count] of counts.entries())
+    await Promise.all(
+      Array.from({ length: count }, (_, i) => under.apply({ key: `{${tag}}${i}`, ms: 5 })),
+    );
+  await under.split();
+  let nowMs = 0;
   const reader = new SlotReader({
-    clock: { monotonicMs: () => nowMs },
-    store: { watermarks: store.watermarks, scan, checkSlot: store.checkSlot.bind(store) },
+    clock: { monotonicMs: () => (nowMs += stepMs) },
+    store: under.store,
+    hashTree: under.hashTree,
     ownId: idOf(1),
     heal: () => undefined,
   });
-  return { reader, read: () => read };
+  return { under, reader, slots: counts.map((_, tag) => slotOf(coordinates(`{${tag}}`).token)) };
 }
 
 describe('slot sums', () => {
   it('cover as many slots as fit in the record limit', async () => {
-    const { reader, read } = await sceneOf([10, REPAIR_LIMITS.sumKeys - 20, 10, 10]);
-    const sums = await reader.sums(1, { slots: [1, 2, 3, 4], seed: SEED });
-    expect(sums.map((of) => of !== undefined)).toEqual([true, true]);
-    // The next slot is not started: at the size of the others, it would not fit.
-    expect(read()).toBe(REPAIR_LIMITS.sumKeys - 10);
-  });
-
-  it('stop before an unexpectedly large slot', async () => {
-    const { reader, read } = await sceneOf([10, REPAIR_LIMITS.sumKeys, 10]);
-    const sums = await reader.sums(1, { slots: [1, 2, 3], seed: SEED });
-    expect(sums.map((of) => of !== undefined)).toEqual([true]);
-    expect(read()).toBe(REPAIR_LIMITS.sumKeys);
+    const { reader, slots, under } = await sceneOf([16]);
+    const fitting = REPAIR_LIMITS.sumKeys / 16;
+    const many = Array.from({ length: fitting + 5 }, () => slots[0]!);
+    const sums = reader.sums(SCOPE, { slots: many, seed: SEED });
+    expect(await under.scheduler.settle(sums, 60_000)).toHaveLength(fitting);
   });
 
   it('cover as many slots as fit in the time limit', async () => {
-    const { reader } = await sceneOf([10, 10, 10], REPAIR_LIMITS.sumMs / 15);
-    const sums = await reader.sums(1, { slots: [1, 2, 3], seed: SEED });
-    expect(sums.map((of) => of !== undefined)).toEqual([true]);
+    const { reader, slots } = await sceneOf([3, 3, 3], REPAIR_LIMITS.sumMs / 2);
+    expect(await reader.sums(SCOPE, { slots, seed: SEED })).toHaveLength(2);
   });
 
-  it('are omitted for a slot that exceeds either limit on its own', async () => {
-    const large = await sceneOf([REPAIR_LIMITS.sumKeys + 1, 1]);
-    expect(await large.reader.sums(1, { slots: [1, 2], seed: SEED })).toEqual([undefined]);
-    expect(large.read()).toBe(REPAIR_LIMITS.sumKeys);
-    const slow = await sceneOf([10, 1], REPAIR_LIMITS.sumMs / 5);
-    expect(await slow.reader.sums(1, { slots: [1, 2], seed: SEED })).toEqual([undefined]);
-    expect(slow.read()).toBe(5);
+  it('are omitted for a large slot, which is not read', async () => {
+    const { reader, slots, under } = await sceneOf([100, 3]);
+    const before = under.hashTree.readLimit.total.entries;
+    const sums = await reader.sums(SCOPE, { slots, seed: SEED });
+    expect(sums.map((of) => of !== undefined)).toEqual([false, true]);
+    expect(under.hashTree.readLimit.total.entries - before).toBe(3);
   });
 });
 
-describe('a slot scan', () => {
-  it('stops before the request deadline, and reports its position', async () => {
-    const { reader, read } = await sceneOf([10, 10], REPAIR_LIMITS.sumMs / 5);
-    const runs = [
-      { from: 1, to: 2 },
-      { from: 2, to: 3 },
-    ];
-    const { copies, until } = await reader.scan(1, { runs, after: undefined, pageBytes: 1000 });
-    expect([copies.length, read()]).toEqual([5, 5]);
-    expect(until).toEqual(KEY);
-  });
+it.each([
+  ['sums', 3],
+  ['list', 3],
+  ['list', 100],
+] as const)('a %s request fails if the index hides one of %i records', async (kind, count) => {
+  const { reader, slots, under } = await sceneOf([count]);
+  const question = { slot: slots[0]!, after: undefined, parts: [], slots, seed: SEED };
+  await reader[kind](SCOPE, question);
+  under.disk.damage(SHARD_FOLDER, dataKeyOf('{0}1'), () => undefined);
+  await expect(reader[kind](SCOPE, question)).rejects.toThrow('the index hides records');
+});
+
+it('a listing of long keys ends at the byte limit', async () => {
+  const { reader, slots, under } = await sceneOf([1]);
+  const keys = Array.from({ length: 600 }, (_, i) => `{0}${i}`.padEnd(2_000, 'x'));
+  await Promise.all(keys.map((key) => under.apply({ key, ms: 5 })));
+  await under.split();
+  const listing = reader.list(SCOPE, { slot: slots[0]!, after: undefined, parts: [] });
+  const { copies, until } = await under.scheduler.settle(listing, 60_000);
+  expect(copies.length).toBeLessThan(REPAIR_LIMITS.batchBytes / 1_990);
+  expect(until).toEqual(copies.at(-1)?.dataKey);
+});
+
+it('a slot scan stops before the request deadline, and reports its position', async () => {
+  const { reader, slots } = await sceneOf([10], REPAIR_LIMITS.sumMs / 5);
+  const runs = slots.map((slot) => ({ from: slot, to: slot + 1 }));
+  const { copies, until } = await reader.scan(1, { runs, after: undefined, pageBytes: 1000 });
+  expect(copies).toHaveLength(5);
+  expect(until).toEqual(dataKeyOf('{0}4'));
 });

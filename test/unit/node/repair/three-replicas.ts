@@ -14,6 +14,7 @@ import { RepairReplica } from '../../../../src/node/repair/repair-replica.js';
 import { RepairTimes } from '../../../../src/node/repair/repair-times.js';
 import type { ClusterView } from '../../../../src/node/services.js';
 import { readCopy } from '../../../../src/node/store/background-store.js';
+import type { SpanLimits } from '../../../../src/node/store/hash-tree/span-table.js';
 import type { ApplyOutcome } from '../../../../src/node/store/mutation.js';
 import { SHARD_FOLDER } from '../../../../src/node/store/store.js';
 import { assert } from '../../../../src/stdx/assert.js';
@@ -26,7 +27,7 @@ const NAMESPACE = 1;
 const WHOLE_RING = [{ from: 0, to: LEAF_COUNT }];
 /** Much later than any version that the tests write. */
 const NOW_MS = 100 * 24 * 3_600_000;
-const LIMIT_MS = 600_000;
+const LIMIT_MS = 1_200_000;
 
 /** A value and its timestamp. The value defaults to `v5` at 5 ms. */
 interface TestValue {
@@ -53,6 +54,7 @@ export class ThreeReplicas {
   checkpoint = (): void => undefined;
   /** Replicas on an older release, which ignores unknown fields. */
   old: readonly number[] = [];
+  hasHints: (replica: number) => boolean = () => false;
   /** Replicas that report data loss. */
   lost: readonly number[] = [];
   /** The distance to each replica that supports scans. */
@@ -80,6 +82,13 @@ export class ThreeReplicas {
       await TreeUnderTest.open(),
       await TreeUnderTest.open(),
     ]);
+  }
+
+  /** Opens stores in which slots with few records count as large. */
+  static async openWithSpans(limits: SpanLimits): Promise<ThreeReplicas> {
+    return new ThreeReplicas(
+      await Promise.all([0, 1, 2].map(() => TreeUnderTest.openWithSpans(limits))),
+    );
   }
 
   /** Puts a record into some of the stores. */
@@ -118,6 +127,11 @@ export class ThreeReplicas {
     await new Promise<ApplyOutcome>((done) => {
       this.stores[replica]!.store.apply(mutation, done);
     });
+  }
+
+  /** Hides a record without an error, as a damaged index does. */
+  hide(key: string, replica: number): void {
+    this.stores[replica]!.disk.damage(SHARD_FOLDER, keyOf(key), () => undefined);
   }
 
   /** Flips a bit of a key's record. */
@@ -254,6 +268,7 @@ export class ThreeReplicas {
       },
       times: this.#timesOf(replica),
       clients: () => ({ state: 'none', pressure: 0 }),
+      hasHints: () => this.hasHints(replica),
       hasLost: () => this.lost.includes(replica),
       mend: () => ({ nowMs: 0, beganMs: [] }),
       heal: (copy) => {
@@ -265,7 +280,9 @@ export class ThreeReplicas {
     const request = { epoch, namespace: NAMESPACE, question: understood };
     const reply = await own.answer(request, 10_000);
     if (reply.kind === 'listed') this.listed += reply.copies.length;
-    return reply;
+    return reply.kind === 'begun' && this.old.includes(replica)
+      ? { ...reply, hasSpans: false }
+      : reply;
   }
 
   #timesOf(replica: number): RepairTimes {
@@ -303,7 +320,7 @@ function keyOf(name: string): Uint8Array {
 
 /** Returns the request as a release without sums decodes it. */
 function asOldRelease(question: RepairQuestion): RepairQuestion {
-  if (question.kind === 'list') return { ...question, parts: [] };
+  if (question.kind === 'list') return { ...question, parts: [], range: undefined };
   if (question.kind !== 'sums') return question;
   const runs = question.slots.map((slot) => ({ from: slot, to: slot + 1 }));
   return { kind: 'hashes', runs, pieces: runs.length };

@@ -1,10 +1,8 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { slotOf } from '../../../../src/core/ring/token.js';
-import { SlotReader } from '../../../../src/node/repair/slot-reader.js';
 import { AbsenceCheck } from '../../../../src/node/store/absence-check.js';
 import { SHARD_FOLDER } from '../../../../src/node/store/store.js';
 import { TreeUnderTest } from './hash-tree/tree-harness.js';
-import { coordinates, dataKeyOf } from './store-harness.js';
+import { dataKeyOf } from './store-harness.js';
 
 describe('a key that is absent from the index', () => {
   let under: TreeUnderTest;
@@ -67,20 +65,6 @@ describe('a key that is absent from the index', () => {
     const answers = await Promise.all(keys.map((key) => under.textOf(key)));
     expect(new Set(answers)).toEqual(new Set(['(failed)']));
   });
-
-  it.each(['list', 'sums'] as const)(
-    "fails a repair's %s request for its slot if it is hidden",
-    async (kind) => {
-      const { clock, store } = under;
-      const reader = new SlotReader({ clock, store, ownId: 'n1', heal: () => undefined });
-      const { namespace, token } = coordinates('{t}b');
-      const slot = slotOf(token);
-      const question = { slot, after: undefined, parts: [], slots: [slot], seed: { hi: 1, lo: 2 } };
-      await reader[kind](namespace, question);
-      hide('{t}b');
-      await expect(reader[kind](namespace, question)).rejects.toThrow('the index hides records');
-    },
-  );
 
   it('triggers a recheck of a large slot only after 1 ms per record', async () => {
     await Promise.all(Array.from({ length: 98 }, (_, i) => under.apply({ key: `{t}${i}`, ms: 5 })));

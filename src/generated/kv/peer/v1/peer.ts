@@ -499,6 +499,7 @@ export interface RepairRequest {
     | { readonly $case: "mend"; readonly value: RepairMend }
     | { readonly $case: "scan"; readonly value: RepairScan }
     | { readonly $case: "page"; readonly value: ScanPage }
+    | { readonly $case: "spans"; readonly value: RepairSpans }
     | undefined;
 }
 
@@ -518,6 +519,7 @@ export interface RepairResponse {
     | { readonly $case: "mended"; readonly value: RepairMended }
     | { readonly $case: "scanned"; readonly value: RepairScanned }
     | { readonly $case: "paged"; readonly value: ScanPaged }
+    | { readonly $case: "spans"; readonly value: SlotSpans }
     | undefined;
 }
 
@@ -544,6 +546,10 @@ export interface RepairBegun {
   readonly floors: readonly SlotFloor[];
   /** The owner lost data in these slots and has not fully recovered it. */
   readonly hasLost: boolean;
+  /** The owner answers RepairSpans, lists without reading values, and limits its own reading. */
+  readonly hasSpans: boolean;
+  /** The owner is sending hints to an owner of these slots, or is receiving hints. */
+  readonly hasHints: boolean;
 }
 
 /** Purges tombstones up to these watermarks. */
@@ -572,6 +578,35 @@ export interface RepairHashed {
   readonly hashes: Uint8Array;
   /** If requested, sums for a prefix of the slots (at least one). */
   readonly sums: readonly SlotSums[];
+  /** For each piece, the records in slots that have spans. Empty if there are none. */
+  readonly records: readonly number[];
+}
+
+/** Requests a page of a slot's spans. Only for an owner that reports `has_spans`. */
+export interface RepairSpans {
+  readonly slot: number;
+  /** The previous reply's `next`. Absent on the first request. */
+  readonly from?: Uint8Array | undefined;
+}
+
+/** The records of a slot from `start` to the start of the next span. */
+export interface SlotSpan {
+  readonly start: Uint8Array;
+  readonly records: number;
+  readonly hash: Uint8Array;
+}
+
+export interface SlotSpans {
+  /** In order. Empty while the owner is still dividing the slot. */
+  readonly spans: readonly SlotSpan[];
+  /** The start of the next span. Absent at the end of the slot. */
+  readonly next?: Uint8Array | undefined;
+}
+
+/** The data keys in [gte, lt). */
+export interface KeyBounds {
+  readonly gte: Uint8Array;
+  readonly lt: Uint8Array;
 }
 
 /** Seeded hashes of the records in equal parts of a slot. */
@@ -597,6 +632,8 @@ export interface RepairList {
     | undefined;
   /** The parts to list, in ascending order. Empty means the whole slot. */
   readonly parts: readonly SlotParts[];
+  /** Only the keys in this range. Absent means the whole slot. */
+  readonly range: KeyBounds | undefined;
 }
 
 export interface ListedCopy {
@@ -4018,6 +4055,9 @@ export const RepairRequest: MessageFns<RepairRequest> = {
       case "page":
         ScanPage.encode(message.body.value, writer.uint32(114).fork()).join();
         break;
+      case "spans":
+        RepairSpans.encode(message.body.value, writer.uint32(122).fork()).join();
+        break;
     }
     return writer;
   },
@@ -4147,6 +4187,14 @@ export const RepairRequest: MessageFns<RepairRequest> = {
             message.body = { $case: "page", value: ScanPage.decode(reader, reader.uint32()) };
             continue;
           }
+          case 15: {
+            if (tag !== 122) {
+              break;
+            }
+
+            message.body = { $case: "spans", value: RepairSpans.decode(reader, reader.uint32()) };
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -4202,6 +4250,9 @@ export const RepairResponse: MessageFns<RepairResponse> = {
         break;
       case "paged":
         ScanPaged.encode(message.body.value, writer.uint32(98).fork()).join();
+        break;
+      case "spans":
+        SlotSpans.encode(message.body.value, writer.uint32(106).fork()).join();
         break;
     }
     return writer;
@@ -4314,6 +4365,14 @@ export const RepairResponse: MessageFns<RepairResponse> = {
             }
 
             message.body = { $case: "paged", value: ScanPaged.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 13: {
+            if (tag !== 106) {
+              break;
+            }
+
+            message.body = { $case: "spans", value: SlotSpans.decode(reader, reader.uint32()) };
             continue;
           }
         }
@@ -4501,7 +4560,7 @@ export const RepairBegin: MessageFns<RepairBegin> = {
 };
 
 function createBaseRepairBegun(): RepairBegun {
-  return { boot: 0, floors: [], hasLost: false };
+  return { boot: 0, floors: [], hasLost: false, hasSpans: false, hasHints: false };
 }
 
 export const RepairBegun: MessageFns<RepairBegun> = {
@@ -4514,6 +4573,12 @@ export const RepairBegun: MessageFns<RepairBegun> = {
     }
     if (message.hasLost !== false) {
       writer.uint32(24).bool(message.hasLost);
+    }
+    if (message.hasSpans !== false) {
+      writer.uint32(32).bool(message.hasSpans);
+    }
+    if (message.hasHints !== false) {
+      writer.uint32(40).bool(message.hasHints);
     }
     return writer;
   },
@@ -4553,6 +4618,22 @@ export const RepairBegun: MessageFns<RepairBegun> = {
             }
 
             message.hasLost = reader.bool();
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.hasSpans = reader.bool();
+            continue;
+          }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.hasHints = reader.bool();
             continue;
           }
         }
@@ -4751,7 +4832,7 @@ export const RepairHashes: MessageFns<RepairHashes> = {
 };
 
 function createBaseRepairHashed(): RepairHashed {
-  return { hashes: new Uint8Array(0), sums: [] };
+  return { hashes: new Uint8Array(0), sums: [], records: [] };
 }
 
 export const RepairHashed: MessageFns<RepairHashed> = {
@@ -4761,6 +4842,13 @@ export const RepairHashed: MessageFns<RepairHashed> = {
     }
     for (const v of message.sums) {
       SlotSums.encode(v!, writer.uint32(18).fork()).join();
+    }
+    if (message.records.length !== 0) {
+      writer.uint32(26).fork();
+      for (const v of message.records) {
+        writer.uint64(v);
+      }
+      writer.join();
     }
     return writer;
   },
@@ -4792,6 +4880,263 @@ export const RepairHashed: MessageFns<RepairHashed> = {
             }
 
             message.sums.push(SlotSums.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 3: {
+            if (tag === 24) {
+              message.records.push(longToNumber(reader.uint64()));
+
+              continue;
+            }
+
+            if (tag === 26) {
+              const end2 = reader.uint32() + reader.pos;
+              while (reader.pos < end2) {
+                message.records.push(longToNumber(reader.uint64()));
+              }
+
+              continue;
+            }
+
+            break;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseRepairSpans(): RepairSpans {
+  return { slot: 0, from: undefined };
+}
+
+export const RepairSpans: MessageFns<RepairSpans> = {
+  encode(message: RepairSpans, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.slot !== 0) {
+      writer.uint32(8).uint32(message.slot);
+    }
+    if (message.from !== undefined) {
+      writer.uint32(18).bytes(message.from);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): RepairSpans {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseRepairSpans() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.slot = reader.uint32();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.from = reader.bytes();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseSlotSpan(): SlotSpan {
+  return { start: new Uint8Array(0), records: 0, hash: new Uint8Array(0) };
+}
+
+export const SlotSpan: MessageFns<SlotSpan> = {
+  encode(message: SlotSpan, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.start.length !== 0) {
+      writer.uint32(10).bytes(message.start);
+    }
+    if (message.records !== 0) {
+      writer.uint32(16).uint32(message.records);
+    }
+    if (message.hash.length !== 0) {
+      writer.uint32(26).bytes(message.hash);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): SlotSpan {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseSlotSpan() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.start = reader.bytes();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.records = reader.uint32();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.hash = reader.bytes();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseSlotSpans(): SlotSpans {
+  return { spans: [], next: undefined };
+}
+
+export const SlotSpans: MessageFns<SlotSpans> = {
+  encode(message: SlotSpans, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.spans) {
+      SlotSpan.encode(v!, writer.uint32(10).fork()).join();
+    }
+    if (message.next !== undefined) {
+      writer.uint32(18).bytes(message.next);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): SlotSpans {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseSlotSpans() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.spans.push(SlotSpan.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.next = reader.bytes();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseKeyBounds(): KeyBounds {
+  return { gte: new Uint8Array(0), lt: new Uint8Array(0) };
+}
+
+export const KeyBounds: MessageFns<KeyBounds> = {
+  encode(message: KeyBounds, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.gte.length !== 0) {
+      writer.uint32(10).bytes(message.gte);
+    }
+    if (message.lt.length !== 0) {
+      writer.uint32(18).bytes(message.lt);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): KeyBounds {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseKeyBounds() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.gte = reader.bytes();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.lt = reader.bytes();
             continue;
           }
         }
@@ -4911,7 +5256,7 @@ export const SlotParts: MessageFns<SlotParts> = {
 };
 
 function createBaseRepairList(): RepairList {
-  return { slot: 0, after: undefined, parts: [] };
+  return { slot: 0, after: undefined, parts: [], range: undefined };
 }
 
 export const RepairList: MessageFns<RepairList> = {
@@ -4924,6 +5269,9 @@ export const RepairList: MessageFns<RepairList> = {
     }
     for (const v of message.parts) {
       SlotParts.encode(v!, writer.uint32(26).fork()).join();
+    }
+    if (message.range !== undefined) {
+      KeyBounds.encode(message.range, writer.uint32(34).fork()).join();
     }
     return writer;
   },
@@ -4963,6 +5311,14 @@ export const RepairList: MessageFns<RepairList> = {
             }
 
             message.parts.push(SlotParts.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.range = KeyBounds.decode(reader, reader.uint32());
             continue;
           }
         }

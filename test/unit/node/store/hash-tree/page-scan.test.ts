@@ -1,14 +1,20 @@
 import { describe, expect, it } from 'vitest';
 import {
   emptyLeaves,
+  NO_RECORDS,
   xorAt,
   type LeafHashes,
 } from '../../../../../src/core/hash-tree/leaf-hashes.js';
 import { leafOf, PAGE_LEAVES } from '../../../../../src/core/hash-tree/leaf.js';
 import { itemHash, unreadableHash } from '../../../../../src/node/store/hash-tree/item-hash.js';
 import { PageScan } from '../../../../../src/node/store/hash-tree/page-scan.js';
-import { FirstPageWatch, PageWatch } from '../../../../../src/node/store/hash-tree/page-watch.js';
+import {
+  FirstPageWatch,
+  PageWatch,
+  type LeafChange,
+} from '../../../../../src/node/store/hash-tree/page-watch.js';
 import { pageIdOfData } from '../../../../../src/node/store/hash-tree/tree-keys.js';
+import type { Hash64 } from '../../../../../src/stdx/hash64.js';
 import { copyOf, coordinates, dataKeyOf } from '../store-harness.js';
 
 const KEY = dataKeyOf('a');
@@ -29,9 +35,15 @@ function leavesOf(record: typeof OLD): LeafHashes {
   return leaves;
 }
 
+/** Without a hash, the change replaces a corrupt record. */
+function changeOf(id: number, hash: Hash64 | undefined): LeafChange {
+  const isBlind = hash === undefined;
+  return { dataKey: KEY, id, place: PLACE, hash: hash ?? NO_RECORDS, records: 0, isBlind };
+}
+
 function change(scan: PageScan): void {
-  scan.watch.see(ID, PLACE, itemHash(KEY, OLD));
-  scan.watch.see(ID, PLACE, itemHash(KEY, NEW));
+  scan.watch.see(changeOf(ID, itemHash(KEY, OLD)));
+  scan.watch.see(changeOf(ID, itemHash(KEY, NEW)));
 }
 
 describe('a page that is computed while it changes', () => {
@@ -44,8 +56,8 @@ describe('a page that is computed while it changes', () => {
 
   it('ignores changes to other pages', () => {
     const scan = scanOf(OLD.encoded);
-    scan.watch.see(ID + 1, PLACE, itemHash(KEY, NEW));
-    scan.watch.see(ID + 1, PLACE, undefined);
+    scan.watch.see(changeOf(ID + 1, itemHash(KEY, NEW)));
+    scan.watch.see(changeOf(ID + 1, undefined));
     expect(scan.result()).toEqual(leavesOf(OLD));
   });
 
@@ -64,18 +76,18 @@ describe('a page that is computed while it changes', () => {
 
   it('has no result if a corrupt record was replaced, because the scan may have read it intact', () => {
     const scan = scanOf(OLD.encoded);
-    scan.watch.see(ID, PLACE, undefined);
-    scan.watch.see(ID, PLACE, itemHash(KEY, NEW));
+    scan.watch.see(changeOf(ID, undefined));
+    scan.watch.see(changeOf(ID, itemHash(KEY, NEW)));
     expect(scan.result()).toBeUndefined();
   });
 });
 
 it('the first page that changes while others are skipped is not skipped', () => {
   const watch = new FirstPageWatch(10);
-  watch.see(9);
+  watch.see(changeOf(9, NO_RECORDS));
   expect(watch.first).toBe(Infinity);
-  watch.see(30);
-  watch.see(12);
-  watch.see(20);
+  watch.see(changeOf(30, NO_RECORDS));
+  watch.see(changeOf(12, NO_RECORDS));
+  watch.see(changeOf(20, NO_RECORDS));
   expect(watch.first).toBe(12);
 });

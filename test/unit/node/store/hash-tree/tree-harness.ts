@@ -4,6 +4,7 @@ import { DATA_KEYS, decodeDataKey } from '../../../../../src/core/version/data-k
 import { decodeRecord } from '../../../../../src/core/version/record-codec.js';
 import { HashTree } from '../../../../../src/node/store/hash-tree/hash-tree.js';
 import { itemHash } from '../../../../../src/node/store/hash-tree/item-hash.js';
+import type { SpanLimits } from '../../../../../src/node/store/hash-tree/span-table.js';
 import { SHARD_FOLDER } from '../../../../../src/node/store/store.js';
 import { assert } from '../../../../../src/stdx/assert.js';
 import type { Hash64 } from '../../../../../src/stdx/hash64.js';
@@ -17,10 +18,19 @@ export class TreeUnderTest extends StoreUnderTest {
   hashTree!: HashTree;
   /** Page cache size. A small value forces frequent evictions. */
   cacheBytes: number | undefined;
+  spanLimits: SpanLimits | undefined;
 
   static override async open(cacheBytes?: number): Promise<TreeUnderTest> {
     const under = new TreeUnderTest();
     under.cacheBytes = cacheBytes;
+    await under.reopen();
+    return under;
+  }
+
+  /** Opens a store in which slots with few records count as large. */
+  static async openWithSpans(spanLimits: SpanLimits): Promise<TreeUnderTest> {
+    const under = new TreeUnderTest();
+    under.spanLimits = spanLimits;
     await under.reopen();
     return under;
   }
@@ -37,10 +47,10 @@ export class TreeUnderTest extends StoreUnderTest {
   }
 
   override async reopen(): Promise<TreeUnderTest['store']> {
-    const { clock, metrics, log, unlikely, cacheBytes } = this;
+    const { clock, metrics, log, unlikely, cacheBytes, spanLimits } = this;
     const env = { clock, metrics, log: log.logger('grid'), buggify: unlikely.buggify };
     this.openDerivations = async (storage, last) => {
-      this.hashTree = await HashTree.open({ env, storage, cacheBytes }, last);
+      this.hashTree = await HashTree.open({ env, storage, cacheBytes, spanLimits }, last);
       return [this.hashTree];
     };
     const store = await super.reopen();
@@ -51,6 +61,11 @@ export class TreeUnderTest extends StoreUnderTest {
   /** Advances time until the tree has computed all unknown pages. */
   async complete(): Promise<void> {
     await this.scheduler.until(() => this.hashTree.isComplete(), 60_000);
+  }
+
+  /** Advances time until all large slots are split. */
+  async split(): Promise<void> {
+    await this.scheduler.until(() => !this.hashTree.isSplitting(), 600_000);
   }
 
   /** The hash of a leaf, by its token. */

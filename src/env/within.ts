@@ -1,4 +1,4 @@
-import type { Clock } from '../../env/clock.js';
+import type { Clock } from './clock.js';
 
 /** Waits for `work`, or resolves to undefined after `ms`. The work itself continues. */
 export function within<T>(clock: Clock, ms: number, work: Promise<T>): Promise<T | undefined> {
